@@ -16,6 +16,8 @@ const HEADER = new URL('../native/wire/protocol.h', import.meta.url);
 
 /** Closed sets of numbers: the compiler is to notice when a switch forgets one. */
 const ENUM_CLASSES = new Set(['Opcode', 'Status']);
+/** JavaScript negotiates versions and features. */
+const NOT_NATIVE = new Set(['Feature', 'PROTOCOL_VERSION_MIN']);
 
 const spec = await importTypeScript(SPEC);
 const wanted = render(spec);
@@ -39,7 +41,9 @@ async function importTypeScript(url) {
 }
 
 function render(spec) {
-  const entries = Object.entries(spec).sort(([a], [b]) => (a < b ? -1 : 1));
+  const entries = Object.entries(spec)
+    .filter(([name]) => !NOT_NATIVE.has(name))
+    .sort(([a], [b]) => (a < b ? -1 : 1));
   const scalars = entries.filter(([, value]) => typeof value === 'number');
   const groups = entries.filter(([, value]) => typeof value === 'object');
   return `${[

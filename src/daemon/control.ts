@@ -7,16 +7,17 @@
  */
 import { countSlots, SlotSets, type TopologyView, type WorkerCore, withoutRows } from '../cluster/index.js';
 import {
+  type Agreement,
   type Conversation,
-  HELLO_BYTES,
   Hint,
   helloAnswerExtras,
   Limit,
+  negotiate,
   Opcode,
-  PROTOCOL_MAGIC,
-  PROTOCOL_VERSION,
+  OWN_OFFER,
   REQUEST_HEADER_BYTES,
   Role,
+  readHello,
   readUserHello,
   responseFrame,
   Status,
@@ -43,6 +44,8 @@ export interface Guest {
   isGreeted: boolean;
   /** As given in its hello. */
   name?: string;
+  /** The version and features of its connection, from its hello on. */
+  agreement?: Agreement;
   /** Its sign-in, which has succeeded when `isGreeted` is set. */
   conversation?: Conversation;
   /** Number of a node; undefined: this is a client. */
@@ -114,21 +117,22 @@ export class Control {
     const { requestId: id, extras } = frame;
     if (guest.isGreeted) return last(Status.PROTOCOL_ERROR, id, 'hello was said already');
     guest.name = frame.key.toString();
-    if (extras.length < HELLO_BYTES || extras.readUInt32LE(0) !== PROTOCOL_MAGIC) {
-      return last(Status.PROTOCOL_ERROR, id, 'this is not a Henge hello');
+    const hello = readHello(extras);
+    if (hello === undefined) return last(Status.PROTOCOL_ERROR, id, 'this is not a Henge hello');
+    const { role, versionMin, versionMax } = hello;
+    const agreement = negotiate(hello);
+    if (agreement === undefined) {
+      const spoken = [...new Set([OWN_OFFER.versionMin, OWN_OFFER.versionMax])].join(' to ');
+      return last(Status.REFUSED, id, `this node speaks version ${spoken}, you speak ${versionMin} to ${versionMax}`);
     }
-    const [highest, lowest, role] = [extras.readUInt8(4), extras.readUInt8(5), extras.readUInt8(6)];
-    if (lowest > PROTOCOL_VERSION || highest < PROTOCOL_VERSION) {
-      const sentence = `this node speaks version ${PROTOCOL_VERSION}, you speak ${lowest} to ${highest}`;
-      return last(Status.REFUSED, id, sentence);
-    }
+    guest.agreement = agreement;
     if (role === Role.PEER) return this.#challengePeer(frame, guest);
     if (role !== Role.CLIENT) return last(Status.REFUSED, id, `role ${role} is not offered here`);
     if (this.users !== undefined) return this.#challengeUser(this.users, frame, guest);
 
     guest.isGreeted = true;
     const value = Buffer.from(this.boot.self.name);
-    const answer = responseFrame({ status: Status.OK, id, extras: this.#helloExtras(), value });
+    const answer = responseFrame({ status: Status.OK, id, extras: this.#helloExtras(agreement), value });
     return { frame: answer, isWelcome: true };
   }
 
@@ -169,8 +173,8 @@ export class Control {
   }
 
   #authenticate({ connection, requestId: id, value }: ControlFrame, guest: Guest): ControlAnswer {
-    const { conversation, node } = guest;
-    if (conversation === undefined || guest.isGreeted) {
+    const { conversation, node, agreement } = guest;
+    if (conversation === undefined || agreement === undefined || guest.isGreeted) {
       return last(Status.PROTOCOL_ERROR, id, 'a proof came without a challenge');
     }
     const outcome =
@@ -181,14 +185,14 @@ export class Control {
     guest.isGreeted = true;
     guest.rights = 'rights' in outcome ? outcome.rights : undefined;
     const answer = Buffer.concat([outcome.proof, Buffer.from(this.boot.self.name)]);
-    const frame = responseFrame({ status: Status.OK, id, extras: this.#helloExtras(), value: answer });
+    const frame = responseFrame({ status: Status.OK, id, extras: this.#helloExtras(agreement), value: answer });
     return { frame, isWelcome: true };
   }
 
-  #helloExtras(): Buffer {
+  #helloExtras(agreement: Agreement): Buffer {
     const { self, config } = this.boot;
     return helloAnswerExtras({
-      version: PROTOCOL_VERSION,
+      ...agreement,
       nodeNumber: self.number,
       epoch: this.arena.epoch(),
       valueBytesMax: config.maxValue,

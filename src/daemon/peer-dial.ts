@@ -39,7 +39,11 @@ export interface PeerSocket {
   readonly stream: NativeTlsStream | undefined;
   /** The value of the answer to `question`. */
   readonly answer: Buffer;
+  /** Bits of `Feature` that both nodes have. */
+  readonly features: number;
 }
+
+type Outcome = Pick<PeerSocket, 'answer' | 'features'>;
 
 /** Resolves to an authenticated connection. @throws Error saying what went wrong, after closing it */
 export async function dialPeer(dialling: PeerDialling): Promise<PeerSocket> {
@@ -51,7 +55,7 @@ export async function dialPeer(dialling: PeerDialling): Promise<PeerSocket> {
   try {
     const stream = certificates?.dial();
     const steps = handshake(dialling, () => stream?.binding() ?? NOTHING);
-    return { socket, stream, answer: await converse(socket, stream, steps) };
+    return { socket, stream, ...(await converse(socket, stream, steps)) };
   } catch (error) {
     socket.destroy();
     throw new Error(`${address}: ${(error as Error).message}`, { cause: error });
@@ -61,8 +65,8 @@ export async function dialPeer(dialling: PeerDialling): Promise<PeerSocket> {
 }
 
 /** Sends the requests that `steps` yields, and gives it their answers. Resolves to what it returns. */
-async function converse(socket: Socket, stream: NativeTlsStream | undefined, steps: Steps): Promise<Buffer> {
-  let step: IteratorResult<Buffer, Buffer> | undefined;
+async function converse(socket: Socket, stream: NativeTlsStream | undefined, steps: Steps): Promise<Outcome> {
+  let step: IteratorResult<Buffer, Outcome> | undefined;
   let received = NOTHING;
   const take = (bytes: Buffer): void => {
     const { plain, output, isOpen, failure } = stream?.receive(bytes) ?? unencrypted(bytes);
@@ -87,14 +91,14 @@ async function converse(socket: Socket, stream: NativeTlsStream | undefined, ste
 /** The result of NativeTlsStream.receive() for a connection without TLS. */
 const unencrypted = (plain: Buffer) => ({ plain, output: NOTHING, isOpen: true, failure: '' });
 
-type Steps = Generator<Buffer, Buffer, ResponseFrame>;
+type Steps = Generator<Buffer, Outcome, ResponseFrame>;
 
-/** The dialer's side: yields requests, gets their answers, and returns the value of the last one. */
+/** The dialer's side: yields requests and gets their answers. */
 function* handshake({ number, self, secret, question }: PeerDialling, binding: () => Buffer): Steps {
   const credentials = peerCredentials(secret, self.number, number);
   const welcome = yield* introduce({ role: Role.PEER, name: self.name, credentials, binding });
   if (typeof welcome === 'string') throw new Error(welcome);
-  return question === undefined ? NOTHING : (yield question).value;
+  return { answer: question === undefined ? NOTHING : (yield question).value, features: welcome.features };
 }
 
 /** The answer that has arrived; undefined while it is not whole. @throws Error when it is not a good one */

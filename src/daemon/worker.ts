@@ -159,7 +159,7 @@ class NodeWorker {
       const peer = await dialPeer({ address, number, self, secret, certificates: this.#certificates });
       const connection = this.#plane.adopt(peer.socket, true, peer.stream);
       if (connection === undefined) throw new Error('it closed the connection');
-      this.#core.dialed(number, connection);
+      this.#core.dialed(number, connection, peer.features);
     } catch (error) {
       this.#core.dialFailed(number, (error as Error).message);
     }

@@ -1,36 +1,86 @@
 /**
  * The first frame of a connection and its answer. They settle which kind of peer speaks, the version of the protocol,
- * and the limits. In between, users and nodes prove who they are (password.ts).
+ * its features, and the limits. In between, users and nodes prove who they are (password.ts).
+ *
+ * The dialer offers a range of versions and a set of features. The node picks the highest common version and the common
+ * features. Releases without features send zeros in their place and ignore them, so they agree on none.
  */
-import { HELLO_ANSWER_BYTES, HELLO_BYTES, PROTOCOL_MAGIC, PROTOCOL_VERSION, type Role } from './spec.js';
+import {
+  Feature,
+  HELLO_ANSWER_BYTES,
+  HELLO_BYTES,
+  PROTOCOL_MAGIC,
+  PROTOCOL_VERSION,
+  PROTOCOL_VERSION_MIN,
+  type Role,
+} from './spec.js';
 
 export const NONCE_BYTES = 32;
+const FEATURES_BYTES = 4;
 
-export interface HelloAnswer {
+/** All bits of `Feature`. */
+export const FEATURES = Object.values<number>(Feature).reduce((all, bit) => (all | bit) >>> 0, 0);
+
+/** The versions and features that one end of a connection speaks. */
+export interface Offer {
+  readonly versionMax: number;
+  readonly versionMin: number;
+  readonly features: number;
+}
+
+export const OWN_OFFER: Offer = { versionMax: PROTOCOL_VERSION, versionMin: PROTOCOL_VERSION_MIN, features: FEATURES };
+
+/** The version and features that a connection uses. */
+export interface Agreement {
   readonly version: number;
+  readonly features: number;
+}
+
+export interface HelloAnswer extends Agreement {
   readonly nodeNumber: number;
   readonly epoch: number;
   readonly valueBytesMax: number;
   readonly frameBytesMax: number;
 }
 
-export function helloExtras(role: (typeof Role)[keyof typeof Role]): Buffer {
+/** Undefined: the two have no version in common. */
+export function negotiate(theirs: Offer, ours = OWN_OFFER): Agreement | undefined {
+  const version = Math.min(theirs.versionMax, ours.versionMax);
+  if (version < Math.max(theirs.versionMin, ours.versionMin)) return undefined;
+  return { version, features: (theirs.features & ours.features) >>> 0 };
+}
+
+export function helloExtras(role: (typeof Role)[keyof typeof Role], offer = OWN_OFFER): Buffer {
   const extras = Buffer.alloc(HELLO_BYTES);
   extras.writeUInt32LE(PROTOCOL_MAGIC, 0);
-  extras[4] = PROTOCOL_VERSION;
-  extras[5] = PROTOCOL_VERSION;
+  extras[4] = offer.versionMax;
+  extras[5] = offer.versionMin;
   extras[6] = role;
+  extras.writeUInt32LE(offer.features, 8);
   return extras;
 }
 
+/** Reads the extras of a HELLO; undefined when they are not Henge's. */
+export function readHello(extras: Buffer): (Offer & { readonly role: number }) | undefined {
+  if (extras.length < HELLO_BYTES || extras.readUInt32LE(0) !== PROTOCOL_MAGIC) return undefined;
+  return {
+    versionMax: extras.readUInt8(4),
+    versionMin: extras.readUInt8(5),
+    role: extras.readUInt8(6),
+    features: extras.readUInt32LE(8),
+  };
+}
+
+/** An empty set of features is left out, so a client that knows no features gets the 16 bytes it expects. */
 export function helloAnswerExtras(answer: HelloAnswer): Buffer {
-  const { version, nodeNumber, epoch, valueBytesMax, frameBytesMax } = answer;
-  const extras = Buffer.alloc(HELLO_ANSWER_BYTES);
+  const { version, features, nodeNumber, epoch, valueBytesMax, frameBytesMax } = answer;
+  const extras = Buffer.alloc(HELLO_ANSWER_BYTES + (features === 0 ? 0 : FEATURES_BYTES));
   extras.writeUInt8(version, 0);
   extras.writeUInt16LE(nodeNumber, 2);
   extras.writeUInt32LE(epoch, 4);
   extras.writeUInt32LE(valueBytesMax, 8);
   extras.writeUInt32LE(frameBytesMax, 12);
+  if (features !== 0) extras.writeUInt32LE(features, HELLO_ANSWER_BYTES);
   return extras;
 }
 
@@ -39,6 +89,7 @@ export function readHelloAnswer(extras: Buffer): HelloAnswer | undefined {
   if (extras.length < HELLO_ANSWER_BYTES) return undefined;
   return {
     version: extras.readUInt8(0),
+    features: extras.length < HELLO_ANSWER_BYTES + FEATURES_BYTES ? 0 : extras.readUInt32LE(HELLO_ANSWER_BYTES),
     nodeNumber: extras.readUInt16LE(2),
     epoch: extras.readUInt32LE(4),
     valueBytesMax: extras.readUInt32LE(8),

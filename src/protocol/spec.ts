@@ -6,8 +6,14 @@
  * that was released is never given a new meaning; bits not named here are sent as 0 and ignored when received.
  */
 
-/** Version of the protocol spoken by this release. A server accepts this one and the one before it. */
+/** Highest and lowest version of the protocol that this release speaks. HELLO picks one (hello.ts). */
 export const PROTOCOL_VERSION = 1;
+export const PROTOCOL_VERSION_MIN = 1;
+/**
+ * Optional parts of the protocol, one bit each of 32. A connection uses a part only if both ends named it in HELLO:
+ * docs/protocol.md, section 9.
+ */
+export const Feature = {} as const;
 /** First four bytes of a hello's extras: 'HNGE'. A peer that is not Henge is recognised by the first frame. */
 export const PROTOCOL_MAGIC = 0x45474e48;
 

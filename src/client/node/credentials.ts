@@ -8,9 +8,9 @@ import {
   type HelloAnswer,
   helloExtras,
   isServerProof,
+  negotiate,
   Opcode,
   PROOF_BYTES,
-  PROTOCOL_VERSION,
   type ResponseFrame,
   Role,
   readHelloAnswer,
@@ -64,8 +64,11 @@ export function* introduce(self: Introduction): Generator<Buffer, Welcome | stri
     return 'its answer to the hello is not the expected one';
   }
   const welcome = readHelloAnswer(answer.extras);
-  if (welcome?.version !== PROTOCOL_VERSION) return 'it does not speak this version of the protocol';
-  return { ...welcome, nodeName: answer.value.toString('utf8', proofBytes) };
+  if (welcome === undefined) return 'its answer to the hello is not the expected one';
+  const { version, features } = welcome;
+  const agreement = negotiate({ versionMax: version, versionMin: version, features });
+  if (agreement === undefined) return `it chose version ${version} of the protocol, which was not offered`;
+  return { ...welcome, ...agreement, nodeName: answer.value.toString('utf8', proofBytes) };
 }
 
 export class Credentials {

@@ -44,6 +44,8 @@ export class Link {
   readonly pipeline: Pipeline;
   /** The name that the node gave in its hello; empty before. */
   nodeName = '';
+  /** Bits of `Feature` that the latest connection agreed on; undefined before the first hello. */
+  features: number | undefined;
   /** Number of connections made so far, including the present one. */
   greetings = 0;
   #connection: Connection | undefined;
@@ -167,6 +169,7 @@ export class Link {
     this.nodeName = welcome.nodeName;
     this.greetings++;
     this.pipeline.valueBytesMax = welcome.valueBytesMax;
+    this.features = welcome.features;
     this.pipeline.lostBy = undefined;
     this.pipeline.attach((parts) => connection.write(parts));
     this.#judge();

@@ -81,9 +81,9 @@ export class WorkerCore {
     return true;
   }
 
-  /** A connection that dial() opened is ready. */
-  dialed(number: number, connection: number): void {
-    this.#peers.dialed(number, connection);
+  /** A connection that dial() opened is ready. `features`: the bits of `Feature` that both nodes have. */
+  dialed(number: number, connection: number, features: number): void {
+    this.#peers.dialed(number, connection, features);
     this.#heartbeats.tick();
     this.#ticks.noticeActivity();
   }

@@ -45,7 +45,13 @@ export class Link {
     readonly connection: number,
     /** Number of the node at the other end. */
     readonly number: number,
+    private readonly features: number,
   ) {}
+
+  /** Whether both nodes have this bit of `Feature`. The next link to the same node may differ: it may be upgraded. */
+  has(feature: number): boolean {
+    return (this.features & feature) !== 0;
+  }
 
   /** If the link is gone, or has too many requests under way, the answer is LINK_LOST, at once. */
   send(frame: Buffer, onAnswer: OnAnswer): void {
@@ -135,7 +141,7 @@ export class Peers {
     this.tick();
   }
 
-  dialed(number: number, connection: number): void {
+  dialed(number: number, connection: number, features: number): void {
     const peer = this.#peers.get(number);
     if (peer === undefined || peer.link !== undefined) {
       // The member went away, or changed its address, while it was dialled.
@@ -143,7 +149,7 @@ export class Peers {
       return;
     }
     this.env.native.linkUp(connection, number);
-    const link = new Link(this.env, connection, number);
+    const link = new Link(this.env, connection, number, features);
     this.#links.set(connection, link);
     Object.assign(peer, { link, isDialling: false, failures: 0 });
     this.env.log('link-up', { peer: peer.member.name });

@@ -4,6 +4,7 @@
  */
 
 import type { BaseMember, ClusterReport, TopologyView } from '../../../src/cluster/index.js';
+import { OWN_OFFER } from '../../../src/protocol/index.js';
 import { loadAddon, type NativeArena, type NativeWorker, SlotState } from '../../../src/store/index.js';
 import { statesOf } from '../../support/slot-words.js';
 import { ControlProcess } from './control-process.js';
@@ -22,6 +23,8 @@ export const GEOMETRY = { segments: 16, slotsPerSegment: 4, regionBytes: 8_192, 
 export const SLOTS = GEOMETRY.segments * GEOMETRY.slotsPerSegment;
 
 export class SimNode implements Machine {
+  /** The versions and features that it offers to other nodes. Fewer features stand for an older release. */
+  offer = OWN_OFFER;
   arena: NativeArena;
   readonly address: string;
   isUp = false;

@@ -2,8 +2,10 @@
  * What the parts of a simulated world know of each other: the interfaces of the world and of a machine that network,
  * nodes and workers need.
  */
+
 import type { ClusterReport, MemberRecord, ProbeResult, TopologyView } from '../../../src/cluster/index.js';
 import type { Guest } from '../../../src/daemon/control.js';
+import type { Offer } from '../../../src/protocol/index.js';
 import type { NativeArena } from '../../../src/store/index.js';
 import type { Moves } from './moves.js';
 import type { InstallOptions, Mutations } from './mutations.js';
@@ -55,6 +57,7 @@ export interface SimWorld {
 
 /** A node, as its workers see it. */
 export interface Machine {
+  readonly offer: Offer;
   readonly world: SimWorld;
   readonly name: string;
   readonly identity: { readonly name: string; readonly number: number; readonly incarnation: string };

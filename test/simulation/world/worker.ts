@@ -11,9 +11,13 @@ import { Control } from '../../../src/daemon/control.js';
 import type { WorkerBoot } from '../../../src/daemon/messages.js';
 import {
   frameBytes,
+  helloAnswerExtras,
   helloExtras,
+  negotiate,
   Opcode,
   Role,
+  readHello,
+  readHelloAnswer,
   readResponse,
   requestFrame,
   responseFrame,
@@ -356,10 +360,13 @@ export class SimWorker {
     const { requestId: id, opcode, connection, nodeNumber } = frame;
     const guest = this.#sockets.get(connection)?.guest;
     if (guest === undefined) return;
-    if (opcode === Opcode.HELLO && frame.extras[6] === Role.PEER) {
+    const hello = opcode === Opcode.HELLO ? readHello(frame.extras) : undefined;
+    const agreement = hello?.role === Role.PEER ? negotiate(hello, this.#node.offer) : undefined;
+    if (agreement !== undefined) {
       // Real peers prove their identity; simulated ones only state it.
       guest.number = Number(frame.key.toString());
-      this.native.greet(connection, Role.PEER, guest.number, responseFrame({ status: Status.OK, id }));
+      const extras = helloAnswerExtras({ ...agreement, nodeNumber: 0, epoch: 0, valueBytesMax: 0, frameBytesMax: 0 });
+      this.native.greet(connection, Role.PEER, guest.number, responseFrame({ status: Status.OK, id, extras }));
     } else if (this.#node.world.isDeaf(nodeNumber)) {
       this.native.answer(connection, responseFrame({ status: Status.REFUSED, id }));
     } else {
@@ -387,7 +394,7 @@ export class SimWorker {
           requestFrame({
             opcode: Opcode.HELLO,
             id: 1,
-            extras: helloExtras(Role.PEER),
+            extras: helloExtras(Role.PEER, this.#node.offer),
             key: Buffer.from(String(identity.number)),
           }),
         );
@@ -413,11 +420,12 @@ export class SimWorker {
         received = Buffer.concat([received, bytes]);
         const length = frameBytes(received, 0);
         if (length === undefined || received.length < length) return;
-        if (readResponse(received, 0).status !== Status.OK) return fail('refused hello');
+        const welcome = readHelloAnswer(readResponse(received, 0).extras);
+        if (welcome === undefined) return fail('refused hello');
         timeout.isCancelled = true;
         const connection = this.native.connect(true);
         events = this.#attach(connection, end, member.number);
-        this.core.dialed(member.number, connection);
+        this.core.dialed(member.number, connection, welcome.features);
         if (received.length > length) events.received(received.subarray(length));
         this.#settle();
       },

@@ -64,6 +64,7 @@ describe('frames', () => {
     const extras = Buffer.from('0100070002000000000010000a000000', 'hex');
     expect(readHelloAnswer(extras)).toEqual({
       version: 1,
+      features: 0,
       nodeNumber: 7,
       epoch: 2,
       valueBytesMax: 1_048_576,

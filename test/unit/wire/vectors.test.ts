@@ -62,6 +62,7 @@ describe('golden answers', () => {
     const answer = vectors<ResponseVector>('responses').find(({ name }) => name === 'hello-answer');
     expect(readHelloAnswer(bytes(answer?.extras ?? ''))).toEqual({
       version: 1,
+      features: 0,
       nodeNumber: 2,
       epoch: 7,
       valueBytesMax: 1_048_576,

@@ -1,0 +1,70 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { introduce } from '../../../src/client/node/credentials.js';
+import {
+  type Agreement,
+  FEATURES,
+  Feature,
+  helloAnswerExtras,
+  helloExtras,
+  negotiate,
+  OWN_OFFER,
+  Role,
+  readHello,
+  readHelloAnswer,
+  readResponse,
+  responseFrame,
+  Status,
+} from '../../../src/protocol/index.js';
+import { forAll } from '../../support/for-all.js';
+
+const LIMITS = { nodeNumber: 2, epoch: 7, valueBytesMax: 1_024, frameBytesMax: 2_048 };
+const version = fc.integer({ min: 1, max: 6 });
+const features = fc.integer({ min: 0, max: 0xffff_ffff });
+const offer = fc.record({ versionMax: version, versionMin: version, features });
+
+/** The client's side of a handshake with a node that answers so. */
+function welcomeBy(agreement: Agreement) {
+  const steps = introduce({ role: Role.CLIENT, name: '', credentials: undefined, binding: () => Buffer.alloc(0) });
+  steps.next();
+  const extras = helloAnswerExtras({ ...LIMITS, ...agreement });
+  return steps.next(readResponse(responseFrame({ status: Status.OK, id: 1, extras }), 0)).value;
+}
+
+describe('negotiation', () => {
+  it('picks the highest common version and the common features', () => {
+    forAll(offer, offer, (one, other) => {
+      const speakBoth = (at: number) => [one, other].every((end) => end.versionMin <= at && at <= end.versionMax);
+      const highest = [6, 5, 4, 3, 2, 1].find(speakBoth);
+      const common = Number(BigInt(one.features) & BigInt(other.features));
+      expect(negotiate(one, other)).toEqual(highest && { version: highest, features: common });
+    });
+  });
+
+  it('a hello and its answer are read as they were written', () => {
+    forAll(offer, (offered) => {
+      expect(readHello(helloExtras(Role.PEER, offered))).toEqual({ ...offered, role: Role.PEER });
+      const answer = { ...LIMITS, version: offered.versionMax, features: offered.features };
+      expect(readHelloAnswer(helloAnswerExtras(answer))).toEqual(answer);
+    });
+  });
+
+  it('a hello without features gets version 1 and an answer of 16 bytes', () => {
+    const hello = readHello(Buffer.from('484e47450101000000000000', 'hex'));
+    const agreement = hello && negotiate(hello);
+    expect(agreement).toEqual({ version: 1, features: 0 });
+    expect(agreement && helloAnswerExtras({ ...LIMITS, ...agreement })).toHaveLength(16);
+  });
+
+  it('every feature has one bit of its own', () => {
+    const bits = Object.values<number>(Feature);
+    expect(bits.filter((bit) => !Number.isInteger(Math.log2(bit)))).toEqual([]);
+    expect(bits.reduce((sum, bit) => sum + bit, 0)).toBe(FEATURES);
+  });
+
+  it('a client uses only a version and features that it offered', () => {
+    expect(welcomeBy({ version: 1, features: 0xffff_ffff })).toMatchObject({ version: 1, features: FEATURES });
+    expect(welcomeBy({ version: 1, features: 0 })).toMatchObject({ features: 0 });
+    expect(welcomeBy({ version: OWN_OFFER.versionMax + 1, features: 0 })).toMatch(/chose version \d+ of the protocol/);
+  });
+});
