@@ -27,9 +27,9 @@ export class Daemon implements AsyncDisposable {
   readonly ended: Promise<number | string>;
   #partial = '';
 
-  /** `command` runs the rest of its arguments, such as `ip netns exec NAME`. */
-  constructor(words: readonly string[], command: readonly string[] = []) {
-    const [program = '', ...rest] = [...command, process.execPath, MAIN, 'serve', ...words];
+  /** `command` runs the rest of its arguments, such as `ip netns exec NAME`. `main` is the `henge` command to run. */
+  constructor(words: readonly string[], command: readonly string[] = [], main = MAIN) {
+    const [program = '', ...rest] = [...command, process.execPath, main, 'serve', ...words];
     const stdio = ['ignore', 'pipe', 'inherit', 'ipc'] as const;
     this.child = spawn(program, rest, { env: withoutHenge(), stdio: [...stdio], detached: true });
     this.child.stdout?.setEncoding('utf8').on('data', (chunk: string) => this.#read(chunk));

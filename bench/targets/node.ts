@@ -48,15 +48,15 @@ export class Node {
     return this.#daemons.flatMap(({ log }) => log);
   }
 
-  /** Resolves when the node serves. */
-  start(): Promise<void> {
-    return this.launch().ready();
+  /** Resolves when the node serves. `main` is the `henge` command of another release. */
+  start(main?: string): Promise<void> {
+    return this.launch(main).ready();
   }
 
   /** Like start(), without waiting until the node serves. */
-  launch(): Daemon {
+  launch(main?: string): Daemon {
     const { name, address, http, words, command } = this.#plan;
-    const daemon = new Daemon([`--name=${name}`, `--listen=${address}`, `--http=${http}`, ...words], command);
+    const daemon = new Daemon([`--name=${name}`, `--listen=${address}`, `--http=${http}`, ...words], command, main);
     this.#daemons.push(daemon);
     this.#leftovers.add(daemon);
     return daemon;

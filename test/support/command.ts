@@ -12,13 +12,14 @@ export interface Finished {
   readonly bytes: Buffer;
 }
 
-/** Runs `henge` with these arguments until it exits. */
+/** Runs `henge` with these arguments until it exits. `main` is the command of another release. */
 export async function henge(
   words: readonly string[],
   environment: Record<string, string> = {},
   input: string | Uint8Array = '',
+  main = MAIN,
 ): Promise<Finished> {
-  const child = spawn(process.execPath, [MAIN, ...words], { env: { ...withoutHenge(), ...environment } });
+  const child = spawn(process.execPath, [main, ...words], { env: { ...withoutHenge(), ...environment } });
   const output: Buffer[] = [];
   let stderr = '';
   child.stdout.on('data', (chunk: Buffer) => output.push(chunk));
