@@ -170,6 +170,25 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     await expect.poll(() => told, PATIENCE).toEqual(['topology=1', 'topology=2', 'topology=3']);
   });
 
+  test('does not read unchanged records again, even if other programs write to etcd', async () => {
+    await using etcd = await Etcd.start();
+    using registry = await open(etcd.url);
+    const table = 'x'.repeat(100_000);
+    await putOn(registry, table);
+    const { told } = follow(registry, '');
+    await expect.poll(() => told, PATIENCE).toHaveLength(1);
+    const metric = async (name: RegExp): Promise<number> => {
+      const lines = (await (await fetch(`${etcd.url}/metrics`)).text()).split('\n');
+      return Number(lines.find((line) => name.test(line))?.replace(/.* /, ''));
+    };
+    const readings = () => metric(/^grpc_server_handled_total.*"OK".*"Range"/);
+    const sentBytes = () => metric(/^etcd_network_client_grpc_sent_bytes_total/);
+    const [readingsBefore, bytesBefore] = [await readings(), await sentBytes()];
+    await etcd.ask('/v3/kv/put', { key: btoa('other'), value: btoa('program') });
+    await expect.poll(readings, { ...PATIENCE, interval: 200 }).toBeGreaterThanOrEqual(readingsBefore + 3);
+    expect((await sentBytes()) - bytesBefore).toBeLessThan(table.length / 10);
+  });
+
   test('finds out whether a change was applied if its answer was lost', async () => {
     await using etcd = await Etcd.start();
     await using gate = await Gate.open(etcd.url);

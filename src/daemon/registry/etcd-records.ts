@@ -59,6 +59,16 @@ export class EtcdRecords {
     return this.#range(this.rangeOf(prefix));
   }
 
+  /** As list(), without the values. */
+  listKeys(prefix: string): Promise<Snapshot> {
+    return this.#range({ ...this.rangeOf(prefix), keys_only: true });
+  }
+
+  /** The revision of the whole store. The answer has the same size however many records there are. */
+  async revision(prefix: string): Promise<number> {
+    return (await this.#range({ ...this.rangeOf(prefix), count_only: true })).revision;
+  }
+
   /** Resolves to the revision of the change, or to undefined when a record was not as expected. @throws EtcdError */
   async commit({ key, value, lease = '0', expected }: Change): Promise<number | undefined> {
     const compare = expected.map((record) => ({
@@ -95,7 +105,11 @@ export class EtcdRecords {
     };
   }
 
-  async #range(body: { readonly key: string }): Promise<Snapshot> {
+  async #range(body: {
+    readonly key: string;
+    readonly keys_only?: true;
+    readonly count_only?: true;
+  }): Promise<Snapshot> {
     const answer = RangeAnswer;
     const { header, kvs } = await this.gateway.call({ path: '/v3/kv/range', body, answer, isRepeatable: true });
     return { revision: header.revision, records: kvs.map((found) => this.decode(found)) };

@@ -3,9 +3,11 @@
  * stream ends (etcd restarted, its leader was lost, the revision was compacted), this starts over by reading
  * everything, so it does not matter why the stream ended.
  *
- * A stream may also die silently, with its connection open. So all records are read again every few seconds, from any
- * member that answers. A reading covers all changes up to its revision, so older ones from the stream are ignored. If a
- * reading finds changes that the stream did not tell, the stream is replaced.
+ * A stream may also die silently, with its connection open. So the watch checks it every few seconds, at any member
+ * that answers. Every node does this, and the records grow with the cluster, so a check reads as little as it can:
+ * etcd's revision; if that is news, the records' revisions; if those are news, their values. A reading covers all
+ * changes up to its revision, so older ones from the stream are ignored. If a reading finds changes that the stream did
+ * not tell, the stream is replaced.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
@@ -14,7 +16,7 @@ import { EtcdError, type EtcdStream } from './etcd-gateway.js';
 import { type EtcdRecords, KeyValue } from './etcd-records.js';
 import { KnownRecords, type RegistryListener } from './known.js';
 
-/** How often all records are read again, to notice a dead stream. */
+/** How often the stream is checked. */
 const READ_AGAIN_MS = 2_000;
 /** The pause between attempts grows from the first to the second while streams last less than the third. */
 const PAUSE_MS_MIN = 50;
@@ -32,6 +34,8 @@ export class EtcdWatch {
   readonly #known: KnownRecords;
   /** The revision of the store at the last reading. */
   #revision = 0;
+  /** The listener has all changes up to this revision, from a reading, the stream or a check. */
+  #toldRevision = 0;
   #isReading = false;
   /** Events that came during the present reading, which lasts some seconds at most. */
   #early: Event[] = [];
@@ -75,6 +79,7 @@ export class EtcdWatch {
     try {
       const { revision, records } = await this.records.list(this.prefix);
       this.#revision = revision;
+      this.#toldRevision = revision;
       return this.#known.takeAll(records);
     } finally {
       this.#isReading = false;
@@ -106,17 +111,33 @@ export class EtcdWatch {
     if (this.#isReading) this.#early.push(event);
     if (this.#isReading || event.kv.mod_revision <= this.#revision) return;
     const { key, revision, value } = this.records.decode(event.kv);
+    this.#toldRevision = Math.max(this.#toldRevision, revision);
     this.#known.take(event.type === 'DELETE' ? { key, revision: 0, value: undefined } : { key, revision, value });
   }
 
   async #hasMissed(): Promise<boolean> {
     try {
-      return await this.#readAll();
+      return !(await this.#isFollowing()) && (await this.#readAll());
     } catch (error) {
       // No member answers. The stream may be fine, and the next reading will tell.
       if (error instanceof EtcdError) return false;
       throw error;
     }
+  }
+
+  /** Whether the stream has told everything, or is still telling. */
+  async #isFollowing(): Promise<boolean> {
+    const told = this.#toldRevision;
+    const current = await this.records.revision(this.prefix);
+    // A lower revision belongs to an etcd that was replaced.
+    if (current < told) return false;
+    if (current === told || this.#toldRevision > told) return true;
+    // Other programs may use the same etcd.
+    const { revision, records } = await this.records.listKeys(this.prefix);
+    if (this.#toldRevision > told) return true;
+    if (!this.#known.hasExactly(records)) return false;
+    this.#toldRevision = revision;
+    return true;
   }
 
   /** Ends early when the watch is closed. */

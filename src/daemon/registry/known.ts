@@ -28,6 +28,12 @@ export class KnownRecords {
     return all.map((record) => this.take(record)).includes(true);
   }
 
+  /** Whether exactly these records were reported, with these revisions. Their values are not compared. */
+  hasExactly(records: readonly Pick<RegistryRecord, 'key' | 'revision'>[]): boolean {
+    const isTold = ({ key, revision }: (typeof records)[number]) => this.#told.get(key)?.revision === revision;
+    return records.length === this.#told.size && records.every(isTold);
+  }
+
   /** Takes one record, without a value if it is gone. Returns whether it changed. */
   take(record: RegistryRecord): boolean {
     const known = this.#told.get(record.key);
