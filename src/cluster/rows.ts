@@ -17,7 +17,8 @@ export function leadersIn({ rows, roles }: EpochRows): Uint16Array {
 
 /** Number of slots that a node leads. While the list of members changes, the old list counts. */
 export function countLed(view: TopologyView, number: number): number {
-  const made = epochRows(view);
+  const { nextTable, ...present } = view;
+  const made = epochRows(present);
   const slots = slotsPerRow(made);
   return leadersIn(made).reduce((count, leader, row) => count + (leader === number ? (slots[row] as number) : 0), 0);
 }

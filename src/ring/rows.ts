@@ -72,8 +72,8 @@ export interface RowsSource {
 }
 
 /**
- * Most slots share their row with others: with five members there are some hundred different rows, and each is worked
- * out once. That matters because every node does this when an epoch begins, while requests wait for its processors.
+ * Most slots share their row with others: 30 members with two copies have 870 different rows, and each is worked out
+ * once. That matters because every node does this when an epoch begins, while requests wait for its processors.
  */
 export interface EpochRows {
   /** For each slot, which of the rows it has. */
@@ -82,33 +82,35 @@ export interface EpochRows {
   readonly rows: Uint16Array;
   /** RowRole and RowMark of each entry of `rows`. */
   readonly roles: Uint8Array;
-  /** The table behind the rows: TABLE_RANKS numbers a row. The first RF hold its slots when nobody is away. */
+  /** The table behind the rows: TABLE_RANKS numbers a row. Only the first RF apply to all of its slots. */
   readonly table: Uint16Array;
 }
 
 /** @param slot the only slot whose row is wanted; all slots by default */
 export function epochRows(source: RowsSource, slot?: number): EpochRows {
   const tables = [source.table, ...(source.nextTable === undefined ? [] : [source.nextTable])].map(readTable);
+  const struck = struckRoles(source.members);
+  // A row reaches one rank beyond the copies for each member that is struck out.
+  const ranks = Math.min(TABLE_RANKS, source.rf + source.members.filter(({ number }) => struck[number] !== 0).length);
   const { rowOf, examples } =
-    slot === undefined ? differentRows(tables) : { rowOf: Uint16Array.of(0), examples: [slot] };
+    slot === undefined ? differentRows(tables, ranks) : { rowOf: Uint16Array.of(0), examples: [slot] };
   const [table = new Uint16Array(), next] = tables.map((one) => picked(one, examples));
   const size = examples.length * ROW_MAX;
   const made = { rowOf, rows: new Uint16Array(size), roles: new Uint8Array(size), table };
-  const struck = struckRoles(source.members);
   writeRows(made, source.rf, struck);
   if (next !== undefined) addNextRows(made, next, { ...source, struck });
   return made;
 }
 
-/** Slots with the same entries in all tables have the same row. Returns each slot's row, and for each row one slot. */
-function differentRows(tables: readonly Uint16Array[]): { readonly rowOf: Uint16Array; readonly examples: number[] } {
+/** Slots whose first `ranks` entries agree in all tables share a row. Returns each slot's row, and a slot of each row. */
+function differentRows(tables: readonly Uint16Array[], ranks: number): { rowOf: Uint16Array; examples: number[] } {
   // A table as text has one character an entry, so a slot's entries are a short text, which a map finds quickly.
   const [text = '', next = ''] = tables.map(({ buffer }) => Buffer.from(buffer).toString('utf16le'));
   const rowOf = new Uint16Array(text.length / TABLE_RANKS);
   const known = new Map<string, number>();
   const examples: number[] = [];
   for (let slot = 0, at = 0; slot < rowOf.length; slot++, at += TABLE_RANKS) {
-    const entries = text.slice(at, at + TABLE_RANKS) + next.slice(at, at + TABLE_RANKS);
+    const entries = text.slice(at, at + ranks) + next.slice(at, at + ranks);
     let row = known.get(entries);
     if (row === undefined) {
       row = examples.push(slot) - 1;

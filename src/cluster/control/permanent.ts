@@ -30,6 +30,7 @@ type Other = ConfigRecord | RebalanceRecord | MemberRecord;
 
 export class PermanentRecords {
   readonly #others = new Map<RecordKey, Revised<Other>>();
+  readonly #members = new Map<string, MemberRecord>();
 
   constructor(
     public topology: Revised<TopologyRecord>,
@@ -42,7 +43,7 @@ export class PermanentRecords {
 
   /** By name. */
   get memberRecords(): ReadonlyMap<string, MemberRecord> {
-    return new Map([...this.#others.values()].flatMap(({ value }) => ('name' in value ? [[value.name, value]] : [])));
+    return this.#members;
   }
 
   get keys(): readonly RecordKey[] {
@@ -67,6 +68,7 @@ export class PermanentRecords {
     const known = this.#others.get(key)?.value;
     if (known !== undefined && isOlder(value, known)) return true;
     this.#others.set(key, { revision, value });
+    if ('name' in value) this.#members.set(value.name, value);
     return false;
   }
 

@@ -58,6 +58,8 @@ interface Beat {
 export class Heartbeats {
   readonly #beats = new Map<number, Beat>();
   readonly #silent = new Set<number>();
+  /** The slots' states at the last heartbeat. All peers ask, and the states seldom change in between. */
+  #sets: SlotSets | undefined;
   /** Some peer is late with a heartbeat or an answer. */
   isAnyLate = false;
 
@@ -122,10 +124,11 @@ export class Heartbeats {
     if (isOfThisEpoch && beat.hasAllBefore) this.env.native.noteProven(frame.nodeNumber, beat.epoch);
     if (this.incarnationOf(frame.nodeNumber) === undefined) this.clocks.heard(frame.nodeNumber, beat.clocks);
     this.news.onEpoch(beat.epoch, frame.nodeNumber);
+    this.#sets = SlotSets.read(this.env.native, this.#sets);
     return heartbeatAnswer(frame.requestId, {
       epoch: this.env.arena.epoch(),
       incarnation: this.env.self.incarnation,
-      isLacking: !isNoSlot(SlotSets.read(this.env.native).lacking),
+      isLacking: !isNoSlot(this.#sets.lacking),
       clocks: this.clocks.read(),
     });
   }

@@ -1,5 +1,5 @@
 /** An epoch as a worker's core sees it: which node leads each slot, and which others are in its row, in which role. */
-import { type EpochRows, epochRows, ROW_MAX, RowMark, RowRole, roleOf, TABLE_RANKS } from '../../ring/index.js';
+import { epochRows, ROW_MAX, RowMark, RowRole, roleOf, TABLE_RANKS } from '../../ring/index.js';
 import type { Installation, SlotBits } from '../../store/index.js';
 import type { TopologyView } from '../records.js';
 import { changesIn, installationOf, leadersIn } from '../rows.js';
@@ -16,10 +16,12 @@ export class Layout {
   readonly #leaders: Uint16Array;
   /** The slots that change, by the number of the node that leads them after the change. */
   readonly goalSlots: ReadonlyMap<number, SlotBits>;
+  /** Slots that get another leader or other copies. */
+  readonly changing: SlotBits;
   /** Slots that keep their leader and change other copies. Empty if the change is cancelled: the copies stay then. */
   readonly settling: SlotBits;
-  /** Sets of rows, in the form of sets of slots: those in which a node has a role, by node number and role. */
-  #rowsByRole: ReadonlyMap<number, readonly SlotBits[]> | undefined;
+  /** The slots in whose rows a node has a role, by node number and role. */
+  #slotsByRole: ReadonlyMap<number, readonly SlotBits[]> | undefined;
   /** Results of slotsOf(), because every tick asks. */
   readonly #slotsOf = new Map<string, SlotBits>();
 
@@ -30,8 +32,8 @@ export class Layout {
     this.#leaders = leadersIn(made);
     this.installation = installationOf(view, false, made);
     const changes = view.next && changesIn(made, view.isCancelled === true);
-    const goals = new Set(changes?.goals.filter((number) => number !== 0));
-    this.goalSlots = new Map([...goals].map((goal) => [goal, this.#slotsWhere((row) => changes?.goals[row] === goal)]));
+    this.goalSlots = changes ? slotsByGoal(made.rowOf, changes.goals) : new Map();
+    this.changing = [...this.goalSlots.values()].reduce(eitherBits, noSlots(this.slots));
     this.settling = changes ? this.#slotsWhere((row) => changes.settling[row] === 1) : noSlots(this.slots);
   }
 
@@ -44,19 +46,14 @@ export class Layout {
     return Math.floor(this.view.rf / 2) + 1;
   }
 
-  /** Slots that get another leader or other copies. */
-  get changing(): SlotBits {
-    return [...this.goalSlots.values()].reduce(eitherBits, noSlots(this.slots));
-  }
-
   /** Slots in whose rows a node has one of these roles. Nobody changes the sets it returns. */
   slotsOf(number: number, ...roles: readonly RowRole[]): SlotBits {
     const question = `${number} ${roles}`;
     const known = this.#slotsOf.get(question);
     if (known !== undefined) return known;
-    this.#rowsByRole ??= rowsByRole(this.installation);
-    const rows = roles.flatMap((role) => this.#rowsByRole?.get(number)?.[role] ?? []);
-    const slots = slotsWithRow(this.installation.rowOf, rows.reduce(eitherBits, noSlots(this.slots)));
+    this.#slotsByRole ??= slotsByRole(this.installation);
+    const sets = roles.flatMap((role) => this.#slotsByRole?.get(number)?.[role] ?? []);
+    const slots = sets.reduce(eitherBits, noSlots(this.slots));
     this.#slotsOf.set(question, slots);
     return slots;
   }
@@ -127,18 +124,30 @@ export class Layout {
   }
 }
 
-/** The rows in which a node has a role, by node number and role. */
-function rowsByRole({ rows, roles }: Pick<EpochRows, 'rows' | 'roles'>): ReadonlyMap<number, readonly SlotBits[]> {
-  const count = rows.length / ROW_MAX;
+/** The slots that change, by their goal. One pass, however many nodes there are. `goals` has the goal of each row. */
+function slotsByGoal(rowOf: Uint16Array, goals: Uint16Array): ReadonlyMap<number, SlotBits> {
+  const byGoal = new Map<number, SlotBits>();
+  for (let slot = 0; slot < rowOf.length; slot++) {
+    const goal = goals[rowOf[slot] as number] as number;
+    if (goal === 0) continue;
+    if (!byGoal.has(goal)) byGoal.set(goal, noSlots(rowOf.length));
+    addSlot(byGoal.get(goal) as SlotBits, slot);
+  }
+  return byGoal;
+}
+
+/** The slots in whose rows a node has a role, by node number and role. One pass, however many nodes there are. */
+function slotsByRole({ rowOf, rows, roles }: Installation): ReadonlyMap<number, readonly SlotBits[]> {
   const byNumber = new Map<number, readonly SlotBits[]>();
-  for (let row = 0; row < count; row++) {
-    for (let at = row * ROW_MAX; at < (row + 1) * ROW_MAX && rows[at] !== 0; at++) {
+  for (let slot = 0; slot < rowOf.length; slot++) {
+    const first = (rowOf[slot] as number) * ROW_MAX;
+    for (let at = first; at < first + ROW_MAX && rows[at] !== 0; at++) {
       let byRole = byNumber.get(rows[at] as number);
       if (byRole === undefined) {
-        byRole = ANY_ROLE.map(() => noSlots(count));
+        byRole = ANY_ROLE.map(() => noSlots(rowOf.length));
         byNumber.set(rows[at] as number, byRole);
       }
-      addSlot(byRole[roleOf(roles[at] as number)] as SlotBits, row);
+      addSlot(byRole[roleOf(roles[at] as number)] as SlotBits, slot);
     }
   }
   return byNumber;

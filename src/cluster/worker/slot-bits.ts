@@ -50,27 +50,44 @@ export function* slotsOf(bits: SlotBits): Generator<number> {
 export const isNoSlot = (bits: SlotBits): boolean => Buffer.compare(bits, ZEROS) <= 0;
 
 export function countSlots(bits: SlotBits): number {
+  if (isNoSlot(bits)) return 0;
   let count = 0;
-  for (let byte of bits) for (; byte !== 0; byte &= byte - 1) count++;
+  for (let at = 0; at < bits.length; at++) for (let byte = bits[at] as number; byte !== 0; byte &= byte - 1) count++;
   return count;
 }
 
+// HOT: a steward combines sets several times a tick for each peer, and most sets are empty. So these three may return
+// an operand instead of a new set, and callers must not change what they get.
+
 export function bothBits(a: SlotBits, b: SlotBits): SlotBits {
-  const both = new Uint8Array(a.length);
-  for (let at = 0; at < a.length; at++) both[at] = (a[at] as number) & (b[at] ?? 0);
-  return both;
+  if (isNoSlot(a)) return a;
+  if (a.length === b.length && isNoSlot(b)) return b;
+  const [both, left, right] = wordsOf(a, b);
+  for (let at = 0; at < both.length; at++) both[at] = (left[at] as number) & (right[at] ?? 0);
+  return new Uint8Array(both.buffer);
 }
 
 export function eitherBits(a: SlotBits, b: SlotBits): SlotBits {
-  const either = new Uint8Array(a.length);
-  for (let at = 0; at < a.length; at++) either[at] = (a[at] as number) | (b[at] ?? 0);
-  return either;
+  if (isNoSlot(b)) return a;
+  const [either, left, right] = wordsOf(a, b);
+  for (let at = 0; at < either.length; at++) either[at] = (left[at] as number) | (right[at] ?? 0);
+  return new Uint8Array(either.buffer);
 }
 
 export function withoutBits(a: SlotBits, b: SlotBits): SlotBits {
-  const left = new Uint8Array(a.length);
-  for (let at = 0; at < a.length; at++) left[at] = (a[at] as number) & ~(b[at] ?? 0);
-  return left;
+  if (isNoSlot(a) || isNoSlot(b)) return a;
+  const [rest, left, right] = wordsOf(a, b);
+  for (let at = 0; at < rest.length; at++) rest[at] = (left[at] as number) & ~(right[at] ?? 0);
+  return new Uint8Array(rest.buffer);
+}
+
+type Words = Int32Array | Uint8Array;
+
+/** An empty set as long as `a`, and both operands: in words of four bytes if their addresses and lengths allow it. */
+function wordsOf(a: SlotBits, b: SlotBits): readonly [result: Words, a: Words, b: Words] {
+  if (((a.byteOffset | a.length | b.byteOffset | b.length) & 3) !== 0) return [new Uint8Array(a.length), a, b];
+  const view = (bits: SlotBits): Words => new Int32Array(bits.buffer, bits.byteOffset, bits.length / 4);
+  return [new Int32Array(a.length / 4), view(a), view(b)];
 }
 
 /** Bit i: the segment's i-th slot. */

@@ -10,6 +10,7 @@ const FLAGS = Object.keys(SlotFlag).length;
 export class SlotSets {
   readonly #views: SlotBits[] = [];
   readonly #ledWith: SlotBits[] = [];
+  #lacking: SlotBits | undefined;
 
   /** @param all as NativeWorker.slotSets() gives them */
   private constructor(private readonly all: Uint8Array) {}
@@ -31,8 +32,11 @@ export class SlotSets {
 
   /** Slots of which this node's copy was not declared in sync, or is detached. */
   get lacking(): SlotBits {
-    const detached = bothBits(this.inState(SlotState.REPLICA), this.flagged(SlotFlag.DETACHED));
-    return eitherBits(this.inState(SlotState.JOINING), detached);
+    this.#lacking ??= eitherBits(
+      this.inState(SlotState.JOINING),
+      bothBits(this.inState(SlotState.REPLICA), this.flagged(SlotFlag.DETACHED)),
+    );
+    return this.#lacking;
   }
 
   /** @param flag one bit of SlotFlag */

@@ -14,11 +14,14 @@ import {
 } from '../../../src/cluster/worker/slot-bits.js';
 import { forAll } from '../../support/for-all.js';
 
-const SLOTS = 48;
+const SLOTS = 64;
 const some = fc.uniqueArray(fc.nat({ max: SLOTS - 1 }));
 
-function bitsOf(numbers: readonly number[]): Uint8Array {
-  const bits = noSlots(SLOTS);
+/** Sets that come from the wire begin at any address. */
+const offset = fc.constantFrom(0, 0, 1, 4);
+
+function bitsOf(numbers: readonly number[], byteOffset: number): Uint8Array {
+  const bits = noSlots(SLOTS + 8 * byteOffset).subarray(byteOffset);
   for (const number of numbers) addSlot(bits, number);
   return bits;
 }
@@ -26,8 +29,8 @@ function bitsOf(numbers: readonly number[]): Uint8Array {
 const sorted = (numbers: readonly number[]): number[] => [...numbers].sort((a, b) => a - b);
 
 it('sets of slots behave like sets of numbers', () => {
-  forAll(some, some, fc.nat({ max: SLOTS }), (left, right, end) => {
-    const [a, b] = [bitsOf(left), bitsOf(right)];
+  forAll(some, some, fc.nat({ max: SLOTS }), fc.tuple(offset, offset), (left, right, end, offsets) => {
+    const [a, b] = [bitsOf(left, offsets[0]), bitsOf(right, offsets[1])];
     expect([...slotsOf(a)]).toEqual(sorted(left));
     expect([countSlots(a), isNoSlot(a)]).toEqual([left.length, left.length === 0]);
     expect([...slotsOf(bothBits(a, b))]).toEqual(sorted(left.filter((slot) => right.includes(slot))));
