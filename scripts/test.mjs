@@ -37,6 +37,7 @@ async function testAll() {
   installNodes();
   installKubernetes();
   if ((await run(['scripts/build.mjs'])).status !== 0) return FAILED_WHOLE;
+  if ((await run(['scripts/releases.mjs'])).status !== 0) return FAILED_WHOLE;
 
   const [[native, seeds], typescript] = await Promise.all([testInBackground(), testTypeScript()]);
   const [nativeText, seedsText, typescriptText] = [native, seeds, typescript].map(describe);

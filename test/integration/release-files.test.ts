@@ -1,0 +1,144 @@
+/** Today's nodes open everything that a release has stored: arenas, registries, users and configuration. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import type { Henge } from '../../src/client/index.js';
+import { henge } from '../support/command.js';
+import { scratch } from '../support/daemon.js';
+import { type Build, RELEASES, TODAY } from '../support/releases/builds.js';
+import { MixedCluster, REGISTRY_KINDS } from '../support/releases/mixed-cluster.js';
+import { expectNone, inBatches, noise, Stock } from '../support/releases/stock.js';
+
+const SLOW = { timeout: 180_000 };
+
+/** Every key of the configuration, with a value other than its default. */
+const CONFIG = `
+name: node-1
+listen: 0.0.0.0:7001
+advertise: 127.0.0.2:7002
+unix: /run/henge/a.sock
+http: 0.0.0.0:7003
+advertiseHttp: 127.0.0.2:7004
+registry: etcd:http://127.0.0.1:2379
+memory: 128mb
+maxValue: 4mb
+workers: 3
+zone: west
+weight: 1.5
+rf: 3
+onPartition: fence
+leaseTtl: 5s
+grace: 2m
+rejoinWindow: 1h
+rebalanceRate: 10mb
+drainOnStop: true
+farewell: 500ms
+arena: /var/lib/henge/arena
+secretFile: /etc/henge/secret
+users: /etc/henge/users.json
+tlsCert: /etc/henge/node.pem
+tlsKey: /etc/henge/node.key
+tlsCa: /etc/henge/ca.pem
+tlsClientAuth: yes
+maxConnections: 500
+idleTimeout: 0
+io: epoll
+logLevel: warn
+insecure: true
+`;
+
+async function keysOf(client: Henge): Promise<string[]> {
+  const keys = new Set<string>();
+  for await (const key of client.scan()) keys.add(String(key));
+  return [...keys];
+}
+
+describe.for(RELEASES)('what $name stored', (release) => {
+  test('its arena opens whole, without a replica to help, and goes on working', SLOW, async () => {
+    await using cluster = await MixedCluster.start(release, 'a', { config: { rf: 1, workers: 2 } });
+    await using before = await cluster.connect(release);
+    const stock = await Stock.write(before);
+    await stock.change(before, 0);
+    const { items } = await before.stats('a');
+    await cluster.stopNode('a');
+
+    expect(await cluster.startNode(TODAY, 'a')).toBe('warm');
+    await cluster.settles();
+    await using client = await cluster.connect(TODAY);
+    await stock.expectWhole(client);
+    expect(await client.stats('a')).toMatchObject({ items });
+
+    await stock.change(client, 1);
+    const more = await Stock.write(client, 'more');
+    await cluster.stopNode('a');
+    expect(await cluster.startNode(TODAY, 'a')).toBe('warm');
+    await cluster.settles();
+    for (const each of [stock, more]) await each.expectWhole(client);
+  });
+
+  test('a full arena keeps all its items', SLOW, async () => {
+    await using cluster = await MixedCluster.start(release, 'a', {
+      config: { rf: 1, memory: '16mb', maxValue: '64kb' },
+    });
+    await using before = await cluster.connect(release);
+    const written = Array.from({ length: 100_000 }, (_, index) => (index % 4 === 0 ? `{tag}${index}` : `${index}`));
+    await inBatches(written, (key) => before.set(key, noise(key, 200)));
+    await cluster.stopNode('a');
+    // The release evicts in the background, so its items are listed after a restart.
+    await cluster.startNode(release, 'a');
+    await cluster.settles();
+    const kept = await keysOf(before);
+    expect(kept.length).toBeGreaterThan(written.length / 4);
+    expect(kept.length).toBeLessThan(written.length);
+    await cluster.stopNode('a');
+
+    expect(await cluster.startNode(TODAY, 'a')).toBe('warm');
+    await cluster.settles();
+    await using client = await cluster.connect(TODAY);
+    const values = await inBatches(kept, (key) => client.get<Buffer>(key));
+    expectNone(kept.filter((key, at) => !values[at]?.equals(noise(key, 200))));
+    await inBatches(written.slice(0, 20_000), (key) => client.set(`new:${key}`, noise(key, 200)));
+  });
+
+  test.for(REGISTRY_KINDS)(
+    'a stopped cluster starts with its registry (%s), users and tombstones',
+    SLOW,
+    async (registry) => {
+      await using cluster = await MixedCluster.start(release, 'ab', { registry });
+      await cluster.addUser(release, 'reader', '--role', 'read', '--prefix', 'stock');
+      await using before = await cluster.connect(release);
+      const stock = await Stock.write(before);
+      expect(await cluster.command(release, 'rebalance', 'rate', '77mb')).toMatchObject({ status: 0 });
+      const { epoch, members, table } = await before.topology();
+      // Node b misses these changes, so it must learn of the deletions from the arena of a.
+      await cluster.stopNode('b');
+      await stock.change(before, 0);
+      await cluster.stopNode('a');
+
+      expect(await cluster.startNode(TODAY, 'a')).toBe('warm');
+      expect(await cluster.startNode(TODAY, 'b')).toBe('warm');
+      await cluster.settles();
+      await using reader = await cluster.connect(TODAY, { user: 'reader' });
+      const topology = await reader.topology();
+      expect(topology).toMatchObject({ members, table, rebalance: { bytesPerSecond: 77 * 2 ** 20 } });
+      expect(topology.epoch).toBeGreaterThan(epoch);
+      await stock.expectWhole(reader);
+      await expect(reader.set('stock:1', 1)).rejects.toMatchObject({ code: 'REFUSED' });
+      await expect(reader.get('other')).rejects.toMatchObject({ code: 'REFUSED' });
+    },
+  );
+
+  test('its configuration file means the same', async () => {
+    using folder = scratch();
+    const file = join(folder.path, 'henge.yaml');
+    const settingsOf = async ({ main }: Build) => {
+      const printed = await henge(['serve', `--config=${file}`, '--print-config'], {}, '', main);
+      expect(printed).toMatchObject({ status: 0, stderr: '' });
+      return printed.stdout.split('\n').map((line) => line.replace(/ +#/, ' #'));
+    };
+    writeFileSync(file, CONFIG);
+    const released = await settingsOf(release);
+    expect(released.filter((line) => line.endsWith('# default'))).toEqual([]);
+    expect(await settingsOf(TODAY)).toEqual(expect.arrayContaining(released));
+  });
+});

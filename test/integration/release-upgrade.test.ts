@@ -1,0 +1,77 @@
+/** Nodes of a release and today's nodes work in one cluster. */
+import { describe, expect, test } from 'vitest';
+import { RELEASES, TODAY } from '../support/releases/builds.js';
+import { MixedCluster, REGISTRY_KINDS } from '../support/releases/mixed-cluster.js';
+import { Stock } from '../support/releases/stock.js';
+import { SteadyLoad } from '../support/steady-load.js';
+
+const SLOW = { timeout: 240_000 };
+const KEYS = 200;
+
+const keysOf = (prefix: string) => Array.from({ length: KEYS }, (_, index) => `${prefix}:${index}`);
+
+/** Repeats `check` while `work` runs. Rejects if either fails. */
+async function meanwhile(check: () => Promise<void>, work: () => Promise<void>): Promise<void> {
+  let isDone = false;
+  const checking = async () => {
+    while (!isDone) await check();
+  };
+  const working = work().finally(() => {
+    isDone = true;
+  });
+  for (const outcome of await Promise.allSettled([working, checking()])) {
+    if (outcome.status === 'rejected') throw outcome.reason;
+  }
+}
+
+describe.for(RELEASES)('a cluster of $name', (release) => {
+  test.for(REGISTRY_KINDS)('upgrades node by node under load, and no call fails (%s)', SLOW, async (registry) => {
+    await using cluster = await MixedCluster.start(release, 'abc', { registry });
+    await using oldClient = await cluster.connect(release);
+    await using newClient = await cluster.connect(TODAY);
+    const stock = await Stock.write(oldClient);
+    const loads = [new SteadyLoad(oldClient, keysOf('old'), 'quorum'), new SteadyLoad(newClient, keysOf('new'), 'one')];
+    const read = async () => {
+      for (const client of [oldClient, newClient]) await stock.expectSample(client);
+    };
+
+    try {
+      for (const [round, name] of [...'abc'].entries()) {
+        await meanwhile(read, () => cluster.stopNode(name));
+        await stock.change(oldClient, round);
+        await meanwhile(read, async () => {
+          expect(await cluster.startNode(TODAY, name)).toBe('warm');
+          await cluster.settles();
+          await Promise.all(loads.map((load) => load.goesOn(KEYS)));
+        });
+      }
+    } finally {
+      await Promise.all(loads.map((load) => load.stop()));
+    }
+
+    for (const load of loads) {
+      expect([load.failures, load.lastFailure]).toEqual([0, undefined]);
+      expect(await load.lost()).toEqual([]);
+    }
+    await stock.expectWhole(oldClient);
+  });
+
+  test("takes over from today's node, with its registry and users, and hands back", SLOW, async () => {
+    await using cluster = await MixedCluster.start(TODAY, 'a', { config: { rf: 1 } });
+    await using client = await cluster.connect(TODAY);
+    const stock = await Stock.write(client);
+    await stock.change(client, 0);
+
+    for (const [build, joining, leaving] of [
+      [release, 'b', 'a'],
+      [TODAY, 'c', 'b'],
+    ] as const) {
+      await cluster.startNode(build, joining);
+      await cluster.settles();
+      expect(await cluster.command(build, 'drain', leaving)).toMatchObject({ status: 0 });
+      expect(await cluster.node(leaving).hasEnded()).toBe(0);
+      await cluster.settles();
+      await stock.expectWhole(client);
+    }
+  });
+});

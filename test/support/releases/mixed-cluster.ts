@@ -1,0 +1,136 @@
+/**
+ * A cluster whose nodes may each run another build, and change it at a restart. It is set up as an operator would: a
+ * configuration file, an arena file for each node, and users. Only the builds themselves write its registry and its
+ * users file, so these have the format of the build that wrote them.
+ */
+import { randomUUID } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, vi } from 'vitest';
+import { Etcd } from '../../../bench/targets/etcd.js';
+import { Node } from '../../../bench/targets/node.js';
+import { freePort } from '../../../bench/targets/process.js';
+import type { ConnectOptions, Henge } from '../../../src/client/index.js';
+import { type Finished, henge } from '../command.js';
+import { scratch } from '../daemon.js';
+import { isEtcdInstalled } from '../etcd.js';
+import { type Build, TODAY } from './builds.js';
+
+export type RegistryKind = 'folder' | 'etcd';
+export const REGISTRY_KINDS: readonly RegistryKind[] = isEtcdInstalled ? ['folder', 'etcd'] : ['folder'];
+
+/** Long enough for a busy machine. A call that misses it was not served. */
+const DEADLINE_MS = 10_000;
+const SETTLING = { timeout: 60_000, interval: 50 };
+const ADMIN = 'admin';
+
+export interface MixedOptions {
+  readonly registry?: RegistryKind;
+  /** Keys of the configuration file. */
+  readonly config?: Readonly<Record<string, string | number>>;
+}
+
+export class MixedCluster implements AsyncDisposable {
+  readonly #folder = scratch();
+  readonly #nodes = new Map<string, Node>();
+  readonly #passwords = new Map<string, string>();
+  readonly registry: string;
+
+  private constructor(
+    private readonly etcd: Etcd | undefined,
+    config: MixedOptions['config'],
+  ) {
+    this.registry = etcd === undefined ? `dir:${this.path('registry')}` : `etcd:${etcd.url}`;
+    writeFileSync(this.path('secret'), randomUUID(), { mode: 0o600 });
+    const files = { registry: this.registry, secretFile: this.path('secret'), users: this.path('users.json') };
+    writeFileSync(this.path('henge.json'), JSON.stringify({ memory: '64mb', workers: 1, ...files, ...config }));
+  }
+
+  /** Starts a node of `build` for each letter of `names`, and waits until all are members. */
+  static async start(build: Build, names: string, { registry, config }: MixedOptions = {}): Promise<MixedCluster> {
+    const cluster = new MixedCluster(registry === 'etcd' ? await Etcd.start() : undefined, config);
+    try {
+      await cluster.addUser(build, ADMIN, '--role', 'read', 'write', 'admin');
+      const [founder = '', ...others] = names;
+      await cluster.startNode(build, founder);
+      await Promise.all(others.map((name) => cluster.startNode(build, name)));
+      await cluster.settles();
+      return cluster;
+    } catch (error) {
+      await cluster[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  path(name: string): string {
+    return join(this.#folder.path, name);
+  }
+
+  node(name: string): Node {
+    const node = this.#nodes.get(name);
+    if (node === undefined) throw new RangeError(`there is no node ${name}`);
+    return node;
+  }
+
+  get #running(): readonly Node[] {
+    return [...this.#nodes.values()].filter(({ isRunning }) => isRunning);
+  }
+
+  /** `words` are further arguments of `henge user add`. */
+  async addUser({ main }: Build, name: string, ...words: readonly string[]): Promise<void> {
+    const added = await henge(['user', 'add', name, `--file=${this.path('users.json')}`, ...words], {}, '', main);
+    expect(added).toMatchObject({ status: 0 });
+    this.#passwords.set(name, added.stdout.trim());
+  }
+
+  /** Starts a new node, or a stopped one again. Resolves to the origin of its arena: `new` or `warm`. */
+  async startNode({ main }: Build, name: string): Promise<unknown> {
+    if (!this.#nodes.has(name)) {
+      const [address, http] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+      const words = [`--config=${this.path('henge.json')}`, `--arena=${this.path(`${name}.arena`)}`];
+      this.#nodes.set(name, new Node({ name, address, http, words }));
+    }
+    await this.node(name).start(main);
+    return this.node(name).log.findLast(({ event }) => event === 'arena')?.origin;
+  }
+
+  async stopNode(name: string): Promise<void> {
+    expect(await this.node(name).stop()).toBe(0);
+  }
+
+  /** Resolves when the running nodes are the members, all are `in`, and no data moves. */
+  async settles(): Promise<void> {
+    await using client = await this.connect(TODAY);
+    const names = this.#running.map(({ name }) => name).sort();
+    await vi.waitFor(async () => {
+      const { epoch, members, next } = await client.topology();
+      expect(members.map(({ name, state }) => `${name} ${state}`)).toEqual(names.map((name) => `${name} in`));
+      expect(next).toBeUndefined();
+      for (const name of names) {
+        expect(await client.stats(name)).toMatchObject({ epoch, joiningSlots: 0, takingOverSlots: 0, reasons: [] });
+      }
+    }, SETTLING);
+  }
+
+  connect(build: Build, { user = ADMIN, ...options }: ConnectOptions = {}): Promise<Henge> {
+    const seeds = this.#running.map(({ address }) => address);
+    const deadlines = { deadlineMs: DEADLINE_MS, connectDeadlineMs: DEADLINE_MS };
+    return build.Henge.connect({ seeds, user, password: this.#passwords.get(user), ...deadlines, ...options });
+  }
+
+  /** Runs the `henge` command of a build against this cluster. */
+  command({ main }: Build, ...words: readonly string[]): Promise<Finished> {
+    const environment = {
+      HENGE_SEEDS: this.#running.map(({ address }) => address).join(),
+      HENGE_USER: ADMIN,
+      HENGE_PASSWORD: this.#passwords.get(ADMIN) ?? '',
+    };
+    return henge([...words, `--deadline=${DEADLINE_MS}ms`], environment, '', main);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#nodes.values()].map((node) => node.kill()));
+    await this.etcd?.[Symbol.asyncDispose]();
+    this.#folder[Symbol.dispose]();
+  }
+}
