@@ -221,6 +221,10 @@ napi_value takeNews(const Call& call, WorkerBox& box) {
   return makeRecord(call.env(), "ended, frames, ahead", news.ended, news.frames, news.ahead);
 }
 
+napi_value busyMs(const Call& call, WorkerBox& box) {
+  return makeValue(call.env(), box.loop() == nullptr ? 0.0 : static_cast<double>(box.loop()->busyNs()) / 1e6);
+}
+
 napi_value takeTraffic(const Call& call, WorkerBox& box) {
   constexpr size_t CLIENTS_MAX = 64;
   // Making the result takes longer than the I/O thread should wait.
@@ -262,6 +266,7 @@ std::vector<Method> connectionMethods() {
       {"waiting", locked<leader<&Leader::waiting>>},
       {"takeNews", locked<takeNews>},
       {"connections", locked<engine<&Engine::counts>>},
+      {"busyMs", locked<busyMs>},
       {"takeTraffic", unlocked<takeTraffic>},
   };
 }

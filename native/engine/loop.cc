@@ -124,6 +124,13 @@ std::string Loop::addressOf(int32_t connection) {
   return text;
 }
 
+uint64_t Loop::busyNs() const {
+  timespec used = {};
+  clock_gettime(processorClock_, &used);
+  const uint64_t waitedNs = engine_.worker().counters().durations[static_cast<size_t>(Timed::LOCK)].nanoseconds;
+  return static_cast<uint64_t>(used.tv_sec * 1'000'000'000 + used.tv_nsec) + waitedNs;
+}
+
 void Loop::wake() {
   if (isWoken_.exchange(true)) return;
   const uint64_t one = 1;
@@ -137,6 +144,8 @@ bool Loop::open(Io io) {
   if (sockets_ == nullptr) sockets_ = openEpollSockets(engine_, lock_);
   if (sockets_ == nullptr) return false;
   engine_.useOutlet(*sockets_);
+  pthread_getcpuclockid(pthread_self(), &processorClock_);
+  engine_.session().follower().useBusyClock([this] { return busyNs(); });
   if (certificates_ != nullptr) {
     encryption_ = std::make_unique<Encryption>(engine_, *sockets_, [this] { wake(); });
     sockets_->useInlet(*encryption_);

@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <ctime>
 #include <functional>
 #include <memory>
 #include <string>
@@ -51,6 +52,8 @@ class Loop {
   std::string addressOf(int32_t connection);
   // nullptr: the connection does not use TLS.
   const TlsStream* streamOf(int32_t connection) { return encryption_ ? encryption_->streamOf(connection) : nullptr; }
+  // For how long the thread has not been idle: its processor time, and its waits for the lock.
+  uint64_t busyNs() const;
   void wake();
 
  private:
@@ -85,6 +88,7 @@ class Loop {
   std::vector<int> listeners_;
   uint64_t nextTickMs_ = 0;  // a multiple of TICK_MS, so that ticks fire together with JavaScript's timers
   std::thread thread_;
+  clockid_t processorClock_ = CLOCK_THREAD_CPUTIME_ID;  // of the thread, for all threads to read
   std::atomic<bool> isWoken_{false};
   std::atomic<bool> isEnding_{false};
 

@@ -40,6 +40,11 @@ Follower::Ran Follower::replicate(const Request& request, const Operation& opera
 Follower::Ran Follower::items(const Request& request, std::string_view records, uint16_t sender, char** out) {
   const auto epoch = load<uint32_t>(request.extras.data());
   if (const Ran ran = await(epoch); ran != Ran::DONE) return ran;
+  if (records.empty()) {
+    acknowledge(out);
+    *out += encodeLoad(*out, request.id);
+    return Ran::DONE;
+  }
   Applied worst = Applied::APPLIED;
   Item item;
   while (!records.empty()) {
@@ -53,6 +58,13 @@ Follower::Ran Follower::items(const Request& request, std::string_view records, 
   *out += worst == Applied::APPLIED ? encodeStatus(*out, request.id, Status::OK)
                                     : encodeRefusal(*out, request.id, worst);
   return Ran::DONE;
+}
+
+// ITEMS without items is a probe, which asks for this worker's load.
+size_t Follower::encodeLoad(char* out, uint32_t id) const {
+  char counts[2 * sizeof(uint64_t)];
+  store(store(counts, busyNs_()), worker_.counters().requests);
+  return encodeRecords(out, id, Status::OK, {counts, sizeof counts});
 }
 
 Follower::Ran Follower::query(const Request& request, Operation* operation, uint16_t sender, char** out) {

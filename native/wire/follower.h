@@ -6,7 +6,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
+#include <utility>
 
 #include "../store/worker.h"
 #include "encoder.h"
@@ -19,6 +21,8 @@ class Follower {
   enum class Ran : uint8_t { DONE, BEHIND, BROKEN };
 
   explicit Follower(Worker& worker) : worker_(worker) {}
+  // `busyNs` tells for how long the thread that runs the frames has been busy. Senders of ITEMS set their pace by it.
+  void useBusyClock(std::function<uint64_t()> busyNs) { busyNs_ = std::move(busyNs); }
 
   // Each runs one frame of the node `sender`, which is not 0, and writes the answer, if there is one now, at *out.
   // BEHIND: the frame's epoch is not installed here. HOT: replicate() runs once for each write; no allocation.
@@ -37,8 +41,10 @@ class Follower {
  private:
   Ran await(uint32_t epoch);
   size_t encodeRefusal(char* out, uint32_t id, Applied applied) const;
+  size_t encodeLoad(char* out, uint32_t id) const;
 
   Worker& worker_;
+  std::function<uint64_t()> busyNs_ = [] { return uint64_t{0}; };
   uint32_t acknowledgedId_ = 0;  // id of the last applied write that was not answered yet; 0: none
   uint32_t epochAhead_ = 0;
   std::string newer_;

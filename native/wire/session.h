@@ -111,6 +111,7 @@ class Session {
   Leader& leader() { return leader_; }
   const Leader& leader() const { return leader_; }
   size_t requestBytesMax() const { return frameBytesMax_; }
+  Follower& follower() { return follower_; }
   Watchers& watchers() { return watchers_; }
   const Watchers& watchers() const { return watchers_; }
   std::vector<Busy> takeBusiest(size_t count) { return connections_.takeBusiest(count); }

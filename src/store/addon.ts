@@ -210,6 +210,8 @@ export interface NativeWorker {
   /** Undefined: there is no news, and takeAnswers() has nothing either. */
   takeNews(): WorkerNews | undefined;
   connections(): ConnectionCounts;
+  /** For how long the I/O thread has worked or waited for the lock. 0 without a thread, as in the simulator. */
+  busyMs(): number;
   takeTraffic(): WorkerTraffic;
 
   // The methods below take segment locks one after the other, which takes microseconds to some milliseconds.

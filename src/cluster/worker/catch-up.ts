@@ -208,12 +208,13 @@ export class CatchUp {
   #send(planned: Omit<Leg, 'stream'>): void {
     const { number, layout, slots, portions, isMove, isHotOnly } = planned;
     if (!isHotOnly) this.env.native.beginCatchUp(number, slots);
+    const link = this.peers.linkTo(number) as Link;
     const stream = new ItemStream(this.env, {
-      link: this.peers.linkTo(number) as Link,
+      link,
       epoch: layout.epoch,
       portions,
       isHotOnly,
-      ...(isMove && { pace: this.parts.pace }),
+      ...(isMove && { lane: this.parts.pace.laneOf(link) }),
       onEnd: (end) => this.#onEnd(leg, end),
     });
     const leg: Leg = { ...planned, stream };

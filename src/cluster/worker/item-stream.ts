@@ -3,32 +3,44 @@
  *
  * A walk, segment by segment, collects what was written at or after a given moment and packs it into batches of 32 to
  * 64 KiB, whatever the size of the segments. Some batches are under way at a time, so the link is busy and neither side
- * holds more than half a megabyte for it. Items are applied by version, so sending one twice does no harm.
+ * holds more than two megabytes for it. Items are applied by version, so sending one twice does no harm.
  *
  * The walk takes the lock that this worker's requests take. So it goes on for a millisecond, and then gives the
- * requests their turn. A stream with a pace (pace.ts) also rests between batches.
+ * requests their turn. A stream with a pace (pace.ts) rests between smaller batches while clients are served.
  */
 import { Status } from '../../protocol/index.js';
 import type { SlotBits } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
-import type { Pace } from './pace.js';
-import { type Answer, epochFrame } from './peer-frames.js';
+import { type Lane, WINDOW_BATCHES } from './pace.js';
+import { type Answer, epochFrame, readLoad } from './peer-frames.js';
 import { LINK_LOST, type Link } from './peers.js';
 import { segmentMask } from './slot-bits.js';
 
 const BATCH_BYTES = 64 * 1024;
-const WINDOW_BATCHES = 8;
+/** A request may have to wait for one batch on each side. So batches are smaller while clients are served. */
+const POLITE_BATCH_BYTES = 16 * 1024;
+const NO_RECORDS = Buffer.alloc(0);
 /** How long the walk goes on without a pause, and so how long a request may have to wait for it. */
 const GO_MS_MAX = 1;
 /** Steps of the walk without a pause. This limit is for the simulator, where time stands still during the walk. */
 const STEPS_MAX = 1_000;
 /** Longest rest, so that a changed limit takes effect by then. */
 const REST_MS_MAX = 1_000;
-/**
- * How often a batch is sent again after a BUSY answer. The receiver's lock is held, or its memory is short; a tenth of
- * a second later that may be over.
- */
+/** Rest after a BUSY answer. The receiver's lock is held, or its memory is short; that may be over by then. */
+const BUSY_REST_MS = 100;
+/** How often the walk goes back to the same place after a BUSY answer. */
 const BUSY_ANSWERS_MAX = 50;
+
+/** Where a walk stands: the segment, which portion of it, and the native cursor. */
+interface Position {
+  readonly segment: number;
+  readonly portion: number;
+  readonly cursor: number;
+}
+
+const START: Position = { segment: 0, portion: 0, cursor: 0 };
+const isBefore = (a: Position, b: Position): boolean =>
+  (a.segment - b.segment || a.portion - b.portion || a.cursor - b.cursor) < 0;
 
 /** Slots whose items are sent if they were written at `sinceMs` or later. */
 export interface Portion {
@@ -46,22 +58,20 @@ export interface StreamOptions {
   /** Send only the items that have hits. */
   readonly isHotOnly?: boolean;
   /** Missing: send as fast as possible. */
-  readonly pace?: Pace;
+  readonly lane?: Lane;
   readonly onEnd: (end: StreamEnd) => void;
 }
 
 export class ItemStream {
-  /** Where the walk stands: the segment, which portion of it, and the native cursor. */
-  #segment = 0;
-  #portion = 0;
-  #cursor = 0;
+  #at = START;
+  /** Where the collected items begin. */
+  #collectedFrom = START;
   #collected: Buffer[] = [];
   #collectedBytes = 0;
   #underWay = 0;
-  #busy: Buffer[] = [];
-  #busyAnswers = 0;
+  /** The latest place that the walk went back to, how often it did, and when it may go on. */
+  #busy = { from: START, answers: 0, untilMs: 0 };
   #isEnded = false;
-  #restsUntilMs = 0;
   /** A timer will call pump(). */
   #isTimerSet = false;
   bytes = 0;
@@ -79,17 +89,16 @@ export class ItemStream {
     const untilMs = nowMs + GO_MS_MAX;
     const mayGoOn = (steps: number): boolean => steps < STEPS_MAX && this.env.monoMs() <= untilMs;
     for (let steps = 0; !this.#isEnded && this.#mayBegin() && mayGoOn(steps); steps++) {
-      const waiting = this.#busy.pop();
-      if (waiting !== undefined) this.#send(waiting);
-      else if (this.#isWalked()) break;
-      else this.#step();
+      if (this.#isWalked()) break;
+      this.#timedStep();
     }
     if (this.#isEnded) return;
+    if (this.#underWay === 0 && !this.#isWalked() && this.options.lane?.isProbeDue === true) this.#probe();
     // A batch that is not full waits for more items, as long as the walk goes on and other batches are under way.
     const isLast = this.#isWalked() || this.#underWay === 0;
     if (isLast && this.#collectedBytes > 0 && this.#mayBegin()) this.#sendCollected();
     if (!this.#isWalked() && this.#mayBegin()) this.#pumpIn(0);
-    if (this.#isWalked() && this.#collectedBytes + this.#underWay + this.#busy.length === 0) this.#end('done');
+    if (this.#isWalked() && this.#collectedBytes + this.#underWay === 0) this.#end('done');
   }
 
   /** Stops without calling `onEnd`. */
@@ -97,17 +106,15 @@ export class ItemStream {
     this.#isEnded = true;
   }
 
-  /** Whether another batch may be sent now. While clients are served, only one is under way at a time. */
+  /** Whether another batch may be sent now. */
   #mayBegin(): boolean {
-    const nowMs = this.env.monoMs();
-    const { pace } = this.options;
-    if (pace === undefined) return this.#underWay < WINDOW_BATCHES;
-    return this.#underWay < (pace.isBusy(nowMs) ? 1 : WINDOW_BATCHES) && !this.#mustWait(nowMs);
+    const window = this.options.lane?.window ?? WINDOW_BATCHES;
+    return this.#underWay < window && !this.#mustWait(this.env.monoMs());
   }
 
   /** Whether the pace holds the stream back. A timer then resumes it; after an operator's pause, the next tick does. */
   #mustWait(nowMs: number): boolean {
-    const waitMs = Math.max(this.options.pace?.waitMs(nowMs) ?? 0, this.#restsUntilMs - nowMs);
+    const waitMs = Math.max(this.options.lane?.waitMs(nowMs) ?? 0, this.#busy.untilMs - nowMs);
     if (waitMs <= 0) return false;
     if (waitMs !== Number.POSITIVE_INFINITY) this.#pumpIn(Math.min(Math.ceil(waitMs), REST_MS_MAX));
     return true;
@@ -124,37 +131,45 @@ export class ItemStream {
   }
 
   #isWalked(): boolean {
-    return this.#segment * this.env.arena.slotsPerSegment >= this.env.arena.slots;
+    return this.#at.segment * this.env.arena.slotsPerSegment >= this.env.arena.slots;
+  }
+
+  #timedStep(): void {
+    const beganAtMs = this.env.monoMs();
+    this.#step();
+    this.options.lane?.walked(beganAtMs, this.env.monoMs());
   }
 
   /** Collects one piece of the present segment. */
   #step(): void {
     const { portions, isHotOnly } = this.options;
-    const portion = portions[this.#portion];
-    const mask = portion === undefined ? 0 : segmentMask(portion.slots, this.#segment, this.env.arena.slotsPerSegment);
+    const from = this.#at;
+    const portion = portions[from.portion];
+    const mask = portion === undefined ? 0 : segmentMask(portion.slots, from.segment, this.env.arena.slotsPerSegment);
     if (portion === undefined || mask === 0) {
       this.#nextPortion();
       return;
     }
-    const room = BATCH_BYTES - this.#collectedBytes;
+    const batchBytes = this.options.lane?.isPolite === true ? POLITE_BATCH_BYTES : BATCH_BYTES;
+    const room = Math.max(batchBytes / 2, batchBytes - this.#collectedBytes);
     const { sinceMs } = portion;
-    const collected = this.env.native.collect(this.#segment, mask, this.#cursor, sinceMs, room, isHotOnly === true);
-    this.#cursor = collected.next;
+    const collected = this.env.native.collect(from.segment, mask, from.cursor, sinceMs, room, isHotOnly === true);
     if (collected.next === 0) this.#nextPortion();
+    else this.#at = { ...from, cursor: collected.next };
     this.items += collected.items;
     if (collected.bytes.length === 0) return;
     // An item that is larger than the room left travels alone, because a frame has a limit too.
     if (collected.bytes.length > room && this.#collectedBytes > 0) this.#sendCollected();
+    if (this.#collectedBytes === 0) this.#collectedFrom = from;
     this.#collected.push(collected.bytes);
     this.#collectedBytes += collected.bytes.length;
-    if (this.#collectedBytes >= BATCH_BYTES / 2) this.#sendCollected();
+    if (this.#collectedBytes >= batchBytes / 2) this.#sendCollected();
   }
 
   #nextPortion(): void {
-    this.#portion++;
-    if (this.#portion < this.options.portions.length) return;
-    this.#portion = 0;
-    this.#segment++;
+    const { segment, portion } = this.#at;
+    const isLast = portion + 1 >= this.options.portions.length;
+    this.#at = isLast ? { ...START, segment: segment + 1 } : { segment, portion: portion + 1, cursor: 0 };
   }
 
   #sendCollected(): void {
@@ -162,33 +177,53 @@ export class ItemStream {
     this.#collected = [];
     this.#collectedBytes = 0;
     this.bytes += records.length;
-    this.#send(records);
-  }
-
-  #send(records: Buffer): void {
-    const { link, epoch, pace } = this.options;
+    const from = this.#collectedFrom;
+    const { link, epoch, lane } = this.options;
     const sentAtMs = this.env.monoMs();
     this.#underWay++;
-    pace?.sent(records.length, sentAtMs);
+    lane?.sent(records.length, sentAtMs);
     link.send(epochFrame('ITEMS', epoch, records), (answer) => {
-      const nowMs = this.env.monoMs();
-      this.#restsUntilMs = nowMs + (pace?.restMs(nowMs - sentAtMs, nowMs) ?? 0);
-      this.#onAnswer(records, answer);
+      lane?.answered(records.length, sentAtMs, this.env.monoMs());
+      this.#onAnswer(from, answer);
     });
   }
 
-  #onAnswer(records: Buffer, { status }: Answer): void {
+  /** Sends a batch without items, which measures the network's delay and asks for the receiver's load. */
+  #probe(): void {
+    const { link, epoch, lane } = this.options;
+    const sentAtMs = this.env.monoMs();
+    this.#underWay++;
+    link.send(epochFrame('ITEMS', epoch, NO_RECORDS), (answer) => {
+      lane?.probed(readLoad(answer), sentAtMs, this.env.monoMs());
+      this.#onAnswer(this.#at, answer);
+    });
+  }
+
+  #onAnswer(from: Position, { status }: Answer): void {
     this.#underWay--;
     if (this.#isEnded) return;
     if (status === Status.OK) {
       this.pump();
-    } else if (status === Status.BUSY && this.#busyAnswers < BUSY_ANSWERS_MAX) {
-      // The next pump() sends the batch again.
-      this.#busyAnswers++;
-      this.#busy.push(records);
+    } else if (status === Status.BUSY && this.#busy.answers < BUSY_ANSWERS_MAX) {
+      this.#goBack(from);
+      this.pump();
     } else {
       this.#end(status === LINK_LOST ? 'lost' : status === Status.STALE ? 'stale' : 'refused');
     }
+  }
+
+  /**
+   * Walks again from a batch that was not applied. Repeating that batch alone would lose items: it may have a floor,
+   * which makes the receiver drop the older items that later batches brought.
+   */
+  #goBack(from: Position): void {
+    // The walk has gone back further already.
+    if (!isBefore(from, this.#collectedBytes > 0 ? this.#collectedFrom : this.#at)) return;
+    const answers = isBefore(this.#busy.from, from) ? 1 : this.#busy.answers + 1;
+    this.#busy = { from, answers, untilMs: this.env.monoMs() + BUSY_REST_MS };
+    this.#at = from;
+    this.#collected = [];
+    this.#collectedBytes = 0;
   }
 
   #end(end: StreamEnd): void {

@@ -2,46 +2,63 @@
  * Decides how fast a node sends items for a change of members.
  *
  * Three things hold a node back: an operator's pause, an operator's limit in bytes a second, and the requests of
- * clients, which come first. While there are requests, a stream sends one batch at a time, and then rests for a
- * multiple of the time that the other node took to answer. So the stream takes a fixed share of the busier node's time,
- * and needs no guess of how fast nodes are. Nodes that send to the same node divide that share among themselves.
- * Without requests, streams go as fast as they can.
+ * clients, which come first. For the requests, sender and receiver each give moving data a share of their time
+ * (headroom.ts). Work of 1 ms at a share of a quarter keeps the next work 4 ms away. Both costs are measured:
  *
- * A write that a leader sends to a copy here counts as a request too, because a client may wait for its
- * acknowledgement.
+ *   sender     the time that the walk takes. All streams of a node share one budget.
+ *   receiver   a batch's round trip, less the network's delay. This includes the time in the receiver's queue, which
+ *              requests spend there too. So senders back off when requests are delayed, whatever the cause.
+ *
+ * A *probe* is a batch without items, sent while no other batch is under way. Its round trip is the network's delay,
+ * and its answer has the receiver's load. A receiver that reports no load is taken to be as busy as the sender. The
+ * network's delay costs nobody time, so it only widens the window of batches under way.
  *
  * Only moves are held back. A copy that was away gets what it missed as fast as possible, since until then there is one
  * copy less.
  */
 import type { RebalanceRecord } from '../records.js';
 import type { WorkerEnv } from './env.js';
+import { Headroom, type Load } from './headroom.js';
 
-/**
- * Length of a rest, as a multiple of the time that the batch took. Measured with four nodes and their load on two
- * cores, 500,000 items and a node that joins: 4 gave a p99 of 300 ms for a second, and 16 gives one of 30 ms for six
- * seconds.
- */
-const REST_FACTOR = 16;
-/** Longest rest. A batch that took very long shows that a node was stopped for a moment, not that it is busy. */
+/** Batches under way without a network's delay: at full speed, and while clients are served. */
+export const WINDOW_BATCHES = 8;
+const POLITE_WINDOW_BATCHES = 2;
+/** 2 MiB, an eighth of what fills a link. At a round trip of 20 ms this allows 100 MB/s. */
+const WINDOW_BATCHES_MAX = 32;
+/** No batch is applied faster than this. */
+const BATCH_MS_MIN = 0.25;
+/** Longest rest. Work that took very long shows that a node was stopped for a moment, not that it is busy. */
 const REST_MS_MAX = 500;
-/** How often the served requests are counted. */
-const LOOK_MS = 20;
-/** Requests in that time that make a node busy. */
-const REQUESTS_MIN = 4;
-/** How long a node stays busy after its last burst. A thread that gets no time serves nothing, and would look idle. */
-const BUSY_MS = 500;
-/** Longest time between two counts that still shows whether the node is busy now. */
-const LOOK_AGE_MS_MAX = 250;
+/** Timers fire up to a millisecond late. A stream may make up for so much. */
+const CREDIT_MS = 1;
+/** A probe empties the window, which costs two round trips. So probes are apart by this time, and by many of those. */
+const PROBE_MS = 100;
+const PROBE_ROUND_TRIPS = 20;
+/** The network's delay is the median of so many probes. */
+const PROBES_KEPT = 8;
+/** A network's jitter makes a round trip at most so many times the shortest one. More is a queue at the receiver. */
+const JITTER_FACTOR_MAX = 2;
+/** The receiver's cost is the median of so many batches, so that one garbage collection does not stop a stream. */
+const BATCHES_KEPT = 5;
+/** Smaller batches count as this size: most of their cost does not depend on their bytes. */
+const BATCH_BYTES_MIN = 16 * 1024;
 
+type PaceEnv = Pick<WorkerEnv, 'rebalanceBytesPerSecond'> & {
+  readonly arena: Pick<WorkerEnv['arena'], 'requests'>;
+  readonly native: Pick<WorkerEnv['native'], 'busyMs'>;
+};
+
+/** The sender's side, which all streams of a node share. */
 export class Pace {
+  readonly headroom = new Headroom();
+  /** By link, since another connection may lead to another worker. */
+  readonly #lanes = new WeakMap<object, Lane>();
   #rebalance: RebalanceRecord | undefined;
-  /** When the limit allows the next batch. */
+  /** When the operator's limit allows the next batch. */
   #openAtMs = 0;
-  #lookAtMs = 0;
-  #served = 0;
-  #busyUntilMs = 0;
+  #restsUntilMs = 0;
 
-  constructor(private readonly env: WorkerEnv) {}
+  constructor(private readonly env: PaceEnv) {}
 
   adopt(rebalance: RebalanceRecord | undefined): void {
     this.#rebalance = rebalance;
@@ -52,37 +69,119 @@ export class Pace {
     return this.#rebalance?.isPaused === true;
   }
 
+  laneOf(link: object): Lane {
+    const lane = this.#lanes.get(link) ?? new Lane(this);
+    this.#lanes.set(link, lane);
+    return lane;
+  }
+
+  /** Reads this node's load. Every tick calls this too, so that the reading is recent when a change begins. */
+  look(nowMs: number): void {
+    if (!this.headroom.isDue(nowMs)) return;
+    this.headroom.read({ busyMs: this.env.native.busyMs(), requests: this.env.arena.requests() }, nowMs);
+  }
+
   /** Milliseconds until the next batch may go. 0: at once; Infinity: not before the operator's pause ends. */
   waitMs(nowMs: number): number {
-    return this.isPaused ? Number.POSITIVE_INFINITY : Math.max(0, this.#openAtMs - nowMs);
+    if (this.isPaused) return Number.POSITIVE_INFINITY;
+    this.look(nowMs);
+    return Math.max(0, this.#openAtMs - nowMs, this.#restsUntilMs - nowMs);
+  }
+
+  walked(fromMs: number, toMs: number): void {
+    if (!this.headroom.isServing) return;
+    this.#restsUntilMs = restEnd(this.#restsUntilMs, (toMs - fromMs) / this.headroom.share, fromMs);
   }
 
   sent(bytes: number, nowMs: number): void {
     const bytesPerSecond = this.#rebalance?.bytesPerSecond ?? this.env.rebalanceBytesPerSecond;
-    if (bytesPerSecond > 0) this.#openAtMs = Math.max(this.#openAtMs, nowMs) + (bytes / bytesPerSecond) * 1_000;
+    if (bytesPerSecond === 0) return;
+    this.#openAtMs = Math.max(this.#openAtMs, nowMs - CREDIT_MS) + (bytes / bytesPerSecond) * 1_000;
+  }
+}
+
+/** The pace towards one receiver. */
+export class Lane {
+  /** Undefined: the receiver has not reported its load. */
+  #headroom: Headroom | undefined;
+  readonly #probesMs: number[] = [];
+  readonly #batches: { readonly bytes: number; readonly tookMs: number }[] = [];
+  #networkMs = 0;
+  #probeAtMs = 0;
+  #isProbeDue = false;
+  /** Time from the last batch to the next. */
+  #gapMs = 0;
+  #restsUntilMs = 0;
+
+  constructor(private readonly pace: Pace) {}
+
+  /** Clients are served on one side or both. */
+  get isPolite(): boolean {
+    return this.pace.headroom.isServing || this.#receiver.isServing;
   }
 
-  /** How long a stream rests after a batch that was answered after `tookMs`. */
-  restMs(tookMs: number, nowMs: number): number {
-    return this.isBusy(nowMs) ? Math.min(tookMs * REST_FACTOR, REST_MS_MAX) : 0;
+  get isProbeDue(): boolean {
+    return this.#isProbeDue;
   }
 
-  /** Whether this node serves requests at present. */
-  isBusy(nowMs: number): boolean {
-    this.look(nowMs);
-    return nowMs < this.#busyUntilMs;
+  /** How many batches may be under way. 0 from when a probe is due until its answer. */
+  get window(): number {
+    if (this.#isProbeDue) return 0;
+    const inNetwork = Math.floor(this.#networkMs / Math.max(this.#gapMs, BATCH_MS_MIN));
+    return Math.min(WINDOW_BATCHES_MAX, (this.isPolite ? POLITE_WINDOW_BATCHES : WINDOW_BATCHES) + inNetwork);
   }
 
-  /** Counts the served requests. Every tick calls this too, so that the count is recent when a change begins. */
-  look(nowMs: number): void {
-    if (nowMs < this.#lookAtMs) return;
-    const served = this.env.arena.requests();
-    const sinceMs = nowMs - this.#lookAtMs + LOOK_MS;
-    const isServing = (served - this.#served) * LOOK_MS >= REQUESTS_MIN * sinceMs;
-    // After a long gap nothing shows whether the node is idle, so it counts as busy until the next look.
-    const forMs = sinceMs > LOOK_AGE_MS_MAX ? LOOK_MS : isServing ? BUSY_MS : 0;
-    this.#busyUntilMs = Math.max(this.#busyUntilMs, nowMs + forMs);
-    this.#served = served;
-    this.#lookAtMs = nowMs + LOOK_MS;
+  /** As Pace.waitMs(), for both sides. */
+  waitMs(nowMs: number): number {
+    return Math.max(this.pace.waitMs(nowMs), this.#restsUntilMs - nowMs);
   }
+
+  walked(fromMs: number, toMs: number): void {
+    this.pace.walked(fromMs, toMs);
+  }
+
+  sent(bytes: number, nowMs: number): void {
+    this.pace.sent(bytes, nowMs);
+    // Before the first probe the network's delay would count as the receiver's work.
+    const isHeld = this.#receiver.isServing && this.#probesMs.length > 0;
+    this.#gapMs = isHeld ? (this.#msPerByte() * Math.max(bytes, BATCH_BYTES_MIN)) / this.#receiver.share : 0;
+    this.#restsUntilMs = restEnd(this.#restsUntilMs, this.#gapMs, nowMs);
+  }
+
+  answered(bytes: number, sentAtMs: number, nowMs: number): void {
+    keep(this.#batches, { bytes: Math.max(bytes, BATCH_BYTES_MIN), tookMs: nowMs - sentAtMs }, BATCHES_KEPT);
+    if (nowMs >= this.#probeAtMs) this.#isProbeDue = true;
+  }
+
+  probed(load: Load | undefined, sentAtMs: number, nowMs: number): void {
+    keep(this.#probesMs, nowMs - sentAtMs, PROBES_KEPT);
+    this.#networkMs = Math.min(median(this.#probesMs), Math.min(...this.#probesMs) * JITTER_FACTOR_MAX);
+    this.#isProbeDue = false;
+    this.#probeAtMs = nowMs + Math.min(REST_MS_MAX, Math.max(PROBE_MS, this.#networkMs * PROBE_ROUND_TRIPS));
+    if (load === undefined) return;
+    this.#headroom ??= new Headroom();
+    this.#headroom.read(load, nowMs);
+  }
+
+  get #receiver(): Headroom {
+    return this.#headroom ?? this.pace.headroom;
+  }
+
+  #msPerByte(): number {
+    return median(this.#batches.map(({ bytes, tookMs }) => Math.max(0, tookMs - this.#networkMs) / bytes));
+  }
+}
+
+/** When a rest ends that follows one until `untilMs`, for work that began at `nowMs`. */
+function restEnd(untilMs: number, restMs: number, nowMs: number): number {
+  return Math.min(Math.max(untilMs, nowMs - CREDIT_MS) + restMs, nowMs + REST_MS_MAX);
+}
+
+/** The lower one of two middle values; 0 without values. */
+function median(values: readonly number[]): number {
+  return [...values].sort((a, b) => a - b)[(values.length - 1) >> 1] ?? 0;
+}
+
+function keep<T>(latest: T[], value: T, count: number): void {
+  if (latest.push(value) > count) latest.shift();
 }

@@ -2,6 +2,7 @@
 import { Opcode, requestFrame, responseFrame, Status } from '../../protocol/index.js';
 import { type ControlFrame, type LinkAnswer, type SlotBits, VERSION_MS_MAX } from '../../store/index.js';
 import type { ClockReading } from './clocks.js';
+import type { Load } from './headroom.js';
 
 /** Native code replaces it by the link's next request id. */
 const ID = 0;
@@ -40,6 +41,7 @@ export interface PullAnswer {
 
 const INCARNATION = /^[0-9a-f]{16}$/;
 const HEARTBEAT_BYTES = 32;
+const LOAD_BYTES = 16;
 const PULL_BYTES = 16;
 const PULL_ANSWER_BYTES = 8;
 
@@ -84,6 +86,12 @@ type OfOneEpoch = 'SYNCED' | 'INHERITED' | 'HANDOVER' | 'ITEMS' | 'DIGESTS';
 export function epochFrame(what: OfOneEpoch, epoch: number, bytes: Uint8Array): Buffer {
   const value = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   return requestFrame({ opcode: Opcode[what], id: ID, extras: u32(epoch), value });
+}
+
+/** Reads the answer to ITEMS without items. Undefined: the node is of a release that does not report its load. */
+export function readLoad({ status, value }: Answer): Load | undefined {
+  if (status !== Status.OK || value.length < LOAD_BYTES) return undefined;
+  return { busyMs: Number(value.readBigUInt64LE(0)) / 1e6, requests: Number(value.readBigUInt64LE(8)) };
 }
 
 export function pullFrame({ epoch, sinceMs, slots }: PullRequest): Buffer {

@@ -1,0 +1,57 @@
+import { expect, test } from 'vitest';
+import type { WorkerEnv } from '../../../src/cluster/worker/env.js';
+import { ItemStream, type StreamEnd } from '../../../src/cluster/worker/item-stream.js';
+import type { Answer } from '../../../src/cluster/worker/peer-frames.js';
+import type { Link } from '../../../src/cluster/worker/peers.js';
+import { readRequest, Status } from '../../../src/protocol/index.js';
+
+const NOTHING = Buffer.alloc(0);
+
+/** Streams numbered batches to a receiver that answers BUSY where `isBusy` says so. Returns those that it applied. */
+function stream(batches: number, isBusy: (batch: number, attempt: number) => boolean) {
+  const [applied, attempts, due] = [[] as number[], new Map<number, number>(), [] as (() => void)[]];
+  let nowMs = 0;
+  let end: StreamEnd | undefined;
+  const collect = (_segment: number, _mask: number, cursor: number, _sinceMs: number, room: number) => ({
+    bytes: Buffer.alloc(room, cursor),
+    items: 1,
+    next: (cursor + 1) % batches,
+  });
+  const later = (ms: number, run: () => void) =>
+    due.push(() => {
+      nowMs += ms;
+      run();
+    });
+  const send = (frame: Buffer, onAnswer: (answer: Answer) => void): void => {
+    const batch = readRequest(frame, 0).value[0] as number;
+    const attempt = attempts.get(batch) ?? 0;
+    attempts.set(batch, attempt + 1);
+    const status = isBusy(batch, attempt) ? Status.BUSY : Status.OK;
+    if (status === Status.OK) applied.push(batch);
+    later(0, () => onAnswer({ status, extras: NOTHING, value: NOTHING }));
+  };
+  const env = { arena: { slots: 16, slotsPerSegment: 16 }, native: { collect }, monoMs: () => nowMs, later };
+  const portions = [{ slots: Buffer.alloc(2, 0xff), sinceMs: 0 }];
+  const onEnd = (how: StreamEnd): void => {
+    end = how;
+  };
+  new ItemStream(env as unknown as WorkerEnv, { link: { send } as unknown as Link, epoch: 1, portions, onEnd }).pump();
+  for (const run of due) run();
+  return { applied, end };
+}
+
+test('after a BUSY answer the later batches come again too, since a floor in the repeated one drops their items', () => {
+  const { applied, end } = stream(5, (batch, attempt) => batch === 1 && attempt === 0);
+  expect(applied).toEqual([0, 2, 3, 4, 1, 2, 3, 4]);
+  expect(end).toBe('done');
+});
+
+test('a long stream survives any number of BUSY answers as long as it gets on', () => {
+  const refused = new Set<number>();
+  const { applied, end } = stream(250, (batch, attempt) => attempt < 4 && refused.add(batch).size > 0);
+  expect([new Set(applied).size, refused.size, end]).toEqual([250, 250, 'done']);
+});
+
+test('a stream ends if one batch is refused again and again, even though others are applied', () => {
+  expect(stream(5, (batch) => batch === 1).end).toBe('refused');
+});
