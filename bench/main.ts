@@ -18,6 +18,7 @@ import { toFigure } from './report/figure.js';
 import { describeMachine, hengeVersion, type Report } from './report/report.js';
 import { renderTable } from './report/table.js';
 import { ringSuite } from './ring.js';
+import { scaleSuite } from './scale.js';
 import { stampedeSuite } from './stampede.js';
 import type { Context, Suite } from './suite.js';
 import { tlsSuite } from './tls.js';
@@ -38,6 +39,7 @@ const SUITES: readonly Suite[] = [
   nearSuite,
   replicationSuite,
   rebalanceSuite,
+  scaleSuite,
 ];
 
 const USAGE = `npm run bench                                  lists the suites

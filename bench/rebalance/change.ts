@@ -40,15 +40,19 @@ export function begun(cluster: BenchCluster, sinceMs: number): Promise<number> {
 }
 
 /** Waits until these members are the base and no change is under way. Resolves to that moment. */
-export function ended(cluster: BenchCluster, sinceMs: number, names: string): Promise<number> {
+export function ended(cluster: BenchCluster, sinceMs: number, names: string, waitMs = CHANGE_MS_MAX): Promise<number> {
   const isBase = ({ base }: LogLine) => [...(base as string[])].sort().join('') === names;
-  return published(cluster, (line) => line.readAtMs >= sinceMs && line.next === undefined && isBase(line));
+  return published(cluster, (line) => line.readAtMs >= sinceMs && line.next === undefined && isBase(line), waitMs);
 }
 
-async function published(cluster: BenchCluster, isMeant: (line: LogLine) => boolean): Promise<number> {
+async function published(
+  cluster: BenchCluster,
+  isMeant: (line: LogLine) => boolean,
+  waitMs = CHANGE_MS_MAX,
+): Promise<number> {
   const isPublished = (line: LogLine) => line.event === 'publish' && isMeant(line);
-  const line = await logged(cluster, isPublished, 0, CHANGE_MS_MAX);
+  const line = await logged(cluster, isPublished, 0, waitMs);
   if (line !== undefined) return line.readAtMs;
   const lastWords = cluster.nodes.map(({ name, log }) => `${name}: ${JSON.stringify(log.at(-1))}`);
-  throw new Error(`the change of members did not happen within ${CHANGE_MS_MAX} ms: ${lastWords.join('; ')}`);
+  throw new Error(`the change of members did not happen within ${waitMs} ms: ${lastWords.join('; ')}`);
 }

@@ -49,6 +49,7 @@ const GOALS: ReadonlyMap<string, Goal> = new Map([
   ['rebalance.restart.lost', valueAtMost(0)],
   ['rebalance.restart.hits', ratioAtLeast(0.99)],
   ['rebalance.restart.sent', ratioAtMost(0.05)],
+  ...scaleGoals(),
   ...outageGoals(),
   ['stampede.loads', valueAtMost(1)],
   ['stampede.failed', valueAtMost(0)],
@@ -111,6 +112,20 @@ function contractGoals(): [string, Goal][] {
     [`rebalance.contract.${change}.p99`, ratioAtMost(2)],
     [`rebalance.contract.${change}.moved`, ratioAtMost(1.08)],
   ]);
+}
+
+/** A join under load is quick and hardly noticed, and no data set loses anything. */
+function scaleGoals(): [string, Goal][] {
+  const none = (name: string, counts: readonly string[]) =>
+    counts.map((count): [string, Goal] => [`scale.${name}.${count}`, valueAtMost(0)]);
+  return [
+    ...['join', 'delayed'].flatMap((name): [string, Goal][] => [
+      [`scale.${name}.speed`, { text: 'at least 150,000', isHeldBy: (value) => value >= 150_000 }],
+      [`scale.${name}.p99`, ratioAtMost(2)],
+      ...none(name, ['failed', 'missing']),
+    ]),
+    ...['plain', 'tags1', 'tags20', 'tags1000'].flatMap((name) => none(name, ['missing', 'evicted', 'failed'])),
+  ];
 }
 
 /** From the fifth second of an outage on, the median call must take no longer than with a slow cache. */

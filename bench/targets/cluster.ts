@@ -25,6 +25,8 @@ export interface ClusterOptions {
   readonly hasArenas?: boolean;
   /** Each node's --memory; 256 MiB by default. */
   readonly memory?: string;
+  /** Gives the address at which others reach a node that listens on this one, such as that of a proxy. */
+  readonly advertised?: (address: string) => Promise<string>;
 }
 
 export class BenchCluster {
@@ -88,16 +90,26 @@ export class BenchCluster {
     if (!answer.ok) throw new Error(`${path} was refused: ${await answer.text()}`);
   }
 
+  /** Makes a node that does not run lose its data. */
+  deleteArena(name: string): Promise<void> {
+    return rm(this.#arenaOf(name));
+  }
+
   async stop(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.kill()));
     process.off('exit', this.#onExit);
   }
 
+  #arenaOf(name: string): string {
+    return join(this.#folder, `${name}.arena`);
+  }
+
   async #add(name: string): Promise<Node> {
-    const { registry, rf, core, hasArenas, memory = '256mb', words = [] } = this.#options;
+    const { registry, rf, core, hasArenas, memory = '256mb', words = [], advertised } = this.#options;
+    const address = `127.0.0.1:${await freePort()}`;
     const node = new Node({
       name,
-      address: `127.0.0.1:${await freePort()}`,
+      address,
       http: `127.0.0.1:${await freePort()}`,
       command: onCore(core),
       words: [
@@ -106,7 +118,8 @@ export class BenchCluster {
         `--rf=${rf}`,
         `--memory=${memory}`,
         '--workers=1',
-        ...(hasArenas ? [`--arena=${this.#folder}/${name}.arena`] : []),
+        ...(hasArenas ? [`--arena=${this.#arenaOf(name)}`] : []),
+        ...(advertised === undefined ? [] : [`--advertise=${await advertised(address)}`]),
         ...words,
       ],
     });

@@ -24,10 +24,15 @@ export async function total(client: Henge, nodes: readonly Node[], figure: keyof
 
 /**
  * Waits until these nodes are all members, and every slot has `rf` copies in sync. Resolves to that moment, or to
- * Infinity if it has not come after a minute.
+ * Infinity if it has not come after `waitMs`.
  */
-export async function wholeAgain(client: Henge, nodes: readonly Node[], rf: number): Promise<number> {
-  const untilMs = performance.now() + WHOLE_MS_MAX;
+export async function wholeAgain(
+  client: Henge,
+  nodes: readonly Node[],
+  rf: number,
+  waitMs = WHOLE_MS_MAX,
+): Promise<number> {
+  const untilMs = performance.now() + waitMs;
   while (performance.now() < untilMs) {
     const { members } = await client.topology();
     const areIn = nodes.every(({ name }) => members.find((member) => member.name === name)?.state === 'in');
