@@ -69,12 +69,14 @@ napi_value stats(const Call& call, ArenaBox& box) {
   return makeRecord(call.env(),
                     "items, bytes, memoryUsed, memoryLimit, tombstones, "
                     "hits, misses, sets, deletes, increments, appends, touches, "
-                    "evictions, expirations, busy, moved, outOfMemory, "
+                    "evictions, evictionsForIndex, evictionsOnArrival, indexRebuilds, "
+                    "expirations, busy, moved, outOfMemory, "
                     "protocolErrors, refusals, events, eventGaps, bytesIn, bytesOut, requests, "
                     "scrubs, workerDeaths, sealedMicrosecondsMax, durations, memory",
                     all.items, all.bytes, all.memoryUsed, all.memoryLimit, all.tombstones,
                     all.hits, all.misses, all.sets, all.deletes, all.increments, all.appends, all.touches,
-                    all.evictions, all.expirations, all.busy, all.moved, all.outOfMemory,
+                    all.evictions, all.evictionsForIndex, all.evictionsOnArrival, all.indexRebuilds,
+                    all.expirations, all.busy, all.moved, all.outOfMemory,
                     all.protocolErrors, all.refusals, all.events, all.eventGaps, all.bytesIn, all.bytesOut,
                     all.requests, all.scrubs, all.workerDeaths, all.sealedMicrosecondsMax, durations, all.memory);
 }

@@ -168,8 +168,8 @@ bool sameShape(const MemoryOptions& options, const Constants& constants) {
 
 const Constants* findConstants(const char* base, uint64_t bytes) {
   const Constants& found = reinterpret_cast<const Header*>(base)->constants;
-  const bool isOne = bytes >= sizeof(Header) && found.magic == ARENA_MAGIC && found.layoutVersion == LAYOUT_VERSION &&
-                     found.bytes == bytes;
+  const bool isOne = bytes >= sizeof(Header) && found.magic == ARENA_MAGIC && found.bytes == bytes &&
+                     found.layoutVersion >= LAYOUT_VERSION_MIN && found.layoutVersion <= LAYOUT_VERSION;
   return isOne ? &found : nullptr;
 }
 

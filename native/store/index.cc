@@ -1,5 +1,7 @@
 #include "index.h"
 
+#include <cassert>
+
 #if defined(__SSE2__)
 #include <emmintrin.h>
 #endif
@@ -13,7 +15,12 @@ constexpr uint32_t FULL_PERCENT = 88;
 constexpr uint32_t FULL_PERCENT_TIGHT = 94;
 constexpr uint32_t FREE_REGIONS_TIGHT = 8;
 // One home for each insertion would do: an index that grows by a quarter takes 2.2 insertions for each old home.
-constexpr uint32_t HOMES_PER_STEP = 3;
+// The homes that wait fill further meanwhile, by 1.25 % of their places with eight homes a step.
+constexpr uint32_t HOMES_PER_STEP = 8;
+// Free regions that a growing index leaves to eviction, which needs room for the items that it keeps.
+constexpr uint32_t FREE_REGIONS_SPARED = 2;
+// One new shape makes room unless the index is tiny. Only keys with equal hashes can use up all tries.
+constexpr uint32_t RESHAPES_MAX = 8;
 
 // The entries with this tag: bit i for tag[i]. Two vector compares and two scalar ones, on one cache line.
 inline uint32_t matchesOf(const Bucket* bucket, uint16_t tag) {
@@ -30,7 +37,12 @@ inline uint32_t matchesOf(const Bucket* bucket, uint16_t tag) {
   return mask;
 }
 
-constexpr uint32_t AT_ONCE_MAX = 1024;  // buckets that are moved in one go: about a millisecond
+// The low byte counts the changes, so that a cursor can tell its order from the next 255 (worker_visit.h). The high bit
+// makes the multiplier large enough to scatter neighbouring hashes.
+uint32_t orderAfter(uint32_t order, uint64_t seed) {
+  seed ^= order;
+  return (static_cast<uint32_t>(splitmix(&seed)) & 0xffffff00) | 1u << 31 | ((order + 1) & 0xff);
+}
 
 }  // namespace
 
@@ -71,8 +83,9 @@ bool Index::addPage() {
   return true;
 }
 
-void Index::begin() {
+void Index::begin(uint64_t seed) {
   addPage();
+  segment_.order = orderAfter(0, seed);
   segment_.buckets = view_.bucketsPerPage;
 }
 
@@ -217,6 +230,15 @@ void Index::count(uint32_t offset, int32_t by) {
   (record.kind() == RecordKind::TOMBSTONE ? segment_.tombstones : segment_.items) += one;
 }
 
+uint32_t Index::entriesIn(uint32_t mask) const {
+  const uint32_t lastSlot = view_.geometry.slotsPerSegment - 1;
+  uint32_t entries = 0;
+  for (uint32_t number = 0; number < segment_.buckets; number++) {
+    for (const uint32_t tag : bucket(number)->tag) entries += (tag != 0 ? mask : 0) >> (tag >> 12 & lastSlot) & 1;
+  }
+  return entries;
+}
+
 Entry Index::cheapestIn(Bucket* full) const {
   const auto scoreAt = [&](uint32_t at) {
     const Record record(view_, full->offset[at]);
@@ -231,14 +253,19 @@ Entry Index::cheapestIn(Bucket* full) const {
 
 void Index::insert(uint64_t hash, uint16_t slot, uint32_t offset) {
   const uint16_t tag = tagOf(slot, hash);
-  while (!insertEntry(hash, tag, offset)) {
-    if (!growAtOnce()) giveUp(cheapestIn(bucket(homeOf(hash).number)));
+  assert(segment_.lock.load(std::memory_order_relaxed) != 0 && view_.segmentOf(slot) == number_);
+  for (uint32_t tries = 0; !insertEntry(hash, tag, offset); tries++) {
+    if (tries < RESHAPES_MAX && reshape()) rebuild();
+    else giveUp(cheapestIn(bucket(homeOf(hash).number)));
   }
   count(offset, 1);
+  assert(segment_.entries == segment_.items + segment_.tombstones);
+  assert(segment_.entries <= uint64_t{segment_.buckets} * ENTRIES);
 }
 
 void Index::bury(uint32_t offset, bool withFragments) {
   const Record record(view_, offset);
+  assert(record.kind() == RecordKind::ITEM || record.kind() == RecordKind::TOMBSTONE);
   if (withFragments && record.isBig()) {
     uint32_t fragment = record.big().firstFragment;
     while (fragment != 0) fragment = disownFragment(view_, fragment);
@@ -260,42 +287,41 @@ void Index::relocate(const Entry& entry, uint32_t offset) {
 
 void Index::remove(const Entry& entry) {
   const uint32_t offset = entry.offset();
+  assert(view_.inRegions(offset) && segment_.entries > 0);
   count(offset, -1);
   clear(entry.bucket, entry.at);
   bury(offset, true);
 }
 
+bool Index::isLoadedTo(uint32_t percent) const {
+  return uint64_t{segment_.entries} * 100 >= uint64_t{segment_.buckets} * ENTRIES * percent;
+}
+
 bool Index::isFull() const {
-  const uint64_t entries = uint64_t{segment_.entries} * 100;
-  const uint64_t places = uint64_t{segment_.buckets} * ENTRIES;
-  if (entries < places * FULL_PERCENT) return false;
-  return entries >= places * FULL_PERCENT_TIGHT || Pool(view_).freeHint() >= FREE_REGIONS_TIGHT;
+  if (!isLoadedTo(FULL_PERCENT)) return false;
+  return isLoadedTo(FULL_PERCENT_TIGHT) || Pool(view_).freeHint() >= FREE_REGIONS_TIGHT;
 }
 
 void Index::growStep() {
   if (segment_.bucketsOld == 0 && isFull()) beginGrowth();
   for (uint32_t i = 0; i < HOMES_PER_STEP && segment_.bucketsOld != 0; i++) {
-    moveHome(segment_.frontier - 1);
+    if (!moveHome(segment_.frontier - 1)) rebuild();
     if (segment_.frontier == 0) segment_.bucketsOld = 0;
   }
 }
 
-// Items that come in the order of their hashes, as from another node, crowd around few homes long before the index is
-// full.
-bool Index::growAtOnce() {
-  if (segment_.buckets > AT_ONCE_MAX) return false;
-  if (segment_.bucketsOld == 0) beginGrowth();
-  if (segment_.bucketsOld == 0) return false;
-  while (segment_.bucketsOld != 0) growStep();
-  return true;
+// Adds up to a quarter of the pages. False: the index has no page beyond those in use.
+bool Index::addPages() {
+  const uint32_t used = segment_.buckets >> view_.pageShift;
+  const uint32_t wanted = used + std::max(used / 4, 1u);
+  const auto mayAdd = [&] { return segment_.pages <= used || Pool(view_).freeHint() > FREE_REGIONS_SPARED; };
+  while (segment_.pages < wanted && mayAdd() && addPage()) {
+  }
+  return segment_.pages > used;
 }
 
 void Index::beginGrowth() {
-  const uint32_t pagesBefore = segment_.buckets >> view_.pageShift;
-  const uint32_t wanted = pagesBefore + (pagesBefore / 4 == 0 ? 1 : pagesBefore / 4);
-  while (segment_.pages < wanted && addPage()) {
-  }
-  if (segment_.pages <= pagesBefore) return;
+  if (!addPages()) return;
   // In this order the index is valid after each store, should the process die: as long as the frontier is above all
   // homes, they all follow the old size.
   publish(&segment_.frontier, segment_.buckets);
@@ -303,16 +329,13 @@ void Index::beginGrowth() {
   publish(&segment_.buckets, segment_.pages << view_.pageShift);
 }
 
-// Moves all entries of an old home to their homes by the new size, which are never below it.
-void Index::moveHome(uint32_t home) {
+// Moves all entries of an old home to their homes by the new size, which are never below it. False: an entry found no
+// room, and is out of reach until the index is rebuilt.
+bool Index::moveHome(uint32_t home) {
   const uint32_t oldSize = segment_.bucketsOld;
   Bucket* places[STRIDE_COUNT + 1];
   const uint32_t count = bucketsOf(Home{home, oldSize}, places);
-  for (uint32_t i = 0; i < count; i++) {
-    for (uint32_t at = 0; at < ENTRIES; at++) {
-      if (places[i]->offset[at] != 0) __builtin_prefetch(view_.at(places[i]->offset[at]));
-    }
-  }
+  for (uint32_t i = 0; i < count; i++) prefetchRecords(places[i]);
   places[0]->strides = 0;
   // From here on homeOf() uses the new size for these entries. If the process dies before all are moved, a scrub
   // repairs the index.
@@ -322,16 +345,17 @@ void Index::moveHome(uint32_t home) {
       const uint32_t offset = places[i]->offset[at];
       if (offset == 0) continue;
       const uint64_t hash = Record(view_, offset).place().hash;
-      if (static_cast<uint32_t>((hash >> 32) * oldSize >> 32) != home) continue;
+      if (static_cast<uint32_t>(uint64_t{rankOf(hash)} * oldSize >> 32) != home) continue;
       const uint16_t tag = places[i]->tag[at];
       if (bucket(homeOf(hash).number) == places[i]) continue;
       if (insertEntry(hash, tag, offset)) {
         clear(places[i], at);
       } else if (!reaches(hash, tag, places[i])) {
-        giveUp(Entry{places[i], at});
+        return false;
       }
     }
   }
+  return true;
 }
 
 // Evicts an item that the index has no room for.
@@ -340,6 +364,7 @@ void Index::giveUp(const Entry& entry) {
   view_.rememberVersion(record.place().hash, slotOfTag(entry.tag()), record.version());
   remove(entry);
   view_.counters[place_].evictions++;
+  view_.header->evictionsForIndex.fetch_add(1, std::memory_order_relaxed);
 }
 
 void Index::repair() {
@@ -349,26 +374,50 @@ void Index::repair() {
       if (here->offset[at] == 0) here->tag[at] = 0;  // a tag without an entry keeps others out
     }
   }
-  if (segment_.frontier == 0) segment_.bucketsOld = 0;
-  while (segment_.bucketsOld != 0) growStep();
-  for (bool mayGrow = true; !placeEntries(mayGrow);) mayGrow = growAtOnce();
   segment_.items = segment_.tombstones = segment_.entries = 0;
   segment_.bytes = 0;
-  eachEntry([&](const Bucket* here, uint32_t, uint32_t at) { count(here->offset[at], 1); });
+  // A death while an entry was moved leaves it twice. Lookups find the newer one at least.
+  eachEntry([&](Bucket* here, uint32_t, uint32_t at) {
+    const KeyPlace place = Record(view_, here->offset[at]).place();
+    const Entry found = findOffset(place.hash, place.slot, here->offset[at]);
+    if (found.exists() && (found.bucket != here || found.at != at)) clear(here, at);
+    else count(here->offset[at], 1);
+  });
+  rebuild();
 }
 
-// Moves every entry to where lookups find it: a death while an entry was moved leaves it twice, or out of reach. False:
-// some entries need a larger index. Unless it `mayGrow`, they are given up.
-bool Index::placeEntries(bool mayGrow) {
+// Changes the homes so that an entry without room may find some; rebuild() must follow. A growing index gets its new
+// size, a full one grows, and a crowded one gets another order. False: it is full, and there is no memory.
+bool Index::reshape() {
+  if (segment_.bucketsOld != 0) return true;
+  if (!isLoadedTo(FULL_PERCENT)) publish(&segment_.order, orderAfter(segment_.order, view_.seed.first));
+  else if (addPages()) publish(&segment_.buckets, segment_.pages << view_.pageShift);
+  else return false;
+  for (uint32_t number = 0; number < segment_.buckets; number++) bucket(number)->strides = 0;
+  return true;
+}
+
+// Cold path: reads every record of the segment under its lock. Ends any growth.
+void Index::rebuild() {
+  view_.header->indexRebuilds.fetch_add(1, std::memory_order_relaxed);
+  publish(&segment_.bucketsOld, 0);
+  for (uint32_t tries = 0; !placeEntries(false); tries++) {
+    if (tries < RESHAPES_MAX && reshape()) continue;
+    placeEntries(true);
+    return;
+  }
+}
+
+// Moves every entry to where lookups find it. False: some found no room, and stay out of reach unless it `mayGiveUp`.
+bool Index::placeEntries(bool mayGiveUp) {
   bool isDone = true;
-  eachEntry([&](Bucket* here, uint32_t, uint32_t at) {
+  eachEntry([&](Bucket* here, uint32_t number, uint32_t at) {
     const uint32_t offset = here->offset[at];
-    const KeyPlace place = Record(view_, offset).place();
-    const Entry found = findOffset(place.hash, place.slot, offset);
-    if (found.exists() ? found.bucket == here && found.at == at : reaches(place.hash, here->tag[at], here)) return;
-    if (found.exists() || insertEntry(place.hash, here->tag[at], offset)) clear(here, at);
-    else if (mayGrow) isDone = false;
-    else giveUp(Entry{here, at});
+    const uint64_t hash = Record(view_, offset).place().hash;
+    if (homeOf(hash).number == number || reaches(hash, here->tag[at], here)) return;
+    if (insertEntry(hash, here->tag[at], offset)) return clear(here, at);
+    if (mayGiveUp) giveUp(Entry{here, at});
+    isDone = false;
   });
   return isDone;
 }

@@ -1,9 +1,14 @@
 // A segment's index, from a key's hash to its record. Callers hold the segment's lock.
 //
-// Buckets have ten entries each, and are in hash order. An entry's *home* is bucket hash * buckets >> 32 (with the high
-// half of the hash), so a walk in bucket order is a walk in hash order at any size, and a cursor is a hash. If the home
-// is full, the entry goes to bucket home + stride, for one of six strides that its tag allows. The home's mask says
-// which strides are in use. So the index can be filled to 0.94, at 6.8 bytes an item.
+// A key's *rank* is the high half of its hash times the segment's `order`, a random multiplier (multiply-shift hashing,
+// Dietzfelbinger and others, 1997). Buckets have ten entries each. An entry's *home* is bucket rank * buckets >> 32, so
+// a walk in bucket order is a walk by rank at any size, and a rank serves as a cursor. If the home is full, the entry
+// goes to bucket home + stride, for one of six strides that its tag allows. The home's mask says which strides are in
+// use. So the index can be filled to 0.94, at 6.8 bytes an item.
+//
+// Keys that arrive by rank would crowd a few homes of an index that is mostly empty. Every arena therefore has its own
+// order, and a walk of one node reaches another one shuffled. If keys crowd all the same, the index picks a new order
+// and is *rebuilt*: all entries move at once. It evicts only if it is full and gets no memory to grow.
 //
 // The index grows in place, a few homes at a time: `buckets` becomes the new size, and homes move from the top down to
 // `frontier`. Homes below the frontier still follow the old size, `bucketsOld`. A larger size never lowers a home, so
@@ -74,7 +79,7 @@ class Index {
   // Prefetches the buckets that a search reads after that one.
   void prefetchOverflow(uint64_t hash, uint16_t tag) const;
 
-  // Adds an entry, if need be in the place of another one.
+  // Adds an entry. It takes the place of another one only if the index is full and cannot grow.
   void insert(uint64_t hash, uint16_t slot, uint32_t offset);
   // Points an entry to another record of the same key, and marks the old one dead. `dropFragments`: its fragments too;
   // otherwise the new record has taken them over.
@@ -90,23 +95,33 @@ class Index {
   void growStep();
 
   Bucket* bucket(uint32_t number) const;
+  void prefetchRecords(const Bucket* bucket) const {
+    for (const uint32_t offset : bucket->offset) {
+      if (offset != 0) __builtin_prefetch(view_.at(offset));
+    }
+  }
   // Calls visit(bucket, its number, place in it) for every entry, from the last bucket to the first.
   template <typename Visit>
   void eachEntry(Visit visit) const {
     for (uint32_t number = segment_.pages << view_.pageShift; number-- > 0;) {
       Bucket* here = bucket(number);
+      if (number > 0) prefetchRecords(bucket(number - 1));
       for (uint32_t at = 0; at < ENTRIES; at++) {
         if (here->offset[at] != 0) visit(here, number, at);
       }
     }
   }
-  Home homeOf(uint64_t hash) const {
-    const uint64_t high = hash >> 32;
+  // Order 0 is that of the hashes themselves, which arenas of layout 17 have.
+  uint32_t rankOf(uint64_t hash) const {
+    return static_cast<uint32_t>(hash * (uint64_t{segment_.order} << 1 | 1) >> 32);
+  }
+  Home homeOf(uint64_t hash) const { return homeOfRank(rankOf(hash)); }
+  Home homeOfRank(uint64_t rank) const {
     if (segment_.bucketsOld != 0) {
-      const auto old = static_cast<uint32_t>(high * segment_.bucketsOld >> 32);
+      const auto old = static_cast<uint32_t>(rank * segment_.bucketsOld >> 32);
       if (old < segment_.frontier) return {old, segment_.bucketsOld};
     }
-    return {static_cast<uint32_t>(high * segment_.buckets >> 32), segment_.buckets};
+    return {static_cast<uint32_t>(rank * segment_.buckets >> 32), segment_.buckets};
   }
   static uint32_t strideIndex(uint16_t tag, uint32_t i) { return (tag + i) % STRIDE_COUNT; }
   // A stride beyond the end is reflected, not wrapped to the start: while the index grows, the upper end has room.
@@ -121,8 +136,10 @@ class Index {
   uint32_t bytesOf(const Record& record) const;
   Segment& segment() const { return segment_; }
   uint32_t pageAt(uint32_t pageNumber) const;
-  // Gives a new index its first buckets.
-  void begin();
+  // Counts the items and tombstones of the slots in `mask` (bit i: the segment's i-th slot). Reads no record.
+  uint32_t entriesIn(uint32_t mask) const;
+  // Gives a new index its first buckets, and an order that follows from the seed.
+  void begin(uint64_t seed);
   // Repairs the index after a process died while changing it: all entries can be found, and are counted.
   void repair();
 
@@ -140,14 +157,17 @@ class Index {
   void bury(uint32_t offset, bool withFragments);
   Entry cheapestIn(Bucket* full) const;
   void giveUp(const Entry& entry);
-  bool placeEntries(bool mayGrow);
+  bool reshape();
+  void rebuild();
+  bool placeEntries(bool mayGiveUp);
   uint32_t* offsetsAt(uint32_t offset) const { return reinterpret_cast<uint32_t*>(view_.at(offset)); }
   uint32_t* pageWord(uint32_t pageNumber);
   bool addPage();
-  bool growAtOnce();
+  bool addPages();
+  bool isLoadedTo(uint32_t percent) const;
   bool isFull() const;
   void beginGrowth();
-  void moveHome(uint32_t home);
+  bool moveHome(uint32_t home);
 
   View& view_;
   uint32_t number_;

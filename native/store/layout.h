@@ -20,7 +20,9 @@
 
 namespace henge {
 
-constexpr uint32_t LAYOUT_VERSION = 17;
+constexpr uint32_t LAYOUT_VERSION = 18;
+// Layout 17 is layout 18 with zeros in the fields that it lacks, such as Segment::order, and is opened in place.
+constexpr uint32_t LAYOUT_VERSION_MIN = 17;
 constexpr uint64_t ARENA_MAGIC = 0x3130656772454e48ULL;  // "HNErge01"
 constexpr uint32_t PLACES_MAX = Learner::PLACES_MAX;       // 16 workers and the primary process, which takes locks too
 constexpr uint32_t CACHE_LINE = 64;
@@ -58,6 +60,7 @@ struct alignas(CACHE_LINE) Segment {
   uint32_t hasVersionGhosts;   // likewise, once anything was evicted, expired or forgotten here
   uint32_t direct[DIRECT_PAGES];
   uint32_t directories;        // offset of the directories' offsets; each has those of further DIRECTORY_PAGES pages
+  uint32_t order;              // chooses the order of the keys in the index (index.h)
 };
 static_assert(sizeof(Segment) == 128, "two lines: words, then pages");
 
@@ -374,6 +377,10 @@ struct alignas(4096) Header {
   alignas(CACHE_LINE) std::atomic<uint64_t> slotChanges;
   // Hybrid time at which the last clear() of such keys began: no older lease holds.
   std::atomic<uint64_t> clearedAt[CLEAR_GROUPS];
+  // Counters of rare events, for all places. The first two are part of Counters::evictions.
+  alignas(CACHE_LINE) std::atomic<uint64_t> evictionsForIndex;  // the index was full, and had no memory to grow
+  std::atomic<uint64_t> evictionsOnArrival;                     // another node streamed an item that found no room
+  std::atomic<uint64_t> indexRebuilds;
 };
 static_assert(sizeof(Header) == 4096, "a page");
 

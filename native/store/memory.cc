@@ -194,7 +194,7 @@ void Memory::format(const Constants& constants) {
   View::lay(view_.base, constants, &view_);
   view_.learner->format();
   Pool(view_).format();
-  for (uint32_t i = 0; i < view_.geometry.segments; i++) Index(view_, i, 0).begin();
+  for (uint32_t i = 0; i < view_.geometry.segments; i++) Index(view_, i, 0).begin(constants.incarnation);
   view_.header->constants = constants;
   std::atomic_signal_fence(std::memory_order_seq_cst);
   view_.header->constants.magic = ARENA_MAGIC;  // from here on it is an arena
@@ -225,6 +225,8 @@ bool Memory::adopt(const MemoryOptions& options, Failure* failure) {
   if (!isClean && isOtherBoot) return true;
   // The monotonic clock began anew with the machine. The store's clock goes on from its last reading.
   if (isOtherBoot) view_.header->clockOffsetMs.store(static_cast<int64_t>(usedAtMs() - steadyMs(view_)));
+  // Older releases would misread the index once its order has changed, so they must refuse the file from here on.
+  view_.header->constants.layoutVersion = LAYOUT_VERSION;
   view_.header->installLock.store(0);
   view_.header->fenceAtMs.store(0);
   view_.header->watchingPlaces.store(0);
@@ -241,7 +243,8 @@ std::unique_ptr<Memory> Memory::attach(const std::string& path, Failure* failure
   if (!memory->lockFile(LOCK_SH, failure)) return nullptr;
   if (!memory->map(static_cast<uint64_t>(found), failure)) return nullptr;
   const Constants* constants = findConstants(memory->view_.base, memory->view_.bytes);
-  if (constants == nullptr)
+  // Processes of an older release may still be working in an older layout.
+  if (constants == nullptr || constants->layoutVersion != LAYOUT_VERSION)
     return none(failure, "NOT_AN_ARENA", path + " is not an arena of this version of Henge.");
   View::lay(memory->view_.base, *constants, &memory->view_);
   memory->origin_ = Origin::WARM;
@@ -348,6 +351,9 @@ Stats Memory::stats() const {
   sum.memoryLimit = view_.bytes;
   sum.memoryUsed = view_.bytes - sum.memory.free;
   sum.workerDeaths = view_.header->workerDeaths.load(std::memory_order_relaxed);
+  sum.evictionsForIndex = view_.header->evictionsForIndex.load(std::memory_order_relaxed);
+  sum.evictionsOnArrival = view_.header->evictionsOnArrival.load(std::memory_order_relaxed);
+  sum.indexRebuilds = view_.header->indexRebuilds.load(std::memory_order_relaxed);
   return sum;
 }
 

@@ -50,6 +50,7 @@ struct Usage {
 // Sums over all places since the memory was made.
 struct Stats : Counters {
   uint64_t items, bytes, memoryUsed, memoryLimit, tombstones, workerDeaths;
+  uint64_t evictionsForIndex, evictionsOnArrival, indexRebuilds;
   Usage memory;
 };
 

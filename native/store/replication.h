@@ -131,6 +131,7 @@ struct Extract {
 struct Collected {
   std::string bytes;  // item records
   uint32_t items = 0;
+  uint32_t records = 0;  // of them, those that the receiver stores: no floors and no ghosts
   uint64_t next = 0;  // 0: the segment is done
 };
 

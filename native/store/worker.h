@@ -92,6 +92,8 @@ class Worker {
   // Collects items as records for another node, together with tombstones, ghosts and floors, from `cursor` on (0 to
   // begin). An item that is present throughout the walk is returned at least once.
   Collected collect(const Extract& wanted, uint64_t cursor);
+  // The number of items and tombstones that a segment has of the slots in `mask` (bit i: its i-th slot).
+  uint32_t recordsIn(uint32_t segment, uint32_t mask);
   Digest digest(uint16_t slot);
   // Removes all items of slots of which this node has no copy. Leaves no tombstones, since other nodes keep the items.
   void drop(std::string_view slots);
@@ -219,7 +221,7 @@ class Worker {
   uint64_t bytesAdded_ = 0;
   std::vector<Use> uses_;
   uint32_t sweepSegment_ = 0;
-  uint64_t sweepHash_ = 0;
+  uint64_t sweepCursor_ = 0;
   bool isAbandoned_ = false;
   Written written_;
   int64_t writtenNumber_ = 0;        // the last INCREMENT's result: `written_` points to it

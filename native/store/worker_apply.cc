@@ -23,7 +23,13 @@ Applied Worker::apply(const Item& item, uint16_t sender, uint32_t epoch, const V
 }
 
 Applied Worker::merge(const Item& item, uint16_t sender, uint32_t epoch) {
-  return accept(item, Arrival{sender, epoch, true, nullptr});
+  const Applied applied = accept(item, Arrival{sender, epoch, true, nullptr});
+  // The sender does not try again, so the item counts as evicted.
+  if (applied == Applied::NO_MEMORY) {
+    counters().evictions++;
+    view_.header->evictionsOnArrival.fetch_add(1, std::memory_order_relaxed);
+  }
+  return applied;
 }
 
 // Another node may be set to take larger values than this one. And if a broken node's version were newer than all that

@@ -3,7 +3,7 @@
 // 11).
 //
 //   cursor   0 .. number of version ghosts     the segment's floors, then its version ghosts
-//            ITEMS_FROM + hash                 its items and tombstones, in hash order
+//            ITEMS_FROM + a walk's cursor      its items and tombstones (worker_visit.h)
 #include "lock.h"
 #include "installer.h"
 #include "item_record.h"
@@ -13,7 +13,7 @@ namespace henge {
 
 namespace {
 
-constexpr uint64_t ITEMS_FROM = 1ULL << 40;
+constexpr uint64_t ITEMS_FROM = SEGMENT_END;
 constexpr uint32_t LOCKS_PER_COLLECT = 32;
 constexpr uint32_t GHOSTS_PER_LOCK = 256;
 
@@ -22,6 +22,7 @@ void addRecord(Collected* out, const Item& item) {
   out->bytes.resize(before + itemRecordBytes(item));
   encodeItemRecord(out->bytes.data() + before, item);
   out->items++;
+  if (item.kind == protocol::ItemKind::ITEM || item.kind == protocol::ItemKind::TOMBSTONE) out->records++;
 }
 
 }  // namespace
@@ -36,9 +37,15 @@ Collected Worker::collect(const Extract& wanted, uint64_t cursor) {
     if (!isDone || out.bytes.size() >= wanted.bytesMax) return out;
     cursor = ITEMS_FROM;
   }
-  const uint64_t hash = collectItems(wanted, cursor - ITEMS_FROM, &out);
-  out.next = hash >= HASHES ? 0 : ITEMS_FROM + hash;
+  const uint64_t next = collectItems(wanted, cursor - ITEMS_FROM, &out);
+  out.next = next >= SEGMENT_END ? 0 : ITEMS_FROM + next;
   return out;
+}
+
+uint32_t Worker::recordsIn(uint32_t segment, uint32_t mask) {
+  if (segment >= view_.geometry.segments) return 0;
+  const Hold hold(locker_, &view_.segments[segment]);
+  return Index(view_, segment, place_).entriesIn(mask);
 }
 
 // Returns the number of the next ghost. Floors are sent only where the whole slot is sent: the receiver drops
@@ -75,11 +82,11 @@ uint64_t Worker::collectGone(const Extract& wanted, uint64_t from, Collected* ou
   return at;
 }
 
-// Returns the hash to go on at. HOT while a node joins or returns: every item passes here, and is written straight into
-// its frame.
+// Returns the cursor to go on at. HOT while a node joins or returns: every item passes here, and is written straight
+// into its frame.
 uint64_t Worker::collectItems(const Extract& wanted, uint64_t from, Collected* out) {
-  uint64_t last = HASHES;
-  const auto add = [&](Index&, const Entry& entry, const KeyPlace& place) {
+  uint64_t last = SEGMENT_END;
+  const auto add = [&](Index& index, const Entry& entry, const KeyPlace& place) {
     const Record record(view_, entry.offset());
     if (record.version().time >> 16 < wanted.sinceMs) return true;
     if (wanted.isHotOnly && Learner::isNew(record.head()->heat)) return true;
@@ -89,16 +96,17 @@ uint64_t Worker::collectItems(const Extract& wanted, uint64_t from, Collected* o
       item.kind = protocol::ItemKind::GHOST;
       item.key = item.value = {};
     }
-    // Items of the same hash belong together, since the cursor cannot tell them apart.
-    const bool isSame = place.hash >> 32 == last;
+    // Items of the same rank belong together, since the cursor cannot tell them apart.
+    const uint32_t rank = index.rankOf(place.hash);
+    const bool isSame = rank == last;
     const bool fits = out->bytes.empty() || out->bytes.size() + itemRecordBytes(item) <= wanted.bytesMax;
     if (!fits && !isSame) return false;
-    last = place.hash >> 32;
+    last = rank;
     addRecord(out, item);
     return true;
   };
   uint64_t at = from;
-  for (uint32_t i = 0; i < LOCKS_PER_COLLECT && at < HASHES && out->bytes.size() < wanted.bytesMax; i++) {
+  for (uint32_t i = 0; i < LOCKS_PER_COLLECT && at < SEGMENT_END && out->bytes.size() < wanted.bytesMax; i++) {
     const uint64_t next = visitHomes(wanted.segment, at, HOMES_PER_LOCK, wanted.mask, add);
     if (next == at) break;  // the frame is full, or another worker holds the lock for long
     at = next;

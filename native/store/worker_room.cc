@@ -18,6 +18,11 @@ uint32_t highWater(const View& view) { return reserveOf(view) + 2; }
 uint32_t evictionsFor(uint32_t regions) { return 3 * Learner::FREED_PART * regions; }
 constexpr uint32_t STAGE_TRIES_MAX = 4;
 
+// Dead records are free memory too: the evictor takes the region with the most of them, and then drops no item.
+bool canCompact(View& view) {
+  return Pool(view).mostDead(view.geometry.regionBytes / Learner::FREED_PART) != NO_REGION;
+}
+
 }  // namespace
 
 void Worker::fill(Draft* draft, std::string_view key, std::string_view value, const Chain& chain) {
@@ -88,7 +93,8 @@ bool Worker::overwrite(const Entry& entry, uint32_t staged, bool sharesFragments
 bool Worker::makeRoom(uint32_t bytes, bool mayEvict) {
   for (uint32_t tries = 0; !new_.hasRoom(bytes); tries++) {
     if (new_.turn(reserveOf(view_))) continue;
-    if (!mayEvict || tries >= evictionsFor(1 + reserveOf(view_)) || !evictor_.run(nowMs_)) return false;
+    if (!mayEvict && !canCompact(view_)) return false;
+    if (tries >= evictionsFor(1 + reserveOf(view_)) || !evictor_.run(nowMs_)) return false;
   }
   return true;
 }
@@ -96,7 +102,8 @@ bool Worker::makeRoom(uint32_t bytes, bool mayEvict) {
 bool Worker::makeFree(uint32_t regions, bool mayEvict) {
   const Pool pool(view_);
   for (uint32_t tries = 0; pool.countFree() < regions + reserveOf(view_); tries++) {
-    if (!mayEvict || tries >= evictionsFor(regions + reserveOf(view_)) || !evictor_.run(nowMs_)) return false;
+    if (!mayEvict && !canCompact(view_)) return false;
+    if (tries >= evictionsFor(regions + reserveOf(view_)) || !evictor_.run(nowMs_)) return false;
   }
   return true;
 }

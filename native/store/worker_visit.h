@@ -1,6 +1,7 @@
-// The walk through a segment's items, on which scans, clears, sweeps and catch-up are built. It goes in hash order, and
-// locks the segment for a few homes (index.h) at a time. A cursor is a hash, so it stays valid when the index grows,
-// and an item that is present throughout the walk is met at least once. For the worker's own files only.
+// The walk through a segment's items, on which scans, clears, sweeps and catch-up are built. It goes by rank, and locks
+// the segment for a few homes at a time (index.h). A cursor is a rank and the low byte of the index's order. It stays
+// valid when the index grows; under another order the segment's walk begins again. So an item that is present
+// throughout the walk is met at least once. For the worker's own files only.
 #pragma once
 
 #include <algorithm>
@@ -9,17 +10,20 @@
 
 namespace henge {
 
-constexpr uint64_t HASHES = 1ULL << 32;  // cursors are the high half of a hash; this one is the segment's end
+constexpr uint32_t CURSOR_BITS = 40;
+constexpr uint64_t SEGMENT_END = 1ULL << CURSOR_BITS;  // the cursor after the last one
+constexpr uint64_t CURSORS_PER_RANK = 256;
 constexpr uint32_t HOMES_PER_LOCK = 8;   // some 70 items: a few microseconds
 
-// Calls visit(index, entry, place) for the entries of up to `homes` homes, from hash `from` on and in the order of
-// hashes, under one lock. Entries of slots that are not in `mask` (bit i: the segment's i-th slot) are skipped by their
-// tags, which saves a cache miss each. If `visit` returns false, the walk stops, to come back to that hash later.
-// Returns the hash to go on at, HASHES at the end.
+// Calls visit(index, entry, place) for the entries of up to `homes` homes, from cursor `from` on and by
+// rank, under one lock. Entries of slots that are not in `mask` (bit i: the segment's i-th slot) are skipped by their
+// tags, which saves a cache miss each. If `visit` returns false, the walk stops, to come back to that rank later.
+// Returns the cursor to go on at, SEGMENT_END at the end.
 template <typename Visit>
 uint64_t Worker::visitHomes(uint32_t number, uint64_t from, uint32_t homes, uint32_t mask, Visit visit) {
   struct Met {
     uint64_t hash;
+    uint32_t rank;
     Bucket* bucket;
     uint32_t at;
     uint16_t slot;
@@ -28,16 +32,14 @@ uint64_t Worker::visitHomes(uint32_t number, uint64_t from, uint32_t homes, uint
   if (!guard.holds()) return from;
   Index index(view_, number, place_);
   const uint32_t lastSlot = view_.geometry.slotsPerSegment - 1;
-  uint64_t at = from;
-  for (uint32_t i = 0; i < homes && at < HASHES; i++) {
-    const Home home = index.homeOf(at << 32);
+  constexpr uint64_t RANKS = SEGMENT_END / CURSORS_PER_RANK;
+  const uint64_t order = index.segment().order % CURSORS_PER_RANK;
+  uint64_t at = from % CURSORS_PER_RANK == order ? from / CURSORS_PER_RANK : 0;
+  for (uint32_t i = 0; i < homes && at < RANKS; i++) {
+    const Home home = index.homeOfRank(at);
     Bucket* buckets[STRIDE_COUNT + 1];
     const uint32_t bucketCount = index.bucketsOf(home, buckets);
-    for (uint32_t b = 0; b < bucketCount; b++) {
-      for (const uint32_t offset : buckets[b]->offset) {
-        if (offset != 0) __builtin_prefetch(view_.at(offset));
-      }
-    }
+    for (uint32_t b = 0; b < bucketCount; b++) index.prefetchRecords(buckets[b]);
     Met met[ENTRIES * (STRIDE_COUNT + 1)];
     Met* end = met;
     for (uint32_t b = 0; b < bucketCount; b++) {
@@ -45,25 +47,27 @@ uint64_t Worker::visitHomes(uint32_t number, uint64_t from, uint32_t homes, uint
         if (buckets[b]->offset[e] == 0) continue;
         if ((mask >> (index.slotOfTag(buckets[b]->tag[e]) & lastSlot) & 1) == 0) continue;
         const KeyPlace place = Record(view_, buckets[b]->offset[e]).place();
-        const Home its = index.homeOf(place.hash);
-        if (its.number == home.number && its.size == home.size && place.hash >> 32 >= at)
-          *end++ = Met{place.hash, buckets[b], e, place.slot};
+        const uint32_t rank = index.rankOf(place.hash);
+        const Home its = index.homeOfRank(rank);
+        if (its.number == home.number && its.size == home.size && rank >= at)
+          *end++ = Met{place.hash, rank, buckets[b], e, place.slot};
       }
     }
-    std::sort(met, end, [](const Met& a, const Met& b) { return a.hash < b.hash; });
+    std::sort(met, end, [](const Met& a, const Met& b) { return a.rank < b.rank; });
     for (const Met* one = met; one != end; one++) {
-      if (!visit(index, Entry{one->bucket, one->at}, KeyPlace{one->hash, one->slot})) return one->hash >> 32;
+      if (!visit(index, Entry{one->bucket, one->at}, KeyPlace{one->hash, one->slot}))
+        return one->rank * CURSORS_PER_RANK + order;
     }
-    const uint64_t next = ((static_cast<uint64_t>(home.number) + 1) * HASHES + home.size - 1) / home.size;
+    const uint64_t next = ((static_cast<uint64_t>(home.number) + 1) * RANKS + home.size - 1) / home.size;
     at = next > at ? next : at + 1;
   }
-  return at;
+  return at < RANKS ? at * CURSORS_PER_RANK + order : SEGMENT_END;
 }
 
 // Calls visit(index, entry, place) for all entries of a segment.
 template <typename Visit>
 void Worker::visitAll(uint32_t number, Visit visit) {
-  for (uint64_t at = 0; at < HASHES;) at = visitHomes(number, at, HOMES_PER_LOCK, ALL_SLOTS, visit);
+  for (uint64_t at = 0; at < SEGMENT_END;) at = visitHomes(number, at, HOMES_PER_LOCK, ALL_SLOTS, visit);
 }
 
 }  // namespace henge

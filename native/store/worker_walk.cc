@@ -22,15 +22,15 @@ constexpr int32_t DELETE_NS = 500;
 constexpr uint32_t HOMES_PER_SWEEP = 256;
 constexpr uint32_t SWEEPS_MAX = 8;
 
-// A client's cursor: segment and hash in one word, plus 1, since 0 means "from the beginning" and "at the end".
+// A client's cursor: a segment and its cursor in one word, plus 1, since 0 means "from the beginning" and "at the end".
 struct Cursor {
   uint32_t segment = 0;
-  uint64_t hash = 0;
+  uint64_t within = 0;
   static Cursor from(uint64_t word) {
     if (word == 0) return {};
-    return {static_cast<uint32_t>((word - 1) >> 32), (word - 1) & (HASHES - 1)};
+    return {static_cast<uint32_t>((word - 1) >> CURSOR_BITS), (word - 1) & (SEGMENT_END - 1)};
   }
-  uint64_t word() const { return (static_cast<uint64_t>(segment) << 32 | hash) + 1; }
+  uint64_t word() const { return (static_cast<uint64_t>(segment) << CURSOR_BITS | within) + 1; }
 };
 
 // Whether the record is an item whose key has this prefix; *key is then its key.
@@ -43,20 +43,20 @@ bool begins(const Record& record, std::string_view prefix, std::string* key) {
 
 }  // namespace
 
-// One step of a client's walk over all segments. Calls visit(segment, hash, &leftNs), which goes through HOMES_PER_LOCK
-// homes and returns the hash to go on at, until the step's time is used up. Empty segments cost next to nothing, so a
+// One step of a client's walk over all segments. Calls visit(segment, from, &leftNs), which goes through HOMES_PER_LOCK
+// homes and returns the cursor to go on at, until the step's time is used up. Empty segments cost next to nothing, so a
 // walk over few items takes few steps. Returns the next cursor, 0 at the end.
 template <typename Visit>
 uint64_t Worker::step(uint64_t cursor, Visit visit) {
   Cursor at = Cursor::from(cursor);
   for (int32_t leftNs = STEP_NS; leftNs > 0 && at.segment < view_.geometry.segments; leftNs -= SEGMENT_NS) {
-    const uint64_t before = at.hash;
+    const uint64_t before = at.within;
     const bool mayHaveItems = before > 0 || hasItems(at.segment);
     if (mayHaveItems) leftNs -= HOME_NS * static_cast<int32_t>(HOMES_PER_LOCK);
-    at.hash = mayHaveItems ? visit(at.segment, before, &leftNs) : HASHES;
-    if (at.hash >= HASHES) {
+    at.within = mayHaveItems ? visit(at.segment, before, &leftNs) : SEGMENT_END;
+    if (at.within >= SEGMENT_END) {
       at = Cursor{at.segment + 1, 0};
-    } else if (at.hash == before) {
+    } else if (at.within == before) {
       break;  // the answer is full, or another worker holds the lock for long
     }
   }
@@ -71,13 +71,14 @@ bool Worker::hasItems(uint32_t segment) {
 uint64_t Worker::scan(uint64_t cursor, std::string_view prefix, KeyList* list) {
   std::string key;
   const uint64_t next = step(cursor, [&](uint32_t segment, uint64_t from, int32_t* leftNs) {
-    uint64_t last = HASHES;
-    const auto add = [&](Index&, const Entry& entry, const KeyPlace& place) {
+    uint64_t last = SEGMENT_END;
+    const auto add = [&](Index& index, const Entry& entry, const KeyPlace& place) {
       *leftNs -= RECORD_NS;
       const Record record(view_, entry.offset());
       if (record.isExpired(nowMs_) || !begins(record, prefix, &key)) return true;
-      // A cursor cannot tell keys of the same hash apart, so they belong together.
-      const bool isOther = std::exchange(last, place.hash >> 32) != place.hash >> 32;
+      // A cursor cannot tell keys of the same rank apart, so they belong together.
+      const uint32_t rank = index.rankOf(place.hash);
+      const bool isOther = std::exchange(last, rank) != rank;
       const bool isAdded = !(isOther && list->isEnough()) && list->add(key, record.valueBytes());
       if (!isAdded) *leftNs = 0;
       return isAdded;
@@ -85,7 +86,7 @@ uint64_t Worker::scan(uint64_t cursor, std::string_view prefix, KeyList* list) {
     return visitHomes(segment, from, HOMES_PER_LOCK, ALL_SLOTS, add);
   });
   // Unless they are more than an answer holds: then the others are passed over.
-  return next != 0 && next == cursor && list->keys > 0 ? next + 1 : next;
+  return next != 0 && next == cursor && list->keys > 0 ? next + CURSORS_PER_RANK : next;
 }
 
 // A time that no version here exceeds. It may be ahead of this node's clock, if a leader's clock was.
@@ -242,7 +243,7 @@ void Worker::sweep() {
   for (uint32_t i = 0; i < SWEEPS_MAX; i++) {
     uint32_t seen = 0;
     uint32_t expired = 0;
-    sweepHash_ = visitHomes(sweepSegment_, sweepHash_, HOMES_PER_SWEEP, ALL_SLOTS,
+    sweepCursor_ = visitHomes(sweepSegment_, sweepCursor_, HOMES_PER_SWEEP, ALL_SLOTS,
                             [&](Index& index, const Entry& entry, const KeyPlace& place) {
                               seen++;
                               if (!Record(view_, entry.offset()).isExpired(nowMs_)) return true;
@@ -250,8 +251,8 @@ void Worker::sweep() {
                               expired++;
                               return true;
                             });
-    if (sweepHash_ >= HASHES) {
-      sweepHash_ = 0;
+    if (sweepCursor_ >= SEGMENT_END) {
+      sweepCursor_ = 0;
       sweepSegment_ = (sweepSegment_ + 1) % view_.geometry.segments;
     }
     if (expired * 8 < seen || seen == 0) return;

@@ -259,6 +259,30 @@ TEST("a death at any store while an index grows loses nothing") {
   CHECK(view.segments[view.segmentOf(view.localSlot(slotOf("{one}")))].pages > DIRECT_PAGES);
 }
 
+TEST("a death at any store while crowding keys make an index change its order loses nothing") {
+  SmallWorld world(4, 280 << 10);
+  const uint32_t number = world.view().segmentOf(world.view().localSlot(slotOf("{one}")));
+  const Segment& segment = world.view().segments[number];
+  const auto keyOf = [](uint32_t i) { return "{one}" + std::to_string(i); };
+  world.open();
+  for (uint32_t i = 0; i < 80; i++) world.run(Opcode::SET, keyOf(i), "value");
+  world.settle();
+  const uint32_t order = segment.order;
+  for (uint32_t i = 80;; i++) {
+    CHECK(i < 200'000);
+    if (Index(world.view(), number, 0).rankOf(world.view().hash(keyOf(i))) > UINT32_MAX / 256) continue;
+    world.open();
+    world.run(Opcode::SET, keyOf(i), "value");
+    if (segment.order == order) {
+      world.settle();
+      continue;
+    }
+    world.worker.reset();
+    CHECK(dieEverywhere(&world, keyOf(i), doing(Opcode::SET, keyOf(i), "value")) > 100);
+    return;
+  }
+}
+
 // An eviction may lose only what it would have evicted. No value may be torn or old, and nothing may point to freed
 // memory.
 TEST("a death at any store of an eviction loses only what it would have evicted") {
