@@ -12,12 +12,13 @@ import { type Case, measureCases, type Suite } from './suite.js';
 import { isInstalled } from './targets/process.js';
 
 const CASES: readonly Case[] = [
-  { name: 'kill', measure: (context) => killFigures(context, 'directory') },
+  { name: 'kill', measure: (context) => killFigures(context, 'directory', 'ordinary') },
   { name: 'two', measure: twoOfFiveFigures },
   { name: 'primary', measure: primaryFigures },
 ];
 const ETCD_CASES: readonly Case[] = [
-  { name: 'kill-etcd', measure: (context) => killFigures(context, 'etcd') },
+  { name: 'kill-etcd', measure: (context) => killFigures(context, 'etcd', 'ordinary') },
+  { name: 'kill-etcd-coordinator', measure: (context) => killFigures(context, 'etcd', 'coordinator') },
   { name: 'etcd-serve', measure: (context) => etcdFigures(context, 'serve') },
   { name: 'etcd-fence', measure: (context) => etcdFigures(context, 'fence') },
 ];

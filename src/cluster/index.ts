@@ -11,6 +11,7 @@ export { LAPSE_SLACK_MS } from './control/member.js';
 export { ControlPlane } from './control/plane.js';
 export { onlyLeavesOutDead } from './control/planned.js';
 export type { RebalanceStatus } from './control/progress.js';
+export { RELIEF_MS_MAX } from './control/relief.js';
 export { Silence } from './control/silence.js';
 export * from './operator.js';
 export * from './records.js';

@@ -68,6 +68,11 @@ export interface Registry {
    * @throws Error when the registry is out of reach
    */
   openLease(ttlMs: number): Promise<Lease>;
+  /**
+   * Ends another process's lease, with all its records, if it holds this version of a leased record. False: the record
+   * has changed or is gone. A version that is written between the check and the end does not save the lease.
+   */
+  endLease(held: Guard): Promise<boolean>;
   /** Ends the watches. Leases are closed by their holders. */
   close(): void;
 }

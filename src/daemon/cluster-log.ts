@@ -13,6 +13,12 @@ const LINES: Readonly<Record<string, Line>> = {
     'no worker of this node answers: it ends its lease, so that other nodes lead its slots until a worker answers',
   ],
   'workers-answer': ['info', 'a worker of this node answers again: the node asks for a lease'],
+  suspect: ['info', "a member's port refuses connections: it loses its lease unless it shows that it lives"],
+  suspected: ['info', "this node's port refuses another node's connections: it shows that it lives"],
+  'lease-ended': [
+    'info',
+    "a member's port refuses connections and it shows no sign of life: this node ended its lease",
+  ],
   'name-held': ['info', "another process holds this node's name"],
   coordinator: ['info', 'this node coordinates the cluster'],
   resigned: ['info', 'this node is no longer a member, and stops coordinating the cluster'],

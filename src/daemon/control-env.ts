@@ -38,6 +38,7 @@ export function daemonControlEnv(parts: ControlEnvParts): ControlEnv {
       });
       tell(opened, done, log, 'no lease: the registry did not answer');
     },
+    endLease: (held, done) => tell(registry.endLease(held), done, log, `the lease of ${held.key} could not be ended`),
     probe: (member, timeoutMs, done) => {
       void probeMember(prober, member, timeoutMs).then((result) => {
         const answer = typeof result === 'string' ? result : 'answered';

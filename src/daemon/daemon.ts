@@ -120,7 +120,7 @@ export class Daemon implements NodeState {
         certificateFiles: certificates?.files,
       },
       onWorkers: () => this.#leaveFootprint(),
-      onReport: (report) => this.#plane.member.report(report),
+      onReport: (report) => this.#plane.onReport(report),
       onTopology: (view) => this.#plane.onPeerView(view),
       operate: (command, by) => this.operate(command, by),
     });

@@ -267,6 +267,21 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
       expect(await other.get('alive/a')).toBeDefined();
     });
 
+    test('lets another process end a lease, unless its record has changed', async () => {
+      const lease = await registry.openLease(LONG_MS);
+      const held = async () => ({ key: 'alive/a', revision: (await other.get('alive/a'))?.revision ?? 0 }) as const;
+      await lease.hold('coordinator', {});
+      await lease.hold('alive/a', { incarnation: 'first' });
+      const first = await held();
+      await lease.hold('alive/a', { incarnation: 'second' });
+      const second = await held();
+      expect(await other.endLease(first)).toBe(false);
+      expect(await other.endLease(second)).toBe(true);
+      expect([await other.get('alive/a'), await other.get('coordinator')]).toEqual([undefined, undefined]);
+      expect(await other.endLease(second)).toBe(false);
+      await lease.close();
+    });
+
     test('releases all held records when it is closed', async () => {
       const lease = await registry.openLease(LONG_MS);
       await lease.hold('coordinator', {});

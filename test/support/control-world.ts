@@ -9,6 +9,7 @@ import assert from 'node:assert';
 import {
   aliveKey,
   type BaseMember,
+  type ClusterReport,
   type MemberRecord,
   memberKey,
   NO_REPORT,
@@ -50,6 +51,8 @@ export class ControlWorld implements ControlledWorld {
   /** Every version of the topology, oldest first. */
   readonly history: TopologyRecord[] = [];
   readonly random: Random;
+  /** Pairs of names, in both orders, with a firewall between them. */
+  readonly #rejected = new Set<string>();
   #isRegistryUp = true;
 
   constructor({ nodes, seed, isFencing = false, losesAnswers = false }: WorldOptions) {
@@ -120,8 +123,20 @@ export class ControlWorld implements ControlledWorld {
     if (lease !== undefined) this.registry.revoke(lease);
   }
 
-  probe(_: string, { name }: MemberRecord, timeoutMs: number, done: (result: ProbeResult) => void): void {
-    const result = this.node(name).answer();
+  /** Resets the links to a node, as its kernel does when its workers end. */
+  resetLinksTo(name: string): void {
+    for (const node of this.nodes) if (node.name !== name) node.loseLinkTo(name);
+  }
+
+  /** A firewall between two nodes resets their connections, and rejects new ones. */
+  reject(one: string, other: string): void {
+    this.#rejected.add(`${one} ${other}`).add(`${other} ${one}`);
+    this.node(one).loseLinkTo(other);
+    this.node(other).loseLinkTo(one);
+  }
+
+  probe(from: string, { name }: MemberRecord, timeoutMs: number, done: (result: ProbeResult) => void): void {
+    const result = this.#rejected.has(`${from} ${name}`) ? 'refused' : this.node(name).answer();
     this.schedule.after(result === 'silent' ? timeoutMs : DELAY_MS, () => done(result));
   }
 
@@ -150,6 +165,7 @@ export class WorldNode implements Host {
   #memories = 0;
   #fenceAtMs = 0;
   #isCut = false;
+  #report: ClusterReport = NO_REPORT;
 
   constructor(
     readonly world: ControlWorld,
@@ -228,9 +244,19 @@ export class WorldNode implements Host {
   }
 
   answer(): ProbeResult {
-    if (this.state === 'killed') return 'refused';
+    if (this.state === 'killed' || this.worker.isDead) return 'refused';
     if (this.state === 'stopped' || this.worker.isPaused) return 'silent';
     return { incarnation: this.incarnation, epoch: this.adopted.at(-1)?.epoch ?? 0, isFenced: this.isFenced };
+  }
+
+  /** The worker reports the link as lost until the next epoch. */
+  loseLinkTo(name: string): void {
+    this.#tell({ ...this.#report, lostPeers: [...this.#report.lostPeers, name] });
+  }
+
+  #tell(report: ClusterReport): void {
+    this.#report = report;
+    this.process?.reported(report);
   }
 
   startWorkers(view: TopologyView): void {
@@ -242,8 +268,8 @@ export class WorldNode implements Host {
     this.adopted.push(view);
     const { process } = this;
     const report = (syncedEpoch: number): void => {
-      if (this.adopted.at(-1)?.epoch === view.epoch)
-        process?.reported({ ...NO_REPORT, epoch: view.epoch, syncedEpoch });
+      if (this.adopted.at(-1)?.epoch === view.epoch && this.process === process)
+        this.#tell({ ...NO_REPORT, epoch: view.epoch, syncedEpoch });
     };
     const syncMs = this.world.random.below(SYNC_MS_MAX);
     this.world.schedule.after(DELAY_MS, () => {

@@ -9,7 +9,7 @@ import type { Guard, RecordKey, RegistryRecord } from '../registry.js';
 /** A worker's answer to a probe of its node. */
 export const ProbeAnswer = z.object({ incarnation: z.string(), epoch: z.number(), isFenced: z.boolean() });
 
-/** `refused`: nothing listens at the address, which proves that the node is down. Silence proves nothing. */
+/** `refused`: nothing listens at the address, or a firewall rejects the connection. Silence proves nothing. */
 export type ProbeResult = Readonly<z.infer<typeof ProbeAnswer>> | 'refused' | 'silent';
 
 export interface ControlLease {
@@ -40,6 +40,8 @@ export interface ControlEnv {
   put(request: RegistryRecord & { readonly guard?: Guard }, done: (revision: number | undefined) => void): void;
   /** Calls `lost` at most once, and only for a lease that it has passed to `done`. */
   openLease(ttlMs: number, lost: () => void, done: (lease: ControlLease | undefined) => void): void;
+  /** As `Registry.endLease`; undefined when the registry did not answer. */
+  endLease(held: Guard, done: (isEnded: boolean | undefined) => void): void;
 
   /** Asks a worker of the member's node, over its data port. Calls back within `timeoutMs`. */
   probe(member: MemberRecord, timeoutMs: number, done: (result: ProbeResult) => void): void;

@@ -50,6 +50,8 @@ export class Member {
   #lease: ControlLease | undefined;
   #hasBegun = false;
   #isResting = false;
+  #suspects: readonly string[] = [];
+  #rebuttals = 0;
   /** The registry was asked for a lease, or to hold a record. */
   #isAsking = false;
   #isClosed = false;
@@ -105,6 +107,19 @@ export class Member {
     this.step();
   }
 
+  /** Names the members that this node takes for killed (refusals.ts). */
+  suspect(names: readonly string[]): void {
+    this.#suspects = names;
+    this.step();
+  }
+
+  /** Shows a node that suspects this one that it lives: the alive record gets a new version. */
+  rebut(witness: string): void {
+    this.env.log('suspected', { by: witness });
+    this.#rebuttals++;
+    this.step();
+  }
+
   /** The coordinator's record has appeared, or vanished. */
   coordinated(isCoordinated: boolean): void {
     this.#coordinatedUntilMs = isCoordinated ? this.env.monoMs() + this.options.ttlMs : 0;
@@ -114,10 +129,11 @@ export class Member {
   #aliveRecord(): AliveRecord {
     const { name, incarnation, rf } = this.options;
     // Clock readings change all the time, and each change would be published.
-    const { clocks, ...holdings } = this.copies;
+    const { clocks, lostPeers, ...holdings } = this.copies;
     // With one copy of everything no other node has the items that this node leads.
     const isClockOff = rf > 1 && this.isClockOff;
-    return { name, incarnation, ...holdings, isResting: this.#isResting, isStarting: false, isClockOff };
+    const suspicions = { rebuttals: this.#rebuttals, ...(this.#suspects.length > 0 && { suspects: this.#suspects }) };
+    return { name, incarnation, ...holdings, ...suspicions, isResting: this.#isResting, isStarting: false, isClockOff };
   }
 
   /** Does what is due; called at every tick and whenever something changed. */

@@ -25,6 +25,7 @@ import {
 } from '../records.js';
 import type { RecordKey, RegistryRecord } from '../registry.js';
 import { topologyAfter } from '../tables.js';
+import type { ClusterReport } from '../worker/env.js';
 import { decide, isInOrder, type Known, type Patience } from './coordinator.js';
 import type { ControlEnv, Timer } from './env.js';
 import { type Expectation, Leases, Prober } from './failure.js';
@@ -32,6 +33,8 @@ import { Member, type MemberOptions } from './member.js';
 import { PermanentRecords, type Revised } from './permanent.js';
 import { fitnessOf, newcomers } from './planned.js';
 import { ChangeProgress, type RebalanceStatus, type Snapshot } from './progress.js';
+import { Refusals } from './refusals.js';
+import { isRelieved } from './relief.js';
 import { Restorer } from './restorer.js';
 
 /** Lease TTLs before a member that was never seen can be declared dead; the grace period if it never started. */
@@ -55,6 +58,7 @@ export class ControlPlane {
   readonly #leases: Leases;
   readonly #prober: Prober;
   readonly #records: PermanentRecords;
+  readonly #refusals: Refusals;
   readonly #restorer: Restorer;
   readonly #awaySinceMs = new Map<string, number>();
   readonly #progress = new ChangeProgress();
@@ -86,6 +90,12 @@ export class ControlPlane {
       mayCoordinate: () => this.isMember,
       onLease: (hasLease) => this.#onLease(hasLease),
     });
+    this.#refusals = new Refusals(env, {
+      self: options.name,
+      member: this.member,
+      alive: this.#leases.alive,
+      presentMember: (name) => this.#presentMember(name),
+    });
     this.#noteAway(topology.value.current);
   }
 
@@ -100,6 +110,7 @@ export class ControlPlane {
     if (this.#timer !== undefined) this.env.clearTimer(this.#timer);
     this.#timer = undefined;
     this.#restorer.close();
+    this.#refusals.close();
     this.member.close(done);
   }
 
@@ -157,6 +168,18 @@ export class ControlPlane {
     );
   }
 
+  /** Whether this node rests, and the others have taken its slots over. */
+  get isRelieved(): boolean {
+    return isRelieved(this.options.name, this.view, this.#leases.alive);
+  }
+
+  /** Takes the workers' report. */
+  onReport(report: ClusterReport): void {
+    this.member.report(report);
+    // A node that fences counts on its lease for the whole TTL, so nobody may end it earlier.
+    if (!this.options.isFencing) this.#refusals.onLostPeers(report.lostPeers);
+  }
+
   /** A worker got a view from a peer. It may come before the registry's watch reports it, or while that is down. */
   onPeerView(view: TopologyView): void {
     if (view.epoch < this.view.epoch) return;
@@ -170,7 +193,7 @@ export class ControlPlane {
   onRecord(record: RegistryRecord): void {
     const { key, value } = record;
     if (key === 'coordinator') this.member.coordinated(value !== undefined);
-    else if (key.startsWith('alive/')) this.#onAlive(key.slice('alive/'.length), value);
+    else if (key.startsWith('alive/')) this.#onAlive(key.slice('alive/'.length), record);
     else if (this.#records.take(key, value === undefined ? undefined : record)) {
       // The registry went back to an older state. If the topology is old or missing, any other record may be too.
       this.#restorer.doubt(...(key === 'topology' ? this.#records.keys : [key]));
@@ -199,10 +222,17 @@ export class ControlPlane {
     }
   }
 
-  #onAlive(name: string, value: unknown): void {
+  #onAlive(name: string, { value, revision }: RegistryRecord): void {
     const parsed = AliveRecord.safeParse(value);
     if (parsed.success && !parsed.data.isStarting) this.#leases.leased(parsed.data, this.env.monoMs());
     else if (parsed.success || value === undefined) this.#leases.lapsed(name, this.env.monoMs());
+    this.#refusals.onAlive(name, revision);
+  }
+
+  #presentMember(name: string): MemberRecord | undefined {
+    const { current } = this.#topology;
+    const isPresent = !current.away.includes(name) && participantsOf(current).some((member) => member.name === name);
+    return isPresent ? this.#records.memberRecords.get(name) : undefined;
   }
 
   #onLease(hasLease: boolean): void {

@@ -24,6 +24,8 @@ export interface ClusterReport
   readonly clocks: ClockReport;
   /** Why members that this node needs cannot be reached. */
   readonly brokenLinks: readonly string[];
+  /** Names of the members whose link has ended, and is not open again. */
+  readonly lostPeers: readonly string[];
 }
 
 export const NO_REPORT: ClusterReport = {
@@ -35,6 +37,7 @@ export const NO_REPORT: ClusterReport = {
   toMoveBytes: 0,
   clocks: { peersAheadMs: {} },
   brokenLinks: [],
+  lostPeers: [],
 };
 
 export interface WorkerEnv {

@@ -50,6 +50,8 @@ export class Steward {
   /** Made from the topology when it is first needed. */
   #layout: Layout | undefined;
   #surveyed: Survey | undefined;
+  /** Members that this worker has had a link to, since they were last away. */
+  #onceLinked: ReadonlySet<number> = new Set();
   #reported = '';
   #reportAtMs = 0;
   /** The last report named something that this node has yet to do. */
@@ -190,14 +192,23 @@ export class Steward {
     const { epoch } = survey.layout;
     const handOvers = countHandOvers(survey, this.env.self.number);
     const standing = { epoch, ...standingOf(survey, this.env.self.number) };
-    const awaited = JSON.stringify({ ...standing, isHandedOver: handOvers === 0 });
+    const lostPeers = this.#lostPeers(survey.layout.view);
+    const awaited = JSON.stringify({ ...standing, isHandedOver: handOvers === 0, lostPeers });
     if (awaited === this.#reported && nowMs < this.#reportAtMs) return;
     this.#reported = awaited;
     this.#isUnsettled = standing.syncedEpoch === 0 || standing.possibleLossSlots + handOvers > 0;
     this.#reportAtMs = nowMs + REPORT_MS;
     const { brokenLinks, linked } = this.peers;
     const moving = this.#catchUp.moving(survey);
-    this.env.report({ ...standing, handOvers, ...moving, clocks: this.clocks.report(linked), brokenLinks });
+    this.env.report({ ...standing, handOvers, ...moving, clocks: this.clocks.report(linked), brokenLinks, lostPeers });
+  }
+
+  #lostPeers({ members }: TopologyView): readonly string[] {
+    const present = members.filter(({ state }) => state !== 'away');
+    const isLinked = (number: number): boolean => this.peers.linkTo(number) !== undefined;
+    const known = present.filter(({ number }) => isLinked(number) || this.#onceLinked.has(number));
+    this.#onceLinked = new Set(known.map(({ number }) => number));
+    return known.filter(({ number }) => !isLinked(number)).map(({ name }) => name);
   }
 }
 

@@ -120,6 +120,14 @@ export class DirectoryRegistry implements Registry {
     return DirectoryLease.open(this.#leaseFiles, this.#records, ttlMs);
   }
 
+  async endLease({ key, revision }: Guard): Promise<boolean> {
+    const newest = await this.#records.newest(key);
+    const lease = LeasedContent.safeParse(newest?.value).data?.lease;
+    if (lease === undefined || newest?.revision !== revision || !(await this.#leaseFiles.isAlive(lease))) return false;
+    await this.#leaseFiles.end(lease);
+    return true;
+  }
+
   close(): void {
     this.#beat.close();
     for (const { known } of this.#watches) known.close();

@@ -56,9 +56,8 @@ export class EtcdLease extends RecordLease {
   }
 
   protected async end(lease: string): Promise<void> {
-    const options = { path: '/v3/lease/revoke', body: { ID: lease }, answer: z.object({}), isRepeatable: true };
     // If etcd is out of reach, the lease ends with its TTL.
-    await this.records.gateway.call(options).catch(() => {});
+    await revokeLease(this.records, lease).catch(() => {});
   }
 
   protected async keep(): Promise<boolean> {
@@ -70,5 +69,16 @@ export class EtcdLease extends RecordLease {
       tryMsMax: this.ttlMs / KEEP_ALIVES_PER_TTL,
     });
     return result.TTL > 0;
+  }
+}
+
+/** False: the lease had ended already. @throws EtcdError */
+export async function revokeLease({ gateway }: EtcdRecords, id: string): Promise<boolean> {
+  try {
+    await gateway.call({ path: '/v3/lease/revoke', body: { ID: id }, answer: z.object({}), isRepeatable: true });
+    return true;
+  } catch (error) {
+    if (error instanceof EtcdError && error.isNotFound) return false;
+    throw error;
   }
 }

@@ -12,7 +12,7 @@ import {
   type RegistryRecord,
 } from '../../cluster/index.js';
 import { EtcdGateway, type GatewayOptions } from './etcd-gateway.js';
-import { EtcdLease } from './etcd-lease.js';
+import { EtcdLease, revokeLease } from './etcd-lease.js';
 import { EtcdRecords } from './etcd-records.js';
 import { EtcdWatch, WATCH_NOTICE_MS_MAX } from './etcd-watch.js';
 import type { RegistryListener } from './known.js';
@@ -49,6 +49,11 @@ export class EtcdRegistry implements Registry {
 
   openLease(ttlMs: number): Promise<Lease> {
     return EtcdLease.open(this.#records, ttlMs);
+  }
+
+  async endLease({ key, revision }: Guard): Promise<boolean> {
+    const found = await this.#records.get(key);
+    return found?.revision === revision && revokeLease(this.#records, found.lease);
   }
 
   close(): void {

@@ -8,6 +8,7 @@ import {
   installationOf,
   MemberRecord,
   memberKey,
+  RELIEF_MS_MAX,
   type RebalanceStatus,
   type RecordKey,
   type RegistryRecord,
@@ -98,13 +99,13 @@ export class ControlProcess {
   /** Asks other nodes to lead this node's slots. Calls `relieved` when they do, or when that takes too long. */
   rest(relieved: () => void): void {
     // The same limits as in daemon/resting.ts.
-    const [reliefMsMax, pollMs] = [3_000, 10];
+    const [unheardMsMax, pollMs] = [3_000, 10];
     this.#plane?.member.rest();
-    const untilMs = this.#node.monoMs + reliefMsMax;
-    const isAway = (): boolean =>
-      this.#plane?.view.members.find(({ name }) => name === this.#node.name)?.isResting === true;
+    const askedAtMs = this.#node.monoMs;
+    const isOverdue = (): boolean =>
+      this.#node.monoMs - askedAtMs >= (this.#plane?.member.hasLease ? RELIEF_MS_MAX : unheardMsMax);
     const look = (): void => {
-      if (isAway() || this.#node.monoMs >= untilMs) relieved();
+      if (this.#plane?.isRelieved || !this.#plane?.hasOthers || isOverdue()) relieved();
       else this.#later(pollMs, look);
     };
     look();
@@ -125,7 +126,7 @@ export class ControlProcess {
   }
 
   reported(report: ClusterReport): void {
-    this.#later(0.1, () => this.#plane?.member.report(report));
+    this.#later(0.1, () => this.#plane?.onReport(report));
   }
 
   learned(view: TopologyView): void {
@@ -277,6 +278,12 @@ export class ControlProcess {
           this.#guarded((outcome) => done(outcome.kind === 'put' ? outcome.revision : undefined)),
         ),
       openLease: (ttlMs, lost, done) => this.#openLease(ttlMs, lost, done),
+      endLease: (held, done) =>
+        this.#registry.endLease(
+          node.name,
+          held,
+          this.#guarded((isEnded) => done(isEnded === 'unreachable' ? undefined : isEnded)),
+        ),
       probe: (member, timeoutMs, done) => node.world.probe(node.name, member, timeoutMs, this.#guarded(done)),
       workerBeat: () => Math.max(0, ...node.workers.map((worker) => this.#beatOf(worker))),
       setFence: (deadlineMs) => node.setFence(deadlineMs),

@@ -149,6 +149,21 @@ export class RegistryModel {
     );
   }
 
+  /** Ends the lease that holds this version of a record. */
+  endLease(
+    host: string,
+    held: { key: string; revision: number },
+    done: (isEnded: boolean | 'unreachable') => void,
+  ): void {
+    const apply = (): boolean => {
+      const { revision, lease } = this.#records.get(held.key) ?? {};
+      if (revision !== held.revision || lease === undefined) return false;
+      this.revoke(lease);
+      return true;
+    };
+    this.#ask(host, apply, done);
+  }
+
   /** Ends a lease: either its owner gave it up, or, as a fault, it was revoked although the owner lives. */
   revoke(lease: number): void {
     const state = this.#leases.get(lease);

@@ -211,6 +211,7 @@ test('a node that restarts after the registry was lost is returning, because the
 
 const KINDS = [
   'kill',
+  'reset',
   'restart',
   'restart empty',
   'stop',
@@ -248,6 +249,7 @@ test('epochs grow by one and are valid under any faults, and the cluster is whol
     for (const { node: index, kind, thenMs } of faults) {
       const node = world.nodes[index];
       if (kind === 'kill') node?.kill();
+      else if (kind === 'reset' && node) world.resetLinksTo(node.name);
       else if (kind === 'restart') node?.start('same memory');
       else if (kind === 'restart empty') node?.start('new memory');
       else if (kind === 'stop') node?.stop();

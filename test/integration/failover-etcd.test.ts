@@ -1,0 +1,29 @@
+/** A killed node's lease in a real etcd is ended by its peers. The lease is so long that it cannot lapse in the test. */
+import { expect, test } from 'vitest';
+import { Etcd } from '../../bench/targets/etcd.js';
+import { Henge } from '../../src/client/index.js';
+import { TestCluster } from '../support/cluster.js';
+import { isEtcdInstalled } from '../support/etcd.js';
+
+const KEYS = Array.from({ length: 100 }, (_, index) => `key-${index}`);
+
+test.runIf(isEtcdInstalled).each(['an ordinary node', 'the coordinator'])(
+  'writes go on before the lease has lapsed when %s is killed',
+  { timeout: 45_000 },
+  async (role) => {
+    await using etcd = await Etcd.start();
+    await using cluster = await TestCluster.start('abc', `--registry=etcd:${etcd.url}`, '--rf=2', '--lease-ttl=1m');
+    await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 20_000 });
+    await cluster.isInSync();
+    await Promise.all(KEYS.map((key) => client.increment(key, 1, { ack: 'quorum' })));
+    const { name: coordinator } = (await cluster.record('coordinator')) as { readonly name: string };
+    const others = [...'abc'].filter((name) => name !== coordinator) as [string, string];
+    const victim = role === 'the coordinator' ? coordinator : others[0];
+
+    cluster.node(victim).killAll();
+    await cluster.topology(others[1], ({ away }) => String(away) === victim);
+
+    const counts = await Promise.all(KEYS.map((key) => client.increment(key, 1, { ack: 'quorum' })));
+    expect(new Set(counts)).toEqual(new Set([2]));
+  },
+);
