@@ -10,6 +10,8 @@ import { scratch, type TestDaemon } from '../support/daemon.js';
 import { SteadyLoad } from '../support/steady-load.js';
 
 const TIMEOUT_MS = 90_000;
+/** Longer than the least that a stopping node waits, and much shorter than the most. */
+const SLOW_MS = 3_500;
 const KEYS = Array.from({ length: 400 }, (_, index) => `key-${index}`);
 
 async function isWhole(client: Henge): Promise<void> {
@@ -86,6 +88,29 @@ test('a node that starts with an old copy of its arena has everything that was a
 
   expect(new Set(await client.getMany(KEYS))).toEqual(new Set(['new']));
 });
+
+test.each(['a new leader', 'the coordinator'])(
+  'a stopping node stays until its slots are taken over, also if %s is slow',
+  { timeout: TIMEOUT_MS },
+  async (role) => {
+    await using cluster = await TestCluster.start('abc', '--rf=2', '--workers=1', '--lease-ttl=1m');
+    await cluster.isInSync();
+    const { name: coordinator } = (await cluster.record('coordinator')) as { readonly name: string };
+    const [stopping, other] = [...'abc'].filter((name) => name !== coordinator) as [string, string];
+    const [node, slow] = [cluster.node(stopping), cluster.node(role === 'the coordinator' ? coordinator : other)];
+    await knowsAll(node);
+
+    slow.signalAll('SIGSTOP');
+    node.signal('SIGTERM');
+    await sleep(SLOW_MS);
+    const hasStayed = node.log.every(({ event }) => event !== 'draining');
+    slow.signalAll('SIGCONT');
+
+    expect(hasStayed).toBe(true);
+    expect(await node.ended).toBe(0);
+    expect(node.log.filter(({ event }) => event === 'unrelieved')).toEqual([]);
+  },
+);
 
 test('a node that stops while all others do does not wait for them', { timeout: TIMEOUT_MS }, async () => {
   await using cluster = await TestCluster.start('abc', '--rf=2', '--workers=1');

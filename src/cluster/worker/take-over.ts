@@ -21,7 +21,7 @@
  * When it ends. With enough answers, as soon as everybody has answered; silent nodes get a second. Without enough
  * answers, `serve` goes on after that second and reports that acknowledged writes may be missing, while `fence` waits.
  * If all nodes that could know have answered, there is nothing to wait for. Members that were given up for dead are not
- * waited for.
+ * waited for. With enough answers, neither is a resting member that has stopped.
  *
  * No quorum is served for a while (MERGING) if quorum writes may be missing, until a majority was asked. The same holds
  * in clusters of four copies and more, where the merged items may be on too few nodes for a majority, until catch-up
@@ -243,6 +243,7 @@ export class TakeOvers {
 
   #finish(run: Run): void {
     const isLate = run.waitedMs >= PATIENCE_MS;
+    const stopped = run.asks.filter((ask) => !ask.isAnswered && this.#hasStopped(run, ask.number));
     const mayGoOn = isLate && this.env.onPartition === 'serve';
     const whole = noSlots(this.env.arena.slots);
     const doubtful = noSlots(this.env.arena.slots);
@@ -251,11 +252,18 @@ export class TakeOvers {
       if (partners !== 0) continue;
       const isAllAnswered = waiting === 0;
       const isEnough = inSync >= wanted && comingWanted === 0;
-      if (isEnough && (isAllAnswered || isLate)) addSlot(whole, slot);
+      const isNoMoreComing = waiting === stopped.filter((ask) => hasSlot(ask.slots, slot)).length;
+      if (isEnough && (isNoMoreComing || isLate)) addSlot(whole, slot);
       else if (!isEnough && ((isAllAnswered && isEverybody) || mayGoOn)) addSlot(doubtful, slot);
     }
     this.#serve(run, whole, 0);
     this.#serve(run, doubtful, SlotFlag.POSSIBLE_LOSS);
+  }
+
+  /** A resting member gets no new link (peers.ts). Without one it will not answer, however long this node waits. */
+  #hasStopped({ layout }: Run, number: number): boolean {
+    const isResting = layout.view.members.some((member) => member.number === number && member.isResting === true);
+    return isResting && this.peers.linkTo(number) === undefined;
   }
 
   #serve(run: Run, slots: SlotBits, flags: number): void {

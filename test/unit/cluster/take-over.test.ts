@@ -34,6 +34,17 @@ describe('the former voters of a slot', () => {
 });
 
 describe('a take-over', () => {
+  it.each([2, 3])('does not wait for a resting member that has stopped, with %d copies', (rf) => {
+    const copies = cluster(['a', 'b', 'c'], rf);
+    const members = copies.view.members.map((one) => (one.number === 1 ? { ...one, isResting: true } : one));
+    copies.view = { ...copies.view, members };
+    copies.kill(1);
+    copies.change({ 1: 'away' });
+    copies.advance(200);
+    expect([2, 3].map((number) => copies.node(number).count('taken-over') > 0)).toEqual([true, true]);
+    expect([2, 3].map((number) => copies.node(number).count('possible-loss'))).toEqual([0, 0]);
+  });
+
   it('does not mistake a pause of its own process for the silence of others', () => {
     const copies = cluster(['a', 'b', 'c'], 3);
     copies.cut(2, 3);
