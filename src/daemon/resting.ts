@@ -9,7 +9,7 @@ import { until } from './until.js';
 
 /** The longest wait of a node that does not reach the registry: nobody may learn that it stops. */
 const UNHEARD_MS_MAX = 3_000;
-/** The shortest time in the new epoch. Clients learn of it meanwhile, and so do nodes that have no lease to report with. */
+/** The shortest time in the new epoch. Clients learn of it meanwhile, and so do nodes that cannot report. */
 const FAREWELL_MS = 1_000;
 const POLL_MS = 10;
 

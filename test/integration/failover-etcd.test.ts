@@ -1,4 +1,4 @@
-/** A killed node's lease in a real etcd is ended by its peers. The lease is so long that it cannot lapse in the test. */
+/** A killed node's lease in a real etcd is ended by its peers. The lease is too long to lapse in the test. */
 import { expect, test } from 'vitest';
 import { Etcd } from '../../bench/targets/etcd.js';
 import { Henge } from '../../src/client/index.js';
