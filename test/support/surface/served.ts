@@ -1,0 +1,131 @@
+/** The part of the public surface that shows when Henge runs: commands, flags, routes, JSON fields and metrics. */
+import { expect, vi } from 'vitest';
+import { Henge } from '../../../src/client/index.js';
+import { TestCluster } from '../cluster.js';
+import { commandFor, henge } from '../command.js';
+
+/** Run in this order, each with --json. */
+const COMMAND_LINES = [
+  'set key value --ttl 1h',
+  'get key',
+  'ttl key',
+  'touch key 2h',
+  'incr counter',
+  'scan',
+  'delete counter',
+  'status',
+  'ring',
+  'where key',
+  'top --count 1 --interval 200ms',
+  'plan --add c',
+  'doctor',
+  'verify --duration 500ms --keys 20 --allow slow',
+  'bench --duration 200ms --warmup 100ms --keys 100',
+  'rebalance status',
+];
+
+/** Sent in this order. Commands that would change the members name one that does not exist. */
+const REQUESTS = [
+  'PUT /v1/cache/key?ttl=1h',
+  'GET /v1/cache/key',
+  'HEAD /v1/cache/key',
+  'DELETE /v1/cache/key',
+  'GET /v1/cache/missing',
+  'GET /',
+  'GET /livez',
+  'GET /readyz',
+  'GET /metrics',
+  'GET /v1/topology',
+  'GET /v1/rebalance',
+  'GET /v1/cluster',
+  'GET /v1/history',
+  'POST /v1/rebalance/rate?bytes-per-second=1000000',
+  'POST /v1/rebalance/pause',
+  'POST /v1/rebalance/resume',
+  'POST /v1/rebalance/cancel',
+  'POST /v1/members/a/keep',
+  'POST /v1/members/a/weight?value=1',
+  'POST /v1/members/nobody/drain',
+  'POST /v1/members/nobody/remove',
+];
+
+/** The values of these labels depend on the run. */
+const OPEN_LABELS = ['le', 'version', 'node_version'];
+
+/** The subcommands of a command with their flags, variables and choices, from `--help`. */
+export async function commandSurface(words: readonly string[] = []): Promise<string[]> {
+  const { stdout } = await henge([...words, '--help']);
+  const path = ['command henge', ...words].join(' ');
+  const entriesOf = (title: string): string[] => {
+    const section = stdout.split('\n\n').find((text) => text.startsWith(`${title}:\n`)) ?? '';
+    return section.split(/\n {2}(?=\S)/).slice(1);
+  };
+  const lines = [...entriesOf('Arguments'), ...entriesOf('Options')].flatMap((entry) => {
+    const [usage = '', ...rest] = entry.split(/\s{2,}/);
+    const help = rest.join(' ');
+    const flags = usage.match(/(?<=^|, )-[\w-]+/g) ?? [];
+    const choices = /choices: ((?:"[^"]+"(?:, )?)+)/.exec(help)?.[1]?.split(', ').filter(Boolean) ?? [];
+    const variables = /(?<=env: )\w+/.exec(help) ?? [];
+    return [...flags, ...variables, ...choices.map((choice) => [...flags.slice(-1), choice].join(' '))];
+  });
+  const found = [path, ...lines.map((line) => `${path} ${line}`)];
+  for (const entry of entriesOf('Commands')) {
+    const [name = ''] = entry.split(' ');
+    if (name !== 'help') found.push(...(await commandSurface([...words, name])));
+  }
+  return found;
+}
+
+/** Starts a cluster, and lists what its commands, routes and metrics show. */
+export async function clusterSurface(): Promise<string[]> {
+  await using cluster = await TestCluster.start('ab', '--workers=1');
+  await cluster.isInSync();
+  const { http, address } = cluster.node('a');
+  const command = commandFor(address);
+  const found: string[] = [];
+  for (const line of COMMAND_LINES) {
+    const words = line.split(' ');
+    const { stdout, stderr } = await command(...words, '--json', '--deadline=10s');
+    expect(stdout, `henge ${line}: ${stderr}`).not.toBe('');
+    for (const text of stdout.trim().split('\n')) found.push(...fieldsOf(JSON.parse(text), `json henge ${words[0]} $`));
+  }
+
+  await using client = await Henge.connect({ seeds: address, deadlineMs: 10_000 });
+  found.push(...fieldsOf(await client.stats('a'), 'json stats $'));
+  // Nodes sample keys only while somebody looks at the traffic.
+  await vi.waitFor(async () => {
+    await Promise.all(Array.from({ length: 1_000 }, () => client.get('key')));
+    const traffic = await routeSurface(http, 'GET /v1/traffic');
+    for (const list of ['clients', 'keys', 'slots']) expect(traffic).toContain(`json GET /v1/traffic $.${list}[]`);
+    found.push(...traffic);
+  }, 30_000);
+  for (const request of REQUESTS) found.push(...(await routeSurface(http, request)));
+  return [...found, ...metricsOf(await (await fetch(`${http}/metrics`)).text())];
+}
+
+async function routeSurface(http: string, request: string): Promise<string[]> {
+  const [method = '', target] = request.split(' ');
+  const body = method === 'PUT' ? 'value' : null;
+  const response = await fetch(`${http}${target}`, { method, body, headers: { 'x-henge-operator': 'test' } });
+  const text = await response.text();
+  const isJson = response.headers.get('content-type')?.startsWith('application/json');
+  return [`route ${request} ${response.status}`, ...(isJson ? fieldsOf(JSON.parse(text), `json ${request} $`) : [])];
+}
+
+/** The path of every field. Its value is left out, and so is its type, since a figure may be null at times. */
+function fieldsOf(value: unknown, path: string): string[] {
+  if (Array.isArray(value)) return [path, ...value.flatMap((one) => fieldsOf(one, `${path}[]`))];
+  if (typeof value !== 'object' || value === null) return [path];
+  return [path, ...Object.entries(value).flatMap(([name, one]) => fieldsOf(one, `${path}.${name}`))];
+}
+
+/** Every metric with its type, and the labels of Henge's own. */
+function metricsOf(text: string): string[] {
+  const types = [...text.matchAll(/^# TYPE (.+)$/gm)].map(([, typed]) => `metric ${typed}`);
+  const labels = [...text.matchAll(/^(henge_\w+)\{(.+)\}/gm)].flatMap(([, name, all = '']) =>
+    [...all.matchAll(/(\w+)="[^"]*"/g)].map(
+      ([pair, label = '']) => `metric ${name}{${OPEN_LABELS.includes(label) ? label : pair}}`,
+    ),
+  );
+  return [...types, ...labels];
+}
