@@ -69,7 +69,7 @@ spec:
     spec:
       serviceAccountName: henge
       # Time to hand all data over, if that takes so long. Before a restart a node needs at most 45 s.
-      terminationGracePeriodSeconds: 900
+      terminationGracePeriodSeconds: 21600
       securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
       # Spreads the nodes evenly over machines, and over zones where that is possible.
       topologySpreadConstraints:
@@ -105,7 +105,13 @@ spec:
             - { name: HENGE_WORKERS, value: !!str 2 }
           ports: [{ name: data, containerPort: 7411 }, { name: http, containerPort: 7480 }]
           readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 2 }
-          livenessProbe: { httpGet: { path: /livez, port: http }, periodSeconds: 10, failureThreshold: 6 }
+          # /livez also holds while a node joins or leaves. A node that hangs does not get the pod's long grace period.
+          livenessProbe:
+            httpGet: { path: /livez, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+            terminationGracePeriodSeconds: 90
           lifecycle:
             preStop:
               exec:
@@ -115,9 +121,16 @@ spec:
                   - |
                     // Runs before a pod stops. If the StatefulSet has fewer replicas now, this pod will not return, so its node
                     // first hands all data over. Otherwise this does nothing, and the node keeps its place while it restarts.
-                    const { execFileSync } = require('node:child_process');
+                    const { spawnSync } = require('node:child_process');
                     const { readFileSync } = require('node:fs');
                     const { get } = require('node:https');
+                    const { setTimeout: sleep } = require('node:timers/promises');
+                    
+                    // An API server that hangs must not hold a restart up for the whole grace period.
+                    const API_MS_MAX = 30_000;
+                    // The command ends when one of its requests fails, which may happen in a drain of hours. The drain itself goes on.
+                    const ATTEMPTS_MAX = 30;
+                    const PAUSE_MS = 2_000;
                     
                     const node = process.env.HENGE_NAME;
                     const [, statefulSet, ordinal] = /^(.+)-(\d+)$/.exec(node);
@@ -125,12 +138,22 @@ spec:
                       readFileSync(`/var/run/secrets/kubernetes.io/serviceaccount/${file}`, 'utf8'),
                     );
                     const url = `https://kubernetes.default.svc/apis/apps/v1/namespaces/${namespace}/statefulsets/${statefulSet}/scale`;
+                    const headers = { authorization: `Bearer ${token}` };
                     
-                    get(url, { ca, headers: { authorization: `Bearer ${token}` } }, async (response) => {
+                    get(url, { ca, headers, signal: AbortSignal.timeout(API_MS_MAX) }, async (response) => {
                       const { spec } = JSON.parse(Buffer.concat(await response.toArray()).toString());
                       // A deleted StatefulSet has no `spec`. With no replicas nobody would be left to take the data.
-                      if (spec?.replicas > 0 && Number(ordinal) >= spec.replicas) execFileSync('henge', ['drain', node]);
+                      if (spec?.replicas > 0 && Number(ordinal) >= spec.replicas) await drain();
                     });
+                    
+                    // The pod's grace period is the only limit of the waiting.
+                    async function drain() {
+                      for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+                        if (spawnSync('henge', ['drain', node, '--wait', '365d'], { stdio: 'inherit' }).status === 0) return;
+                        await sleep(PAUSE_MS);
+                      }
+                      throw new Error(`${node} stops before it has handed all data over`);
+                    }
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           resources: {"limits":{"memory":"2Gi"},"requests":{"cpu":1,"memory":"2Gi"}}
           volumeMounts:

@@ -55,6 +55,28 @@ async function tell(node: TestDaemon, path: string, headers: Record<string, stri
 const membersOf = async (): Promise<string> => (await client.topology()).members.map(({ name }) => name).join('');
 
 describe('a change', { timeout: TIMEOUT_MS }, () => {
+  test('of any length fails no liveness probe, and only a node without slots is not ready', async () => {
+    const probes = (name: string) =>
+      Promise.all(['livez', 'readyz'].map(async (path) => (await fetch(`${cluster.node(name).http}/${path}`)).status));
+    await filled('ab');
+    await tell(cluster.node('a'), 'pause');
+    await cluster.startNode('c');
+    await statusWhere(({ state }) => state === 'paused', cluster.node('c'));
+    expect(await probes('a')).toEqual([200, 200]);
+    expect(await probes('c')).toEqual([200, 503]);
+
+    expect((await henge('rebalance', 'resume', '--watch')).status).toBe(0);
+    await tell(cluster.node('a'), 'pause');
+    // A hook whose command has ended runs it again.
+    expect((await henge('drain', 'c', '--wait', '1ms')).status).toBe(1);
+    await statusWhere(({ leaving }) => leaving.includes('c'), cluster.node('c'));
+    expect(await probes('c')).toEqual([200, 200]);
+    expect((await henge('drain', 'c', '--wait', '1ms')).stderr).toContain('still under way');
+    await tell(cluster.node('a'), 'resume');
+    await statusWhere(isIdle);
+    expect([await membersOf(), await missing()]).toEqual(['ab', 0]);
+  });
+
   test('that is paused moves nothing until it is resumed, and every node reports its progress', async () => {
     await filled('ab');
     expect((await henge('rebalance', 'pause')).status).toBe(0);

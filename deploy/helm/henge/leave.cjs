@@ -1,8 +1,15 @@
 // Runs before a pod stops. If the StatefulSet has fewer replicas now, this pod will not return, so its node
 // first hands all data over. Otherwise this does nothing, and the node keeps its place while it restarts.
-const { execFileSync } = require('node:child_process');
+const { spawnSync } = require('node:child_process');
 const { readFileSync } = require('node:fs');
 const { get } = require('node:https');
+const { setTimeout: sleep } = require('node:timers/promises');
+
+// An API server that hangs must not hold a restart up for the whole grace period.
+const API_MS_MAX = 30_000;
+// The command ends when one of its requests fails, which may happen in a drain of hours. The drain itself goes on.
+const ATTEMPTS_MAX = 30;
+const PAUSE_MS = 2_000;
 
 const node = process.env.HENGE_NAME;
 const [, statefulSet, ordinal] = /^(.+)-(\d+)$/.exec(node);
@@ -10,9 +17,19 @@ const [namespace, token, ca] = ['namespace', 'token', 'ca.crt'].map((file) =>
   readFileSync(`/var/run/secrets/kubernetes.io/serviceaccount/${file}`, 'utf8'),
 );
 const url = `https://kubernetes.default.svc/apis/apps/v1/namespaces/${namespace}/statefulsets/${statefulSet}/scale`;
+const headers = { authorization: `Bearer ${token}` };
 
-get(url, { ca, headers: { authorization: `Bearer ${token}` } }, async (response) => {
+get(url, { ca, headers, signal: AbortSignal.timeout(API_MS_MAX) }, async (response) => {
   const { spec } = JSON.parse(Buffer.concat(await response.toArray()).toString());
   // A deleted StatefulSet has no `spec`. With no replicas nobody would be left to take the data.
-  if (spec?.replicas > 0 && Number(ordinal) >= spec.replicas) execFileSync('henge', ['drain', node]);
+  if (spec?.replicas > 0 && Number(ordinal) >= spec.replicas) await drain();
 });
+
+// The pod's grace period is the only limit of the waiting.
+async function drain() {
+  for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+    if (spawnSync('henge', ['drain', node, '--wait', '365d'], { stdio: 'inherit' }).status === 0) return;
+    await sleep(PAUSE_MS);
+  }
+  throw new Error(`${node} stops before it has handed all data over`);
+}

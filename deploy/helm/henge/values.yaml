@@ -4,6 +4,9 @@ image: henge:latest
 # Number of nodes. When you reduce it, the nodes that go first hand all their data over.
 replicas: 3
 
+# Longest time that a node gets to hand its data over: six hours. A pod ends as soon as its node has left.
+terminationGracePeriodSeconds: 21600
+
 # Settings of the nodes by the names that a file for `henge serve --config` has; docs/operations.md explains them.
 settings:
   # All memory of a node's store.

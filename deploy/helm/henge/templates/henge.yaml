@@ -30,7 +30,7 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       # Time to hand all data over, if that takes so long. Before a restart a node needs at most 45 s.
-      terminationGracePeriodSeconds: 900
+      terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
       securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
       # Spreads the nodes evenly over machines, and over zones where that is possible.
       topologySpreadConstraints:
@@ -68,7 +68,13 @@ spec:
             {{- end }}
           ports: [{ name: data, containerPort: 7411 }, { name: http, containerPort: 7480 }]
           readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 2 }
-          livenessProbe: { httpGet: { path: /livez, port: http }, periodSeconds: 10, failureThreshold: 6 }
+          # /livez also holds while a node joins or leaves. A node that hangs does not get the pod's long grace period.
+          livenessProbe:
+            httpGet: { path: /livez, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+            terminationGracePeriodSeconds: 90
           lifecycle:
             preStop:
               exec:
