@@ -1,6 +1,6 @@
 /**
  * A network with delay on one machine: a process that forwards connections to a node, and holds every chunk back. It
- * needs no privilege and no kernel module. Timers fire late, so the real delay is up to a millisecond longer each way.
+ * needs no privilege and no kernel module.
  */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,6 +8,9 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { answerOf, forkScript } from '../load/paced-process.js';
 import type { Context } from '../suite.js';
+
+/** A chunk that arrives during a sleep is delayed by so much more at most. */
+const SLEEP_MS_MAX = 0.25;
 
 /** Returns a function that resolves to an address which leads to the given one, with this round-trip time. */
 export function delayedNetwork(context: Context, roundTripMs: number): (address: string) => Promise<string> {
@@ -21,37 +24,44 @@ export function delayedNetwork(context: Context, roundTripMs: number): (address:
 function serve(delayMs: number): void {
   // A real network does not wait for a processor. This works only as root.
   spawnSync('chrt', ['--rr', '--pid', '1', `${process.pid}`]);
+  const delay = new Delay(delayMs);
   process.on('disconnect', () => process.exit());
   process.on('message', async (address: string) => {
     const { hostname: host, port } = new URL(`tcp://${address}`);
     const server = createServer({ noDelay: true }, (near) => {
       const far = connect({ host, port: Number(port), noDelay: true });
-      forward(near, far, delayMs);
-      forward(far, near, delayMs);
+      forward(near, far, delay);
+      forward(far, near, delay);
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
     process.send?.(`127.0.0.1:${(server.address() as AddressInfo).port}`);
   });
 }
 
-/** The queue needs no limit of its own: nodes and clients limit what they have under way. */
-function forward(from: Socket, to: Socket, delayMs: number): void {
-  const queue: { readonly dueAtMs: number; readonly chunk: Buffer | undefined }[] = [];
-  const release = (): void => {
-    for (let first = queue[0]; first !== undefined; first = queue[0]) {
-      const waitMs = first.dueAtMs - performance.now();
-      if (waitMs > 0) return void setTimeout(release, waitMs);
-      queue.shift();
-      if (first.chunk === undefined) to.destroySoon();
-      else to.write(first.chunk);
-    }
+/** Runs things in order, each after the same delay. Nodes and clients limit what is under way, and so the queue. */
+class Delay {
+  readonly #queue: { readonly dueAtMs: number; readonly run: () => void }[] = [];
+  readonly #never = new Int32Array(new SharedArrayBuffer(4));
+
+  constructor(private readonly delayMs: number) {}
+
+  add(run: () => void): void {
+    if (this.#queue.push({ dueAtMs: performance.now() + this.delayMs, run }) === 1) setImmediate(this.#release);
+  }
+
+  /** Timers count whole milliseconds, and would double a short delay. So this sleeps, and reads sockets in between. */
+  readonly #release = (): void => {
+    const waitMs = (this.#queue[0]?.dueAtMs ?? 0) - performance.now();
+    if (waitMs > 0) Atomics.wait(this.#never, 0, 0, Math.min(waitMs, SLEEP_MS_MAX));
+    while ((this.#queue[0]?.dueAtMs ?? Number.POSITIVE_INFINITY) <= performance.now()) this.#queue.shift()?.run();
+    if (this.#queue.length > 0) setImmediate(this.#release);
   };
-  const hold = (chunk?: Buffer): void => {
-    if (queue.push({ dueAtMs: performance.now() + delayMs, chunk }) === 1) setTimeout(release, delayMs);
-  };
-  from.on('data', hold);
+}
+
+function forward(from: Socket, to: Socket, delay: Delay): void {
+  from.on('data', (chunk) => delay.add(() => to.write(chunk)));
   // `close` follows every error, and ends the other connection too.
-  from.on('error', () => {}).on('close', () => hold());
+  from.on('error', () => {}).on('close', () => delay.add(() => to.destroySoon()));
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) serve(Number(process.argv[2]));
