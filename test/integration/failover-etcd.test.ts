@@ -4,6 +4,8 @@ import { Etcd } from '../../bench/targets/etcd.js';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { isEtcdInstalled } from '../support/etcd.js';
+import { RELEASES, TODAY } from '../support/releases/builds.js';
+import { MixedCluster } from '../support/releases/mixed-cluster.js';
 
 const KEYS = Array.from({ length: 100 }, (_, index) => `key-${index}`);
 
@@ -25,5 +27,20 @@ test.runIf(isEtcdInstalled).each(['an ordinary node', 'the coordinator'])(
 
     const counts = await Promise.all(KEYS.map((key) => client.increment(key, 1, { ack: 'quorum' })));
     expect(new Set(counts)).toEqual(new Set([2]));
+  },
+);
+
+test.runIf(isEtcdInstalled).for(RELEASES)(
+  'a coordinator of $name replaces a killed node whose lease a newer peer has ended',
+  { timeout: 240_000 },
+  async (release) => {
+    await using cluster = await MixedCluster.start(release, 'a', { registry: 'etcd', config: { leaseTtl: '1m' } });
+    await Promise.all([...'bc'].map((name) => cluster.startNode(TODAY, name)));
+    await cluster.settles();
+
+    await cluster.node('c').kill();
+
+    const isAway = () => cluster.node('a').log.some(({ event, away }) => event === 'publish' && String(away) === 'c');
+    await expect.poll(isAway, { timeout: 20_000 }).toBe(true);
   },
 );
