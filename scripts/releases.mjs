@@ -1,6 +1,6 @@
 /**
- * Builds the releases of test/releases.json from git history, for the tests of compatibility. Each is built once, by its
- * own scripts, in dist-releases/COMMIT. A release whose commit is not in this clone is left out with a message.
+ * Builds the releases of test/releases.json from git history, for the tests of compatibility. Each is built once, by
+ * its own scripts, in dist-releases/COMMIT. A release whose commit is not in this clone is left out with a message.
  *
  * A release uses this clone's packages while they have the versions of its lock file, and installs its own otherwise.
  */

@@ -1,4 +1,4 @@
-/** The part of the public surface that the sources declare: the client's types, configuration keys, protocol numbers. */
+/** The public surface that the sources declare: the types of the client, configuration keys, protocol numbers. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
