@@ -21,7 +21,7 @@ const IDLE_RESERVE = 0.25;
 const PART = 2 / 3;
 /** From this rate on a worker serves clients. Health checks and operators' commands stay below it. */
 const REQUESTS_PER_MS_MIN = 0.2;
-/** How long a worker counts as serving after a burst. A thread that gets no time serves nothing, and would look idle. */
+/** How long a worker counts as serving after a burst. A thread that gets no time would look idle. */
 const SERVING_MS = 500;
 /** Shortest time between two readings: a shorter one has too few requests to judge by. */
 const READING_MS_MIN = 20;

@@ -40,7 +40,7 @@ function stream(batches: number, isBusy: (batch: number, attempt: number) => boo
   return { applied, end };
 }
 
-test('after a BUSY answer the later batches come again too, since a floor in the repeated one drops their items', () => {
+test('after BUSY the later batches come again too, since a floor in the repeated one drops their items', () => {
   const { applied, end } = stream(5, (batch, attempt) => batch === 1 && attempt === 0);
   expect(applied).toEqual([0, 2, 3, 4, 1, 2, 3, 4]);
   expect(end).toBe('done');
