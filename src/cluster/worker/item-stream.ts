@@ -18,7 +18,7 @@ import { segmentMask } from './slot-bits.js';
 
 const BATCH_BYTES = 64 * 1024;
 /** A request may have to wait for one batch on each side. So batches are smaller while clients are served. */
-const POLITE_BATCH_BYTES = 16 * 1024;
+const POLITE_BATCH_BYTES = 32 * 1024;
 const NO_RECORDS = Buffer.alloc(0);
 /** How long the walk goes on without a pause, and so how long a request may have to wait for it. */
 const GO_MS_MAX = 1;
