@@ -145,8 +145,31 @@ void Installer::enlist(const Installation& installation) {
   peerOf_[view_.nodeNumber] = THIS_NODE;
   for (uint32_t node = 1; node <= UINT16_MAX; node++) {
     if (!isNamed[node] || node == view_.nodeNumber) continue;
-    peerOf_[node] = static_cast<uint8_t>(addPeer(static_cast<uint16_t>(node)));
+    uint32_t peer = addPeer(static_cast<uint16_t>(node));
+    if (peer == NO_PEER && freeUnused()) peer = addPeer(static_cast<uint16_t>(node));
+    peerOf_[node] = static_cast<uint8_t>(peer);
   }
+}
+
+// Frees the places of leaving peers that the installed rows do not name either. A node that left an epoch ago keeps its
+// place if it had a link or sent a heartbeat then, and a full table needs that place now. False: there is none.
+bool Installer::freeUnused() {
+  std::bitset<PEERS_MAX> unused = leaving_;
+  for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
+    const auto local = static_cast<uint16_t>(slot);
+    const Hold hold(locker_, &view_.segments[view_.segmentOf(local)]);
+    eachPeer(view_.row(local), [&](uint32_t peer, const RowEntry&) { unused.reset(peer); });
+  }
+  for (uint32_t peer = 0; peer < PEERS_MAX; peer++) {
+    if (!unused.test(peer)) continue;
+    for (uint32_t i = 0; i < view_.geometry.segments; i++) {
+      const Hold hold(locker_, &view_.segments[i]);
+      *view_.peerSlotsOf(i, peer) = PeerSlots{};
+    }
+    view_.peers[peer].node.store(0, std::memory_order_release);
+    leaving_.reset(peer);
+  }
+  return unused.any();
 }
 
 // Adds a node to the table of peers, for which items may have to go. NO_PEER: there is no place for it.

@@ -39,6 +39,7 @@ class Installer {
  private:
   void enlist(const Installation& installation);
   uint32_t addPeer(uint16_t node);
+  bool freeUnused();
   Row rowOf(const Installation& installation, uint16_t slot) const;
   SlotArrival arrivalOf(const Installation& installation, const Row& old, const Row& row) const;
   void reviewPeers();
