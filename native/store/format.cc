@@ -31,7 +31,7 @@ constexpr uint64_t REGIONS_ENOUGH = 512;
 constexpr uint64_t BYTES_PER_GHOST = 1024;
 constexpr uint64_t PAGES_ENOUGH = 256 * 1024;
 constexpr uint64_t VERSION_GHOST_SHARE = 256;
-constexpr uint64_t RING_SHARE = 256;
+constexpr uint64_t RING_SHARE = 8;
 
 uint64_t aligned(uint64_t value, uint64_t to) { return (value + to - 1) & ~(to - 1); }
 
@@ -60,8 +60,9 @@ Geometry chooseGeometry(const MemoryOptions& options) {
   return geometry;
 }
 
-// A ring holds what a link carries in a few milliseconds. There may be one for every worker and peer, but small
-// memories belong to small clusters: without a ring there is no link, and its writes are missed.
+// A ring holds what a link carries in a few milliseconds, and every worker needs one for every peer. A ring's entries
+// take memory from its first use on, and all rings together at most an eighth of the arena. The number of rings limits
+// the size of the cluster (src/cluster/control/capacity.ts).
 void chooseRings(const MemoryOptions& options, Constants* constants) {
   const uint32_t ofSmall = options.bytes < 4 * MIB ? 128 : 512;
   constants->ringEntries = options.bytes < 64 * MIB ? ofSmall : options.bytes < 256 * MIB ? 1024 : 8192;
@@ -82,6 +83,13 @@ uint32_t chooseEventRing(const MemoryOptions& options) {
   uint32_t bytes = EVENT_RING_BYTES_MIN;
   while (bytes < EVENT_RING_BYTES_MAX && bytes * uint64_t{2} * 4096 <= options.bytes) bytes *= 2;
   return bytes;
+}
+
+// The regions that fit behind the tables.
+uint32_t countRegions(const Constants& constants) {
+  const uint64_t tables = View::lay(nullptr, constants, nullptr) + 4096;
+  const uint64_t perRegion = constants.geometry.regionBytes + sizeof(uint64_t) + sizeof(uint32_t) + sizeof(RegionMeta);
+  return tables < constants.bytes ? static_cast<uint32_t>((constants.bytes - tables) / perRegion) : 0;
 }
 
 }  // namespace
@@ -142,9 +150,7 @@ bool makeConstants(const MemoryOptions& options, Constants* constants, Failure* 
   constants->seed.second = splitmix(&shared);
   memcpy(constants->nodeName, options.nodeName.data(), options.nodeName.size());
 
-  const uint64_t tables = View::lay(nullptr, *constants, nullptr) + 4096;
-  const uint64_t perRegion = geometry.regionBytes + sizeof(uint64_t) + sizeof(uint32_t) + sizeof(RegionMeta);
-  constants->regionCount = tables < options.bytes ? static_cast<uint32_t>((options.bytes - tables) / perRegion) : 0;
+  constants->regionCount = countRegions(*constants);
   const uint64_t pagesAtStart = static_cast<uint64_t>(geometry.segments) * geometry.pageBytes / geometry.regionBytes;
   if (constants->regionCount < REGIONS_MIN + pagesAtStart) {
     return fail(
@@ -158,6 +164,10 @@ bool sameShape(const MemoryOptions& options, const Constants& constants) {
   Constants wanted;
   Failure ignored;
   if (!makeConstants(options, &wanted, &ignored)) return false;
+  // An arena keeps the rings that it was made with, which are fewer in layout 17.
+  wanted.ringCount = constants.ringCount;
+  wanted.regionCount = 0;  // as in makeConstants(): the regions' own tables are counted with the regions
+  wanted.regionCount = countRegions(wanted);
   return wanted.bytes == constants.bytes &&
          memcmp(&wanted.geometry, &constants.geometry, sizeof wanted.geometry) == 0 &&
          wanted.valueBytesMax == constants.valueBytesMax &&
