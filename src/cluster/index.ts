@@ -3,6 +3,7 @@
  * control plane (control/), and a worker's part (worker/).
  */
 export * from './beat.js';
+export { MEMBERS_MAX, membersMaxFor } from './control/capacity.js';
 export { CLOCK_OFF_MS } from './control/clock.js';
 export { type Decision, decide, type Known } from './control/coordinator.js';
 export { type ControlEnv, type ControlLease, ProbeAnswer, type ProbeResult, type Timer } from './control/env.js';

@@ -133,6 +133,8 @@ export const AliveRecord = z.object({
   isStarting: z.boolean().default(false),
   /** Its machine's clock is far from the others'. It keeps its copies, and other nodes lead its slots. */
   isClockOff: z.boolean().default(false),
+  /** The size of the largest cluster that it has links for (control/capacity.ts). */
+  membersMax: z.int().min(1).exactOptional(),
   /** Members whose port refuses this node. Each loses its lease unless it rewrites its own record at once. */
   suspects: z.array(NodeName).readonly().exactOptional(),
   /** Number of suspicions that it has answered. Missing: it answers none, so its lease is never ended early. */

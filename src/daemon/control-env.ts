@@ -28,6 +28,7 @@ export function daemonControlEnv(parts: ControlEnvParts): ControlEnv {
       const found = registry.get(key).then((record) => (record === undefined ? {} : { record }));
       tell(found, done, log, `the registry does not give ${key}`);
     },
+    list: (prefix, done) => tell(registry.list(prefix), done, log, `the registry does not list ${prefix}`),
     put: ({ key, value, revision, guard }, done) =>
       tell(registry.put(key, value, revision, guard), done, log, `the registry does not take ${key}`),
     openLease: (ttlMs, lost, done) => {

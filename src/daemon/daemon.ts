@@ -16,6 +16,7 @@ import {
   installationOf,
   type Lease,
   type MemberRecord,
+  membersMaxFor,
   type OperatorCommand,
   type RebalanceStatus,
   type Registry,
@@ -42,6 +43,7 @@ import type { NodeFigures } from './metrics.js';
 import { claimName } from './name.js';
 import { operate } from './operator.js';
 import { Orphans } from './orphans.js';
+import { patientWith } from './patience.js';
 import { type Prober, probeMember } from './probe.js';
 import { openRegistry, whenReached } from './registry/index.js';
 import { rest } from './resting.js';
@@ -95,6 +97,7 @@ export class Daemon implements NodeState {
         number: self.number,
         incarnation: arena.incarnation,
         rf: config.rf,
+        membersMax: membersMaxFor(arena.linksMax, config.workers),
         isFencing: config.onPartition === 'fence',
         ttlMs: config.leaseTtl,
         graceMs: config.grace,
@@ -168,10 +171,10 @@ export class Daemon implements NodeState {
     }
     health.starting(`waiting for the lease of an earlier process named ${config.name} to end`);
     // The name is claimed after the memory is open: checking a memory can take longer than a lease lasts.
-    const lease = await claimName(registry, config, arena.incarnation);
-    const isFirst = await claimMemory(registry, joined.self, arena);
-    const topology = await readTopology(registry);
-
+    const patiently = patientWith(log, health);
+    const lease = await patiently(() => claimName(registry, config, arena.incarnation));
+    const isFirst = await patiently(() => claimMemory(registry, joined.self, arena));
+    const topology = await patiently(() => readTopology(registry));
     const daemon = new Daemon({
       config,
       log,
@@ -210,6 +213,7 @@ export class Daemon implements NodeState {
       isFenced: this.parts.arena.isFenced(),
       hasLease: this.#plane.member.hasLease,
       self: this.#plane.self,
+      whyNoRoom: this.#plane.whyNoRoom,
       hasLivingMembers: this.#plane.hasLivingMembers,
       isCoordinator: this.#plane.isCoordinator,
       slotsLed: this.#slotsLed,
@@ -283,9 +287,9 @@ export class Daemon implements NodeState {
     const { config, log, registry, arena, orphans, face, membership } = this.parts;
     face.health.starting('starting the workers');
     face.health.tellTo((report) => this.#supervisor.tellHealth(report));
-    for (const prefix of ['config', 'members/', 'rebalance']) {
-      for (const record of await registry.list(prefix)) this.#plane.onRecord(record);
-    }
+    const patiently = patientWith(log, face.health);
+    const prefixes = ['config', 'members/', 'rebalance'];
+    this.#plane.load((await patiently(() => Promise.all(prefixes.map((prefix) => registry.list(prefix))))).flat());
     await orphans?.drain(arena, config.workers);
     const data = await this.#startWorkers();
     const own = {
@@ -296,7 +300,7 @@ export class Daemon implements NodeState {
     };
     face.http.show({ node: this, cache: new CacheDoor(own, config.maxValue) });
     face.health.starting('waiting for the registry to show this node as alive');
-    await this.#tellWhereabouts();
+    await patiently(() => this.#tellWhereabouts());
     registry.watch('', (record) => this.#plane.onRecord(record));
     await this.#showAlive();
     this.#client = new OwnClient(own);

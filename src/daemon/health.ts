@@ -22,6 +22,8 @@ export interface NodeFacts {
   readonly self: TopologyMember | undefined;
   /** Some member of the cluster has a lease. */
   readonly hasLivingMembers: boolean;
+  /** Why the cluster has no room for this node, which is not a member. */
+  readonly whyNoRoom?: string | undefined;
   readonly isCoordinator: boolean;
   readonly slotsLed: number;
   /** This machine's clock is too far off for the node to lead slots. */
@@ -73,9 +75,13 @@ const REASONS: Rules = {
     'writes are refused: the node has lost its lease, and the cluster runs with --on-partition fence',
     ({ isFenced }) => isFenced,
   ],
+  'cluster-full': [
+    ({ whyNoRoom }) => `the cluster has no room for this node: ${whyNoRoom}`,
+    ({ whyNoRoom }) => whyNoRoom !== undefined,
+  ],
   'not-a-member': [
     'not a member yet: the node waits for the coordinator to admit it',
-    ({ self, hasLivingMembers }) => self === undefined && hasLivingMembers,
+    ({ self, hasLivingMembers, whyNoRoom }) => self === undefined && hasLivingMembers && whyNoRoom === undefined,
   ],
   'no-member-lives': [
     'no member of the cluster lives to admit this node; if this lasts, start a member again',

@@ -20,7 +20,13 @@ export async function claimName(
 ): Promise<Lease> {
   const lease = await registry.openLease(leaseTtl);
   const starting = AliveRecord.parse({ name, incarnation, epoch: 0, syncedEpoch: 0, isStarting: true });
-  const isHeld = await until(() => lease.hold(aliveKey(name), starting), POLL_MS, leaseTtl + LAPSE_SLACK_MS);
-  if (isHeld) return lease;
+  try {
+    if (await until(() => lease.hold(aliveKey(name), starting), POLL_MS, leaseTtl + LAPSE_SLACK_MS)) return lease;
+  } catch (error) {
+    // A registry that stalls ends leases.
+    if (lease.isLost) return claimName(registry, { name, leaseTtl }, incarnation);
+    await lease.close();
+    throw error;
+  }
   throw new ConfigError(`node ${name} of the cluster in ${registry.location} runs already`);
 }

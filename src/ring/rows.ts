@@ -102,7 +102,7 @@ export function epochRows(source: RowsSource, slot?: number): EpochRows {
   return made;
 }
 
-/** Slots whose first `ranks` entries agree in all tables share a row. Returns each slot's row, and a slot of each row. */
+/** Slots whose first `ranks` entries agree in all tables share a row. Returns each slot's row, and a slot of each. */
 function differentRows(tables: readonly Uint16Array[], ranks: number): { rowOf: Uint16Array; examples: number[] } {
   // A table as text has one character an entry, so a slot's entries are a short text, which a map finds quickly.
   const [text = '', next = ''] = tables.map(({ buffer }) => Buffer.from(buffer).toString('utf16le'));

@@ -335,6 +335,8 @@ export interface NativeArena {
   /** Slots of this memory, and slots of a segment: 16,384 and 16 in production. */
   readonly slots: number;
   readonly slotsPerSegment: number;
+  /** Links that all workers together can have to other nodes. */
+  readonly linksMax: number;
   /** Installs an epoch, segment by segment under the locks. False: this one, or a newer one, is installed already. */
   install(installation: Installation): boolean;
   /**

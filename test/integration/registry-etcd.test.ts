@@ -274,6 +274,20 @@ describe.skipIf(!isEtcdInstalled)('a registry in an etcd of three members', () =
     await daemon.ready();
   });
 
+  test('lets a node finish its start if etcd stalls in the middle of it', async () => {
+    await using etcd = await Etcd.start();
+    using folder = scratch();
+    const secret = join(folder.path, 'secret');
+    await writeFile(secret, SECRET);
+    await using daemon = TestDaemon.launch([], folder.path, `--registry=etcd:${etcd.url}`, `--secret-file=${secret}`);
+    await daemon.event('arena');
+    await etcd.pause();
+    await daemon.event('registry-failed');
+    etcd.resume();
+    await daemon.ready();
+    expect(daemon.isRunning).toBe(true);
+  });
+
   test('can be reached over TLS, with certificates on both sides', async () => {
     using folder = scratch();
     const authority = new TestAuthority(folder.path);

@@ -33,6 +33,8 @@ export interface ControlEnv {
   clearTimer(timer: Timer): void;
 
   get(key: RecordKey, done: (found: { readonly record?: RegistryRecord } | undefined) => void): void;
+  /** As `Registry.list`; undefined when the registry did not answer. */
+  list(prefix: string, done: (records: readonly RegistryRecord[] | undefined) => void): void;
   /**
    * As `Registry.put`. `done` gets undefined too when the registry did not answer, and may have made the change
    * nevertheless.

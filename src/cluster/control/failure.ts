@@ -17,6 +17,8 @@ const PROBE_TRIES = 2;
 const PROBE_PAUSE_MS = 100;
 /** How long the results of a round count, and so how often members in doubt are probed. */
 export const ROUND_FRESH_MS = 500;
+/** The longest time for which nodes that are ready to join wait for others that are still starting. */
+const GATHER_MS_MAX = 10_000;
 
 /** `unfit`: silent, fenced, in an old epoch, or with another memory than expected. */
 export type Fitness = 'fit' | 'unfit' | 'refused';
@@ -41,6 +43,10 @@ export class Leases {
   /** The incarnation that each member reported last; kept when its lease lapses. */
   readonly #incarnations = new Map<string, string>();
 
+  /** Nodes that hold their names and do not serve yet, and since when there has been one. */
+  readonly #starting = new Set<string>();
+  #startingSinceMs = 0;
+
   constructor(
     /** When a lease was last seen to begin or to lapse. */
     public changedAtMs: number,
@@ -51,6 +57,17 @@ export class Leases {
   reset(nowMs: number): void {
     this.#lapsedAtMs.clear();
     this.resetAtMs = nowMs;
+  }
+
+  noteStarting(name: string, isStarting: boolean, nowMs: number): void {
+    if (this.#starting.size === 0) this.#startingSinceMs = nowMs;
+    if (isStarting) this.#starting.add(name);
+    else this.#starting.delete(name);
+  }
+
+  /** Whether more nodes are about to join. */
+  isGathering(nowMs: number): boolean {
+    return this.#starting.size > 0 && nowMs - this.#startingSinceMs < GATHER_MS_MAX;
   }
 
   leased(record: AliveRecord, nowMs: number): void {

@@ -16,6 +16,7 @@
 import { type AliveRecord, aliveKey } from '../records.js';
 import type { RecordKey } from '../registry.js';
 import { type ClusterReport, NO_REPORT } from '../worker/env.js';
+import { MEMBERS_MAX } from './capacity.js';
 import { isClockOff } from './clock.js';
 import type { ControlEnv, ControlLease } from './env.js';
 import { Silence } from './silence.js';
@@ -33,6 +34,8 @@ export interface MemberOptions {
   readonly rf: number;
   readonly ttlMs: number;
   readonly isFencing: boolean;
+  /** The size of the largest cluster that this node has links for; MEMBERS_MAX by default. */
+  readonly membersMax?: number;
   /** Whether this node is a member. Members refuse a stranger's probes, so it would take all of them for dead. */
   readonly mayCoordinate: () => boolean;
   /** This node's lease has begun, or was lost. In both cases other leases may have changed unnoticed. */
@@ -127,13 +130,22 @@ export class Member {
   }
 
   #aliveRecord(): AliveRecord {
-    const { name, incarnation, rf } = this.options;
-    // Clock readings change all the time, and each change would be published.
-    const { clocks, lostPeers, ...holdings } = this.copies;
+    const { name, incarnation, rf, membersMax = MEMBERS_MAX } = this.options;
+    // Clock readings and links change all the time, and each change would be sent to every node.
+    const { clocks, brokenLinks, lostPeers, ...holdings } = this.copies;
     // With one copy of everything no other node has the items that this node leads.
     const isClockOff = rf > 1 && this.isClockOff;
     const suspicions = { rebuttals: this.#rebuttals, ...(this.#suspects.length > 0 && { suspects: this.#suspects }) };
-    return { name, incarnation, ...holdings, ...suspicions, isResting: this.#isResting, isStarting: false, isClockOff };
+    return {
+      name,
+      incarnation,
+      membersMax,
+      ...holdings,
+      ...suspicions,
+      isResting: this.#isResting,
+      isStarting: false,
+      isClockOff,
+    };
   }
 
   /** Does what is due; called at every tick and whenever something changed. */

@@ -23,7 +23,7 @@ import {
   topologyView,
   withoutRows,
 } from '../records.js';
-import type { RecordKey, RegistryRecord } from '../registry.js';
+import { isLeased, type RecordKey, type RegistryRecord } from '../registry.js';
 import { topologyAfter } from '../tables.js';
 import type { ClusterReport } from '../worker/env.js';
 import { decide, isInOrder, type Known, type Patience } from './coordinator.js';
@@ -31,7 +31,7 @@ import type { ControlEnv, Timer } from './env.js';
 import { type Expectation, Leases, Prober } from './failure.js';
 import { Member, type MemberOptions } from './member.js';
 import { PermanentRecords, type Revised } from './permanent.js';
-import { fitnessOf, newcomers } from './planned.js';
+import { fitnessOf, newcomers, refused } from './planned.js';
 import { ChangeProgress, type RebalanceStatus, type Snapshot } from './progress.js';
 import { Refusals } from './refusals.js';
 import { isRelieved } from './relief.js';
@@ -48,7 +48,7 @@ const TICKS_PER_LEASE = 4;
 /** A living member adopts a new epoch within this time. */
 const ADOPT_MS_MAX = 2_000;
 
-export interface ControlOptions extends Patience, Pick<MemberOptions, 'name' | 'incarnation' | 'rf'> {
+export interface ControlOptions extends Patience, Pick<MemberOptions, 'name' | 'incarnation' | 'rf' | 'membersMax'> {
   readonly number: number;
 }
 
@@ -154,6 +154,13 @@ export class ControlPlane {
     });
   }
 
+  /** Why the cluster has no room for this node; undefined if it has, or if this node is a member. */
+  get whyNoRoom(): string | undefined {
+    if (this.isMember) return undefined;
+    const known = { topology: this.#topology, members: this.#records.memberRecords, alive: this.#leases.alive };
+    return refused(known).get(this.options.name);
+  }
+
   /** Some member has a lease. Without one nobody coordinates, and no node is taken in. */
   get hasLivingMembers(): boolean {
     return this.view.members.some(({ name }) => this.#leases.alive.has(name));
@@ -189,6 +196,12 @@ export class ControlPlane {
     this.#show();
   }
 
+  /** Takes the permanent records that a starting node has read, and shows the workers one view for all of them. */
+  load(records: readonly RegistryRecord[]): void {
+    for (const record of records) this.#records.take(record.key, record);
+    this.#show();
+  }
+
   /** Takes what the registry's watch reports. */
   onRecord(record: RegistryRecord): void {
     const { key, value } = record;
@@ -198,7 +211,8 @@ export class ControlPlane {
       // The registry went back to an older state. If the topology is old or missing, any other record may be too.
       this.#restorer.doubt(...(key === 'topology' ? this.#records.keys : [key]));
     }
-    this.#show();
+    // Leased records are no part of the view, and every node is told of every other one's.
+    if (!isLeased(key)) this.#show();
     this.#step();
   }
 
@@ -224,6 +238,7 @@ export class ControlPlane {
 
   #onAlive(name: string, { value, revision }: RegistryRecord): void {
     const parsed = AliveRecord.safeParse(value);
+    this.#leases.noteStarting(name, parsed.data?.isStarting === true, this.env.monoMs());
     if (parsed.success && !parsed.data.isStarting) this.#leases.leased(parsed.data, this.env.monoMs());
     else if (parsed.success || value === undefined) this.#leases.lapsed(name, this.env.monoMs());
     this.#refusals.onAlive(name, revision);
@@ -312,6 +327,7 @@ export class ControlPlane {
       leasesResetAtMs: this.#leases.resetAtMs,
       awaySinceMs: this.#awaySinceMs,
       round: this.#prober.last,
+      isGathering: this.#leases.isGathering(nowMs),
     };
   }
 

@@ -13,13 +13,14 @@
  * misses an epoch must take over the slots that it leads. For the same reason a change is cancelled only when every
  * member has adopted the epoch. Nodes that want to join during a change wait for the next one, so that several nodes
  * that come together make one change and not several. A node joins only if the coordinator can reach it: otherwise the
- * change would never end, and clients would ask the node in vain.
+ * change would never end, and clients would ask the node in vain. It also needs room in the cluster (capacity.ts).
  *
  * Dead members hold nothing up. A member that is `gone` in the epoch takes no part, so a change begins, goes on and
  * ends without it. The next change removes it from the list. A node that comes back under such a name waits until then,
  * and joins like a new one.
  */
 import { type AliveRecord, type BaseMember, type EpochRecord, type MemberRecord, participantsOf } from '../records.js';
+import { refusalsOf } from './capacity.js';
 import type { Fitness, ProbeRound } from './failure.js';
 
 export interface Candidates {
@@ -27,6 +28,8 @@ export interface Candidates {
   readonly members: ReadonlyMap<string, MemberRecord>;
   readonly alive: ReadonlyMap<string, AliveRecord>;
   readonly round: ProbeRound | undefined;
+  /** Other nodes are starting. Newcomers wait for them, because every change costs every member two epochs. */
+  readonly isGathering?: boolean;
 }
 
 export interface Situation {
@@ -46,7 +49,8 @@ export function planned(known: Candidates, { missing, isSettled }: Situation): C
   const none = { base, next: undefined, isCancelled: false };
   const wanted = wantedBase(known);
   if (next === undefined) {
-    const mayBegin = isSettled && areAllIn(known);
+    const mustWait = known.isGathering === true && newcomers(known).length > 0;
+    const mayBegin = isSettled && areAllIn(known) && !mustWait;
     return mayBegin && !isSameList(wanted, base) ? { base, next: [...wanted], isCancelled: false } : stays;
   }
   // Members that were away or returning in the current epoch have had no part in the change yet.
@@ -71,12 +75,22 @@ export function isChangeWanted(known: Candidates): boolean {
   return next !== undefined || !isSameList(wantedBase(known), base);
 }
 
+/** Nodes that want to join, live, and fit into the cluster. */
+export function newcomers(known: Candidates): readonly MemberRecord[] {
+  const refusals = refused(known);
+  return applicants(known).filter(({ name }) => !refusals.has(name));
+}
+
+/** Why nodes that want to join do not fit into the cluster, by their names. */
+export const refused = (known: Omit<Candidates, 'round'>): ReadonlyMap<string, string> =>
+  refusalsOf(applicants(known), known.topology.current, known.alive);
+
 /**
  * Nodes that want to join and live. A node that is already joining counts even without a lease, because probes decide
  * whether it is lost. A node whose memory differs from its record waits until the record is updated. Otherwise it would
  * be taken for a member that has lost its copies.
  */
-export function newcomers({ topology: { current }, members, alive }: Candidates): readonly MemberRecord[] {
+function applicants({ topology: { current }, members, alive }: Omit<Candidates, 'round'>): readonly MemberRecord[] {
   const isHere = ({ name, incarnation }: MemberRecord): boolean =>
     alive.get(name)?.incarnation === incarnation || current.next?.some((one) => one.name === name) === true;
   return [...members.values()]

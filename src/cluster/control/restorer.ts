@@ -14,10 +14,14 @@ import type { PermanentRecords } from './permanent.js';
 
 /** Pause between attempts while the registry does not answer, or other nodes write the same record. */
 const RETRY_MS = 100;
+const MEMBERS = 'members/';
+const isOfMember = (key: RecordKey): boolean => key.startsWith(MEMBERS);
 
 export class Restorer {
   /** Records in doubt; never more than there are permanent records. */
   readonly #doubted = new Set<RecordKey>();
+  /** The members' records are to be read in one request. Every new lease puts all of them in doubt. */
+  #isListDue = false;
   #isAsking = false;
   #timer: Timer | undefined;
 
@@ -36,6 +40,7 @@ export class Restorer {
   /** Compares these records with the registry's, and restores them where necessary. */
   doubt(...keys: readonly RecordKey[]): void {
     for (const key of keys) this.#doubted.add(key);
+    if (keys.filter(isOfMember).length > 1) this.#isListDue = true;
     this.#next();
   }
 
@@ -49,11 +54,30 @@ export class Restorer {
     const key = [...this.#doubted].find((doubted) => doubted !== 'topology') ?? [...this.#doubted][0];
     if (key === undefined) return;
     this.#isAsking = true;
+    if (this.#isListDue) this.#listMembers();
+    else this.#read(key);
+  }
+
+  #read(key: RecordKey): void {
     this.env.get(key, (found) => {
       this.#isAsking = false;
       if (found === undefined) return this.#retry();
       if (!this.known.take(key, found.record)) return this.#settle(key);
       this.#restore(key, found.record?.revision ?? 0);
+    });
+  }
+
+  /** Settles the members' records that are in order. The others stay in doubt, and are read one by one. */
+  #listMembers(): void {
+    const keys = [...this.#doubted].filter(isOfMember);
+    this.#isListDue = false;
+    this.env.list(MEMBERS, (records) => {
+      this.#isAsking = false;
+      if (records === undefined) this.#isListDue = true;
+      // The registry did not answer, or the answer may be older than a new doubt.
+      if (this.#isListDue) return this.#retry();
+      const found = new Map(records?.map((record) => [record.key, record]));
+      this.#settle(...keys.filter((key) => !this.known.take(key, found.get(key))));
     });
   }
 
@@ -69,8 +93,8 @@ export class Restorer {
     });
   }
 
-  #settle(key: RecordKey): void {
-    this.#doubted.delete(key);
+  #settle(...keys: readonly RecordKey[]): void {
+    for (const key of keys) this.#doubted.delete(key);
     if (this.isBusy) this.#next();
     else this.onSettled();
   }

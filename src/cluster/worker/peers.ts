@@ -17,6 +17,7 @@ const REDIAL_FIRST_MS = 100;
 const REDIAL_MS_MAX = 1_000;
 /** Links are reported as broken after so many failures: members learn of a new one at different moments. */
 const FAILURES_REPORTED = 4;
+const NO_ROOM = 'this node has no room for another link; start it with more --memory or fewer --workers';
 
 /** Status of an answer that will never come: the link was lost. */
 export const LINK_LOST = 0xff;
@@ -148,7 +149,11 @@ export class Peers {
       this.env.native.hangUp(connection);
       return;
     }
-    this.env.native.linkUp(connection, number);
+    if (!this.env.native.linkUp(connection, number)) {
+      this.env.native.hangUp(connection);
+      this.dialFailed(number, `${peer.member.address}: ${NO_ROOM}`);
+      return;
+    }
     const link = new Link(this.env, connection, number, features);
     this.#links.set(connection, link);
     Object.assign(peer, { link, isDialling: false, failures: 0 });

@@ -271,6 +271,12 @@ export class ControlProcess {
             else done(stored === undefined ? {} : { record: recordOf(key, stored) as RegistryRecord });
           }),
         ),
+      list: (prefix, done) =>
+        this.#registry.list(
+          node.name,
+          prefix,
+          this.#guarded((found) => done(found === 'unreachable' ? undefined : found.map((one) => recordOf(...one)))),
+        ),
       put: (request, done) =>
         this.#registry.put(
           node.name,

@@ -22,6 +22,7 @@ interface Situation {
   readonly behind?: string;
   /** Nodes that the coordinator cannot reach. */
   readonly unreached?: string;
+  readonly isGathering?: boolean;
 }
 
 function plan(situation: Situation) {
@@ -55,6 +56,7 @@ function plan(situation: Situation) {
       members: new Map(members.map((member) => [member.name, member])),
       alive: new Map(lives.map((record) => [record.name, record])),
       round: { startedAtMs: 0, finishedAtMs: 0, examined: new Map(examined) },
+      isGathering: situation.isGathering === true,
     },
     { missing: away, isSettled: away.length === 0 },
   );
@@ -68,6 +70,10 @@ describe('a planned change', () => {
   test('begins for a member that is drained, but not for the last one', () => {
     expect(plan({ base: 'ab', alive: 'ab', wanted: { b: 'drain' } })).toBe('ab > a');
     expect(plan({ base: 'a', alive: 'a', wanted: { a: 'drain' } })).toBe('a');
+  });
+  test('waits for nodes that are starting if others want to join, and only then', () => {
+    expect(plan({ base: 'ab', alive: 'abc', isGathering: true })).toBe('ab');
+    expect(plan({ base: 'ab', alive: 'ab', wanted: { b: 'drain' }, isGathering: true })).toBe('ab > a');
   });
   test('begins if a weight changes', () => {
     expect(plan({ base: 'ab', alive: 'ab', weights: { b: 2 } })).toBe('ab > ab');

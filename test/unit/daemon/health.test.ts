@@ -27,6 +27,7 @@ test('a node that does not serve names the reason', () => {
   expect(reasons({ isAnswering: false })).toEqual(['no-worker']);
   expect(reasons({ isFenced: true, hasLease: false })).toEqual(['fenced']);
   expect(reasons({ self: undefined, slotsLed: 0 })).toEqual(['not-a-member']);
+  expect(reasons({ self: undefined, slotsLed: 0, whyNoRoom: 'too many' })).toEqual(['cluster-full']);
   expect(reasons({ self: undefined, slotsLed: 0, hasLivingMembers: false })).toEqual(['no-member-lives']);
   expect(reasons({ self: { ...SELF, isJoining: true }, slotsLed: 0 })).toEqual(['joining']);
   expect(reasons({ self: { ...SELF, state: 'away' }, slotsLed: 0 })).toEqual(['away']);

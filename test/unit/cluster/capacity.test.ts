@@ -1,0 +1,54 @@
+/** Which nodes fit into a cluster, and what a worker does when its arena has no room for a link. */
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { refusalsOf } from '../../../src/cluster/control/capacity.js';
+import { AliveRecord, EpochRecord, MEMBERS_MAX, membersMaxFor } from '../../../src/cluster/index.js';
+import { Copies } from '../../support/copies.js';
+
+const nodes = (first: number, last: number) =>
+  Array.from({ length: last - first + 1 }, (_, at) => ({ name: `n${first + at}`, number: first + at }));
+
+/** The refusals when nodes apply to a cluster of the first `members` nodes. `limits`: what nodes report. */
+function refusals(members: number, applicants: number, limits: Readonly<Record<string, number>> = {}) {
+  const base = nodes(1, members).map((node) => ({ ...node, zone: '', weight: 1 }));
+  const alive = Object.entries(limits).map(([name, membersMax]) => {
+    return [name, AliveRecord.parse({ name, incarnation: '', epoch: 1, syncedEpoch: 1, membersMax })] as const;
+  });
+  const applying = nodes(members + 1, members + applicants).reverse();
+  return Object.fromEntries(refusalsOf(applying, EpochRecord.parse({ epoch: 1, base }), new Map(alive)));
+}
+
+test('a node has room for as many peers as each of its workers has links', () => {
+  expect([membersMaxFor(24, 8), membersMaxFor(24, 15), membersMaxFor(2_032, 1)]).toEqual([4, 2, MEMBERS_MAX]);
+});
+
+test('nodes are admitted in the order of their numbers until the cluster is full', () => {
+  expect(refusals(MEMBERS_MAX - 2, 3)).toEqual({ n129: 'a cluster has at most 128 members' });
+});
+
+test('a member with few links limits the cluster, and the refusal names it', () => {
+  expect(refusals(2, 2, { n2: 3 })).toEqual({ n4: expect.stringMatching(/^n2 has links for .* 3 members.*--workers/) });
+});
+
+test('a node with too few links is refused, and keeps no other node out', () => {
+  expect(refusals(3, 2, { n4: 3 })).toEqual({ n4: expect.stringMatching(/^n4 has links/) });
+});
+
+test('a node that is admitted limits those that apply with it', () => {
+  expect(refusals(2, 2, { n3: 3 })).toEqual({ n4: expect.stringMatching(/^n3 has links/) });
+});
+
+test('a worker reports a link for which it has no room, and gets the link once there is room', () => {
+  const copies = new Copies(['a', 'b'], 2, { workers: 1 });
+  onTestFinished(() => copies.close());
+  const [worker] = copies.node(1).workers;
+  if (worker === undefined) throw new Error('the node has a worker');
+  const linkUp = vi.spyOn(worker.native, 'linkUp').mockReturnValue(false);
+  copies.cut(1, 2);
+  copies.heal();
+  copies.advance(4_000);
+  expect(copies.node(1).report?.brokenLinks).toEqual([expect.stringMatching(/reach b .*no room for another link/)]);
+
+  linkUp.mockRestore();
+  copies.advance(3_000);
+  expect(copies.node(1).report?.brokenLinks).toEqual([]);
+});
