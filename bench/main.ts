@@ -8,6 +8,7 @@ import { evictionSuite } from './eviction.js';
 import { failoverSuite } from './failover.js';
 import { hitsSuite } from './hits.js';
 import { httpSuite } from './http.js';
+import { membersSuite } from './members.js';
 import { memorySuite } from './memory.js';
 import { nearSuite } from './near.js';
 import { nodeSuite } from './node.js';
@@ -30,6 +31,7 @@ const SUITES: readonly Suite[] = [
   abuseSuite,
   memorySuite,
   ringSuite,
+  membersSuite,
   hitsSuite,
   evictionSuite,
   httpSuite,

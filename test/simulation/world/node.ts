@@ -334,7 +334,7 @@ export class SimNode implements Machine {
       valueBytesMax: 1_024,
       nodeName: this.name,
       nodeNumber: this.member.number,
-      geometry: GEOMETRY,
+      geometry: { ...GEOMETRY, ...this.world.options.geometry },
       isClockManual: true,
       seed: (BigInt(this.world.seed) << 20n) | BigInt(this.member.number << 10) | BigInt(this.#incarnations),
     });

@@ -23,6 +23,8 @@ export interface WorldOptions {
   readonly ttlMs: number;
   readonly graceMs: number;
   readonly memoryBytes: number;
+  /** Large memories need larger regions than the small ones of most worlds. */
+  readonly geometry?: { readonly regionBytes: number };
   /** Clients write more than the memories can hold, so any item may be evicted at any time. */
   readonly isFull: boolean;
   readonly clockOffsetMsMax: number;
