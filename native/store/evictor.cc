@@ -1,6 +1,8 @@
 #include "evictor.h"
 
 #include <algorithm>
+#include <limits>
+#include <utility>
 
 namespace henge {
 
@@ -8,6 +10,9 @@ namespace {
 
 // Tombstones are kept until their time, up to this share of the memory; beyond it they go and raise their slot's floor.
 constexpr uint64_t TOMBSTONE_SHARE = 32;
+constexpr float PINNED = std::numeric_limits<float>::infinity();
+// A victim is not worth copying if its pinned items leave less than this part of a region to be freed.
+constexpr uint32_t GAIN_PART_MIN = 32;
 
 }  // namespace
 
@@ -28,37 +33,52 @@ bool Evictor::step(uint32_t records, uint64_t nowMs) {
       return false;
     case Phase::WEIGHING:
       if (!weigh(records * 4, nowMs)) return false;  // reading is much cheaper than moving
+      if (pinnedBytes_ > 0 && end_ - pinnedBytes_ < view_.geometry.regionBytes / GAIN_PART_MIN &&
+          putBack_ < PUT_BACK_MAX) {
+        putBack();
+        return false;
+      }
       cut_.decide();
       at_ = REGION_HEAD_BYTES;
       phase_ = Phase::SORTING;
       return false;
     case Phase::SORTING:
-      if (!sort(records, nowMs)) return false;
+      if (!sort(records, nowMs) && spareLog_ == nullptr) return false;
+      // Between two steps, clients' writes would take the room of the spare region.
+      sort(UINT32_MAX, nowMs);
+      if (isLeftOver_) {
+        putBack();
+        return false;
+      }
       finish();
       return true;
   }
   return false;
 }
 
-// Without the lock: a guess good enough to choose by.
-std::optional<float> Evictor::scoreOf(uint32_t offset, uint64_t nowMs) const {
+bool Evictor::isPinned(const Record& record) const {
+  return record.isProtected() || (putBack_ < PUT_BACK_MAX && Retention(view_).isYoung(record));
+}
+
+// Without the lock: a guess good enough to choose by. For a fragment the caller must hold no lock.
+std::optional<float> Evictor::scoreOf(uint32_t offset, uint64_t nowMs) {
   const Record record(view_, offset);
   if (record.kind() == RecordKind::DEAD) return std::nullopt;
-  if (record.kind() == RecordKind::FRAGMENT) {
-    if (record.place().hash == 0) return std::nullopt;
-    return threshold_;
-  }
+  if (record.kind() == RecordKind::FRAGMENT) return scoreOfFragment(offset, nowMs);
   if (record.isExpired(nowMs)) return std::nullopt;
   if (record.kind() == RecordKind::TOMBSTONE) return threshold_;
+  if (isPinned(record)) return PINNED;
   uint32_t bytes = record.size();
   if (record.isBig()) bytes = record.keyBytes() + record.valueBytes();
   return view_.learner->score(record.head()->heat, bytes);
 }
 
-// The mean score of a sample of the region's records, weighted by their bytes.
+// The mean score of a sample of the region's records, weighted by their bytes. Pinned records raise it by their
+// share, since they are copied for nothing.
 float Evictor::worthOf(uint32_t region, bool isRandom, uint64_t nowMs) {
   float sum = 0;
   float sampledBytes = 0;
+  float pinnedBytes = 0;
   const RegionMeta& meta = view_.regionMetas[region];
   for (const uint32_t at : meta.checkpoint) __builtin_prefetch(view_.region(region) + at);
   for (uint32_t i = 0; i < CHECKPOINTS; i++) {
@@ -68,16 +88,18 @@ float Evictor::worthOf(uint32_t region, bool isRandom, uint64_t nowMs) {
     const uint32_t offset = view_.offsetOf(view_.region(region) + at);
     const auto bytes = static_cast<float>(Record(view_, offset).size());
     const float score = scoreOf(offset, nowMs).value_or(0);
+    (score == PINNED ? pinnedBytes : sampledBytes) += bytes;
+    if (score == PINNED) continue;
     sum += score * bytes;
-    sampledBytes += bytes;
     if (isRandom && score > 0) view_.learner->observe(score);
   }
-  return sampledBytes > 0 ? sum / sampledBytes : 0;
+  if (pinnedBytes > sampledBytes * (Learner::FREED_PART - 1)) return PINNED;
+  return sampledBytes > 0 ? sum / sampledBytes * (1 + pinnedBytes / sampledBytes) : 0;
 }
 
 // NO_REGION: none is sealed.
 uint32_t Evictor::cheapestRegion(uint64_t nowMs) {
-  const Pool pool(view_);
+  Pool pool(view_);
   // Dead bytes come first: evicting such a region drops few living items, or none.
   const uint32_t emptiest = pool.mostDead(view_.geometry.regionBytes / Learner::FREED_PART / 2);
   if (emptiest != NO_REGION) return emptiest;
@@ -86,6 +108,8 @@ uint32_t Evictor::cheapestRegion(uint64_t nowMs) {
   const auto consider = [&](uint32_t region, bool isRandom) {
     if (region == NO_REGION || !pool.isSealed(region)) return;
     const float worth = worthOf(region, isRandom, nowMs);
+    // A region of protected items would be the oldest for as long as they live.
+    if (worth == PINNED && !isRandom) pool.requeue(region, locker_.place());
     if (best != NO_REGION && worth >= bestWorth) return;
     best = region;
     bestWorth = worth;
@@ -103,6 +127,7 @@ uint32_t Evictor::cheapestRegion(uint64_t nowMs) {
 }
 
 bool Evictor::chooseVictim(uint64_t nowMs) {
+  if (spare_ == NO_REGION) keepAsSpare(Pool(view_).claim(LOG_KEPT, locker_.place(), 0));
   threshold_ = view_.learner->threshold();
   uint32_t region = cheapestRegion(nowMs);
   // Another worker may have chosen the same one a moment ago.
@@ -113,6 +138,9 @@ bool Evictor::chooseVictim(uint64_t nowMs) {
   victim_ = region;
   at_ = REGION_HEAD_BYTES;
   end_ = view_.regionMetas[region].head;
+  pinnedBytes_ = 0;
+  isLeftOver_ = false;
+  spareLog_ = nullptr;
   cut_ = Cut(threshold_);
   phase_ = Phase::WEIGHING;
   return true;
@@ -122,8 +150,8 @@ bool Evictor::weigh(uint32_t records, uint64_t nowMs) {
   for (uint32_t i = 0; i < records && at_ < end_; i++) {
     const uint32_t offset = view_.offsetOf(view_.region(victim_) + at_);
     const uint32_t bytes = Record(view_, offset).size();
-    const bool isFragment = Record(view_, offset).kind() == RecordKind::FRAGMENT;
-    const std::optional<float> score = isFragment ? scoreOfFragment(offset) : scoreOf(offset, nowMs);
+    const std::optional<float> score = scoreOf(offset, nowMs);
+    if (score == PINNED) pinnedBytes_ += bytes;
     if (score) {
       cut_.add(*score, bytes);
     } else {
@@ -137,20 +165,15 @@ bool Evictor::weigh(uint32_t records, uint64_t nowMs) {
 // A fragment is worth what its item is, and nothing without one. Asked under the lock, since the cut holds only if
 // sorting finds what was weighed: from a region of fragments that were weighed by a guess everything might be kept, and
 // a store of such regions would never have room again.
-std::optional<float> Evictor::scoreOfFragment(uint32_t offset) {
-  const KeyPlace place = Record(view_, offset).place();
+std::optional<float> Evictor::scoreOfFragment(uint32_t offset, uint64_t nowMs) {
+  const KeyPlace place = placeOfFragment(view_, offset);
   if (place.hash == 0) return std::nullopt;
   const uint32_t number = view_.segmentOf(place.slot);
   const Hold hold(locker_, &view_.segments[number]);
   const Entry entry = Index(view_, number, locker_.place()).findLarge(place.hash, place.slot);
   uint32_t previous = 0;
   if (!entry.exists() || !ownsFragment(entry, offset, &previous)) return std::nullopt;
-  return scoreOfLarge(entry);
-}
-
-float Evictor::scoreOfLarge(const Entry& entry) const {
-  const Record owner(view_, entry.offset());
-  return view_.learner->score(owner.head()->heat, owner.keyBytes() + owner.valueBytes());
+  return scoreOf(entry.offset(), nowMs);
 }
 
 bool Evictor::sort(uint32_t records, uint64_t nowMs) {
@@ -159,7 +182,7 @@ bool Evictor::sort(uint32_t records, uint64_t nowMs) {
     const uint32_t count = findNext(std::min(records, BATCH), found);
     for (uint32_t i = 0; i < count; i++) {
       if (Record(view_, found[i].offset).kind() == RecordKind::FRAGMENT) {
-        sortFragment(found[i]);
+        sortFragment(found[i], nowMs);
       } else {
         sortItem(found[i], nowMs);
       }
@@ -208,9 +231,10 @@ void Evictor::sortEntry(Index* index, const Entry& entry, const KeyPlace& place,
   const Record record(view_, entry.offset());
   if (record.kind() == RecordKind::TOMBSTONE) return sortTombstone(index, entry, place, nowMs);
   const std::optional<float> score = scoreOf(entry.offset(), nowMs);
-  const Heat heat = record.head()->heat;
-  const bool isKept = score && !cut_.drops(*score, record.size());
-  if (!isKept || !relocate(index, entry, place, view_.learner->kept(heat))) drop(index, entry, place, nowMs);
+  if (score != PINNED && (!score || cut_.drops(*score, record.size()))) return drop(index, entry, place, nowMs);
+  // The item would seem young again when the clock has gone round.
+  if (!Retention(view_).isYoung(record)) record.clearYoungBit();
+  if (!relocate(index, entry, place, view_.learner->kept(record.head()->heat))) dropForRoom(index, entry, place, nowMs);
 }
 
 void Evictor::sortTombstone(Index* index, const Entry& entry, const KeyPlace& place, uint64_t nowMs) {
@@ -238,8 +262,52 @@ void Evictor::drop(Index* index, const Entry& entry, const KeyPlace& place, uint
   index->remove(entry);
 }
 
+// A survivor found no room, since this evictor has not got a spare region yet. A pinned one stays in the victim, unless
+// the store is stuck.
+void Evictor::dropForRoom(Index* index, const Entry& entry, const KeyPlace& place, uint64_t nowMs) {
+  const Record record(view_, entry.offset());
+  if (isPinned(record) && putBack_ < 2 * PUT_BACK_MAX) {
+    isLeftOver_ = true;
+    return;
+  }
+  if (record.isProtected()) view_.header->protectionsLost.fetch_add(1, std::memory_order_relaxed);
+  drop(index, entry, place, nowMs);
+}
+
+// Protected items stay long, like those that are used.
+Log& Evictor::logFor(const Record& record) {
+  if (spareLog_ != nullptr) return *spareLog_;
+  return Learner::isNew(record.head()->heat) && !record.isProtected() ? new_ : kept_;
+}
+
+bool Evictor::turn(Log* log) {
+  if (log->turn(0)) return true;
+  if (spare_ == NO_REGION) return false;
+  log->turnTo(std::exchange(spare_, NO_REGION));
+  spareLog_ = log;
+  return true;
+}
+
+// If this worker ends, the region is sealed. It counts as dead bytes, so that it is then the next victim.
+void Evictor::keepAsSpare(uint32_t region) {
+  if (region == NO_REGION) return;
+  Pool(view_).reopen(region, LOG_KEPT, locker_.place());
+  __atomic_store_n(&view_.regionDead[region], view_.geometry.regionBytes, __ATOMIC_RELAXED);
+  spare_ = region;
+}
+
+// The victim's dead bytes are forgotten, or it would be chosen again at once.
+void Evictor::putBack() {
+  __atomic_store_n(&view_.regionDead[victim_], 0, __ATOMIC_RELAXED);
+  Pool(view_).seal(std::exchange(victim_, NO_REGION));
+  phase_ = Phase::IDLE;
+  putBack_++;
+}
+
 void Evictor::finish() {
-  Pool(view_).release(victim_);
+  if (spare_ == NO_REGION) keepAsSpare(victim_);
+  else Pool(view_).release(victim_);
+  putBack_ = 0;
   victim_ = NO_REGION;
   phase_ = Phase::IDLE;
   uint64_t items = 0;
@@ -279,11 +347,11 @@ void Evictor::relearn() {
 // can take that fragment for a dead one meanwhile, since its segment is locked. False: there is no room.
 bool Evictor::relocate(Index* index, const Entry& entry, const KeyPlace& place, Heat heat) {
   const Record from(view_, entry.offset());
-  Log& log = Learner::isNew(heat) ? new_ : kept_;
+  Log& log = logFor(from);
   const uint32_t afterKey = from.inlineBytes() - std::min(from.inlineBytes(), from.keyBytes());
   const bool hasRoom = log.hasRoom(from.size());
   const uint32_t piece = hasRoom || afterKey < view_.pieceBytesMin() ? 0 : log.pieceOf(afterKey);
-  if (piece == 0 && !hasRoom && !log.turn(0)) return false;
+  if (piece == 0 && !hasRoom && !turn(&log)) return false;
   const uint32_t copied = piece == 0 ? log.copy(from, heat) : 0;
   if (copied != 0) {
     index->move(entry, copied);
@@ -296,7 +364,7 @@ bool Evictor::relocate(Index* index, const Entry& entry, const KeyPlace& place, 
       draft.firstFragment = log.appendFragment(place, draft.firstFragment, end);
       draft.first.remove_suffix(piece);
     }
-    if (!log.hasRoom(Record::sizeOf(view_, draft)) && !log.turn(0)) {
+    if (!log.hasRoom(Record::sizeOf(view_, draft)) && !turn(&log)) {
       if (piece > 0) disownFragment(view_, draft.firstFragment);
       return false;
     }
@@ -318,7 +386,7 @@ bool Evictor::ownsFragment(const Entry& entry, uint32_t offset, uint32_t* previo
 
 // A large item lives or goes as a whole, by the worth of its head; a fragment of a living one is copied and linked
 // anew.
-void Evictor::sortFragment(const Found& found) {
+void Evictor::sortFragment(const Found& found, uint64_t nowMs) {
   const auto& [offset, place] = found;
   if (place.hash == 0) return;
   const uint32_t bytes = Record(view_, offset).size();
@@ -327,15 +395,15 @@ void Evictor::sortFragment(const Found& found) {
   Index index(view_, number, locker_.place());
   const Entry entry = index.findLarge(place.hash, place.slot);
   uint32_t previous = 0;
-  if (entry.exists() && ownsFragment(entry, offset, &previous)) {
-    const bool isKept = !cut_.drops(scoreOfLarge(entry), bytes) && moveFragment(entry, place, offset, previous);
-    if (!isKept) drop(&index, entry, place, nowMs(view_));
-  }
+  if (!entry.exists() || !ownsFragment(entry, offset, &previous)) return;
+  const std::optional<float> score = scoreOf(entry.offset(), nowMs);
+  if (score != PINNED && (!score || cut_.drops(*score, bytes))) return drop(&index, entry, place, nowMs);
+  if (!moveFragment(entry, place, offset, previous)) dropForRoom(&index, entry, place, nowMs);
 }
 
 // In two pieces, if the first region is full in between. False: there is no room.
 bool Evictor::moveFragment(const Entry& entry, const KeyPlace& place, uint32_t offset, uint32_t previous) {
-  Log& log = Learner::isNew(Record(view_, entry.offset()).head()->heat) ? new_ : kept_;
+  Log& log = logFor(Record(view_, entry.offset()));
   const FragmentHead* from = fragmentAt(view_, offset);
   std::string_view payload(reinterpret_cast<const char*>(from + 1), Word::payload(from->word));
   uint32_t next = from->next;
@@ -344,7 +412,7 @@ bool Evictor::moveFragment(const Entry& entry, const KeyPlace& place, uint32_t o
     if (piece > 0) {
       next = log.appendFragment(place, next, payload.substr(payload.size() - piece));
       payload.remove_suffix(piece);
-    } else if (!log.turn(0)) {
+    } else if (!turn(&log)) {
       if (next != from->next) disownFragment(view_, next);
       return false;
     }

@@ -2,8 +2,12 @@
 // the others anew (learner.h's essay has the procedure and its sources).
 //
 // Work comes in small steps, so that no single request pays for a whole region. One victim at a time and worker;
-// segment locks are taken one at a time, and none is held while another is wanted. If a survivor finds no room, it is
-// dropped: eviction always ends with a free region.
+// segment locks are taken one at a time, and none is held while another is wanted.
+//
+// Young and protected items are *pinned* (retention.h): they survive whatever their score. Each evictor keeps a spare
+// region, so that survivors find room even if other workers have taken all free ones. A victim with next to nothing but
+// pinned items is put back. If that happens many times in a row, young items lose their pin for one victim: eviction
+// always makes progress.
 #pragma once
 
 #include <optional>
@@ -11,6 +15,7 @@
 #include "lock.h"
 #include "index.h"
 #include "log.h"
+#include "retention.h"
 
 namespace henge {
 
@@ -29,6 +34,8 @@ class Evictor {
  private:
   enum class Phase { IDLE, WEIGHING, SORTING };
   static constexpr uint32_t VICTIMS_MAX = 64;
+  // Victims put back in a row before young items may go. Each was the best of 18 regions, so chance does not get here.
+  static constexpr uint32_t PUT_BACK_MAX = 16;
   static constexpr uint32_t BATCH = 8;
 
   // A record of the victim, and where the index has its entry, or that of the item that a fragment belongs to.
@@ -45,16 +52,21 @@ class Evictor {
   uint32_t findNext(uint32_t most, Found* found);
   void sortItem(const Found& found, uint64_t nowMs);
   void sortEntry(Index* index, const Entry& entry, const KeyPlace& place, uint64_t nowMs);
-  void sortFragment(const Found& found);
+  void sortFragment(const Found& found, uint64_t nowMs);
   void sortTombstone(Index* index, const Entry& entry, const KeyPlace& place, uint64_t nowMs);
   bool relocate(Index* index, const Entry& entry, const KeyPlace& place, Heat heat);
   void drop(Index* index, const Entry& entry, const KeyPlace& place, uint64_t nowMs);
-  // Nothing for what is dead or expired.
-  std::optional<float> scoreOf(uint32_t offset, uint64_t nowMs) const;
-  std::optional<float> scoreOfFragment(uint32_t offset);
-  float scoreOfLarge(const Entry& entry) const;
+  void dropForRoom(Index* index, const Entry& entry, const KeyPlace& place, uint64_t nowMs);
+  Log& logFor(const Record& record);
+  bool turn(Log* log);
+  // Nothing for what is dead or expired, infinity for what is pinned.
+  std::optional<float> scoreOf(uint32_t offset, uint64_t nowMs);
+  std::optional<float> scoreOfFragment(uint32_t offset, uint64_t nowMs);
+  bool isPinned(const Record& record) const;
   bool ownsFragment(const Entry& entry, uint32_t offset, uint32_t* previous) const;
   bool moveFragment(const Entry& entry, const KeyPlace& place, uint32_t offset, uint32_t previous);
+  void keepAsSpare(uint32_t region);
+  void putBack();
   void finish();
   void relearn();
 
@@ -68,6 +80,11 @@ class Evictor {
   uint32_t victim_ = NO_REGION;
   uint32_t at_ = 0;   // bytes into the victim
   uint32_t end_ = 0;
+  uint32_t pinnedBytes_ = 0;  // of the victim
+  bool isLeftOver_ = false;   // the victim has a pinned item that found no room
+  uint32_t putBack_ = 0;      // victims in a row
+  uint32_t spare_ = NO_REGION;
+  Log* spareLog_ = nullptr;   // the log that took the spare region; the victim's other survivors go there too
   uint64_t random_;
 };
 

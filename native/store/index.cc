@@ -1,5 +1,9 @@
 #include "index.h"
 
+#include <tuple>
+
+#include "retention.h"
+
 #include <cassert>
 
 #if defined(__SSE2__)
@@ -226,7 +230,9 @@ void Index::count(uint32_t offset, int32_t by) {
   const Record record(view_, offset);
   const auto one = static_cast<uint32_t>(by);
   segment_.entries += one;
-  segment_.bytes += static_cast<uint64_t>(int64_t{bytesOf(record)} * by);
+  const auto bytes = static_cast<uint64_t>(int64_t{bytesOf(record)} * by);
+  segment_.bytes += bytes;
+  if (record.isProtected()) Retention(view_).protectedBytesOf(number_) += bytes;
   (record.kind() == RecordKind::TOMBSTONE ? segment_.tombstones : segment_.items) += one;
 }
 
@@ -242,7 +248,8 @@ uint32_t Index::entriesIn(uint32_t mask) const {
 Entry Index::cheapestIn(Bucket* full) const {
   const auto scoreAt = [&](uint32_t at) {
     const Record record(view_, full->offset[at]);
-    return view_.learner->score(record.head()->heat, record.size());
+    const float score = view_.learner->score(record.head()->heat, record.size());
+    return std::tuple(record.isProtected(), Retention(view_).isYoung(record), score);
   };
   uint32_t cheapest = 0;
   for (uint32_t at = 1; at < ENTRIES; at++) {
@@ -362,6 +369,7 @@ bool Index::moveHome(uint32_t home) {
 void Index::giveUp(const Entry& entry) {
   const Record record(view_, entry.offset());
   view_.rememberVersion(record.place().hash, slotOfTag(entry.tag()), record.version());
+  if (record.isProtected()) view_.header->protectionsLost.fetch_add(1, std::memory_order_relaxed);
   remove(entry);
   view_.counters[place_].evictions++;
   view_.header->evictionsForIndex.fetch_add(1, std::memory_order_relaxed);
@@ -376,6 +384,7 @@ void Index::repair() {
   }
   segment_.items = segment_.tombstones = segment_.entries = 0;
   segment_.bytes = 0;
+  Retention(view_).resetProtectedBytes(number_);
   // A death while an entry was moved leaves it twice. Lookups find the newer one at least.
   eachEntry([&](Bucket* here, uint32_t, uint32_t at) {
     const KeyPlace place = Record(view_, here->offset[at]).place();

@@ -8,6 +8,8 @@ namespace henge {
 
 namespace {
 
+namespace ItemFlag = protocol::ItemFlag;
+
 // Returns the position behind the value.
 template <typename T>
 const char* take(const char* at, T* value) {
@@ -41,7 +43,8 @@ size_t encodeItemRecord(char* out, const Item& item) {
   at = store(at, item.expiresAt);
   at = store(at, item.hash);
   at = store(at, static_cast<uint16_t>(item.key.size()));
-  at = store(at, uint16_t{0});
+  const int flags = (item.isProtected ? ItemFlag::PROTECTED : 0) | (item.isYoung ? ItemFlag::YOUNG : 0);
+  at = store(at, static_cast<uint16_t>(flags));
   if (!item.key.empty()) memcpy(at, item.key.data(), item.key.size());
   if (!item.value.empty()) memcpy(at + item.key.size(), item.value.data(), item.value.size());
   return itemRecordBytes(item);
@@ -56,7 +59,10 @@ bool decodeItemRecord(std::string_view* bytes, Item* item) {
   at = take(at, &item->encoding);
   at = take(at, &item->slot);
   at = takeStamp(at, item);
-  take(at, &keyBytes);
+  uint16_t flags = 0;
+  take(take(at, &keyBytes), &flags);
+  item->isProtected = (flags & ItemFlag::PROTECTED) != 0;
+  item->isYoung = (flags & ItemFlag::YOUNG) != 0;
   if (length > bytes->size() || length < protocol::ITEM_RECORD_BYTES + uint32_t{keyBytes}) return false;
   item->key = bytes->substr(protocol::ITEM_RECORD_BYTES, keyBytes);
   item->value = bytes->substr(protocol::ITEM_RECORD_BYTES + keyBytes, length - protocol::ITEM_RECORD_BYTES - keyBytes);
@@ -68,7 +74,7 @@ size_t encodeReplicateExtras(char* out, const Written& written) {
   char* at = store(out, written.epoch);
   at = store(at, written.slot);
   at = store(at, written.kind);
-  at = store(at, uint8_t{0});
+  at = store(at, written.isProtected ? ItemFlag::PROTECTED : uint8_t{0});
   at = storeVersion(at, written.version, written.heat);
   at = store(at, written.expiresAt);
   at = store(at, written.kind == protocol::ItemKind::TOMBSTONE ? written.hash : uint64_t{0});
@@ -78,11 +84,12 @@ size_t encodeReplicateExtras(char* out, const Written& written) {
 
 bool decodeReplicateExtras(std::string_view extras, Written* written) {
   if (extras.size() < protocol::REPLICATE_BYTES) return false;
-  uint8_t zero = 0;
+  uint8_t flags = 0;
   const char* at = take(extras.data(), &written->epoch);
   at = take(at, &written->slot);
   at = take(at, &written->kind);
-  at = take(at, &zero);
+  at = take(at, &flags);
+  written->isProtected = (flags & ItemFlag::PROTECTED) != 0;
   at = takeStamp(at, written);
   const bool hasBase = written->kind == protocol::ItemKind::EXPIRY;
   if (hasBase && extras.size() == REPLICATE_EXTRAS_MAX) written->base = loadVersion(at);

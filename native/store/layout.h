@@ -169,8 +169,8 @@ enum class RecordKind : uint32_t { ITEM = 0, TOMBSTONE = 1, FRAGMENT = 2, DEAD =
 
 //  0 time  4 stamp  5 key length  6 heat  8 word   [Stamp 12] [Times 8] [Big 12]  key  value
 //
-// word: payload length 19 | kind 2 | TIMES | UPDATING | BIG | encoding 8. A record that is BIG has its true lengths in
-// Big and perhaps a chain of fragments; its payload length is then what of key and value stands in the record itself.
+// word: payload length 18 | YOUNG | kind 2 | TIMES | UPDATING | BIG | encoding 8. A record that is BIG has its true
+// lengths in Big and perhaps a chain of fragments; its payload length is then the part of key and value in the record.
 struct RecordHead {
   uint32_t time;   // of the version, what changes fast: the low 24 bits of its milliseconds, and 8 of its counter
   uint8_t stamp;   // where the region's table has the rest of the version, or OWN_STAMP: it stands in the record
@@ -193,9 +193,11 @@ constexpr uint8_t OWN_STAMP = 255;
 
 // What few records have: those that expire or are being loaded.
 struct Times {
-  uint64_t expiresAt = 0;  // ms since 1970, in 48 bits; 0: never
+  uint64_t expiresAt = 0;  // ms since 1970, in 47 bits; 0: never
   uint16_t lease = 0;      // worker_lease.cc
+  bool isProtected = false;  // retention.h; the highest bit
 };
+constexpr uint64_t EXPIRES_AT_MAX = (1ULL << 47) - 1;
 constexpr uint32_t TIMES_BYTES = 8;
 
 struct Big {
@@ -219,7 +221,7 @@ static_assert(sizeof(FragmentHead) == 20, "");
 constexpr uint32_t LEASE_OPEN = 1;
 constexpr uint32_t LEASE_GIVEN = 0xfffe;
 constexpr uint32_t TOMBSTONE_KEY_BYTES = 10;  // hash 8, slot 2
-constexpr uint32_t PAYLOAD_BYTES_MAX = (1u << 19) - 1;
+constexpr uint32_t PAYLOAD_BYTES_MAX = (1u << 18) - 1;
 
 // ---- regions -------------------------------------------------------------------------------------------------------
 
@@ -381,6 +383,11 @@ struct alignas(4096) Header {
   alignas(CACHE_LINE) std::atomic<uint64_t> evictionsForIndex;  // the index was full, and had no memory to grow
   std::atomic<uint64_t> evictionsOnArrival;                     // another node streamed an item that found no room
   std::atomic<uint64_t> indexRebuilds;
+  // Protected items (retention.h).
+  alignas(CACHE_LINE) std::atomic<uint32_t> protectedSums;  // offset of a u64 for each segment; 0: not needed yet
+  std::atomic<uint64_t> protectedBytesMax;   // set at every start
+  std::atomic<uint64_t> protectionsRefused;  // clients' writes beyond the limit
+  std::atomic<uint64_t> protectionsLost;     // items that were to be protected here, and are not
 };
 static_assert(sizeof(Header) == 4096, "a page");
 

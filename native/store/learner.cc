@@ -55,7 +55,7 @@ Heat heatOf(uint32_t last, uint32_t count, uint32_t gap) {
   return static_cast<Heat>((last & CLOCK_MASK) << 5 | count << 2 | gap);
 }
 
-uint32_t ageOf(Heat heat, uint32_t clock) {
+uint32_t ageAt(Heat heat, uint32_t clock) {
   const uint32_t age = (clock - lastOf(heat)) & CLOCK_MASK;
   return age >= Learner::CLOCK_RANGE - AHEAD_MAX ? 0 : age;
 }
@@ -203,11 +203,13 @@ void Learner::advance(uint64_t bytesInserted, uint64_t capacityBytes) {
 
 uint32_t Learner::clock() const { return static_cast<uint32_t>(time.load(RELAXED) >> 32) & CLOCK_MASK; }
 
+uint32_t Learner::ageOf(Heat heat) const { return ageAt(heat, clock()); }
+
 Heat Learner::fresh() const { return heatOf(clock(), 0, GAP_UNKNOWN); }
 
 Heat Learner::touched(Heat heat, uint32_t place, uint32_t random) {
   const uint32_t ticks = clock();
-  const uint32_t age = ageOf(heat, ticks);
+  const uint32_t age = ageAt(heat, ticks);
   Tally& tally = tallies[place % PLACES_MAX];
   bump(tally.hits[classOf(heat)][bucketOf(age)]);
   tally.events.store(tally.events.load(RELAXED) + 1, RELAXED);
@@ -217,13 +219,13 @@ Heat Learner::touched(Heat heat, uint32_t place, uint32_t random) {
 Heat Learner::renewed(Heat heat) const { return static_cast<Heat>(clock() << 5 | classOf(heat)); }
 
 void Learner::lost(Heat heat) {
-  losses[classOf(heat)][bucketOf(ageOf(heat, clock()))].fetch_add(1, RELAXED);
+  losses[classOf(heat)][bucketOf(ageAt(heat, clock()))].fetch_add(1, RELAXED);
   lostEvents.fetch_add(1, RELAXED);
 }
 
 Heat Learner::kept(Heat heat) const {
   const uint32_t ticks = clock();
-  if (ageOf(heat, ticks) <= AGE_KEPT_MAX) return heat;
+  if (ageAt(heat, ticks) <= AGE_KEPT_MAX) return heat;
   return static_cast<Heat>(((ticks - AGE_KEPT_MAX) & CLOCK_MASK) << 5 | classOf(heat));
 }
 
@@ -233,7 +235,7 @@ Heat Learner::carried(Heat heat) const {
 
 float Learner::score(Heat heat, uint32_t bytes) const {
   const auto& values = value[current.load(RELAXED) & 1u][classOf(heat)];
-  const uint32_t age = ageOf(heat, clock());
+  const uint32_t age = ageAt(heat, clock());
   const uint32_t bucket = bucketOf(age);
   const float atStart = values[bucket].load(RELAXED);
   const float atEnd = bucket + 1 < AGES ? values[bucket + 1].load(RELAXED) : atStart * FADE;
@@ -286,7 +288,7 @@ void Learner::relearn(const Waiting* waiting, size_t count, uint64_t items) {
   const uint32_t ticks = clock();
   for (size_t i = 0; i < count; ++i) {
     const auto& [heat, weight] = waiting[i];
-    counts.lost[classOf(heat)][bucketOf(ageOf(heat, ticks))] += weight;
+    counts.lost[classOf(heat)][bucketOf(ageAt(heat, ticks))] += weight;
   }
   mixGeneralDistributionIn(counts);
 

@@ -16,7 +16,7 @@
 //             behind every sixteenth of a region's bytes, gives each one's worth. Only the random regions' scores are
 //             observed: the oldest ones are no fair sample. The region worth least is the victim. Its records are
 //             weighed without locks, and then dropped or appended anew, each under its segment's lock. At most seven
-//             eighths of a region are copied, but to two logs: with one free region an eviction can run dry half-way.
+//             eighths of a region are copied, unless more than that is young or protected (retention.h).
 //   relearn   Off every lock; some 10 µs.
 //
 // Many processes share one Learner and any of them may be killed at any instruction: every field is a relaxed atomic
@@ -54,6 +54,11 @@ struct Learner {
   // Time passes by `bytesInserted` of new items in a store that holds `capacityBytes` of them.
   void advance(uint64_t bytesInserted, uint64_t capacityBytes);
   uint32_t clock() const;
+
+  // Ticks since the last use.
+  uint32_t ageOf(Heat heat) const;
+  // The class of `heat`, with the last use of `other`.
+  static Heat withTickOf(Heat heat, Heat other) { return static_cast<Heat>(other - other % CLASSES + heat % CLASSES); }
 
   // Heat of an item nobody remembers.
   Heat fresh() const;

@@ -40,6 +40,12 @@ class Log {
     region_ = fresh;
     return true;
   }
+  // Turns to an empty region that this worker owns.
+  void turnTo(uint32_t region) {
+    Pool(view_).reopen(region, kind_, place_);
+    sealCurrent();
+    region_ = region;
+  }
   // Gives up the open region, before the place that owns it is given back.
   void close() {
     unhold();

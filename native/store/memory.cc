@@ -17,6 +17,7 @@
 #include "index.h"
 #include "installer.h"
 #include "pool.h"
+#include "retention.h"
 
 #ifndef MADV_POPULATE_WRITE
 #define MADV_POPULATE_WRITE 23  // older headers lack it
@@ -121,6 +122,7 @@ std::unique_ptr<Memory> Memory::create(const MemoryOptions& options, Failure* fa
   if (!memory->openFile(options, failure) || !memory->adopt(options, failure)) return nullptr;
   if (memory->origin_ == Origin::NEW && !memory->make(options, constants, failure)) return nullptr;
   memory->startClock();
+  memory->limitProtected(constants.bytes / 4);
   strcpy(memory->view_.header->bootId, bootId().c_str());
   memory->view_.header->clean.store(0, std::memory_order_release);
   // On the disk before anything else changes: after a power failure a stale CLEAN would vouch for pages of two times.
@@ -348,6 +350,11 @@ Stats Memory::stats() const {
     sum.bytes += view_.segments[i].bytes;
   }
   sum.memory = usageOf(view_, sum.bytes);
+  View view = view_;
+  sum.protectedBytes = Retention(view).protectedBytes();
+  sum.protectedBytesMax = view_.header->protectedBytesMax.load(std::memory_order_relaxed);
+  sum.protectionsRefused = view_.header->protectionsRefused.load(std::memory_order_relaxed);
+  sum.protectionsLost = view_.header->protectionsLost.load(std::memory_order_relaxed);
   sum.memoryLimit = view_.bytes;
   sum.memoryUsed = view_.bytes - sum.memory.free;
   sum.workerDeaths = view_.header->workerDeaths.load(std::memory_order_relaxed);

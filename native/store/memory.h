@@ -51,6 +51,7 @@ struct Usage {
 struct Stats : Counters {
   uint64_t items, bytes, memoryUsed, memoryLimit, tombstones, workerDeaths;
   uint64_t evictionsForIndex, evictionsOnArrival, indexRebuilds;
+  uint64_t protectedBytes, protectedBytesMax, protectionsRefused, protectionsLost;
   Usage memory;
 };
 
@@ -97,6 +98,8 @@ class Memory {
   void resume(bool isWhole);
   // No write from this moment of the steady clock on; 0: never.
   void setFence(uint64_t deadlineMs) { view_.header->fenceAtMs.store(deadlineMs, std::memory_order_release); }
+  // The most bytes that clients may protect from eviction. A quarter of the memory until this is called.
+  void limitProtected(uint64_t bytes) { view_.header->protectedBytesMax.store(std::min(bytes, view_.bytes / 2)); }
   // Asked for every write, not once for each chunk: this process may have been suspended since the chunk began.
   bool isFenced() const;
   // The last reading of the store's clock, which shows how old the copy of a file is.

@@ -21,14 +21,19 @@ uint32_t Pool::claim(uint32_t log, uint32_t place, uint32_t reserve) {
       continue;
     header->freeHint.store(region + 1, std::memory_order_relaxed);
     header->regionsFree.fetch_sub(1, std::memory_order_relaxed);
-    RegionMeta& meta = view_.regionMetas[region];
-    meta = RegionMeta{};
-    __atomic_store_n(&view_.regionDead[region], 0, __ATOMIC_RELAXED);
-    meta.head = REGION_HEAD_BYTES;
+    reopen(region, log, place);
     return region;
   }
   header->regionsFree.store(0, std::memory_order_relaxed);
   return NO_REGION;
+}
+
+void Pool::reopen(uint32_t region, uint32_t log, uint32_t place) {
+  RegionMeta& meta = view_.regionMetas[region];
+  meta = RegionMeta{};
+  __atomic_store_n(&view_.regionDead[region], 0, __ATOMIC_RELAXED);
+  meta.head = REGION_HEAD_BYTES;
+  set(region, RegionKind::OPEN, log, place, 0);
 }
 
 void Pool::seal(uint32_t region) {

@@ -26,6 +26,12 @@ class Pool {
   void sealAll(uint32_t place);
   bool beginEviction(uint32_t region, uint32_t place);
   void release(uint32_t region);
+  // Empties a region that the caller owns, and opens it for a log.
+  void reopen(uint32_t region, uint32_t log, uint32_t place);
+  // Makes a sealed region the newest of its log.
+  void requeue(uint32_t region, uint32_t place) {
+    if (beginEviction(region, place)) seal(region);
+  }
 
   uint32_t freeHint() const { return view_.header->regionsFree.load(std::memory_order_relaxed); }
   uint32_t countFree() const;

@@ -64,6 +64,8 @@ Draft Record::draft() const {
   draft.encoding = encoding();
   draft.heat = head()->heat;
   draft.expiresAt = expiresAt();
+  draft.isProtected = isProtected();
+  draft.isYoung = hasYoungBit();
   draft.version = version();
   return draft;
 }
@@ -105,11 +107,8 @@ KeyPlace Record::place() const {
     return place;
   }
   const bool isFragment = kind() == RecordKind::FRAGMENT;
-  if (isFragment || keyBytes() > inlineBytes()) {
-    const FragmentHead* fragment = fragmentAt(*view_, isFragment ? offset_ : big().firstFragment);
-    return {static_cast<uint64_t>(fragment->hashHigh) << 32 | fragment->hashLow,
-            view_->localSlot(static_cast<uint16_t>(fragment->slot))};
-  }
+  if (isFragment || keyBytes() > inlineBytes())
+    return placeOfFragment(*view_, isFragment ? offset_ : big().firstFragment);
   const std::string_view key{at_ + payloadAt(), keyBytes()};
   return {view_->hash(key), view_->localSlot(slotOf(key))};
 }
@@ -124,7 +123,8 @@ uint32_t Record::sizeOf(const View& view, const Draft& draft) {
 void Record::write(const View& view, char* at, const Draft& draft, uint8_t stamp) {
   const Record record(view, view.offsetOf(at));
   const auto inlineBytes = static_cast<uint32_t>(draft.first.size() + draft.second.size());
-  const uint32_t bits = (draft.hasTimes() ? Word::TIMES : 0) | (draft.isBig() ? Word::BIG : 0);
+  const uint32_t bits =
+      (draft.hasTimes() ? Word::TIMES : 0) | (draft.isBig() ? Word::BIG : 0) | (draft.isYoung ? Word::YOUNG : 0);
   RecordHead* head = record.head();
   head->time = fastPart(draft.version.time);
   head->stamp = stamp;
@@ -135,7 +135,7 @@ void Record::write(const View& view, char* at, const Draft& draft, uint8_t stamp
     const Stamp own = stampOf(draft.version);
     memcpy(at + sizeof(RecordHead), &own, sizeof own);
   }
-  if (draft.hasTimes()) record.setTimes({draft.expiresAt, draft.lease});
+  if (draft.hasTimes()) record.setTimes({draft.expiresAt, draft.lease, draft.isProtected});
   if (draft.isBig()) record.setBig(Big{draft.keyBytes, draft.valueBytes, draft.firstFragment});
   char* payload = at + record.payloadAt();
   if (!draft.first.empty()) memcpy(payload, draft.first.data(), draft.first.size());

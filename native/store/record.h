@@ -10,6 +10,7 @@
 namespace henge {
 
 struct Word {
+  static constexpr uint32_t YOUNG = 1u << 18;
   static constexpr uint32_t TIMES = 1u << 21;
   static constexpr uint32_t UPDATING = 1u << 22;
   static constexpr uint32_t BIG = 1u << 23;
@@ -38,10 +39,13 @@ struct Draft {
   Heat heat = 0;
   uint16_t lease = 0;  // as in Times
   uint64_t expiresAt = 0;
+  bool isProtected = false;  // needs an expiry
+  bool isYoung = false;
   Version version;
 
   bool isBig() const { return keyBytes > UINT8_MAX || firstFragment != 0; }
   bool hasTimes() const { return expiresAt != 0 || lease != 0; }
+  uint32_t fragmentBytes() const { return keyBytes + valueBytes - static_cast<uint32_t>(first.size() + second.size()); }
 };
 
 // A key's hash and slot, which lead to its index entry.
@@ -69,6 +73,10 @@ class Record {
   bool hasTimes() const { return (word() & Word::TIMES) != 0; }
   bool hasOwnStamp() const { return head()->stamp == OWN_STAMP; }
   uint8_t encoding() const { return Word::encoding(word()); }
+  // retention.h explains these.
+  bool hasYoungBit() const { return (word() & Word::YOUNG) != 0; }
+  void clearYoungBit() const { head()->word = word() & ~Word::YOUNG; }
+  bool isProtected() const { return times().isProtected; }
 
   // Bytes that the record takes in its region, rounded to granules.
   uint32_t size() const {
@@ -87,11 +95,12 @@ class Record {
   Times times() const {
     uint64_t word = 0;
     if (hasTimes()) memcpy(&word, at_ + timesAt(), TIMES_BYTES);
-    return {word >> 16, static_cast<uint16_t>(word)};
+    return {word >> 16 & EXPIRES_AT_MAX, static_cast<uint16_t>(word), word >> 63 != 0};
   }
   // Only for records that have times.
   void setTimes(const Times& times) const {
-    const uint64_t word = times.expiresAt << 16 | times.lease;
+    const uint64_t word =
+        uint64_t{times.isProtected} << 63 | std::min(times.expiresAt, EXPIRES_AT_MAX) << 16 | times.lease;
     memcpy(at_ + timesAt(), &word, TIMES_BYTES);
   }
   uint64_t expiresAt() const { return times().expiresAt; }
@@ -150,6 +159,11 @@ inline void markDead(const View& view, const Record& record) {
 
 inline FragmentHead* fragmentAt(const View& view, uint32_t offset) {
   return reinterpret_cast<FragmentHead*>(view.at(offset));
+}
+inline KeyPlace placeOfFragment(const View& view, uint32_t offset) {
+  const FragmentHead* fragment = fragmentAt(view, offset);
+  return {static_cast<uint64_t>(fragment->hashHigh) << 32 | fragment->hashLow,
+          view.localSlot(static_cast<uint16_t>(fragment->slot))};
 }
 // Marks a fragment dead and returns the next one. It keeps its length, so that walks of its region can step over it.
 // Hash 0 matches no item.

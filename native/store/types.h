@@ -110,6 +110,8 @@ struct Item {
   uint8_t encoding = 0;
   uint16_t heat = 0;       // how the item was used (learner.h)
   uint64_t expiresAt = 0;  // ms since 1970, 0: never
+  bool isProtected = false;  // retention.h explains both
+  bool isYoung = false;
   Version version;
 };
 

@@ -123,7 +123,7 @@ struct View : Shape {
 
   // The largest payload a record or fragment holds: a quarter of a region. What is cut dies in pieces: their bytes lie
   // dead in other regions until those are evicted too.
-  uint32_t payloadBytesMax() const { return geometry.regionBytes / 4 - 64; }
+  uint32_t payloadBytesMax() const { return std::min(geometry.regionBytes / 4 - 64, PAYLOAD_BYTES_MAX); }
   // Less than this is not cut off a value to fill up the end of a region.
   uint32_t pieceBytesMin() const { return std::max(payloadBytesMax() / 128, 64u); }
 };

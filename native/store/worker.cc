@@ -1,5 +1,7 @@
 #include "worker.h"
 
+#include <utility>
+
 #include "lock.h"
 
 namespace henge {
@@ -43,9 +45,7 @@ void Worker::beginChunk() {
   nowMs_ = nowMs(view_);
   view_.places[place_].stampMs.store(nowMs_, std::memory_order_release);
   view_.places[place_].heartbeatMs.store(mono, std::memory_order_relaxed);
-  if (bytesAdded_ == 0) return;
-  view_.learner->advance(bytesAdded_, view_.regionArea());
-  bytesAdded_ = 0;
+  if (bytesAdded_ > 0) view_.learner->advance(std::exchange(bytesAdded_, 0), view_.regionArea());
 }
 
 // Hot path. Three passes over the batch; each prefetches what the next one reads: segment, bucket, record. If a key is
@@ -159,9 +159,9 @@ void Worker::countUse(const Operation& operation, const Record& record) {
   const Heat before = record.head()->heat;
   const Heat heat = view_.learner->touched(before, place_, static_cast<uint32_t>(splitmix(&random_)));
   if (heat == before) return;
-  if (Learner::isNews(before, heat))
+  Retention(view_).noteRead(record, heat);
+  if (Learner::isNews(before, heat) && record.head()->heat != before)
     uses_.push_back({operation.hash, operation.slot, view_.learner->carried(heat), record.size()});
-  record.head()->heat = heat;
 }
 
 Heat Worker::heatOfNew(uint32_t segment, uint64_t hash) {

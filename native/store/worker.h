@@ -167,6 +167,7 @@ class Worker {
   Log* logFor(const Draft& draft);
   void store(Log* log, Index* index, const Entry& entry, const KeyPlace& place, const Draft& draft,
              bool sharesFragments);
+  void countWritten(const Record& record, uint32_t bytes);
   bool overwrite(const Entry& entry, uint32_t staged, bool sharesFragments);
   void expire(Index* index, const Entry& entry, const KeyPlace& place);
   void noteEvent(uint8_t kind, const Record& record);

@@ -42,6 +42,7 @@ bool Worker::isStorable(const Item& item) const {
 Applied Worker::accept(Item item, const Arrival& arrival) {
   if (!isStorable(item)) return Applied::NO_MEMORY;
   if (arrival.sender != 0 && item.expiresAt != 0) item.expiresAt = copies_.inOwnTime(item.expiresAt, arrival.sender);
+  item.isYoung = item.isYoung || !arrival.isMerge;
   KeyPlace place{item.hash, view_.localSlot(item.slot)};
   if (!item.key.empty()) {
     Operation operation;
@@ -90,14 +91,18 @@ Draft Worker::draftOf(const Item& item, const KeyPlace& place, const Entry& entr
   Draft draft;
   if (item.kind == protocol::ItemKind::EXPIRY) {
     draft = Record(view_, entry.offset()).draft();
+    draft.heat = view_.learner->renewed(draft.heat);
   } else {
     const bool isTombstone = item.kind == protocol::ItemKind::TOMBSTONE;
     fill(&draft, isTombstone ? place.bytes() : item.key, item.value, chain);
     draft.kind = isTombstone ? RecordKind::TOMBSTONE : RecordKind::ITEM;
     draft.encoding = item.encoding;
     draft.heat = view_.learner->carried(item.heat);
+    draft.isProtected = item.isProtected && !isTombstone;
   }
   draft.expiresAt = item.expiresAt;
+  draft.isProtected = draft.isProtected && item.expiresAt != 0;
+  draft.isYoung = item.isYoung;
   draft.version = item.version;
   return draft;
 }
@@ -108,8 +113,9 @@ Applied Worker::acceptRecord(const Item& item, const KeyPlace& place, const Arri
   const bool isTombstone = item.kind == protocol::ItemKind::TOMBSTONE;
   const bool isExpiry = item.kind == protocol::ItemKind::EXPIRY;
   Chain chain;
-  // An item of a walk takes free space. Only one that is in use may push others out (docs/replication.md, rule 13).
-  const bool mayEvict = !arrival.isMerge || !Learner::isNew(item.heat);
+  // An item of a walk takes free space. Only one that is in use, young or protected may push others out
+  // (docs/replication.md, rule 13).
+  const bool mayEvict = !arrival.isMerge || !Learner::isNew(item.heat) || item.isYoung || item.isProtected;
   bool hasRoom = isTombstone || isExpiry || stage(place, item.key, item.value, mayEvict, &chain);
   // A change of expiry learns the size of its record under the lock, and then tries again.
   uint32_t bytes = (isTombstone ? TOMBSTONE_KEY_BYTES : chain.inlineBytes) + HEAD_BYTES_MAX;
@@ -136,9 +142,14 @@ Applied Worker::acceptRecord(const Item& item, const KeyPlace& place, const Arri
       break;
     }
     noteArrival(item, entry, place.slot);
-    const Draft draft = draftOf(item, place, entry, chain);
+    Draft draft = draftOf(item, place, entry, chain);
     Log* log = hasRoom ? logFor(draft) : nullptr;
     if (log != nullptr) {
+      const uint64_t growth = Retention(view_).growthOf(entry, draft);
+      if (growth > 0 && !Retention(view_).admitsCopy(growth, place_)) {
+        draft.isProtected = false;
+        view_.header->protectionsLost.fetch_add(1, std::memory_order_relaxed);
+      }
       uint64_t& clock = index.segment().clock;
       clock = std::max(clock, item.version.time);
       copies_.notePassedOn(place.slot, arrival.sender, item.version.time >> 16);
@@ -162,7 +173,7 @@ bool Worker::noteUse(const Use& use) {
   if (!guard.holds()) return false;
   const Entry entry = Index(view_, number, place_).findLiveHash(use.hash, use.slot);
   if (!entry.exists()) return view_.learner->score(heat, use.bytes) > view_.learner->threshold();
-  Record(view_, entry.offset()).head()->heat = heat;
+  Retention(view_).noteRead(Record(view_, entry.offset()), heat);
   return false;
 }
 

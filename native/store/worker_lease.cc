@@ -44,7 +44,7 @@ void Worker::lease(const Operation& operation, const Entry& entry, Answer* met) 
 // An item that never expires has no place for its lease, so it is copied. If there is no room, the lease is lost.
 void Worker::setLease(const Operation& operation, const Entry& entry, uint16_t lease) {
   const Record record(view_, entry.offset());
-  if (record.hasTimes()) return record.setTimes({record.expiresAt(), lease});
+  if (record.hasTimes()) return record.setTimes({record.expiresAt(), lease, record.isProtected()});
   Draft draft = record.draft();
   draft.lease = lease;
   Log* log = logFor(draft);

@@ -1,6 +1,7 @@
 // A worker's records: how a draft becomes one, and where the room for it comes from. What is too large for one record
 // is cut into fragments. Room is secured before a segment's lock is taken, since that may mean evicting.
 #include <algorithm>
+#include <utility>
 
 #include "scrub.h"
 #include "worker.h"
@@ -9,14 +10,17 @@ namespace henge {
 
 namespace {
 
-// Regions that only survivors of eviction may take.
-uint32_t reserveOf(const View& view) { return view.regionCount >= 128 ? 3 : 2; }
+// Regions that only survivors of eviction may take, besides each evictor's spare one.
+constexpr uint32_t RESERVE = 2;
 // Free regions below which a write pays for a little eviction ahead of need. More of them would hold no items.
-uint32_t highWater(const View& view) { return reserveOf(view) + 2; }
+constexpr uint32_t HIGH_WATER = RESERVE + 2;
 // Enough for so many free regions. An eviction frees a part of a region at least; half of that may be lost again at
 // the ends of regions that large survivors are copied to, and another worker may take what was freed.
 uint32_t evictionsFor(uint32_t regions) { return 3 * Learner::FREED_PART * regions; }
 constexpr uint32_t STAGE_TRIES_MAX = 4;
+// A worker moves the learner's clock when it has written this part of the regions, at the latest. All workers together
+// then hold back a quarter of a tick.
+constexpr uint64_t UNREPORTED_PART = 4096;
 
 // Dead records are free memory too: the evictor takes the region with the most of them, and then drops no item.
 bool canCompact(View& view) {
@@ -56,10 +60,15 @@ void Worker::store(Log* log, Index* index, const Entry& entry, const KeyPlace& p
                    bool sharesFragments) {
   const uint32_t staged = view_.offsetOf(log->headAt());
   const uint32_t bytes = log->write(draft);
-  if (entry.exists() && overwrite(entry, staged, sharesFragments)) return;
+  const Record before = entry.exists() ? Record(view_, entry.offset()) : Record();
+  const bool wasJustWritten = entry.exists() && before.hasYoungBit() && view_.learner->ageOf(before.head()->heat) == 0;
+  if (entry.exists() && overwrite(entry, staged, sharesFragments)) {
+    // Counted once a tick. Otherwise overwrites could make all items young, or one counter make all others old.
+    if (!wasJustWritten) countWritten(before, bytes + draft.fragmentBytes());
+    return;
+  }
   log->commit(bytes);
-  bytesAdded_ +=
-      bytes + draft.keyBytes + draft.valueBytes - static_cast<uint32_t>(draft.first.size() + draft.second.size());
+  countWritten(Record(view_, staged), bytes + draft.fragmentBytes());
   if (entry.exists()) {
     index->replace(entry, staged, !sharesFragments);
   } else {
@@ -67,6 +76,16 @@ void Worker::store(Log* log, Index* index, const Entry& entry, const KeyPlace& p
   }
   view_.versionGhostsOf(view_.segmentOf(place.slot)).forget(place.hash);
   index->growStep();
+}
+
+// Moves the learner's clock by a record that was just written. A large one does not age by its own bytes.
+void Worker::countWritten(const Record& record, uint32_t bytes) {
+  bytesAdded_ += bytes;
+  if (bytesAdded_ < view_.regionArea() / UNREPORTED_PART) return;
+  Heat& heat = record.head()->heat;
+  const Heat age = view_.learner->carried(heat);
+  view_.learner->advance(std::exchange(bytesAdded_, 0), view_.regionArea());
+  heat = view_.learner->carried(age);
 }
 
 // A record of the same size and shape takes the new content where it stands: counters and refreshed values do not turn
@@ -78,6 +97,7 @@ bool Worker::overwrite(const Entry& entry, uint32_t staged, bool sharesFragments
   const bool isSameShape = from.size() == to.size() && (from.word() & SHAPE) == (to.word() & SHAPE) &&
                            from.head()->keyLength == to.head()->keyLength && !from.hasOwnStamp() && !to.hasOwnStamp();
   if (!isSameShape || (to.isBig() && !(sharesFragments && to.keyBytes() == from.keyBytes()))) return false;
+  if (from.isProtected() != to.isProtected()) return false;  // the index counts protected bytes
   const uint32_t region = view_.regionOf(to.offset());
   // The eviction would judge the new content by the old, and might drop what was written a moment ago.
   if (Pool(view_).isEvicting(region)) return false;
@@ -92,25 +112,25 @@ bool Worker::overwrite(const Entry& entry, uint32_t staged, bool sharesFragments
 
 bool Worker::makeRoom(uint32_t bytes, bool mayEvict) {
   for (uint32_t tries = 0; !new_.hasRoom(bytes); tries++) {
-    if (new_.turn(reserveOf(view_))) continue;
+    if (new_.turn(RESERVE)) continue;
     if (!mayEvict && !canCompact(view_)) return false;
-    if (tries >= evictionsFor(1 + reserveOf(view_)) || !evictor_.run(nowMs_)) return false;
+    if (tries >= evictionsFor(1 + RESERVE) || !evictor_.run(nowMs_)) return false;
   }
   return true;
 }
 
 bool Worker::makeFree(uint32_t regions, bool mayEvict) {
   const Pool pool(view_);
-  for (uint32_t tries = 0; pool.countFree() < regions + reserveOf(view_); tries++) {
+  for (uint32_t tries = 0; pool.countFree() < regions + RESERVE; tries++) {
     if (!mayEvict && !canCompact(view_)) return false;
-    if (tries >= evictionsFor(regions + reserveOf(view_)) || !evictor_.run(nowMs_)) return false;
+    if (tries >= evictionsFor(regions + RESERVE) || !evictor_.run(nowMs_)) return false;
   }
   return true;
 }
 
 // Hot path: a little eviction with each write once free regions run short, so that no single write pays for a region.
 void Worker::pace() {
-  if (Pool(view_).freeHint() < highWater(view_)) evictor_.step(8, nowMs_);
+  if (Pool(view_).freeHint() < HIGH_WATER) evictor_.step(8, nowMs_);
 }
 
 uint32_t Worker::regionsFor(size_t payloadBytes) const {

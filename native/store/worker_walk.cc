@@ -165,6 +165,8 @@ void Worker::readItem(const Record& record, const KeyPlace& place, Item* item) {
   item->version = record.version();
   item->encoding = record.encoding();
   item->expiresAt = record.expiresAt();
+  item->isProtected = record.isProtected();
+  item->isYoung = Retention(view_).isYoung(record);
   item->heat = view_.learner->carried(record.head()->heat);
   if (item->kind == protocol::ItemKind::TOMBSTONE) return;
   if (!record.isBig()) {

@@ -9,6 +9,14 @@ namespace {
 
 constexpr uint32_t ROOM_TRIES_MAX = 6;
 
+bool asksProtection(const Operation& operation) { return (operation.flags & protocol::RequestFlag::PROTECT) != 0; }
+
+// The draft gets the record's expiry and protection; without a record, those that the request asks for.
+void keepOrSetExpiry(const Operation& operation, const Record* record, uint64_t nowMs, Draft* draft) {
+  draft->expiresAt = record != nullptr ? record->expiresAt() : operation.ttlMs == 0 ? 0 : nowMs + operation.ttlMs;
+  draft->isProtected = record != nullptr ? record->isProtected() : asksProtection(operation);
+}
+
 }  // namespace
 
 // Whether this node may write the slot now, at the request's level. Hot path: an ordinary write needs two loads.
@@ -44,6 +52,7 @@ void Worker::noteCopies(const Operation& operation, const Draft& draft, const Ve
   written_.encoding = draft.encoding;
   written_.heat = view_.learner->carried(draft.heat);
   written_.expiresAt = draft.expiresAt;
+  written_.isProtected = draft.isProtected;
   written_.version = draft.version;
   written_.base = base;
 }
@@ -70,6 +79,13 @@ Answer Worker::write(const Operation& operation, uint32_t bytesGuess, bool share
       if (entry.exists() && needsItem(operation)) countUse(operation, record);
       if (!decide(entry.exists() ? &record : nullptr, &draft, &answer)) return answer;
       if (!entry.exists()) entry = index.findTombstone(operation.hash, operation.slot);
+      draft.isProtected = draft.isProtected && draft.expiresAt != 0;
+      const uint64_t growth = Retention(view_).growthOf(entry, draft);
+      if (growth > 0 && !Retention(view_).admitsWrite(growth, place_)) {
+        view_.header->protectionsRefused.fetch_add(1, std::memory_order_relaxed);
+        return answerOf(protocol::Status::PROTECTED_FULL);
+      }
+      draft.isYoung = true;
       const Version before = entry.exists() ? Record(view_, entry.offset()).version() : Version();
       draft.version = stamp(segment, operation.slot, operation.hash, before);
       // A tombstone keeps the heat too: a key that is deleted and then loaded again is used as often as before.
@@ -120,8 +136,10 @@ Answer Worker::set(const Operation& operation) {
     }
     fill(draft, operation.key, operation.value, chain);
     draft->encoding = operation.encoding;
-    draft->expiresAt = operation.ttlMs == 0 ? 0 : nowMs_ + operation.ttlMs;
-    if ((flags & protocol::RequestFlag::KEEP_TTL) != 0 && record != nullptr) draft->expiresAt = record->expiresAt();
+    keepOrSetExpiry(operation, (flags & protocol::RequestFlag::KEEP_TTL) != 0 ? record : nullptr, nowMs_, draft);
+    if (!asksProtection(operation)) return true;
+    draft->isProtected = true;
+    if (draft->expiresAt == 0) draft->expiresAt = nowMs_ + operation.ttlMs;
     return true;
   });
   endStaging(chain, answer.status == protocol::Status::OK);
@@ -193,7 +211,6 @@ Answer Worker::increment(const Operation& operation) {
           number = operation.initial;
           draft->encoding = operation.encoding == protocol::Encoding::BIGINT ? protocol::Encoding::BIGINT
                                                                              : protocol::Encoding::INTEGER;
-          draft->expiresAt = operation.ttlMs == 0 ? 0 : nowMs_ + operation.ttlMs;
         } else {
           const uint8_t encoding = record->encoding();
           const bool isNumber = encoding == protocol::Encoding::INTEGER || encoding == protocol::Encoding::BIGINT;
@@ -203,13 +220,13 @@ Answer Worker::increment(const Operation& operation) {
           }
           record->copy(record->keyBytes(), sizeof number, reinterpret_cast<char*>(&number));
           draft->encoding = encoding;
-          draft->expiresAt = record->expiresAt();
           if (__builtin_add_overflow(number, operation.delta, &number)) {
             met->status = protocol::Status::OVERFLOW;
             return false;
           }
         }
         met->number = number;
+        keepOrSetExpiry(operation, record, nowMs_, draft);
         fill(draft, operation.key, std::string_view(reinterpret_cast<const char*>(&number), sizeof number), Chain());
         return true;
       });
@@ -268,7 +285,7 @@ Answer Worker::appendOnce(const Operation& operation, uint32_t* regionsWanted) {
     met->number = static_cast<int64_t>(total);
     fill(draft, operation.key, value, chain);
     draft->encoding = record == nullptr ? operation.encoding : record->encoding();
-    draft->expiresAt = record != nullptr ? record->expiresAt() : operation.ttlMs == 0 ? 0 : nowMs_ + operation.ttlMs;
+    keepOrSetExpiry(operation, record, nowMs_, draft);
     return true;
   };
   const auto guess = static_cast<uint32_t>(operation.key.size() + operation.value.size()) + 64;

@@ -36,15 +36,16 @@ constexpr Shapes makeShapes() {
   constexpr uint8_t WRITE = Flag::LEVEL_MASK | Flag::WANT_META;
   constexpr uint8_t READ =
       Flag::LEVEL_MASK | Flag::WANT_META | Flag::NO_VALUE | Flag::COMPARED | Flag::LEASE | Flag::RENEW;
-  constexpr uint8_t SET = WRITE | Flag::IF_ABSENT | Flag::IF_VERSION | Flag::KEEP_TTL;
+  constexpr uint8_t SET = WRITE | Flag::IF_ABSENT | Flag::IF_VERSION | Flag::KEEP_TTL | Flag::PROTECT;
+  constexpr uint8_t CREATE = WRITE | Flag::NO_CREATE | Flag::PROTECT;
   //                           kind          extras  key           value
   set(Opcode::NOOP,      {Kind::NOOP,       0, Part::NEVER,  Part::NEVER, 0});
   set(Opcode::GET,       {Kind::OPERATION,  0, Part::ALWAYS, Part::NEVER, READ});
   set(Opcode::SET,       {Kind::OPERATION,  8, Part::ALWAYS, Part::MAYBE, SET});
   set(Opcode::DELETE,    {Kind::OPERATION,  0, Part::ALWAYS, Part::NEVER, WRITE | Flag::IF_VERSION});
   set(Opcode::TOUCH,     {Kind::OPERATION,  8, Part::ALWAYS, Part::NEVER, WRITE});
-  set(Opcode::INCREMENT, {Kind::OPERATION, 24, Part::ALWAYS, Part::NEVER, WRITE | Flag::NO_CREATE});
-  set(Opcode::APPEND,    {Kind::OPERATION,  8, Part::ALWAYS, Part::MAYBE, WRITE | Flag::NO_CREATE});
+  set(Opcode::INCREMENT, {Kind::OPERATION, 24, Part::ALWAYS, Part::NEVER, CREATE});
+  set(Opcode::APPEND,    {Kind::OPERATION,  8, Part::ALWAYS, Part::MAYBE, CREATE});
   set(Opcode::SCAN,      {Kind::WALK,      10, Part::MAYBE,  Part::NEVER, Flag::FOR_VALUES});
   set(Opcode::CLEAR,     {Kind::WALK,      16, Part::MAYBE,  Part::NEVER, 0});
   set(Opcode::HELLO,     {Kind::CONTROL, protocol::HELLO_BYTES, Part::MAYBE, Part::MAYBE, 0});
@@ -179,6 +180,8 @@ bool readExtras(const char* extras, Operation* operation, Sentence* sentence) {
     if ((operation->flags & Flag::IF_ABSENT) != 0)
       return refuse(sentence, "IF_ABSENT and IF_VERSION exclude each other");
   }
+  const bool isProtected = operation->opcode != Opcode::GET && (operation->flags & Flag::PROTECT) != 0;
+  if (isProtected && operation->ttlMs == 0) return refuse(sentence, "PROTECT needs a time to live");
   const bool isDegraded = (operation->flags & Flag::LEVEL_MASK) == Flag::LEVEL_MASK;
   if (isDegraded && operation->opcode != Opcode::GET) return refuse(sentence, "Level 3 is for GET only");
   return operation->ttlMs <= protocol::Limit::TTL_MS_MAX ||

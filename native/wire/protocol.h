@@ -46,6 +46,11 @@ constexpr uint8_t FAREWELL = 0x20;
 constexpr uint8_t LOADING = 0x40;
 }  // namespace Hint
 
+namespace ItemFlag {
+constexpr uint8_t PROTECTED = 0x01;
+constexpr uint8_t YOUNG = 0x02;
+}  // namespace ItemFlag
+
 namespace ItemKind {
 constexpr uint8_t ITEM = 0x00;
 constexpr uint8_t TOMBSTONE = 0x01;
@@ -111,6 +116,7 @@ constexpr uint8_t LEASE = 0x10;
 constexpr uint8_t RENEW = 0x40;
 constexpr uint8_t GIVE_BACK = 0x80;
 constexpr uint8_t FOR_VALUES = 0x08;
+constexpr uint8_t PROTECT = 0x08;
 }  // namespace RequestFlag
 
 namespace Role {
@@ -138,6 +144,7 @@ enum class Status : uint8_t {
   STALE = 0x10,
   NEED_FULL = 0x11,
   NOT_TEXT = 0x12,
+  PROTECTED_FULL = 0x13,
 };
 
 namespace UserRole {

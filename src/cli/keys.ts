@@ -67,6 +67,7 @@ interface SetOptions extends ClusterOptions {
   readonly type?: ValueType;
   readonly ttl?: number;
   readonly keepTtl?: boolean;
+  readonly protect?: boolean;
   readonly ifAbsent?: boolean;
   readonly ifVersion?: Version;
 }
@@ -80,6 +81,7 @@ function defineSet(command: Command): void {
     .addOption(type.choices(VALUE_TYPES))
     .addOption(valueOption('--ttl <duration>', 'time to live: 500ms, 90s, 5m, 1h, 2d', parseDuration))
     .addOption(new Option('--keep-ttl', 'keep the time to live of an existing key').conflicts('ttl'))
+    .addOption(new Option('--protect', 'protect from eviction until it expires; needs --ttl').conflicts('keepTtl'))
     .addOption(new Option('--if-absent', 'store only if the key is missing').conflicts('ifVersion'))
     .addOption(valueOption('--if-version <version>', ifVersion, parseVersion))
     .addOption(jsonOption())
@@ -88,6 +90,7 @@ function defineSet(command: Command): void {
     "henge set greeting 'good morning' --ttl 1h",
     `henge set user:42 '{"name":"Ada"}' --type json`,
     'henge set logo.png - < logo.png',
+    'henge set session:7 ada --ttl 30m --protect',
     'henge set lock:report me --if-absent --ttl 30s || echo taken',
   ]);
 }
@@ -109,10 +112,11 @@ async function set(key: string, text: string, options: SetOptions): Promise<void
 
 /** Resolves to whether the value was stored: false if its condition did not hold. */
 async function store(cluster: Henge, key: string, value: unknown, options: SetOptions): Promise<boolean> {
-  const { ttl, keepTtl, ifAbsent, ifVersion } = options;
-  if (ifAbsent) return (await cluster.set(key, value, { ttl, ifAbsent })) !== undefined;
-  if (ifVersion !== undefined) return (await cluster.set(key, value, { ttl, keepTtl, ifVersion })) !== undefined;
-  await cluster.set(key, value, { ttl, keepTtl });
+  const { ifAbsent, ifVersion } = options;
+  const expiry = { ttl: options.ttl, keepTtl: options.keepTtl, protect: options.protect };
+  if (ifAbsent) return (await cluster.set(key, value, { ...expiry, ifAbsent })) !== undefined;
+  if (ifVersion !== undefined) return (await cluster.set(key, value, { ...expiry, ifVersion })) !== undefined;
+  await cluster.set(key, value, expiry);
   return true;
 }
 

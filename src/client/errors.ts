@@ -19,6 +19,8 @@ const IS_RETRYABLE = {
   BUSY: true,
   MOVED: true,
   OUT_OF_MEMORY: true,
+  PROTECTED_FULL: true,
+  UNSUPPORTED: false,
   NOT_READY: true,
   NOT_ENOUGH_REPLICAS: true,
   REFUSED: false,
@@ -46,6 +48,8 @@ const IS_RETRYABLE = {
  * - `BUSY`: the node is overloaded, and retries were used up.
  * - `MOVED`: the key's leader was still unknown at the deadline.
  * - `OUT_OF_MEMORY`: the node found no memory for the write.
+ * - `PROTECTED_FULL`: the write would take the node beyond its limit of protected bytes, and did not run.
+ * - `UNSUPPORTED`: the node's release lacks an option of the call, which was not sent.
  * - `NOT_READY`: at the deadline the key's leader was still taking over, fenced, or gone, and no replicas could answer.
  *   A write did not run.
  * - `NOT_ENOUGH_REPLICAS`: too few copies acknowledged the write by the deadline; or, if `maybeApplied` is false, too

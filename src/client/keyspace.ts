@@ -156,8 +156,8 @@ export class Keyspace {
       const draft = this.#write(Opcode.SET, key, options, SET_OPTIONS);
       draft.answer = AnswerKind.DONE;
       draft.extrasBytes = 8;
-      putTtl(draft, TTL_AT, this.#settings.ttlMs);
-      if (options !== undefined) putSetOptions(draft, options);
+      if (options === undefined) putTtl(draft, TTL_AT, this.#settings.ttlMs);
+      else putSetOptions(draft, options, this.#settings.ttlMs);
       draft.encoding = this.#encoding;
       draft.value = this.#encoded;
       return this.#send(draft, options);
@@ -213,7 +213,7 @@ export class Keyspace {
     return countOf(await inBatches(this.#fleet, keys, (key) => this.delete(key, options)));
   }
 
-  /** Sets a new time to live (0: the item never expires). Resolves to false if the key is missing. */
+  /** Sets a new time to live (0: the item never expires, and is not protected). Resolves to false if it is missing. */
   async touch(key: Key, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
     const ttlMs = parseTtl(ttl);
     const draft = this.#write(Opcode.TOUCH, key, options);
@@ -373,7 +373,7 @@ export class Keyspace {
     const draft = this.#write(Opcode.SET, key, options, SET_OPTIONS);
     draft.answer = AnswerKind.DONE;
     draft.extrasBytes = 8;
-    putSetOptions(draft, options);
+    putSetOptions(draft, options, this.#settings.ttlMs);
     draft.encoding = encoding;
     draft.value = bytes;
     return this.#fleet.goOn(() => this.#send(draft, options));

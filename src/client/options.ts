@@ -43,8 +43,13 @@ export interface WriteOptions extends CallOptions {
 export interface SetOptions extends WriteOptions {
   /** Time to live. Default: the client's `ttl`; without one the item never expires. */
   readonly ttl?: Ttl | undefined;
-  /** An existing item keeps its expiry. */
+  /** An existing item keeps its expiry and its protection. */
   readonly keepTtl?: boolean | undefined;
+  /**
+   * Protects the item from eviction until it expires. Needs a ttl. Fails with PROTECTED_FULL if the node has reached
+   * its limit of protected bytes.
+   */
+  readonly protect?: boolean | undefined;
   /** Stores the value only if the key is missing. */
   readonly ifAbsent?: boolean | undefined;
   /** Stores the value only if the item still has this version. If the key was missing, use `ifAbsent`. */
@@ -62,6 +67,8 @@ export interface DeleteOptions extends WriteOptions {
 export interface CreateOptions extends WriteOptions {
   /** Time to live if the key is created. An existing key keeps its own. */
   readonly ttl?: Ttl | undefined;
+  /** Protects a key that is created from eviction until it expires. Needs a ttl. An existing key stays as it is. */
+  readonly protect?: boolean | undefined;
   /** False: a missing key is not created, and the call resolves to undefined. */
   readonly create?: boolean | undefined;
 }
@@ -83,6 +90,8 @@ export interface GetOrSetOptions<T = unknown> extends CallOptions {
    * not stored. Default: the client's `ttl`.
    */
   readonly ttl?: Ttl | ((value: T) => Ttl) | undefined;
+  /** Protects a loaded value from eviction until it expires. Needs a ttl. */
+  readonly protect?: boolean | undefined;
   /** How long after its `ttl` a value is still returned while a new one is loaded in the background. Needs a ttl. */
   readonly staleWhileRevalidate?: Ttl | undefined;
   /** How long after its `ttl` a value is still returned if the loader fails. Needs a ttl. */
@@ -209,16 +218,18 @@ export const SET_OPTIONS: Names<SetOptions> = {
   ...CALL_OPTIONS,
   ttl: true,
   keepTtl: true,
+  protect: true,
   ifAbsent: true,
   ifVersion: true,
 };
 export const DELETE_OPTIONS: Names<DeleteOptions> = { ...CALL_OPTIONS, ifVersion: true };
-export const CREATE_OPTIONS: Names<CreateOptions> = { ...CALL_OPTIONS, ttl: true, create: true };
+export const CREATE_OPTIONS: Names<CreateOptions> = { ...CALL_OPTIONS, ttl: true, protect: true, create: true };
 export const INCREMENT_OPTIONS: Names<IncrementOptions<number>> = { ...CREATE_OPTIONS, initial: true };
 export const SCAN_OPTIONS: Names<ScanOptions> = { ...CALL_OPTIONS, prefix: true, values: true };
 export const GET_OR_SET_OPTIONS: Names<GetOrSetOptions> = {
   ...CALL_OPTIONS,
   ttl: true,
+  protect: true,
   staleWhileRevalidate: true,
   staleIfError: true,
   onCacheError: true,
@@ -277,6 +288,14 @@ export function parseTtl(ttl: Ttl): number {
   const milliseconds = typeof ttl === 'number' ? ttl : millisecondsOf(ttl);
   if (milliseconds > 0 && milliseconds <= Limit.TTL_MS_MAX) return Math.ceil(milliseconds);
   throw wrongArgument(`ttl must be milliseconds up to 100 years, or like '90s', '5m', '1h'; not ${shown(ttl)}`);
+}
+
+/** Whether a write with this time to live is to be protected. @throws HengeError INVALID_ARGUMENT */
+export function parseProtect(protect: boolean | undefined, hasTtl: boolean): boolean {
+  if (protect === undefined || protect === false) return false;
+  if (protect !== true) throw wrongArgument(`protect must be true or false, not ${shown(protect)}`);
+  if (!hasTtl) throw wrongArgument('protect needs a ttl: an item is protected until it expires');
+  return true;
 }
 
 /** Milliseconds of a time with a unit; NaN if it is none. */

@@ -13,7 +13,7 @@ export const PROTOCOL_VERSION_MIN = 1;
  * Optional parts of the protocol, one bit each of 32. A connection uses a part only if both ends named it in HELLO:
  * docs/protocol.md, section 9.
  */
-export const Feature = {} as const;
+export const Feature = { PROTECT: 0x01 } as const;
 /** First four bytes of a hello's extras: 'HNGE'. A peer that is not Henge is recognised by the first frame. */
 export const PROTOCOL_MAGIC = 0x45474e48;
 
@@ -117,6 +117,7 @@ export const RequestFlag = {
   RENEW: 0x40,
   GIVE_BACK: 0x80,
   FOR_VALUES: 0x08,
+  PROTECT: 0x08,
 } as const;
 
 /** docs/protocol.md, section 6. */
@@ -144,6 +145,7 @@ export const Status = {
   /** Peers: a change of expiry met another version than the one it is based on. */
   NEED_FULL: 0x11,
   NOT_TEXT: 0x12,
+  PROTECTED_FULL: 0x13,
 } as const;
 export type Status = (typeof Status)[keyof typeof Status];
 
@@ -183,10 +185,10 @@ export const Role = { CLIENT: 0, PEER: 1 } as const;
 export const UserRole = { READ: 0x01, WRITE: 0x02, ADMIN: 0x04 } as const;
 
 /**
- * Extras of REPLICATE: u32 epoch of the sender, u16 slot, u8 kind, u8 zero, u64 time, u32 epoch and u16 node of the
- * version, u16 heat, u64 expiry (ms since 1970, 0 never), u64 hash (tombstones: the key's; else 0). Kind EXPIRY has no
- * value, and behind these fields the 16 bytes of the version on which the change is based. An item sent again keeps the
- * epoch in which it was stamped.
+ * Extras of REPLICATE: u32 epoch of the sender, u16 slot, u8 kind, u8 ItemFlag, u64 time, u32 epoch and u16 node of
+ * the version, u16 heat, u64 expiry (ms since 1970, 0 never), u64 hash (tombstones: the key's; else 0). Kind EXPIRY has
+ * no value, and behind these fields the 16 bytes of the version on which the change is based. An item sent again keeps
+ * the epoch in which it was stamped.
  */
 export const REPLICATE_BYTES = 40;
 /** Bytes of each item in a USED frame. */
@@ -205,9 +207,16 @@ export const ItemKind = {
 } as const;
 /**
  * An item record in ITEMS and QUERY: u32 length of all, u8 kind (all but EXPIRY), u8 encoding, u16 slot, u64 time,
- * u32 epoch and u16 node of the version, u16 heat, u64 expiry, u64 hash, u16 key length, u16 zero; then key and value.
+ * u32 epoch and u16 node of the version, u16 heat, u64 expiry, u64 hash, u16 key length, u16 ItemFlag; then key and
+ * value.
  */
 export const ITEM_RECORD_BYTES = 44;
+/** Why eviction must keep an item (native/store/retention.h). A node without Feature.PROTECT ignores these bits. */
+export const ItemFlag = {
+  PROTECTED: 0x01,
+  /** In item records only: every item of a REPLICATE is young. */
+  YOUNG: 0x02,
+} as const;
 
 export const Limit = {
   KEY_BYTES_MAX: 65_535,

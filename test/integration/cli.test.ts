@@ -57,6 +57,12 @@ describe('a value', () => {
     expect(entry.ttlMs).toBeLessThanOrEqual(3_600_000);
   });
 
+  it('is protected only with a time to live', async () => {
+    expect((await henge('set', 'session', 'ada', '--protect', '--ttl', '1h')).status).toBe(0);
+    expect((await henge('set', 'session', 'bob', '--protect')).stderr).toContain('protect needs a ttl');
+    expect((await henge('get', 'session')).stdout).toBe('ada');
+  });
+
   it('is stored only if its condition holds', async () => {
     expect((await henge('set', 'lock', 'me', '--if-absent')).status).toBe(0);
     const refused = await henge('set', 'lock', 'you', '--if-absent');

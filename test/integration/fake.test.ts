@@ -195,6 +195,20 @@ describe.each(['a real node', 'the fake'])('%s', (kind) => {
     ]);
   });
 
+  it('protects an item only for a time to live', async () => {
+    const protect = true;
+    const wrong = ['INVALID_ARGUMENT', false, false];
+    await cache.set('session', 'old');
+    expect(await failureOf(cache.set('session', 'new', { protect }))).toEqual(wrong);
+    expect(await failureOf(cache.set('session', 'new', { protect: 'yes' as never, ttl: '1h' }))).toEqual(wrong);
+    expect(await failureOf(cache.increment('logins', 1, { protect, ttl: 0 }))).toEqual(wrong);
+    expect(await failureOf(cache.getOrSet('session', () => 'new', { protect }))).toEqual(wrong);
+    expect(await cache.get('session')).toBe('old');
+
+    await cache.set('session', 'new', { protect, ttl: '1h', keepTtl: true });
+    expect(await cache.ttl('session')).toBeLessThanOrEqual(3_600_000);
+  });
+
   it('writes only if the condition holds', async () => {
     const version = await cache.set('cas', 1, { ifAbsent: true, ttl: '1h' });
     expect(await cache.set('cas', 2, { ifAbsent: true })).toBeUndefined();

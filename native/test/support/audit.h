@@ -8,6 +8,7 @@
 
 #include "../../store/index.h"
 #include "../../store/memory.h"
+#include "../../store/retention.h"
 
 namespace audit {
 
@@ -66,6 +67,8 @@ class Audit {
 
   std::string run() {
     for (uint32_t i = 0; i < view_.geometry.segments && problem_.empty(); i++) segment(i);
+    const uint64_t counted = Retention(view_).protectedBytes();
+    if (counted != protectedBytes_) wrong(at("protected bytes miscounted", counted, protectedBytes_));
     return problem_;
   }
 
@@ -109,6 +112,7 @@ class Audit {
     if (record.isBig()) chain(record, place);
     sums->entries++;
     sums->bytes += index.bytesOf(record);
+    if (record.isProtected()) protectedBytes_ += index.bytesOf(record);
     (record.kind() == RecordKind::TOMBSTONE ? sums->tombstones : sums->items)++;
   }
 
@@ -139,6 +143,7 @@ class Audit {
 
   View& view_;
   std::set<uint32_t> claimed_;
+  uint64_t protectedBytes_ = 0;
   std::string problem_;
 };
 

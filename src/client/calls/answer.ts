@@ -204,6 +204,10 @@ const MESSAGES: Readonly<Record<number, readonly [HengeErrorCode, string]>> = {
   [Status.OVERFLOW]: ['OVERFLOW', 'cannot increment KEY: the result would leave the signed 64-bit range'],
   [Status.TOO_LARGE]: ['VALUE_TOO_LARGE', 'key and value can never fit on the node'],
   [Status.OUT_OF_MEMORY]: ['OUT_OF_MEMORY', 'the node found no memory for the write, which did not run'],
+  [Status.PROTECTED_FULL]: [
+    'PROTECTED_FULL',
+    'cannot protect KEY: the node has reached its limit of protected bytes (--max-protected); the write did not run',
+  ],
   [Status.BUSY]: ['BUSY', 'the node is overloaded; the request did not run'],
   [Status.MOVED]: ['MOVED', 'the node does not lead the slot of this key; the request did not run'],
   [Status.EXPIRED]: ['DEADLINE', 'the deadline had passed before the node ran the request'],

@@ -133,6 +133,10 @@ export class Call {
     return isWrite(this.opcode);
   }
 
+  get asksProtection(): boolean {
+    return this.isWrite && (this.chunk.view.getUint8(this.start + FLAGS_AT) & RequestFlag.PROTECT) !== 0;
+  }
+
   /** The call is a part of a read that asks several copies. If the part fails, the read goes on without it. */
   get isPart(): boolean {
     return this.answer === AnswerKind.PART;

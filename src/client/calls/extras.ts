@@ -3,7 +3,14 @@
 import { Encoding, RequestFlag, type Version, writeVersion } from '../../protocol/index.js';
 import { shown } from '../arguments.js';
 import { wrongArgument } from '../errors.js';
-import { type CreateOptions, type IncrementOptions, parseTtl, parseVersion, type SetOptions } from '../options.js';
+import {
+  type CreateOptions,
+  type IncrementOptions,
+  parseProtect,
+  parseTtl,
+  parseVersion,
+  type SetOptions,
+} from '../options.js';
 import { AnswerKind, type Draft } from './call.js';
 
 /** Offset of the time to live in the extras of SET, TOUCH and APPEND. */
@@ -48,22 +55,29 @@ export function putIncrement(
   putCreateOptions(draft, CREATED_TTL_AT, options, ttlMsDefault);
 }
 
+/** Writes the time to live, and the flag that protects the item for that time. */
+function putExpiry(draft: Draft, at: number, options: CreateOptions | undefined, ttlMsDefault: number): void {
+  const ttlMs = options?.ttl === undefined ? ttlMsDefault : parseTtl(options.ttl);
+  putTtl(draft, at, ttlMs);
+  if (parseProtect(options?.protect, ttlMs > 0)) draft.flags |= RequestFlag.PROTECT;
+}
+
 export function putCreateOptions(
   draft: Draft,
   ttlAt: number,
   options: CreateOptions | undefined,
   ttlMsDefault: number,
 ): void {
-  putTtl(draft, ttlAt, options?.ttl === undefined ? ttlMsDefault : parseTtl(options.ttl));
+  putExpiry(draft, ttlAt, options, ttlMsDefault);
   if (options?.create === false) draft.flags |= RequestFlag.NO_CREATE;
 }
 
-/** Writes the options of a SET. The draft already has the default time to live. */
-export function putSetOptions(draft: Draft, options: SetOptions): void {
-  const { ttl, keepTtl, ifAbsent } = options;
+/** Writes the options of a SET. */
+export function putSetOptions(draft: Draft, options: SetOptions, ttlMsDefault: number): void {
+  const { keepTtl, ifAbsent } = options;
   // An undefined version is refused: the write would not be conditional.
   const isCompared = 'ifVersion' in options;
-  if (ttl !== undefined) putTtl(draft, TTL_AT, parseTtl(ttl));
+  putExpiry(draft, TTL_AT, options, ttlMsDefault);
   if (keepTtl) draft.flags |= RequestFlag.KEEP_TTL;
   if (ifAbsent && isCompared) throw wrongArgument('ifAbsent and ifVersion exclude each other');
   if (ifAbsent) draft.flags |= RequestFlag.IF_ABSENT;

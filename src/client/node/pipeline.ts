@@ -61,6 +61,8 @@ const capture = (resolve: Resolve, reject: Reject): void => {
 export class Pipeline implements FrameSink {
   /** Largest value that the node accepts; before the first hello, the protocol's limit. */
   valueBytesMax: number = Limit.VALUE_BYTES_MAX;
+  /** False: the node would ignore the flag PROTECT, so such writes fail instead of being sent. */
+  canProtect = true;
   /** Set when there will never be a connection again: every new call fails with it. */
   refusal: (() => HengeError) | undefined;
   readonly vitals = new Vitals();
@@ -89,6 +91,7 @@ export class Pipeline implements FrameSink {
   #batchAt = 0;
   #isFlushScheduled = false;
   #isBatchOld = false;
+  #hasBatchProtected = false;
 
   #transport: Transport | undefined;
   /** When the last batch was flushed. */
@@ -173,6 +176,7 @@ export class Pipeline implements FrameSink {
     chunk.end += bytes;
     chunk.live++;
     this.#batchBytes += bytes;
+    this.#hasBatchProtected ||= call.asksProtection;
     this.#freeCount--;
     this.#pending[index] = call;
     if (this.inFlight++ === 0) this.events.waits();
@@ -200,7 +204,9 @@ export class Pipeline implements FrameSink {
   }
 
   #write(transport: Transport): void {
+    if (this.#hasBatchProtected && !this.canProtect) this.#refuseProtected();
     if (this.#isBatchOld) this.#rewrite();
+    this.#hasBatchProtected = false;
     if (this.#batchBytes === 0) return;
     if (this.#owed === 0) this.vitals.owingSince = this.clock();
     const parts = this.#parts;
@@ -212,6 +218,16 @@ export class Pipeline implements FrameSink {
     this.#batchSequence = this.#sequence;
     this.#isWriting = true;
     transport(parts);
+  }
+
+  /** Runs just before a batch is written: a call may have been accepted before the node's hello. */
+  #refuseProtected(): void {
+    for (const call of this.#pending) {
+      if (call === undefined || !this.#isUnsent(call) || !call.asksProtection) continue;
+      const message = 'the node of this key is too old for the option protect: upgrade it; the write did not run';
+      call.fail(new HengeError('UNSUPPORTED', message));
+    }
+    this.#isBatchOld = true;
   }
 
   /** Lets this process read its sockets once, however long that takes, and then writes the batch. */

@@ -150,7 +150,8 @@ export class MemoryNode {
       if (time !== extras.readBigUInt64LE(8)) return { status: refusal };
     }
     const keepsTtl = (flags & RequestFlag.KEEP_TTL) !== 0 && item !== undefined;
-    const expiresAt = keepsTtl ? item.expiresAt : this.#expiryOf(extras, 0);
+    const needsExpiry = (flags & RequestFlag.PROTECT) !== 0 && item?.expiresAt === Number.POSITIVE_INFINITY;
+    const expiresAt = keepsTtl && !needsExpiry ? item.expiresAt : this.#expiryOf(extras, 0);
     return { status: Status.OK, ...this.#metaOf(flags, this.#put(key, { encoding, value, expiresAt })) };
   }
 

@@ -33,6 +33,7 @@ import {
   type Key,
   levelOf,
   parseDeadline,
+  parseProtect,
   parseTtl,
   type ReadOptions,
   type SetOptions,
@@ -242,6 +243,7 @@ export class Flights {
       await cache.storeForFlight(key, value, staleMs > 0 ? Date.now() + ttlMs : undefined, {
         ...condition,
         ttl: ttlMs + staleMs,
+        protect: options.protect,
         ack: options.ack,
         deadlineMs: options.deadlineMs,
       });
@@ -362,5 +364,6 @@ function windowsOf<T>({ ttl, ...options }: GetOrSetOptions<T>, ttlMsDefault: num
   const errorMs = parseTtl(options.staleIfError ?? 0);
   const isLasting = typeof ttl !== 'function' && (ttl === undefined ? ttlMsDefault : parseTtl(ttl)) === 0;
   if (isLasting && revalidateMs + errorMs > 0) throw wrongArgument('staleWhileRevalidate and staleIfError need a ttl');
+  parseProtect(options.protect, !isLasting);
   return { revalidateMs, errorMs };
 }

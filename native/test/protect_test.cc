@@ -1,0 +1,174 @@
+// Protected items are not evicted until they expire, and take a bounded share of the memory.
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "support/audit.h"
+#include "support/crowded.h"
+
+namespace {
+
+using namespace check;
+
+constexpr uint64_t MIB = Crowded::MIB;
+constexpr uint64_t TTL_MS = 60'000;
+
+std::string keyOf(uint32_t i) { return "session:" + std::to_string(i); }
+uint32_t sizeOf(uint32_t i) { return i % 50 == 7 ? 70'000 : 1 + i * 7'919 % 3'000; }
+Status protect(World& store, std::string_view key, std::string_view value) {
+  return store.set(key, value, TTL_MS, Flag::PROTECT).status;
+}
+uint64_t protectedBytes(World& store) {
+  CHECK(audit::problemOf(*store.memory).empty());
+  return store.memory->stats().protectedBytes;
+}
+
+// Protects items of many sizes until one is refused, and returns their number.
+template <typename After>
+uint32_t fillShare(World& store, After after) {
+  for (uint32_t i = 0;; i++) {
+    const std::string key = keyOf(i);
+    const std::string value = valueOf(i, sizeOf(i));
+    const Status status = protect(store, key, value);
+    if (status == Status::PROTECTED_FULL) return i;
+    CHECK(status == Status::OK);
+    after();
+  }
+}
+
+void checkAll(World& store, uint32_t count) {
+  for (uint32_t i = 0; i < count; i++) CHECK(store.get(keyOf(i)) == valueOf(i, sizeOf(i)));
+}
+
+TEST("protected items outlive any other writes, which all succeed, with the largest share and many workers") {
+  for (const uint32_t workers : {1u, 8u}) {
+    Crowded store(8 * MIB, workers);
+    store.memory->limitProtected(4 * MIB);
+    const uint32_t count = fillShare(store, [&] { store.traffic(3'000); });
+    CHECK(protectedBytes(store) > 4 * MIB - 71'000 && protectedBytes(store) <= 4 * MIB);
+    store.traffic(24 * MIB);
+    checkAll(store, count);
+    CHECK(store.set("large", std::string(store.options.valueBytesMax, 'v')).status == Status::OK);
+    CHECK(store.memory->stats().protectionsLost == 0);
+  }
+}
+
+TEST("a write beyond the share is refused and leaves the old value, until protected items expire") {
+  World store;
+  store.set("plain", "old");
+  const uint32_t count = fillShare(store, [] {});
+  const std::string large(100'000, 'n');
+  CHECK(protect(store, "plain", large) == Status::PROTECTED_FULL && store.get("plain") == "old");
+  CHECK(protect(store, keyOf(0), large) == Status::PROTECTED_FULL);
+  CHECK(store.append(keyOf(1), large).status == Status::PROTECTED_FULL);
+  CHECK(store.memory->stats().protectionsRefused == 4);
+  store.memory->limitProtected(1);
+  CHECK(protect(store, keyOf(7), valueOf(7, sizeOf(7))) == Status::OK);
+  CHECK(store.run(operation(Opcode::TOUCH, keyOf(7), {}, 0, TTL_MS)).status == Status::OK);
+  checkAll(store, count);
+
+  store.memory->limitProtected(MIB);
+  store.advance(TTL_MS);
+  for (int i = 0; i < 1'024; i++) store.worker->tick();
+  CHECK(protectedBytes(store) == 0);
+  CHECK(protect(store, "plain", large) == Status::OK);
+}
+
+TEST("protection lasts as long as the expiry that it was given with, or that a touch has moved") {
+  World store;
+  const auto isKeptBy = [&](const Operation& made) {
+    CHECK(protect(store, "key", "text") == Status::OK && protectedBytes(store) > 0);
+    CHECK(store.run(made).status == Status::OK);
+    return protectedBytes(store) > 0;
+  };
+  CHECK(isKeptBy(operation(Opcode::TOUCH, "key", {}, 0, 5)));
+  CHECK(isKeptBy(operation(Opcode::APPEND, "key", "more")));
+  CHECK(isKeptBy(operation(Opcode::SET, "key", "else", Flag::KEEP_TTL)));
+  CHECK(isKeptBy(operation(Opcode::GET, "key", {}, Flag::LEASE | Flag::NO_VALUE)));
+  CHECK(!isKeptBy(operation(Opcode::SET, "key", "else", 0, TTL_MS)));
+  CHECK(!isKeptBy(operation(Opcode::DELETE, "key")));
+  CHECK(!isKeptBy(operation(Opcode::TOUCH, "key")));
+
+  CHECK(store.run(operation(Opcode::APPEND, "key", "more", Flag::PROTECT, TTL_MS)).ttlMs == 0);
+  CHECK(protectedBytes(store) == 0);
+  CHECK(store.set("key", "text", TTL_MS, Flag::PROTECT | Flag::KEEP_TTL).ttlMs == TTL_MS);
+  CHECK(protectedBytes(store) > 0 && store.clear() == 1 && protectedBytes(store) == 0);
+  store.run(operation(Opcode::INCREMENT, "counter", {}, Flag::PROTECT, TTL_MS));
+  CHECK(store.increment("counter", 1).number == 1 && protectedBytes(store) > 0);
+}
+
+TEST("protection reaches a full replica with writes, touches and catch-up") {
+  World leader;
+  Crowded replica;
+  Crowded late;
+  leader.advance(1'000);
+  const uint32_t count = fillShare(leader, [&] { replicate(leader, replica); });
+  leader.run(operation(Opcode::TOUCH, keyOf(0), {}, 0, 2 * TTL_MS));
+  replicate(leader, replica);
+  stream(leader, late);
+  for (Crowded* copy : {&replica, &late}) {
+    copy->traffic(16 * MIB);
+    checkAll(*copy, count);
+    CHECK(copy->find(keyOf(0)).isProtected());
+  }
+}
+
+TEST("a replica stores items beyond twice its share without protection, and counts them") {
+  World leader;
+  World replica;
+  replica.memory->limitProtected(MIB / 2);
+  checkAll(replica, fillShare(leader, [&] { replicate(leader, replica); }));
+  CHECK(protectedBytes(replica) > MIB - 71'000 && protectedBytes(replica) <= MIB);
+  CHECK(replica.memory->stats().protectionsLost > 0);
+}
+
+TEST("protection survives a restart") {
+  Crowded store;
+  store.options.file = "/tmp/henge-protect-" + std::to_string(getpid());
+  store.reopen();
+  const uint32_t count = fillShare(store, [] {});
+  const uint64_t before = protectedBytes(store);
+  store.reopen();
+  unlink(store.options.file.c_str());
+  CHECK(protectedBytes(store) == before);
+  store.traffic(16 * MIB);
+  checkAll(store, count);
+}
+
+TEST("protected items and their sum survive workers that are killed while they write and evict") {
+  Crowded store;
+  store.memory->limitProtected(MIB);
+  const uint32_t count = fillShare(store, [] {});
+  store.memory->limitProtected(2 * MIB);
+  for (uint32_t round = 0; round < 40; round++) {
+    int ready[2];
+    CHECK(pipe(ready) == 0);
+    const pid_t child = fork();
+    if (child == 0) {
+      const std::unique_ptr<Worker> own = openWorker(*store.memory);
+      const std::string source(30'000, 'v');
+      for (uint32_t i = 0;; i++) {
+        const bool isProtected = store.random.below(2) == 0;
+        const std::string key = "key:" + std::to_string(store.random.below(isProtected ? 100 : 2'000));
+        const std::string_view value = std::string_view(source).substr(0, i % 16 == 0 ? 30'000 : 100);
+        store.run(*own, operation(Opcode::SET, key, value, isProtected ? Flag::PROTECT : 0, TTL_MS));
+        if (i == 50 && write(ready[1], "r", 1) != 1) _exit(1);
+      }
+    }
+    close(ready[1]);
+    char byte = 0;
+    CHECK(read(ready[0], &byte, 1) == 1);
+    close(ready[0]);
+    usleep(store.random.below(3'000));
+    kill(child, SIGKILL);
+    waitpid(child, nullptr, 0);
+    store.memory->reap(child);
+    CHECK(protectedBytes(store) > 0);
+  }
+  CHECK(store.memory->stats().scrubs > 0);
+  checkAll(store, count);
+}
+
+}  // namespace
+
+TEST_MAIN
