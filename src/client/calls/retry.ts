@@ -39,7 +39,7 @@ export class Budget {
  * - `moved`: the node does not lead the slot.
  * - `handed`: the node does not lead the slot. The slot is being handed over, and another node leads it or is about to.
  * - `behind`: the node says that it does not lead the slot, but node and client know different epochs. In a moment the
- *   node leads the slot, or the client knows which node does.
+ *   node leads the slot, or the client knows which node does. Or the request was sent in an older epoch.
  * - `busy`: the node is overloaded.
  * - `lost`: the connection broke with the request on it.
  * - `notReady`: the node leads the slot and cannot run this yet.

@@ -303,7 +303,13 @@ export class Fleet {
 
   #whyMoved(link: Link, call: Call, epoch: number): MishapKind {
     if (isBehind(epoch, this.#map.epoch, call.attempts)) return 'behind';
-    return isKeyed(call.opcode) && this.#map.turn(slotOf(call.key), link, epoch) ? 'handed' : 'moved';
+    if (!isKeyed(call.opcode)) return 'moved';
+    const slot = slotOf(call.key);
+    if (this.#map.turn(slot, link, epoch)) return 'handed';
+    // The request was routed in an older epoch. Only its first redirect would be free as `moved`.
+    const isNearest = call.isOrdinaryRead && call.level === ReadFlag.NEAREST;
+    const routedTo = isNearest ? this.#map.nearestTo(slot) : this.#map.leaderOf(slot);
+    return call.attempts > 0 && routedTo !== link ? 'behind' : 'moved';
   }
 
   #lost(link: Link, calls: readonly Call[], error: HengeError): void {

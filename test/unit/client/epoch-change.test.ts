@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type TopologyView, withoutRows } from '../../../src/cluster/index.js';
 import { Henge, type Topology } from '../../../src/index.js';
-import { Opcode, type RequestFrame } from '../../../src/protocol/index.js';
+import { Opcode, type RequestFrame, responseFrame, Status, textFrame } from '../../../src/protocol/index.js';
 import { movedTo, ReferenceCluster } from '../../support/client-cluster.js';
 import { PORT } from '../../support/client-server.js';
 import { pass, until, useSteadyTime } from '../../support/steady-time.js';
@@ -48,6 +48,23 @@ it('waits for a node with an older epoch, without spending retries', async () =>
   const keys = cluster.keysOf(['b'], WRITES);
   const asked = counting();
   cluster.disturb('b', (frame) => (isSet(frame) && asked(frame) < 4 ? movedTo(1) : undefined));
+  await Promise.all(keys.map((key) => client.set(key, 1)));
+  expect(await client.getMany(keys)).toEqual(keys.map(() => 1));
+});
+
+it('follows a redirect without spending retries, also if the request had to wait before', async () => {
+  const keys = cluster.keysOf(['a'], WRITES);
+  const asked = counting();
+  const moved = movedTo(2) as { readonly status: Status; readonly extras: Buffer };
+  const redirects: Buffer[] = [];
+  cluster.disturb('a', (frame) => {
+    if (!isSet(frame)) return undefined;
+    if (asked(frame) === 0) return { status: Status.NOT_READY };
+    if (redirects.push(responseFrame({ ...moved, id: frame.id })) < WRITES) return 'ignore';
+    // The client learns of the epoch while all its requests are on their way to the former leader.
+    cluster.publish(['a']);
+    return Buffer.concat([textFrame(Status.OK, 0, JSON.stringify(cluster.server('a').topology)), ...redirects]);
+  });
   await Promise.all(keys.map((key) => client.set(key, 1)));
   expect(await client.getMany(keys)).toEqual(keys.map(() => 1));
 });
