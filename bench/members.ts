@@ -6,7 +6,7 @@
  * most 128 members, so with 300 nodes the figures include 172 nodes that were refused and wait.
  */
 import { MEMBERS_MAX } from '../src/cluster/index.js';
-import { Census, type Counts } from '../test/simulation/census.js';
+import type { Counts } from '../test/simulation/census.js';
 import type { Measurement } from './report/figure.js';
 import { type Context, measureCases, type Suite } from './suite.js';
 
@@ -26,6 +26,8 @@ export const membersSuite: Suite = {
 
 async function count(context: Context, nodes: number): Promise<Measurement[]> {
   context.note(`${nodes} nodes`);
+  // Loaded here, because it loads the addon, which other suites do not need in this process.
+  const { Census } = await import('../test/simulation/census.js');
   const members = Math.min(nodes, MEMBERS_MAX);
   using census = new Census({ nodes: members - 1 });
   const start = await census.start();

@@ -1,6 +1,6 @@
 /** Runs the harness `bench` or `chaos`. First installs packages and builds dist/, the addon and the harness itself. */
 import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { compile } from './compile.mjs';
@@ -26,6 +26,9 @@ async function main() {
     if (status !== 0) return 1;
   }
   await compile(FOLDERS[harness], `dist-${harness}`);
+  // Suites that run the simulator load the addon, which the compiled code looks for beside itself.
+  const native = join(ROOT, `dist-${harness}`, 'native');
+  if (!existsSync(native)) symlinkSync('../native', native);
   return run(NODE, [join(ROOT, `dist-${harness}`, FOLDERS[harness], 'main.js'), ...words], 'inherit');
 }
 
