@@ -1,4 +1,5 @@
 /** Nodes of a release and today's nodes work in one cluster. */
+import { rm } from 'node:fs/promises';
 import { describe, expect, test } from 'vitest';
 import { RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster, REGISTRY_KINDS } from '../support/releases/mixed-cluster.js';
@@ -54,6 +55,18 @@ describe.for(RELEASES)('a cluster of $name', (release) => {
       expect(await load.lost()).toEqual([]);
     }
     await stock.expectWhole(oldClient);
+  });
+
+  test("gets a node back with a new arena, which today's node fills", SLOW, async () => {
+    await using cluster = await MixedCluster.start(TODAY, 'ab');
+    await using client = await cluster.connect(release);
+    const stock = await Stock.write(client);
+    await cluster.stopNode('a');
+    await rm(cluster.path('a.arena'));
+    await cluster.startNode(release, 'a');
+    await cluster.settles();
+    await cluster.stopNode('b');
+    await stock.expectWhole(client);
   });
 
   test("takes over from today's node, with its registry and users, and hands back", SLOW, async () => {
