@@ -52,7 +52,8 @@ export const Opcode = {
   REPLICATE: 0x40,
   /**
    * Some of a node's items, for a copy that lacks them. Extras: u32 epoch. Value: item records (docs/protocol.md).
-   * Answers: OK, even if there was no room for some of them; BUSY; STALE.
+   * Answers: OK, even if there was no room for some of them; BUSY; STALE. The OK to an empty value may have the
+   * worker's load as its value: u64 nanoseconds that its I/O thread was busy, u64 requests served.
    */
   ITEMS: 0x41,
   /**
