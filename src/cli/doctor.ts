@@ -98,6 +98,7 @@ const MACHINE: readonly ((config: Config) => Finding | Promise<Finding>)[] = [
       const text = `the registry answers in ${Math.ceil(performance.now() - beganMs)} ms: ${registry.location}`;
       return { level: 'ok', text };
     } catch (error) {
+      if (error instanceof ConfigError) return { level: 'problem', text: error.message };
       const remedy = 'Start etcd, or open its port to this machine; nodes wait for it.';
       return { level: 'problem', text: `the registry does not answer: ${(error as Error).message}`, remedy };
     }

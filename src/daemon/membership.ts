@@ -49,8 +49,10 @@ export interface Membership {
   readonly memoryUsedAtMs: number;
 }
 
-/** @throws ConfigError when the node's settings differ from the cluster's */
+/** @throws ConfigError when the node's settings differ from the cluster's, or a record has a newer format */
 export async function joinCluster(registry: Registry, config: Config): Promise<Membership> {
+  // Finds a record of a newer format before this node writes anything.
+  await registry.list('');
   if (!(await hasCluster(registry))) {
     const founder: BaseMember = { name: config.name, number: FIRST_NUMBER, zone: config.zone, weight: config.weight };
     await registry.put('topology', foundingTopology([founder], { cluster: newClusterId() }), 0);

@@ -7,17 +7,21 @@ import type { Logger } from '../log.js';
 import { DirectoryRegistry } from './directory.js';
 import { EtcdRegistry } from './etcd.js';
 import { EtcdError } from './etcd-gateway.js';
+import { FormattedRegistry } from './format.js';
 import { parseRegistryLocation } from './location.js';
 
 /**
  * An etcd at https:// must have a certificate of a public authority or of one that `certificates` name, and is shown
- * the node's own.
+ * the node's own. `log` gets the records of a newer format that watches leave out.
  * @throws RangeError when `location` is not understood; an etcd that is out of reach shows at the first call
  */
-export async function openRegistry(location: string, certificates?: Certificates): Promise<Registry> {
+export async function openRegistry(location: string, certificates?: Certificates, log?: Logger): Promise<Registry> {
   const parsed = parseRegistryLocation(location);
-  if (parsed.kind === 'directory') return DirectoryRegistry.open(parsed.path);
-  return new EtcdRegistry(location, { ...parsed, certificates });
+  const stored =
+    parsed.kind === 'directory'
+      ? await DirectoryRegistry.open(parsed.path)
+      : new EtcdRegistry(location, { ...parsed, certificates });
+  return new FormattedRegistry(stored, log);
 }
 
 /** How long a starting node waits before it asks a silent etcd again. */
