@@ -68,12 +68,14 @@ napi_value stats(const Call& call, ArenaBox& box) {
   const std::vector<Durations> durations(all.durations, all.durations + TIMED);
   return makeRecord(call.env(),
                     "items, bytes, memoryUsed, memoryLimit, tombstones, "
+                    "protectedBytes, protectedBytesMax, protectionsRefused, protectionsLost, "
                     "hits, misses, sets, deletes, increments, appends, touches, "
                     "evictions, evictionsForIndex, evictionsOnArrival, indexRebuilds, "
                     "expirations, busy, moved, outOfMemory, "
                     "protocolErrors, refusals, events, eventGaps, bytesIn, bytesOut, requests, "
                     "scrubs, workerDeaths, sealedMicrosecondsMax, durations, memory",
                     all.items, all.bytes, all.memoryUsed, all.memoryLimit, all.tombstones,
+                    all.protectedBytes, all.protectedBytesMax, all.protectionsRefused, all.protectionsLost,
                     all.hits, all.misses, all.sets, all.deletes, all.increments, all.appends, all.touches,
                     all.evictions, all.evictionsForIndex, all.evictionsOnArrival, all.indexRebuilds,
                     all.expirations, all.busy, all.moved, all.outOfMemory,
@@ -201,6 +203,7 @@ void defineArena(napi_env env, napi_value exports) {
                {"install", open<install>},
                {"resume", open<memory<&Memory::resume>>},
                {"setFence", open<memory<&Memory::setFence>>},
+               {"limitProtected", open<memory<&Memory::limitProtected>>},
                {"isFenced", open<memory<&Memory::isFenced>>},
                {"epoch", open<memory<&Memory::epoch>>},
                {"usedAtMs", open<memory<&Memory::usedAtMs>>},

@@ -73,6 +73,7 @@ const schema = z.object({
   maxValue: size
     .pipe(z.number().min(1, 'is zero').max(Limit.VALUE_BYTES_MAX, 'is more than 16mb'))
     .prefault(String(Limit.VALUE_BYTES_DEFAULT)),
+  maxProtected: size.optional(),
   workers: count('workers')
     .pipe(z.number().min(1, 'must be at least 1').max(WORKERS_MAX, `must be at most ${WORKERS_MAX}`))
     .prefault(() => String(Math.min(processorLimit(), WORKERS_MAX))),
@@ -124,6 +125,7 @@ const HELP: Readonly<Record<OptionName, string>> = {
   registry: 'dir:PATH|etcd:URL  registry of the cluster: a folder or etcd (default: dir:~/.henge/registry)',
   memory: "SIZE  memory for the store (default: 256mb, at most half of the machine's memory)",
   maxValue: 'SIZE  largest value accepted, at most 16mb (default: 1mb)',
+  maxProtected: 'SIZE  most bytes that clients may protect from eviction (default: a quarter of --memory)',
   workers: 'N  worker processes (default: one per available core)',
   zone: 'NAME  machines that may fail together; copies are kept in different zones if possible (default: default)',
   weight: 'W  share of the slots relative to other nodes (default: 1)',
@@ -268,6 +270,12 @@ function checkTogether(config: Config): void {
     throw new ConfigError(
       `a value of ${maxValue} bytes (--max-value) can never fit: ` +
         `a store of ${memory} bytes (--memory) takes at most ${valueBytesMax}`,
+    );
+  }
+  if (config.maxProtected !== undefined && config.maxProtected > config.memory / 2) {
+    throw new ConfigError(
+      `${bytes(config.maxProtected)} of protected items (--max-protected) are more than half ` +
+        `of a store of ${bytes(config.memory)} (--memory)`,
     );
   }
   checkRegistry(config);

@@ -161,6 +161,7 @@ export class Daemon implements NodeState {
     health.starting('opening the memory');
     const adopted = await found?.adoptMemory(config, joined.topology.value.cluster);
     const arena = adopted ?? (await openMemory(config, joined));
+    arena.limitProtected(config.maxProtected ?? Math.floor(config.memory / 4));
     const orphans = adopted && found;
     const origin = adopted ? 'adopted' : arena.origin;
     log.info({ event: 'arena', origin, incarnation: arena.incarnation, bytes: config.memory }, `memory ${origin}`);

@@ -93,6 +93,12 @@ export interface NativeStats {
   readonly memoryUsed: number;
   readonly memoryLimit: number;
   readonly tombstones: number;
+  /** Bytes of items that are protected from eviction, and the most that clients may protect. */
+  readonly protectedBytes: number;
+  readonly protectedBytesMax: number;
+  /** Clients' writes refused at that limit, and protected items that this node had no room to protect. */
+  readonly protectionsRefused: number;
+  readonly protectionsLost: number;
   readonly hits: number;
   readonly misses: number;
   readonly sets: number;
@@ -347,6 +353,8 @@ export interface NativeArena {
   epoch(): number;
   /** When the memory was last in use, by its own clock. Never goes back, except in an older copy of a file. */
   usedAtMs(): number;
+  /** Sets the most bytes that clients may protect from eviction, up to half of the memory. */
+  limitProtected(bytes: number): void;
   /** Writes are refused (NOT_READY) from this moment on the monotonic clock; 0: never. */
   setFence(deadlineMs: number): void;
   /** Whether that moment has passed. */

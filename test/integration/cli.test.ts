@@ -59,7 +59,7 @@ describe('a value', () => {
 
   it('is protected only with a time to live', async () => {
     expect((await henge('set', 'session', 'ada', '--protect', '--ttl', '1h')).status).toBe(0);
-    expect((await henge('set', 'session', 'bob', '--protect')).stderr).toContain('protect needs a ttl');
+    expect((await henge('set', 'session', 'bob', '--protect')).stderr).toContain('needs a ttl');
     expect((await henge('get', 'session')).stdout).toBe('ada');
   });
 

@@ -1,0 +1,104 @@
+/** Items that are protected from eviction, on real nodes. native/test/protect_test.cc has the store's rules. */
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { Henge, type HengeError } from '../../src/index.js';
+import { scratch, TestDaemon } from '../support/daemon.js';
+import { RELEASES, TODAY } from '../support/releases/builds.js';
+import { MixedCluster } from '../support/releases/mixed-cluster.js';
+
+const MIB = 1024 * 1024;
+const SMALL = ['--memory=16mb', '--max-value=512kb'];
+const PROTECT = { ttl: '30m', protect: true } as const;
+const CONFIG = { memory: '16mb', maxValue: '512kb' };
+const SESSIONS = Array.from({ length: 200 }, (_, i) => `session:${i}`);
+const SESSION = 's'.repeat(4_000);
+
+const connect = (daemon: TestDaemon): Promise<Henge> => Henge.connect({ seeds: daemon.address, deadlineMs: 20_000 });
+
+/** Writes three times the memory. */
+async function flood(client: Henge): Promise<void> {
+  const value = Buffer.alloc(4_000);
+  for (let batch = 0; batch < 48; batch++) {
+    await client.setMany(Array.from({ length: 256 }, (_, i) => [`other:${batch}:${i}`, value] as const));
+  }
+}
+
+test('every call that protects keeps its item through a restart and a flood of other writes', async () => {
+  using folder = scratch();
+  const flags = [...SMALL, `--arena=${join(folder.path, 'arena')}`];
+  let protectedBytes: number | undefined;
+  {
+    await using daemon = await TestDaemon.start(folder.path, ...flags);
+    await using client = await connect(daemon);
+    await client.set('plain', SESSION, { ttl: '30m' });
+    await client.set('set', SESSION, PROTECT);
+    await client.setMany({ setMany: SESSION }, PROTECT);
+    await client.getOrSet('getOrSet', () => SESSION, PROTECT);
+    await client.append('append', SESSION, PROTECT);
+    await client.increment('increment', 7, PROTECT);
+    protectedBytes = await daemon.metric('henge_protected_bytes');
+    expect(protectedBytes).toBeGreaterThan(4 * SESSION.length);
+    await client.close();
+    daemon.signal('SIGTERM');
+    await daemon.ended;
+  }
+  await using daemon = await TestDaemon.start(folder.path, ...flags);
+  await using client = await connect(daemon);
+  expect(await daemon.metric('henge_protected_bytes')).toBe(protectedBytes);
+  expect(await daemon.metric('henge_protected_limit_bytes')).toBe(4 * MIB);
+
+  await flood(client);
+
+  const found = await client.getMany(['plain', 'set', 'setMany', 'getOrSet', 'append', 'increment']);
+  expect(found).toEqual([undefined, SESSION, SESSION, SESSION, SESSION, 7]);
+});
+
+test('a write beyond --max-protected fails, and leaves the old value', async () => {
+  using folder = scratch();
+  await using daemon = await TestDaemon.start(folder.path, ...SMALL, '--max-protected=100kb');
+  await using client = await connect(daemon);
+  await client.set('key', 'old', PROTECT);
+
+  const writing = client.set('key', Buffer.alloc(200_000), PROTECT);
+
+  await expect(writing).rejects.toMatchObject({ code: 'PROTECTED_FULL', retryable: true, maybeApplied: false });
+  expect(await client.get('key')).toBe('old');
+  expect(await daemon.metric('henge_protections_refused_total')).toBe(1);
+});
+
+test('protection reaches a replica and a node that joins', { timeout: 120_000 }, async () => {
+  await using cluster = await MixedCluster.start(TODAY, 'ab', { config: { ...CONFIG, rf: 3 } });
+  await using client = await cluster.connect(TODAY);
+  await client.setMany(
+    SESSIONS.map((key) => [key, SESSION] as const),
+    { ...PROTECT, ack: 'quorum' },
+  );
+
+  await cluster.startNode(TODAY, 'c');
+  await cluster.settles();
+  await flood(client);
+
+  for (const name of 'abc') {
+    expect((await client.stats(name)).protectedBytes).toBeGreaterThan(SESSIONS.length * SESSION.length);
+  }
+  expect(await client.getMany(SESSIONS)).toEqual(SESSIONS.map(() => SESSION));
+});
+
+test.for(RELEASES.filter(({ name }) => name === '82fccb06'))(
+  'a node of $name gets copies of protected items, and a write that it would have to protect fails',
+  { timeout: 120_000 },
+  async (release) => {
+    await using cluster = await MixedCluster.start(release, 'a', { config: CONFIG });
+    await cluster.startNode(TODAY, 'b');
+    await cluster.settles();
+    await using client = await cluster.connect(TODAY);
+    await client.setMany(SESSIONS.map((key) => [key, 'old'] as const));
+
+    const write = (key: string) => client.set(key, 'new', { ...PROTECT, ack: 'all' });
+    const outcomes = await Promise.all(SESSIONS.map((key) => write(key).catch((error: HengeError) => error.code)));
+
+    expect(new Set(outcomes)).toEqual(new Set([undefined, 'UNSUPPORTED']));
+    const values = outcomes.map((code) => (code === undefined ? 'new' : 'old'));
+    expect(await client.getMany(SESSIONS, { read: 'quorum' })).toEqual(values);
+  },
+);
