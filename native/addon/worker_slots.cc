@@ -35,8 +35,15 @@ static napi_value makeValue(napi_env env, const PeerNews& news) {
 
 static napi_value makeValue(napi_env env, const Digest& digest) {
   napi_value sum = nullptr;
+  napi_value liveSum = nullptr;
   napi_create_bigint_uint64(env, digest.sum, &sum);
-  return makeRecord(env, "sum, items", sum, digest.items);
+  napi_create_bigint_uint64(env, digest.liveSum, &liveSum);
+  return makeRecord(env, "sum, items, liveSum, next", sum, digest.items, liveSum, digest.next);
+}
+
+static napi_value makeValue(napi_env env, const Forgotten& forgotten) {
+  const Version& floor = forgotten.floor;
+  return makeRecord(env, "floorEpoch, floorMs, hasEvicted", floor.epoch, floor.time >> 16, forgotten.hasEvicted);
 }
 
 static napi_value makeValue(napi_env env, const Collected& collected) {
@@ -112,6 +119,8 @@ std::vector<Method> slotMethods() {
       {"clearFlags", locked<copies<&Copies::clearFlags>>},
       {"drop", locked<worker<&Worker::drop>>},
       {"digest", locked<worker<&Worker::digest>>},
+      {"digestStep", locked<worker<&Worker::digestStep>>},
+      {"forgotten", locked<worker<&Worker::forgotten>>},
   };
 }
 

@@ -9,10 +9,12 @@
 //   worker_write.cc  clients' writes                   worker_lease.cc    fill leases
 //   worker_walk.cc   walks: scan, clear, expiry        worker_collect.cc  walks that feed other nodes
 //   worker_room.cc   records and the room for them     copies.h           slots, links, and what replicas have
+//   worker_whole_slots.cc  digests, drops, floors
 #pragma once
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "copies.h"
@@ -26,9 +28,17 @@ constexpr uint64_t TOMBSTONE_LIFE_MS = 3'600'000;
 constexpr uint64_t LEASE_LIFE_MS = 10'000;  // least life of a tombstone whose version is a fill lease's token
 constexpr uint64_t LEASE_HELD_MS = 2'048;   // how long callers wait for a loader that is silent
 
+// Sums of one hash for each key and version, so the order does not matter. A floor divides them.
 struct Digest {
-  uint64_t sum = 0;  // of one hash for each item and tombstone, so the order does not matter
-  uint32_t items = 0;
+  uint64_t sum = 0;      // items, tombstones and version ghosts above the floor,
+  uint32_t items = 0;    // and their number
+  uint64_t liveSum = 0;  // live items that are not above it
+  uint64_t next = 0;     // the cursor of the next step; 0: the slot is done
+};
+
+struct Forgotten {
+  Version floor;
+  bool hasEvicted = false;  // in the slot's segment
 };
 
 // Keys that a step of a scan has found, each as a u16 length and its bytes.
@@ -94,9 +104,14 @@ class Worker {
   Collected collect(const Extract& wanted, uint64_t cursor);
   // The number of items and tombstones that a segment has of the slots in `mask` (bit i: its i-th slot).
   uint32_t recordsIn(uint32_t segment, uint32_t mask);
+  // One step of summing a slot, from `cursor` on (0 to begin). The steps' sums add up.
+  Digest digestStep(uint16_t slot, uint64_t cursor, uint32_t floorEpoch, uint64_t floorMs);
+  // All steps at once, without a floor. For tests: requests would wait as long as the slot is large.
   Digest digest(uint16_t slot);
-  // Removes all items of slots of which this node has no copy. Leaves no tombstones, since other nodes keep the items.
-  void drop(std::string_view slots);
+  Forgotten forgotten(uint16_t slot);
+  // One step of removing all items of slots of which this node has no copy. Leaves no tombstones, since other nodes
+  // keep the items. `cursor` is 0 to begin. Returns the next cursor, 0 at the end.
+  uint64_t drop(std::string_view slots, uint64_t cursor);
 
   // --- items from other nodes ---
   // Applies a write of the slot's leader (REPLICATE). With `base` the write changes only the expiry, of exactly that
@@ -105,6 +120,8 @@ class Worker {
   // Takes an item from a walk (ITEMS), or a newer one that a quorum read found. The sender is the slot's leader, or any
   // node while this one leads. Only an item in use may evict others.
   Applied merge(const Item& item, uint16_t sender, uint32_t epoch);
+  // One step of merge() for a floor, from *cursor on (0 to begin). No result: more steps are needed.
+  std::optional<Applied> mergeFloor(const Item& floor, const Arrival& arrival, uint64_t* cursor);
   // The slot's leader says that clients used an item. True: this node lacks it, and it would be worth its room.
   bool noteUse(const Use& use);
   // Compares with the version that another node has. OK: this node has the same one. VERSION_MISMATCH: it has an older
@@ -199,13 +216,13 @@ class Worker {
   template <typename Visit>
   uint64_t visitHomes(uint32_t segment, uint64_t from, uint32_t homes, uint32_t mask, Visit visit);
   template <typename Visit>
-  void visitAll(uint32_t segment, Visit visit);
+  uint64_t visitSome(uint32_t segment, uint32_t mask, uint64_t from, int64_t* leftNs, Visit visit);
   template <typename Visit>
   uint64_t step(uint64_t cursor, Visit visit);
   bool hasItems(uint32_t segment);
   uint64_t collectGone(const Extract& wanted, uint64_t from, Collected* out);
   uint64_t collectItems(const Extract& wanted, uint64_t from, Collected* out);
-  void dropSlot(uint16_t slot);
+  uint64_t dropInSegment(std::string_view slots, uint32_t segment, uint64_t from, int64_t* leftNs);
   void sweep();
 
   Memory& memory_;

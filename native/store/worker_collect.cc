@@ -5,7 +5,6 @@
 //   cursor   0 .. number of version ghosts     the segment's floors, then its version ghosts
 //            ITEMS_FROM + a walk's cursor      its items and tombstones (worker_visit.h)
 #include "lock.h"
-#include "installer.h"
 #include "item_record.h"
 #include "worker_visit.h"
 
@@ -85,6 +84,9 @@ uint64_t Worker::collectGone(const Extract& wanted, uint64_t from, Collected* ou
 // Returns the cursor to go on at. HOT while a node joins or returns: every item passes here, and is written straight
 // into its frame.
 uint64_t Worker::collectItems(const Extract& wanted, uint64_t from, Collected* out) {
+  // No record of a segment is younger than its clock.
+  const uint64_t clock = __atomic_load_n(&view_.segments[wanted.segment].clock, __ATOMIC_RELAXED);
+  if (clock >> 16 < wanted.sinceMs) return SEGMENT_END;
   uint64_t last = SEGMENT_END;
   const auto add = [&](Index& index, const Entry& entry, const KeyPlace& place) {
     const Record record(view_, entry.offset());
@@ -112,27 +114,6 @@ uint64_t Worker::collectItems(const Extract& wanted, uint64_t from, Collected* o
     at = next;
   }
   return at;
-}
-
-// The leader has forgotten which keys it deleted up to this version, so this replica drops everything that is not above
-// it. The leader sends the whole slot with a floor, so items that still exist come again.
-Applied Worker::acceptFloor(const Item& item, const Arrival& arrival) {
-  const uint16_t slot = view_.localSlot(item.slot);
-  const uint32_t number = view_.segmentOf(slot);
-  visitAll(number, [&](Index& index, const Entry& entry, const KeyPlace& place) {
-    const bool isOlder = place.slot == slot && !(item.version < Record(view_, entry.offset()).version());
-    if (!isOlder || !copies_.isFromLeader(slot, arrival)) return true;
-    // Until the dropped items that still exist have come again, this replica must not claim to be in sync.
-    const SlotMoment moment = momentOf(view_, slot);
-    if (moment.state == SlotState::REPLICA) setMoment(view_, slot, afterLoss(moment, false));
-    index.remove(entry);
-    return true;
-  });
-  const Hold hold(locker_, &view_.segments[number]);
-  if (!copies_.isFromLeader(slot, arrival)) return copies_.hasSay(slot, arrival) ? Applied::SUPERSEDED : Applied::STALE;
-  view_.versionGhostsOf(number).forgetSlot(slot, item.version);
-  view_.slots[slot].raiseFloor(item.version);
-  return Applied::APPLIED;
 }
 
 }  // namespace henge

@@ -64,10 +64,4 @@ uint64_t Worker::visitHomes(uint32_t number, uint64_t from, uint32_t homes, uint
   return at < RANKS ? at * CURSORS_PER_RANK + order : SEGMENT_END;
 }
 
-// Calls visit(index, entry, place) for all entries of a segment.
-template <typename Visit>
-void Worker::visitAll(uint32_t number, Visit visit) {
-  for (uint64_t at = 0; at < SEGMENT_END;) at = visitHomes(number, at, HOMES_PER_LOCK, ALL_SLOTS, visit);
-}
-
 }  // namespace henge

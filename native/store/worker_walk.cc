@@ -1,5 +1,5 @@
-// Walks through many items, for clients or for this node itself: scans and clears by prefix, digests, drops, the expiry
-// sweep. Walks that feed other nodes are in worker_collect.cc.
+// Walks through many items, for clients or for this node itself: scans and clears by prefix, and the expiry sweep.
+// Walks that feed other nodes are in worker_collect.cc.
 #include <algorithm>
 #include <utility>
 
@@ -178,57 +178,6 @@ void Worker::readItem(const Record& record, const KeyPlace& place, Item* item) {
   record.copy(0, static_cast<uint32_t>(whole_.size()), whole_.data());
   item->key = std::string_view(whole_).substr(0, record.keyBytes());
   item->value = std::string_view(whole_).substr(record.keyBytes());
-}
-
-// A digest covers items, tombstones and version ghosts. Replicas evict different items, but then have ghosts of the
-// same versions, so their digests are equal.
-Digest Worker::digest(uint16_t slot) {
-  Digest digest;
-  const uint16_t local = view_.localSlot(slot);
-  const uint32_t segment = view_.segmentOf(local);
-  const auto add = [&](uint64_t hash, const Version& version) {
-    uint64_t word =
-        hash ^ version.time * 0x9e3779b97f4a7c15ULL ^ static_cast<uint64_t>(version.epoch) << 20 ^ version.node;
-    digest.sum += splitmix(&word);
-    digest.items++;
-  };
-  visitAll(segment, [&](Index&, const Entry& entry, const KeyPlace& place) {
-    if (place.slot == local) add(place.hash, Record(view_, entry.offset()).version());
-    return true;
-  });
-  const Hold hold(locker_, &view_.segments[segment]);
-  const VersionGhosts ghosts = view_.versionGhostsOf(segment);
-  for (uint32_t i = 0; i < ghosts.size(); i++) {
-    const VersionGhosts::Entry& ghost = ghosts.at(i);
-    if (ghost.hash != 0 && ghost.slot == local) add(ghost.hash, ghost.version());
-  }
-  return digest;
-}
-
-void Worker::drop(std::string_view slots) {
-  for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
-    if (hasSlot(slots, slot)) dropSlot(static_cast<uint16_t>(slot));
-  }
-}
-
-// Version ghosts go too: if this node gets the slot again, its leader sends all items, and old ghosts would refuse
-// them.
-void Worker::dropSlot(uint16_t slot) {
-  const uint32_t segment = view_.segmentOf(slot);
-  const auto isFree = [&] { return view_.slots[slot].state == static_cast<uint8_t>(SlotState::NONE); };
-  // The state changes before the first item goes: this node must no longer claim to have been in sync.
-  {
-    const Hold hold(locker_, &view_.segments[segment]);
-    if (!isFree()) return;
-    changeFlags(view_, slot, UINT8_MAX, 0);
-    view_.row(slot).heldUntilMs = 0;
-  }
-  visitAll(segment, [&](Index& index, const Entry& entry, const KeyPlace& place) {
-    if (place.slot == slot && isFree()) index.remove(entry);
-    return true;
-  });
-  const Hold hold(locker_, &view_.segments[segment]);
-  if (isFree()) view_.versionGhostsOf(segment).forgetSlot(slot, Version{UINT32_MAX, UINT64_MAX, UINT16_MAX});
 }
 
 void Worker::tick() {

@@ -296,7 +296,7 @@ TEST("a node that dropped a slot's items does not claim to have been in sync whe
   const uint32_t slot = node.slotOf("key");
   node.install(2, 2, "2 3");
   CHECK(node.state(slot) == SlotState::NONE && node.flags(slot) == SlotFlag::DETACHED);
-  node.worker().drop(onlySlot(slot));
+  CHECK(node.worker().drop(onlySlot(slot), 0) == 0);
   CHECK(node.flags(slot) == 0);
   node.install(3, 2, "2 1");
   CHECK(node.state(slot) == SlotState::JOINING && node.flags(slot) == 0);

@@ -310,10 +310,13 @@ TEST("collecting, digests and drops cover the same items") {
   CHECK(b.get("{s}499") == valueOf(499, 10 + 499 * 40));
   std::string slots = noSlots(b.worker->view());
   addSlot(&slots, slot);
-  b.worker->drop(slots);
+  const auto drop = [&] {
+    for (uint64_t next = b.worker->drop(slots, 0); next != 0;) next = b.worker->drop(slots, next);
+  };
+  drop();
   CHECK(b.worker->digest(slot).items == 500);
   b.memory->install(rows::epochOf(protocol::SLOTS, 2, 1, "2").installation());
-  b.worker->drop(slots);
+  drop();
   CHECK(b.worker->digest(slot).items == 0);
   CHECK(b.memory->stats().items == 0);
 }

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "../store/replication.h"
 #include "parser.h"
 
 namespace henge {
@@ -47,6 +48,13 @@ class Waiting {
   size_t begin_ = 0;
 };
 
+// How far an ITEMS frame has run. A floor makes a replica drop a slot's older items, which may be millions.
+struct ItemsProgress {
+  size_t doneBytes = 0;
+  uint64_t floorCursor = 0;
+  Applied worst = Applied::APPLIED;
+};
+
 struct Connection {
   enum class State : uint8_t { GREETING, CHALLENGED, WAITING, OPEN, LINK, BROKEN };
   int32_t connection = -1;  // its number
@@ -67,6 +75,7 @@ struct Connection {
   // The first `heldBytes` of the backlog are frames that wait since `heldSinceMs`. Their deadlines count from then.
   size_t heldBytes = 0;
   uint64_t heldSinceMs = 0;
+  ItemsProgress itemsProgress;  // of the first frame of the backlog
 
   bool mayRun() const { return state != State::WAITING && state != State::BROKEN; }
 };

@@ -37,7 +37,8 @@ Follower::Ran Follower::replicate(const Request& request, const Operation& opera
 }
 
 // Takes all records of the frame, even if one is refused: the sender then repeats the whole frame, which does no harm.
-Follower::Ran Follower::items(const Request& request, std::string_view records, uint16_t sender, char** out) {
+Follower::Ran Follower::items(const Request& request, std::string_view records, uint16_t sender,
+                              ItemsProgress* progress, char** out) {
   const auto epoch = load<uint32_t>(request.extras.data());
   if (const Ran ran = await(epoch); ran != Ran::DONE) return ran;
   if (records.empty()) {
@@ -45,11 +46,19 @@ Follower::Ran Follower::items(const Request& request, std::string_view records, 
     *out += encodeLoad(*out, request.id);
     return Ran::DONE;
   }
-  Applied worst = Applied::APPLIED;
+  auto [doneBytes, floorCursor, worst] = std::exchange(*progress, {});
   Item item;
-  while (!records.empty()) {
-    if (!decodeItemRecord(&records, &item)) return Ran::BROKEN;
-    const Applied applied = worker_.merge(item, sender, epoch);
+  for (std::string_view left = records.substr(doneBytes); !left.empty(); doneBytes = records.size() - left.size()) {
+    if (!decodeItemRecord(&left, &item)) return Ran::BROKEN;
+    const std::optional<Applied> merged = item.kind == protocol::ItemKind::FLOOR
+                                              ? worker_.mergeFloor(item, {sender, epoch, true, nullptr}, &floorCursor)
+                                              : worker_.merge(item, sender, epoch);
+    if (!merged) {
+      *progress = {doneBytes, floorCursor, worst};
+      return Ran::UNFINISHED;
+    }
+    floorCursor = 0;
+    const Applied applied = *merged;
     // An item for which this replica has no room is lost here, as if it had been evicted.
     const bool isTaken = tookEffect(applied) || applied == Applied::NO_MEMORY;
     if (!isTaken && worst != Applied::STALE) worst = applied;

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "../store/worker.h"
+#include "connection.h"
 #include "encoder.h"
 #include "parser.h"
 
@@ -18,7 +19,7 @@ namespace henge {
 
 class Follower {
  public:
-  enum class Ran : uint8_t { DONE, BEHIND, BROKEN };
+  enum class Ran : uint8_t { DONE, BEHIND, UNFINISHED, BROKEN };
 
   explicit Follower(Worker& worker) : worker_(worker) {}
   // `busyNs` tells for how long the thread that runs the frames has been busy. Senders of ITEMS set their pace by it.
@@ -27,7 +28,8 @@ class Follower {
   // Each runs one frame of the node `sender`, which is not 0, and writes the answer, if there is one now, at *out.
   // BEHIND: the frame's epoch is not installed here. HOT: replicate() runs once for each write; no allocation.
   Ran replicate(const Request& request, const Operation& operation, uint16_t sender, char** out);
-  Ran items(const Request& request, std::string_view records, uint16_t sender, char** out);
+  // UNFINISHED: the frame must run again, with the same `progress`, after other connections had their turn.
+  Ran items(const Request& request, std::string_view records, uint16_t sender, ItemsProgress* progress, char** out);
   Ran query(const Request& request, Operation* operation, uint16_t sender, char** out);
   Ran used(const Request& request, std::string_view uses, char** out);
   // SYNCED, HANDOVER and INHERITED: what the sender says of some slots, in the present epoch only.

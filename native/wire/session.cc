@@ -239,7 +239,7 @@ void Session::runOperation(size_t index) {
   hiddenBytes_ += bytes;
 }
 
-// Runs a parsed frame of another node. False, with BEHIND: the frame must wait for its epoch.
+// Runs a parsed frame of another node. False: it must wait for its epoch (BEHIND), or for the next turn (MORE).
 bool Session::runPeers(size_t index) {
   const Request& request = requests_[index];
   Operation& operation = operations_[index];
@@ -250,13 +250,15 @@ bool Session::runPeers(size_t index) {
   }
   Follower::Ran ran = Follower::Ran::BROKEN;
   if (operation.opcode == Opcode::REPLICATE) ran = follower_.replicate(request, operation, node, &out_);
-  else if (operation.opcode == Opcode::ITEMS) ran = follower_.items(request, operation.value, node, &out_);
+  else if (operation.opcode == Opcode::ITEMS)
+    ran = follower_.items(request, operation.value, node, &connection_->itemsProgress, &out_);
   else if (operation.opcode == Opcode::QUERY) ran = follower_.query(request, &operation, node, &out_);
   else if (operation.opcode == Opcode::USED) ran = follower_.used(request, operation.value, &out_);
   else ran = follower_.slots(request, operation, node, &out_);
   if (ran == Follower::Ran::BROKEN) breakOff(request.id, Status::PROTOCOL_ERROR, "This frame has an invalid record");
   if (ran == Follower::Ran::BEHIND) flags_ |= OutputFlag::BEHIND;
-  return ran != Follower::Ran::BEHIND;
+  if (ran == Follower::Ran::UNFINISHED) flags_ |= OutputFlag::MORE;
+  return ran != Follower::Ran::BEHIND && ran != Follower::Ran::UNFINISHED;
 }
 
 // Runs a parsed request that is not an operation on one key. False: it must wait for the next chunk, or for its epoch.

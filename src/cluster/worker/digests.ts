@@ -2,10 +2,13 @@
  * Compares, in the background, what replicas in sync really have: the slots of one segment a second with each peer, by
  * sums over keys and versions (docs/replication.md, rule 13). This is the safety net for cases that no rule foresaw.
  *
- * Sums taken at different moments differ while writes are under way. So a slot is repaired only if it differs twice
- * with the same sums on both sides: the leader sends all of it again, and asks the replica for what it has, since the
- * leader may be the one that lacks something. At most one slot a second is repaired with each peer. Nodes evict
- * independently, and a copy that evicted lacks nothing, so nothing is compared while either side has evicted lately.
+ * Both sides divide their sums at the higher of their two floors, because each has forgotten other things below it
+ * (slot-sums.ts).
+ *
+ * Sums taken at different moments differ while writes are under way. So a slot is repaired only if it differs
+ * twice by the same amount: the leader sends all of the slot again, and asks the replica for what it has, since the
+ * leader may be the one that lacks something. At most one slot a second is repaired with each peer. Nothing is compared
+ * while either side has evicted lately.
  */
 import { Status, textFrame } from '../../protocol/index.js';
 import type { ControlFrame } from '../../store/index.js';
@@ -14,21 +17,30 @@ import type { Holdings } from './holdings.js';
 import { type Answer, epochFrame, epochOf, pullFrame, staleAnswer } from './peer-frames.js';
 import type { Peers } from './peers.js';
 import { addSlot, bothBits, hasSlot, noSlots } from './slot-bits.js';
+import { differenceOf, higherFloor, readQuestion, readSums, type Sums, sumSlots, textOf } from './slot-sums.js';
 import { SlotSets, type Survey } from './survey.js';
 
 const ROUND_MS = 1_000;
-/**
- * How long after an eviction nothing is compared. The difference that an eviction makes lasts longer, until the items
- * would have expired. This pause only keeps comparisons out of times in which a node evicts.
- */
+/** How long after an eviction nothing is compared: a repair would send items that find no room. */
 const CALM_MS = 10_000;
 /** Slots in one frame: a segment's, and suspects. */
 const SLOTS_MAX = 64;
 const SUSPECTS_MAX = 16;
+/** Looks at a slot that differs by another amount each time, because it is being written. A look reads all of it. */
+const LOOKS_MAX = 3;
+
+interface Suspect {
+  /** By how much the sums differed at the last look. */
+  readonly difference: string;
+  readonly looks: number;
+}
 
 export class Digests {
-  /** The digests of both sides where they differed when they were last compared, by peer and slot. */
-  readonly #suspects = new Map<number, ReadonlyMap<number, string>>();
+  /** By peer and slot. */
+  readonly #suspects = new Map<number, ReadonlyMap<number, Suspect>>();
+  /** Peers with which a comparison is under way: one that this node began, or one that they began. */
+  readonly #asked = new Set<number>();
+  readonly #asking = new Set<number>();
   #evictions = 0;
   #evictedAtMs = Number.NEGATIVE_INFINITY;
   #segment = 0;
@@ -60,22 +72,26 @@ export class Digests {
     for (const number of this.peers.linked) this.#compare(survey, number);
   }
 
-  /** Answers a peer that asks for digests. */
-  receive(frame: ControlFrame): Buffer {
+  /** Takes a peer's request for digests. Returns a refusal; undefined if the answer comes later. */
+  receive({ requestId, nodeNumber, connection, extras, value }: ControlFrame): Buffer | undefined {
     const epoch = this.env.arena.epoch();
-    if (epochOf(frame.extras) !== epoch) return staleAnswer(frame.requestId, epoch);
-    const slots = frame.value.toString().split(',').map(Number);
-    const isSlot = (slot: number): boolean => Number.isInteger(slot) && slot >= 0 && slot < this.env.arena.slots;
-    const isSane = slots.length <= SLOTS_MAX && slots.every(isSlot);
-    if (!isSane)
-      return textFrame(Status.REFUSED, frame.requestId, `DIGESTS takes up to ${SLOTS_MAX} slots of this cluster`);
-    if (!this.#isCalm()) return textFrame(Status.BUSY, frame.requestId, 'this node evicted a moment ago');
-    return textFrame(Status.OK, frame.requestId, slots.map((slot) => this.#digestOf(slot)).join());
-  }
-
-  #digestOf(slot: number): string {
-    const { sum, items } = this.env.native.digest(slot);
-    return `${sum} ${items}`;
+    if (epochOf(extras) !== epoch) return staleAnswer(requestId, epoch);
+    const texts = value.toString().split(',');
+    const asked = texts.flatMap((text) => readQuestion(text, this.env.arena.slots) ?? []);
+    if (texts.length > SLOTS_MAX || asked.length < texts.length)
+      return textFrame(Status.REFUSED, requestId, `DIGESTS takes up to ${SLOTS_MAX} slots of this cluster`);
+    if (!this.#isCalm()) return textFrame(Status.BUSY, requestId, 'this node evicted a moment ago');
+    if (this.#asking.has(nodeNumber)) return textFrame(Status.BUSY, requestId, 'the last digests are not ready yet');
+    // Nodes of version 0.1.0 name no floors, and expect the sum and number of everything that a slot has.
+    const hasFloors = value.includes(' ');
+    const questions = hasFloors ? asked.map((question) => higherFloor(this.env, question)) : asked;
+    this.#asking.add(nodeNumber);
+    sumSlots(this.env, questions, (all) => {
+      this.#asking.delete(nodeNumber);
+      const answers = all.map((sums) => (hasFloors ? textOf(sums) : `${sums.sum} ${sums.items}`));
+      this.env.native.answer(connection, textFrame(Status.OK, requestId, answers.join()));
+    });
+    return undefined;
   }
 
   #isCalm(): boolean {
@@ -83,34 +99,53 @@ export class Digests {
   }
 
   #compare(survey: Survey, number: number): void {
+    if (this.#asked.has(number)) return;
     const synced = bothBits(survey.sets.led, this.env.native.peerBits(number).synced);
     const { slotsPerSegment } = this.env.arena;
     const first = this.#segment * slotsPerSegment;
     const inSegment = Array.from({ length: slotsPerSegment }, (_, at) => first + at);
     const suspects = [...(this.#suspects.get(number)?.keys() ?? [])];
-    const slots = [...new Set([...suspects, ...inSegment])].filter((slot) => hasSlot(synced, slot)).slice(0, SLOTS_MAX);
+    const slots = [...new Set([...suspects, ...inSegment])].filter((slot) => hasSlot(synced, slot));
     if (slots.length === 0) return;
-    const frame = epochFrame('DIGESTS', survey.layout.epoch, Buffer.from(slots.join()));
-    this.peers.ask(number, frame, (answer) => this.#onAnswer(number, slots, answer));
+    const questions = slots.map((slot) => higherFloor(this.env, { slot, floorEpoch: 0, floorMs: 0 }));
+    const text = questions.map(({ slot, floorEpoch, floorMs }) => `${slot} ${floorEpoch} ${floorMs}`).join();
+    const { epoch } = survey.layout;
+    this.#asked.add(number);
+    this.peers.ask(number, epochFrame('DIGESTS', epoch, Buffer.from(text)), (answer) => {
+      const theirs = this.#sumsIn(answer, slots);
+      sumSlots(this.env, theirs, (mine) => {
+        this.#asked.delete(number);
+        if (answer.status === Status.OK && epoch === this.env.arena.epoch()) this.#judge(number, mine, theirs);
+      });
+    });
   }
 
-  #onAnswer(number: number, slots: readonly number[], { status, value }: Answer): void {
-    if (status !== Status.OK) return;
+  /** Leaves out slots that the peer could not sum. */
+  #sumsIn({ status, value }: Answer, slots: readonly number[]): readonly Sums[] {
+    const texts = status === Status.OK ? value.toString().split(',') : [];
+    return slots.flatMap((slot, at) => {
+      const sums = readSums(texts[at] ?? '', this.env.arena.slots);
+      return sums?.slot === slot ? sums : [];
+    });
+  }
+
+  #judge(number: number, mine: readonly Sums[], theirs: readonly Sums[]): void {
     const before = this.#suspects.get(number);
-    const after = new Map<number, string>();
+    const after = new Map<number, Suspect>();
     this.#suspects.set(number, after);
-    const { led } = SlotSets.read(this.env.native);
+    const synced = bothBits(SlotSets.read(this.env.native).led, this.env.native.peerBits(number).synced);
     let hasRepaired = false;
-    const digests = value.toString().split(',');
-    for (const [at, slot] of slots.entries()) {
-      const [mine, theirs] = [this.#digestOf(slot), digests[at]];
-      if (!hasSlot(led, slot) || theirs === undefined || mine === theirs) continue;
-      const difference = `${mine}, ${theirs}`;
-      if (difference === before?.get(slot) && !hasRepaired) {
+    for (const [at, sums] of mine.entries()) {
+      const difference = differenceOf(sums, theirs[at] as Sums);
+      if (difference === undefined || !hasSlot(synced, sums.slot)) continue;
+      const last = before?.get(sums.slot);
+      const isConfirmed = difference === last?.difference;
+      const looks = (last?.looks ?? 0) + (isConfirmed ? 0 : 1);
+      if (isConfirmed && !hasRepaired) {
         hasRepaired = true;
-        this.#repair(number, slot);
-      } else if (after.size < SUSPECTS_MAX) {
-        after.set(slot, difference);
+        this.#repair(number, sums.slot);
+      } else if (looks < LOOKS_MAX && after.size < SUSPECTS_MAX) {
+        after.set(sums.slot, { difference, looks });
       }
     }
   }

@@ -1,7 +1,7 @@
 /**
  * Drops the items of slots in which this node no longer takes part. It waits for half a minute first: the new leader
- * may still ask for the items, and the next epoch may bring the slot back. It drops some slots at a time, because each
- * segment takes the lock that requests take.
+ * may still ask for the items, and the next epoch may bring the slot back. It works in steps of a millisecond, because
+ * a step holds the lock that requests take, and one slot may have millions of items.
  *
  * A member that is away serves nothing, but is still in the rows of its slots. It keeps its items, so that on its
  * return it is sent only what it missed.
@@ -9,17 +9,20 @@
 import { type SlotBits, SlotState } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
 import { ANY_ROLE, type Layout } from './layout.js';
-import { addSlot, bothBits, isNoSlot, noSlots, slotsOf, withoutBits } from './slot-bits.js';
+import { bothBits, isNoSlot, withoutBits } from './slot-bits.js';
 import type { Survey } from './survey.js';
 
 /** The delay in a daemon. */
 export const DROP_DELAY_MS = 30_000;
-const SLOTS_AT_ONCE_MAX = 256;
+/** Pause between two steps. Dropping takes a fifth of a core at most. */
+const PAUSE_MS = 4;
 
 /** Slots in which this node ceased to take part at the same time. */
 interface Batch {
   readonly slots: SlotBits;
   readonly dueAtMs: number;
+  /** Where the native walk goes on. */
+  readonly cursor: number;
 }
 
 export class Drops {
@@ -29,6 +32,7 @@ export class Drops {
   #waiting: readonly Batch[] = [];
   /** What tick() saw last. */
   #looked: Survey | undefined;
+  #isTimerSet = false;
 
   constructor(private readonly env: WorkerEnv) {}
 
@@ -45,7 +49,7 @@ export class Drops {
 
   tick(survey: Survey): void {
     if (survey !== this.#looked) this.#look(survey);
-    if (this.isDue) this.#dropSome();
+    this.#dropSome();
   }
 
   #look(survey: Survey): void {
@@ -55,17 +59,22 @@ export class Drops {
     const fresh = withoutBits(free, this.#free);
     const still = withoutBits(free, fresh);
     this.#free = free;
-    const before = this.#waiting.map(({ slots, dueAtMs }) => ({ slots: bothBits(slots, still), dueAtMs }));
-    const batches = [...before, { slots: fresh, dueAtMs: this.env.monoMs() + this.env.dropDelayMs }];
+    const before = this.#waiting.map((batch) => ({ ...batch, slots: bothBits(batch.slots, still) }));
+    const batches = [...before, { slots: fresh, dueAtMs: this.env.monoMs() + this.env.dropDelayMs, cursor: 0 }];
     this.#waiting = batches.filter(({ slots }) => !isNoSlot(slots));
   }
 
   #dropSome(): void {
-    const [{ slots, dueAtMs }, ...others] = this.#waiting as readonly [Batch, ...Batch[]];
-    const due = noSlots(this.env.arena.slots);
-    for (const slot of [...slotsOf(slots)].slice(0, SLOTS_AT_ONCE_MAX)) addSlot(due, slot);
-    this.env.native.drop(due);
-    const left = withoutBits(slots, due);
-    this.#waiting = isNoSlot(left) ? others : [{ slots: left, dueAtMs }, ...others];
+    // In another epoch this node may take part in the slots again. The next tick finds out.
+    if (!this.isDue || this.#isTimerSet || this.#looked?.layout.epoch !== this.env.arena.epoch()) return;
+    const [first, ...others] = this.#waiting as readonly [Batch, ...Batch[]];
+    const cursor = this.env.native.drop(first.slots, first.cursor);
+    this.#waiting = cursor === 0 ? others : [{ ...first, cursor }, ...others];
+    if (!this.isDue) return;
+    this.#isTimerSet = true;
+    this.env.later(PAUSE_MS, () => {
+      this.#isTimerSet = false;
+      this.#dropSome();
+    });
   }
 }
