@@ -39,6 +39,7 @@ export function define(command: Command): void {
     .addOption(valueOption('-d, --duration <duration>', 'how long to run (default: until Ctrl-C)', parseDuration))
     .addOption(valueOption('--rate <per second>', 'most calls per second', parseCount, '1000'))
     .addOption(valueOption('-k, --keys <count>', 'number of keys; every fourth is a counter', parseCount, '1000'))
+    .option('--uneven', 'crowd the keys into few slots by hash tags, and write values of up to 20 kB')
     .addOption(
       new Option('-l, --level <level>', 'acknowledgement level of the writes')
         .choices(['one', 'quorum', 'all'])
@@ -55,6 +56,7 @@ export function define(command: Command): void {
   clusterCommand(command, verify, [
     'henge verify # until Ctrl-C, while nodes are added, drained, restarted',
     'henge verify --duration 2m --level quorum --deadline 5s --allow failed,slow # while a node is killed',
+    'henge verify --uneven --keys 100000 --rate 10000 # large slots and values of mixed sizes',
     'henge verify --duration 30s --json | jq -e .verdict==\\"passed\\"',
   ]);
 }

@@ -52,6 +52,15 @@ test('a cluster without faults passes, and has no more keys than before', { time
   expect((await henge('scan', 'henge-verify:')).stdout).toBe('');
 });
 
+test('uneven data passes too, and is removed', { timeout: TIMEOUT_MS }, async () => {
+  await using cluster = await TestCluster.start('ab', '--rf=2');
+  const henge = commandFor(cluster.seeds.join(','));
+  const { outcome } = await begin(henge, '--uneven', '--duration=3s', '--allow=slow');
+  expect((await henge('scan', 'henge-verify:')).stdout).toMatch(/:\{one\}:\d+$/m);
+  expect(resultOf(await outcome)).toMatchObject({ lost: 0, stale: 0, foreign: 0, failed: 0, verdict: 'passed' });
+  expect((await henge('scan', 'henge-verify:')).stdout).toBe('');
+});
+
 test('its keys are removed also if the terminal is closed', { timeout: TIMEOUT_MS }, async () => {
   await using cluster = await TestCluster.start('a', '--workers=1');
   const henge = commandFor(cluster.seeds.join(','));

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { AckLevel, Henge } from '../../client/index.js';
 import type { Findings } from './findings.js';
 import { Pace } from './pace.js';
+import { EVEN, type Shape, UNEVEN } from './shape.js';
 import type { Allowable, RunFacts } from './verdict.js';
 import { Stalls } from './waits.js';
 import { Watch } from './watch.js';
@@ -18,6 +19,7 @@ export interface VerifyOptions extends Pick<RunFacts, 'rate' | 'keys' | 'slowMs'
   readonly duration?: number;
   readonly level: AckLevel;
   readonly writers: number;
+  readonly uneven?: boolean;
   readonly allow: readonly Allowable[];
 }
 
@@ -53,7 +55,8 @@ export async function runVerification(parts: Parts): Promise<RunFacts> {
     // unknown outcome can run no later than two deadlines after it was sent.
     restMs: 2 * options.deadline,
   };
-  const writers = sharesOf(prefix, options).map((keys) => new Writer(keys, parts, findings, world));
+  const shape = options.uneven === true ? UNEVEN : EVEN;
+  const writers = sharesOf(prefix, options, shape).map((keys) => new Writer(keys, parts, findings, world, shape));
   const windows = setInterval(() => findings.waits.roll(watch.hasChanged()), WINDOW_MS);
   const pace = new Pace(options.rate, abort.signal);
   const finalPace = new Pace(options.rate, new AbortController().signal);
@@ -85,9 +88,9 @@ export async function runVerification(parts: Parts): Promise<RunFacts> {
   }
 }
 
-function sharesOf(prefix: string, { keys, writers }: VerifyOptions): string[][] {
+function sharesOf(prefix: string, { keys, writers }: VerifyOptions, shape: Shape): string[][] {
   const shares = Array.from({ length: Math.min(keys, writers) }, (): string[] => []);
-  for (let index = 0; index < keys; index++) shares[index % shares.length]?.push(`${prefix}${index}`);
+  for (let index = 0; index < keys; index++) shares[index % shares.length]?.push(`${prefix}${shape.nameOf(index)}`);
   return shares;
 }
 

@@ -11,6 +11,8 @@ import { type ClusterReport, readCluster } from '../report.js';
 const POLL_GAP_MS = 500;
 /** Nodes answer within milliseconds. After this time one of them is silent, and the report waits for its deadline. */
 const SILENT_MS = 1_000;
+/** A node that uses less of its memory has no reason to evict. Its evictions excuse no missing key. */
+const FULL_SHARE = 0.5;
 
 export class Watch {
   readonly epochFirst: number;
@@ -60,7 +62,7 @@ export class Watch {
     return hasChanged;
   }
 
-  /** Whether anything was evicted since the start. Reads new figures for the answer. */
+  /** Whether a full node has evicted anything since the start. Reads new figures for the answer. */
   async hasEvicted(): Promise<boolean> {
     await this.#reading;
     await this.#read();
@@ -99,11 +101,12 @@ export class Watch {
   #take({ epoch, nodes }: ClusterReport): void {
     this.#see(this.#isMoving || nodes.some(({ state }) => state !== 'in'));
     this.#seeEpoch(epoch);
-    for (const { name, isAnswering, evictions } of nodes) {
+    for (const { name, isAnswering, evictions, memoryUsed, memoryLimit } of nodes) {
       if (!isAnswering) continue;
       const before = this.#evictions.get(name) ?? 0;
       // A counter that fell belongs to a new memory, which began at 0.
-      this.#evicted += evictions >= before ? evictions - before : evictions;
+      const evicted = evictions >= before ? evictions - before : evictions;
+      if (memoryUsed >= FULL_SHARE * memoryLimit) this.#evicted += evicted;
       this.#evictions.set(name, evictions);
     }
   }

@@ -9,6 +9,7 @@
 import { type Henge, HengeError, type SetOptions } from '../../client/index.js';
 import type { Findings, WrongValue } from './findings.js';
 import { type Change, type Judgement, KeyHistory, type State } from './key-history.js';
+import { EVEN, type Shape } from './shape.js';
 
 /**
  * Writes and reads use different clients. A reader that has not heard of a change yet is the one that could get an old
@@ -28,7 +29,7 @@ export interface WriterWorld {
   stalledMs(): number;
   sleep(ms: number): Promise<void>;
   random(): number;
-  /** Whether a node has evicted anything since the run began. Reads new figures. */
+  /** Whether a full node has evicted anything since the run began. Reads new figures. */
   hasEvicted(): Promise<boolean>;
   /** Milliseconds after which a change of unknown outcome can no longer run. */
   readonly restMs: number;
@@ -52,6 +53,7 @@ const DELETE_PART = 0.2;
 
 interface OwnKey {
   readonly name: string;
+  readonly shape: Shape;
   readonly history: KeyHistory;
   restsUntilMs: number;
 }
@@ -69,9 +71,11 @@ export class Writer {
     private readonly clients: Clients,
     private readonly findings: Findings,
     private readonly world: WriterWorld,
+    shape = EVEN,
   ) {
     this.#keys = names.map((name, index) => ({
       name,
+      shape,
       history: new KeyHistory(index % 4 === 3 ? 'counter' : 'register'),
       restsUntilMs: 0,
     }));
@@ -240,7 +244,8 @@ export class Writer {
 
 /** A register's value contains its key, so that a value under another key is noticed. */
 function storedValue(key: OwnKey, number: number): string {
-  return `${number} of ${key.name}`;
+  const text = `${number} of ${key.name}`;
+  return text.padEnd(key.shape.bytesOf(key.name, number), ` ${text}`);
 }
 
 function stateIn(key: OwnKey, value: unknown): State {
