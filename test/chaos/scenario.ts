@@ -8,7 +8,7 @@ export interface Scenario {
   /** The story in a sentence. */
   readonly about: string;
   readonly cluster?: Partial<ClusterOptions>;
-  readonly load?: Partial<Pick<LoadOptions, 'perSecond' | 'keys' | 'bytes' | 'deadlineMs'>>;
+  readonly load?: Partial<Omit<LoadOptions, 'seeds' | 'seed'>>;
   /**
    * Codes with which writes may fail until the cluster is whole again, because the documentation allows it for its
    * settings.

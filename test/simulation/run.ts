@@ -7,12 +7,14 @@ import { checkCounters } from './check/counters.js';
 import { checkDeletes } from './check/deletes.js';
 import type { Operation } from './check/history.js';
 import { checkLeaders } from './check/leaders.js';
+import { checkMemory } from './check/memory.js';
 import { checkPlacement } from './check/placement.js';
 import { checkQuiet } from './check/quiet.js';
 import { checkStops } from './check/stops.js';
 import { checkVersions } from './check/versions.js';
 import { checkZones } from './check/zones.js';
 import { replaceTimers } from './world/application.js';
+import { Bulk, type BulkOptions } from './world/bulk.js';
 import { SimClient } from './world/client.js';
 import { Faults } from './world/faults.js';
 import type { Mutations } from './world/mutations.js';
@@ -35,6 +37,8 @@ export interface RunOptions {
    * judged.
    */
   readonly mayLoseMore?: boolean;
+  /** Uneven data that the cluster holds besides the workload's keys. */
+  readonly bulk?: BulkOptions;
   readonly world?: Partial<WorldOptions>;
   readonly mutations?: Mutations;
 }
@@ -88,22 +92,29 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
   const restoreTimers = replaceTimers(world.schedule);
   const faults = new Faults(world, random.fork(), { ...faultsOf(options, changes), hasDeaths });
   let history: readonly Operation[] = [];
+  let lost: readonly string[] = [];
   try {
     try {
       for (const node of world.nodes) node.start();
       await world.schedule.runUntil(START_MS);
+      const bulk =
+        options.bulk && new Bulk(world, new SimClient(world, 'bulk', random.fork(), DEADLINE_MS), options.bulk);
+      await bulk?.write();
       const workload = makeWorkload(world, random);
       history = workload.history;
       await live(world, { workload, faults, safetyMs: options.safetyMs ?? SAFETY_MS });
+      lost = (await bulk?.lost()) ?? [];
     } catch (error) {
       // An assertion or an error of the code under test.
       world.violation(error instanceof Error ? (error.stack ?? error.message) : String(error));
       history = [];
     }
     if (faults.names.every((name) => HARMLESS.has(name))) world.violations.push(...checkStops(history));
-    const isJudged = ({ key }: Operation): boolean => !world.reportedLosses.has(slotOf(key));
+    const isJudged = ({ key }: Pick<Operation, 'key'>): boolean => !world.reportedLosses.has(slotOf(key));
     const mayLoseMore = options.mayLoseMore === true || faults.hasCutOffQuorum;
     const judged = mayLoseMore ? history.filter(isJudged) : history;
+    const missing = lost.filter((key) => !mayLoseMore || isJudged({ key }));
+    if (missing.length > 0) world.violations.push(`${missing.length} items are lost, among them ${missing[0]}`);
     return {
       seed: options.seed,
       problems: [...world.violations, ...judge(judged, world)],
@@ -148,7 +159,9 @@ async function live(world: World, { workload, faults, safetyMs }: Life): Promise
   }
   workload.start();
   faults.start();
-  await world.schedule.runUntil(world.schedule.nowMs + safetyMs);
+  for (const endMs = world.schedule.nowMs + safetyMs; world.schedule.nowMs < endMs; ) {
+    await runAndLook(world, Math.min(world.schedule.nowMs + LOOK_MS, endMs));
+  }
   workload.stop();
   faults.heal();
   if (await converges(world, workload)) {
@@ -162,6 +175,15 @@ async function live(world: World, { workload, faults, safetyMs }: Life): Promise
     return;
   }
   world.violation(`not converged ${LIVENESS_MS} ms after healing: ${whyNotSettled(world, workload)}`);
+}
+
+/** Memories are checked while the world runs, because a memory that is lost takes its counters along. */
+async function runAndLook(world: World, untilMs: number): Promise<void> {
+  await world.schedule.runUntil(untilMs);
+  if (world.options.isFull || world.violations.length > 0) return;
+  for (const { name, arena } of world.nodes) {
+    for (const complaint of checkMemory(name, arena.stats())) world.violation(complaint);
+  }
 }
 
 function drawWorld(random: Random, changes: Changes): WorldOptions {
@@ -198,7 +220,7 @@ function makeWorkload(world: World, random: Random): Workload {
 async function converges(world: World, workload: Workload): Promise<boolean> {
   const endMs = world.schedule.nowMs + LIVENESS_MS;
   while (world.schedule.nowMs < endMs) {
-    await world.schedule.runUntil(world.schedule.nowMs + LOOK_MS);
+    await runAndLook(world, world.schedule.nowMs + LOOK_MS);
     if (whyNotSettled(world, workload) === undefined) return true;
   }
   return false;

@@ -2,6 +2,7 @@
  * Scenes: runs that set up situations which seeds rarely draw. `npm test` plays them along with its seeds.
  *
  * - `world`: worlds that seeds rarely draw (worlds.ts).
+ * - `uneven`: worlds with giant slots, values of mixed sizes, and several workers.
  * - `stops`: nodes stop as planned and return, one at a time, like in an upgrade. No call at `quorum` fails.
  * - `struck`, `dead`: a fault hits a change of members, in each phase and at each participant. In `dead` scenes
  *   the machine never returns. Without other faults the promises must hold, and the change must end.
@@ -12,12 +13,13 @@ import { firstProblem } from './bugs.js';
 import { type RunOptions, simulate } from './run.js';
 import type { Mutation } from './world/mutations.js';
 import { STRIKES, type Strike, strikeState } from './world/strikes.js';
-import { WORLDS } from './worlds.js';
+import { UNEVEN_WORLDS, WORLDS } from './worlds.js';
 
 /** Plays the scene and returns the problems found. */
 type Scene = () => Promise<readonly string[]>;
 
 const WORLD_SEEDS = 16;
+const UNEVEN_SEEDS = 4;
 const STOP_SEEDS = 8;
 const STOPS_MS = 10_000;
 /** Longer than a stopped node is away, so that it is never counted out. */
@@ -47,6 +49,12 @@ const upTo = (count: number): number[] => Array.from({ length: count }, (_, inde
 /** All scenes by name. The slowest come first, so that at the end no process works alone for long. */
 export const SCENES: ReadonlyMap<string, Scene> = new Map([
   ...BUGS.map((bug): [string, Scene] => [`bug ${bug}`, () => noticed(bug)]),
+  ...Object.entries(UNEVEN_WORLDS).flatMap(([name, world]) =>
+    upTo(UNEVEN_SEEDS).map((seed): [string, Scene] => [
+      `uneven ${name}, seed ${seed}`,
+      () => problems({ ...world, seed }),
+    ]),
+  ),
   ...STRIKES.flatMap((strike, index): [string, Scene][] => {
     const { victim, phase } = strike;
     const struck: [string, Scene] = [`struck: ${victim} while ${phase}`, () => survived(strike, index, false)];

@@ -71,3 +71,13 @@ export const WORLDS = {
     world: { rf: 1 },
   },
 } satisfies Readonly<Record<string, WorldOf>>;
+
+/** Slow links would need longer for this much data than a run lasts. */
+const ROOMY = { memoryBytes: 16 * 2 ** 20, linkBytesPerMs: 100_000, workers: 3 };
+
+/** Worlds with uneven data. Their runs take longer, so fewer seeds play them. */
+export const UNEVEN_WORLDS = {
+  'with one giant slot, whose members change': { changes: 'planned', bulk: { items: 30_000, tags: 1 }, world: ROOMY },
+  'with one giant slot, whose machines fail': { changes: 'struck', bulk: { items: 15_000, tags: 1 }, world: ROOMY },
+  'with a few large slots, whose machines fail': { changes: 'struck', bulk: { items: 10_000, tags: 5 }, world: ROOMY },
+} satisfies Readonly<Record<string, WorldOf>>;

@@ -22,6 +22,10 @@ export interface LoadOptions {
   readonly keys: number;
   /** Size of each value. */
   readonly bytes: number;
+  /** Values have mixed sizes, up to `bytes`. */
+  readonly isMixed?: boolean;
+  /** Number of hash tags that these keys share; by default they are plain. */
+  readonly tags?: number;
   /** Longer than a failover, so that writes can wait for the next leader. */
   readonly deadlineMs: number;
 }
@@ -61,12 +65,13 @@ export class Load {
   ) {}
 
   /** Resolves when the first values are written and the load has begun. */
-  static async start({ seeds, seed, perSecond, keys, bytes, deadlineMs }: LoadOptions): Promise<Load> {
+  static async start(options: LoadOptions): Promise<Load> {
+    const { seeds, seed, perSecond, keys, bytes, isMixed = false, tags = 0, deadlineMs } = options;
     const random = new Random(seed);
     const caller = await Caller.connect(seeds, deadlineMs, random.fork());
     const prefix = `chaos-${seed}-${process.pid}`;
-    const registers = { keys, bytes, prefix: `${prefix}-quorum`, level: 'quorum' } as const;
-    const fast = { keys: keys / 4, bytes, prefix: `${prefix}-one`, level: 'one' } as const;
+    const registers = { keys, bytes, isMixed, tags, prefix: `${prefix}-quorum`, level: 'quorum' } as const;
+    const fast = { ...registers, keys: keys / 4, prefix: `${prefix}-one`, level: 'one' } as const;
     const parts = [
       [0.6, new Registers(caller, random.fork(), registers)],
       [0.8, new Registers(caller, random.fork(), fast)],

@@ -3,6 +3,7 @@
  * is never written again, and a new key takes its place. So the judge always knows which values a read may return.
  */
 import type { Random } from '../../simulation/world/random.js';
+import { unevenBytes, unevenKey } from '../../support/uneven.js';
 import type { Costs } from '../judge/costs.js';
 import type { Finding, Level } from '../judge/history.js';
 import { judgeRegister, type RegisterRead, type RegisterWrite } from '../judge/register.js';
@@ -22,6 +23,10 @@ export interface RegisterOptions {
   readonly keys: number;
   /** Size of each value. */
   readonly bytes: number;
+  /** Values have mixed sizes, up to `bytes`. */
+  readonly isMixed: boolean;
+  /** Number of hash tags; 0: plain keys. */
+  readonly tags: number;
 }
 
 const DELETES = 0.15;
@@ -77,13 +82,15 @@ export class Registers implements Part {
   }
 
   #create(): Register {
-    const key = `${this.#options.prefix}:${this.#keysMade++}`;
+    const key = unevenKey(this.#options.prefix, this.#keysMade++, this.#options.tags);
     return { key, writes: [], reads: [], isBeingWritten: false };
   }
 
   #set(register: Register): Promise<void> {
     return this.#change(register, false, async (client, number, ack) => {
-      await client.set(register.key, `${register.key}|${number}|${this.#padding}`, { ack });
+      const { bytes, isMixed } = this.#options;
+      const padding = isMixed ? this.#padding.slice(0, unevenBytes(number, bytes)) : this.#padding;
+      await client.set(register.key, `${register.key}|${number}|${padding}`, { ack });
     });
   }
 

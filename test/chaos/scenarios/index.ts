@@ -7,10 +7,12 @@ import { monkeys } from './monkeys.js';
 import { networks } from './networks.js';
 import { nodes } from './nodes.js';
 import { registry } from './registry.js';
+import { uneven } from './uneven.js';
 
 export const SCENARIOS: readonly Scenario[] = [
   ...nodes,
   ...changes,
+  ...uneven,
   ...combined,
   ...machines,
   ...registry,

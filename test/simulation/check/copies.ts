@@ -67,7 +67,16 @@ function holds(walk: NativeWorker['collect'] | undefined, { key, slot, version }
   const { slotsPerSegment } = GEOMETRY;
   const sinceMs = Number(BigInt(`0x${version.slice(8, 24)}`) >> COUNTER_BITS);
   const mask = 1 << (slot % slotsPerSegment);
-  const { bytes } = walk(Math.floor(slot / slotsPerSegment), mask, 0, sinceMs, WALK_BYTES_MAX, false);
+  let cursor = 0;
+  do {
+    const { bytes, next } = walk(Math.floor(slot / slotsPerSegment), mask, cursor, sinceMs, WALK_BYTES_MAX, false);
+    if (isAmong(bytes, key, version)) return true;
+    cursor = next;
+  } while (cursor !== 0);
+  return false;
+}
+
+function isAmong(bytes: Buffer, key: string, version: string): boolean {
   for (let at = 0; at < bytes.length; at += bytes.readUInt32LE(at)) {
     const isItem = bytes[at + RECORD.kind] === KIND_ITEM;
     const keyAt = at + RECORD.key;

@@ -250,8 +250,10 @@ for (let tag = 0, found = 0; found < SLOTS; tag++) {
   found++;
 }
 
+export const keyInSlot = (name: string, slot: number): string => `${name}{${TAGS[slot]}}`;
+
 /** The key with this name, in a slot of the world. */
-const keyOf = (name: string): string => `${name}{${TAGS[slotOf(name) % SLOTS]}}`;
+const keyOf = (name: string): string => keyInSlot(name, slotOf(name) % SLOTS);
 
 interface SetPlan {
   readonly index: number;
