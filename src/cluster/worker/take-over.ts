@@ -196,8 +196,13 @@ export class TakeOvers {
 
   #onAnswer(run: Run, ask: Ask, given: Answer): void {
     ask.isUnderWay = false;
-    if (!this.#runs.includes(run)) return;
     const answer = readPullAnswer(given);
+    if (!this.#runs.includes(run)) {
+      // A large store may answer after its slots are served. Quorums would otherwise wait for all of its items.
+      const isLate = answer !== undefined && isNoSlot(run.slots) && run.layout.epoch === this.env.arena.epoch();
+      if (isLate) this.merges.pulled(ask.number, ask.slots, ask.sinceMs);
+      return;
+    }
     if (answer === undefined) {
       this.#askLater(ask);
       return;

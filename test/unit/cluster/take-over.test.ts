@@ -3,8 +3,9 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { History } from '../../../src/cluster/worker/history.js';
 import { Layout } from '../../../src/cluster/worker/layout.js';
 import { noSlots, slotsWhere } from '../../../src/cluster/worker/slot-bits.js';
+import { Opcode, readResponse, Status } from '../../../src/protocol/index.js';
 import { Copies } from '../../support/copies.js';
-import { SLOTS } from '../../support/copy-node.js';
+import { type CopyNode, SLOTS } from '../../support/copy-node.js';
 
 const opened: Copies[] = [];
 
@@ -33,7 +34,47 @@ describe('the former voters of a slot', () => {
   });
 });
 
+/** Holds back a node's answers to PULLs, as a large store does. The result takes them, to send them later. */
+function slowPulls({ workers, world }: CopyNode): () => () => void {
+  const held: (() => void)[] = [];
+  for (const { core, native } of workers) {
+    const pulls = new Set<string>();
+    const [onControl, answer] = [core.onControl.bind(core), native.answer.bind(native)];
+    core.onControl = (frame) => {
+      if (frame.opcode === Opcode.PULL) pulls.add(`${frame.connection} ${frame.requestId}`);
+      return onControl(frame);
+    };
+    native.answer = (connection, frame) => {
+      const { id, status } = readResponse(Buffer.from(frame), 0);
+      if (status === Status.OK && pulls.has(`${connection} ${id}`)) held.push(() => answer(connection, frame));
+      else answer(connection, frame);
+    };
+  }
+  return () => {
+    const taken = held.splice(0);
+    return () => {
+      for (const release of taken) world.later(release);
+    };
+  };
+}
+
 describe('a take-over', () => {
+  it('serves quorums as soon as a late answer comes, without waiting for all items once more', () => {
+    const copies = cluster(['a', 'b', 'c'], 3);
+    const keys = Array.from({ length: 100 }, (_, index) => `key:${index}`);
+    const key = keys.find((each) => copies.rowOf(each).join() === '1,2,3') as string;
+    const held = slowPulls(copies.node(3));
+    copies.kill(1);
+    copies.change({ 1: 'away' });
+    copies.advance(500);
+    const releaseFirst = held();
+    copies.advance(1_500);
+    expect(copies.set(key, 'v', { at: 2, level: 1 })).toBe(Status.NOT_READY);
+    releaseFirst();
+    copies.advance(500);
+    expect(copies.set(key, 'v', { at: 2, level: 1 })).toBe(Status.OK);
+  });
+
   it.each([2, 3])('does not wait for a resting member that has stopped, with %d copies', (rf) => {
     const copies = cluster(['a', 'b', 'c'], rf);
     const members = copies.view.members.map((one) => (one.number === 1 ? { ...one, isResting: true } : one));
