@@ -131,6 +131,17 @@ export interface NativeStats {
   readonly memory: Readonly<Record<MemoryKind, number>>;
 }
 
+/** Sums over keys and versions (native/store/worker_whole_slots.cc). */
+interface Digest {
+  /** Items, tombstones and version ghosts above the floor, and their number. */
+  readonly sum: bigint;
+  readonly items: number;
+  /** Live items that are not above it. */
+  readonly liveSum: bigint;
+  /** The cursor of the next step; 0: the slot is done. */
+  readonly next: number;
+}
+
 /**
  * One worker's place in the arena, and its connections.
  *
@@ -301,9 +312,17 @@ export interface NativeWorker {
   yield(leader: number, epoch: number, slots: SlotBits): void;
   /** Clears MERGING, POSSIBLE_LOSS or DEPOSED. */
   clearFlags(slots: SlotBits, flags: number): void;
-  /** Removes all items of those slots in which this node takes no part; other slots are left alone. */
-  drop(slots: SlotBits): void;
-  digest(slot: number): { readonly sum: bigint; readonly items: number };
+  /**
+   * One step of removing all items of those slots in which this node takes no part; other slots are left alone.
+   * `cursor` is 0 to begin. Returns the next cursor, 0 at the end.
+   */
+  drop(slots: SlotBits, cursor: number): number;
+  /** One step of summing a slot, from `cursor` on (0 to begin). The floor divides the sums. */
+  digestStep(slot: number, cursor: number, floorEpoch: number, floorMs: number): Digest;
+  /** All steps at once, without a floor. For tests: requests would wait as long as the slot is large. */
+  digest(slot: number): Digest;
+  /** The slot's floor, and whether its segment has evicted items. */
+  forgotten(slot: number): { readonly floorEpoch: number; readonly floorMs: number; readonly hasEvicted: boolean };
   /** Whether this is the live worker with the lowest place, which does the node's background work. */
   isSteward(): boolean;
 
