@@ -156,7 +156,7 @@ export class Daemon implements NodeState {
     const found = Orphans.find(footprint.read(), { farewell: config.farewell, log });
     await refuseTakenAddress(config, found?.port);
     health.starting('reading the registry');
-    const registry = await openRegistry(config.registry, certificates);
+    const registry = await openRegistry(config.registry, certificates, log);
     const joined = await unless(stop, () => whenReached(() => joinCluster(registry, config), log, health));
     health.starting('opening the memory');
     const adopted = await found?.adoptMemory(config, joined.topology.value.cluster);

@@ -69,10 +69,11 @@ describe.for(isEtcdInstalled ? ['folder', 'etcd'] : ['folder'])('records in a re
     },
   );
 
-  test('a running node goes on serving, and does not change a newer record', async () => {
+  test('a running node reports a newer record, goes on serving, and does not change it', async () => {
     await using node = await TestDaemon.start(folder.path, ...words);
     const command = (...line: string[]) => henge([...line, `--seeds=${node.address}`, '--deadline=10s']);
     const newer = [await writeNewer('rebalance'), await writeNewer('topology')];
+    expect((await node.event('record-format')).msg).toMatch(/has format 2.*upgrade this node/);
     expect(await command('rebalance', 'pause')).toMatchObject({ status: 1, stderr: expect.stringMatching(/format 2/) });
     expect(await command('set', 'key', 'value')).toMatchObject({ status: 0 });
     node.signal('SIGTERM');
