@@ -220,7 +220,7 @@ function handOverMutations(native: NativeWorker, mutations: Mutations): Partial<
         return given;
       },
     }),
-    ...(mutations.has('keepDropped') && { drop: () => {} }),
+    ...(mutations.has('keepDropped') && { drop: () => 0 }),
   };
 }
 
