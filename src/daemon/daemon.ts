@@ -37,7 +37,7 @@ import { Leaving } from './leaving.js';
 import type { Logger } from './log.js';
 import { changesOf } from './member-news.js';
 import { changeMember, claimMemory, joinCluster, type Membership, readTopology, whereaboutsOf } from './membership.js';
-import { openMemory } from './memory.js';
+import { configured, openMemory } from './memory.js';
 import type { Asker } from './messages.js';
 import type { NodeFigures } from './metrics.js';
 import { claimName } from './name.js';
@@ -160,8 +160,7 @@ export class Daemon implements NodeState {
     const joined = await unless(stop, () => whenReached(() => joinCluster(registry, config), log, health));
     health.starting('opening the memory');
     const adopted = await found?.adoptMemory(config, joined.topology.value.cluster);
-    const arena = adopted ?? (await openMemory(config, joined));
-    arena.limitProtected(config.maxProtected ?? Math.floor(config.memory / 4));
+    const arena = configured(adopted ?? (await openMemory(config, joined)), config);
     const orphans = adopted && found;
     const origin = adopted ? 'adopted' : arena.origin;
     log.info({ event: 'arena', origin, incarnation: arena.incarnation, bytes: config.memory }, `memory ${origin}`);

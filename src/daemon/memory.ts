@@ -32,6 +32,12 @@ export async function openMemory(config: Config, membership: Membership): Promis
   return loadAddon().createLater(options);
 }
 
+/** Applies the settings that may differ between starts with the same arena, also to an adopted one. */
+export function configured(arena: NativeArena, config: Config): NativeArena {
+  arena.limitProtected(config.maxProtected ?? Math.floor(config.memory / 4));
+  return arena;
+}
+
 /**
  * All nodes of a cluster use the same seed, because deletions travel as hashes. The seed is secret: with it, a client
  * could choose keys that collide. A memory with another seed belongs to another cluster and is discarded.

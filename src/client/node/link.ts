@@ -6,7 +6,7 @@
  * even to a NOOP), or when requests time out in a row. Reads then go to other copies, and unsent requests wait.
  */
 
-import { Feature, Opcode } from '../../protocol/index.js';
+import { Opcode } from '../../protocol/index.js';
 import { type Call, rawDraft } from '../calls/call.js';
 import { reconnectDelayMs } from '../calls/retry.js';
 import { HengeError } from '../errors.js';
@@ -170,7 +170,7 @@ export class Link {
     this.greetings++;
     this.pipeline.valueBytesMax = welcome.valueBytesMax;
     this.features = welcome.features;
-    this.pipeline.canProtect = (welcome.features & Feature.PROTECT) !== 0;
+    this.pipeline.gate.features = welcome.features;
     this.pipeline.lostBy = undefined;
     this.pipeline.attach((parts) => connection.write(parts));
     this.#judge();

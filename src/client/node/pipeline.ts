@@ -14,10 +14,12 @@
 
 import { Hint, Limit, RESPONSE_HEADER_BYTES, Status } from '../../protocol/index.js';
 import { complete, deadlineError, unreachableError } from '../calls/answer.js';
-import { Call, Chunk, type Draft, type Reject, type Resolve } from '../calls/call.js';
+import { Call, Chunk, type Draft } from '../calls/call.js';
+import { capture, lastReject, lastResolve } from '../calls/capture.js';
 import { rejectLater, turns } from '../clock.js';
 import { HengeError } from '../errors.js';
 import type { ClientSettings } from '../options.js';
+import { FeatureGate } from './feature-gate.js';
 import type { FrameSink } from './frame-reader.js';
 import { roomFor, writeDeadline, writeFrame } from './frame-writer.js';
 import { Vitals } from './health.js';
@@ -50,19 +52,10 @@ const HINTS_AT = 5;
 /** After so long without a flush this process may have slept, and another node may lead: it reads before it writes. */
 const UNREAD_MS_MAX = 100;
 
-let lastResolve: Resolve;
-let lastReject: Reject;
-/** One executor for all promises: no closure is made per request. */
-const capture = (resolve: Resolve, reject: Reject): void => {
-  lastResolve = resolve;
-  lastReject = reject;
-};
-
 export class Pipeline implements FrameSink {
   /** Largest value that the node accepts; before the first hello, the protocol's limit. */
   valueBytesMax: number = Limit.VALUE_BYTES_MAX;
-  /** False: the node would ignore the flag PROTECT, so such writes fail instead of being sent. */
-  canProtect = true;
+  readonly gate = new FeatureGate();
   /** Set when there will never be a connection again: every new call fails with it. */
   refusal: (() => HengeError) | undefined;
   readonly vitals = new Vitals();
@@ -91,7 +84,6 @@ export class Pipeline implements FrameSink {
   #batchAt = 0;
   #isFlushScheduled = false;
   #isBatchOld = false;
-  #hasBatchProtected = false;
 
   #transport: Transport | undefined;
   /** When the last batch was flushed. */
@@ -176,7 +168,7 @@ export class Pipeline implements FrameSink {
     chunk.end += bytes;
     chunk.live++;
     this.#batchBytes += bytes;
-    this.#hasBatchProtected ||= call.asksProtection;
+    this.gate.note(call);
     this.#freeCount--;
     this.#pending[index] = call;
     if (this.inFlight++ === 0) this.events.waits();
@@ -204,9 +196,8 @@ export class Pipeline implements FrameSink {
   }
 
   #write(transport: Transport): void {
-    if (this.#hasBatchProtected && !this.canProtect) this.#refuseProtected();
-    if (this.#isBatchOld) this.#rewrite();
-    this.#hasBatchProtected = false;
+    if (this.gate.refuse() || this.#isBatchOld) this.#rewrite();
+    this.gate.forget();
     if (this.#batchBytes === 0) return;
     if (this.#owed === 0) this.vitals.owingSince = this.clock();
     const parts = this.#parts;
@@ -218,16 +209,6 @@ export class Pipeline implements FrameSink {
     this.#batchSequence = this.#sequence;
     this.#isWriting = true;
     transport(parts);
-  }
-
-  /** Runs just before a batch is written: a call may have been accepted before the node's hello. */
-  #refuseProtected(): void {
-    for (const call of this.#pending) {
-      if (call === undefined || !this.#isUnsent(call) || !call.asksProtection) continue;
-      const message = 'the node of this key is too old for the option protect: upgrade it; the write did not run';
-      call.fail(new HengeError('UNSUPPORTED', message));
-    }
-    this.#isBatchOld = true;
   }
 
   /** Lets this process read its sockets once, however long that takes, and then writes the batch. */
@@ -403,6 +384,7 @@ export class Pipeline implements FrameSink {
   }
 
   #dropBatch(): void {
+    this.gate.forget();
     this.#parts = [];
     this.#batchBytes = 0;
     this.#batchStart = this.#chunk.end;
