@@ -47,7 +47,8 @@ static napi_value makeValue(napi_env env, const Forgotten& forgotten) {
 }
 
 static napi_value makeValue(napi_env env, const Collected& collected) {
-  return makeRecord(env, "bytes, items, next", collected.bytes, collected.items, collected.next);
+  return makeRecord(env, "bytes, items, records, next", collected.bytes, collected.items, collected.records,
+                    collected.next);
 }
 
 namespace {
@@ -107,6 +108,7 @@ std::vector<Method> slotMethods() {
       {"noteProven", locked<copies<&Copies::noteProven>>},
       {"detach", locked<copies<&Copies::detach>>},
       {"collect", locked<collect>},
+      {"recordsIn", locked<worker<&Worker::recordsIn>>},
       {"beginCatchUp", locked<copies<&Copies::beginCatchUp>>},
       {"failCatchUp", locked<copies<&Copies::failCatchUp>>},
       {"declareSynced", locked<copies<&Copies::declareSynced>>},

@@ -65,6 +65,7 @@ constexpr Shapes makeShapes() {
   set(Opcode::PULL,      {Kind::CONTROL,   16, Part::NEVER,  Part::MAYBE, 0});
   set(Opcode::PROBE,     {Kind::CONTROL,    0, Part::NEVER,  Part::NEVER, 0});
   set(Opcode::DIGESTS,   {Kind::CONTROL,    4, Part::NEVER,  Part::MAYBE, 0});
+  set(Opcode::CENSUS,    {Kind::CONTROL,    4, Part::NEVER,  Part::MAYBE, 0});
   set(Opcode::INHERITED, {Kind::NODES,      4, Part::NEVER,  Part::MAYBE, 0});
   return shapes;
 }

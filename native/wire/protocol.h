@@ -101,6 +101,7 @@ enum class Opcode : uint8_t {
   DIGESTS = 0x48,
   INHERITED = 0x49,
   USED = 0x4a,
+  CENSUS = 0x4b,
 };
 
 namespace RequestFlag {

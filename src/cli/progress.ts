@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { styleText } from 'node:util';
 import type { RebalanceStatus } from '../cluster/index.js';
 import { print } from './command.js';
-import { bar, figuresOf, fractionDone, isTerminal, limitOf, Panel, whatChanges } from './terminal.js';
+import { bar, count, figuresOf, fractionDone, isTerminal, limitOf, Panel, whatChanges } from './terminal.js';
 
 const BAR_COLUMNS = 40;
 /** Pause between updates: short for a bar on a terminal, longer for lines in a log. */
@@ -13,8 +13,17 @@ const LIVE_MS = 250;
 const PLAIN_MS = 1_000;
 
 export function progressLine(status: RebalanceStatus): string {
-  if (status.state === 'idle') return idleLine(status);
-  return `${whatChanges(status)}: ${figuresOf(status)}`;
+  const line = status.state === 'idle' ? idleLine(status) : `${whatChanges(status)}: ${figuresOf(status)}`;
+  return [line, ...droppedLines(status)].join('; ');
+}
+
+/** Names the nodes that dropped items. Nodes of older releases do not report them. */
+function droppedLines({ state, nodes }: RebalanceStatus): string[] {
+  const counts = nodes
+    .filter((node) => node.droppedItems > 0)
+    .map((node) => `${node.name} ${count(node.droppedItems)}`);
+  const change = state === 'idle' ? 'the last change' : 'this change';
+  return counts.length === 0 ? [] : [`items dropped during ${change}: ${counts.join(', ')}`];
 }
 
 function idleLine({ isPaused }: RebalanceStatus): string {
@@ -23,12 +32,14 @@ function idleLine({ isPaused }: RebalanceStatus): string {
 
 export function progressLines(status: RebalanceStatus): string[] {
   const { state, isCancelled, bytesPerSecond } = status;
-  if (state === 'idle') return [idleLine(status)];
+  const dropped = droppedLines(status).map((line) => styleText('yellow', line));
+  if (state === 'idle') return [idleLine(status), ...dropped];
   const colour = state === 'paused' || isCancelled ? 'yellow' : 'green';
   return [
     styleText('bold', whatChanges(status)),
     `${bar(fractionDone(status), BAR_COLUMNS, colour)} ${figuresOf(status)}`,
     ...(bytesPerSecond === null ? [] : [styleText('dim', limitOf(bytesPerSecond))]),
+    ...dropped,
   ];
 }
 
@@ -51,7 +62,8 @@ export async function watchProgress({ look, isDone, isJson = false }: Watching):
   const show = (status: RebalanceStatus): void => {
     const isOver = hasMoved && status.state === 'idle';
     hasMoved ||= status.state !== 'idle';
-    const line = isJson ? JSON.stringify(status) : isOver ? `done, with epoch ${status.epoch}` : progressLine(status);
+    const done = [`done, with epoch ${status.epoch}`, ...droppedLines(status)].join('; ');
+    const line = isJson ? JSON.stringify(status) : isOver ? done : progressLine(status);
     if (panel !== undefined) panel.draw(isOver ? [line] : progressLines(status));
     else if (isJson || line !== shown) print(line);
     shown = line;

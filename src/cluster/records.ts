@@ -127,6 +127,8 @@ export const AliveRecord = z.object({
   movedBytes: z.number().default(0),
   /** Bytes that it still has to send for that change, estimated from the mean size of its slots. */
   toMoveBytes: z.number().default(0),
+  /** Items that it evicted or failed to move during that change, or else during the last one. */
+  droppedItems: z.number().exactOptional(),
   /** It is about to stop, and will return. Other nodes take over its slots before it stops. */
   isResting: z.boolean().default(false),
   /** The process holds the name, but does not serve yet. Other nodes treat the node as absent. */

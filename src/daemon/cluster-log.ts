@@ -44,6 +44,8 @@ const LINES: Readonly<Record<string, Line>> = {
   'copies-differ': ['info', 'two copies of a slot differ: the nodes exchange their items'],
   'caught-up': ['debug', 'another node was sent the items that it lacked'],
   'catch-up-failed': ['info', 'another node could not be sent all the items that it lacks'],
+  'copy-incomplete': ['warn', 'a node with free memory lacks items that it was sent; they are sent up to three times'],
+  'items-dropped': ['warn', 'this node dropped items during a rebalance: see henge_evicted_items_total for the reason'],
   pulled: ['debug', 'another node has fetched items from this one'],
   'handed-over': ['info', 'other nodes now lead slots that this one handed over'],
   'take-over': ['info', 'this node begins to take over slots'],

@@ -13,7 +13,11 @@ export const PROTOCOL_VERSION_MIN = 1;
  * Optional parts of the protocol, one bit each of 32. A connection uses a part only if both ends named it in HELLO:
  * docs/protocol.md, section 9.
  */
-export const Feature = { PROTECT: 0x01 } as const;
+export const Feature = {
+  PROTECT: 0x01,
+  /** Between nodes: the opcode CENSUS. */
+  CENSUS: 0x02,
+} as const;
 /** First four bytes of a hello's extras: 'HNGE'. A peer that is not Henge is recognised by the first frame. */
 export const PROTOCOL_MAGIC = 0x45474e48;
 
@@ -101,6 +105,12 @@ export const Opcode = {
    * The leader sends them as REPLICATE.
    */
   USED: 0x4a,
+  /**
+   * "How many records do you hold?" Extras: u32 epoch. Value: pairs of a u16 segment and a u16 mask of its slots.
+   * Answer's extras: u32 items and tombstones in these slots, u32 the node's count of expirations, u8 its memory is
+   * full, u8 x 3 zero. STALE.
+   */
+  CENSUS: 0x4b,
 } as const;
 export type Opcode = (typeof Opcode)[keyof typeof Opcode];
 

@@ -50,6 +50,8 @@ export interface Collected {
   /** Item records (src/protocol/spec.ts). */
   readonly bytes: Buffer;
   readonly items: number;
+  /** Those of them that the receiver stores: no floors and no ghosts. */
+  readonly records: number;
   /** Cursor for the next call; 0: the segment is done. */
   readonly next: number;
 }
@@ -107,6 +109,12 @@ export interface NativeStats {
   readonly appends: number;
   readonly touches: number;
   readonly evictions: number;
+  /** Part of `evictions`: the index was full, and had no memory to grow. */
+  readonly evictionsForIndex: number;
+  /** Part of `evictions`: another node streamed an item that found no room. */
+  readonly evictionsOnArrival: number;
+  /** How often a segment's index moved all its entries at once: keys crowded it, or a process died in it. */
+  readonly indexRebuilds: number;
   readonly expirations: number;
   readonly busy: number;
   readonly moved: number;
@@ -280,6 +288,8 @@ export interface NativeWorker {
     bytesMax: number,
     isHotOnly: boolean,
   ): Collected;
+  /** The number of items and tombstones that a segment has of the slots in `mask`. */
+  recordsIn(segment: number, mask: number): number;
   /**
    * Notes that the writes that a peer missed in these slots are about to be sent: clears missed and whole. If this
    * worker dies before it reports how that ended, they are missed again.

@@ -25,6 +25,8 @@ export interface RebalanceStatus {
   /** Bytes of the items to send, as the nodes estimate them. They grow while clients write. */
   readonly bytesTotal: number;
   readonly bytesDone: number;
+  /** Items that the members evicted or failed to move during this change; while idle, during the last one. */
+  readonly droppedItems: number;
   /** null: not known yet, or nothing moves. */
   readonly etaMs: number | null;
   /** An operator paused moves. While idle, this applies to the next change. */
@@ -43,6 +45,7 @@ export interface RebalanceStatus {
 export interface NodeProgress extends Pick<AliveRecord, 'name' | 'handOvers' | 'movedBytes' | 'toMoveBytes'> {
   /** The epoch of the report. A report from an older epoch is not counted. null: there is none. */
   readonly epoch: number | null;
+  readonly droppedItems: number;
 }
 
 export interface Snapshot {
@@ -87,14 +90,15 @@ export class ChangeProgress {
     const isPaused = view.rebalance?.isPaused === true;
     const amounts = this.#amounts(snapshot);
     const nodes = view.members.map(({ name }): NodeProgress => {
-      const { epoch = null, handOvers = 0, movedBytes = 0, toMoveBytes = 0 } = alive.get(name) ?? {};
-      return { name, epoch, handOvers, movedBytes, toMoveBytes };
+      const { epoch = null, handOvers = 0, movedBytes = 0, toMoveBytes = 0, droppedItems = 0 } = alive.get(name) ?? {};
+      return { name, epoch, handOvers, movedBytes, toMoveBytes, droppedItems };
     });
     return {
       state: isMoving ? (isPaused ? 'paused' : 'moving') : 'idle',
       epoch: view.epoch,
       next: isMoving ? view.epoch + 1 : null,
       ...amounts,
+      droppedItems: nodes.reduce((sum, node) => sum + node.droppedItems, 0),
       etaMs: isMoving && !isPaused ? this.#etaMs(amounts, nowMs) : null,
       isPaused,
       isCancelled: view.isCancelled === true,

@@ -19,6 +19,8 @@
 
 import { RowRole } from '../../ring/index.js';
 import { type PeerBits, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
+import { Census, type Shortfall } from './census.js';
+import type { DroppedItems } from './dropped-items.js';
 import type { ClusterReport, WorkerEnv } from './env.js';
 import type { Heartbeats } from './heartbeats.js';
 import type { Holdings } from './holdings.js';
@@ -46,6 +48,8 @@ const LEG_SEGMENTS = 128;
 const EMPTY_LEGS_MAX = 4;
 const DECLARE_AGAIN_FIRST_MS = 500;
 const DECLARE_AGAIN_MS_MAX = 8_000;
+/** How often a leg is sent again if the receiver has room and still lacks items. A change must end some time. */
+const RESENDS_MAX = 2;
 
 interface Leg {
   readonly number: number;
@@ -64,6 +68,7 @@ export interface CatchUpParts {
   readonly heartbeats: Heartbeats;
   readonly merges: Merges;
   readonly holdings: Holdings;
+  readonly dropped: DroppedItems;
 }
 
 export class CatchUp {
@@ -71,6 +76,8 @@ export class CatchUp {
   readonly #legs = new Map<number, Leg>();
   /** The slots whose items in use were sent to each peer in this epoch. */
   readonly #hotSent = new Map<number, SlotBits>();
+  /** How often in a row each peer's leg was sent again for a shortfall. */
+  readonly #resends = new Map<number, number>();
   #movedBytes = 0;
   /** A leg has ended, and another one may begin. */
   isDue = false;
@@ -86,6 +93,7 @@ export class CatchUp {
     const legs = [...this.#legs.values()];
     this.#legs.clear();
     this.#hotSent.clear();
+    this.#resends.clear();
     for (const leg of legs) {
       leg.stream.stop();
       this.#fail(leg);
@@ -209,17 +217,37 @@ export class CatchUp {
     const { number, layout, slots, portions, isMove, isHotOnly } = planned;
     if (!isHotOnly) this.env.native.beginCatchUp(number, slots);
     const link = this.peers.linkTo(number) as Link;
+    const census = isMove && !isHotOnly ? new Census(this.env, link, layout.epoch) : undefined;
     const stream = new ItemStream(this.env, {
       link,
       epoch: layout.epoch,
       portions,
       isHotOnly,
       ...(isMove && { lane: this.parts.pace.laneOf(link) }),
-      onEnd: (end) => this.#onEnd(leg, end),
+      onEnd: (end) => {
+        if (end !== 'done' || census === undefined) this.#onEnd(leg, end);
+        else census.take(slots, stream.records, (shortfall) => this.#onCensus(leg, shortfall));
+      },
     });
     const leg: Leg = { ...planned, stream };
     this.#legs.set(number, leg);
     stream.pump();
+  }
+
+  /** Sends a leg again if the receiver lacks items for which it has room (docs/replication.md, rule 40). */
+  #onCensus(leg: Leg, shortfall: Shortfall | undefined): void {
+    const { number, slots, stream } = leg;
+    if (this.#legs.get(number) !== leg) return;
+    // A full receiver counts what it evicts by itself.
+    const missing = shortfall?.isFull === false ? shortfall.missing : 0;
+    const resends = this.#resends.get(number) ?? 0;
+    const isSentAgain = missing > 0 && resends < RESENDS_MAX;
+    if (missing > 0) {
+      this.env.log('copy-incomplete', { peer: number, slots: countSlots(slots), sent: stream.records, missing });
+      if (!isSentAgain) this.parts.dropped.items += missing;
+    }
+    this.#resends.set(number, isSentAgain ? resends + 1 : 0);
+    this.#onEnd(leg, shortfall === undefined || isSentAgain ? 'refused' : 'done');
   }
 
   #onEnd(leg: Leg, end: StreamEnd): void {

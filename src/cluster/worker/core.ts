@@ -3,7 +3,7 @@
  *
  *   topology ─▶ adopt ─▶ epoch installed ─▶ links (peers.ts), heartbeats (heartbeats.ts)
  *                                        └▶ work that is due once for the whole node (steward.ts)
- *   peers' frames ─▶ onControl ─▶ answer   (pulls.ts, digests.ts)
+ *   peers' frames ─▶ onControl ─▶ answer   (pulls.ts, digests.ts, census.ts)
  *
  * Every worker keeps links and answers peers. One of them is also the node's steward.
  *
@@ -12,6 +12,7 @@
 import { Opcode, Status, textFrame } from '../../protocol/index.js';
 import type { ControlFrame } from '../../store/index.js';
 import type { TopologyView } from '../records.js';
+import { answerCensus } from './census.js';
 import { Clocks } from './clocks.js';
 import type { ClockReport, WorkerEnv } from './env.js';
 import { Heartbeats } from './heartbeats.js';
@@ -117,6 +118,8 @@ export class WorkerCore {
         return this.#pulls.receive(frame);
       case Opcode.DIGESTS:
         return this.#steward.digests.receive(frame);
+      case Opcode.CENSUS:
+        return answerCensus(this.env, frame);
       case Opcode.PROBE:
         return this.#probed(id);
       default:

@@ -19,7 +19,7 @@ export interface ClockReport {
 export interface ClusterReport
   extends Pick<
     AliveRecord,
-    'epoch' | 'syncedEpoch' | 'possibleLossSlots' | 'handOvers' | 'movedBytes' | 'toMoveBytes'
+    'epoch' | 'syncedEpoch' | 'possibleLossSlots' | 'handOvers' | 'movedBytes' | 'toMoveBytes' | 'droppedItems'
   > {
   readonly clocks: ClockReport;
   /** Why members that this node needs cannot be reached. */

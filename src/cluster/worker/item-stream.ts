@@ -36,9 +36,11 @@ interface Position {
   readonly segment: number;
   readonly portion: number;
   readonly cursor: number;
+  /** Items and tombstones collected before this position. */
+  readonly records: number;
 }
 
-const START: Position = { segment: 0, portion: 0, cursor: 0 };
+const START: Position = { segment: 0, portion: 0, cursor: 0, records: 0 };
 const isBefore = (a: Position, b: Position): boolean =>
   (a.segment - b.segment || a.portion - b.portion || a.cursor - b.cursor) < 0;
 
@@ -81,6 +83,11 @@ export class ItemStream {
     private readonly env: WorkerEnv,
     private readonly options: StreamOptions,
   ) {}
+
+  /** Items and tombstones sent. Unlike `items`, this counts none twice if the walk went back. */
+  get records(): number {
+    return this.#at.records;
+  }
 
   /** Sends as much as window and pace allow. Call it with every tick: the stream is not told when a pause ends. */
   pump(): void {
@@ -154,8 +161,8 @@ export class ItemStream {
     const room = Math.max(batchBytes / 2, batchBytes - this.#collectedBytes);
     const { sinceMs } = portion;
     const collected = this.env.native.collect(from.segment, mask, from.cursor, sinceMs, room, isHotOnly === true);
+    this.#at = { ...from, cursor: collected.next, records: from.records + collected.records };
     if (collected.next === 0) this.#nextPortion();
-    else this.#at = { ...from, cursor: collected.next };
     this.items += collected.items;
     if (collected.bytes.length === 0) return;
     // An item that is larger than the room left travels alone, because a frame has a limit too.
@@ -167,9 +174,10 @@ export class ItemStream {
   }
 
   #nextPortion(): void {
-    const { segment, portion } = this.#at;
+    const { segment, portion, records } = this.#at;
     const isLast = portion + 1 >= this.options.portions.length;
-    this.#at = isLast ? { ...START, segment: segment + 1 } : { segment, portion: portion + 1, cursor: 0 };
+    const next = isLast ? { segment: segment + 1, portion: 0 } : { segment, portion: portion + 1 };
+    this.#at = { ...next, cursor: 0, records };
   }
 
   #sendCollected(): void {

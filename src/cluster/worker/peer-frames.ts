@@ -80,7 +80,7 @@ export function readHeartbeat(extras: Buffer, incarnation: string): Heartbeat | 
   };
 }
 
-type OfOneEpoch = 'SYNCED' | 'INHERITED' | 'HANDOVER' | 'ITEMS' | 'DIGESTS';
+type OfOneEpoch = 'SYNCED' | 'INHERITED' | 'HANDOVER' | 'ITEMS' | 'DIGESTS' | 'CENSUS';
 
 /** A request that is valid in one epoch only. */
 export function epochFrame(what: OfOneEpoch, epoch: number, bytes: Uint8Array): Buffer {

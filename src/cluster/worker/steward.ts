@@ -13,6 +13,7 @@ import type { TopologyView } from '../records.js';
 import { CatchUp } from './catch-up.js';
 import type { Clocks } from './clocks.js';
 import { Digests } from './digests.js';
+import { DroppedItems } from './dropped-items.js';
 import { Drops } from './drops.js';
 import type { ClusterReport, WorkerEnv } from './env.js';
 import { countHandOvers, HandOvers } from './hand-over.js';
@@ -42,6 +43,7 @@ export class Steward {
   readonly #catchUp: CatchUp;
   readonly #handOvers: HandOvers;
   readonly #drops: Drops;
+  readonly #dropped: DroppedItems;
   readonly #history = new History();
   /** Since when this worker has been the steward; undefined: it is not. */
   #sinceMs: number | undefined;
@@ -72,7 +74,8 @@ export class Steward {
     this.digests = new Digests(env, peers, this.#holdings);
     this.#merges = new Merges(env, peers, this.#holdings);
     const [holdings, merges, { pace }] = [this.#holdings, this.#merges, this];
-    this.#catchUp = new CatchUp(env, peers, { heartbeats, holdings, merges, pace });
+    this.#dropped = new DroppedItems(env);
+    this.#catchUp = new CatchUp(env, peers, { heartbeats, holdings, merges, pace, dropped: this.#dropped });
     this.#takeOvers = new TakeOvers(env, peers, merges, holdings);
     this.#handOvers = new HandOvers(env, peers);
     this.#drops = new Drops(env);
@@ -95,6 +98,7 @@ export class Steward {
   enter(view: TopologyView, layout: Layout | undefined, underWay: SlotBits): void {
     const before = this.#layout;
     this.#view = view;
+    this.#dropped.look(view);
     this.#layout = layout;
     if (before !== undefined && layout?.epoch === before.epoch + 1 && layout.epoch === this.env.arena.epoch())
       this.#history.advance(before, this.#survey().sets.inState(SlotState.TAKING_OVER), underWay);
@@ -107,6 +111,7 @@ export class Steward {
   tick(): boolean {
     this.pace.look(this.env.monoMs());
     this.digests.noticeEvictions();
+    this.#dropped.look(this.#view);
     const isNews = this.#noticeRole();
     const before = this.#surveyed;
     if (this.#isAtWork()) this.#work();
@@ -157,6 +162,7 @@ export class Steward {
 
   #work(): void {
     this.#tellOfRefusals();
+    this.#dropped.tell();
     const others = (this.#view as TopologyView).members.map(({ number }) => number);
     this.heartbeats.detachSilent(others.filter((number) => number !== this.env.self.number));
     this.#takeOvers.tick(this.#survey(), this.#history);
@@ -199,7 +205,7 @@ export class Steward {
     this.#isUnsettled = standing.syncedEpoch === 0 || standing.possibleLossSlots + handOvers > 0;
     this.#reportAtMs = nowMs + REPORT_MS;
     const { brokenLinks, linked } = this.peers;
-    const moving = this.#catchUp.moving(survey);
+    const moving = { ...this.#catchUp.moving(survey), droppedItems: this.#dropped.items };
     this.env.report({ ...standing, handOvers, ...moving, clocks: this.clocks.report(linked), brokenLinks, lostPeers });
   }
 

@@ -14,6 +14,7 @@ const IDLE: RebalanceStatus = {
   slotsDone: 0,
   bytesTotal: 0,
   bytesDone: 0,
+  droppedItems: 0,
   etaMs: null,
   isPaused: false,
   isCancelled: false,
@@ -64,4 +65,14 @@ describe('a change', () => {
     const words = whatChanges({ ...MOVING, joining: [], leaving: [], changing: ['b'], isCancelled: true });
     expect(words).toBe('called off, and moved slots go back: b gets another weight or zone');
   });
+});
+
+it('names the nodes that dropped items, during a change and after it', () => {
+  const node = { epoch: 5, handOvers: 0, movedBytes: 0, toMoveBytes: 0 };
+  const nodes = [
+    { ...node, name: 'a', droppedItems: 0 },
+    { ...node, name: 'b', droppedItems: 120 },
+  ];
+  expect(progressLine({ ...MOVING, nodes })).toContain('; items dropped during this change: b 120');
+  expect(progressLines({ ...IDLE, nodes }).join()).toContain('items dropped during the last change: b 120');
 });

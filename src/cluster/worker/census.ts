@@ -1,0 +1,99 @@
+/**
+ * Checks that a receiver holds the records that a leg of a move has sent, before the slots are declared in sync and
+ * handed over (docs/replication.md, rule 40). An acknowledged batch only shows that the records arrived.
+ *
+ * The receiver counts the entries of its index for the slots. A write replaces or adds an entry, and a delete leaves a
+ * tombstone, so the count falls below the number sent only by expiry or by a loss. The sender therefore reads the
+ * receiver's counter of expirations before and after the leg. Expirations in other slots and new keys can hide a small
+ * loss, but cannot fake one. Evictions are reported exactly by the receiver itself (dropped-items.ts).
+ */
+import { Feature, responseFrame, Status, textFrame } from '../../protocol/index.js';
+import type { ControlFrame, SlotBits } from '../../store/index.js';
+import type { WorkerEnv } from './env.js';
+import { type Answer, epochFrame, epochOf, staleAnswer } from './peer-frames.js';
+import type { Link } from './peers.js';
+import { segmentMask } from './slot-bits.js';
+
+/** Segments in one request. Counting reads their whole indexes, about a millisecond's work with 20 million items. */
+const SEGMENTS_MAX = 16;
+/** A segment and the mask of its slots to count, as two u16. */
+const PAIR_BYTES = 4;
+const ANSWER_BYTES = 12;
+/** A store with less than this share of its memory free or dead is full, and evicts with good reason. */
+const FREE_SHARE_MIN = 1 / 8;
+const U32_VALUES = 2 ** 32;
+
+export interface Shortfall {
+  /** Records that were sent and are not there. */
+  readonly missing: number;
+  /** The receiver has no room for them. */
+  readonly isFull: boolean;
+}
+
+/** Answers CENSUS. */
+export function answerCensus({ arena, native }: WorkerEnv, { requestId: id, extras, value }: ControlFrame): Buffer {
+  if (epochOf(extras) !== arena.epoch()) return staleAnswer(id, arena.epoch());
+  if (value.length % PAIR_BYTES !== 0 || value.length > SEGMENTS_MAX * PAIR_BYTES)
+    return textFrame(Status.REFUSED, id, `CENSUS takes up to ${SEGMENTS_MAX} pairs of a segment and a mask`);
+  let records = 0;
+  for (let at = 0; at < value.length; at += PAIR_BYTES)
+    records += native.recordsIn(value.readUInt16LE(at), value.readUInt16LE(at + 2));
+  const { expirations, memory, memoryLimit } = arena.stats();
+  const answer = Buffer.alloc(ANSWER_BYTES);
+  answer.writeUInt32LE(records % U32_VALUES, 0);
+  answer.writeUInt32LE(expirations % U32_VALUES, 4);
+  answer[8] = Number(memory.free + memory.dead < memoryLimit * FREE_SHARE_MIN);
+  return responseFrame({ status: Status.OK, id, extras: answer });
+}
+
+/** The check of one leg. Create it before the leg's first batch is sent. */
+export class Census {
+  /** The receiver's counter when the leg began; undefined if it did not say, or is of a release without CENSUS. */
+  #expirationsBefore: number | undefined;
+
+  constructor(
+    private readonly env: WorkerEnv,
+    private readonly link: Link,
+    private readonly epoch: number,
+  ) {
+    if (!link.has(Feature.CENSUS)) return;
+    this.#ask(Buffer.alloc(0), (answer) => {
+      if (isCount(answer)) this.#expirationsBefore = answer.extras.readUInt32LE(4);
+    });
+  }
+
+  /** Compares the receiver's count with the records sent. `onEnd` gets undefined if the receiver did not answer. */
+  take(slots: SlotBits, sent: number, onEnd: (shortfall: Shortfall | undefined) => void): void {
+    if (sent === 0 || !this.link.has(Feature.CENSUS)) onEnd({ missing: 0, isFull: false });
+    else this.#count(this.#pairsOf(slots), sent, onEnd);
+  }
+
+  /** Asks for a few segments at a time, so that the receiver serves requests in between. */
+  #count(pairs: Buffer, unseen: number, onEnd: (shortfall: Shortfall | undefined) => void): void {
+    const requestBytes = SEGMENTS_MAX * PAIR_BYTES;
+    this.#ask(pairs.subarray(0, requestBytes), (answer) => {
+      if (!isCount(answer) || this.#expirationsBefore === undefined) return onEnd(undefined);
+      const left = unseen - answer.extras.readUInt32LE(0);
+      if (pairs.length > requestBytes) return this.#count(pairs.subarray(requestBytes), left, onEnd);
+      const expired = (answer.extras.readUInt32LE(4) - this.#expirationsBefore) >>> 0;
+      onEnd({ missing: Math.max(0, left - expired), isFull: answer.extras[8] !== 0 });
+    });
+  }
+
+  #pairsOf(slots: SlotBits): Buffer {
+    const { slots: slotCount, slotsPerSegment } = this.env.arena;
+    const pairs = Buffer.alloc((slotCount / slotsPerSegment) * PAIR_BYTES);
+    let at = 0;
+    for (let segment = 0; segment < slotCount / slotsPerSegment; segment++) {
+      const mask = segmentMask(slots, segment, slotsPerSegment);
+      if (mask !== 0) at = pairs.writeUInt16LE(mask, pairs.writeUInt16LE(segment, at));
+    }
+    return pairs.subarray(0, at);
+  }
+
+  #ask(pairs: Buffer, onAnswer: (answer: Answer) => void): void {
+    this.link.send(epochFrame('CENSUS', this.epoch, pairs), onAnswer);
+  }
+}
+
+const isCount = ({ status, extras }: Answer): boolean => status === Status.OK && extras.length === ANSWER_BYTES;

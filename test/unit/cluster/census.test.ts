@@ -1,0 +1,70 @@
+/** A hand-over checks that the receiver holds what was sent, and items that a change costs are reported. */
+import { afterEach, expect, it } from 'vitest';
+import { Copies } from '../../support/copies.js';
+
+let copies: Copies;
+afterEach(() => copies.close());
+
+const keysOf = (count: number) => Array.from({ length: count }, (_, index) => `key:${index}`);
+
+/** Makes node 1 lose this many pieces of its walks after it has counted them. */
+function losePieces(count: number): void {
+  let left = count;
+  for (const { native } of copies.node(1).workers) {
+    const collect = native.collect.bind(native);
+    native.collect = (...parts) => {
+      const collected = collect(...parts);
+      const isHotOnly = parts[5];
+      return collected.records > 0 && !isHotOnly && left-- > 0 ? { ...collected, bytes: Buffer.alloc(0) } : collected;
+    };
+  }
+}
+
+function join(keys: readonly string[], value = 'value'): void {
+  for (const key of keys) copies.set(key, value);
+  copies.changeTo('a', 'b');
+  copies.advance(5_000);
+}
+
+it('slots whose items did not all reach the receiver are sent again before they are handed over', () => {
+  copies = new Copies(['a'], 1);
+  const keys = keysOf(500);
+  losePieces(1);
+  join(keys);
+  expect(copies.node(1).count('copy-incomplete')).toBe(1);
+  expect(keys.filter((key) => [1, 2].every((at) => copies.get(key, { at }) !== 'value'))).toEqual([]);
+  expect(keys.some((key) => copies.get(key, { at: 2 }) === 'value')).toBe(true);
+});
+
+it('a move ends even if the receiver lacks items every time, and the loss is reported', () => {
+  copies = new Copies(['a'], 1);
+  losePieces(Number.POSITIVE_INFINITY);
+  const keys = keysOf(500);
+  join(keys);
+  const lost = keys.filter((key) => copies.get(key, { at: 2 }) === '');
+  expect(lost.length).toBeGreaterThan(0);
+  expect(copies.node(1).report).toMatchObject({ handOvers: 0, droppedItems: lost.length });
+});
+
+it('a complete move is sent once and reports no dropped item', () => {
+  copies = new Copies(['a'], 1);
+  join(keysOf(500));
+  expect(copies.node(1).count('copy-incomplete')).toBe(0);
+  expect([1, 2].map((number) => copies.node(number).report?.droppedItems)).toEqual([0, 0]);
+});
+
+it('a receiver without room reports and logs the items that it drops, also after the change', () => {
+  copies = new Copies(['a', 'b'], 1);
+  const keys = keysOf(5_000);
+  for (const key of keys) copies.set(key, 'v'.repeat(1_000));
+  expect(copies.node(1).arena.evictions()).toBe(0);
+  copies.changeTo('a');
+  copies.advance(5_000);
+  const dropped = keys.filter((key) => copies.get(key, { at: 1 }) === '').length;
+  copies.changeBack();
+  copies.advance(2_000);
+  expect(dropped).toBeGreaterThan(0);
+  expect(copies.node(1).report?.droppedItems).toBe(dropped);
+  expect(copies.node(1).count('items-dropped')).toBeGreaterThan(0);
+  expect(copies.node(2).count('copy-incomplete')).toBe(0);
+});
