@@ -89,11 +89,11 @@ export class Henge extends Keyspace implements AsyncDisposable {
       down: (address, error) => process.nextTick(() => events.emit('down', address, error)),
       degraded: (count) => process.nextTick(() => events.emit('degraded', count)),
     });
-    const flights = new Flights(settings, (key, error) => {
+    const near = settings.near && new Near(settings.near, () => performance.now());
+    const flights = new Flights(fleet, settings, near, (key, error) => {
       counts.unstored++;
       process.nextTick(() => events.emit('unstored', key, error));
     });
-    const near = settings.near && new Near(settings.near, () => performance.now());
     super(fleet, settings, flights, '', near);
     if (near !== undefined) fleet.watches.add(near);
     this.#fleet = fleet;

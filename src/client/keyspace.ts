@@ -7,11 +7,10 @@
  */
 
 import { Encoding, Opcode, RequestFlag, type Version } from '../protocol/index.js';
-import { abortable, abortError } from './abort.js';
 import { checkOptions } from './arguments.js';
 import { countOf, entriesOf, inBatches, laidOver, pairOf, type ValuesByKey } from './batches.js';
-import { type Count, type Entry, type Kept, type Lease, safeNumber } from './calls/answer.js';
-import { AnswerKind, Draft, isWrite, ReadFlag } from './calls/call.js';
+import { type Count, type Entry, safeNumber } from './calls/answer.js';
+import { AnswerKind, type Draft } from './calls/call.js';
 import {
   integerOf,
   putCreateOptions,
@@ -24,7 +23,6 @@ import {
 import { HengeError, wrongArgument } from './errors.js';
 import { checkKey, joinKeys } from './node/frame-writer.js';
 import {
-  ackFlags,
   type CallOptions,
   type ClientSettings,
   type ConditionalSetOptions,
@@ -39,7 +37,6 @@ import {
   type Key,
   parseTtl,
   type ReadOptions,
-  readFlags,
   SCAN_OPTIONS,
   type ScanOptions,
   SET_OPTIONS,
@@ -47,8 +44,9 @@ import {
   type Ttl,
   type WriteOptions,
 } from './options.js';
+import { Requests } from './requests.js';
 import type { Fleet } from './routes/fleet.js';
-import { decodeWithFreshness, encodeValue, type Freshness, kindOf, packValue, withFreshness } from './values/codec.js';
+import { encodeValue, kindOf, packValue } from './values/codec.js';
 import type { Flights, Loader } from './values/flight.js';
 import { isForNear, type Near } from './values/near.js';
 import { clearNode, type FoundKey, nodesOf, pairsOf, scanAll } from './walk.js';
@@ -60,7 +58,7 @@ export class Keyspace {
   readonly #flights: Flights;
   readonly #prefix: Key;
   readonly #near: Near | undefined;
-  readonly #draft = new Draft();
+  readonly #requests: Requests;
   #encoding = 0;
   #encoded: Draft['value'];
   readonly #client: Keyspace;
@@ -73,6 +71,7 @@ export class Keyspace {
     this.#flights = flights;
     this.#prefix = prefix;
     this.#near = near;
+    this.#requests = new Requests(fleet, settings, flights, prefix, near);
   }
 
   /** @internal The client that this keyspace belongs to. */
@@ -107,7 +106,7 @@ export class Keyspace {
   get<T = unknown>(key: Key, options?: ReadOptions): Promise<T | undefined> {
     try {
       if (this.#near !== undefined && isForNear(options)) return this.#getNear(this.#near, key, options);
-      return this.#send(this.#read(key, 0, AnswerKind.VALUE, options), options);
+      return this.#requests.send(this.#requests.read(key, 0, AnswerKind.VALUE, options), options);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -115,17 +114,12 @@ export class Keyspace {
 
   #getNear<T>(near: Near, key: Key, options: ReadOptions | undefined): Promise<T | undefined> {
     checkKey(key);
-    return near.get(joinKeys(this.#prefix, key), () => this.#ask(key, 0, options)) as Promise<T | undefined>;
-  }
-
-  /** A read whose answer the near cache may keep. */
-  #ask(key: Key, flags: number, options: ReadOptions | undefined): Promise<Kept | Lease> {
-    return this.#send(this.#read(key, flags | RequestFlag.WANT_META, AnswerKind.KEPT, options), options);
+    return near.get(joinKeys(this.#prefix, key), () => this.#requests.ask(key, 0, options)) as Promise<T | undefined>;
   }
 
   /** The value with its version and its remaining time to live. */
   async getEntry<T = unknown>(key: Key, options?: ReadOptions): Promise<Entry<T> | undefined> {
-    return this.#send(this.#read(key, RequestFlag.WANT_META, AnswerKind.ENTRY, options), options);
+    return this.#requests.send(this.#requests.read(key, RequestFlag.WANT_META, AnswerKind.ENTRY, options), options);
   }
 
   /** The values, in the order of the keys. Rejects with the first error, if any. */
@@ -135,13 +129,13 @@ export class Keyspace {
 
   /** Whether the key exists. The value is not sent. */
   async has(key: Key, options?: ReadOptions): Promise<boolean> {
-    return this.#send(this.#read(key, RequestFlag.NO_VALUE, AnswerKind.FOUND, options), options);
+    return this.#requests.send(this.#requests.read(key, RequestFlag.NO_VALUE, AnswerKind.FOUND, options), options);
   }
 
   /** Milliseconds until the key expires; Infinity if it never does, undefined if it is missing. */
   async ttl(key: Key, options?: ReadOptions): Promise<number | undefined> {
     const flags = RequestFlag.NO_VALUE | RequestFlag.WANT_META;
-    return this.#send(this.#read(key, flags, AnswerKind.TTL, options), options);
+    return this.#requests.send(this.#requests.read(key, flags, AnswerKind.TTL, options), options);
   }
 
   /**
@@ -153,14 +147,14 @@ export class Keyspace {
   set(key: Key, value: unknown, options?: SetOptions): Promise<unknown> {
     try {
       this.#encode(value);
-      const draft = this.#write(Opcode.SET, key, options, SET_OPTIONS);
+      const draft = this.#requests.write(Opcode.SET, key, options, SET_OPTIONS);
       draft.answer = AnswerKind.DONE;
       draft.extrasBytes = 8;
       if (options === undefined) putTtl(draft, TTL_AT, this.#settings.ttlMs);
       else putSetOptions(draft, options, this.#settings.ttlMs);
       draft.encoding = this.#encoding;
       draft.value = this.#encoded;
-      return this.#send(draft, options);
+      return this.#requests.send(draft, options);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -202,10 +196,10 @@ export class Keyspace {
 
   /** Deletes the key, and resolves to whether it existed (with `ifVersion`: in that version). */
   async delete(key: Key, options?: DeleteOptions): Promise<boolean> {
-    const draft = this.#write(Opcode.DELETE, key, options, DELETE_OPTIONS);
+    const draft = this.#requests.write(Opcode.DELETE, key, options, DELETE_OPTIONS);
     draft.answer = AnswerKind.FOUND;
     if (options !== undefined && 'ifVersion' in options) putVersion(draft, options.ifVersion);
-    return this.#send(draft, options);
+    return this.#requests.send(draft, options);
   }
 
   /** Deletes the keys, and resolves to how many of them existed. */
@@ -216,11 +210,11 @@ export class Keyspace {
   /** Sets a new time to live (0: the item never expires, and is not protected). Resolves to false if it is missing. */
   async touch(key: Key, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
     const ttlMs = parseTtl(ttl);
-    const draft = this.#write(Opcode.TOUCH, key, options);
+    const draft = this.#requests.write(Opcode.TOUCH, key, options);
     draft.answer = AnswerKind.FOUND;
     draft.extrasBytes = 8;
     putTtl(draft, TTL_AT, ttlMs);
-    return this.#send(draft, options);
+    return this.#requests.send(draft, options);
   }
 
   /** Sets a new time to live for all keys, and resolves to how many of them existed. */
@@ -239,7 +233,7 @@ export class Keyspace {
   async increment(key: Key, by: number | bigint = 1, options?: IncrementOptions<number | bigint>): Promise<unknown> {
     const draft = this.#increment(key, by, options);
     draft.answer = typeof by === 'bigint' ? AnswerKind.BIGINT : AnswerKind.NUMBER;
-    return this.#send(draft, options);
+    return this.#requests.send(draft, options);
   }
 
   /** Like `increment`, with the key's remaining time to live: what a rate limiter needs, in one call. */
@@ -255,12 +249,12 @@ export class Keyspace {
     const draft = this.#increment(key, by, options);
     draft.answer = AnswerKind.COUNT;
     draft.flags |= RequestFlag.WANT_META;
-    const count = await this.#send<Count<bigint> | undefined>(draft, options);
+    const count = await this.#requests.send<Count<bigint> | undefined>(draft, options);
     return count === undefined || typeof by === 'bigint' ? count : { ...count, value: safeNumber(count.value) };
   }
 
   #increment(key: Key, by: number | bigint, options: IncrementOptions<number | bigint> | undefined): Draft {
-    const draft = this.#write(Opcode.INCREMENT, key, options, INCREMENT_OPTIONS);
+    const draft = this.#requests.write(Opcode.INCREMENT, key, options, INCREMENT_OPTIONS);
     putIncrement(draft, by, options, this.#settings.ttlMs);
     return draft;
   }
@@ -285,13 +279,13 @@ export class Keyspace {
     if (typeof addition !== 'string' && !(addition instanceof Uint8Array)) {
       throw wrongArgument(`only a string or bytes can be appended, not ${typeof addition}`);
     }
-    const draft = this.#write(Opcode.APPEND, key, options, CREATE_OPTIONS);
+    const draft = this.#requests.write(Opcode.APPEND, key, options, CREATE_OPTIONS);
     draft.answer = AnswerKind.LENGTH;
     draft.encoding = typeof addition === 'string' ? Encoding.UTF8 : Encoding.BYTES;
     draft.value = addition;
     draft.extrasBytes = 8;
     putCreateOptions(draft, TTL_AT, options, this.#settings.ttlMs);
-    return this.#send(draft, options);
+    return this.#requests.send(draft, options);
   }
 
   /**
@@ -305,7 +299,7 @@ export class Keyspace {
     const fullKey = joinKeys(this.#prefix, key);
     const near = isForNear(options) ? this.#near?.fresh(fullKey) : undefined;
     if (near !== undefined) return near.value as T;
-    return this.#flights.run(fullKey, load, options, this.#client);
+    return this.#flights.run(fullKey, load, options);
   }
 
   /**
@@ -346,86 +340,10 @@ export class Keyspace {
     return new KeyWatch(this.#fleet.watches, fullPrefix, Buffer.byteLength(this.#prefix), options.signal);
   }
 
-  /** @internal The value for getOrSet, with the time until which it is fresh. */
-  async readForFlight(key: Key, options: ReadOptions): Promise<Freshness | Lease> {
-    if (this.#near !== undefined && isForNear(options)) {
-      const answer = await this.#near.read(key, () => this.#ask(key, RequestFlag.LEASE, options));
-      return 'bytes' in answer ? decodeWithFreshness(answer.encoding, answer.bytes) : answer;
-    }
-    const draft = this.#read(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options);
-    const asksLeader = (draft.flags & RequestFlag.LEVEL_MASK) === ReadFlag.PRIMARY;
-    const found = await this.#send<Freshness | Lease>(draft, options);
-    // Only the leader gives leases.
-    return asksLeader || 'freshUntil' in found ? found : this.readForFlight(key, { ...options, read: 'primary' });
-  }
-
-  /** @internal Asks for the key's fill lease. With a flag, its holder renews the lease or gives it back. */
-  leaseForFlight(key: Key, flag: number, options: CallOptions): Promise<Lease> {
-    const flags = RequestFlag.LEASE | RequestFlag.NO_VALUE | RequestFlag.WANT_META | flag;
-    const draft = this.#read(key, flags, AnswerKind.LEASE, { ...options, read: 'primary' });
-    return this.#fleet.goOn(() => this.#send(draft, options));
-  }
-
-  /** @internal Stores a value that getOrSet loaded. After `freshUntil` it is stale, but still kept. */
-  storeForFlight(key: Key, value: unknown, freshUntil: number | undefined, options: SetOptions): Promise<unknown> {
-    const plain = encodeValue(value, this.#settings.compression);
-    const { encoding, bytes } = freshUntil === undefined ? plain : withFreshness(plain, freshUntil);
-    const draft = this.#write(Opcode.SET, key, options, SET_OPTIONS);
-    draft.answer = AnswerKind.DONE;
-    draft.extrasBytes = 8;
-    putSetOptions(draft, options, this.#settings.ttlMs);
-    draft.encoding = encoding;
-    draft.value = bytes;
-    return this.#fleet.goOn(() => this.#send(draft, options));
-  }
-
   /** The whole prefix of a scan or a watch. Unlike a key it may be empty. */
   #prefixOf(prefix: Key = ''): Key {
     if (prefix !== '') checkKey(prefix);
     return joinKeys(this.#prefix, prefix);
-  }
-
-  /** Begins a request. Hot path: fields of one object are set. */
-  #begin(opcode: number, key: Key, options: CallOptions | undefined, names?: object): Draft {
-    checkKey(key);
-    const draft = this.#draft;
-    draft.opcode = opcode;
-    draft.key = this.#prefix === '' ? key : joinKeys(this.#prefix, key);
-    draft.deadlineMs = deadlineOf(options, this.#settings.deadlineMs, names);
-    draft.encoding = 0;
-    draft.extrasBytes = 0;
-    draft.value = undefined;
-    return draft;
-  }
-
-  #read(key: Key, flags: number, answer: AnswerKind, options: ReadOptions | undefined): Draft {
-    const draft = this.#begin(Opcode.GET, key, options);
-    draft.answer = answer;
-    draft.flags = flags | readFlags(options?.read, this.#settings.readFlags);
-    return draft;
-  }
-
-  #write(opcode: number, key: Key, options: WriteOptions | undefined, names?: object): Draft {
-    const draft = this.#begin(opcode, key, options, names);
-    draft.flags = ackFlags(options?.ack, this.#settings.ackFlags);
-    this.#flights.forget(draft.key);
-    return draft;
-  }
-
-  #send<T>(draft: Draft, options: CallOptions | undefined): Promise<T> {
-    const signal = options?.signal;
-    if (signal === undefined && this.#near === undefined) return this.#fleet.issue(draft) as Promise<T>;
-    if (signal?.aborted) throw abortError(signal);
-    const wrote = isWrite(draft.opcode);
-    const sent = this.#near !== undefined && wrote ? this.#writePastNear(this.#near, draft) : this.#fleet.issue(draft);
-    return (signal === undefined ? sent : abortable(sent, signal, wrote)) as Promise<T>;
-  }
-
-  /** Forgets the key before and after the write: a read during a delayed write may have kept the old value. */
-  #writePastNear(near: Near, draft: Draft): Promise<unknown> {
-    const { key } = draft;
-    near.forget(key);
-    return this.#fleet.issue(draft).finally(() => near.forget(key));
   }
 
   /**

@@ -22,10 +22,7 @@ import { scratch, TestDaemon } from '../support/daemon.js';
 import { until } from '../support/steady-time.js';
 
 /** Parts of the client that applications do not call. */
-const INTERNAL = [
-  ...['constructor', 'operate', 'client', 'behind', 'addressOf'],
-  ...['readForFlight', 'leaseForFlight', 'storeForFlight'],
-];
+const INTERNAL = ['constructor', 'operate', 'client', 'behind', 'addressOf'];
 
 async function failureOf(promise: Promise<unknown>): Promise<unknown> {
   const error = await promise.then(

@@ -25,7 +25,6 @@ import { abortable, abortError } from '../abort.js';
 import type { Lease } from '../calls/answer.js';
 import { HengeError, wrongArgument } from '../errors.js';
 import {
-  type CallOptions,
   type ClientSettings,
   deadlineOf,
   GET_OR_SET_OPTIONS,
@@ -35,10 +34,12 @@ import {
   parseDeadline,
   parseProtect,
   parseTtl,
-  type ReadOptions,
-  type SetOptions,
 } from '../options.js';
+import { Requests } from '../requests.js';
+import type { Fleet } from '../routes/fleet.js';
 import type { Freshness } from './codec.js';
+import { FlightCache } from './flight-cache.js';
+import type { Near } from './near.js';
 
 /** The lease if no node could be asked. */
 const NO_LEASE: Lease = { isTaken: false, condition: undefined };
@@ -47,14 +48,6 @@ const NO_LEASE: Lease = { isTaken: false, condition: undefined };
  * Loads a value from its origin. `signal` fires when no caller is waiting any more, or when the loader takes too long.
  */
 export type Loader<T> = (context: { readonly signal: AbortSignal }) => T | Promise<T>;
-
-/** The part of a keyspace that flights use to read and to store. */
-export interface FlightCache {
-  /** The value with the time until which it is fresh, or a lease if the key is missing. */
-  readForFlight(key: Key, options: ReadOptions): Promise<Freshness | Lease>;
-  leaseForFlight(key: Key, flag: number, options: CallOptions): Promise<Lease>;
-  storeForFlight(key: Key, value: unknown, freshUntil: number | undefined, options: SetOptions): Promise<unknown>;
-}
 
 /** Most loaders that wait while `loadsMax` others run. */
 const LOADS_WAITING_MAX = 10_000;
@@ -101,13 +94,17 @@ export class Flights {
   readonly #revalidating = new Set<string>();
   readonly #lastValues = new Map<string, unknown>();
   readonly #turns: Turns;
+  readonly #cache: FlightCache;
 
   /** `unstored` is called for every loaded value that the cache did not store. */
   constructor(
+    fleet: Fleet,
     private readonly settings: ClientSettings,
+    near: Near | undefined,
     private readonly unstored: (key: Key, error: HengeError) => void,
   ) {
     this.#turns = new Turns(settings.loadsMax);
+    this.#cache = new FlightCache(fleet, settings, new Requests(fleet, settings, this, '', near), near);
   }
 
   /** Number of values that are being read or loaded. */
@@ -115,7 +112,7 @@ export class Flights {
     return this.#flights.size + this.#revalidating.size;
   }
 
-  run<T>(key: Key, load: Loader<T>, options: GetOrSetOptions<T>, cache: FlightCache): Promise<T> {
+  run<T>(key: Key, load: Loader<T>, options: GetOrSetOptions<T>): Promise<T> {
     if (typeof load !== 'function') throw wrongArgument('getOrSet needs a function that loads');
     deadlineOf(options, this.settings.deadlineMs, GET_OR_SET_OPTIONS);
     levelOf('onCacheError', options.onCacheError ?? 'load', FALLBACKS);
@@ -126,7 +123,7 @@ export class Flights {
     let flight = this.#flights.get(id);
     if (flight === undefined) {
       const controller = new AbortController();
-      const task = { key, id, load, options, windows, loadDeadlineMs, cache, controller };
+      const task = { key, id, load, options, windows, loadDeadlineMs, cache: this.#cache, controller };
       const begun: Flight = { promise: this.#fly(task).finally(() => this.#end(id, begun)), controller, callers: 0 };
       flight = begun;
       this.#flights.set(id, flight);
@@ -162,7 +159,7 @@ export class Flights {
       let found: Freshness | Lease;
       try {
         const { read, deadlineMs } = task.options;
-        found = await task.cache.readForFlight(task.key, { read, deadlineMs });
+        found = await task.cache.read(task.key, { read, deadlineMs });
       } catch (error) {
         return this.#withoutCache(task, error);
       }
@@ -205,7 +202,7 @@ export class Flights {
     const tell = (flag: number): void => {
       const isGiven = lease.condition !== undefined && 'ifVersion' in lease.condition;
       // A lease that is neither renewed nor given back ends by itself.
-      if (isGiven) task.cache.leaseForFlight(task.key, flag, {}).catch(() => undefined);
+      if (isGiven) task.cache.lease(task.key, flag, {}).catch(() => undefined);
     };
     const renewal = setInterval(() => tell(RequestFlag.RENEW), LEASE_RENEW_MS).unref();
     let isOver = false;
@@ -240,7 +237,7 @@ export class Flights {
     const staleMs = ttlMs === 0 ? 0 : Math.max(windows.revalidateMs, windows.errorMs);
     try {
       if (condition === undefined) throw new HengeError('NOT_READY', 'the leader of this key could not be reached');
-      await cache.storeForFlight(key, value, staleMs > 0 ? Date.now() + ttlMs : undefined, {
+      await cache.store(key, value, staleMs > 0 ? Date.now() + ttlMs : undefined, {
         ...condition,
         ttl: ttlMs + staleMs,
         protect: options.protect,
@@ -283,7 +280,7 @@ const idOf = (key: Key): string => (typeof key === 'string' ? `s${key}` : `b${Bu
 
 /** Asks for the lease of a key whose value is stale or cannot be decoded. */
 const leaseOf = <T>({ key, cache, options }: Task<T>): Promise<Lease> =>
-  cache.leaseForFlight(key, 0, { deadlineMs: options.deadlineMs }).catch(() => NO_LEASE);
+  cache.lease(key, 0, { deadlineMs: options.deadlineMs }).catch(() => NO_LEASE);
 
 /** `keepsProcess`: the timer keeps the process alive. */
 const pause = (ms: number, keepsProcess = true): Promise<void> =>

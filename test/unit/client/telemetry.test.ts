@@ -93,20 +93,9 @@ describe('the channel henge:command', () => {
   });
 
   it('has an event for every method that asks the cache', async () => {
-    const others = [
-      'constructor',
-      'client',
-      'namespace',
-      'behind',
-      'addressOf',
-      'readForFlight',
-      'leaseForFlight',
-      'watch',
-    ];
+    const others = ['constructor', 'client', 'namespace', 'behind', 'addressOf', 'watch'];
     const prototype = Object.getPrototypeOf(Object.getPrototypeOf(Object.getPrototypeOf(cache))) as object;
-    const methods = Object.getOwnPropertyNames(prototype).filter(
-      (name) => ![...others, 'storeForFlight'].includes(name),
-    );
+    const methods = Object.getOwnPropertyNames(prototype).filter((name) => !others.includes(name));
     for (const method of methods) {
       const called = (cache as unknown as Record<string, (key: unknown) => unknown>)[method]?.(['k']);
       const outcome = method === 'scan' ? (called as AsyncGenerator).next() : called;
