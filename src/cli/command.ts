@@ -6,6 +6,7 @@
  * sentence goes to standard error), and quietly with status 1 by throwing `NOTHING`.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { locationOf } from '../client/seeds.js';
 import { parseSize, parseDuration as parseTime } from '../daemon/units.js';
 
 /** The command could not do what was asked. The message is one sentence for a person. */
@@ -57,6 +58,7 @@ interface OutputOptions {
 
 /** `json` and `quiet` are set only for commands with these options. */
 export interface ClusterOptions extends OutputOptions {
+  /** Addresses only, so messages may show them. */
   readonly seeds: string;
   readonly deadline: number;
   /** TLS is used if any of these is set. `tlsCa`, `tlsCert` and `tlsKey` are paths. */
@@ -66,6 +68,8 @@ export interface ClusterOptions extends OutputOptions {
   readonly tlsKey?: string;
   readonly tlsName?: string;
   readonly user?: string;
+  /** From a URL. */
+  readonly password?: string;
 }
 
 /** Completes a command that talks to a cluster: adds the options for that, what it does, and examples. */
@@ -78,6 +82,7 @@ export function clusterCommand(
     .addOption(
       orVariable(new Option('-s, --seeds <host:port,...>', 'nodes to ask for the topology').default('127.0.0.1:7411')),
     )
+    .addOption(orVariable(new Option('--url <url>', 'henge://user:password@host:port,... or henges://... for TLS')))
     .addOption(orVariable(new Option('--user <name>', 'user name; the password is read from HENGE_PASSWORD')))
     .option('--tls', "use TLS, if this machine trusts the nodes' certificates")
     .addOption(orVariable(new Option('--tls-ca <file>', "use TLS; authority that signed the nodes' certificates")))
@@ -85,8 +90,31 @@ export function clusterCommand(
     .addOption(orVariable(new Option('--tls-key <file>', 'private key of --tls-cert')))
     .addOption(orVariable(new Option('--tls-name <name>', "name in all nodes' certificates, if it is not the address")))
     .addOption(valueOption('--deadline <duration>', 'longest time that one request may take', parseDuration, '1s'))
+    .hook('preAction', resolveLocation)
     .action(run);
   examples(command, lines);
+}
+
+/** Turns a URL, given as --url or as --seeds, into the options for seeds, user and TLS. */
+function resolveLocation(command: Command): void {
+  const { url, seeds, user } = command.opts<ClusterOptions & { url?: string }>();
+  const [urlSource, seedsSource] = [command.getOptionValueSource('url'), command.getOptionValueSource('seeds')];
+  if (urlSource === 'cli' && seedsSource === 'cli') throw new UsageError('Give --url or --seeds, not both.');
+  const location = usageOf(() => locationOf(urlSource === 'cli' || seedsSource === 'default' ? (url ?? seeds) : seeds));
+  command.setOptionValue('seeds', location.seeds.join(','));
+  if (location.isSecure) command.setOptionValue('tls', true);
+  // A flag wins over a URL, and the URL's password belongs to the URL's user.
+  if (command.getOptionValueSource('user') === 'cli' && location.user !== undefined && user !== location.user) return;
+  command.setOptionValue('user', location.user ?? user).setOptionValue('password', location.password);
+}
+
+function usageOf<T>(parse: () => T): T {
+  try {
+    return parse();
+  } catch (error) {
+    const { message } = error as Error;
+    throw new UsageError(`${message.charAt(0).toUpperCase()}${message.slice(1)}.`);
+  }
 }
 
 /** Lets an environment variable set the option: HENGE_TLS_CA for --tls-ca. An empty variable counts as unset. */

@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 /** The `henge` command: a list of its subcommands, and of the files that define them. command.ts says how they end. */
 import { Command, CommanderError } from 'commander';
+import { withoutPassword } from '../client/arguments.js';
 import { surviveClosedTerminal } from '../daemon/closed-terminal.js';
 import { harmless } from '../daemon/json.js';
 import { VERSION } from '../daemon/version.js';
@@ -89,6 +90,8 @@ async function main(given: readonly string[]): Promise<number> {
   const program = new Command('henge')
     .description('A sharded, replicated cache cluster')
     .version(VERSION)
+    // Commander quotes arguments that it does not know, and one of them may be a URL.
+    .configureOutput({ outputError: (text, write) => write(text.replace(/henges?:\/\/\S+/gi, withoutPassword)) })
     .exitOverride()
     .showHelpAfterError('(henge help shows all commands, henge help COMMAND one of them)');
   await addCommands(program, words);

@@ -35,9 +35,10 @@ export async function withCluster<T>(
   }
 }
 
-/** The password comes from the environment, because everybody on the machine can read command lines. */
-function credentialsOf({ user }: ClusterOptions): Pick<ConnectOptions, 'user' | 'password'> {
-  const password = process.env.HENGE_PASSWORD;
+/** The password has no flag of its own, because everybody on the machine can read command lines. */
+function credentialsOf({ user, password: inUrl }: ClusterOptions): Pick<ConnectOptions, 'user' | 'password'> {
+  const password = inUrl ?? process.env.HENGE_PASSWORD;
+  if (user === undefined && inUrl !== undefined) throw new UsageError('The URL has a password, but no user.');
   if (user === undefined) return {};
   if (password === undefined) throw new UsageError(`Put the password of ${user} into the variable HENGE_PASSWORD.`);
   return { user, password };

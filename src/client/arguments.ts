@@ -21,6 +21,28 @@ export function checkOptions(options: unknown, known: object, whose: string, exa
   throw wrongArgument(`signal must be an AbortSignal, not ${shown(signal)}`);
 }
 
-/** A wrong argument as error messages show it: on one line, and short. */
+/** A wrong argument as error messages show it: on one line, short, and without passwords. */
 export const shown = (value: unknown): string =>
-  inspect(value, { depth: 1, breakLength: Number.POSITIVE_INFINITY, maxArrayLength: 5, maxStringLength: 100 });
+  inspect(masked(value), { depth: 1, breakLength: Number.POSITIVE_INFINITY, maxArrayLength: 5, maxStringLength: 100 });
+
+/** Masks as deep as `shown` looks. */
+function masked(value: unknown, depth = 2): unknown {
+  if (typeof value === 'string' || value instanceof URL) return withoutPassword(String(value));
+  if (depth === 0 || typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return maskedList(value, depth);
+  if (Object.getPrototypeOf(value) !== Object.prototype) return value;
+  const entries = Object.entries(value);
+  return Object.fromEntries(
+    entries.map(([name, part]) => [name, name === 'password' ? '***' : masked(part, depth - 1)]),
+  );
+}
+
+/** A URL that an app has split at its commas may have pieces of the password in every part up to the last @. */
+function maskedList(list: readonly unknown[], depth: number): unknown[] {
+  const end = list.findLastIndex((part) => typeof part === 'string' && part.includes('@'));
+  return list.map((part, at) => (at < end ? '***' : masked(part, depth - 1)));
+}
+
+/** Hides all that may be a password in a URL or address: the text before the last @, and a query. */
+export const withoutPassword = (text: string): string =>
+  text.replace(/^(\s*[a-z]+:\/\/)?.*@/is, '$1***@').replace(/(:\/\/.*?[?#]).*/s, '$1***');

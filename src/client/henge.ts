@@ -5,7 +5,7 @@ import { Opcode, type ResponseFrame } from '../protocol/index.js';
 import { type Draft, rawDraft } from './calls/call.js';
 import { type HengeError, wrongArgument } from './errors.js';
 import { Keyspace } from './keyspace.js';
-import { type ClientSettings, type ConnectOptions, type Key, settingsOf } from './options.js';
+import { type ClientSettings, type ConnectOptions, type Key, optionsOf, settingsOf } from './options.js';
 import { Fleet, type FleetEvents } from './routes/fleet.js';
 import type { Topology } from './routes/router.js';
 import { announceCommands } from './telemetry/commands.js';
@@ -76,10 +76,13 @@ export class Henge extends Keyspace implements AsyncDisposable {
    * @throws HengeError INVALID_ARGUMENT
    */
   constructor(options?: ConnectOptions);
+  /** The same with a URL: 'henge://user:password@a:7411,b:7411', or 'henges://...' for TLS. */
+  constructor(url: string | undefined, options?: ConnectOptions);
   /** @internal For `henge/testing`, which passes a fleet without a network. */
   constructor(options: ConnectOptions, makeFleet: FleetMaker);
-  constructor(options: ConnectOptions = {}, makeFleet: FleetMaker = connectedFleet) {
-    const settings = settingsOf(options);
+  constructor(first?: string | ConnectOptions, second?: ConnectOptions | FleetMaker) {
+    const [more, makeFleet] = typeof second === 'function' ? [undefined, second] : [second, connectedFleet];
+    const settings = settingsOf(optionsOf(first, more));
     const events = new EventEmitter<HengeEvents>();
     const counts = { unstored: 0 };
     // Listeners run in a later tick: an exception in one of them must not interrupt the client.
@@ -109,8 +112,10 @@ export class Henge extends Keyspace implements AsyncDisposable {
    * Makes a client and waits until one of the seeds has answered.
    * @throws HengeError INVALID_ARGUMENT; UNREACHABLE when no seed answers within `connectDeadlineMs`
    */
-  static async connect(options: ConnectOptions = {}): Promise<Henge> {
-    const henge = new Henge(options);
+  static connect(options?: ConnectOptions): Promise<Henge>;
+  static connect(url: string | undefined, options?: ConnectOptions): Promise<Henge>;
+  static async connect(first?: string | ConnectOptions, more?: ConnectOptions): Promise<Henge> {
+    const henge = new Henge(optionsOf(first, more));
     try {
       await henge.#fleet.known(henge.#settings.connectDeadlineMs);
     } catch (error) {

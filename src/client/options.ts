@@ -1,20 +1,22 @@
 /** Options of a client and of single calls, with their defaults and checks. */
 
 import { isVersion, Limit, type Version } from '../protocol/index.js';
-import { endpointOf } from './address.js';
 import { checkOptions, shown } from './arguments.js';
+import { millisecondsOf } from './duration.js';
 import { wrongArgument } from './errors.js';
 import { Credentials } from './node/credentials.js';
 import { dialOf, type TlsOptions } from './node/secure.js';
+import { type ClusterLocation, isUrl, locationOf } from './seeds.js';
 import type { Compression, CompressionMethod } from './values/codec.js';
 
 /** 1 to 65,535 bytes. They need not be UTF-8. */
 export type Key = string | Uint8Array;
 
 /**
- * Time to live: milliseconds, or a number with a unit: '500ms', '90s', '5m', '1h', '7d'. 0 or Infinity: never expires.
+ * Time to live: milliseconds, as a number or as digits ('60000'), or text with units: '500ms', '90s', '5 min', '1h30m',
+ * '7d'. 0 or Infinity: never expires.
  */
-export type Ttl = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
+export type Ttl = number | string;
 
 /** Copies that must acknowledge a write before its promise resolves: the leader ('one'), a majority, or all. */
 export type AckLevel = 'one' | 'quorum' | 'all';
@@ -109,7 +111,12 @@ export interface GetOrSetOptions<T = unknown> extends CallOptions {
 }
 
 export interface ConnectOptions {
-  /** Data ports of some nodes, as 'HOST:PORT' or 'unix:/path'. One that answers is enough. Default 127.0.0.1:7411. */
+  /** Seeds, user and password in one text: 'henge://user:password@a:7411,b:7411', or 'henges://...' for TLS. */
+  readonly url?: string | undefined;
+  /**
+   * Data ports of some nodes, as 'HOST:PORT', 'HOST' (port 7411) or 'unix:/path'. One that answers is enough. Default
+   * 127.0.0.1:7411.
+   */
   readonly seeds?: string | readonly string[] | undefined;
   /** User name, for nodes that require one (`henge serve --users`). */
   readonly user?: string | undefined;
@@ -185,11 +192,12 @@ const NEAR_TTL_DEFAULT = '1m';
 const ACK_FLAGS: Readonly<Record<AckLevel, number>> = { one: 0, quorum: 1, all: 2 };
 const READ_FLAGS: Readonly<Record<ReadLevel, number>> = { primary: 0, quorum: 1, nearest: 2 };
 
-const TTL_PATTERN = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/;
-const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+/** A time to live that is a number in all but type, as from an environment variable. */
+const NUMBER_PATTERN = /^\s*(\d+|Infinity)\s*$/;
 
 /** Every option with its default. Others are refused: they are misspelt. */
 const DEFAULTS = {
+  url: undefined,
   seeds: '127.0.0.1:7411',
   user: undefined,
   password: undefined,
@@ -241,11 +249,12 @@ export function settingsOf(options: ConnectOptions) {
   checkOptions(options, DEFAULTS, 'the client', "{ seeds: '10.0.0.1:7411' }");
   const msOf = (name: Extract<keyof ConnectOptions, `${string}Ms`>, msMin?: number): number =>
     parseDeadline(options[name] ?? DEFAULTS[name], name, msMin);
+  const location = locationIn(options);
   return {
-    seeds: seedsOf(options.seeds ?? DEFAULTS.seeds),
-    dial: dialOf(options.tls),
+    seeds: location.seeds,
+    dial: dialOf(options.tls || location.isSecure),
     /** Undefined: the client connects without a user. */
-    credentials: credentialsOf(options),
+    credentials: credentialsOf(options, location),
     name: textOf('name', options.name) ?? DEFAULTS.name,
     connectDeadlineMs: msOf('connectDeadlineMs'),
     deadlineMs: msOf('deadlineMs'),
@@ -265,17 +274,31 @@ export function settingsOf(options: ConnectOptions) {
   };
 }
 
-function seedsOf(seeds: string | readonly string[]): string[] {
-  const list = typeof seeds === 'string' ? seeds.split(',') : seeds;
-  if (!Array.isArray(list) || list.length === 0 || list.some((seed) => typeof seed !== 'string')) {
-    throw wrongArgument(`seeds are addresses like '10.0.0.1:7411', not ${shown(seeds)}`);
-  }
-  const addresses = list.map((seed: string) => seed.trim());
-  for (const address of addresses) endpointOf(address);
-  return addresses;
+/** The options of `new Henge(url, options)`, or of `new Henge(options)`. @throws HengeError INVALID_ARGUMENT */
+export function optionsOf(
+  first: string | ConnectOptions | undefined,
+  more: ConnectOptions | undefined,
+): ConnectOptions {
+  const url = first instanceof URL ? first.href : first;
+  if (!isUrl(url)) return (url === undefined ? (more ?? {}) : url) as ConnectOptions;
+  checkOptions(more ?? {}, DEFAULTS, 'the client', "{ ttl: '1h' }");
+  if (more?.url !== undefined) throw wrongArgument('the URL was given twice');
+  return { ...more, url };
 }
 
-function credentialsOf({ user, password }: ConnectOptions): Credentials | undefined {
+function locationIn({ url, seeds, tls }: ConnectOptions): ClusterLocation {
+  if (url !== undefined && seeds !== undefined) throw wrongArgument('give url or seeds, not both');
+  const location = locationOf(url ?? seeds ?? DEFAULTS.seeds);
+  if (location.isSecure && tls === false) throw wrongArgument('henges:// asks for TLS, but tls is false');
+  return location;
+}
+
+function credentialsOf(options: ConnectOptions, location: ClusterLocation): Credentials | undefined {
+  const [user, password] = (['user', 'password'] as const).map((name) => {
+    const [option, inUrl] = [options[name], location[name]];
+    if (option === undefined || inUrl === undefined || option === inUrl) return inUrl ?? option;
+    throw wrongArgument(`the URL and the options have a different ${name}; give it once`);
+  });
   if (user === undefined && password === undefined) return undefined;
   if (!user || password === undefined) throw wrongArgument('user and password must be given together');
   if (typeof password !== 'string') throw wrongArgument('password must be text');
@@ -285,9 +308,10 @@ function credentialsOf({ user, password }: ConnectOptions): Credentials | undefi
 /** Whole milliseconds, 0 for "never expires". @throws HengeError INVALID_ARGUMENT */
 export function parseTtl(ttl: Ttl): number {
   if (ttl === 0 || ttl === Number.POSITIVE_INFINITY) return 0;
-  const milliseconds = typeof ttl === 'number' ? ttl : millisecondsOf(ttl);
+  if (typeof ttl === 'string' && NUMBER_PATTERN.test(ttl)) return parseTtl(Number(ttl));
+  const milliseconds = typeof ttl === 'number' ? ttl : millisecondsOf(String(ttl));
   if (milliseconds > 0 && milliseconds <= Limit.TTL_MS_MAX) return Math.ceil(milliseconds);
-  throw wrongArgument(`ttl must be milliseconds up to 100 years, or like '90s', '5m', '1h'; not ${shown(ttl)}`);
+  throw wrongArgument(`ttl must be milliseconds up to 100 years, or like '90s', '5 min', '1h30m'; not ${shown(ttl)}`);
 }
 
 /** Whether a write with this time to live is to be protected. @throws HengeError INVALID_ARGUMENT */
@@ -296,12 +320,6 @@ export function parseProtect(protect: boolean | undefined, hasTtl: boolean): boo
   if (protect !== true) throw wrongArgument(`protect must be true or false, not ${shown(protect)}`);
   if (!hasTtl) throw wrongArgument('protect needs a ttl: an item is protected until it expires');
   return true;
-}
-
-/** Milliseconds of a time with a unit; NaN if it is none. */
-export function millisecondsOf(text: string): number {
-  const [, count, unit] = TTL_PATTERN.exec(text) ?? [];
-  return count === undefined ? Number.NaN : Number(count) * UNIT_MS[unit as keyof typeof UNIT_MS];
 }
 
 /** @throws HengeError INVALID_ARGUMENT */

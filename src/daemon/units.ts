@@ -1,6 +1,6 @@
 /** How sizes, durations and addresses are written by people: `512mb`, `90s`, `127.0.0.1:7411`. */
 import { isIPv6 } from 'node:net';
-import { millisecondsOf } from '../client/options.js';
+import { millisecondsOf } from '../client/duration.js';
 
 /** Bytes of `512mb`, `1gb`, `1.5g` or `65536`; undefined if the text is not a size. Units are powers of 1,024. */
 export function parseSize(text: string): number | undefined {
@@ -16,7 +16,7 @@ export function parseSize(text: string): number | undefined {
  */
 export function parseDuration(text: string): number | undefined {
   if (text.trim() === '0') return 0;
-  const milliseconds = millisecondsOf(text.replaceAll(' ', '').toLowerCase());
+  const milliseconds = millisecondsOf(text.replaceAll(' ', ''));
   return Number.isNaN(milliseconds) ? undefined : Math.floor(milliseconds);
 }
 

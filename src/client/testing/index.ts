@@ -1,7 +1,7 @@
 /** What `import { fakeHenge } from 'henge/testing'` gives: a client for tests, whose cache is in this process. */
 
 import { type ConnectOptions, Henge, type HengeErrorCode, type Ttl } from '../index.js';
-import { parseTtl } from '../options.js';
+import { optionsOf, parseTtl } from '../options.js';
 import { MemoryFleet } from './memory-fleet.js';
 
 /** A client whose cache is in this process. It has all methods of a client, and some for tests. */
@@ -41,6 +41,8 @@ class FakeHenge extends Henge {
  * no effect.
  * @throws HengeError INVALID_ARGUMENT
  */
-export function fakeHenge(options: ConnectOptions = {}): FakeHenge {
-  return new FakeHenge(options);
+export function fakeHenge(options?: ConnectOptions): FakeHenge;
+export function fakeHenge(url: string | undefined, options?: ConnectOptions): FakeHenge;
+export function fakeHenge(first?: string | ConnectOptions, more?: ConnectOptions): FakeHenge {
+  return new FakeHenge(optionsOf(first, more));
 }

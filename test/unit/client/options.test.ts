@@ -20,6 +20,15 @@ describe('times to live', () => {
     ['5m', 300_000],
     ['1h', 3_600_000],
     ['7d', 604_800_000],
+    ['60000', 60_000],
+    [' 60000\r', 60_000],
+    ['0', 0],
+    ['30S', 30_000],
+    ['1h30m', 5_400_000],
+    ['1h 30m 15s', 5_415_000],
+    ['5 min', 300_000],
+    ['2 Days', 172_800_000],
+    ['1w', 604_800_000],
   ] as const)('%s is %i ms', (ttl, milliseconds) => {
     expect(parseTtl(ttl)).toBe(milliseconds);
   });
@@ -29,9 +38,12 @@ describe('times to live', () => {
     expect(parseTtl(Number.POSITIVE_INFINITY)).toBe(0);
   });
 
-  it.each([-1, Number.NaN, '90', '5 m', '-1s', '0s', '200000d', '', 4e12])('%s is refused', (ttl) => {
-    expect(codeOf(() => parseTtl(ttl as Ttl))).toBe('INVALID_ARGUMENT');
-  });
+  it.each([-1, Number.NaN, '1h30', '1m30m', '5 months', '1,5h', '1.000', 'h', '-1s', '0s', '200000d', '', 4e12])(
+    '%s is refused',
+    (ttl) => {
+      expect(codeOf(() => parseTtl(ttl as Ttl))).toBe('INVALID_ARGUMENT');
+    },
+  );
 });
 
 describe('connect options', () => {
