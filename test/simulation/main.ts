@@ -49,7 +49,6 @@ const STATES = [
   'control.lease-ended',
   'control.lease-lost',
   'control.publish',
-  'control.suspected',
   'control.workers-silent',
   'worker-hung',
   'worker.catch-up-failed',
