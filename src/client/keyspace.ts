@@ -105,16 +105,21 @@ export class Keyspace {
   /** The value, or undefined if the key is missing. Hot path without options: see Fleet.issue. */
   get<T = unknown>(key: Key, options?: ReadOptions): Promise<T | undefined> {
     try {
-      if (this.#near !== undefined && isForNear(options)) return this.#getNear(this.#near, key, options);
+      const near =
+        this.#near !== undefined && isForNear(options) ? this.#getNear<T>(this.#near, key, options) : undefined;
+      if (near !== undefined) return near;
       return this.#requests.send(this.#requests.read(key, 0, AnswerKind.VALUE, options), options);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
-  #getNear<T>(near: Near, key: Key, options: ReadOptions | undefined): Promise<T | undefined> {
+  /** Undefined if the key is not one for the near cache. */
+  #getNear<T>(near: Near, key: Key, options: ReadOptions | undefined): Promise<T | undefined> | undefined {
     checkKey(key);
-    return near.get(joinKeys(this.#prefix, key), () => this.#requests.ask(key, 0, options)) as Promise<T | undefined>;
+    const fullKey = joinKeys(this.#prefix, key);
+    if (!near.admits(fullKey)) return undefined;
+    return near.get(fullKey, () => this.#requests.ask(key, 0, options)) as Promise<T | undefined>;
   }
 
   /** The value with its version and its remaining time to live. */

@@ -164,9 +164,22 @@ export interface ConnectOptions {
   readonly loadDeadlineMs?: number | undefined;
   /**
    * Near cache: keeps values that this process has read in its memory until they change. `items` limits their number
-   * (default 10,000), `ttl` how long each is kept (default a minute). Off by default.
+   * (default 10,000), `ttl` how long each is kept (default a minute). With `prefixes`, only keys that begin with one of
+   * them are kept and watched. Off by default.
    */
-  readonly near?: boolean | { readonly items?: number | undefined; readonly ttl?: Ttl | undefined } | undefined;
+  readonly near?:
+    | boolean
+    | {
+        readonly items?: number | undefined;
+        readonly ttl?: Ttl | undefined;
+        readonly prefixes?: readonly string[] | undefined;
+      }
+    | undefined;
+  /**
+   * Answers the keys that this client reads most from its own memory. Such a read misses other clients' writes for at
+   * most `ttl` (default 100 ms). Off by default.
+   */
+  readonly hotKeys?: boolean | { readonly ttl?: Ttl | undefined } | undefined;
 }
 
 /** ConnectOptions with every default filled in. */
@@ -175,6 +188,10 @@ export type ClientSettings = Readonly<ReturnType<typeof settingsOf>>;
 export interface NearSettings {
   readonly items: number;
   readonly ttlMs: number;
+  /** The keys that are watched. */
+  readonly prefixes: readonly string[];
+  /** How long other keys are kept if they are hot; undefined: not at all. */
+  readonly hotTtlMs: number | undefined;
 }
 
 /** A day. A longer deadline is probably a mistake in units, and the time at which it ends must fit into 31 bits. */
@@ -188,6 +205,8 @@ const IN_FLIGHT_MAX = 65_536;
 const TEXT_BYTES_MAX = 255;
 const NEAR_ITEMS_DEFAULT = 10_000;
 const NEAR_TTL_DEFAULT = '1m';
+/** Long against a round trip, and too short for a person to notice. */
+const HOT_TTL_DEFAULT = '100ms';
 
 const ACK_FLAGS: Readonly<Record<AckLevel, number>> = { one: 0, quorum: 1, all: 2 };
 const READ_FLAGS: Readonly<Record<ReadLevel, number>> = { primary: 0, quorum: 1, nearest: 2 };
@@ -218,6 +237,7 @@ const DEFAULTS = {
   /** Longer than a slow query takes, and shorter than what a web server gives a request. */
   loadDeadlineMs: 30_000,
   near: false,
+  hotKeys: false,
 } as const satisfies Required<ConnectOptions>;
 /** The names of a call's options. An app may pass the same levels, deadline and signal to all its calls. */
 type Names<O> = Readonly<Record<keyof (O & ReadOptions & WriteOptions), true>>;
@@ -366,16 +386,38 @@ function parseCompression(compression: ConnectOptions['compression']): Compressi
   return { method, bytesMin: countOf('compression.bytesMin', bytesMin) };
 }
 
-function parseNear({ near, read = 'primary' }: ConnectOptions): NearSettings | undefined {
-  if (!near) return undefined;
-  if (read !== 'primary') throw wrongArgument(`near needs reads at level 'primary', not '${read}'`);
-  const given = near === true ? {} : near;
-  checkOptions(given, { items: true, ttl: true }, 'near', "{ items: 50_000, ttl: '5m' }");
-  const { items = NEAR_ITEMS_DEFAULT, ttl = NEAR_TTL_DEFAULT } = given;
+function parseNear({ near, hotKeys, read = 'primary' }: ConnectOptions): NearSettings | undefined {
+  if (!near && !hotKeys) return undefined;
+  if (read !== 'primary')
+    throw wrongArgument(`${near ? 'near' : 'hotKeys'} needs reads at level 'primary', not '${read}'`);
+  const given = !near || near === true ? {} : near;
+  checkOptions(given, { items: true, ttl: true, prefixes: true }, 'near', "{ items: 50_000, ttl: '5m' }");
+  const { items = NEAR_ITEMS_DEFAULT, ttl = NEAR_TTL_DEFAULT, prefixes = [''] } = given;
   return {
     items: countOf('near.items', items),
     ttlMs: parseTtl(ttl) || Number.POSITIVE_INFINITY,
+    prefixes: near ? parsePrefixes(prefixes) : [],
+    hotTtlMs: parseHotKeys(hotKeys),
   };
+}
+
+function parsePrefixes(prefixes: readonly string[]): string[] {
+  if (!Array.isArray(prefixes) || prefixes.length === 0 || prefixes.some((prefix) => typeof prefix !== 'string')) {
+    throw wrongArgument(`near.prefixes must be a list like ['user:', 'city:'], not ${shown(prefixes)}`);
+  }
+  const { WATCH_PREFIXES_MAX, WATCH_BYTES_MAX } = Limit;
+  const bytes = prefixes.reduce((sum, prefix) => sum + 2 + Buffer.byteLength(prefix), 0);
+  if (prefixes.length <= WATCH_PREFIXES_MAX && bytes <= WATCH_BYTES_MAX) return [...prefixes];
+  throw wrongArgument(`a node watches at most ${WATCH_PREFIXES_MAX} near.prefixes, of ${WATCH_BYTES_MAX} bytes in all`);
+}
+
+function parseHotKeys(hotKeys: ConnectOptions['hotKeys']): number | undefined {
+  if (!hotKeys) return undefined;
+  const given = hotKeys === true ? {} : hotKeys;
+  checkOptions(given, { ttl: true }, 'hotKeys', "{ ttl: '100ms' }");
+  const ttlMs = parseTtl(given.ttl ?? HOT_TTL_DEFAULT);
+  if (ttlMs > 0) return ttlMs;
+  throw wrongArgument(`hotKeys.ttl must be a limited time, since nothing else ends a copy; not ${shown(given.ttl)}`);
 }
 
 function parseHedge(hedge: ConnectOptions['hedge']): number | undefined {

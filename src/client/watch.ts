@@ -27,6 +27,7 @@ const STAY_MS = 2 ** 30;
 
 /** Watches from the first step of the loop over it until the loop ends. */
 export class KeyWatch implements AsyncIterable<KeyEvent>, Watcher {
+  readonly prefixes: readonly Buffer[];
   #sequence = 0;
   #waiting: KeyEvent[] = [];
   /** Lets a loop go on that waits for an event. */
@@ -37,10 +38,12 @@ export class KeyWatch implements AsyncIterable<KeyEvent>, Watcher {
   /** `skipped`: length of the namespace's prefix, which is cut off every key. */
   constructor(
     private readonly watches: Watchable,
-    readonly prefix: Buffer,
+    prefix: Buffer,
     private readonly skipped: number,
     private readonly signal: AbortSignal | undefined,
-  ) {}
+  ) {
+    this.prefixes = [prefix];
+  }
 
   [Symbol.asyncIterator](): AsyncGenerator<KeyEvent, undefined> {
     const events = this.#events();

@@ -5,20 +5,25 @@
  *
  * A watcher misses nothing while every node that may lead keys has confirmed its prefix. The watcher is told of a gap
  * when this begins or ends, when a node reports lost events, and with every epoch, because keys may have new leaders.
- * Nodes are asked again twice a second, so that a connection that died silently is noticed.
+ * Nodes are asked again twice a second, so that a connection that died silently is noticed. A confirmation follows the
+ * node's earlier events. It counts from when it was asked for, because it may have waited while this process slept.
  */
 
 import { byteList, Limit, Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { rawDraft } from '../calls/call.js';
 import { closedError, type HengeError } from '../errors.js';
+import { type Moment, momentAt } from '../moment.js';
 import type { Link } from '../node/link.js';
 
 export interface Watcher {
-  readonly prefix: Buffer;
+  /** With none, no node is asked for this watcher. */
+  readonly prefixes: readonly Buffer[];
   /**
-   * A key was changed. `kind` is one of EventKind. The key begins with the prefix, and is valid only during this call.
+   * A key was changed. `kind` is one of EventKind. The key begins with a prefix, and is valid only during this call.
    */
   happened(kind: number, key: Buffer): void;
+  /** Every node has sent the events from before this moment. */
+  heard?(at: Moment): void;
   /** Events may have been missed. `isWhole`: from now on none are, until the next gap. */
   gap(isWhole: boolean): void;
   /** No more events come: the client was closed, or there was an error. */
@@ -39,17 +44,23 @@ interface Standing {
   /** Number of the next event expected. */
   next: number | undefined;
   isAsked: boolean;
+  /** When the newest confirmation was asked for. */
+  heardAt: Moment | undefined;
 }
 
 /** Pause between WATCH requests to a node, and their deadline. A dead connection is noticed after both. */
 const ASK_EVERY_MS = 500;
 const ANSWER_MS_MAX = 1_000;
+/** Longest time for which a watcher hears nothing from a healthy node. */
+export const SILENCE_MS_MAX = ASK_EVERY_MS + ANSWER_MS_MAX;
 /** Bytes of an event before its key: kind, and length of the key. */
 const HEAD_BYTES = 3;
 
 export class Watches implements Watchable {
   /** For each watcher: the first list that contains its prefix, and whether every node has confirmed that list. */
   readonly #watchers = new Map<Watcher, { readonly list: number; isWhole: boolean }>();
+  /** Watchers without prefixes, which only hear of the end. */
+  readonly #idle = new Set<Watcher>();
   readonly #standings = new WeakMap<Link, Standing>();
   #links: readonly (Link | undefined)[] = [];
   #epoch = 0;
@@ -63,6 +74,10 @@ export class Watches implements Watchable {
       watcher.ended(closedError());
       return;
     }
+    if (watcher.prefixes.length === 0) {
+      this.#idle.add(watcher);
+      return;
+    }
     this.#timer ??= setInterval(() => this.#askAll(), ASK_EVERY_MS).unref();
     this.#watchers.set(watcher, { list: this.#relist(watcher), isWhole: false });
     this.#askAll();
@@ -70,6 +85,7 @@ export class Watches implements Watchable {
   }
 
   remove(watcher: Watcher): void {
+    this.#idle.delete(watcher);
     if (!this.#watchers.delete(watcher)) return;
     this.#relist();
     this.#askAll();
@@ -81,7 +97,8 @@ export class Watches implements Watchable {
   close(): void {
     this.#isClosed = true;
     clearInterval(this.#timer);
-    for (const watcher of this.#watchers.keys()) watcher.ended(undefined);
+    for (const watcher of [...this.#watchers.keys(), ...this.#idle]) watcher.ended(undefined);
+    this.#idle.clear();
     this.#watchers.clear();
   }
 
@@ -107,7 +124,7 @@ export class Watches implements Watchable {
       const end = at + HEAD_BYTES + events.readUInt16LE(at + 1);
       const key = events.subarray(at + HEAD_BYTES, end);
       for (const watcher of this.#watchers.keys()) {
-        if (beginsWith(key, watcher.prefix)) watcher.happened(events[at] as number, key);
+        if (isFor(watcher, key)) watcher.happened(events[at] as number, key);
       }
       at = end;
     }
@@ -116,7 +133,7 @@ export class Watches implements Watchable {
   /** Makes a new list if the watched prefixes have changed. Returns the list's number. */
   #relist(added?: Watcher): number {
     const watchers = added === undefined ? [...this.#watchers.keys()] : [...this.#watchers.keys(), added];
-    const list = listOf(watchers.map(({ prefix }) => prefix));
+    const list = listOf(watchers.flatMap(({ prefixes }) => prefixes));
     if (this.#lists > 0 && list.equals(this.#list)) return this.#lists;
     this.#list = list;
     return ++this.#lists;
@@ -129,7 +146,7 @@ export class Watches implements Watchable {
   #ask(link: Link): void {
     let standing = this.#standings.get(link);
     if (standing?.greeting !== link.greetings) {
-      standing = { greeting: link.greetings, list: 0, next: undefined, isAsked: false };
+      standing = { greeting: link.greetings, list: 0, next: undefined, isAsked: false, heardAt: undefined };
       this.#standings.set(link, standing);
     }
     if (!standing.isAsked) void this.#confirm(link, standing);
@@ -137,12 +154,14 @@ export class Watches implements Watchable {
 
   async #confirm(link: Link, standing: Standing): Promise<void> {
     const list = this.#lists;
+    const askedAt = momentAt(performance.now());
     standing.isAsked = true;
     try {
       const draft = rawDraft(Opcode.WATCH, ANSWER_MS_MAX, this.#list);
       const { extras } = (await link.pipeline.append(draft)) as ResponseFrame;
       standing.next ??= Number(extras.readBigUInt64LE());
       standing.list = list;
+      standing.heardAt = askedAt;
     } catch {
       // The node is asked again soon. Until then it may or may not report events.
       standing.list = 0;
@@ -158,16 +177,30 @@ export class Watches implements Watchable {
       const standing = this.#standings.get(link);
       return link.isUp && standing?.greeting === link.greetings ? standing.list : 0;
     });
+    const heardAt = this.#oldestConfirmation(links);
     for (const [watcher, state] of this.#watchers) {
       const isWhole = lists.length > 0 && lists.every((list) => list >= state.list);
       const isGap = isWhole !== state.isWhole || isNews;
       state.isWhole = isWhole;
+      if (isWhole && heardAt !== undefined) watcher.heard?.(heardAt);
       if (isGap) watcher.gap(isWhole);
     }
   }
+
+  #oldestConfirmation(links: readonly Link[]): Moment | undefined {
+    let oldest: Moment | undefined;
+    for (const link of links) {
+      const at = this.#standings.get(link)?.heardAt;
+      if (at !== undefined && (oldest === undefined || at.monotonicMs < oldest.monotonicMs)) oldest = at;
+    }
+    return oldest;
+  }
 }
 
-export const beginsWith = (key: Buffer, prefix: Buffer): boolean =>
+export const isFor = (watcher: Watcher, key: Buffer): boolean =>
+  watcher.prefixes.some((prefix) => beginsWith(key, prefix));
+
+const beginsWith = (key: Buffer, prefix: Buffer): boolean =>
   prefix.length === 0 || (key.length >= prefix.length && key.compare(prefix, 0, prefix.length, 0, prefix.length) === 0);
 
 /**

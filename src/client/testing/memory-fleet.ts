@@ -11,7 +11,7 @@ import { roomFor, writeFrame } from '../node/frame-writer.js';
 import type { ClientSettings } from '../options.js';
 import { Fleet, type FleetEvents } from '../routes/fleet.js';
 import type { Topology } from '../routes/router.js';
-import { beginsWith, type Watchable, type Watcher } from '../routes/watches.js';
+import { isFor, type Watchable, type Watcher } from '../routes/watches.js';
 import { Near } from '../values/near.js';
 import { type Listener, MemoryNode } from './memory-node.js';
 
@@ -132,7 +132,7 @@ class MemoryWatches implements Watchable, Listener {
   }
 
   happened(kind: number, key: Buffer): void {
-    for (const watcher of this.#watchers) if (beginsWith(key, watcher.prefix)) watcher.happened(kind, key);
+    for (const watcher of this.#watchers) if (isFor(watcher, key)) watcher.happened(kind, key);
   }
 
   /** Clears near caches, which expire their items by another clock than the node's. */

@@ -5,7 +5,10 @@
  *              └──no──▶ leader ──▶ kept         gap ─────────────────────────▶ forget all keys
  *
  * An event may overtake the answer to an earlier read. So if a key changes while it is being read, the answer is not
- * kept. While events may be missed, nothing is kept at all.
+ * kept. While events may be missed, nothing is kept at all. Events may also be late, because this process was paused or
+ * the network drops them. So values are served only while every node has confirmed the watch within SILENCE_MS_MAX.
+ *
+ * Keys that are not watched can be kept too, for a moment, if they are hot (hot-keys.ts).
  *
  * Objects are kept as encoded bytes, and decoded for every caller, so that no caller can change another's object. For
  * small objects that takes a fifth of the time of structuredClone.
@@ -13,9 +16,11 @@
 
 import { Encoding } from '../../protocol/index.js';
 import type { Kept, Lease } from '../calls/answer.js';
+import { type Moment, momentAt, msSince } from '../moment.js';
 import type { Key, NearSettings, ReadOptions } from '../options.js';
-import type { Watcher } from '../routes/watches.js';
+import { SILENCE_MS_MAX, type Watcher } from '../routes/watches.js';
 import { decodeValue, decodeWithFreshness } from './codec.js';
+import { HotKeys } from './hot-keys.js';
 
 /** Hits and misses of a near cache since its client was made. */
 export interface NearCounts {
@@ -27,6 +32,9 @@ interface Item {
   /** Undefined if `value` is not an object: then all callers can share it. */
   readonly kept: Kept | undefined;
   readonly value: unknown;
+}
+
+interface WatchedItem extends Item {
   readonly expiresAt: number;
   /** Whether the item was read since #makeRoom last passed it. */
   isUsed: boolean;
@@ -35,23 +43,47 @@ interface Item {
 /** Larger values are not kept near. Otherwise a limit on the number of items would not bound the memory. */
 const VALUE_BYTES_MAX = 64 * 1_024;
 
+/** A hot key that does not exist loads its node like any other. */
+const MISSING: Item = { kept: undefined, value: undefined };
+
 export class Near implements Watcher {
-  readonly prefix = Buffer.alloc(0);
+  readonly prefixes: readonly Buffer[];
   readonly counts = { hits: 0, misses: 0 };
-  /** Items in the order in which they were added. */
-  readonly #items = new Map<string, Item>();
-  /** For each key that is being read, the newest read, unless the key has changed since. */
-  readonly #readings = new Map<string, object>();
+  /** Items of watched keys, in the order in which they were added. */
+  readonly #items = new Map<string, WatchedItem>();
+  readonly #hot: HotKeys<Item> | undefined;
+  /**
+   * For each key that is being read, when its oldest read began, unless the key has changed since. Only this read's
+   * answer is kept: the newest read of a busy key would be replaced before any answer comes.
+   */
+  readonly #readings = new Map<string, Moment>();
   #isWhole = false;
+  /** Undefined if events cannot be late, as in a fake client. */
+  #heardAt: Moment | undefined;
 
   constructor(
     private readonly settings: NearSettings,
     private readonly clock: () => number,
-  ) {}
+  ) {
+    this.prefixes = settings.prefixes.map((prefix) => Buffer.from(prefix));
+    this.#hot = settings.hotTtlMs === undefined ? undefined : new HotKeys(settings.hotTtlMs);
+  }
+
+  /** Counts a read of the key, and returns whether the key may be kept. Other keys are read without this cache. */
+  admits(key: Key): boolean {
+    if (typeof key !== 'string') return false;
+    return this.#isWatched(key) || this.#hot?.sketch.count(key, this.clock()) === true;
+  }
+
+  #isWatched(key: string): boolean {
+    const { prefixes } = this.settings;
+    for (let i = 0; i < prefixes.length; i++) if (key.startsWith(prefixes[i] as string)) return true;
+    return false;
+  }
 
   /** The value, decoded for this caller alone. If it is not here, `ask` reads it from a node. */
   async get(key: Key, ask: () => Promise<Kept | Lease>): Promise<unknown> {
-    const item = this.#find(key);
+    const item = this.#counted(this.#find(key));
     if (item !== undefined) return item.kept === undefined ? item.value : decoded(item.kept);
     const answer = await this.read(key, ask);
     return 'bytes' in answer ? decoded(answer) : undefined;
@@ -59,52 +91,76 @@ export class Near implements Watcher {
 
   /** The value for getOrSet; undefined if it is not here, or stale. */
   fresh(key: Key): { readonly value: unknown } | undefined {
-    const item = this.#find(key);
+    if (!this.admits(key)) return undefined;
+    const near = this.#find(key);
+    const item = this.#counted(near === MISSING ? undefined : near);
     if (item?.kept === undefined) return item;
     const found = decodeWithFreshness(item.kept.encoding, item.kept.bytes);
     return found.freshUntil > Date.now() ? found : undefined;
   }
 
-  /** Hot path: one lookup, and the clock. */
+  /** Hot path: one lookup, and the clocks. */
   #find(key: Key): Item | undefined {
-    const item = typeof key === 'string' ? this.#items.get(key) : undefined;
-    if (item === undefined || item.expiresAt <= this.clock()) {
-      this.counts.misses++;
-      return undefined;
-    }
-    this.counts.hits++;
+    if (typeof key !== 'string') return undefined;
+    const nowMs = this.clock();
+    const item = this.#items.get(key);
+    if (item === undefined) return this.#hot?.find(key, nowMs);
+    if (item.expiresAt <= nowMs || this.#isOutOfTouch(nowMs)) return undefined;
     item.isUsed = true;
     return item;
   }
 
+  #counted(item: Item | undefined): Item | undefined {
+    if (item === undefined) this.counts.misses++;
+    else this.counts.hits++;
+    return item;
+  }
+
+  #isOutOfTouch(nowMs: number): boolean {
+    return this.#heardAt !== undefined && msSince(this.#heardAt, nowMs) >= SILENCE_MS_MAX;
+  }
+
   async read(key: Key, ask: () => Promise<Kept | Lease>): Promise<Kept | Lease> {
-    if (!this.#isWhole || typeof key !== 'string') return ask();
-    const reading = {};
-    this.#readings.set(key, reading);
+    // Events name keys as UTF-8. A key that is not valid Unicode would not be recognised in them.
+    if (typeof key !== 'string' || this.#readings.has(key) || LONE_SURROGATE.test(key)) return ask();
+    const isWatched = this.#isWatched(key);
+    if (!(isWatched ? this.#isWhole : this.#hot?.sketch.isHot(key))) return ask();
+    const askedAt = momentAt(this.clock());
+    this.#readings.set(key, askedAt);
     try {
       const answer = await ask();
-      if ('bytes' in answer && this.#readings.get(key) === reading) this.#keep(key, answer);
+      if (this.#readings.get(key) !== askedAt) return answer;
+      if (!isWatched) this.#keepHot(key, answer, askedAt);
+      else if ('bytes' in answer) this.#keep(key, answer);
       return answer;
     } finally {
-      if (this.#readings.get(key) === reading) this.#readings.delete(key);
+      if (this.#readings.get(key) === askedAt) this.#readings.delete(key);
     }
   }
 
   /** Forgets a key, because it is being written, or was. */
   forget(key: Key): void {
-    if (this.#items.size + this.#readings.size === 0) return;
-    const text = typeof key === 'string' ? key : textOf(key);
+    if (this.#items.size + this.#readings.size + (this.#hot?.size ?? 0) === 0) return;
+    const text = typeof key === 'string' && !LONE_SURROGATE.test(key) ? key : textOf(key);
     this.#items.delete(text);
     this.#readings.delete(text);
+    this.#hot?.forget(text);
   }
 
   clear(): void {
     this.#items.clear();
     this.#readings.clear();
+    this.#hot?.clear();
   }
 
   happened(_kind: number, key: Buffer): void {
     this.forget(key);
+  }
+
+  heard(at: Moment): void {
+    // A node drops events that a paused client does not read, and may report that only after this confirmation.
+    if (this.#isOutOfTouch(this.clock())) this.clear();
+    this.#heardAt = at;
   }
 
   gap(isWhole: boolean): void {
@@ -117,14 +173,23 @@ export class Near implements Watcher {
   }
 
   #keep(key: string, kept: Kept): void {
-    // Events name keys as UTF-8. A key that is not valid Unicode would not be recognised in them.
-    if (!kept.isFromLeader || kept.bytes.length > VALUE_BYTES_MAX || textOf(Buffer.from(key)) !== key) return;
-    const value = kept.encoding === Encoding.FRESH_UNTIL ? undefined : decoded(kept);
-    const isPlain = value !== undefined && (typeof value !== 'object' || value === null);
+    if (!kept.isFromLeader || kept.bytes.length > VALUE_BYTES_MAX) return;
+    const item = itemOf(kept);
     const expiresAt = this.clock() + Math.min(kept.ttlMs, this.settings.ttlMs);
     this.#items.delete(key);
-    this.#items.set(key, { kept: isPlain ? undefined : kept, value, expiresAt, isUsed: false });
+    this.#items.set(key, { kept: item.kept, value: item.value, expiresAt, isUsed: false });
     if (this.#items.size > this.settings.items) this.#makeRoom();
+  }
+
+  #keepHot(key: string, answer: Kept | Lease, askedAt: Moment): void {
+    const isFound = 'bytes' in answer;
+    // A miss without a condition came from replicas.
+    if (isFound ? !answer.isFromLeader : answer.condition === undefined) return;
+    const item = isFound ? itemOf(answer) : MISSING;
+    // Text is kept decoded, and may be much larger than its compressed bytes.
+    const bytes = typeof item.value === 'string' ? item.value.length : (item.kept?.bytes.length ?? 0);
+    const ttlMs = isFound ? answer.ttlMs : Number.POSITIVE_INFINITY;
+    this.#hot?.keep(key, { item, bytes, ttlMs, askedAt }, this.clock());
   }
 
   /** Removes the oldest item that was not read since its last turn. Items that were read get another turn. */
@@ -145,6 +210,16 @@ export class Near implements Watcher {
 export const isForNear = (options: ReadOptions | undefined): boolean =>
   options === undefined || (options.read === undefined && !options.signal?.aborted);
 
+function itemOf(kept: Kept): Item {
+  const value = kept.encoding === Encoding.FRESH_UNTIL ? undefined : decoded(kept);
+  const isPlain = value !== undefined && (typeof value !== 'object' || value === null);
+  return isPlain ? { kept: undefined, value } : { kept, value: undefined };
+}
+
 const decoded = ({ encoding, bytes }: Kept): unknown => decodeValue(encoding, bytes, 0, bytes.length);
 
-const textOf = (key: Uint8Array): string => Buffer.from(key.buffer, key.byteOffset, key.length).toString();
+const LONE_SURROGATE = /\p{Surrogate}/u;
+
+/** The key as a node sees it. */
+const textOf = (key: Key): string =>
+  (typeof key === 'string' ? Buffer.from(key) : Buffer.from(key.buffer, key.byteOffset, key.length)).toString();

@@ -13,7 +13,7 @@ let near: Near;
 
 beforeEach(() => {
   nowMs = 0;
-  near = new Near({ items: ITEMS, ttlMs: TTL_MS }, () => nowMs);
+  near = new Near({ items: ITEMS, ttlMs: TTL_MS, prefixes: [''], hotTtlMs: undefined }, () => nowMs);
   near.gap(true);
 });
 
@@ -65,6 +65,13 @@ describe('a value that was read', () => {
       });
       expect(await isKept('key')).toBe(false);
     }
+  });
+
+  it('is kept although later reads of its key are still in flight', async () => {
+    const first = read('key', 'value');
+    void near.get('key', () => new Promise(() => undefined));
+    await first;
+    expect(await isKept('key')).toBe(true);
   });
 
   it('is not kept while events may be missing, or if a replica answered', async () => {

@@ -1,0 +1,76 @@
+/** A near cache whose process was paused, or whose node fell silent, serves no value that may have changed. */
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { Henge } from '../../../src/client/index.js';
+import { Opcode, Status } from '../../../src/protocol/index.js';
+import { PORT, ReferenceServer } from '../../support/client-server.js';
+import { pass, until, useSteadyTime } from '../../support/steady-time.js';
+
+useSteadyTime();
+
+const PAUSE_MS = 8_000;
+const CONFIRMED = { status: Status.OK, extras: Buffer.alloc(8) };
+
+let server: ReferenceServer;
+let client: Henge;
+
+/** The server confirms watches but sends no events, so a test can delete a key without the client hearing of it. */
+beforeEach(async () => {
+  server = await ReferenceServer.start('a', PORT);
+  server.intercept = ({ opcode }) => (opcode === Opcode.WATCH ? CONFIRMED : 'serve');
+  client = await Henge.connect({ seeds: server.address, near: true });
+  await client.setMany({ key: 'old', other: 'value' });
+  await until(() => isHit('key'));
+});
+
+afterEach(async () => {
+  await client.close();
+  await server.stop();
+});
+
+async function isHit(key: string): Promise<boolean> {
+  const { hits } = client.metrics().near;
+  await client.get(key);
+  return client.metrics().near.hits > hits;
+}
+
+const PAUSES = {
+  'a frozen process': () => {
+    const now = performance.now.bind(performance);
+    vi.spyOn(performance, 'now').mockImplementation(() => now() + PAUSE_MS);
+  },
+  'a suspended machine, whose monotonic clock stood still': () => vi.setSystemTime(Date.now() + PAUSE_MS),
+};
+
+it.for(Object.entries(PAUSES))('asks the node at once after the pause of %s', async ([, pause]) => {
+  server.items.delete('key');
+  pause();
+  const reads = [client.get('key'), client.getOrSet('key', () => 'loaded')];
+  expect(await Promise.all(reads)).toEqual([undefined, 'loaded']);
+});
+
+it.for(Object.entries(PAUSES))('hits again after the pause of %s, but not with older values', async ([, pause]) => {
+  server.items.delete('key');
+  pause();
+  await until(() => isHit('other'));
+  expect(await client.get('key')).toBeUndefined();
+});
+
+it('does not take an answer that waited during the pause as a sign of life', async () => {
+  await new Promise<void>((resolve) => {
+    server.intercept = ({ opcode }) => {
+      if (opcode !== Opcode.WATCH) return 'serve';
+      server.intercept = (frame) => (frame.opcode === Opcode.WATCH ? 'ignore' : 'serve');
+      vi.setSystemTime(Date.now() + PAUSE_MS);
+      resolve();
+      return CONFIRMED;
+    };
+  });
+  await client.has('key');
+  expect([await isHit('key'), await isHit('key')]).toEqual([false, false]);
+});
+
+it('still hits after it was idle', async () => {
+  const asked = server.count(Opcode.WATCH);
+  while (server.count(Opcode.WATCH) < asked + 5) await pass(50);
+  expect(await isHit('key')).toBe(true);
+});
