@@ -5,7 +5,7 @@
 import { on } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { introduce } from '../client/node/credentials.js';
-import { frameBytes, type ResponseFrame, Role, readResponse, Status } from '../protocol/index.js';
+import { frameBytes, type ResponseFrame, Role, readResponse, reasonOf, Status } from '../protocol/index.js';
 import type { NativeCertificates, NativeTlsStream } from '../store/index.js';
 import { peerCredentials } from './peer-secret.js';
 import { parseHostPort } from './units.js';
@@ -58,7 +58,7 @@ export async function dialPeer(dialling: PeerDialling): Promise<PeerSocket> {
     return { socket, stream, ...(await converse(socket, stream, steps)) };
   } catch (error) {
     socket.destroy();
-    throw new Error(`${address}: ${(error as Error).message}`, { cause: error });
+    throw new Error(`${address}: ${reasonOf(error)}`, { cause: error });
   } finally {
     clearTimeout(timer);
   }

@@ -1,4 +1,5 @@
 /** The wire: everything that both ends of a connection must agree on. */
+export * from './failure.js';
 export * from './frames.js';
 export * from './hello.js';
 export * from './password.js';

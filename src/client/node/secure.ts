@@ -4,6 +4,7 @@
  */
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import type { SecureContextOptions } from 'node:tls';
+import { reasonOf } from '../../protocol/index.js';
 import { checkOptions } from '../arguments.js';
 import { HengeError, wrongArgument } from '../errors.js';
 
@@ -80,8 +81,9 @@ function checkTlsOptions(options: TlsOptions): void {
 }
 
 /** Explains a failed TLS handshake to a person. Undefined if the network failed, not TLS. */
-export function tlsFailureOf({ code = '', syscall, message }: NodeJS.ErrnoException): string | undefined {
-  if (syscall !== undefined || code === 'ECONNRESET') return undefined;
+export function tlsFailureOf(error: NodeJS.ErrnoException): string | undefined {
+  const [code, message] = [String(error.code), reasonOf(error)];
+  if (error.syscall !== undefined || code === 'ECONNRESET') return undefined;
   if (code.includes('WRONG_VERSION'))
     return 'the node does not speak TLS (which needs --tls-cert), or no version that this client supports';
   if (code.includes('CERTIFICATE_REQUIRED')) return 'the node requires a client certificate (tls.cert and tls.key)';

@@ -11,6 +11,7 @@ import { type ClientRequest, Agent as HttpAgent, request as httpRequest, type In
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { rootCertificates } from 'node:tls';
 import { z } from 'zod';
+import { reasonOf } from '../../protocol/index.js';
 import { contentOf, readBody } from '../body.js';
 import type { Certificates } from '../certificates.js';
 import type { EtcdUser } from './location.js';
@@ -209,7 +210,7 @@ export class EtcdGateway {
       return { status: response.statusCode ?? 0, text: bytes.toString() };
     } catch (error) {
       request.destroy();
-      throw new EtcdError(`${url}: ${(error as Error).message}`, undefined, !isConnected);
+      throw new EtcdError(`${url}: ${reasonOf(error)}`, undefined, !isConnected);
     } finally {
       clearTimeout(deadline);
     }
