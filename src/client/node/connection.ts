@@ -4,7 +4,7 @@
  */
 
 import type { Socket } from 'node:net';
-import { type ResponseFrame, Role, readResponse, Status } from '../../protocol/index.js';
+import { type ResponseFrame, Role, readResponse, reasonOf, Status } from '../../protocol/index.js';
 import { endpointOf } from '../address.js';
 import { steadyTimeout } from '../clock.js';
 import { HengeError, type HengeErrorCode } from '../errors.js';
@@ -49,7 +49,7 @@ export class Connection implements FrameSink {
   constructor(
     readonly address: string,
     { name, dial, credentials }: Pick<ClientSettings, 'name' | 'dial' | 'credentials'>,
-    private readonly events: ConnectionEvents,
+    private events: ConnectionEvents,
   ) {
     const buffer = Buffer.allocUnsafeSlow(READ_BUFFER_BYTES);
     const view = new DataView(buffer.buffer, buffer.byteOffset, buffer.length);
@@ -58,7 +58,7 @@ export class Connection implements FrameSink {
       return true;
     };
     this.#onWritten = (error) => {
-      if (!error && !this.#isLost) events.written();
+      if (!error && !this.#isLost) this.events.written();
     };
     const { socket, isSecure } = dial({ ...endpointOf(address), onread: { buffer, callback } });
     this.#socket = socket;
@@ -68,16 +68,31 @@ export class Connection implements FrameSink {
     // Unref: an idle client must not keep the process alive. While calls are open, the timer of their deadlines does.
     this.#socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS).unref();
     this.#socket.once(isSecure ? 'secureConnect' : 'connect', () => this.#introduce());
+    // Until TCP has connected, no failure is one of TLS, whatever the error looks like.
+    let speaksTls = false;
+    this.#socket.once('connect', () => {
+      speaksTls = isSecure;
+    });
     this.#socket.once('error', (cause) => {
-      const tlsFailure = isSecure ? tlsFailureOf(cause) : undefined;
+      const tlsFailure = speaksTls ? tlsFailureOf(cause) : undefined;
       const code = tlsFailure === undefined ? 'CONNECTION_LOST' : 'PROTOCOL';
-      this.close(`connection to ${address} failed: ${tlsFailure ?? cause.message}`, code, cause);
+      this.close(`connection to ${address} failed: ${tlsFailure ?? reasonOf(cause)}`, code, cause);
     });
     // 'end' comes some turns before 'close', and a node that has closed its end reads nothing more.
     for (const event of ['end', 'close'])
       this.#socket.once(event, () => this.close(`${address} closed the connection`));
     const giveUp = (): void => this.close(`${address} did not answer the hello in time`);
     this.#greetingTimer = steadyTimeout(giveUp, GREETING_MS_MAX).unref();
+  }
+
+  get isLost(): boolean {
+    return this.#isLost;
+  }
+
+  /** Gives a greeted connection to another owner, which is told of the greeting at once. */
+  handOver(events: ConnectionEvents, welcome: Welcome): void {
+    this.events = events;
+    this.#reader.sink = events.greeted(welcome);
   }
 
   /** Hot path, once a tick: one call into the socket, with one callback for the life of the connection. */

@@ -15,6 +15,8 @@ export class Vitals {
   /** Requests in a row that timed out, and when the first of them did. */
   timeouts = 0;
   timeoutsSince = 0;
+  /** The node is silent on this connection, but has greeted another one (spare.ts). */
+  hasSpare = false;
   /** Latencies of reads; undefined if reads are not hedged. */
   latencies: Latencies | undefined;
 

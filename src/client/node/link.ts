@@ -4,6 +4,7 @@
  *
  * A link is doubtful when it is down, when its node is suspect (it owes an answer and has sent nothing for a while, not
  * even to a NOOP), or when requests time out in a row. Reads then go to other copies, and unsent requests wait.
+ * A suspect node is also tried on a spare connection, which replaces the present one if only that is dead (spare.ts).
  */
 
 import { Opcode } from '../../protocol/index.js';
@@ -11,10 +12,11 @@ import { type Call, rawDraft } from '../calls/call.js';
 import { reconnectDelayMs } from '../calls/retry.js';
 import { HengeError } from '../errors.js';
 import type { ClientSettings } from '../options.js';
-import { Connection } from './connection.js';
+import { Connection, type ConnectionEvents } from './connection.js';
 import type { Welcome } from './credentials.js';
 import { Breaker, Latencies } from './health.js';
 import { Pipeline, type PipelineEvents } from './pipeline.js';
+import { type Greeted, isWorthReplacing, Spare } from './spare.js';
 
 export interface LinkEvents extends Omit<PipelineEvents, 'dismissed'> {
   /** The link is connected, and the node is in this epoch. */
@@ -49,6 +51,7 @@ export class Link {
   /** Number of connections made so far, including the present one. */
   greetings = 0;
   #connection: Connection | undefined;
+  readonly #spare: Spare;
   #retryTimer: NodeJS.Timeout | undefined;
   #attempts = 0;
   isUp = false;
@@ -70,6 +73,9 @@ export class Link {
     const pipelineEvents = { ...events, dismissed: () => this.#dismissed() };
     this.pipeline = new Pipeline(options, options.clock, pipelineEvents);
     if (options.hedgePercentile !== undefined) this.pipeline.vitals.latencies = new Latencies(options.hedgePercentile);
+    const open = (events: ConnectionEvents): Connection =>
+      new Connection(this.#connection?.address ?? this.address, options, events);
+    this.#spare = new Spare(open, options.clock);
     this.#madeAt = options.clock();
     this.#connect();
   }
@@ -107,10 +113,24 @@ export class Link {
     const wantsSign = quietMs >= suspectAfterMs / 2 && !this.#wasAsked;
     if (this.isUp && (this.#breaker.takeProbe(nowMs, random) || wantsSign)) this.#askForSign(nowMs);
     this.pipeline.holdBack(quietMs >= suspectAfterMs);
+    this.#trySpare(nowMs);
     if (this.#isFresh && !this.isUp) this.#isFresh = nowMs - this.#madeAt < suspectAfterMs;
     const wasDoubtful = this.isDoubtful;
     this.#judge();
     if (this.isDoubtful !== wasDoubtful) this.events.doubtChanged();
+  }
+
+  #trySpare(nowMs: number): void {
+    const { pipeline } = this;
+    if (pipeline.isHeldBack && this.isUp) this.#spare.dial(this.nodeName);
+    else this.#spare.drop();
+    pipeline.vitals.hasSpare = this.#spare.isReady;
+    if (!pipeline.vitals.hasSpare) return;
+    // A read that is sent again may meet a second dropped connection, and needs time to notice that too.
+    const urgentBeforeMs = nowMs + 2 * this.options.suspectAfterMs;
+    if (this.isBarred || isWorthReplacing(pipeline.waiting(true), pipeline.waiting(false), urgentBeforeMs)) {
+      this.#connection?.close(`the connection to ${this.address} has fallen silent, but the node answers on a new one`);
+    }
   }
 
   #judge(): void {
@@ -138,6 +158,7 @@ export class Link {
     this.#isClosed = true;
     this.pipeline.refusal = () => error;
     clearTimeout(this.#retryTimer);
+    this.#spare.drop();
     this.#connection?.close(error.message);
     this.pipeline.failAll((call, isUnsent) => {
       return new HengeError(error.code, error.message, { maybeApplied: call.isWrite && !isUnsent });
@@ -148,19 +169,30 @@ export class Link {
     if (this.#isClosed) return;
     clearTimeout(this.#retryTimer);
     try {
-      const connection: Connection = new Connection(this.address, this.options, {
-        greeted: (welcome) => this.#greeted(connection, welcome),
-        lost: (error) => this.#lost(error),
-        written: () => this.pipeline.written(),
-        received: () => {
-          this.pipeline.vitals.receivedAt = this.options.clock();
-        },
-      });
+      const events = this.#eventsOf(() => connection);
+      const connection: Connection = new Connection(this.address, this.options, events);
       this.#connection = connection;
     } catch (error) {
       // The member's address is invalid. The loss is reported later, like every other one.
       queueMicrotask(() => this.#lost(new HengeError('UNREACHABLE', String(error), { cause: error })));
     }
+  }
+
+  #eventsOf(connection: () => Connection): ConnectionEvents {
+    return {
+      greeted: (welcome) => this.#greeted(connection(), welcome),
+      lost: (error) => this.#lost(error),
+      written: () => this.pipeline.written(),
+      received: () => {
+        this.pipeline.vitals.receivedAt = this.options.clock();
+      },
+    };
+  }
+
+  #promote({ connection, welcome }: Greeted): void {
+    this.#connection = connection;
+    const events = this.#eventsOf(() => connection);
+    connection.handOver(events, welcome);
   }
 
   #greeted(connection: Connection, welcome: Welcome): Pipeline {
@@ -183,6 +215,7 @@ export class Link {
 
   #dismissed(): void {
     const unrun = this.pipeline.detach();
+    this.#spare.drop();
     this.#connection?.close(`${this.address} has ended`);
     // Behind the microtask in which the connection tells #lost.
     queueMicrotask(() => this.events.returned(unrun));
@@ -197,6 +230,12 @@ export class Link {
     this.#judge();
     this.events.down(this.pipeline.detach(), error, isNews);
     if (this.#isClosed) return;
+    const spare = this.#spare.take();
+    if (spare === undefined) this.#connectLater(error);
+    else this.#promote(spare);
+  }
+
+  #connectLater(error: HengeError): void {
     const delayMs = reconnectDelayMs(this.#attempts++, this.options.random, error.code === 'PROTOCOL');
     // Unref: a node that is away must not keep the process alive. While calls are pending, the sweep's timer does.
     this.#retryTimer = setTimeout(() => this.#connect(), delayMs).unref();

@@ -311,10 +311,12 @@ export class Pipeline implements FrameSink {
 
   /** Makes new calls of the sent ones that `isWanted` selects, to be sent elsewhere. Late answers are ignored. */
   takeOver(isWanted: (call: Call) => boolean): Call[] {
-    const wanted = this.#pending.filter(
-      (call): call is Call => call !== undefined && !call.isSettled && !this.#isUnsent(call) && isWanted(call),
-    );
-    return wanted.map((call) => call.takeOver());
+    return this.waiting(true).flatMap((call) => (isWanted(call) ? [call.takeOver()] : []));
+  }
+
+  /** The sent calls (or the unsent ones) whose callers are still waiting. */
+  waiting(isSent: boolean): Call[] {
+    return this.#pending.filter((call): call is Call => call?.isSettled === false && this.#isUnsent(call) !== isSent);
   }
 
   failAll(errorFor: (call: Call, isUnsent: boolean) => HengeError): void {
@@ -422,7 +424,7 @@ export class Pipeline implements FrameSink {
   /** How long the node has been unreachable or suspect. */
   get #awayMs(): number {
     if (this.#transport === undefined) return this.clock() - this.awaySince;
-    return this.isHeldBack ? this.quietMs(this.clock()) : 0;
+    return this.isHeldBack && !this.vitals.hasSpare ? this.quietMs(this.clock()) : 0;
   }
 
   #grow(): boolean {

@@ -81,12 +81,14 @@ describe('a node that does not answer', () => {
   });
 
   it('is disconnected after a while, and found again', async () => {
-    server.intercept = ({ opcode }) => (opcode === Opcode.HELLO ? 'serve' : 'ignore');
+    server.intercept = () => 'ignore';
     expect((await errorOf(client.get('k', { deadlineMs: 30 }))).code).toBe('DEADLINE');
     const down = new Promise<HengeError>((resolve) => client.on('down', (_, error) => resolve(error)));
+    client.on('down', () => {
+      server.intercept = () => 'serve';
+    });
     await vi.advanceTimersByTimeAsync(3_000);
     expect((await down).message).toContain('silent');
-    server.intercept = () => 'serve';
     expect(await client.get('k')).toBeUndefined();
   });
 });
