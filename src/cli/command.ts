@@ -60,6 +60,8 @@ interface OutputOptions {
 export interface ClusterOptions extends OutputOptions {
   /** Addresses only, so messages may show them. */
   readonly seeds: string;
+  /** FROM=TO,... */
+  readonly addressMap?: string;
   readonly deadline: number;
   /** TLS is used if any of these is set. `tlsCa`, `tlsCert` and `tlsKey` are paths. */
   readonly tls?: boolean;
@@ -83,6 +85,7 @@ export function clusterCommand(
       orVariable(new Option('-s, --seeds <host:port,...>', 'nodes to ask for the topology').default('127.0.0.1:7411')),
     )
     .addOption(orVariable(new Option('--url <url>', 'henge://user:password@host:port,... or henges://... for TLS')))
+    .addOption(orVariable(new Option('--address-map <node=host:port,...>', 'where nodes are reached from here')))
     .addOption(orVariable(new Option('--user <name>', 'user name; the password is read from HENGE_PASSWORD')))
     .option('--tls', "use TLS, if this machine trusts the nodes' certificates")
     .addOption(orVariable(new Option('--tls-ca <file>', "use TLS; authority that signed the nodes' certificates")))

@@ -19,6 +19,7 @@ export async function withCluster<T>(
   try {
     cluster = await Henge.connect({
       seeds: options.seeds,
+      addressMap: addressMapOf(options),
       tls: tlsOf(options),
       ...credentialsOf(options),
       name: 'henge-cli',
@@ -42,6 +43,17 @@ function credentialsOf({ user, password: inUrl }: ClusterOptions): Pick<ConnectO
   if (user === undefined) return {};
   if (password === undefined) throw new UsageError(`Put the password of ${user} into the variable HENGE_PASSWORD.`);
   return { user, password };
+}
+
+function addressMapOf({ addressMap = '' }: ClusterOptions): Map<string, string> {
+  const entries = addressMap.split(',').filter((entry) => entry.trim() !== '');
+  return new Map(
+    entries.map((entry) => {
+      const [from, to, ...more] = entry.split('=').map((part) => part.trim());
+      if (from && to && more.length === 0) return [from, to];
+      throw new UsageError(`--address-map takes entries like a=127.0.0.1:9001, not '${entry}'.`);
+    }),
+  );
 }
 
 function tlsOf({ tls, tlsCa, tlsCert, tlsKey, tlsName }: ClusterOptions): ConnectOptions['tls'] {
@@ -82,7 +94,8 @@ function explained(error: HengeError, { seeds: nodes, deadline }: ClusterOptions
 const reasonOf = ({ cause, message }: HengeError): string => (cause instanceof Error ? cause.message : message);
 
 /** The client's options as they are typed here: `--tls-cert` for `tls.cert`. */
-const asTyped = (message: string): string => message.replaceAll(/\btls\.(?=\w)/g, '--tls-');
+const asTyped = (message: string): string =>
+  message.replaceAll(/\btls\.(?=\w)/g, '--tls-').replaceAll("the client's addressMap", '--address-map');
 
 function sentence(message: string): string {
   const text = asTyped(message);

@@ -5,8 +5,17 @@ import { Opcode, type ResponseFrame } from '../protocol/index.js';
 import { type Draft, rawDraft } from './calls/call.js';
 import { type HengeError, wrongArgument } from './errors.js';
 import { Keyspace } from './keyspace.js';
-import { type ClientSettings, type ConnectOptions, type Key, optionsOf, settingsOf } from './options.js';
+import {
+  type CallOptions,
+  type ClientSettings,
+  type ConnectOptions,
+  deadlineOf,
+  type Key,
+  optionsOf,
+  settingsOf,
+} from './options.js';
 import { Fleet, type FleetEvents } from './routes/fleet.js';
+import { checkHealth, type Health } from './routes/health-check.js';
 import type { Topology } from './routes/router.js';
 import { announceCommands } from './telemetry/commands.js';
 import { type CallCounts, CallMeter } from './telemetry/metrics.js';
@@ -17,6 +26,8 @@ import { Near, type NearCounts } from './values/near.js';
 export interface HengeEvents {
   /** A newer topology is in use. */
   topology: [topology: Topology];
+  /** The cluster is gone, and the client uses another one that it found at its seeds. This is its first topology. */
+  replaced: [topology: Topology];
   /** A node is connected, for the first time or again. */
   up: [address: string];
   /** A node's connection was lost, or could not be made. The client keeps trying until it is closed. */
@@ -29,6 +40,7 @@ export interface HengeEvents {
 
 const EVENTS: Readonly<Record<keyof HengeEvents, true>> = {
   topology: true,
+  replaced: true,
   up: true,
   down: true,
   degraded: true,
@@ -88,6 +100,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
     // Listeners run in a later tick: an exception in one of them must not interrupt the client.
     const fleet = makeFleet(settings, {
       topology: (topology) => process.nextTick(() => events.emit('topology', topology)),
+      replaced: (topology) => process.nextTick(() => events.emit('replaced', topology)),
       up: (address) => process.nextTick(() => events.emit('up', address)),
       down: (address, error) => process.nextTick(() => events.emit('down', address, error)),
       degraded: (count) => process.nextTick(() => events.emit('degraded', count)),
@@ -149,6 +162,15 @@ export class Henge extends Keyspace implements AsyncDisposable {
   /** Asks a node for the cluster's members and epoch. */
   async topology(): Promise<Topology> {
     return this.#fleet.fetchTopology();
+  }
+
+  /**
+   * Checks whether calls can be served now: every slot has a leader that answers and accepts writes. An outage does not
+   * reject the promise; the result describes it.
+   * @throws HengeError INVALID_ARGUMENT
+   */
+  async health(options: Pick<CallOptions, 'deadlineMs'> = {}): Promise<Health> {
+    return checkHealth(this.#fleet, deadlineOf(options, this.#settings.deadlineMs, { deadlineMs: true }));
   }
 
   /** Asks a node for its statistics (docs/protocol.md). */

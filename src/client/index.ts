@@ -22,6 +22,7 @@ export type {
   Ttl,
   WriteOptions,
 } from './options.js';
+export type { Health } from './routes/health-check.js';
 export type { RouteMember as Member, Topology } from './routes/router.js';
 export type { HengeCommand } from './telemetry/commands.js';
 export type { CallCounts } from './telemetry/metrics.js';

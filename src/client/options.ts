@@ -1,6 +1,7 @@
 /** Options of a client and of single calls, with their defaults and checks. */
 
 import { isVersion, Limit, type Version } from '../protocol/index.js';
+import { parseAddressMap } from './address-map.js';
 import { checkOptions, shown } from './arguments.js';
 import { millisecondsOf } from './duration.js';
 import { wrongArgument } from './errors.js';
@@ -118,6 +119,8 @@ export interface ConnectOptions {
    * 127.0.0.1:7411.
    */
   readonly seeds?: string | readonly string[] | undefined;
+  /** Where this process reaches nodes, by advertised address or node name: `{ '10.0.0.1:7411': '127.0.0.1:9001' }`. */
+  readonly addressMap?: Readonly<Record<string, string>> | ReadonlyMap<string, string> | undefined;
   /** User name, for nodes that require one (`henge serve --users`). */
   readonly user?: string | undefined;
   /** The user's password. The client proves that it knows the password without sending it. */
@@ -218,6 +221,7 @@ const NUMBER_PATTERN = /^\s*(\d+|Infinity)\s*$/;
 const DEFAULTS = {
   url: undefined,
   seeds: '127.0.0.1:7411',
+  addressMap: undefined,
   user: undefined,
   password: undefined,
   tls: false,
@@ -272,6 +276,7 @@ export function settingsOf(options: ConnectOptions) {
   const location = locationIn(options);
   return {
     seeds: location.seeds,
+    addressMap: parseAddressMap(options.addressMap),
     dial: dialOf(options.tls || location.isSecure),
     /** Undefined: the client connects without a user. */
     credentials: credentialsOf(options, location),

@@ -5,9 +5,11 @@
  * On a node without users, a client's hello is accepted as it is. Hellos of users and of nodes are answered with a
  * challenge, and only the proof that follows opens the connection (protocol/password.ts).
  */
+import { createHash } from 'node:crypto';
 import { countSlots, SlotSets, type TopologyView, type WorkerCore, withoutRows } from '../cluster/index.js';
 import {
   type Agreement,
+  CLUSTER_ID_BYTES,
   type Conversation,
   Hint,
   helloAnswerExtras,
@@ -190,9 +192,12 @@ export class Control {
   }
 
   #helloExtras(agreement: Agreement): Buffer {
-    const { self, config } = this.boot;
+    const { self, config, cluster } = this.boot;
     return helloAnswerExtras({
       ...agreement,
+      clusterId: cluster
+        ? createHash('sha256').update(cluster).digest().toString('hex', 0, CLUSTER_ID_BYTES)
+        : undefined,
       nodeNumber: self.number,
       epoch: this.arena.epoch(),
       valueBytesMax: config.maxValue,
@@ -213,6 +218,7 @@ export class Control {
       reasons: this.health.reasons.map(({ text }) => text),
       warnings: this.health.warnings.map(({ text }) => text),
       isCoordinator: this.health.isCoordinator,
+      isFenced: this.health.reasons.some(({ code }) => code === 'fenced'),
       clockAheadMs: this.core.clocks.aheadMs ?? 0,
       ...this.#slotCounts(),
       ...this.arena.stats(),

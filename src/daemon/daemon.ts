@@ -115,6 +115,7 @@ export class Daemon implements NodeState {
       boot: {
         config: { ...config, listen: { ...config.listen, port: config.listen.port || (parts.orphans?.port ?? 0) } },
         self,
+        cluster: topology.value.cluster,
         arenaPath: arena.path,
         startedAtMs: Date.now(),
         health: health.report,
@@ -234,10 +235,9 @@ export class Daemon implements NodeState {
 
   /** @throws ConfigError when the command cannot be done */
   async operate(command: OperatorCommand, by: Asker): Promise<RebalanceStatus> {
-    const { registry, log } = this.parts;
     const answers = async (member: MemberRecord): Promise<boolean> =>
       member.name === this.#prober.self.name || typeof (await probeMember(this.#prober, member)) !== 'string';
-    const record = await operate({ registry, log, answers }, command, by);
+    const record = await operate({ registry: this.parts.registry, log: this.parts.log, answers }, command, by);
     // The answer to the caller must include the change, so this does not wait for the registry's watch.
     if (record !== undefined) this.#plane.onRecord(record);
     return this.rebalance;

@@ -16,6 +16,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { foundingTopology } from '../cluster/index.js';
+import { newClusterId } from './membership.js';
 import { signal } from './processes.js';
 import { openRegistry } from './registry/index.js';
 
@@ -129,7 +130,7 @@ type NodePlan = Pick<DevNode, 'name' | 'address' | 'http'>;
 export async function found(location: string, names: readonly string[]): Promise<void> {
   const registry = await openRegistry(location);
   const base = names.map((name, index) => ({ name, number: index + 1, zone: 'default', weight: 1 }));
-  await registry.put('topology', foundingTopology(base), 0);
+  await registry.put('topology', foundingTopology(base, { cluster: newClusterId() }), 0);
   registry.close();
 }
 

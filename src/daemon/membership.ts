@@ -73,7 +73,7 @@ function hasCluster(registry: Registry): Promise<boolean> {
 }
 
 /** Begins with the time, so that identifiers sort by the moment of founding. */
-const newClusterId = (): string => `${new Date().toISOString()} ${randomBytes(4).toString('hex')}`;
+export const newClusterId = (): string => `${new Date().toISOString()} ${randomBytes(4).toString('hex')}`;
 
 /** Finds a number for a joining node. Versions of items contain it, so no other node may ever have used it. */
 async function claimNumber(registry: Registry, name: string, topology: TopologyRecord): Promise<number> {

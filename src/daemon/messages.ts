@@ -18,6 +18,8 @@ export interface WorkerBoot {
   /** As the node was started, with the data port that its workers share. */
   readonly config: Config;
   readonly self: Pick<BaseMember, 'name' | 'number'>;
+  /** The cluster's id in the registry; empty if it was founded without one. */
+  readonly cluster: string;
   readonly arenaPath: string;
   readonly startedAtMs: number;
   /** The node's health, which workers include in their statistics. */

@@ -17,6 +17,8 @@ import {
 
 export const NONCE_BYTES = 32;
 const FEATURES_BYTES = 4;
+export const CLUSTER_ID_BYTES = 8;
+const CLUSTER_ID_AT = HELLO_ANSWER_BYTES + FEATURES_BYTES;
 
 /** All bits of `Feature`. */
 export const FEATURES = Object.values<number>(Feature).reduce((all, bit) => (all | bit) >>> 0, 0);
@@ -41,6 +43,8 @@ export interface HelloAnswer extends Agreement {
   readonly epoch: number;
   readonly valueBytesMax: number;
   readonly frameBytesMax: number;
+  /** In hex. Missing without Feature.CLUSTER_ID, and if the cluster has no id. */
+  readonly clusterId?: string | undefined;
 }
 
 /** Undefined: the two have no version in common. */
@@ -73,7 +77,7 @@ export function readHello(extras: Buffer): (Offer & { readonly role: number }) |
 
 /** An empty set of features is left out, so a client that knows no features gets the 16 bytes it expects. */
 export function helloAnswerExtras(answer: HelloAnswer): Buffer {
-  const { version, features, nodeNumber, epoch, valueBytesMax, frameBytesMax } = answer;
+  const { version, features, nodeNumber, epoch, valueBytesMax, frameBytesMax, clusterId } = answer;
   const extras = Buffer.alloc(HELLO_ANSWER_BYTES + (features === 0 ? 0 : FEATURES_BYTES));
   extras.writeUInt8(version, 0);
   extras.writeUInt16LE(nodeNumber, 2);
@@ -81,18 +85,23 @@ export function helloAnswerExtras(answer: HelloAnswer): Buffer {
   extras.writeUInt32LE(valueBytesMax, 8);
   extras.writeUInt32LE(frameBytesMax, 12);
   if (features !== 0) extras.writeUInt32LE(features, HELLO_ANSWER_BYTES);
-  return extras;
+  if (clusterId === undefined || (features & Feature.CLUSTER_ID) === 0) return extras;
+  return Buffer.concat([extras, Buffer.from(clusterId, 'hex')]);
 }
 
 /** Reads the extras of the answer to a HELLO; undefined when they are too short to be one. */
 export function readHelloAnswer(extras: Buffer): HelloAnswer | undefined {
   if (extras.length < HELLO_ANSWER_BYTES) return undefined;
+  const features = extras.length < CLUSTER_ID_AT ? 0 : extras.readUInt32LE(HELLO_ANSWER_BYTES);
+  const id = extras.subarray(CLUSTER_ID_AT, CLUSTER_ID_AT + CLUSTER_ID_BYTES);
+  const hasId = (features & Feature.CLUSTER_ID) !== 0 && id.length === CLUSTER_ID_BYTES;
   return {
     version: extras.readUInt8(0),
-    features: extras.length < HELLO_ANSWER_BYTES + FEATURES_BYTES ? 0 : extras.readUInt32LE(HELLO_ANSWER_BYTES),
+    features,
     nodeNumber: extras.readUInt16LE(2),
     epoch: extras.readUInt32LE(4),
     valueBytesMax: extras.readUInt32LE(8),
     frameBytesMax: extras.readUInt32LE(12),
+    ...(hasId && { clusterId: id.toString('hex') }),
   };
 }

@@ -17,6 +17,8 @@ export const Feature = {
   PROTECT: 0x01,
   /** Between nodes: the opcode CENSUS. */
   CENSUS: 0x02,
+  /** The answer to HELLO names the node's cluster. */
+  CLUSTER_ID: 0x04,
 } as const;
 /** First four bytes of a hello's extras: 'HNGE'. A peer that is not Henge is recognised by the first frame. */
 export const PROTOCOL_MAGIC = 0x45474e48;

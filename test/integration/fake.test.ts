@@ -331,6 +331,14 @@ describe.each(['a real node', 'the fake'])('%s', (kind) => {
     }
   });
 
+  it('says that calls can be served', async () => {
+    expect(await cache.health()).toEqual({ ok: true, problems: [] });
+    expect(await failureOf(cache.health({ deadlineMs: -1 }))).toEqual(['INVALID_ARGUMENT', false, false]);
+    const closed = await connect();
+    await closed.close();
+    expect(await closed.health()).toEqual({ ok: false, problems: ['the client is closed'] });
+  });
+
   it('returns the topology and statistics of its nodes', async () => {
     const { members, rf, epoch } = await cache.topology();
     expect([members.length, typeof rf, typeof epoch]).toEqual([1, 'number', 'number']);

@@ -8,6 +8,8 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { type Item, MemoryNode, type Reply } from '../../src/client/testing/memory-node.js';
 import { HengeError } from '../../src/index.js';
 import {
+  CLUSTER_ID_BYTES,
+  Feature,
   frameBytes,
   Hint,
   Opcode,
@@ -169,7 +171,8 @@ export class ReferenceServer {
   }
 
   #hello(): Reply {
-    const extras = Buffer.alloc(16);
+    const extras = Buffer.alloc(20 + CLUSTER_ID_BYTES, 0);
+    extras.writeUInt32LE(Feature.CLUSTER_ID, 16);
     extras[0] = 1;
     extras.writeUInt16LE(1, 2);
     extras.writeUInt32LE(this.epoch, 4);

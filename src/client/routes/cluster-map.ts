@@ -22,6 +22,8 @@ import { Watches } from './watches.js';
 
 export interface ClusterEvents {
   topology(topology: Topology): void;
+  /** The first topology of a cluster that has replaced the one before. */
+  replaced(topology: Topology): void;
   up(address: string): void;
   down(address: string, error: HengeError): void;
   /** A node refused the call: see PipelineEvents. */
@@ -376,7 +378,8 @@ export class ClusterMap {
   #use({ members }: Topology, known: readonly Link[]): void {
     this.#isFar = members.map(({ zone }) => this.settings.zone !== undefined && zone !== this.settings.zone);
     this.#links = members.map(({ name, address, unix }) => {
-      const wanted = this.#prefersUnix && unix !== undefined ? `unix:${unix}` : address;
+      const advertised = this.#prefersUnix && unix !== undefined ? `unix:${unix}` : address;
+      const wanted = this.settings.addressMap.get(name) ?? this.settings.addressMap.get(advertised) ?? advertised;
       return wanted === '' ? undefined : this.#linkFor(name, wanted, known);
     });
     this.only = members.length === 1 ? this.#links[0] : undefined;

@@ -8,7 +8,7 @@
  */
 
 import { Opcode, RequestFlag, Status } from '../../protocol/index.js';
-import { slotOf } from '../../ring/index.js';
+import { SLOTS, slotOf } from '../../ring/index.js';
 import { errorOf, unsentError } from '../calls/answer.js';
 import { Call, Chunk, type Draft, ReadFlag, type Reject, type Resolve } from '../calls/call.js';
 import { HeldCalls } from '../calls/held.js';
@@ -23,7 +23,7 @@ import { Detours, Hedges } from './detours.js';
 import type { Topology } from './router.js';
 import type { Watchable } from './watches.js';
 
-export interface FleetEvents extends Pick<ClusterEvents, 'topology' | 'up' | 'down'> {
+export interface FleetEvents extends Pick<ClusterEvents, 'topology' | 'replaced' | 'up' | 'down'> {
   /** Number of reads that other copies answered instead of the leader, since the last such event. */
   degraded(count: number): void;
 }
@@ -115,6 +115,13 @@ export class Fleet {
   leaderOf(key: Key): string | undefined {
     const { routes } = this.#map;
     return routes?.topology.members[routes.leaderOf(slotOf(key))]?.name;
+  }
+
+  /** Names of the members that lead slots; undefined among them if a slot has no leader. */
+  get leaders(): (string | undefined)[] {
+    const { routes } = this.#map;
+    const members = new Set(Array.from({ length: SLOTS }, (_, slot) => routes?.leaderOf(slot) ?? -1));
+    return Array.from(members, (member) => routes?.topology.members[member]?.name);
   }
 
   get connections(): number {

@@ -74,6 +74,10 @@ export class MemoryFleet extends Fleet {
     return ADDRESS;
   }
 
+  override get leaders(): string[] {
+    return [NAME];
+  }
+
   override get connections(): number {
     return this.#isClosed || this.#failure === 'UNREACHABLE' ? 0 : 1;
   }

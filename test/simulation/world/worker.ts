@@ -54,7 +54,7 @@ const VALUE_BYTES_MAX = 65_536;
 
 /** What the answers to clients need to know of a daemon. */
 const bootOf = ({ identity }: Machine, topology: TopologyView): WorkerBoot =>
-  ({ self: identity, topology, config: { maxValue: VALUE_BYTES_MAX } }) as unknown as WorkerBoot;
+  ({ self: identity, cluster: 'sim', topology, config: { maxValue: VALUE_BYTES_MAX } }) as unknown as WorkerBoot;
 
 export class SimWorker {
   readonly native: NativeWorker;

@@ -15,7 +15,9 @@ it('is down when a test says so, and keeps its items', async () => {
   await expect(cache.clear()).rejects.toMatchObject({ code: 'UNREACHABLE' });
   expect(await cache.getOrSet('k', () => 'loaded')).toBe('loaded');
   await expect(cache.getOrSet('k', () => 'loaded', { onCacheError: 'throw' })).rejects.toThrow('the test');
+  expect(await cache.health()).toEqual({ ok: false, problems: ['the test made this call fail'] });
   cache.recover();
+  expect(await cache.health()).toEqual({ ok: true, problems: [] });
   expect(await cache.get('k')).toBe('old');
 });
 

@@ -49,6 +49,14 @@ describe('negotiation', () => {
     });
   });
 
+  it("an answer has the cluster's id only if that feature was agreed", () => {
+    const clusterId = '0123456789abcdef';
+    forAll(features, (agreed) => {
+      const answer = readHelloAnswer(helloAnswerExtras({ ...LIMITS, version: 1, features: agreed, clusterId }));
+      expect(answer?.clusterId).toBe(agreed & Feature.CLUSTER_ID ? clusterId : undefined);
+    });
+  });
+
   it('a hello without features gets version 1 and an answer of 16 bytes', () => {
     const hello = readHello(Buffer.from('484e47450101000000000000', 'hex'));
     const agreement = hello && negotiate(hello);

@@ -1,0 +1,47 @@
+/**
+ * Finds out whether calls can be served: every slot has a leader, and each leader answers and accepts writes. It asks
+ * the leaders for their statistics, which needs no right and touches no key.
+ */
+
+import { Opcode, type ResponseFrame } from '../../protocol/index.js';
+import { rawDraft } from '../calls/call.js';
+import type { Fleet } from './fleet.js';
+
+export interface Health {
+  /** Reads and writes of every key can be served. */
+  readonly ok: boolean;
+  /** Why not, for people; empty if `ok`. */
+  readonly problems: readonly string[];
+}
+
+interface NodeStats {
+  readonly takingOverSlots?: number;
+  readonly isFenced?: boolean;
+}
+
+/** Never rejects: errors become problems. */
+export async function checkHealth(fleet: Fleet, deadlineMs: number): Promise<Health> {
+  const startedAt = performance.now();
+  try {
+    fleet.checkOpen();
+    await fleet.known(deadlineMs);
+  } catch (error) {
+    return { ok: false, problems: [(error as Error).message] };
+  }
+  const msLeft = Math.max(1, Math.ceil(deadlineMs - (performance.now() - startedAt)));
+  const found = await Promise.all(fleet.leaders.map((name) => problemOf(fleet, name, msLeft)));
+  const problems = found.filter((problem) => problem !== undefined);
+  return { ok: problems.length === 0, problems };
+}
+
+async function problemOf(fleet: Fleet, name: string | undefined, deadlineMs: number): Promise<string | undefined> {
+  if (name === undefined) return 'some slots have no leader';
+  try {
+    const { value } = (await fleet.issueTo(name, rawDraft(Opcode.STATS, deadlineMs))) as ResponseFrame;
+    const { takingOverSlots = 0, isFenced } = JSON.parse(value.toString()) as NodeStats;
+    if (isFenced) return `node ${name}: it has lost its lease, and refuses writes`;
+    return takingOverSlots > 0 ? `node ${name}: failover of ${takingOverSlots} slots is under way` : undefined;
+  } catch (error) {
+    return `node ${name}: ${(error as Error).message}`;
+  }
+}
