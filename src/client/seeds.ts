@@ -22,7 +22,7 @@ export interface ClusterLocation {
   readonly password?: string | undefined;
 }
 
-export const isUrl = (value: unknown): value is string =>
+export const isUrl = (value: unknown): value is `${string}://${string}` =>
   typeof value === 'string' && SCHEME.test(value) && !value.trimStart().startsWith('unix:');
 
 /** Reads seeds, as a list or separated by commas, or one URL. @throws HengeError INVALID_ARGUMENT */

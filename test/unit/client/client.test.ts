@@ -408,7 +408,7 @@ describe('the client', () => {
   });
 
   it('says UNREACHABLE when no seed answers, and INVALID_ARGUMENT for a malformed address', async () => {
-    expect(await codeOf(Henge.connect({ seeds: 'nonsense' }))).toBe('INVALID_ARGUMENT');
+    expect(await codeOf(Henge.connect({ seeds: 'non:sense' }))).toBe('INVALID_ARGUMENT');
     expect(await codeOf(Henge.connect({ seeds: '127.0.0.1:1', connectDeadlineMs: 100 }))).toBe('UNREACHABLE');
   });
 

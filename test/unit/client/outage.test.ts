@@ -266,7 +266,7 @@ describe('a client that is made before its cache', () => {
   });
 
   it('refuses wrong options at once', () => {
-    expect(() => new Henge({ seeds: 'nonsense' })).toThrow(HengeError);
+    expect(() => new Henge({ seeds: 'non:sense' })).toThrow(HengeError);
   });
 });
 
