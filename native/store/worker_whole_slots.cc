@@ -112,7 +112,8 @@ uint64_t Worker::dropInSegment(std::string_view slots, uint32_t segment, uint64_
   const auto isFree = [&](uint16_t slot) { return view_.slots[slot].state == static_cast<uint8_t>(SlotState::NONE); };
   const auto forEachFree = [&](auto change) {
     const uint32_t perSegment = view_.geometry.slotsPerSegment;
-    for (auto slot = static_cast<uint16_t>(segment * perSegment); slot < (segment + 1) * perSegment; slot++) {
+    for (uint32_t i = 0; i < perSegment; i++) {
+      const auto slot = static_cast<uint16_t>(segment * perSegment + i);
       if (!hasSlot(slots, slot)) continue;
       const Hold hold(locker_, &view_.segments[segment]);
       if (isFree(slot)) change(slot);

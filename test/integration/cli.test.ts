@@ -262,7 +262,7 @@ describe('a command that cannot be carried out', () => {
       ['get', 'a', 'b'],
       ['nonsense'],
       ['constructor'],
-      ['get', 'a', '--seeds', 'nowhere'],
+      ['get', 'a', '--seeds', 'no:where'],
       ['set', 'a', 'b', '--ttl', 'soon'],
       ['set', 'a', 'b', '--ttl', '5'],
       ['set', 'a', 'b', '--if-version', '7'],
