@@ -7,6 +7,7 @@ import { parseCommandLine, refuse } from './command-line.js';
 import { evictionSuite } from './eviction.js';
 import { failoverSuite } from './failover.js';
 import { hitsSuite } from './hits.js';
+import { hotKeysSuite } from './hot-keys.js';
 import { httpSuite } from './http.js';
 import { membersSuite } from './members.js';
 import { memorySuite } from './memory.js';
@@ -39,6 +40,7 @@ const SUITES: readonly Suite[] = [
   outageSuite,
   stampedeSuite,
   nearSuite,
+  hotKeysSuite,
   replicationSuite,
   rebalanceSuite,
   scaleSuite,

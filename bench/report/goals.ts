@@ -51,6 +51,8 @@ const GOALS: ReadonlyMap<string, Goal> = new Map([
   ['rebalance.restart.sent', ratioAtMost(0.05)],
   ...scaleGoals(),
   ...outageGoals(),
+  ['hotKeys.zipf', valueAtMost(1.25)],
+  ['hotKeys.single', valueAtMost(1.25)],
   ['stampede.loads', valueAtMost(1)],
   ['stampede.failed', valueAtMost(0)],
   ['stampede.slowest', valueAtMost(260)],

@@ -1,0 +1,71 @@
+/**
+ * Skewed reads on six nodes: the reads that the busiest node serves, over the mean. One client reads with 32 callers,
+ * with and without `hotKeys`. The figures are counts, so they hardly depend on the machine.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Henge } from '../src/index.js';
+import type { Measurement } from './report/figure.js';
+import type { Suite } from './suite.js';
+import { BenchCluster } from './targets/cluster.js';
+
+const KEYS = 10_000;
+const CALLERS = 32;
+/** A node's metrics are up to a second old. */
+const METRICS_MS = 1_200;
+
+const SKEWS = {
+  zipf: () => Math.floor(KEYS ** Math.random()),
+  /** One key has half of the reads. */
+  single: () => (Math.random() < 0.5 ? 7 : Math.floor(Math.random() * KEYS)),
+};
+
+export const hotKeysSuite: Suite = {
+  name: 'hot-keys',
+  summary: 'reads of the busiest of six nodes over the mean, under skewed reads, with and without hotKeys',
+  async run(context) {
+    const cluster = await BenchCluster.start(context, { nodes: 6, rf: 2, memory: '32mb' });
+    const plain = await Henge.connect({ seeds: cluster.seeds });
+    context.defer(() => plain.close());
+    const hot = await Henge.connect({ seeds: cluster.seeds, hotKeys: true });
+    context.defer(() => hot.close());
+    const items = Array.from({ length: KEYS }, (_, key) => [`k${key}`, 'x'.repeat(1_000)] as const);
+    await plain.setMany(items, { deadlineMs: 30_000 });
+    const [rounds, ms] = context.isQuick ? [1, 2_000] : [3, 4_000];
+    const measurements: Measurement[] = [];
+    for (const [skew, draw] of Object.entries(SKEWS)) {
+      const values: number[] = [];
+      const without: number[] = [];
+      for (let round = 0; round < rounds; round++) {
+        values.push(await imbalanceOf(cluster, () => read(hot, draw, ms)));
+        without.push(await imbalanceOf(cluster, () => read(plain, draw, ms)));
+      }
+      measurements.push({ id: `hotKeys.${skew}`, unit: '×', values, against: { name: 'default', values: without } });
+    }
+    return measurements;
+  },
+};
+
+async function read(client: Henge, draw: () => number, ms: number): Promise<void> {
+  const endAt = performance.now() + ms;
+  const caller = async (): Promise<void> => {
+    while (performance.now() < endAt) await client.get(`k${draw()}`);
+  };
+  await Promise.all(Array.from({ length: CALLERS }, caller));
+}
+
+async function imbalanceOf(cluster: BenchCluster, load: () => Promise<void>): Promise<number> {
+  const before = await hitsOf(cluster);
+  await load();
+  await sleep(METRICS_MS);
+  const hits = (await hitsOf(cluster)).map((count, node) => count - (before[node] ?? 0));
+  return (Math.max(...hits) * hits.length) / hits.reduce((sum, count) => sum + count);
+}
+
+function hitsOf({ nodes }: BenchCluster): Promise<number[]> {
+  return Promise.all(
+    nodes.map(async ({ http }) => {
+      const metrics = await (await fetch(`http://${http}/metrics`)).text();
+      return Number(/^henge_hits_total\S* (\S+)/m.exec(metrics)?.[1]);
+    }),
+  );
+}
