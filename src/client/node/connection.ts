@@ -9,11 +9,16 @@ import { endpointOf } from '../address.js';
 import { steadyTimeout } from '../clock.js';
 import { HengeError, type HengeErrorCode } from '../errors.js';
 import type { ClientSettings } from '../options.js';
-import { HELLO_ID, introduce, type Welcome } from './credentials.js';
+import { HELLO_ID, type Introduction, introduce, type Welcome } from './credentials.js';
 import { FrameReader, type FrameSink } from './frame-reader.js';
 import { tlsFailureOf } from './secure.js';
 
 export interface ConnectionEvents {
+  /**
+   * Checks who has answered the hello, before any call is sent. It may yield requests with the id HELLO_ID, and gets
+   * their answers. Returns why the node is the wrong one, or undefined.
+   */
+  identify(welcome: Welcome): Generator<Buffer, string | undefined, ResponseFrame>;
   /** The node has answered the hello. Later frames go to the returned sink. */
   greeted(welcome: Welcome): FrameSink;
   /** The connection is gone. Called exactly once, never from within `write`. */
@@ -43,7 +48,9 @@ export class Connection implements FrameSink {
   readonly #reader = new FrameReader(this, HELLO_ANSWER_BYTES_MAX);
   readonly #greetingTimer: NodeJS.Timeout;
   readonly #onWritten: (error?: Error | null) => void;
-  readonly #introduction: Generator<Buffer, Welcome | string, ResponseFrame>;
+  readonly #introduction: Generator<Buffer, Welcome | undefined, ResponseFrame>;
+  /** A node has answered, and refused this client. */
+  isRefused = false;
   #isLost = false;
 
   constructor(
@@ -64,7 +71,7 @@ export class Connection implements FrameSink {
     this.#socket = socket;
     const binding = (): Buffer =>
       isSecure ? (socket as Exporter).exportKeyingMaterial(BINDING_BYTES, BINDING_LABEL) : NOTHING;
-    this.#introduction = introduce({ role: Role.CLIENT, name, credentials, binding });
+    this.#introduction = this.#handshake({ role: Role.CLIENT, name, credentials, binding });
     // Unref: an idle client must not keep the process alive. While calls are open, the timer of their deadlines does.
     this.#socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS).unref();
     this.#socket.once(isSecure ? 'secureConnect' : 'connect', () => this.#introduce());
@@ -104,13 +111,14 @@ export class Connection implements FrameSink {
     if (last > 0) this.#socket.uncork();
   }
 
-  /** Handles the answers to HELLO and AUTHENTICATE. Later frames go to the sink that `greeted` returns. */
+  /** Handles the answers of the handshake. Later frames go to the sink that `greeted` returns. */
   takeFrame(bytes: Buffer, _view: DataView, at: number): boolean {
     const answer = readResponse(bytes, at);
     if (answer.id !== HELLO_ID) return false;
     if (answer.status !== Status.OK) {
       const sentence = answer.value.toString() || `status ${answer.status}`;
       const code = answer.status === Status.BUSY ? 'BUSY' : 'PROTOCOL';
+      this.isRefused = true;
       this.close(`${this.address} refused the hello: ${sentence}`, code);
       return true;
     }
@@ -122,13 +130,24 @@ export class Connection implements FrameSink {
     const { value, done } = this.#introduction.next(...answer);
     if (!done) {
       this.#socket.write(value);
-    } else if (typeof value === 'string') {
-      this.close(`${this.address} cannot be trusted: ${value}`, 'PROTOCOL');
-    } else {
+    } else if (value !== undefined) {
       clearTimeout(this.#greetingTimer);
-      this.#reader.frameBytesMax = value.frameBytesMax;
       this.#reader.sink = this.events.greeted(value);
     }
+  }
+
+  /** Returns undefined if it has closed the connection. */
+  *#handshake(self: Introduction): Generator<Buffer, Welcome | undefined, ResponseFrame> {
+    const welcome = yield* introduce(self);
+    if (typeof welcome === 'string') {
+      this.close(`${this.address} cannot be trusted: ${welcome}`, 'PROTOCOL');
+      return undefined;
+    }
+    this.#reader.frameBytesMax = welcome.frameBytesMax;
+    const mismatch = yield* this.events.identify(welcome);
+    if (mismatch === undefined) return welcome;
+    this.close(`${this.address} ${mismatch}`, 'UNREACHABLE');
+    return undefined;
   }
 
   #receive(buffer: Buffer, view: DataView, count: number): void {

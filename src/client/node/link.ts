@@ -2,23 +2,33 @@
  * The link to one node: its pipeline, and its present connection. A lost connection is replaced: at once the first
  * time, then after growing, jittered pauses. Meanwhile requests wait in the pipeline until their deadlines.
  *
+ * A connection is used only if it leads to the client's cluster and, on a member's link, to that member.
+ *
  * A link is doubtful when it is down, when its node is suspect (it owes an answer and has sent nothing for a while, not
  * even to a NOOP), or when requests time out in a row. Reads then go to other copies, and unsent requests wait.
  * A suspect node is also tried on a spare connection, which replaces the present one if only that is dead (spare.ts).
  */
 
-import { Opcode } from '../../protocol/index.js';
+import { Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { type Call, rawDraft } from '../calls/call.js';
 import { reconnectDelayMs } from '../calls/retry.js';
 import { HengeError } from '../errors.js';
 import type { ClientSettings } from '../options.js';
+import { Addresses } from './addresses.js';
 import { Connection, type ConnectionEvents } from './connection.js';
 import type { Welcome } from './credentials.js';
 import { Breaker, Latencies } from './health.js';
 import { Pipeline, type PipelineEvents } from './pipeline.js';
 import { type Greeted, isWorthReplacing, Spare } from './spare.js';
 
+/** Whether a node is of the client's cluster. 'unknown': the client has nothing to compare it with yet. */
+export type Kinship = 'own' | 'foreign' | 'unknown';
+
 export interface LinkEvents extends Omit<PipelineEvents, 'dismissed'> {
+  /** Checks a node's cluster: see ConnectionEvents.identify. */
+  kinshipOf(welcome: Welcome): Generator<Buffer, Kinship, ResponseFrame>;
+  /** Another node of the cluster has answered at this address. */
+  misled(nodeName: string, address: string): void;
   /** The link is connected, and the node is in this epoch. */
   up(epoch: number): void;
   /**
@@ -50,6 +60,12 @@ export class Link {
   features: number | undefined;
   /** Number of connections made so far, including the present one. */
   greetings = 0;
+  /** The address at which the last attempt met a node of another cluster; undefined if it did not. */
+  foreignAt: string | undefined;
+  readonly #addresses: Addresses;
+  /** Attempts in a row that no node of the cluster answered, and when one was last heard. */
+  #misses = 0;
+  #heardAt = Number.NEGATIVE_INFINITY;
   #connection: Connection | undefined;
   readonly #spare: Spare;
   #retryTimer: NodeJS.Timeout | undefined;
@@ -65,16 +81,21 @@ export class Link {
   #askedAt = 0;
   #isClosed = false;
 
+  /** `memberName`: the member that advertises the address; undefined for a seed, where any node may answer. */
   constructor(
-    public address: string,
+    address: string,
+    public memberName: string | undefined,
     private readonly options: LinkOptions,
     private readonly events: LinkEvents,
   ) {
+    this.#addresses = new Addresses(address, memberName !== undefined);
     const pipelineEvents = { ...events, dismissed: () => this.#dismissed() };
     this.pipeline = new Pipeline(options, options.clock, pipelineEvents);
     if (options.hedgePercentile !== undefined) this.pipeline.vitals.latencies = new Latencies(options.hedgePercentile);
-    const open = (events: ConnectionEvents): Connection =>
-      new Connection(this.#connection?.address ?? this.address, options, events);
+    const open = (events: Omit<ConnectionEvents, 'identify'>): Connection => {
+      const at = this.#connection?.address ?? this.address;
+      return new Connection(at, options, { ...events, identify: (welcome) => this.#identify(welcome, at) });
+    };
     this.#spare = new Spare(open, options.clock);
     this.#madeAt = options.clock();
     this.#connect();
@@ -85,12 +106,45 @@ export class Link {
     return this.#breaker.isOpen;
   }
 
-  /** The node has a new address. An established connection stays in use for as long as it lasts. */
-  readdress(address: string): void {
-    if (address === this.address) return;
-    this.address = address;
+  /** The address of the present connection, or of the next attempt. */
+  get address(): string {
+    return this.#addresses.current;
+  }
+
+  tries(address: string): boolean {
+    return this.#addresses.has(address);
+  }
+
+  /** No node of the cluster has answered at any of the link's addresses, and none was heard for this long. */
+  isGoneFor(ms: number): boolean {
+    return this.#misses >= this.#addresses.count && this.options.clock() - this.#heardAt >= ms;
+  }
+
+  /** The link belongs to this member, which advertises this address. An established connection stays in use. */
+  assign(memberName: string, address: string): void {
+    this.memberName = memberName;
+    const before = this.address;
+    if (!this.#addresses.advertise(address, this.isUp) || this.address === before) return;
     this.#attempts = 0;
     if (!this.isUp) this.#connection?.close(`the node moved to ${address}`);
+  }
+
+  /** The member has answered another link at this address, so this link tries it next if it is down. */
+  offer(address: string): void {
+    if (this.isUp || this.#isClosed || address === this.#connection?.address) return;
+    this.#addresses.find(address);
+    this.#attempts = 0;
+    const attempt = this.#connection;
+    if (attempt === undefined) {
+      this.#connect();
+      return;
+    }
+    // The attempt under way may be about to succeed, or may wait for an address that drops its packets.
+    const giveUp = (): void => {
+      if (!this.isUp) attempt.close(`${attempt.address} did not answer in time`);
+    };
+    clearTimeout(this.#retryTimer);
+    this.#retryTimer = setTimeout(giveUp, this.options.suspectAfterMs / 2).unref();
   }
 
   /** The topology says that the node is back: connects now, and lets calls wait for the node again. */
@@ -98,9 +152,12 @@ export class Link {
     if (this.isUp || this.#isClosed) return;
     this.#attempts = 0;
     this.pipeline.awaySince = this.options.clock();
+    this.#addresses.rewind();
     // An attempt that began while the node was away may wait for an address that nobody had then.
     if (this.#connection === undefined) this.#connect();
     else this.#connection.close('the node is back');
+    // Behind the microtask in which the connection tells #lost, which takes the attempt for a failed one.
+    queueMicrotask(() => this.#addresses.rewind());
   }
 
   /** Called every few milliseconds while calls are pending. */
@@ -168,20 +225,43 @@ export class Link {
   #connect(): void {
     if (this.#isClosed) return;
     clearTimeout(this.#retryTimer);
+    const { address } = this;
+    this.foreignAt = undefined;
     try {
       const events = this.#eventsOf(() => connection);
-      const connection: Connection = new Connection(this.address, this.options, events);
+      const connection: Connection = new Connection(address, this.options, events);
       this.#connection = connection;
     } catch (error) {
       // The member's address is invalid. The loss is reported later, like every other one.
-      queueMicrotask(() => this.#lost(new HengeError('UNREACHABLE', String(error), { cause: error })));
+      queueMicrotask(() => this.#lost(new HengeError('UNREACHABLE', String(error), { cause: error }), address));
     }
+  }
+
+  *#identify(welcome: Welcome, address: string): Generator<Buffer, string | undefined, ResponseFrame> {
+    const { nodeName } = welcome;
+    const kinship = yield* this.events.kinshipOf(welcome);
+    if (kinship === 'foreign') {
+      this.foreignAt = address;
+      return `is node '${nodeName}' of another cluster`;
+    }
+    this.#heard();
+    if (kinship === 'unknown') return 'does not name its cluster, and the topology to compare it with is not known yet';
+    if (this.memberName === undefined || this.memberName === nodeName) return undefined;
+    this.events.misled(nodeName, address);
+    return `is node '${nodeName}', not '${this.memberName}'`;
+  }
+
+  /** The present attempt has reached a node that may be of the cluster, so its end is no miss. */
+  #heard(): void {
+    this.#misses = -1;
+    this.#heardAt = this.options.clock();
   }
 
   #eventsOf(connection: () => Connection): ConnectionEvents {
     return {
+      identify: (welcome) => this.#identify(welcome, connection().address),
       greeted: (welcome) => this.#greeted(connection(), welcome),
-      lost: (error) => this.#lost(error),
+      lost: (error) => this.#lost(error, connection().address),
       written: () => this.pipeline.written(),
       received: () => {
         this.pipeline.vitals.receivedAt = this.options.clock();
@@ -196,6 +276,7 @@ export class Link {
   }
 
   #greeted(connection: Connection, welcome: Welcome): Pipeline {
+    this.#addresses.find(connection.address);
     this.#attempts = 0;
     this.isUp = true;
     this.nodeName = welcome.nodeName;
@@ -221,7 +302,12 @@ export class Link {
     queueMicrotask(() => this.events.returned(unrun));
   }
 
-  #lost(error: HengeError): void {
+  #lost(reason: HengeError, address: string): void {
+    const error = this.#explained(reason, address);
+    if (this.isUp || this.#connection?.isRefused) this.#heard();
+    this.#misses++;
+    if (!this.isUp) this.#addresses.failed(address);
+    clearTimeout(this.#retryTimer);
     this.#connection = undefined;
     this.pipeline.lostBy = error;
     const isNews = this.isUp || (this.nodeName === '' && this.#attempts === 0);
@@ -236,8 +322,20 @@ export class Link {
   }
 
   #connectLater(error: HengeError): void {
-    const delayMs = reconnectDelayMs(this.#attempts++, this.options.random, error.code === 'PROTOCOL');
+    const isRefused = error.code === 'PROTOCOL';
+    const isOtherNext = !isRefused && this.#attempts % this.#addresses.count !== 0;
+    const delayMs = isOtherNext ? 0 : reconnectDelayMs(this.#attempts, this.options.random, isRefused);
+    this.#attempts++;
     // Unref: a node that is away must not keep the process alive. While calls are pending, the sweep's timer does.
     this.#retryTimer = setTimeout(() => this.#connect(), delayMs).unref();
+  }
+
+  /** Adds a hint to the error if a member was never reached at the address that it advertises. */
+  #explained(error: HengeError, address: string): HengeError {
+    if (this.memberName === undefined || this.greetings > 0 || this.#isClosed || error.code === 'PROTOCOL')
+      return error;
+    if (error.code === 'BUSY' || address !== this.address || !this.#addresses.isAdvertised) return error;
+    const hint = `if node '${this.memberName}' runs, correct its --advertise or set the client's addressMap`;
+    return new HengeError(error.code, `${error.message} (${hint})`, { cause: error.cause });
   }
 }

@@ -35,7 +35,7 @@ export class Spare {
   #nextAt = Number.NEGATIVE_INFINITY;
 
   constructor(
-    private readonly open: (events: ConnectionEvents) => Connection,
+    private readonly open: (events: Omit<ConnectionEvents, 'identify'>) => Connection,
     private readonly clock: () => number,
   ) {}
 

@@ -17,7 +17,10 @@ import { steadyTimeout } from '../clock.js';
 import { closedError, HengeError } from '../errors.js';
 import { Link, type LinkOptions } from '../node/link.js';
 import type { ClientSettings } from '../options.js';
+import { Identity } from './identity.js';
+import { LeavingLinks } from './leaving.js';
 import { parsePushed, parseTopology, type RouteMember, Routes, type Topology } from './router.js';
+import { SeedLinks } from './seed-links.js';
 import { Watches } from './watches.js';
 
 export interface ClusterEvents {
@@ -61,10 +64,11 @@ export class ClusterMap {
   #links: readonly (Link | undefined)[] = [];
   #isFar: readonly boolean[] = [];
   #turn = 0;
-  /** Links to seeds, until a topology says who is who, and a member of it can be reached. */
-  #seedLinks: Link[] = [];
-  /** Links to former members, kept until the calls in flight on them are answered. */
-  #leaving: Link[] = [];
+  readonly #seeds: SeedLinks;
+  readonly #leaving = new LeavingLinks((link, calls) => this.events.returned(link, calls));
+  #identity = new Identity();
+  /** The cluster that was given up, until the first topology of the next one. */
+  #former: Identity | undefined;
 
   #fetching: Promise<void> | undefined;
   readonly #waiting = new Set<(isLate: boolean) => void>();
@@ -81,6 +85,7 @@ export class ClusterMap {
   ) {
     this.#prefersUnix = settings.seeds.every((seed) => seed.startsWith('unix:'));
     this.#linkOptions = { ...settings, clock, random };
+    this.#seeds = new SeedLinks(settings.seeds, (address) => this.#makeLink(address, undefined));
   }
 
   get epoch(): number {
@@ -131,8 +136,8 @@ export class ClusterMap {
 
   *allLinks(): Generator<Link> {
     for (const link of this.#links) if (link !== undefined) yield link;
-    yield* this.#seedLinks;
-    yield* this.#leaving;
+    yield* this.#seeds.links;
+    yield* this.#leaving.links;
   }
 
   /**
@@ -150,7 +155,7 @@ export class ClusterMap {
   isVain(link: Link | undefined, deadlineMs: number): boolean {
     if (link !== undefined) return link.pipeline.isGivenUp(deadlineMs) || (link.isBarred && !this.#isFailoverLikely);
     if (this.routes !== undefined) return false;
-    return this.#seedLinks.every((seed) => seed.pipeline.isGivenUp(deadlineMs));
+    return this.#seeds.links.every((seed) => seed.pipeline.isGivenUp(deadlineMs));
   }
 
   get isCutOff(): boolean {
@@ -211,7 +216,7 @@ export class ClusterMap {
 
   sweep(nowMs: number): void {
     for (const link of this.allLinks()) link.sweep(nowMs);
-    if (this.#leaving.length > 0) this.#closeLeft();
+    this.#leaving.closeIdle();
   }
 
   close(error: HengeError): void {
@@ -219,8 +224,8 @@ export class ClusterMap {
     this.watches.close();
     for (const link of this.allLinks()) link.close(error);
     this.#links = [];
-    this.#seedLinks = [];
-    this.#leaving = [];
+    this.#seeds.reset();
+    this.#leaving.links = [];
     this.only = undefined;
     this.routes = undefined;
     for (const end of this.#waiting) end(false);
@@ -228,12 +233,13 @@ export class ClusterMap {
 
   /** Connects to the seeds, unless there are links to them. */
   trySeeds(): void {
-    const known = new Set(Array.from(this.allLinks(), (link) => link.address));
-    for (const seed of this.settings.seeds) if (!known.has(seed)) this.#seedLinks.push(this.#makeLink(seed));
+    this.#seeds.dial([...this.allLinks()]);
   }
 
-  #makeLink(address: string): Link {
-    const link: Link = new Link(address, this.#linkOptions, {
+  #makeLink(address: string, memberName: string | undefined): Link {
+    const link: Link = new Link(address, memberName, this.#linkOptions, {
+      kinshipOf: (welcome) => this.#identity.check(welcome),
+      misled: (nodeName, at) => this.#misled(nodeName, at),
       refused: (call, status, epoch) => this.events.refused(link, call, status, epoch),
       pushed: (frame) => this.#pushed(link, frame),
       waits: () => this.events.waits(),
@@ -248,10 +254,21 @@ export class ClusterMap {
   #up(link: Link, epoch: number): void {
     const others = this.#links.filter((other) => other !== link);
     // An outage of all nodes is ending: the others will return or be replaced, so calls wait for them again.
-    if (!others.some((other) => other?.isUp)) for (const other of others) other?.expect();
+    const isFirst = !others.some((other) => other?.isUp);
+    if (isFirst) for (const other of others) other?.expect();
     this.#look();
     this.events.up(link.address);
-    if (this.#seedLinks.length > 0 || epoch > this.epoch) void this.#refresh(link);
+    this.#seeds.answered(link.address);
+    const isSeed = link.memberName === undefined;
+    if (isSeed) this.linkNamed(link.nodeName)?.offer(link.address);
+    if (isSeed || (isFirst && this.#seeds.links.length > 0) || epoch > this.epoch) void this.#refresh(link);
+    if (!isSeed) this.#leaving.add(this.#seeds.prune(this.#links));
+  }
+
+  #misled(nodeName: string, address: string): void {
+    const link = this.linkNamed(nodeName);
+    if (link !== undefined) link.offer(address);
+    else if (this.isCutOff) this.#seeds.dial(this.#seeds.links, [address]);
   }
 
   #down(link: Link, calls: readonly Call[], error: HengeError, isNews: boolean): void {
@@ -260,8 +277,24 @@ export class ClusterMap {
     this.#look();
     this.events.lost(link, calls, error);
     this.#returnReads(link);
+    if (this.isClosed) return;
+    if (this.#seeds.isReplaced(link, [...this.allLinks()])) this.#forgetCluster();
     // All addresses may have changed while no node was reachable.
-    if (this.isCutOff && !this.isClosed) this.trySeeds();
+    if (this.isCutOff) this.trySeeds();
+    else if (link.greetings === 0 && this.#links.includes(link)) this.#seeds.search([...this.allLinks()]);
+  }
+
+  /** Starts again like a new client. Calls that were not sent wait for the next topology. */
+  #forgetCluster(): void {
+    const links = [...this.allLinks()];
+    if (this.routes !== undefined) this.#former = this.#identity;
+    this.#identity = new Identity();
+    this.#links = [];
+    this.#seeds.reset();
+    this.only = undefined;
+    this.routes = undefined;
+    this.#look();
+    this.#leaving.add(links);
   }
 
   #doubtChanged(link: Link): void {
@@ -357,15 +390,17 @@ export class ClusterMap {
     const isNews = topology.epoch !== before?.epoch;
     if (this.routes === undefined || isNews) this.routes = new Routes(topology);
     else this.routes.topology = topology;
+    this.#identity.topology = topology;
     // A link that is being closed takes no more calls, even if its node is a member again.
-    const known = [...this.allLinks()].filter((link) => !this.#leaving.includes(link));
+    const known = [...this.allLinks()].filter((link) => !this.#leaving.links.includes(link));
     this.#use(topology, known);
-    // A node that waits to be admitted may be the only one that runs, and tells when a member is back.
-    const isCutOff = !this.#links.some((link) => link?.isUp);
-    this.#seedLinks = this.#seedLinks.filter((link) => isCutOff && link.isUp && !this.#links.includes(link));
-    this.#leaveOthers(known.filter((link) => !this.#links.includes(link) && !this.#seedLinks.includes(link)));
+    this.#seeds.prune(this.#links);
+    this.#leaving.add(known.filter((link) => !this.#links.includes(link) && !this.#seeds.links.includes(link)));
     if (isNews) {
       for (const link of this.#links) if (link?.isDoubtful) this.events.returned(link, link.pipeline.withdraw());
+      // The cluster that seemed gone may have come back first.
+      if (this.#former !== undefined && !this.#identity.equals(this.#former)) this.events.replaced(topology);
+      this.#former = undefined;
       this.events.topology(topology);
     }
     for (const { name, state } of before?.members ?? []) {
@@ -388,30 +423,10 @@ export class ClusterMap {
 
   #linkFor(name: string, address: string, known: readonly Link[]): Link {
     const link =
-      known.find((one) => one.nodeName === name) ?? known.find((one) => one.nodeName === '' && one.address === address);
-    if (link === undefined) return this.#makeLink(address);
-    link.readdress(address);
-    return link;
-  }
-
-  /** Unsent calls are routed again. Sent calls are still answered, or routed again when they are refused. */
-  #leaveOthers(links: readonly Link[]): void {
-    for (const link of links) {
-      const unsent = link.pipeline.withdraw();
-      link.pipeline.refusal = () => leftError(link);
-      this.events.returned(link, unsent);
-      this.#leaving.push(link);
-    }
-    this.#closeLeft();
-  }
-
-  #closeLeft(): void {
-    const isDone = (link: Link): boolean => !link.isUp || link.pipeline.awaited === 0;
-    const done = this.#leaving.filter(isDone);
-    this.#leaving = this.#leaving.filter((link) => !done.includes(link));
-    for (const link of done) link.close(leftError(link));
+      known.find((one) => one.memberName === name) ??
+      known.find((one) => one.memberName === undefined && one.nodeName === name) ??
+      known.find((one) => one.memberName === undefined && one.nodeName === '' && one.address === address);
+    link?.assign(name, address);
+    return link ?? this.#makeLink(address, name);
   }
 }
-
-const leftError = (link: Link): HengeError =>
-  new HengeError('CONNECTION_LOST', `${link.address} is no longer a member of the cluster`);

@@ -52,6 +52,7 @@ class Listener {
     const boot: WorkerBoot = {
       config: loadConfig({ flags: {}, environment: {} }).config,
       self: { name: 'b', number: 2 },
+      cluster: '',
       arenaPath: arena.path,
       startedAtMs: 0,
       health: HEALTHY,

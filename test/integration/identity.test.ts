@@ -1,0 +1,135 @@
+/** A client stays with its cluster when addresses are reused, and moves to a new one only when the old one is gone. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { describe, expect, test, vi } from 'vitest';
+import { type ConnectOptions, Henge } from '../../src/index.js';
+import { FixedCluster } from '../support/fixed-cluster.js';
+import { RELEASES, TODAY } from '../support/releases/builds.js';
+
+const KEYS = Array.from({ length: 60 }, (_, index) => `k${index}`);
+const PATIENT = { deadlineMs: 10_000 };
+const SOON = { timeout: 30_000, interval: 50 };
+/** Longer than a client waits before it gives up a silent cluster. */
+const PATIENCE_MS = 4_000;
+
+const all = (value: unknown): unknown[] => KEYS.map(() => value);
+const fill = (client: Henge, value: string): Promise<unknown> =>
+  client.setMany(
+    KEYS.map((key) => [key, value]),
+    { ack: 'all' },
+  );
+const isHealthy = (client: Henge): Promise<void> =>
+  vi.waitFor(async () => expect(await client.health()).toEqual({ ok: true, problems: [] }), SOON);
+
+/** A client of a cluster that serves, and its events `replaced`. */
+async function observed(seeds: readonly string[], options: ConnectOptions = {}) {
+  const client = new Henge({ seeds, deadlineMs: 10_000, ...options });
+  const replaced = vi.fn();
+  client.on('replaced', replaced);
+  await isHealthy(client);
+  return { client, replaced, [Symbol.asyncDispose]: () => client.close() };
+}
+
+describe.for([TODAY, ...RELEASES])('nodes of $name', (build) => {
+  test("a node of another cluster with a dead node's name, number and address is not used", async () => {
+    await using own = await FixedCluster.start(build, 'ab');
+    await using app = await observed(own.seeds, { deadlineMs: 1_000 });
+    await vi.waitFor(() => fill(app.client, 'own'), SOON);
+    const { address } = own.node('b');
+    await own.node('b').kill();
+    await using other = await FixedCluster.start(build, 'a');
+    await other.startNode('b', address);
+    await using tester = await observed(other.seeds);
+    await vi.waitFor(() => fill(tester.client, 'other'), SOON);
+    await sleep(PATIENCE_MS);
+
+    expect(await app.client.getMany(KEYS, PATIENT)).toEqual(all('own'));
+    await app.client.setMany(
+      KEYS.map((key) => [key, 'own again']),
+      PATIENT,
+    );
+    expect(await tester.client.getMany(KEYS)).toEqual(all('other'));
+    await expect(app.client.stats('b')).rejects.toThrow(`${address} is node 'b' of another cluster`);
+    expect(app.replaced).not.toHaveBeenCalled();
+  });
+
+  test('a cluster that is created again at the same addresses is adopted, with an event and a gap', async () => {
+    await using old = await FixedCluster.start(build, 'a');
+    // The join raises the epoch above that of the next cluster.
+    await old.startNode('b');
+    await using app = await observed(old.seeds, { near: true });
+    await vi.waitFor(async () => expect(await app.client.topology()).not.toHaveProperty('next'), SOON);
+    await app.client.set('key', 'old');
+    await vi.waitFor(async () => {
+      await app.client.get('key');
+      expect(app.client.metrics().near.hits).toBeGreaterThan(0);
+    }, SOON);
+    const heard: string[] = [];
+    void (async () => {
+      for await (const event of app.client.watch('')) heard.push(event.kind === 'gap' ? 'gap' : String(event.key));
+    })();
+    await vi.waitFor(() => expect(heard).toEqual(['gap']), SOON);
+
+    await old.kill();
+    expect(await app.client.health({ deadlineMs: 200 })).toMatchObject({ ok: false });
+    await using _ = await FixedCluster.start(build, 'ab', old.seeds);
+    await vi.waitFor(() => expect(app.replaced).toHaveBeenCalled(), SOON);
+    await isHealthy(app.client);
+
+    expect(await app.client.get('key')).toBeUndefined();
+    await vi.waitFor(async () => {
+      await app.client.set('new', 1);
+      expect(heard).toContain('new');
+    }, SOON);
+    expect(heard.slice(1, heard.indexOf('new'))).toContain('gap');
+    expect(app.replaced.mock.calls).toMatchObject([[{ members: [{ name: 'a' }, { name: 'b' }] }]]);
+  });
+});
+
+test('nodes that swap their addresses are found again, and are not mistaken for each other', async () => {
+  await using cluster = await FixedCluster.start(TODAY, 'ab');
+  await using app = await observed(cluster.seeds);
+  const [first, second] = cluster.seeds;
+  await cluster.kill();
+  await Promise.all([cluster.startNode('a', second), cluster.startNode('b', first)]);
+  await isHealthy(app.client);
+
+  for (const name of 'ab') expect(await app.client.stats(name)).toMatchObject({ name });
+  expect(app.replaced).not.toHaveBeenCalled();
+});
+
+test('another cluster is not adopted at an address that is no seed', async () => {
+  await using own = await FixedCluster.start(TODAY, 'ab');
+  await using app = await observed([own.node('a').address]);
+  await own.kill();
+  await using _ = await FixedCluster.start(TODAY, 'b', [own.node('b').address]);
+  await sleep(PATIENCE_MS);
+
+  expect(await app.client.health({ deadlineMs: 200 })).toMatchObject({ ok: false });
+  expect(app.replaced).not.toHaveBeenCalled();
+});
+
+test('seeds that lead to two clusters give a client of one of them', async () => {
+  await using one = await FixedCluster.start(TODAY, 'a');
+  await using other = await FixedCluster.start(TODAY, 'b');
+  await using app = await observed([...one.seeds, ...other.seeds]);
+  const { members } = await app.client.topology();
+  await app.client.set('key', 'value');
+
+  await using unused = await observed(members[0]?.name === 'a' ? other.seeds : one.seeds);
+  expect(await unused.client.get('key')).toBeUndefined();
+  expect(app.client.metrics().connections).toBe(1);
+});
+
+test.for(RELEASES)('nodes of $name and of today are one cluster, whichever is the seed', async (release) => {
+  await using cluster = await FixedCluster.start(release, 'ab');
+  await using before = await observed(cluster.seeds);
+  await cluster.startNode('b', undefined, TODAY);
+  await isHealthy(before.client);
+
+  for (const seeds of [cluster.seeds.slice(0, 1), cluster.seeds.slice(1), cluster.seeds]) {
+    await using app = await observed(seeds);
+    for (const name of 'ab') expect(await app.client.stats(name)).toMatchObject({ name });
+  }
+  expect(await before.client.stats('b')).toMatchObject({ name: 'b' });
+  expect(before.replaced).not.toHaveBeenCalled();
+});
