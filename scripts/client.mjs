@@ -7,9 +7,8 @@
  * and `require` share one copy in a process. The types do not use @types/node: the compiler would need longer to read
  * that than everything else.
  */
-import { copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { generateDtsBundle } from 'dts-bundle-generator';
 import { rolldown } from 'rolldown';
@@ -37,17 +36,12 @@ await makeIfStale(TARGET, [...FILES.map((file) => join(ROOT, file)), ...sources.
   await bundleCode();
   await bundleTypes();
   for (const [name, source] of Object.entries(PARTS)) await declare(name, source);
-  await copyFile(
-    join(dirname(createRequire(import.meta.url).resolve('msgpackr')), '../LICENSE'),
-    join(TARGET, 'LICENSE-msgpackr'),
-  );
   return true;
 });
 
 async function bundleCode() {
   const bundle = await rolldown({
     input: { index: ENTRY, ...PARTS },
-    // msgpackr's entry for Node looks for a native accelerator, which makes small values slower to read.
     platform: 'neutral',
     external: /^node:|^@opentelemetry\//,
     plugins: [{ name: 'modules-of-node', renderChunk: getModulesOfNode }],

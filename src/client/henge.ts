@@ -105,7 +105,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
       down: (address, error) => process.nextTick(() => events.emit('down', address, error)),
       degraded: (count) => process.nextTick(() => events.emit('degraded', count)),
     });
-    const near = settings.near && new Near(settings.near, () => performance.now());
+    const near = settings.near && new Near(settings.near, () => performance.now(), settings.classes);
     const flights = new Flights(fleet, settings, near, (key, error) => {
       counts.unstored++;
       process.nextTick(() => events.emit('unstored', key, error));

@@ -26,6 +26,7 @@ export type { Health } from './routes/health-check.js';
 export type { RouteMember as Member, Topology } from './routes/router.js';
 export type { HengeCommand } from './telemetry/commands.js';
 export type { CallCounts } from './telemetry/metrics.js';
-export type { CompressionMethod } from './values/codec.js';
+export type { StoredClass } from './values/classes.js';
+export type { CompressionMethod } from './values/compression.js';
 export type { Loader } from './values/flight.js';
 export type { KeyEvent } from './watch.js';

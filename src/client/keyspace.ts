@@ -46,7 +46,7 @@ import {
 } from './options.js';
 import { Requests } from './requests.js';
 import type { Fleet } from './routes/fleet.js';
-import { encodeValue, kindOf, packValue } from './values/codec.js';
+import { encodeValue, kindOf } from './values/codec.js';
 import type { Flights, Loader } from './values/flight.js';
 import { isForNear, type Near } from './values/near.js';
 import { clearNode, type FoundKey, nodesOf, pairsOf, scanAll } from './walk.js';
@@ -356,12 +356,10 @@ export class Keyspace {
    * caller's own toJSON may run here, and may use this client and its draft.
    */
   #encode(value: unknown): void {
-    let encoding = kindOf(value);
+    let encoding = kindOf(value, this.#settings);
     let encoded = value as Draft['value'];
-    if (this.#settings.compression !== undefined) {
-      ({ encoding, bytes: encoded } = encodeValue(value, this.#settings.compression));
-    } else if (encoding === Encoding.MSGPACK || encoding === Encoding.MARKED) {
-      encoded = packValue(encoding, value);
+    if (encoding === Encoding.MSGPACK || this.#settings.compression !== undefined) {
+      ({ encoding, bytes: encoded } = encodeValue(value, this.#settings));
     }
     this.#encoding = encoding;
     this.#encoded = encoded;

@@ -8,7 +8,8 @@ import { wrongArgument } from './errors.js';
 import { Credentials } from './node/credentials.js';
 import { dialOf, type TlsOptions } from './node/secure.js';
 import { type ClusterLocation, isUrl, locationOf } from './seeds.js';
-import type { Compression, CompressionMethod } from './values/codec.js';
+import type { Compression } from './values/compression.js';
+import { type ValueOptions, valueSettingsOf } from './values/settings.js';
 
 /** 1 to 65,535 bytes. They need not be UTF-8. */
 export type Key = string | Uint8Array;
@@ -111,7 +112,7 @@ export interface GetOrSetOptions<T = unknown> extends CallOptions {
   readonly ack?: WriteOptions['ack'];
 }
 
-export interface ConnectOptions {
+export interface ConnectOptions extends ValueOptions {
   /** Seeds, user and password in one text: 'henge://user:password@a:7411,b:7411', or 'henges://...' for TLS. */
   readonly url?: string | undefined;
   /**
@@ -151,12 +152,6 @@ export interface ConnectOptions {
    * first answer. The consistency is then that of `nearest`. At most a tenth of the reads are repeated. Off by default.
    */
   readonly hedge?: boolean | { readonly percentile: number } | undefined;
-  /** Compresses values of at least `bytesMin` bytes (default 4,096). Off by default. */
-  readonly compression?:
-    | false
-    | CompressionMethod
-    | { readonly method: CompressionMethod; readonly bytesMin?: number | undefined }
-    | undefined;
   /** Most requests in flight to one node; further calls fail with QUEUE_FULL. At most 65,536, the default. */
   readonly inFlightMax?: number | undefined;
   /** Most bytes waiting to be written to one node; further calls fail with QUEUE_FULL. Default 64 MiB. */
@@ -235,6 +230,8 @@ const DEFAULTS = {
   suspectAfterMs: 250,
   hedge: false,
   compression: false,
+  classes: undefined,
+  messagePack: 'compact',
   inFlightMax: IN_FLIGHT_MAX,
   unsentBytesMax: 64 * 1_048_576,
   loadsMax: 100,
@@ -291,6 +288,7 @@ export function settingsOf(options: ConnectOptions) {
     /** Undefined: no read is hedged. */
     hedgePercentile: parseHedge(options.hedge),
     compression: parseCompression(options.compression),
+    ...valueSettingsOf(options),
     inFlightMax: countOf('inFlightMax', options.inFlightMax ?? DEFAULTS.inFlightMax, IN_FLIGHT_MAX),
     unsentBytesMax: countOf('unsentBytesMax', options.unsentBytesMax ?? DEFAULTS.unsentBytesMax),
     loadsMax: countOf('loadsMax', options.loadsMax ?? DEFAULTS.loadsMax),

@@ -20,6 +20,7 @@ import {
 } from './options.js';
 import type { Fleet } from './routes/fleet.js';
 import type { Near } from './values/near.js';
+import { Reviver, type Sender } from './values/reviver.js';
 
 /** The reads and loads of getOrSet, which a write outdates. */
 interface Outdated {
@@ -27,7 +28,7 @@ interface Outdated {
 }
 
 export class Requests {
-  readonly #fleet: Fleet;
+  readonly #sender: Sender;
   readonly #settings: ClientSettings;
   readonly #flights: Outdated;
   readonly #prefix: Key;
@@ -35,7 +36,8 @@ export class Requests {
   readonly #draft = new Draft();
 
   constructor(fleet: Fleet, settings: ClientSettings, flights: Outdated, prefix: Key, near: Near | undefined) {
-    this.#fleet = fleet;
+    const sender = fleet.compressor ?? fleet;
+    this.#sender = settings.classes === undefined ? sender : new Reviver(sender, settings.classes);
     this.#settings = settings;
     this.#flights = flights;
     this.#prefix = prefix;
@@ -71,10 +73,10 @@ export class Requests {
 
   send<T>(draft: Draft, options: CallOptions | undefined): Promise<T> {
     const signal = options?.signal;
-    if (signal === undefined && this.#near === undefined) return this.#fleet.issue(draft) as Promise<T>;
+    if (signal === undefined && this.#near === undefined) return this.#sender.issue(draft) as Promise<T>;
     if (signal?.aborted) throw abortError(signal);
     const wrote = isWrite(draft.opcode);
-    const sent = this.#near !== undefined && wrote ? this.#writePastNear(this.#near, draft) : this.#fleet.issue(draft);
+    const sent = this.#near !== undefined && wrote ? this.#writePastNear(this.#near, draft) : this.#sender.issue(draft);
     return (signal === undefined ? sent : abortable(sent, signal, wrote)) as Promise<T>;
   }
 
@@ -82,7 +84,7 @@ export class Requests {
   #writePastNear(near: Near, draft: Draft): Promise<unknown> {
     const { key } = draft;
     near.forget(key);
-    return this.#fleet.issue(draft).finally(() => near.forget(key));
+    return this.#sender.issue(draft).finally(() => near.forget(key));
   }
 
   /** A read whose answer the near cache may keep. */

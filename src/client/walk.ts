@@ -30,6 +30,8 @@ type Step = Pick<Walk, 'prefix' | 'deadlineMs' | 'signal'>;
 
 /** The members that can be asked for their keys. */
 export async function nodesOf(fleet: Fleet, deadlineMs: number): Promise<string[]> {
+  // A walk comes after the writes that were called before it.
+  if (fleet.compressor !== undefined) await fleet.compressor.passedOn();
   await fleet.known(deadlineMs);
   const members = fleet.topology?.members ?? [];
   return members.filter(({ address, state }) => address !== '' && state !== 'away').map((member) => member.name);

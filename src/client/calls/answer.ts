@@ -14,7 +14,14 @@ import {
   type Version,
 } from '../../protocol/index.js';
 import { HengeError, type HengeErrorCode } from '../errors.js';
-import { decodeBigint, decodeValue, decodeWithFreshness } from '../values/codec.js';
+import type { Classes } from '../values/classes.js';
+import {
+  decodeBigint,
+  decodeValueSoon,
+  decodeWithFreshnessSoon,
+  type Freshness,
+  valueIfFresh,
+} from '../values/codec.js';
 import { AnswerKind, type Call, ReadFlag } from './call.js';
 import type { CopyAnswer } from './copy-read.js';
 
@@ -76,7 +83,7 @@ function readAnswer(call: Call, bytes: Buffer, at: number, end: number): unknown
   if (bytes[at + 4] === Status.OK) {
     switch (call.answer) {
       case AnswerKind.VALUE:
-        return decodeValue(bytes[at + ENCODING_AT] as number, bytes, valueAt, end);
+        return decodeValueSoon(bytes[at + ENCODING_AT] as number, bytes, valueAt, end);
       case AnswerKind.DONE:
         return undefined;
       case AnswerKind.FOUND:
@@ -123,15 +130,10 @@ function contentOf(kind: AnswerKind, frame: ResponseFrame): unknown {
       return metaOf(frame).version;
     case AnswerKind.TTL:
       return metaOf(frame).ttlMs;
-    case AnswerKind.ENTRY: {
-      const decoded = decodeValue(encoding, value, 0, value.length);
-      const isDegraded = (hints & Hint.DEGRADED) !== 0;
-      return decoded === undefined
-        ? undefined
-        : ({ value: decoded, ...metaOf(frame), isDegraded } satisfies Entry<unknown>);
-    }
+    case AnswerKind.ENTRY:
+      return entryOf(frame);
     case AnswerKind.FRESHNESS:
-      return decodeWithFreshness(encoding, value);
+      return decodeWithFreshnessSoon(encoding, value);
     case AnswerKind.KEPT:
       return {
         encoding,
@@ -151,6 +153,15 @@ function contentOf(kind: AnswerKind, frame: ResponseFrame): unknown {
     default:
       return copyOf(frame);
   }
+}
+
+/** The Entry of an answer, or a promise of it; undefined if the value is stale. */
+export function entryOf(frame: ResponseFrame, classes?: Classes): unknown {
+  const rest = { ...metaOf(frame), isDegraded: (frame.hints & Hint.DEGRADED) !== 0 };
+  const entry = (found: Freshness): Entry<unknown> | undefined =>
+    valueIfFresh(found) === undefined ? undefined : { value: found.value, ...rest };
+  const found = decodeWithFreshnessSoon(frame.encoding, frame.value, classes);
+  return 'then' in found ? found.then(entry) : entry(found);
 }
 
 const copyOf = (frame: ResponseFrame): ResponseFrame => ({

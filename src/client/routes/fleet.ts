@@ -18,6 +18,7 @@ import { closedError, HengeError } from '../errors.js';
 import { checkValue, roomFor, writeFrame } from '../node/frame-writer.js';
 import type { Link } from '../node/link.js';
 import type { ClientSettings, Key } from '../options.js';
+import { Compressor } from '../values/compressor.js';
 import { type ClusterEvents, ClusterMap } from './cluster-map.js';
 import { Detours, Hedges } from './detours.js';
 import type { Topology } from './router.js';
@@ -39,6 +40,8 @@ interface Failed {
 const SWEEP_MS = 10;
 
 export class Fleet {
+  /** With compression, requests for keys go through this instead of `issue`. */
+  readonly compressor: Compressor | undefined;
   readonly #map: ClusterMap;
   readonly #held: HeldCalls;
   readonly #budget = new Budget();
@@ -61,6 +64,7 @@ export class Fleet {
     clock: () => number,
     private readonly random: () => number,
   ) {
+    this.compressor = settings.compression && new Compressor(this, settings.compression, settings.unsentBytesMax);
     this.#clock = new SteadyClock(clock);
     this.#map = new ClusterMap(
       settings,
@@ -136,7 +140,7 @@ export class Fleet {
 
   /** Number of calls whose callers are still waiting. */
   get awaited(): number {
-    let count = this.#held.count;
+    let count = this.#held.count + (this.compressor?.waiting ?? 0);
     for (const link of this.#map.allLinks()) count += link.pipeline.awaited;
     return count;
   }

@@ -14,7 +14,7 @@ import {
 } from '../options.js';
 import type { Requests } from '../requests.js';
 import type { Fleet } from '../routes/fleet.js';
-import { decodeWithFreshness, encodeValue, type Freshness, withFreshness } from './codec.js';
+import { decodeWithFreshnessSoon, encodeValue, type Freshness, withFreshness } from './codec.js';
 import { isForNear, type Near } from './near.js';
 
 export class FlightCache {
@@ -29,7 +29,7 @@ export class FlightCache {
   async read(key: Key, options: ReadOptions): Promise<Freshness | Lease> {
     if (this.near !== undefined && isForNear(options)) {
       const answer = await this.near.read(key, () => this.requests.ask(key, RequestFlag.LEASE, options));
-      return 'bytes' in answer ? decodeWithFreshness(answer.encoding, answer.bytes) : answer;
+      return 'bytes' in answer ? decodeWithFreshnessSoon(answer.encoding, answer.bytes, this.settings.classes) : answer;
     }
     const draft = this.requests.read(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options);
     const asksLeader = (draft.flags & RequestFlag.LEVEL_MASK) === ReadFlag.PRIMARY;
@@ -47,7 +47,7 @@ export class FlightCache {
 
   /** Stores a value that getOrSet loaded. After `freshUntil` it is stale, but still kept. */
   store(key: Key, value: unknown, freshUntil: number | undefined, options: SetOptions): Promise<unknown> {
-    const plain = encodeValue(value, this.settings.compression);
+    const plain = encodeValue(value, this.settings);
     const { encoding, bytes } = freshUntil === undefined ? plain : withFreshness(plain, freshUntil);
     const draft = this.requests.write(Opcode.SET, key, options, SET_OPTIONS);
     draft.answer = AnswerKind.DONE;

@@ -19,7 +19,8 @@ import type { Kept, Lease } from '../calls/answer.js';
 import { type Moment, momentAt, msSince } from '../moment.js';
 import type { Key, NearSettings, ReadOptions } from '../options.js';
 import { SILENCE_MS_MAX, type Watcher } from '../routes/watches.js';
-import { decodeValue, decodeWithFreshness } from './codec.js';
+import type { Classes } from './classes.js';
+import { decodeValue, decodeValueSoon, decodeWithFreshness } from './codec.js';
 import { HotKeys } from './hot-keys.js';
 
 /** Hits and misses of a near cache since its client was made. */
@@ -64,6 +65,7 @@ export class Near implements Watcher {
   constructor(
     private readonly settings: NearSettings,
     private readonly clock: () => number,
+    private readonly classes?: Classes,
   ) {
     this.prefixes = settings.prefixes.map((prefix) => Buffer.from(prefix));
     this.#hot = settings.hotTtlMs === undefined ? undefined : new HotKeys(settings.hotTtlMs);
@@ -84,9 +86,13 @@ export class Near implements Watcher {
   /** The value, decoded for this caller alone. If it is not here, `ask` reads it from a node. */
   async get(key: Key, ask: () => Promise<Kept | Lease>): Promise<unknown> {
     const item = this.#counted(this.#find(key));
-    if (item !== undefined) return item.kept === undefined ? item.value : decoded(item.kept);
+    if (item !== undefined) return item.kept === undefined ? item.value : this.#decoded(item.kept);
     const answer = await this.read(key, ask);
-    return 'bytes' in answer ? decoded(answer) : undefined;
+    return 'bytes' in answer ? this.#decoded(answer) : undefined;
+  }
+
+  #decoded({ encoding, bytes }: Kept): unknown {
+    return decodeValueSoon(encoding, bytes, 0, bytes.length, this.classes);
   }
 
   /** The value for getOrSet; undefined if it is not here, or stale. */
@@ -95,7 +101,7 @@ export class Near implements Watcher {
     const near = this.#find(key);
     const item = this.#counted(near === MISSING ? undefined : near);
     if (item?.kept === undefined) return item;
-    const found = decodeWithFreshness(item.kept.encoding, item.kept.bytes);
+    const found = decodeWithFreshness(item.kept.encoding, item.kept.bytes, this.classes);
     return found.freshUntil > Date.now() ? found : undefined;
   }
 
@@ -211,12 +217,13 @@ export const isForNear = (options: ReadOptions | undefined): boolean =>
   options === undefined || (options.read === undefined && !options.signal?.aborted);
 
 function itemOf(kept: Kept): Item {
-  const value = kept.encoding === Encoding.FRESH_UNTIL ? undefined : decoded(kept);
+  const { encoding, bytes } = kept;
+  // Without its class, a marked instance would look like a string.
+  const mayBePlain = encoding !== Encoding.FRESH_UNTIL && (encoding & Encoding.KIND_MASK) !== Encoding.MARKED;
+  const value = mayBePlain ? decodeValue(encoding, bytes, 0, bytes.length) : undefined;
   const isPlain = value !== undefined && (typeof value !== 'object' || value === null);
   return isPlain ? { kept: undefined, value } : { kept, value: undefined };
 }
-
-const decoded = ({ encoding, bytes }: Kept): unknown => decodeValue(encoding, bytes, 0, bytes.length);
 
 const LONE_SURROGATE = /\p{Surrogate}/u;
 

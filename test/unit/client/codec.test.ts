@@ -2,14 +2,9 @@ import { deflateSync } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HengeError } from '../../../src/client/errors.js';
-import {
-  decodeValue,
-  decodeWithFreshness,
-  type Encoded,
-  encodeValue,
-  withFreshness,
-} from '../../../src/client/values/codec.js';
+import { decodeValue, decodeWithFreshness, type Encoded, withFreshness } from '../../../src/client/values/codec.js';
 import { Encoding } from '../../../src/protocol/index.js';
+import { encodeAtOnce as encodeValue } from '../../support/encoded.js';
 import { forAll } from '../../support/for-all.js';
 
 function roundTrip(value: unknown, compression?: Parameters<typeof encodeValue>[1]): unknown {

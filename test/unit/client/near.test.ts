@@ -1,8 +1,8 @@
 /** Which values a client keeps in its near cache, and for how long. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Kept } from '../../../src/client/calls/answer.js';
-import { encodeValue } from '../../../src/client/values/codec.js';
 import { Near } from '../../../src/client/values/near.js';
+import { encodeAtOnce } from '../../support/encoded.js';
 import { EventKind } from '../../../src/protocol/index.js';
 
 const ITEMS = 3;
@@ -18,7 +18,7 @@ beforeEach(() => {
 });
 
 const answer = (value: unknown, more: Partial<Kept> = {}): Kept => {
-  const { encoding, bytes } = encodeValue(value, undefined);
+  const { encoding, bytes } = encodeAtOnce(value);
   return { encoding, bytes: Buffer.from(bytes), ttlMs: Number.POSITIVE_INFINITY, isFromLeader: true, ...more };
 };
 

@@ -1,0 +1,81 @@
+/**
+ * Makes the objects of records. V8 builds an object literal several times faster than it adds properties one by one,
+ * so a shape that is read often gets a generated function with a literal. Every value defines its own shapes; they are
+ * recognised by the bytes of their definitions, so the functions serve all values.
+ */
+
+import { RECORD_KEYS_MAX } from './format.js';
+
+/** Objects of a shape that are made before code is generated, which takes about as long as making these. */
+const USES_BEFORE_CODE = 100;
+/** With more shapes the cache starts over, which also frees their code. */
+const CACHED_MAX = 1_000;
+const DEFINITION_BYTES_MAX = 4_096;
+
+/** The source of a record's values. */
+export interface Source {
+  read(): unknown;
+}
+
+/** Assigning to `__proto__` would set the object's prototype. Henge's clients write that key within a mark. */
+export const safeKey = (key: string): string => (key === '__proto__' ? '__proto_' : key);
+
+export class Shape {
+  static #mayGenerate = true;
+  make: (source: Source) => object = this.#makeByLoop;
+  /** Infinity: the shape is not cached, and never gets code. */
+  #usesLeft: number;
+
+  constructor(
+    private readonly keys: readonly string[],
+    readonly definition?: Uint8Array,
+  ) {
+    this.#usesLeft = definition === undefined ? Number.POSITIVE_INFINITY : USES_BEFORE_CODE;
+  }
+
+  #makeByLoop(source: Source): object {
+    if (--this.#usesLeft === 0 && Shape.#mayGenerate) this.#generate();
+    const object: Record<string, unknown> = {};
+    for (const key of this.keys) object[key] = source.read();
+    return object;
+  }
+
+  #generate(): void {
+    // Keys come from stored bytes. JSON.stringify makes a string literal of any text.
+    const properties = this.keys.map((key) => `${JSON.stringify(key)}:source.read()`);
+    try {
+      this.make = new Function('source', `return {${properties.join()}}`) as Shape['make'];
+    } catch {
+      // The process forbids code generation. The loop gives the same objects.
+      Shape.#mayGenerate = false;
+    }
+  }
+}
+
+export class ShapeCache {
+  readonly #byHash = new Map<number, Shape>();
+
+  /** The shape whose definition is in bytes [from, to). */
+  find(bytes: Buffer, from: number, to: number): Shape | undefined {
+    const shape = this.#byHash.get(hashOf(bytes, from, to));
+    const definition = shape?.definition;
+    if (definition?.length !== to - from) return undefined;
+    for (let at = from; at < to; at++) if (bytes[at] !== definition[at - from]) return undefined;
+    return shape;
+  }
+
+  add(keys: readonly string[], definition: Buffer): Shape {
+    if (keys.length > RECORD_KEYS_MAX || definition.length > DEFINITION_BYTES_MAX) return new Shape(keys);
+    if (this.#byHash.size >= CACHED_MAX) this.#byHash.clear();
+    const shape = new Shape(keys, new Uint8Array(definition));
+    this.#byHash.set(hashOf(definition, 0, definition.length), shape);
+    return shape;
+  }
+}
+
+/** FNV-1a, cut to a small integer. */
+export function hashOf(bytes: Buffer, from: number, to: number): number {
+  let hash = 0x811c9dc5 | 0;
+  for (let at = from; at < to; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
+  return hash >>> 2;
+}

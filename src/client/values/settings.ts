@@ -1,0 +1,28 @@
+/** The options of a client that decide how its values are stored. */
+
+import { shown } from '../arguments.js';
+import { wrongArgument } from '../errors.js';
+import { Classes, type StoredClasses } from './classes.js';
+import type { MessagePackForm, ValueSettings } from './codec.js';
+import type { CompressionMethod } from './compression.js';
+
+export interface ValueOptions {
+  /** Compresses values of at least `bytesMin` bytes (default 4,096). Off by default. */
+  readonly compression?:
+    | false
+    | CompressionMethod
+    | { readonly method: CompressionMethod; readonly bytesMin?: number | undefined }
+    | undefined;
+  /** Classes whose instances come back as instances, by the names under which they are stored: `{ Decimal }`. */
+  readonly classes?: StoredClasses | undefined;
+  /** `plain` writes standard MessagePack, for readers in other languages. The default, `compact`, is faster to read. */
+  readonly messagePack?: MessagePackForm | undefined;
+}
+
+/** @throws HengeError INVALID_ARGUMENT */
+export function valueSettingsOf({ classes, messagePack = 'compact' }: ValueOptions): ValueSettings {
+  if (messagePack !== 'compact' && messagePack !== 'plain') {
+    throw wrongArgument(`messagePack must be 'compact' or 'plain', not ${shown(messagePack)}`);
+  }
+  return { messagePack, classes: classes === undefined ? undefined : new Classes(classes) };
+}

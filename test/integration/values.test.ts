@@ -1,0 +1,164 @@
+/** Registered classes and compression in the thread pool: the same with a node and with the fake. */
+import { randomBytes } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import fc from 'fast-check';
+import { beforeAll, describe, expect, test } from 'vitest';
+import type { ConnectOptions, Henge } from '../../src/client/index.js';
+import { fakeHenge } from '../../src/client/testing/index.js';
+import { anyValue, EDGE_VALUES } from '../support/encoded.js';
+import { RELEASES, TODAY } from '../support/releases/builds.js';
+import { MixedCluster } from '../support/releases/mixed-cluster.js';
+
+class Decimal {
+  constructor(readonly digits: string) {}
+
+  toJSON(): string {
+    return this.digits;
+  }
+}
+
+class Money {
+  readonly #amount: Decimal;
+
+  constructor(amount: Decimal) {
+    this.#amount = amount;
+  }
+
+  get amount(): Decimal {
+    return this.#amount;
+  }
+}
+
+const classes = {
+  Decimal,
+  Money: { type: Money, encode: (money: Money) => money.amount, decode: (amount: Decimal) => new Money(amount) },
+} satisfies ConnectOptions['classes'];
+
+/** More than a node takes uncompressed. */
+const large = (word: string): string => `${word} `.repeat(1_000_000);
+
+let cluster: MixedCluster;
+beforeAll(async () => {
+  cluster = await MixedCluster.start(TODAY, 'a');
+  return () => cluster[Symbol.asyncDispose]();
+});
+
+const SIDES = [
+  { name: 'a node', connect: (options: ConnectOptions): Promise<Henge> => cluster.connect(TODAY, options) },
+  { name: 'the fake', connect: async (options: ConnectOptions): Promise<Henge> => fakeHenge(options) },
+];
+
+describe.for(SIDES)('with $name', ({ connect }) => {
+  test.for<ConnectOptions>([{}, { near: true }, { compression: { method: 'deflate', bytesMin: 1 } }])(
+    'every read gives instances of registered classes (%o)',
+    async (options) => {
+      await using client = await connect({ ...options, classes });
+      const cache = client.namespace(randomBytes(4).toString('hex'));
+      const price = new Decimal('1.10');
+      for (const [key, value] of Object.entries({ price, rows: [{ price }, new Map([['a', price]])] })) {
+        for (const extra of [{}, { ttl: '1h', staleIfError: '1h' }] as const) {
+          await cache.delete(key);
+          expect([await cache.get(key), await cache.getEntry(key)]).toEqual([undefined, undefined]);
+          expect(await cache.getOrSet(key, () => value, extra)).toStrictEqual(value);
+          for (const read of [undefined, undefined, 'nearest'] as const) {
+            expect(await cache.getOrSet<unknown>(key, () => 'loaded again', { read })).toStrictEqual(value);
+            expect(await cache.get(key, { read })).toStrictEqual(value);
+          }
+          expect(await cache.take(key)).toStrictEqual(value);
+        }
+      }
+      await cache.set('money', new Money(price));
+      expect((await cache.get<Money>('money'))?.amount).toStrictEqual(price);
+    },
+  );
+
+  describe.for(['deflate', 'brotli'] as const)('and %s', (compression) => {
+    test('calls for one key keep their order while a value is compressed', async () => {
+      await using cache = await connect({ compression });
+      const bytes = Buffer.from(large('b'));
+      const calls = [
+        cache.set('k', large('a')),
+        cache.get('k'),
+        cache.set(Buffer.from('k'), 'small'),
+        cache.append('k', '!'),
+        cache.set('k', bytes),
+        cache.getEntry('k').then((entry) => String(entry?.value)),
+        cache.delete('k'),
+        cache.get('k'),
+      ];
+      bytes.fill(0);
+      const expected = [undefined, large('a'), undefined, 6, undefined, large('b'), true, undefined];
+      expect(isDeepStrictEqual(await Promise.all(calls), expected)).toBe(true);
+    });
+
+    test('the event loop turns while a large value is compressed and decompressed', async () => {
+      await using cache = await connect({ compression });
+      const ended: string[] = [];
+      const race = async (call: Promise<unknown>) => {
+        await Promise.all([call.then(() => ended.push('large')), cache.has('other').then(() => ended.push('small'))]);
+      };
+      await race(cache.set('k', large('a')));
+      await race(cache.get('k'));
+      expect(ended).toEqual(['small', 'large', 'small', 'large']);
+    });
+
+    test('clear() and close() wait for a value that is being compressed', async () => {
+      const cache = await connect({ compression });
+      await Promise.all([cache.set('k', large('a')), cache.clear()]);
+      expect(await cache.has('k')).toBe(false);
+      await expect(Promise.all([cache.set('k', large('a')), cache.close()])).resolves.toHaveLength(2);
+      await expect(cache.set('k', large('a'))).rejects.toMatchObject({ code: 'CLOSED' });
+    });
+
+    test('getOrSet stores a large value, and a refused value holds up no other', async () => {
+      await using cache = await connect({ compression });
+      const refused = expect(cache.set('g', randomBytes(2_000_000))).rejects.toMatchObject({ code: 'VALUE_TOO_LARGE' });
+      await Promise.all([refused, cache.delete('g')]);
+      await cache.getOrSet('g', () => [large('a')], { ttl: '1h', staleIfError: '1h' });
+      expect((await cache.getOrSet('g', () => ['again']))[0] === large('a')).toBe(true);
+    });
+  });
+});
+
+test('a client without the class reads its data; one that cannot decode it says so', async () => {
+  await using writer = await cluster.connect(TODAY, { classes });
+  await using reader = await cluster.connect(TODAY);
+  const decode = (): never => expect.fail('no number');
+  await using broken = await cluster.connect(TODAY, { classes: { Decimal: { type: Decimal, decode } } });
+  await writer.set('cost', { cost: new Money(new Decimal('2.50')) });
+  expect(await reader.get('cost')).toEqual({ cost: '2.50' });
+  await expect(broken.get('cost')).rejects.toThrow('classes.Decimal cannot decode');
+  expect(JSON.parse((await cluster.command(TODAY, 'get', 'cost')).stdout)).toEqual({ cost: '2.50' });
+});
+
+test.for([
+  [{ classes: [Decimal] }, 'classes must be an object'],
+  [{ classes: { Money } }, 'classes.Money has no toJSON'],
+  [{ classes: { Decimal: undefined } }, 'classes.Decimal must be a class'],
+  [{ classes: { Decimal: { type: Decimal, parse: 1 } } }, "has no option 'parse'"],
+  [{ messagePack: 'json' }, "messagePack must be 'compact' or 'plain'"],
+] as const)('wrong options are refused: %o', ([options, message]) => {
+  expect(() => fakeHenge(options as ConnectOptions)).toThrow(message);
+});
+
+describe.for(RELEASES)('the client of $name', (release) => {
+  test.for([false, 'deflate', 'brotli'] as const)("and today's read each other's values (%s)", async (method) => {
+    const compression = method && { method, bytesMin: 1 };
+    await using today = await cluster.connect(TODAY, { compression });
+    await using released = await cluster.connect(release, { compression });
+    const isReadAlike = async (value: unknown): Promise<boolean> => {
+      await Promise.all([today.set('new', value), released.set('old', value)]);
+      const [first, ...others] = (await Promise.all([released, today].map((it) => it.getMany(['old', 'new'])))).flat();
+      return others.every((other) => isDeepStrictEqual(other, first));
+    };
+    await fc.assert(fc.asyncProperty(anyValue, isReadAlike), { numRuns: 50 });
+    for (const [name, value] of Object.entries(EDGE_VALUES)) expect(await isReadAlike(value), name).toBe(true);
+  });
+
+  test('reports an instance of a registered class as an error', async () => {
+    await using today = await cluster.connect(TODAY, { classes });
+    await using released = await cluster.connect(release);
+    await today.set('price', new Decimal('1'));
+    await expect(released.get('price')).rejects.toMatchObject({ code: 'CORRUPT_VALUE' });
+  });
+});
