@@ -24,9 +24,11 @@ import { scaleSuite } from './scale.js';
 import { stampedeSuite } from './stampede.js';
 import type { Context, Suite } from './suite.js';
 import { tlsSuite } from './tls.js';
+import { valuesSuite } from './values.js';
 
 const SUITES: readonly Suite[] = [
   clientSuite,
+  valuesSuite,
   nodeSuite,
   tlsSuite,
   abuseSuite,

@@ -24,7 +24,7 @@ export interface Context {
   readonly tracesFolder: string | undefined;
   /** Kill workers under the load, for `client`. */
   readonly isKilling: boolean;
-  /** The only case to measure, for `failover`, `replication`, `rebalance` and `scale`; all cases by default. */
+  /** The only case to measure, in suites that have cases; all by default. */
   readonly only: string | undefined;
   /** Prints a line about the progress, or about something that was skipped. */
   note(line: string): void;

@@ -1,0 +1,103 @@
+/**
+ * One client's round of the suite `values`, in its own process: `node value-round.js JOB`, with the job and the results
+ * in JSON. The cases run one after the other, so the client's code sees values of several shapes, as it does in an app.
+ */
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { Henge } from '../../src/index.js';
+import { compiledScript } from '../paths.js';
+import { pinned } from '../targets/process.js';
+import { CORES } from '../targets/targets.js';
+import { type ClosedResult, runClosed } from './closed.js';
+import { type Driver, type DriverName, openDriver } from './driver.js';
+import { VALUES, type ValueName } from './values.js';
+
+export interface ValueCase {
+  readonly name: string;
+  readonly value: ValueName;
+  readonly keys: number;
+  readonly inFlight: number;
+  /** Henge reads by getOrSet. Other clients have only `get`. */
+  readonly isGetOrSet?: boolean;
+}
+
+export interface ValueRound {
+  readonly driver: DriverName;
+  readonly seed: string;
+  readonly cases: readonly ValueCase[];
+  /** Undefined: the round only sets every key. */
+  readonly timing?: { readonly warmUpMs: number; readonly durationMs: number };
+}
+
+interface Cache {
+  get(key: string, test: ValueCase): Promise<unknown>;
+  set(key: string, value: unknown): Promise<unknown>;
+  close(): Promise<void>;
+}
+
+/** Sets write this many keys again. Their values are made beforehand, so that making them is not measured. */
+const WRITTEN_KEYS = 16;
+
+/** Resolves to the result of each case. */
+export async function runValueRound(round: ValueRound): Promise<ClosedResult[]> {
+  const [program, ...words] = pinned(CORES.load, [
+    process.execPath,
+    compiledScript('load/value-round'),
+    JSON.stringify(round),
+  ]);
+  return JSON.parse((await promisify(execFile)(program, words)).stdout) as ClosedResult[];
+}
+
+async function openHenge(seed: string): Promise<Cache> {
+  const henge = await Henge.connect({ seeds: seed, deadlineMs: 10_000 });
+  const miss = (): undefined => undefined;
+  return {
+    get: (key, { isGetOrSet }) => (isGetOrSet ? henge.getOrSet(key, miss) : henge.get(key)),
+    set: (key, value) => henge.set(key, value),
+    close: () => henge.close(),
+  };
+}
+
+/** Objects are stored as JSON, and text as it is. */
+function withJson(driver: Driver): Cache {
+  const parse = (json: string | undefined): unknown => json && JSON.parse(json);
+  return {
+    get: (key, { value }) => (value === 'text' ? driver.get(key) : driver.get(key).then(parse)),
+    set: (key, value) => driver.set(key, typeof value === 'string' ? value : JSON.stringify(value)),
+    close: () => driver.close(),
+  };
+}
+
+const keysOf = ({ value, keys }: ValueCase): string[] => Array.from({ length: keys }, (_, i) => `${value}:${i}`);
+
+async function fill(cache: Cache, test: ValueCase): Promise<void> {
+  for (const [index, key] of keysOf(test).entries()) await cache.set(key, VALUES[test.value](index));
+}
+
+function measure(cache: Cache, test: ValueCase, timing: NonNullable<ValueRound['timing']>): Promise<ClosedResult> {
+  const keys = keysOf(test);
+  const values = Array.from({ length: WRITTEN_KEYS }, (_, index) => VALUES[test.value](index));
+  let written = 0;
+  const driver: Driver = {
+    get: (key) => cache.get(key, test) as Promise<string | undefined>,
+    set: () => {
+      written = (written + 1) % WRITTEN_KEYS;
+      return cache.set(keys[written] as string, values[written]);
+    },
+    close: () => cache.close(),
+  };
+  return runClosed(driver, { ...timing, inFlight: test.inFlight, keys: test.keys, seed: 1 }, keys);
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  const { driver, seed, cases, timing } = JSON.parse(process.argv[2] ?? '') as ValueRound;
+  const cache = driver === 'henge' ? await openHenge(seed) : withJson(await openDriver(driver, [seed]));
+  const results: ClosedResult[] = [];
+  for (const test of cases) {
+    if (timing === undefined) await fill(cache, test);
+    else results.push(await measure(cache, test, timing));
+  }
+  await cache.close();
+  console.log(JSON.stringify(results));
+}

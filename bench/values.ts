@@ -1,0 +1,74 @@
+/**
+ * One Node process that caches objects and large text with Henge's client, against the fastest of ioredis (with and
+ * without auto-pipelining) and node-redis with JSON. The load is 90 % gets and 10 % sets. The server runs on one core
+ * and the client on the other.
+ */
+import type { DriverName } from './load/driver.js';
+import { runValueRound, type ValueCase } from './load/value-round.js';
+import { type Measurement, median } from './report/figure.js';
+import { packageVersion } from './report/report.js';
+import { alternate, type Context, type Suite } from './suite.js';
+import { versionOf } from './targets/process.js';
+import { CORES, installed, start } from './targets/targets.js';
+
+/** Keys far outnumber the calls in flight, so that few reads of one key can share a request. */
+const CASES: readonly ValueCase[] = [
+  { name: 'row', value: 'row', keys: 4_000, inFlight: 64 },
+  { name: 'rows20', value: 'rows20', keys: 2_000, inFlight: 64 },
+  { name: 'getOrSet', value: 'rows20', keys: 2_000, inFlight: 64, isGetOrSet: true },
+  { name: 'response', value: 'response', keys: 2_000, inFlight: 64 },
+  { name: 'dictionary', value: 'dictionary', keys: 2_000, inFlight: 64 },
+  { name: 'rows500', value: 'rows500', keys: 256, inFlight: 8 },
+  { name: 'text', value: 'text', keys: 64, inFlight: 4 },
+];
+const PEERS = ['ioredis', 'ioredis-auto', 'node-redis'] as const;
+
+interface Side {
+  readonly driver: DriverName;
+  readonly seed: string;
+  /** Calls a second, by round and case. */
+  readonly speeds: number[][];
+}
+
+export const valuesSuite: Suite = {
+  name: 'values',
+  summary: 'one Node client process with rows, API responses and large text, against clients of Redis with JSON',
+  async run(context) {
+    const cases = CASES.filter(({ name }) => name === (context.only ?? name));
+    if (cases.length === 0) throw new RangeError(`--only takes one of ${CASES.map(({ name }) => name).join(', ')}`);
+    const sides = await startSides(context, cases);
+    const [rounds, warmUpMs, durationMs] = context.isQuick ? [2, 200, 350] : [5, 500, 1_500];
+    await alternate(sides, rounds, async ({ driver, seed, speeds }, round) => {
+      const results = await runValueRound({ driver, seed, cases, timing: { warmUpMs, durationMs } });
+      if (results.some(({ misses }) => misses > 0)) throw new Error(`${driver} missed keys that had been set`);
+      speeds.push(results.map(({ operationsPerSecond }) => operationsPerSecond));
+      const costs = results.map((result, at) => `${cases[at]?.name} ${result.cpuMicrosecondsPerOperation.toFixed(1)}`);
+      context.note(`round ${round + 1}, ${driver}, us of CPU an operation: ${costs.join(', ')}`);
+    });
+    return cases.map(({ name }, at) => compare(`values.${name}`, sides, at));
+  },
+};
+
+/** Starts and fills the servers. Henge's side is the first. */
+async function startSides(context: Context, cases: readonly ValueCase[]): Promise<Side[]> {
+  const sides: Side[] = [];
+  const distinct = cases.filter(({ value }, at) => cases.findIndex((other) => other.value === value) === at);
+  for (const name of await installed(context, ['henge', 'redis-server'])) {
+    const seed = `127.0.0.1:${(await start(context, name, { core: CORES.server })).port}`;
+    const drivers = name === 'henge' ? ([name] as const) : PEERS;
+    await runValueRound({ driver: drivers[0], seed, cases: distinct });
+    sides.push(...drivers.map((driver) => ({ driver, seed, speeds: [] })));
+  }
+  context.note(`Node ${process.version}, redis-server ${versionOf('redis-server') ?? 'missing'}`);
+  for (const name of ['ioredis', 'redis']) context.version(name, packageVersion(name) ?? 'unknown');
+  return sides;
+}
+
+function compare(id: string, sides: readonly Side[], at: number): Measurement {
+  const [ours, ...peers] = sides.map(({ driver, speeds }) => ({
+    name: driver,
+    values: speeds.map((round) => round[at] as number),
+  }));
+  const [fastest] = peers.sort((a, b) => median(b.values) - median(a.values));
+  return { id, unit: 'ops/s', values: ours?.values ?? [], ...(fastest && { against: fastest }) };
+}
