@@ -27,6 +27,7 @@ const IS_RETRYABLE = {
   PROTOCOL: false,
   LOADS_FULL: true,
   LOAD_DEADLINE: true,
+  LOAD_CYCLE: false,
 };
 
 /**
@@ -58,6 +59,7 @@ const IS_RETRYABLE = {
  * - `PROTOCOL`: the server is not a Henge node, or speaks another version of the protocol.
  * - `LOADS_FULL`: `loadsMax` loaders of getOrSet are already running in this process.
  * - `LOAD_DEADLINE`: the loader of getOrSet did not end within `loadDeadlineMs`.
+ * - `LOAD_CYCLE`: the loader of getOrSet waits for its own key, directly or through other loaders.
  */
 export type HengeErrorCode = keyof typeof IS_RETRYABLE;
 

@@ -225,7 +225,7 @@ export class MemoryNode {
       this.items.delete(key);
       this.listener?.happened(EventKind.DELETED, Buffer.from(key, 'latin1'));
     }
-    this.#tokens.clear();
+    for (const key of this.#tokens.keys()) if (key.startsWith(idOf(prefix))) this.#tokens.delete(key);
     answer.writeUInt32LE(old.length, 16);
     return { status: Status.OK, extras: answer };
   }
