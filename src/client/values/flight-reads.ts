@@ -1,5 +1,5 @@
 /**
- * The reads of getOrSet. Calls of one key that begin at the same moment share a read, so that a burst costs one request.
+ * The reads of getOrSet. Calls of one key that begin at the same moment share a read, so a burst costs one request.
  * A later call never shares it: the key may have changed since the read was sent.
  */
 

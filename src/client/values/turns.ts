@@ -2,7 +2,7 @@
  * Limits how many loaders of one client run at once, without deadlock when loaders wait for other loads.
  *
  * A loader that waits for another load keeps its turn, and lends it to one of the loads that it waits for. So each
- * waiting loader has a load that makes progress, and a burst of top-level calls cannot use the turns of waiting loaders.
+ * waiting loader has a load that makes progress, and top-level calls cannot use the turns of waiting loaders.
  * A load of another client cannot use the lender's turn. It takes the place of a waiting loader of its own client.
  *
  * Free turns go to nested loads first, because they finish work that has begun, and then to the others in order.
