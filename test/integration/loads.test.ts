@@ -1,4 +1,5 @@
 /** A call of getOrSet gets no value from before a change: with today's nodes, those of the releases, and the fake. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, describe, expect, test, vi } from 'vitest';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import type { Henge } from '../../src/index.js';
@@ -19,6 +20,8 @@ const CASES = Object.entries(CHANGES).flatMap(([name, change]) =>
 
 async function changeDuringLoad(cache: Henge, other: Henge, { name, change, state }: (typeof CASES)[number]) {
   const key = `${name}:${state}`;
+  // The clear of an earlier case must be over: a node voids the tokens of its millisecond.
+  await sleep(5);
   if (state === 'stale') await cache.getOrSet(key, () => 'stale', { ttl: 1, staleIfError: '1m' });
   await until(async () => (await cache.get(key)) === undefined);
   const finishes: ((value: string) => void)[] = [];
@@ -34,12 +37,15 @@ async function changeDuringLoad(cache: Henge, other: Henge, { name, change, stat
   };
 
   const before = await callOneByOne();
+  await until(() => finishes.length > 0);
   await change(other, key);
   const after = await callOneByOne();
+  const loads = name === 'set' ? 1 : 2;
+  await until(() => finishes.length >= loads);
   finishes[0]?.('old');
   finishes[1]?.('new');
 
-  expect(load).toHaveBeenCalledTimes(name === 'set' ? 1 : 2);
+  expect(load).toHaveBeenCalledTimes(loads);
   expect(new Set(await Promise.all(before))).toEqual(new Set(['old']));
   expect(new Set(await Promise.all(after))).toEqual(new Set(['new']));
   expect(await other.get(key)).toBe('new');

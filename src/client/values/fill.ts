@@ -24,6 +24,8 @@ const LEASE_RENEW_MS = 500;
 /** Bounds of the pause between reads of a key that another process loads: an eighth of the time waited so far. */
 const WAIT_MS_MIN = 5;
 export const WAIT_MS_MAX = 500;
+/** Longest wait for a token that lasts. Tokens keep changing if a key is deleted all the time. */
+const DOUBT_MS_MAX = 100;
 
 /** The lease if no node could be asked. */
 export const NO_LEASE: Lease = { isTaken: false, condition: undefined };
@@ -45,6 +47,11 @@ export interface Start {
   readonly lease: Lease;
   /** The lease came with a miss. Otherwise it may be that of a newer value than the caller has read. */
   readonly isMissing: boolean;
+  /**
+   * Another flight of the key has another token. For a moment after a clear, a node gives every read a new token that
+   * is already void, so this one waits until two reads agree.
+   */
+  readonly isTokenInDoubt?: boolean;
   /** The cache could not be read, so nothing is stored. */
   readonly cacheError?: HengeError;
   /** A refresh in the background, which a stale value does not satisfy. */
@@ -89,7 +96,8 @@ export class Fill<T = unknown> {
   async run(previous?: { readonly load: Load; readonly ended: Promise<unknown> }): Promise<Outcome> {
     try {
       if (previous !== undefined) await this.#waitFor(previous.load, previous.ended);
-      const isKnown = this.start.cacheError !== undefined || (this.start.isMissing && previous === undefined);
+      const { cacheError, isMissing, isTokenInDoubt } = this.start;
+      const isKnown = cacheError !== undefined || (isMissing && !isTokenInDoubt && previous === undefined);
       const found = isKnown && !this.#lease.isTaken ? undefined : await this.#awaitLease();
       return found ?? { value: await this.#loadAndStore() };
     } finally {
@@ -104,10 +112,12 @@ export class Fill<T = unknown> {
     const { cache, reads, settings, stamps } = this.base;
     const staleMsMax = this.start.isRefresh ? 0 : windowMsOf(options.staleWhileRevalidate);
     const beganAt = performance.now();
-    for (;;) {
+    for (let isFirst = true; ; isFirst = false) {
       const waitedMs = performance.now() - beganAt;
       const mayLoad = !this.#lease.isTaken || waitedMs >= loadDeadlineMsOf(options, settings);
-      if (!mayLoad) {
+      const isInDoubt = this.start.isTokenInDoubt === true && waitedMs < DOUBT_MS_MAX;
+      if (!mayLoad || (isInDoubt && !isFirst)) {
+        this.stamp = Number.POSITIVE_INFINITY;
         const paused = pause(Math.min(WAIT_MS_MAX, Math.max(WAIT_MS_MIN, waitedMs / 8)));
         await this.#waitFor(this.load.holderOf(this.token), paused);
       }
@@ -115,7 +125,9 @@ export class Fill<T = unknown> {
       const found = await reads.again(key, options.deadlineMs).catch((cacheError: unknown) => ({ cacheError }));
       if ('cacheError' in found) return found;
       if ('isTaken' in found) {
+        const isNew = tokenOf(found) !== this.token;
         this.adopt(found);
+        if (isInDoubt && isNew) continue;
         if (!this.#lease.isTaken || waitedMs >= loadDeadlineMsOf(options, settings)) return undefined;
       } else if (Date.now() - found.freshUntil < staleMsMax) return found;
       else if (mayLoad) return undefined;

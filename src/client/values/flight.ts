@@ -8,7 +8,7 @@
  *              └ cache fails ─▶ onCacheError
  *
  * A call must not get a value from before a change that ended before the call began. Every write, delete and clear
- * changes the token of the key's fill lease, so a call joins a flight only if its own read got that flight's token.
+ * changes the token of the key's fill lease, so a call joins a running load only if its own read got that token.
  *
  * A call has no token if the cache fails, or if its user may only read. It then joins a flight only if the loader began
  * after the call. Otherwise it waits for the next flight, which begins when the present one ends.
@@ -152,7 +152,9 @@ export class Flights {
     if (token === undefined) {
       return known !== undefined && known.fill.stamp > task.stamp ? known : this.#begin(task, start, home, known);
     }
-    if (known?.fill.token !== token) return this.#begin(task, start, home);
+    if (known === undefined) return this.#begin(task, start, home);
+    const isUnbegun = start.isMissing && known.fill.stamp === Number.POSITIVE_INFINITY;
+    if (known.fill.token !== token && !isUnbegun) return this.#begin(task, { ...start, isTokenInDoubt: true }, home);
     known.fill.adopt(start.lease);
     return known;
   }

@@ -1,7 +1,7 @@
 /** A call of getOrSet gets no value from before a change that ended before the call began. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Henge } from '../../../src/index.js';
-import { Encoding, Opcode, Status } from '../../../src/protocol/index.js';
+import { Encoding, META_BYTES, Opcode, Status } from '../../../src/protocol/index.js';
 import { PORT, ReferenceServer } from '../../support/client-server.js';
 import { pass, until, useSteadyTime } from '../../support/steady-time.js';
 
@@ -68,6 +68,19 @@ describe.each(Object.entries(KEYS))('while a %s key is loaded', (_, prepare) => 
     await Promise.all([first, stream(() => client.getOrSet('n:k', load))]);
     expect(load).toHaveBeenCalledTimes(1);
   });
+});
+
+it('callers share a load although the node gives void tokens for a moment after a clear', async () => {
+  const before = client.getOrSet('k', load);
+  await until(() => load.mock.calls.length === 1);
+  row = 'new';
+  await client.clear();
+  let tokens = 0;
+  const voidToken = () => ({ status: Status.NOT_FOUND, extras: Buffer.alloc(META_BYTES, ++tokens) });
+  server.intercept = () => (tokens < 10 ? voidToken() : 'serve');
+  expect(new Set(await stream(() => client.getOrSet('k', load)))).toEqual(new Set(['new']));
+  expect(await before).toBe('old');
+  expect(load).toHaveBeenCalledTimes(2);
 });
 
 it('a call does not share a read that was sent before it began', async () => {
