@@ -327,6 +327,7 @@ export class Keyspace {
   async clear(options: CallOptions = {}): Promise<number> {
     const deadlineMs = deadlineOf(options, this.#settings.deadlineMs);
     this.#fleet.checkOpen();
+    this.#fleet.endSharing();
     this.#near?.clear();
     const walk = { prefix: this.#prefix, deadlineMs, signal: options.signal };
     const nodes = await nodesOf(this.#fleet, deadlineMs);

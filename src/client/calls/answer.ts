@@ -70,6 +70,15 @@ export interface Kept {
 
 const ENCODING_AT = 6;
 
+/** Statuses of requests that did not run, and may be sent again. */
+export const REFUSALS: ReadonlySet<number> = new Set([
+  Status.MOVED,
+  Status.BUSY,
+  Status.NOT_READY,
+  Status.NOT_IN_SYNC,
+  Status.EXPIRED,
+]);
+
 /**
  * Turns an answer into the caller's result. Refusals do not come here: the pipeline reports them. `at` is the start of
  * the frame.
@@ -101,14 +110,24 @@ export function answerWith(call: Call, answer: Parameters<typeof responseFrame>[
   complete(call, frame, 0, frame.length);
 }
 
-/** Completes a call with the answer in bytes [at, end). Hot path. */
+/** Completes a call with the answer in bytes [at, end). Each of its callers gets a value of its own. Hot path. */
 export function complete(call: Call, bytes: Buffer, at: number, end: number): void {
   try {
     call.succeed(readAnswer(call, bytes, at, end));
   } catch (error) {
-    call.fail(error instanceof Error ? error : new HengeError('PROTOCOL', String(error)));
+    call.fail(asError(error));
+  }
+  if (call.sharers === undefined) return;
+  for (const sharer of call.sharers.splice(0)) {
+    try {
+      sharer.resolve(readAnswer(call, bytes, at, end));
+    } catch (error) {
+      sharer.reject(asError(error));
+    }
   }
 }
+
+const asError = (error: unknown): Error => (error instanceof Error ? error : new HengeError('PROTOCOL', String(error)));
 
 function readOther(call: Call, frame: ResponseFrame): unknown {
   const { status } = frame;
@@ -270,3 +289,6 @@ export function deadlineError(call: Call, isUnsent: boolean, cause?: HengeError)
   if (isUnsent) return unsentError('the request could not be sent within the deadline', cause);
   return new HengeError('DEADLINE', 'no answer came within the deadline', { maybeApplied: call.isWrite });
 }
+
+export const fullError = (what: string): HengeError =>
+  new HengeError('QUEUE_FULL', `too many ${what} to one node: wait for answers before sending more`);

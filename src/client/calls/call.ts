@@ -87,6 +87,13 @@ export class Chunk {
 export type Resolve = (value: unknown) => void;
 export type Reject = (error: Error) => void;
 
+/** A further caller who waits for the answer to a read (shared-reads.ts). */
+export interface Sharer {
+  readonly resolve: Resolve;
+  readonly reject: Reject;
+  readonly deadlineAt: number;
+}
+
 export class Call {
   id = 0;
   /**
@@ -98,6 +105,12 @@ export class Call {
   isSettled = false;
   start = 0;
   bytes = 0;
+  /** The pipeline that took the call last. */
+  pipeline: { isUnsent(call: Call): boolean } | undefined = undefined;
+  /** Emptied when the call is settled. */
+  sharers: Sharer[] | undefined = undefined;
+  /** Other copies were asked, and may answer the call. */
+  private hasParts = false;
 
   constructor(
     readonly answer: AnswerKind,
@@ -105,8 +118,8 @@ export class Call {
     /** Milliseconds on the client's clock. */
     public deadlineAt: number,
     public chunk: Chunk,
-    private readonly resolve: Resolve,
-    private readonly reject: Reject,
+    private resolve: Resolve,
+    private reject: Reject,
   ) {}
 
   /**
@@ -122,6 +135,37 @@ export class Call {
     if (this.isSettled) return;
     this.isSettled = true;
     this.reject(error);
+    if (this.sharers !== undefined) for (const sharer of this.sharers.splice(0)) sharer.reject(error);
+  }
+
+  /** The call will be answered by a request that has not left this process yet. */
+  get isUnsent(): boolean {
+    return !this.isSettled && !this.hasParts && (this.pipeline === undefined || this.pipeline.isUnsent(this));
+  }
+
+  /** Whether this read has the flags and the key of the read at the chunk's end. */
+  equalsRead({ bytes, view, end: start }: Chunk): boolean {
+    const own = this.chunk.bytes;
+    if (own[this.start + FLAGS_AT] !== bytes[start + FLAGS_AT] || this.bytes !== view.getUint32(start, true) + 4) {
+      return false;
+    }
+    for (let at = REQUEST_HEADER_BYTES; at < this.bytes; at++)
+      if (own[this.start + at] !== bytes[start + at]) return false;
+    return true;
+  }
+
+  /** Adds a caller to an unsent call. The call itself stays with the caller whose deadline is the latest. */
+  share(sharer: Sharer): Sharer[] {
+    this.sharers ??= [];
+    const { resolve, reject, deadlineAt } = this;
+    const isLatest = sharer.deadlineAt > deadlineAt;
+    this.sharers.push(isLatest ? { resolve, reject, deadlineAt } : sharer);
+    if (isLatest) {
+      const deadlineMs = Math.min(sharer.deadlineAt - this.sentAt, 0xffff);
+      this.chunk.view.setUint16(this.start + DEADLINE_AT, deadlineMs, true);
+      ({ resolve: this.resolve, reject: this.reject, deadlineAt: this.deadlineAt } = sharer);
+    }
+    return this.sharers;
   }
 
   /** When the frame was handed to a pipeline, to the millisecond; wrong for deadlines beyond 65 seconds. */
@@ -169,6 +213,7 @@ export class Call {
 
   /** Makes a part of this read for one copy, with the given level and a frame of its own. */
   partFor(level: number, answered: (answer: ResponseFrame) => void, failed: Reject): Call {
+    this.hasParts = true;
     const resolve = answered as Resolve;
     const part = new Call(AnswerKind.PART, this.opcode, this.deadlineAt, this.chunk, resolve, failed);
     part.start = this.start;
@@ -185,6 +230,7 @@ export class Call {
   takeOver(): Call {
     const heir = new Call(this.answer, this.opcode, this.deadlineAt, this.chunk, this.resolve, this.reject);
     heir.attempts = this.attempts;
+    heir.sharers = this.sharers;
     heir.start = this.start;
     heir.bytes = this.bytes;
     heir.detach();

@@ -13,11 +13,12 @@
  */
 
 import { Hint, Limit, RESPONSE_HEADER_BYTES, Status } from '../../protocol/index.js';
-import { complete, deadlineError, unreachableError } from '../calls/answer.js';
+import { complete, deadlineError, fullError, REFUSALS, unreachableError } from '../calls/answer.js';
 import { Call, Chunk, type Draft } from '../calls/call.js';
 import { capture, lastReject, lastResolve } from '../calls/capture.js';
+import type { SharedReads } from '../calls/shared-reads.js';
 import { rejectLater, turns } from '../clock.js';
-import { HengeError } from '../errors.js';
+import type { HengeError } from '../errors.js';
 import type { ClientSettings } from '../options.js';
 import { FeatureGate } from './feature-gate.js';
 import type { FrameSink } from './frame-reader.js';
@@ -115,7 +116,7 @@ export class Pipeline implements FrameSink {
    * Hot path: one promise with its two functions and one Call are allocated; the frame is written once, in place.
    * @throws HengeError INVALID_KEY, VALUE_TOO_LARGE
    */
-  append(draft: Draft, begun?: (call: Call) => void): Promise<unknown> {
+  append(draft: Draft, shared?: SharedReads, begun?: (call: Call) => void): Promise<unknown> {
     const isTight = this.#freeCount === 0 || this.#batchBytes >= this.limits.unsentBytesMax;
     if (isTight || this.#transport === undefined || this.isHeldBack || this.refusal !== undefined) {
       const refusal = this.#refusalOf(draft.deadlineMs);
@@ -127,11 +128,14 @@ export class Pipeline implements FrameSink {
     const index = this.#free[this.#freeCount - 1] as number;
     const id = this.#nextId(index);
     const bytes = writeFrame(chunk, draft, id, this.valueBytesMax);
+    const joined = shared?.join(draft, chunk);
+    if (joined !== undefined) return joined;
 
     if (this.#batchBytes === 0 || this.#isBatchOld) this.#batchAt = this.clock();
     const promise = new Promise<unknown>(capture);
     const call = new Call(draft.answer, draft.opcode, this.#batchAt + draft.deadlineMs, chunk, lastResolve, lastReject);
     this.#commit(call, index, id, bytes);
+    shared?.add(call);
     if (begun !== undefined) begun(call);
     return promise;
   }
@@ -139,7 +143,7 @@ export class Pipeline implements FrameSink {
   /** Takes a call whose frame was already written, for this node or another one. The call fails if there is no room. */
   adopt(call: Call): void {
     const isFull = this.#freeCount === 0 && !this.#grow();
-    const refusal = this.refusal?.() ?? (isFull ? this.#fullError('requests in flight') : undefined);
+    const refusal = this.refusal?.() ?? (isFull ? fullError('requests in flight') : undefined);
     if (refusal === undefined) this.#admit(call);
     else call.fail(refusal);
   }
@@ -161,6 +165,7 @@ export class Pipeline implements FrameSink {
   #commit(call: Call, index: number, id: number, bytes: number): void {
     const chunk = call.chunk;
     call.id = id;
+    call.pipeline = this;
     call.start = chunk.end;
     call.bytes = bytes;
     call.sequence = this.#sequence;
@@ -267,7 +272,7 @@ export class Pipeline implements FrameSink {
     const id = view.getInt32(at + 8, true);
     const index = id & INDEX_MASK;
     const call = this.#pending[index];
-    if (call === undefined || call.id !== id || this.#isUnsent(call)) return this.#takeOther(id, bytes, at, end);
+    if (call === undefined || call.id !== id || this.isUnsent(call)) return this.#takeOther(id, bytes, at, end);
     this.#release(index, call);
     if (call.isSettled) return true;
     const status = bytes[at + STATUS_AT] as number;
@@ -290,7 +295,7 @@ export class Pipeline implements FrameSink {
     for (let index = 0; index < pending.length; index++) {
       const call = pending[index];
       if (call === undefined || call.isSettled || call.deadlineAt > nowMs) continue;
-      const isUnsent = this.#isUnsent(call);
+      const isUnsent = this.isUnsent(call);
       call.fail(deadlineError(call, isUnsent, this.lostBy));
       isBatchThinner ||= isUnsent;
       if (!isUnsent) this.vitals.timedOut(nowMs);
@@ -316,11 +321,11 @@ export class Pipeline implements FrameSink {
 
   /** The sent calls (or the unsent ones) whose callers are still waiting. */
   waiting(isSent: boolean): Call[] {
-    return this.#pending.filter((call): call is Call => call?.isSettled === false && this.#isUnsent(call) !== isSent);
+    return this.#pending.filter((call): call is Call => call?.isSettled === false && this.isUnsent(call) !== isSent);
   }
 
   failAll(errorFor: (call: Call, isUnsent: boolean) => HengeError): void {
-    for (const call of this.#pending) call?.fail(errorFor(call, this.#isUnsent(call)));
+    for (const call of this.#pending) call?.fail(errorFor(call, this.isUnsent(call)));
     this.#take(true);
     this.withdraw();
   }
@@ -338,7 +343,7 @@ export class Pipeline implements FrameSink {
     return this.inFlight - ((this.#sequence - this.#batchSequence) | 0);
   }
 
-  #isUnsent(call: Call): boolean {
+  isUnsent(call: Call): boolean {
     return ((call.sequence - this.#batchSequence) | 0) >= 0;
   }
 
@@ -368,7 +373,7 @@ export class Pipeline implements FrameSink {
     const taken: Call[] = [];
     for (let index = 0; index < this.#pending.length; index++) {
       const call = this.#pending[index];
-      if (call === undefined || this.#isUnsent(call) === isSent) continue;
+      if (call === undefined || this.isUnsent(call) === isSent) continue;
       call.chunk.isRetired = true;
       this.#release(index, call);
       if (!call.isSettled) taken.push(call);
@@ -411,8 +416,8 @@ export class Pipeline implements FrameSink {
   #refusalOf(deadlineMs: number): HengeError | undefined {
     if (this.refusal !== undefined) return this.refusal();
     if (this.isGivenUp(deadlineMs)) return unreachableError(this.lostBy);
-    if (this.#batchBytes >= this.limits.unsentBytesMax) return this.#fullError('bytes unsent');
-    if (this.#freeCount === 0 && !this.#grow()) return this.#fullError('requests in flight');
+    if (this.#batchBytes >= this.limits.unsentBytesMax) return fullError('bytes unsent');
+    if (this.#freeCount === 0 && !this.#grow()) return fullError('requests in flight');
     return undefined;
   }
 
@@ -439,12 +444,6 @@ export class Pipeline implements FrameSink {
     for (let index = larger - 1; index >= count; index--) this.#free[this.#freeCount++] = index;
     return true;
   }
-
-  #fullError(what: string): HengeError {
-    return new HengeError('QUEUE_FULL', `too many ${what} to one node: wait for answers before sending more`);
-  }
 }
-
-const REFUSALS = new Set<number>([Status.MOVED, Status.BUSY, Status.NOT_READY, Status.NOT_IN_SYNC, Status.EXPIRED]);
 
 const flushPipeline = (pipeline: Pipeline): void => pipeline.flush();

@@ -18,8 +18,8 @@ import type { Link } from '../node/link.js';
 import type { ClusterMap } from './cluster-map.js';
 
 export interface DetourEvents {
-  /** Other copies answered a call instead of its leader. */
-  degraded(): void;
+  /** Other copies answered a call instead of its leader, for so many callers. */
+  degraded(reads: number): void;
   /**
    * Too few copies answered, and the call is handed back. `newer`: a copy is in an epoch that this client does not know
    * yet, so the wrong copies may have been asked.
@@ -52,8 +52,8 @@ export class Detours {
         this.events.short(call);
         return;
       }
+      this.events.degraded(1 + (call.sharers?.length ?? 0));
       answerWith(call, { ...read.newest, hints: read.newest.hints | Hint.DEGRADED });
-      this.events.degraded();
     };
     const ask = (copy: Link): void => {
       const answered = (frame: ResponseFrame): void => {

@@ -9,10 +9,11 @@
 
 import { Opcode, RequestFlag, Status } from '../../protocol/index.js';
 import { SLOTS, slotOf } from '../../ring/index.js';
-import { errorOf, unsentError } from '../calls/answer.js';
+import { deadlineError, errorOf, unsentError } from '../calls/answer.js';
 import { Call, Chunk, type Draft, ReadFlag, type Reject, type Resolve } from '../calls/call.js';
 import { HeldCalls } from '../calls/held.js';
 import { Budget, isBehind, type MishapKind, retryAfter, whyNotReady } from '../calls/retry.js';
+import { SharedReads } from '../calls/shared-reads.js';
 import { rejectLater, SteadyClock, turns } from '../clock.js';
 import { closedError, HengeError } from '../errors.js';
 import { checkValue, roomFor, writeFrame } from '../node/frame-writer.js';
@@ -44,6 +45,7 @@ export class Fleet {
   readonly compressor: Compressor | undefined;
   readonly #map: ClusterMap;
   readonly #held: HeldCalls;
+  readonly #shared: SharedReads;
   readonly #budget = new Budget();
   readonly #detours: Detours;
   readonly #hedges: Hedges | undefined;
@@ -82,8 +84,9 @@ export class Fleet {
       (call) => this.#send(call),
       (call, status) => this.#errorFor(call, status),
     );
+    this.#shared = new SharedReads(this.#clock.now, (call) => deadlineError(call, call.isUnsent, this.#map.lastError));
     this.#detours = new Detours(this.#map, {
-      degraded: () => this.#countDegraded(),
+      degraded: (reads) => this.#countDegraded(reads),
       short: (call, newer) => this.#retry(call, 'short', Status.NOT_READY, newer),
     });
     this.#hedges = settings.hedgePercentile === undefined ? undefined : new Hedges(this.#map);
@@ -171,7 +174,7 @@ export class Fleet {
   }
 
   /**
-   * Sends a request to the node that is right for it.
+   * Sends a request to the node that is right for it. A read joins an equal one that is not sent yet.
    *
    * Hot path while no leader's link is doubtful. Besides what the pipeline does it allocates nothing. With several
    * nodes it costs the key's CRC and one array read.
@@ -181,10 +184,15 @@ export class Fleet {
     this.#issued++;
     const map = this.#map;
     if (this.#held.count > 0 || map.isWary || this.#isCareful) return this.#issueWarily(draft);
-    if (map.only !== undefined) return map.only.pipeline.append(draft);
+    if (map.only !== undefined) return map.only.pipeline.append(draft, this.#shared);
     const slot = slotOf(draft.key);
     const link = readLevel(draft) === ReadFlag.NEAREST ? map.nearestTo(slot) : map.leaderOf(slot);
-    return link === undefined ? this.#issueWarily(draft) : link.pipeline.append(draft);
+    return link === undefined ? this.#issueWarily(draft) : link.pipeline.append(draft, this.#shared);
+  }
+
+  /** Later reads share no request with earlier ones, because any key may change. */
+  endSharing(): void {
+    this.#shared.reset();
   }
 
   /** Sends a request to one node. @throws HengeError */
@@ -218,24 +226,28 @@ export class Fleet {
     if (this.#held.blocks(slot, isOrdinaryRead)) return this.#issueApart(draft, (call) => this.#held.queue(call));
     if (link?.isDoubtful === false) {
       const hedges = isOrdinaryRead ? this.#hedges : undefined;
-      return link.pipeline.append(draft, hedges && ((call) => hedges.watch(call, slot, link)));
+      return link.pipeline.append(draft, this.#shared, hedges && ((call) => hedges.watch(call, slot, link)));
     }
     // Without a link, the key's leader is just starting, or has not registered.
     if (link === undefined || (isOrdinaryRead && this.#map.hasOtherCopies)) {
       return this.#issueApart(draft, (call) => this.#send(call));
     }
-    return link.isBarred ? rejectLater(barredError(link)) : link.pipeline.append(draft);
+    return link.isBarred ? rejectLater(barredError(link)) : link.pipeline.append(draft, this.#shared);
   }
 
   /** Makes a call of the draft, and gives it to `take` instead of a pipeline. */
   #issueApart(draft: Draft, take: (call: Call) => void): Promise<unknown> {
     const valueBytesMax = this.#map.valueBytesMax;
     const chunk = new Chunk(roomFor(draft));
-    chunk.end = writeFrame(chunk, draft, 0, valueBytesMax);
+    const bytes = writeFrame(chunk, draft, 0, valueBytesMax);
+    const joined = this.#shared.join(draft, chunk);
+    if (joined !== undefined) return joined;
+    chunk.end = bytes;
     chunk.isRetired = true;
     return new Promise((resolve: Resolve, reject: Reject) => {
       const call = new Call(draft.answer, draft.opcode, this.#clock.now() + draft.deadlineMs, chunk, resolve, reject);
       call.bytes = chunk.end;
+      this.#shared.add(call);
       take(call);
       this.#sweepSoon();
     });
@@ -280,8 +292,9 @@ export class Fleet {
     }
   }
 
-  #countDegraded(): void {
-    if (this.#degraded++ > 0) return;
+  #countDegraded(reads: number): void {
+    this.#degraded += reads;
+    if (this.#degraded > reads) return;
     turns.setImmediate(() => {
       this.events.degraded(this.#degraded);
       this.#degraded = 0;
@@ -390,6 +403,7 @@ export class Fleet {
     const nowMs = this.#clock.now();
     this.#map.sweep(nowMs);
     this.#held.expire(nowMs);
+    this.#shared.sweep(nowMs);
     this.#isSweeping = false;
     if (this.#held.count > 0 || this.#map.inFlight > 0 || this.#map.isProbing) this.#sweepSoon();
   }

@@ -4,8 +4,6 @@
  * is therefore hot if it has some 0.3 % of the reads and is read more than ten times a second.
  */
 
-import { hashOf } from '../key-hash.js';
-
 const ROW_BITS = 12;
 const ROW_COUNTERS = 1 << ROW_BITS;
 /** As many as a row has counters, so that other keys add about two to a counter. */
@@ -54,6 +52,13 @@ export class Sketch {
     this.#reads = 0;
     this.#halvedAt = nowMs;
   }
+}
+
+/** 32-bit FNV-1a. */
+function hashOf(key: string): number {
+  let hash = 0x811c9dc5 | 0;
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
+  return hash;
 }
 
 const firstOf = (hash: number): number => Math.imul(hash, FIRST_MIX) >>> (32 - ROW_BITS);

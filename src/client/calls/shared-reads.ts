@@ -1,0 +1,133 @@
+/**
+ * Lets equal reads share one request for as long as it is not sent. The node runs the request after all of them began,
+ * so each gets an answer that its own request could have got, at any read level. A write of the key ends the sharing.
+ *
+ *   hash of the key ──▶ #heads ──▶ entry ──#next──▶ older entry       entries: the reads since the last reset
+ *
+ * The table is not a Map, because nearly all reads are distinct: entries are numbers in fixed arrays, and are dropped
+ * together when the newest one is sent.
+ *
+ * The request has the latest deadline of its callers. Callers with an earlier one leave when it passes.
+ */
+
+import { Opcode, REQUEST_HEADER_BYTES, RequestFlag } from '../../protocol/index.js';
+import { type Call, type Chunk, type Draft, isWrite, type Reject, type Resolve, type Sharer } from './call.js';
+
+/** As many reads as getMany has in flight. After so many distinct ones the table begins anew. */
+const ENTRIES_MAX = 4_096;
+/** Twice as many buckets as entries. */
+const BUCKET_BITS = 13;
+/** Callers of one request, as many as a node may have requests in flight. Further ones begin another request. */
+const SHARERS_MAX = 65_536;
+
+export class SharedReads {
+  /** Entries are numbered from 1; 0 ends a chain. */
+  readonly #heads = new Uint16Array(1 << BUCKET_BITS);
+  readonly #next = new Uint16Array(ENTRIES_MAX + 1);
+  readonly #hashes = new Int32Array(ENTRIES_MAX + 1);
+  readonly #calls: (Call | undefined)[] = [undefined];
+  #count = 0;
+  /** Of the request that `join` saw last. */
+  #hash = 0;
+  #isShareable = false;
+  /** Requests whose callers have different deadlines, by their lists of sharers. */
+  readonly #uneven = new Map<Sharer[], Call>();
+
+  /** `errorFor` makes the error of a caller whose deadline passes before that of the request. */
+  constructor(
+    private readonly clock: () => number,
+    private readonly errorFor: (call: Call) => Error,
+  ) {}
+
+  /**
+   * Adds the caller to an unsent request that equals the draft, whose frame was just written at the chunk's end.
+   * Undefined if there is none. Must see every request of a key, since writes end the sharing. Reads that ask for a
+   * fill lease are never shared: only one caller may get the lease.
+   *
+   * Hot path: the key's hash and a look at its bucket, without allocation.
+   */
+  join(draft: Draft, chunk: Chunk): Promise<unknown> | undefined {
+    this.#isShareable = draft.opcode === Opcode.GET && (draft.flags & RequestFlag.LEASE) === 0;
+    this.#dropSent();
+    if (!this.#isShareable) {
+      if (this.#count > 0 && isWrite(draft.opcode)) this.#heads[bucketOf(keyHashOf(chunk))] = 0;
+      return undefined;
+    }
+    const hash = keyHashOf(chunk);
+    this.#hash = hash;
+    for (let entry = this.#heads[bucketOf(hash)] as number; entry !== 0; entry = this.#next[entry] as number) {
+      if (this.#hashes[entry] !== hash) continue;
+      const call = this.#calls[entry] as Call;
+      if (!call.isUnsent || call.answer !== draft.answer || !call.equalsRead(chunk)) continue;
+      return (call.sharers?.length ?? 0) < SHARERS_MAX ? this.#share(call, draft.deadlineMs) : undefined;
+    }
+    return undefined;
+  }
+
+  /** Takes the call that was made of the draft that `join` saw last. Hot path: four stores. */
+  add(call: Call): void {
+    if (!this.#isShareable) return;
+    if (this.#count === ENTRIES_MAX) this.reset();
+    const entry = ++this.#count;
+    const bucket = bucketOf(this.#hash);
+    this.#calls[entry] = call;
+    this.#hashes[entry] = this.#hash;
+    this.#next[entry] = this.#heads[bucket] as number;
+    this.#heads[bucket] = entry;
+  }
+
+  #share(call: Call, deadlineMs: number): Promise<unknown> {
+    return new Promise((resolve: Resolve, reject: Reject) => {
+      const deadlineAt = this.clock() + deadlineMs;
+      const isUneven = deadlineAt !== call.deadlineAt;
+      const sharers = call.share({ resolve, reject, deadlineAt });
+      if (isUneven) this.#uneven.set(sharers, call);
+    });
+  }
+
+  /** Later reads share no request with earlier ones. */
+  reset(): void {
+    for (let entry = this.#count; entry > 0; entry--) {
+      this.#heads[bucketOf(this.#hashes[entry] as number)] = 0;
+      this.#calls[entry] = undefined;
+    }
+    this.#count = 0;
+  }
+
+  /** Fails the callers whose deadlines have passed, and lets go of finished calls with their values. */
+  sweep(nowMs: number): void {
+    this.#dropSent();
+    for (const [sharers, call] of this.#uneven) {
+      let kept = 0;
+      for (const sharer of sharers) {
+        if (sharer.deadlineAt > nowMs) sharers[kept++] = sharer;
+        else sharer.reject(this.errorFor(call));
+      }
+      sharers.length = kept;
+      if (kept === 0) this.#uneven.delete(sharers);
+    }
+  }
+
+  #dropSent(): void {
+    if (this.#count > 0 && !(this.#calls[this.#count] as Call).isUnsent) this.reset();
+  }
+}
+
+/** 2^32 divided by the golden ratio, for Fibonacci hashing. */
+const MIX = 0x9e3779b1 | 0;
+
+const bucketOf = (hash: number): number => Math.imul(hash, MIX) >>> (32 - BUCKET_BITS);
+
+/** The hash of the key in the frame at the chunk's end. It takes four bytes a step, which a string does not allow. */
+export function keyHashOf({ view, end: start }: Chunk): number {
+  let hash = view.getUint16(start + 12, true);
+  let at = start + REQUEST_HEADER_BYTES + view.getUint8(start + 14);
+  const end = at + hash;
+  for (; at + 4 <= end; at += 4) {
+    hash = Math.imul(hash ^ view.getInt32(at, true), MIX);
+    hash ^= hash >>> 15;
+  }
+  let rest = 0;
+  for (; at < end; at++) rest = (rest << 8) | view.getUint8(at);
+  return hash ^ rest;
+}
