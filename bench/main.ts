@@ -9,6 +9,7 @@ import { failoverSuite } from './failover.js';
 import { hitsSuite } from './hits.js';
 import { hotKeysSuite } from './hot-keys.js';
 import { httpSuite } from './http.js';
+import { loadsSuite } from './loads.js';
 import { membersSuite } from './members.js';
 import { memorySuite } from './memory.js';
 import { nearSuite } from './near.js';
@@ -41,6 +42,7 @@ const SUITES: readonly Suite[] = [
   failoverSuite,
   outageSuite,
   stampedeSuite,
+  loadsSuite,
   nearSuite,
   hotKeysSuite,
   replicationSuite,

@@ -1,0 +1,49 @@
+/** The CPU time of a hit of getOrSet compared with `get`, in a process that has run loaders. */
+import { Henge } from '../src/index.js';
+import type { Measurement } from './report/figure.js';
+import { alternate, type Suite } from './suite.js';
+import { BenchCluster } from './targets/cluster.js';
+
+const KEYS = Array.from({ length: 2_000 }, (_, i) => `key:${i}`);
+const CALLERS = 200;
+const row = (id: number) => ({ id, name: `Customer ${id}`, tags: ['new', 'paid'], address: { city: 'Lagos', id } });
+const VALUES = { text: 'x'.repeat(100), rows: Array.from({ length: 20 }, (_, id) => row(id)) };
+
+type Read = (key: string) => Promise<unknown>;
+
+export const loadsSuite: Suite = {
+  name: 'loads',
+  summary: 'a hit of getOrSet against get',
+  async run(context) {
+    const { seeds } = await BenchCluster.start(context, { nodes: 1, rf: 1 });
+    const client = await Henge.connect({ seeds });
+    context.defer(() => client.close());
+    const measurements: Measurement[] = [];
+    for (const [name, value] of Object.entries(VALUES)) {
+      const get: Read = (key) => client.get(key);
+      const hit: Read = (key) => client.getOrSet(key, () => value, { ttl: '1h' });
+      await client.clear();
+      await Promise.all(KEYS.map(hit));
+      const reads = (name === 'text' ? 200_000 : 20_000) / (context.isQuick ? 10 : 1);
+      const cpu = new Map<Read, number[]>([get, hit].map((read) => [read, []]));
+      await alternate([get, hit], context.isQuick ? 3 : 9, async (read) => {
+        cpu.get(read)?.push(await cpuOfRead(read, reads));
+      });
+      const against = { name: 'get', values: cpu.get(get) ?? [] };
+      measurements.push({ id: `loads.hit.${name}`, unit: 'µs', values: cpu.get(hit) ?? [], against });
+    }
+    return measurements;
+  },
+};
+
+/** CPU time of this process per read, with many callers that read different keys. */
+async function cpuOfRead(read: Read, reads: number): Promise<number> {
+  let begun = 0;
+  const caller = async (): Promise<void> => {
+    while (begun < reads) await read(KEYS[begun++ % KEYS.length] as string);
+  };
+  const before = process.cpuUsage();
+  await Promise.all(Array.from({ length: CALLERS }, caller));
+  const { user, system } = process.cpuUsage(before);
+  return (user + system) / reads;
+}
