@@ -27,6 +27,16 @@ export const CHECK_PACKAGES = [{ name: 'clang-tidy', command: 'clang-tidy', uses
 /** Releases of Node that the client is tested with, beside the one that runs the tests. */
 const NODE_MAJORS = [22, 24];
 
+/** Other runtimes that the client is tested with: their makers' npm packages for Linux, and the program in each. */
+const RUNTIMES = {
+  bun: {
+    name: `@oven/bun-linux-${process.arch === 'arm64' ? 'aarch64' : process.arch}`,
+    version: '1.5.0',
+    path: 'bin/bun',
+  },
+  deno: { name: `@deno/linux-${process.arch}-glibc`, version: '2.9.6', path: 'deno' },
+};
+
 /**
  * Installs the packages of package-lock.json where node_modules is missing or is not what it says. Returns whether all
  * of them are there.
@@ -55,6 +65,25 @@ export function installDebianPackages(packages) {
 /** Installs other releases of Node below node_modules/. Without them the tests that use them are skipped. */
 export function installNodes() {
   for (const major of NODE_MAJORS) installFromConda(`node-${major}`, 'node', [`nodejs=${major}`]);
+}
+
+/** Installs Bun and Deno below node_modules/. Without them the tests that use them are skipped. */
+export function installRuntimes() {
+  for (const [runtime, { name, version }] of Object.entries(RUNTIMES)) {
+    if (existsSync(programOf(runtime))) continue;
+    console.log(`installing ${name} for tests ...`);
+    const quietly = ['--ignore-scripts', '--no-save', '--no-audit', '--loglevel=error'];
+    run('npm', ['install', '--prefix', join(ROOT, 'node_modules/.cache', runtime), ...quietly, `${name}@${version}`]);
+  }
+}
+
+/**
+ * The path of a runtime's program, once `installRuntimes` has installed it.
+ * @param {'bun' | 'deno'} runtime
+ */
+export function programOf(runtime) {
+  const { name, path } = RUNTIMES[runtime];
+  return join(ROOT, 'node_modules/.cache', runtime, 'node_modules', name, path);
 }
 
 /** Installs helm, kubectl and an API server of Kubernetes below node_modules/. */

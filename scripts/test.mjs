@@ -12,7 +12,14 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { setPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { installDebianPackages, installKubernetes, installNodes, installNpmPackages, TEST_PACKAGES } from './setup.mjs';
+import {
+  installDebianPackages,
+  installKubernetes,
+  installNodes,
+  installNpmPackages,
+  installRuntimes,
+  TEST_PACKAGES,
+} from './setup.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
@@ -35,6 +42,7 @@ async function testAll() {
   if (!installNpmPackages()) return FAILED_WHOLE;
   installDebianPackages(TEST_PACKAGES);
   installNodes();
+  installRuntimes();
   installKubernetes();
   if ((await run(['scripts/build.mjs'])).status !== 0) return FAILED_WHOLE;
   if ((await run(['scripts/releases.mjs'])).status !== 0) return FAILED_WHOLE;

@@ -133,7 +133,8 @@ napi_value tls(const Call& call, WorkerBox& box) {
   if (!readConnection(call, &connection)) return nullptr;
   const TlsStream* stream = box.loop() == nullptr ? nullptr : box.loop()->streamOf(connection);
   if (stream == nullptr) return nullptr;
-  return makeRecord(call.env(), "isNode, binding", stream->isNode(), stream->binding());
+  return makeRecord(call.env(), "isNode, binding, certificate", stream->isNode(), stream->binding(),
+                    stream->certificate());
 }
 
 // ---- bytes carried by hand ------------------------------------------------------------------------------------------

@@ -45,6 +45,7 @@ extern "C" {
 [[gnu::weak]] int SSL_get_error(const OsslConnection*, int result);
 [[gnu::weak]] long SSL_get_verify_result(const OsslConnection*);
 [[gnu::weak]] OsslCertificate* SSL_get0_peer_certificate(const OsslConnection*);
+[[gnu::weak]] OsslCertificate* SSL_get_certificate(const OsslConnection*);
 [[gnu::weak]] int SSL_export_keying_material(OsslConnection*, unsigned char* out, size_t bytes, const char* label,
                                              size_t labelBytes, const unsigned char* context, size_t contextBytes,
                                              int hasContext);
@@ -63,6 +64,7 @@ extern "C" {
 [[gnu::weak]] unsigned long ERR_peek_error();
 [[gnu::weak]] const char* ERR_reason_error_string(unsigned long);
 [[gnu::weak]] const char* X509_verify_cert_error_string(long);
+[[gnu::weak]] int i2d_X509(const OsslCertificate*, unsigned char** out);
 [[gnu::weak]] int X509_check_purpose(OsslCertificate*, int purpose, int isAuthority);
 }  // extern "C"
 

@@ -144,4 +144,13 @@ std::string TlsStream::binding() const {
   return isMade ? binding : std::string();
 }
 
+std::string TlsStream::certificate() const {
+  const OsslCertificate* own = state_ == State::SHAKING ? nullptr : SSL_get_certificate(connection_);
+  const int bytes = own == nullptr ? 0 : i2d_X509(own, nullptr);
+  if (bytes <= 0) return {};
+  std::string der(static_cast<size_t>(bytes), '\0');
+  auto* out = reinterpret_cast<unsigned char*>(der.data());
+  return i2d_X509(own, &out) == bytes ? der : std::string();
+}
+
 }  // namespace henge

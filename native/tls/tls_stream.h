@@ -49,6 +49,8 @@ class TlsStream {
   // 32 secret bytes that both ends of this connection can compute, and nobody in between. A proof that includes them is
   // valid on this connection only. Empty while the state is SHAKING.
   std::string binding() const;
+  // The certificate that this end showed, in DER. Empty while the state is SHAKING.
+  std::string certificate() const;
   // Why the state is BROKEN.
   const std::string& failure() const { return failure_; }
 

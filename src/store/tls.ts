@@ -41,4 +41,6 @@ export interface TlsState {
   readonly isNode: boolean;
   /** 32 bytes from the handshake that both ends have, and nobody between them. */
   readonly binding: Buffer;
+  /** The certificate that this node showed on this connection, in DER. */
+  readonly certificate: Buffer;
 }
