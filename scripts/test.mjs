@@ -45,6 +45,8 @@ async function testAll() {
   installRuntimes();
   installKubernetes();
   if ((await run(['scripts/build.mjs'])).status !== 0) return FAILED_WHOLE;
+  // Several test files need the packaged client, and must not build it at the same time.
+  if ((await run(['scripts/client.mjs'])).status !== 0) return FAILED_WHOLE;
   if ((await run(['scripts/releases.mjs'])).status !== 0) return FAILED_WHOLE;
 
   const [[native, seeds], typescript] = await Promise.all([testInBackground(), testTypeScript()]);

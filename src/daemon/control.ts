@@ -9,14 +9,19 @@ import { createHash } from 'node:crypto';
 import { countSlots, SlotSets, type TopologyView, type WorkerCore, withoutRows } from '../cluster/index.js';
 import {
   type Agreement,
+  CERTIFICATE_BINDING,
   CLUSTER_ID_BYTES,
   type Conversation,
+  certificateBinding,
+  challengeFeatures,
+  Feature,
   Hint,
   helloAnswerExtras,
   Limit,
   negotiate,
   Opcode,
   OWN_OFFER,
+  PROOF_BYTES,
   REQUEST_HEADER_BYTES,
   Role,
   readHello,
@@ -171,14 +176,27 @@ export class Control {
     said: Omit<Conversation, 'binding'>,
   ): ControlAnswer {
     guest.conversation = { ...said, binding: this.native.tls(connection)?.binding ?? NOTHING };
-    return { frame: responseFrame({ status: Status.OK, id, extras: userChallenge(said.challenge) }) };
+    const features = guest.agreement?.features ?? 0;
+    const value = challengeFeatures((features & Feature.CERTIFICATE_BINDING) === 0 ? 0 : features);
+    return { frame: responseFrame({ status: Status.OK, id, extras: userChallenge(said.challenge), value }) };
   }
 
-  #authenticate({ connection, requestId: id, value }: ControlFrame, guest: Guest): ControlAnswer {
-    const { conversation, node, agreement } = guest;
-    if (conversation === undefined || agreement === undefined || guest.isGreeted) {
+  /** The proof in a frame, and what it covers. A mark that is not allowed here stays in, and spoils the proof. */
+  #proofIn({ connection, value }: ControlFrame, guest: Guest, said: Conversation): [Buffer, Conversation] {
+    const isAgreed = ((guest.agreement?.features ?? 0) & Feature.CERTIFICATE_BINDING) !== 0;
+    const isMarked = value.length === PROOF_BYTES + 1 && value[PROOF_BYTES] === CERTIFICATE_BINDING;
+    const certificate = this.native.tls(connection)?.certificate;
+    if (!isAgreed || !isMarked || guest.node !== undefined || !certificate?.length) return [value, said];
+    return [value.subarray(0, PROOF_BYTES), { ...said, binding: certificateBinding(certificate) }];
+  }
+
+  #authenticate(proved: ControlFrame, guest: Guest): ControlAnswer {
+    const { connection, requestId: id } = proved;
+    const { node, agreement } = guest;
+    if (guest.conversation === undefined || agreement === undefined || guest.isGreeted) {
       return last(Status.PROTOCOL_ERROR, id, 'a proof came without a challenge');
     }
+    const [value, conversation] = this.#proofIn(proved, guest, guest.conversation);
     const outcome =
       node === undefined
         ? (this.users?.check(conversation, value, this.native.address(connection)) ?? 'there are no users')

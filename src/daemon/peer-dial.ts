@@ -96,7 +96,8 @@ type Steps = Generator<Buffer, Outcome, ResponseFrame>;
 /** The dialer's side: yields requests and gets their answers. */
 function* handshake({ number, self, secret, question }: PeerDialling, binding: () => Buffer): Steps {
   const credentials = peerCredentials(secret, self.number, number);
-  const welcome = yield* introduce({ role: Role.PEER, name: self.name, credentials, binding });
+  const exported = () => ({ kind: 'exporter', bytes: binding() }) as const;
+  const welcome = yield* introduce({ role: Role.PEER, name: self.name, credentials, binding: exported });
   if (typeof welcome === 'string') throw new Error(welcome);
   return { answer: question === undefined ? NOTHING : (yield question).value, features: welcome.features };
 }

@@ -44,7 +44,7 @@ export interface UserChallenge {
 export interface Conversation {
   readonly hello: UserHello;
   readonly challenge: UserChallenge;
-  /** Keying material that only the two ends of a TLS connection have; empty without TLS. */
+  /** Keying material that only the two ends of a TLS connection have, or `certificateBinding`; empty without TLS. */
   readonly binding: Buffer;
 }
 
@@ -76,6 +76,21 @@ export function readUserChallenge(extras: Buffer): UserChallenge | undefined {
     iterations,
   };
 }
+
+/** The value of a challenge: the agreed features, which the client needs before its proof. Empty if there are none. */
+export function challengeFeatures(features: number): Buffer {
+  const value = Buffer.alloc(features === 0 ? 0 : 4);
+  if (features !== 0) value.writeUInt32LE(features);
+  return value;
+}
+
+export const readChallengeFeatures = (value: Buffer): number => (value.length < 4 ? 0 : value.readUInt32LE());
+
+/** The byte behind a proof that covers the node's certificate. */
+export const CERTIFICATE_BINDING = 1;
+
+/** The binding for runtimes that cannot export keying material: the hash of the node's certificate in DER. */
+export const certificateBinding = (certificate: Uint8Array): Buffer => sha256(Buffer.from(certificate));
 
 /** Takes milliseconds on purpose, because whoever tries passwords must spend them on each. */
 export const saltedPassword = (password: string, salt: Buffer, iterations: number): Buffer =>

@@ -19,6 +19,8 @@ export const Feature = {
   CENSUS: 0x02,
   /** The answer to HELLO names the node's cluster. */
   CLUSTER_ID: 0x04,
+  /** A user's proof over TLS may cover the node's certificate instead of exported keying material. */
+  CERTIFICATE_BINDING: 0x08,
 } as const;
 /** First four bytes of a hello's extras: 'HNGE'. A peer that is not Henge is recognised by the first frame. */
 export const PROTOCOL_MAGIC = 0x45474e48;

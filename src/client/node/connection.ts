@@ -9,6 +9,7 @@ import { endpointOf } from '../address.js';
 import { steadyTimeout } from '../clock.js';
 import { HengeError, type HengeErrorCode } from '../errors.js';
 import type { ClientSettings } from '../options.js';
+import { bindingOf } from './binding.js';
 import { HELLO_ID, type Introduction, introduce, type Welcome } from './credentials.js';
 import { FrameReader, type FrameSink } from './frame-reader.js';
 import { tlsFailureOf } from './secure.js';
@@ -35,13 +36,6 @@ const HELLO_ANSWER_BYTES_MAX = 4_096;
 const GREETING_MS_MAX = 2_000;
 /** After this long without traffic, the kernel checks whether the peer still exists. */
 const KEEP_ALIVE_MS = 15_000;
-/** Keying material that only the two ends of a TLS connection know. A user's proof includes it. */
-const BINDING_BYTES = 32;
-const BINDING_LABEL = 'EXPORTER-henge';
-const NOTHING = Buffer.alloc(0);
-
-/** A TLS socket. Node's own types require a context argument, which is optional. */
-type Exporter = Socket & { exportKeyingMaterial(length: number, label: string): Buffer };
 
 export class Connection implements FrameSink {
   readonly #socket: Socket;
@@ -69,8 +63,7 @@ export class Connection implements FrameSink {
     };
     const { socket, isSecure } = dial({ ...endpointOf(address), onread: { buffer, callback } });
     this.#socket = socket;
-    const binding = (): Buffer =>
-      isSecure ? (socket as Exporter).exportKeyingMaterial(BINDING_BYTES, BINDING_LABEL) : NOTHING;
+    const binding = () => bindingOf(socket, isSecure);
     this.#introduction = this.#handshake({ role: Role.CLIENT, name, credentials, binding });
     // Unref: an idle client must not keep the process alive. While calls are open, the timer of their deadlines does.
     this.#socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS).unref();

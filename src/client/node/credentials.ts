@@ -3,7 +3,9 @@
  * The password makes a new proof for every connection (protocol/password.ts).
  */
 import {
+  CERTIFICATE_BINDING,
   clientProof,
+  Feature,
   freshNonce,
   type HelloAnswer,
   helloExtras,
@@ -13,6 +15,7 @@ import {
   PROOF_BYTES,
   type ResponseFrame,
   Role,
+  readChallengeFeatures,
   readHelloAnswer,
   readUserChallenge,
   requestFrame,
@@ -21,17 +24,22 @@ import {
   type UserHello,
   userHello,
 } from '../../protocol/index.js';
+import type { Binding } from './binding.js';
 
 /** Differs from the ids of all requests, which begin at 65,536 (pipeline.ts). */
 export const HELLO_ID = 1;
+
+const NO_EXPORTER = 'a password over TLS needs channel binding, and this runtime cannot export keying material';
+const NO_BINDING = `${NO_EXPORTER} or read the node's certificate; use Node.js, Bun or a newer Deno`;
+const OLD_NODE = `${NO_EXPORTER}. The node's release cannot bind to its certificate instead: upgrade the node`;
 
 export interface Introduction {
   readonly role: (typeof Role)[keyof typeof Role];
   readonly name: string;
   /** Undefined: without a user. */
   readonly credentials: Credentials | undefined;
-  /** Keying material that only the two ends of a TLS connection know; empty without TLS. */
-  readonly binding: () => Buffer;
+  /** Ties the proofs to the TLS connection. */
+  readonly binding: () => Binding;
 }
 
 export interface Welcome extends HelloAnswer {
@@ -51,10 +59,15 @@ export function* introduce(self: Introduction): Generator<Buffer, Welcome | stri
   const challenge = readUserChallenge(answer.extras);
   let proofBytes = 0;
   if (challenge !== undefined && credentials !== undefined && hello !== undefined) {
-    const conversation = { hello, challenge, binding: binding() };
+    const bound = binding();
+    if (bound.kind === 'missing') return NO_BINDING;
+    const byCertificate = bound.kind === 'certificate';
+    if (byCertificate && (readChallengeFeatures(answer.value) & Feature.CERTIFICATE_BINDING) === 0) return OLD_NODE;
+    const conversation = { hello, challenge, binding: bound.bytes };
     const salted = credentials.saltedBy(challenge);
     const value = clientProof(salted, conversation);
-    answer = yield requestFrame({ opcode: Opcode.AUTHENTICATE, id: HELLO_ID, value });
+    const marked = byCertificate ? Buffer.concat([value, Buffer.of(CERTIFICATE_BINDING)]) : value;
+    answer = yield requestFrame({ opcode: Opcode.AUTHENTICATE, id: HELLO_ID, value: marked });
     proofBytes = PROOF_BYTES;
     // Only a node that really knows this user can prove it, and no impostor.
     if (!isServerProof(answer.value.subarray(0, proofBytes), salted, conversation)) {

@@ -25,7 +25,12 @@ const offer = fc.record({ versionMax: version, versionMin: version, features });
 
 /** The client's side of a handshake with a node that answers so. */
 function welcomeBy(agreement: Agreement) {
-  const steps = introduce({ role: Role.CLIENT, name: '', credentials: undefined, binding: () => Buffer.alloc(0) });
+  const steps = introduce({
+    role: Role.CLIENT,
+    name: '',
+    credentials: undefined,
+    binding: () => ({ kind: 'missing' }),
+  });
   steps.next();
   const extras = helloAnswerExtras({ ...LIMITS, ...agreement });
   return steps.next(readResponse(responseFrame({ status: Status.OK, id: 1, extras }), 0)).value;

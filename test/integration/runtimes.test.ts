@@ -1,0 +1,137 @@
+/** The packaged client in Bun and Deno, against real nodes with and without TLS and users. */
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { connect, createServer } from 'node:tls';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { ROOT } from '../../bench/paths.js';
+import { Node } from '../../bench/targets/node.js';
+import { freePort } from '../../bench/targets/process.js';
+import { userWith, writeUsers } from '../../src/daemon/index.js';
+import type { ConnectOptions } from '../../src/index.js';
+import { pemOf, TestAuthority } from '../support/certificates.js';
+import { scratch, TestDaemon } from '../support/daemon.js';
+import { RELEASES } from '../support/releases/builds.js';
+
+const run = promisify(execFile);
+const BUILD_TIMEOUT_MS = 180_000;
+const APP_TIMEOUT_MS = 40_000;
+
+const { programOf } = (await import(new URL('../../scripts/setup.mjs', import.meta.url).href)) as {
+  programOf(runtime: string): string;
+};
+const WORDS = { bun: ['--no-install'], deno: ['run', '--no-remote', '--allow-net', '--allow-env', '--allow-read'] };
+const RUNTIMES = (['bun', 'deno'] as const).filter((runtime) => {
+  const isThere = existsSync(programOf(runtime));
+  if (!isThere) console.warn(`skipped: the client in ${runtime}, which npm test could not install from npm`);
+  return isThere;
+});
+
+const folder = scratch();
+const authority = new TestAuthority(folder.path);
+const tls = { ca: readFileSync(authority.file, 'utf8') };
+const user = { user: 'app', password: 'secret' };
+const usersFile = join(folder.path, 'users.json');
+const WORKS = { areEqual: true, loaded: 'loaded', error: 'NOT_A_NUMBER', event: 'watched' };
+
+async function appIn(runtime: 'bun' | 'deno' | 'node', options: ConnectOptions): Promise<unknown> {
+  const [program, words] = runtime === 'node' ? [process.execPath, []] : [programOf(runtime), WORDS[runtime]];
+  // No checks for updates, no crash reports, and no files outside the folder.
+  const env = { HOME: folder.path, DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1', BUN_ENABLE_CRASH_REPORTING: '0' };
+  const given = JSON.stringify({ deadlineMs: 10_000, compression: 'deflate', ...options });
+  const place = { cwd: folder.path, env, timeout: APP_TIMEOUT_MS };
+  return JSON.parse((await run(program, [...words, 'app.mjs', given], place)).stdout);
+}
+
+beforeAll(async () => {
+  await run(process.execPath, [join(ROOT, 'scripts/client.mjs')]);
+  for (const name of ['package.json', 'dist-client']) {
+    cpSync(join(ROOT, name), join(folder.path, 'node_modules/henge', name), { recursive: true });
+  }
+  cpSync(join(ROOT, 'test/support/runtime-client.mjs'), join(folder.path, 'app.mjs'));
+  writeFileSync(join(folder.path, 'package.json'), JSON.stringify({ dependencies: { henge: '*' } }));
+  writeUsers(usersFile, { app: userWith(user.password, { roles: ['read', 'write'], prefixes: [''] }) });
+}, BUILD_TIMEOUT_MS);
+
+afterAll(() => folder[Symbol.dispose]());
+
+describe.for([
+  { name: 'neither TLS nor users', hasTls: false, hasUsers: false },
+  { name: 'TLS', hasTls: true, hasUsers: false },
+  { name: 'users', hasTls: false, hasUsers: true },
+  { name: 'TLS and users', hasTls: true, hasUsers: true },
+])('a node with $name', ({ hasTls, hasUsers }) => {
+  const options = { ...(hasTls && { tls }), ...(hasUsers && user) };
+  let node: TestDaemon;
+
+  beforeAll(async () => {
+    const home = scratch();
+    const words = [hasTls ? authority.wordsFor(authority.issue('a')) : [], hasUsers ? [`--users=${usersFile}`] : []];
+    node = await TestDaemon.start(home.path, '--workers=1', ...words.flat());
+    return async () => {
+      await node[Symbol.asyncDispose]();
+      home[Symbol.dispose]();
+    };
+  });
+
+  test.for(RUNTIMES)('serves an app in %s', async (runtime) => {
+    expect(await appIn(runtime, { seeds: node.address, ...options })).toEqual(WORKS);
+  });
+
+  if (!hasTls || !hasUsers) return;
+
+  test.for(RUNTIMES)('is not trusted by an app in %s that lacks its authority', async (runtime) => {
+    const result = await appIn(runtime, { seeds: node.address, ...user, tls: true, connectDeadlineMs: 1_000 });
+    expect(result).toMatchObject({ code: 'PROTOCOL', message: expect.stringContaining('tls.ca') });
+  });
+
+  test.for(['node', ...RUNTIMES] as const)(
+    'refuses a proof from %s that a proxy with a valid certificate relays',
+    async (runtime) => {
+      const port = Number(node.address.split(':')[1]);
+      const proxy = createServer(pemOf(authority.issue('proxy')), (app) => {
+        const onward = connect({ host: '127.0.0.1', port, ...tls });
+        app.on('error', () => onward.destroy()).pipe(onward);
+        onward.on('error', () => app.destroy()).pipe(app);
+      });
+      await once(proxy.listen(0, '127.0.0.1'), 'listening');
+      const seeds = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+      const result = await appIn(runtime, { seeds, ...options, connectDeadlineMs: 1_000 }).finally(() => proxy.close());
+      expect(result).toMatchObject({ code: 'PROTOCOL', message: expect.stringContaining('the password is wrong') });
+    },
+  );
+});
+
+test.for(RUNTIMES)('an app in %s is told that its connection over TLS was refused', async (runtime) => {
+  const result = await appIn(runtime, { seeds: `127.0.0.1:${await freePort()}`, tls, connectDeadlineMs: 500 });
+  expect(result).toMatchObject({ code: 'UNREACHABLE', message: expect.stringContaining('ECONNREFUSED') });
+});
+
+const OLD = RUNTIMES.includes('deno') ? RELEASES.filter(({ name }) => name === '82fccb06') : [];
+
+test.for(OLD)('an app in Deno is told why a node of $name cannot take its password over TLS', async (release) => {
+  const { cert, key } = authority.issue('old');
+  const home = scratch();
+  const words = [...authority.wordsFor({ cert, key }), `--users=${usersFile}`, `--registry=dir:${home.path}/registry`];
+  const address = `127.0.0.1:${await freePort()}`;
+  const node = new Node({
+    name: 'a',
+    address,
+    http: `127.0.0.1:${await freePort()}`,
+    words: [...words, '--workers=1', '--memory=32mb'],
+  });
+  try {
+    await node.start(release.main);
+    const result = await appIn('deno', { seeds: address, tls, ...user, connectDeadlineMs: 1_000 });
+    expect(result).toMatchObject({
+      code: 'PROTOCOL',
+      message: expect.stringMatching(/channel binding.*upgrade the node/),
+    });
+  } finally {
+    await node.kill();
+    home[Symbol.dispose]();
+  }
+});
