@@ -13,7 +13,6 @@ import type { Classes } from './classes.js';
 import { decompress, decompressSoon, isTooLarge } from './compression.js';
 import { unmark } from './msgpack/marks.js';
 import { pack } from './msgpack/pack.js';
-import { textOf } from './msgpack/text.js';
 import { unpack } from './msgpack/unpack.js';
 
 /** `compact`: with records and bundled strings. `plain`: for readers that know only standard MessagePack. */
@@ -154,7 +153,7 @@ export const valueIfFresh = ({ value, freshUntil }: Freshness): unknown =>
 export function decodeValue(encoding: number, bytes: Buffer, from: number, to: number, classes?: Classes): unknown {
   switch (encoding) {
     case Encoding.UTF8:
-      return textOf(bytes, from, to);
+      return bytes.toString('utf8', from, to);
     case Encoding.BYTES:
       return copyOf(bytes, from, to);
     case Encoding.INTEGER:

@@ -6,6 +6,7 @@ import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { Packr } from 'msgpackr';
 import { Unpackr } from 'msgpackr/unpack';
+import { build } from 'rolldown';
 import { describe, expect, it } from 'vitest';
 import { ROOT } from '../../../bench/paths.js';
 import { decodeValue } from '../../../src/client/values/codec.js';
@@ -175,13 +176,18 @@ describe('the forms of MessagePack', () => {
     expect(encodeAtOnce(codes).bytes.length).toBeLessThan(1_048_576);
   });
 
-  it('records are read where code generation is forbidden', () => {
-    const script = `const { fakeHenge } = await import(${JSON.stringify(join(ROOT, 'dist-client/testing.cjs'))});
+  it('records are read where code generation is forbidden', async () => {
+    const { output } = await build({
+      input: join(ROOT, 'src/client/testing/index.ts'),
+      platform: 'node',
+      write: false,
+    });
+    const input = `${output[0].code}
       const cache = fakeHenge();
       await cache.set('rows', Array.from({ length: 500 }, (_, id) => ({ id, name: 'row ' + id })));
       console.log(JSON.stringify((await cache.get('rows')).at(-1)));`;
-    const words = ['--disallow-code-generation-from-strings', '--input-type=module', '--eval', script];
-    expect(execFileSync(process.execPath, words, { encoding: 'utf8' })).toBe('{"id":499,"name":"row 499"}\n');
+    const words = ['--disallow-code-generation-from-strings', '--input-type=module'];
+    expect(execFileSync(process.execPath, words, { input, encoding: 'utf8' })).toBe('{"id":499,"name":"row 499"}\n');
   });
 
   it('shapes and their code do not pile up', () => {

@@ -60,15 +60,21 @@ export function checkContent(value: object): void {
   throw wrongArgument(`${name} cannot be stored: it has no properties that could be read; ${remedy}`);
 }
 
-/** Only the source of a class shows that it has private fields. */
 function hasHiddenContent(value: object): boolean {
-  if (Reflect.ownKeys(value).length > Object.keys(value).length) return true;
-  return prototypesOf(value).some((prototype) => {
-    const members = Object.values(Object.getOwnPropertyDescriptors(prototype));
-    return members
+  return Reflect.ownKeys(value).length > Object.keys(value).length || prototypesOf(value).some(usesPrivateFields);
+}
+
+const privateFieldsByPrototype = new WeakMap<object, boolean>();
+
+/** Only the source of a class shows that it has private fields. */
+function usesPrivateFields(prototype: object): boolean {
+  const uses =
+    privateFieldsByPrototype.get(prototype) ??
+    Object.values(Object.getOwnPropertyDescriptors(prototype))
       .flatMap((member) => [member.value, member.get])
       .some((code) => typeof code === 'function' && PRIVATE_FIELD.test(Function.prototype.toString.call(code)));
-  });
+  privateFieldsByPrototype.set(prototype, uses);
+  return uses;
 }
 
 /** From the object's own prototype to Object.prototype. */

@@ -1,21 +1,13 @@
-/** Decodes UTF-8, and keeps a leading BOM. */
+/** Decodes short strings. Keys recur, and finding a recent string is faster than a call into Node. */
 
-import { isAscii } from 'node:buffer';
 import { hashOf } from './shapes.js';
 
-/** From this size on, checking for ASCII and copying is faster than Node's UTF-8 decoder. */
-const CHECKED_BYTES_MIN = 1_024;
 const RECENT_COUNT = 4_096;
 const recent = new Array<string>(RECENT_COUNT).fill('');
 /** Arguments for String.fromCharCode, by their number. */
 const CODES = Array.from({ length: 32 }, (_, length) => Array.from({ length }, () => 0));
 
-export function textOf(bytes: Buffer, from: number, to: number): string {
-  const isCopy = to - from >= CHECKED_BYTES_MIN && isAscii(bytes.subarray(from, to));
-  return bytes.toString(isCopy ? 'latin1' : 'utf8', from, to);
-}
-
-/** For text of up to 31 bytes. Keys recur, and finding a recent string is faster than a call into Node. */
+/** For UTF-8 of up to 31 bytes. */
 export function shortTextOf(bytes: Buffer, from: number, to: number): string {
   const index = hashOf(bytes, from, to) & (RECENT_COUNT - 1);
   const known = recent[index] as string;

@@ -8,7 +8,7 @@
 import { extensionOf, taggedOf } from './extensions.js';
 import { Extension, RECORD_KEYS_MAX, Token } from './format.js';
 import { Shape, ShapeCache, safeKey } from './shapes.js';
-import { shortTextOf, textOf } from './text.js';
+import { shortTextOf } from './text.js';
 
 const NO_BYTES: Buffer = Buffer.alloc(0);
 
@@ -104,7 +104,7 @@ class Reader {
       case 0xd9:
       case 0xda:
       case 0xdb:
-        return textOf(bytes, this.#take(this.#size(token - Token.STR8)), this.#at);
+        return bytes.toString('utf8', this.#take(this.#size(token - Token.STR8)), this.#at);
       case 0xdc:
       case 0xdd:
         return this.#array(this.#size(token - Token.ARRAY16 + 1));
@@ -162,8 +162,8 @@ class Reader {
     if (bundleAt < this.#bundleEnd) throw new RangeError('bundles overlap');
     const at = this.#at;
     this.#at = bundleAt;
-    this.#unicode = textOf(this.#bytes, this.#skipString(), this.#at);
-    this.#ascii = textOf(this.#bytes, this.#skipString(), this.#at);
+    this.#unicode = this.#bytes.toString('utf8', this.#skipString(), this.#at);
+    this.#ascii = this.#bytes.toString('utf8', this.#skipString(), this.#at);
     this.#unicodeAt = 0;
     this.#asciiAt = 0;
     this.#bundleEnd = this.#at;
