@@ -298,13 +298,17 @@ export class Keyspace {
    * calls for one key in this process share one read, one run of the loader, and its result.
    * @see GetOrSetOptions for stale values and for a failing cache
    */
-  async getOrSet<T>(key: Key, load: Loader<T>, options: GetOrSetOptions<T> = {}): Promise<T> {
-    checkKey(key);
-    this.#fleet.checkOpen();
-    const fullKey = joinKeys(this.#prefix, key);
-    const near = isForNear(options) ? this.#near?.fresh(fullKey) : undefined;
-    if (near !== undefined) return near.value as T;
-    return this.#flights.run(fullKey, load, options);
+  getOrSet<T>(key: Key, load: Loader<T>, options: GetOrSetOptions<T> = {}): Promise<T> {
+    try {
+      checkKey(key);
+      this.#fleet.checkOpen();
+      const fullKey = joinKeys(this.#prefix, key);
+      const near = isForNear(options) ? this.#near?.fresh(fullKey) : undefined;
+      if (near !== undefined) return Promise.resolve(near.value as T);
+      return this.#flights.run(fullKey, load, options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   /**
@@ -329,10 +333,12 @@ export class Keyspace {
     this.#fleet.checkOpen();
     this.#fleet.endSharing();
     this.#near?.clear();
+    this.#flights.forgetAll(this.#prefix);
     const walk = { prefix: this.#prefix, deadlineMs, signal: options.signal };
     const nodes = await nodesOf(this.#fleet, deadlineMs);
     const cleared = await Promise.all(nodes.map((node) => clearNode(this.#fleet, node, walk)));
     this.#near?.clear();
+    this.#flights.forgetAll(this.#prefix);
     return cleared.reduce((sum, count) => sum + count, 0);
   }
 

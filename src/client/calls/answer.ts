@@ -1,6 +1,7 @@
 /** Turns a node's answer into the caller's result, or its status into an error. */
 
 import {
+  Encoding,
   Hint,
   META_BYTES,
   Opcode,
@@ -93,6 +94,8 @@ function readAnswer(call: Call, bytes: Buffer, at: number, end: number): unknown
     switch (call.answer) {
       case AnswerKind.VALUE:
         return decodeValueSoon(bytes[at + ENCODING_AT] as number, bytes, valueAt, end);
+      case AnswerKind.FRESHNESS:
+        return freshnessOf(bytes[at + ENCODING_AT] as number, bytes, valueAt, end);
       case AnswerKind.DONE:
         return undefined;
       case AnswerKind.FOUND:
@@ -102,6 +105,13 @@ function readAnswer(call: Call, bytes: Buffer, at: number, end: number): unknown
     }
   }
   return readOther(call, readResponse(bytes, at));
+}
+
+/** The Freshness of a value, or a promise of it. Hot path: a plain value is decoded in place. */
+function freshnessOf(encoding: number, bytes: Buffer, from: number, to: number): unknown {
+  const isPlain = encoding !== Encoding.FRESH_UNTIL && (encoding & Encoding.COMPRESSION_MASK) === 0;
+  if (!isPlain) return decodeWithFreshnessSoon(encoding, bytes.subarray(from, to));
+  return { value: decodeValueSoon(encoding, bytes, from, to), freshUntil: Number.POSITIVE_INFINITY };
 }
 
 /** Completes a call with an answer that did not come to the call's own request. */
@@ -151,8 +161,6 @@ function contentOf(kind: AnswerKind, frame: ResponseFrame): unknown {
       return metaOf(frame).ttlMs;
     case AnswerKind.ENTRY:
       return entryOf(frame);
-    case AnswerKind.FRESHNESS:
-      return decodeWithFreshnessSoon(encoding, value);
     case AnswerKind.KEPT:
       return {
         encoding,
@@ -200,6 +208,8 @@ function leaseOf(frame: ResponseFrame): Lease {
   const { status, extras, hints } = frame;
   const isTaken = (hints & Hint.LOADING) !== 0;
   const meta = extras.length >= META_BYTES ? metaOf(frame) : undefined;
+  // A node that cannot record a lease sends a token that lasts 1 ms, and that no write changes or matches.
+  if (status !== Status.OK && meta?.ttlMs === 1) return { isTaken, condition: undefined };
   if (meta !== undefined && (status === Status.OK || meta.ttlMs !== Number.POSITIVE_INFINITY)) {
     return { isTaken, condition: { ifVersion: meta.version } };
   }

@@ -24,8 +24,8 @@ const LEASE_RENEW_MS = 500;
 /** Bounds of the pause between reads of a key that another process loads: an eighth of the time waited so far. */
 const WAIT_MS_MIN = 5;
 export const WAIT_MS_MAX = 500;
-/** Longest wait for a token that lasts. Tokens keep changing if a key is deleted all the time. */
-const DOUBT_MS_MAX = 100;
+/** Most reads in search of a token that lasts, about 100 ms. Tokens keep changing if a key is deleted all the time. */
+const DOUBT_READS_MAX = 16;
 
 /** The lease if no node could be asked. */
 export const NO_LEASE: Lease = { isTaken: false, condition: undefined };
@@ -48,8 +48,8 @@ export interface Start {
   /** The lease came with a miss. Otherwise it may be that of a newer value than the caller has read. */
   readonly isMissing: boolean;
   /**
-   * Another flight of the key has another token. For a moment after a clear, a node gives every read a new token that
-   * is already void, so this one waits until two reads agree.
+   * The key may just have been cleared. For a moment after a clear, a node gives every read a new token that is
+   * already void, so the loader waits until two reads agree.
    */
   readonly isTokenInDoubt?: boolean;
   /** The cache could not be read, so nothing is stored. */
@@ -112,11 +112,11 @@ export class Fill<T = unknown> {
     const { cache, reads, settings, stamps } = this.base;
     const staleMsMax = this.start.isRefresh ? 0 : windowMsOf(options.staleWhileRevalidate);
     const beganAt = performance.now();
-    for (let isFirst = true; ; isFirst = false) {
+    for (let readCount = 0; ; readCount++) {
       const waitedMs = performance.now() - beganAt;
       const mayLoad = !this.#lease.isTaken || waitedMs >= loadDeadlineMsOf(options, settings);
-      const isInDoubt = this.start.isTokenInDoubt === true && waitedMs < DOUBT_MS_MAX;
-      if (!mayLoad || (isInDoubt && !isFirst)) {
+      const isInDoubt = this.start.isTokenInDoubt === true && readCount < DOUBT_READS_MAX;
+      if (!mayLoad || (isInDoubt && readCount > 1)) {
         this.stamp = Number.POSITIVE_INFINITY;
         const paused = pause(Math.min(WAIT_MS_MAX, Math.max(WAIT_MS_MIN, waitedMs / 8)));
         await this.#waitFor(this.load.holderOf(this.token), paused);

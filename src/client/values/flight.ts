@@ -46,6 +46,8 @@ export type { Loader };
 
 /** Values kept in this process for `onCacheError: 'stale'`. */
 const LAST_VALUES_MAX = 1_000;
+/** How long after this client's clear tokens are in doubt. Nodes void them for a millisecond, plus clock skew. */
+const DOUBT_AFTER_CLEAR_MS = 250;
 
 interface Flight {
   readonly fill: Pick<Fill, keyof Fill>;
@@ -64,6 +66,7 @@ export class Flights {
   readonly #revalidating = new Set<string>();
   readonly #lastValues = new Map<string, unknown>();
   #openCount = 0;
+  #clearedAt = Number.NEGATIVE_INFINITY;
 
   constructor(fleet: Fleet, settings: ClientSettings, near: Near | undefined, unstored: FillBase['unstored']) {
     // The write of a flight does not outdate that flight.
@@ -112,6 +115,7 @@ export class Flights {
   /** Like `forget`, for the keys that begin with the prefix. */
   forgetAll(prefix: Key): void {
     this.#base.reads.forget();
+    this.#clearedAt = performance.now();
     const start = idOf(prefix);
     for (const map of [this.#leased, this.#unleased, this.#lastValues]) {
       for (const id of map.keys()) if (id.startsWith(start) || id.startsWith(BYTES_MARK)) map.delete(id);
@@ -152,7 +156,10 @@ export class Flights {
     if (token === undefined) {
       return known !== undefined && known.fill.stamp > task.stamp ? known : this.#begin(task, start, home, known);
     }
-    if (known === undefined) return this.#begin(task, start, home);
+    if (known === undefined) {
+      const isTokenInDoubt = performance.now() - this.#clearedAt < DOUBT_AFTER_CLEAR_MS;
+      return this.#begin(task, { ...start, isTokenInDoubt }, home);
+    }
     const isUnbegun = start.isMissing && known.fill.stamp === Number.POSITIVE_INFINITY;
     if (known.fill.token !== token && !isUnbegun) return this.#begin(task, { ...start, isTokenInDoubt: true }, home);
     known.fill.adopt(start.lease);

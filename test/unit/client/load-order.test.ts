@@ -95,11 +95,12 @@ it('a call does not share a read that was sent before it began', async () => {
 });
 
 describe.each([
-  ['fails', Status.REFUSED],
-  ['gives no lease', Status.NOT_FOUND],
-])('if the cache %s', (_, status) => {
+  ['fails', { status: Status.REFUSED }],
+  ['gives no lease', { status: Status.NOT_FOUND }],
+  ['cannot record a lease', { status: Status.NOT_FOUND, extras: Buffer.alloc(META_BYTES).fill(1, 16, 17) }],
+])('if the cache %s', (_, reply) => {
   it('callers that come during a load share the next one', async () => {
-    server.intercept = () => ({ status });
+    server.intercept = () => reply;
     const before = client.getOrSet('k', load);
     await until(() => load.mock.calls.length === 1);
     row = 'new';
@@ -109,15 +110,15 @@ describe.each([
   });
 });
 
-it.each([['delete', () => client.delete(Buffer.from('k'))]])(
-  "onCacheError: 'stale' returns no value from before this client's %s",
-  async (_, change) => {
-    await client.getOrSet('k', load, { onCacheError: 'stale' });
-    await change();
-    server.intercept = () => ({ status: Status.REFUSED });
-    expect(await client.getOrSet('k', () => 'new', { onCacheError: 'stale' })).toBe('new');
-  },
-);
+it.each([
+  ['clear', () => client.clear()],
+  ['delete', () => client.delete(Buffer.from('k'))],
+])("onCacheError: 'stale' returns no value from before this client's %s", async (_, change) => {
+  await client.getOrSet('k', load, { onCacheError: 'stale' });
+  await change();
+  server.intercept = () => ({ status: Status.REFUSED });
+  expect(await client.getOrSet('k', () => 'new', { onCacheError: 'stale' })).toBe('new');
+});
 
 describe('a value that this client cannot decode', () => {
   const item = (encoding: number, bytes: number[]) => ({
