@@ -3,8 +3,10 @@ import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { beforeAll, describe, expect, test } from 'vitest';
-import type { ConnectOptions, Henge } from '../../src/client/index.js';
+import { type ConnectOptions, Henge } from '../../src/client/index.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
+import { henge } from '../support/command.js';
+import { scratch, TestDaemon } from '../support/daemon.js';
 import { anyValue, EDGE_VALUES } from '../support/encoded.js';
 import { RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
@@ -91,17 +93,6 @@ describe.for(SIDES)('with $name', ({ connect }) => {
       expect(isDeepStrictEqual(await Promise.all(calls), expected)).toBe(true);
     });
 
-    test('the event loop turns while a large value is compressed and decompressed', async () => {
-      await using cache = await connect({ compression });
-      const ended: string[] = [];
-      const race = async (call: Promise<unknown>) => {
-        await Promise.all([call.then(() => ended.push('large')), cache.has('other').then(() => ended.push('small'))]);
-      };
-      await race(cache.set('k', large('a')));
-      await race(cache.get('k'));
-      expect(ended).toEqual(['small', 'large', 'small', 'large']);
-    });
-
     test('clear() and close() wait for a value that is being compressed', async () => {
       const cache = await connect({ compression });
       await Promise.all([cache.set('k', large('a')), cache.clear()]);
@@ -120,6 +111,34 @@ describe.for(SIDES)('with $name', ({ connect }) => {
   });
 });
 
+// The fake answers without a turn of the event loop, so only the thread pool can make a call end later.
+test.for(['deflate', 'brotli'] as const)('%s of a large value leaves the event loop', async (compression) => {
+  await using cache = fakeHenge({ compression });
+  const endsInThisTurn = async (call: Promise<unknown>): Promise<boolean> => {
+    // A tick that is asked for within a promise's callback runs after all such callbacks.
+    const first = await Promise.race([call, new Promise((resolve) => process.nextTick(resolve, 'turn'))]);
+    await call;
+    return first !== 'turn';
+  };
+  await cache.delete('k');
+  const ends: boolean[] = [];
+  for (const value of ['a'.repeat(10_000), large('a')]) {
+    ends.push(await endsInThisTurn(cache.set('k', value)), await endsInThisTurn(cache.get('k')));
+  }
+  expect(ends).toEqual([true, true, false, false]);
+});
+
+test('the command and /v1/cache read records, marks and large compressed values', async () => {
+  using folder = scratch();
+  await using node = await TestDaemon.start(folder.path);
+  await using writer = await Henge.connect({ seeds: node.address, classes, compression: 'deflate' });
+  const rowsOf = (price: unknown) => Array.from({ length: 20_000 }, (_, id) => ({ id, name: `größe ${id}`, price }));
+  await writer.set('rows', rowsOf(new Decimal('2.50')));
+  const overHttp = await (await fetch(`${node.http}/v1/cache/rows`)).text();
+  const { stdout } = await henge(['get', 'rows', `--seeds=${node.address}`, '--deadline=10s']);
+  for (const json of [overHttp, stdout]) expect(isDeepStrictEqual(JSON.parse(json), rowsOf('2.50'))).toBe(true);
+});
+
 test('a client without the class reads its data; one that cannot decode it says so', async () => {
   await using writer = await cluster.connect(TODAY, { classes });
   await using reader = await cluster.connect(TODAY);
@@ -128,7 +147,6 @@ test('a client without the class reads its data; one that cannot decode it says 
   await writer.set('cost', { cost: new Money(new Decimal('2.50')) });
   expect(await reader.get('cost')).toEqual({ cost: '2.50' });
   await expect(broken.get('cost')).rejects.toThrow('classes.Decimal cannot decode');
-  expect(JSON.parse((await cluster.command(TODAY, 'get', 'cost')).stdout)).toEqual({ cost: '2.50' });
 });
 
 test.for([
