@@ -2,8 +2,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Kept } from '../../../src/client/calls/answer.js';
 import { Near } from '../../../src/client/values/near.js';
-import { encodeAtOnce } from '../../support/encoded.js';
 import { EventKind } from '../../../src/protocol/index.js';
+import { encodeAtOnce } from '../../support/encoded.js';
 
 const ITEMS = 3;
 const TTL_MS = 1_000;
