@@ -18,9 +18,9 @@ const NOW = Promise.resolve();
 
 export class FlightReads {
   /** Reads that began in this run of microtasks, in which no response can have arrived. */
-  readonly #recent = new Map<string, Read>();
+  #recent = new Map<string, Read>();
   /** The same for keys that are bytes, as latin1. */
-  readonly #recentBytes = new Map<string, Read>();
+  #recentBytes = new Map<string, Read>();
   readonly #forgetAll = (): void => this.forget();
   /** One request to the leader answers a read. */
   readonly #isDirect: boolean;
@@ -54,8 +54,9 @@ export class FlightReads {
 
   /** A write is being sent, and later calls must read after it. */
   forget(): void {
-    if (this.#recent.size > 0) this.#recent.clear();
-    if (this.#recentBytes.size > 0) this.#recentBytes.clear();
+    // A cleared Map's old table links to the new one. Once promoted, it keeps later values alive until a major GC.
+    if (this.#recent.size > 0) this.#recent = new Map();
+    if (this.#recentBytes.size > 0) this.#recentBytes = new Map();
   }
 
   #askLeader(key: Key): Read {
