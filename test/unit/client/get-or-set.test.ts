@@ -277,7 +277,9 @@ describe("a caller's signal", () => {
   it('saves the origin a load whose turn comes when no caller waits any more', async () => {
     const narrow = await Henge.connect({ seeds: server.address, loadsMax: 1 });
     let finish = (_: string): void => undefined;
-    const first = narrow.getOrSet('first', () => new Promise<string>((resolve) => (finish = resolve)));
+    const loadFirst = vi.fn(() => new Promise<string>((resolve) => (finish = resolve)));
+    const first = narrow.getOrSet('first', loadFirst);
+    await until(() => loadFirst.mock.calls.length === 1);
     const controller = new AbortController();
     const load = vi.fn(() => 'late');
     const given = narrow.getOrSet('second', load, { signal: controller.signal });
