@@ -37,7 +37,7 @@ export const valuesSuite: Suite = {
     const cases = CASES.filter(({ name }) => name === (context.only ?? name));
     if (cases.length === 0) throw new RangeError(`--only takes one of ${CASES.map(({ name }) => name).join(', ')}`);
     const sides = await startSides(context, cases);
-    const [rounds, warmUpMs, durationMs] = context.isQuick ? [2, 200, 350] : [5, 500, 1_500];
+    const [rounds, warmUpMs, durationMs] = context.isQuick ? [2, 200, 300] : [5, 500, 1_500];
     await alternate(sides, rounds, async ({ driver, seed, speeds }, round) => {
       const results = await runValueRound({ driver, seed, cases, timing: { warmUpMs, durationMs } });
       if (results.some(({ misses }) => misses > 0)) throw new Error(`${driver} missed keys that had been set`);
