@@ -16,7 +16,7 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const SOURCE = join(ROOT, 'src');
 const TARGET = join(ROOT, 'dist');
 /** Files that are run by their path: the command, a worker process, and a thread. */
-const ENTRIES = ['cli/main', 'daemon/worker', 'daemon/http/cache-thread'];
+const ENTRIES = ['cli/main', 'daemon/worker/worker', 'daemon/http/cache-thread'];
 /** The dashboard: a page and its style, which the daemon reads as they are, and a script for browsers. */
 const DASHBOARD = 'daemon/http/dashboard';
 const COMMAND = join(TARGET, 'cli/main.js');

@@ -6,7 +6,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { replaceFile } from '../daemon/files.js';
+import { replaceFile } from '../daemon/system/files.js';
 import { certify, freshKey, type Identity, type Purpose } from './cert/x509.js';
 import { examples, Failure, parseCount, print, UsageError, valueOption } from './command.js';
 

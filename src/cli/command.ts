@@ -7,7 +7,7 @@
  */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { locationOf } from '../client/seeds.js';
-import { parseSize, parseDuration as parseTime } from '../daemon/units.js';
+import { parseSize, parseDuration as parseTime } from '../daemon/config/units.js';
 
 /** The command could not do what was asked. The message is one sentence for a person. */
 export class Failure extends Error {}

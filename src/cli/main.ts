@@ -2,8 +2,8 @@
 /** The `henge` command: a list of its subcommands, and of the files that define them. command.ts says how they end. */
 import { Command, CommanderError } from 'commander';
 import { withoutPassword } from '../client/arguments.js';
-import { surviveClosedTerminal } from '../daemon/closed-terminal.js';
 import { harmless } from '../daemon/json.js';
+import { surviveClosedTerminal } from '../daemon/system/closed-terminal.js';
 import { VERSION } from '../daemon/version.js';
 import { UsageError } from './command.js';
 import { define as defineKeys } from './keys.js';

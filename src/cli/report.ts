@@ -5,7 +5,7 @@
  */
 import type { Henge, Member, Topology } from '../client/index.js';
 import { Routes } from '../client/routes/router.js';
-import { OPERATIONS } from '../daemon/history.js';
+import { OPERATIONS } from '../daemon/telemetry/history.js';
 import { NO_NODE, SLOTS, slotOf } from '../ring/index.js';
 
 /** What a node tells of itself, with the values that stand for a node that does not answer. */

@@ -16,9 +16,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { foundingTopology } from '../cluster/index.js';
-import { newClusterId } from './membership.js';
-import { signal } from './processes.js';
+import { newClusterId } from './primary/membership.js';
 import { openRegistry } from './registry/index.js';
+import { signal } from './system/processes.js';
 
 /** The longest time a node needs to start. */
 const READY_MS_MAX = 30_000;

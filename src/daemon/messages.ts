@@ -8,10 +8,10 @@ import type {
   TopologyView,
 } from '../cluster/index.js';
 import type { CertificateFiles, ConnectionCounts, Io } from '../store/index.js';
-import type { Config } from './config.js';
-import type { HealthReport } from './health.js';
-import type { Past } from './history.js';
-import type { Traffic } from './traffic.js';
+import type { Config } from './config/config.js';
+import type { HealthReport } from './primary/health.js';
+import type { Past } from './telemetry/history.js';
+import type { Traffic } from './telemetry/traffic.js';
 
 /** Everything a worker needs to start. It contains the cluster's secret, so it must not go into an environment. */
 export interface WorkerBoot {

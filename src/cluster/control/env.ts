@@ -1,6 +1,6 @@
 /**
  * Everything that the control plane may ask of the world. There are no promises: a method that takes time calls back
- * once, later. So the same code runs in a daemon (daemon/control-env.ts) and on the virtual time of a simulator.
+ * once, later. So the same code runs in a daemon (control-env.ts) and on the virtual time of a simulator.
  */
 import { z } from 'zod';
 import type { MemberRecord, TopologyView } from '../records.js';

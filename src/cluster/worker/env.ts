@@ -1,6 +1,6 @@
 /**
  * Everything that the worker's core may ask of the world, and tell it. The core has no other clock, socket, promise or
- * randomness: a daemon's worker process gives it real ones (daemon/worker.ts), the simulator virtual ones.
+ * randomness: a daemon's worker process gives it real ones (daemon/worker/worker.ts), the simulator virtual ones.
  *
  * The native worker is part of the world.
  */

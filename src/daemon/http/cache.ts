@@ -9,7 +9,7 @@
  */
 import type { ServerResponse } from 'node:http';
 import { Worker } from 'node:worker_threads';
-import { readBody } from '../body.js';
+import { readBody } from '../system/body.js';
 import type { CacheAnswer, CacheQuestion, Numbered } from './cache-thread.js';
 import { checkRight, type HttpCall } from './gate.js';
 import type { OwnSide } from './own-client.js';

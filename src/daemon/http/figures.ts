@@ -1,7 +1,7 @@
 /** Collects what the dashboard shows of all members, over the data port. */
 import type { NodeQuestion } from '../../cluster/index.js';
-import { EVERY_MS, type Past, type Summary } from '../history.js';
-import type { Rated, Traffic } from '../traffic.js';
+import { EVERY_MS, type Past, type Summary } from '../telemetry/history.js';
+import type { Rated, Traffic } from '../telemetry/traffic.js';
 import { type Caller, hasRight } from './gate.js';
 import type { NodeState } from './node-state.js';
 

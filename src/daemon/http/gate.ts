@@ -10,9 +10,9 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import type { TLSSocket } from 'node:tls';
-import type { Config } from '../config.js';
-import { isLoopback } from '../units.js';
-import { type Entitled, EVERYTHING, type USER_ROLES, type UserDoor } from '../users.js';
+import { type Entitled, EVERYTHING, type USER_ROLES, type UserDoor } from '../auth/users.js';
+import type { Config } from '../config/config.js';
+import { isLoopback } from '../config/units.js';
 import { HttpError } from './respond.js';
 
 export interface HttpCall {

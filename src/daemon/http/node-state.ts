@@ -2,7 +2,7 @@
 import type { Henge } from '../../client/index.js';
 import type { OperatorCommand, RebalanceStatus, TopologyView } from '../../cluster/index.js';
 import type { Asker } from '../messages.js';
-import type { NodeFigures } from '../metrics.js';
+import type { NodeFigures } from '../telemetry/metrics.js';
 
 export interface NodeState {
   /** A client of the cluster. Undefined while the data port is not served yet. @throws HengeError UNREACHABLE */

@@ -6,7 +6,7 @@
  * never gives. So web pages of other origins cannot make such requests.
  */
 import type { OperatorCommand } from '../../cluster/index.js';
-import { ConfigError } from '../config.js';
+import { ConfigError } from '../config/config.js';
 import { checkRight, type HttpCall } from './gate.js';
 import type { NodeState } from './node-state.js';
 import { HttpError, respondJson } from './respond.js';

@@ -11,13 +11,13 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { withoutRows } from '../../cluster/index.js';
-import type { Certificates } from '../certificates.js';
-import type { Health } from '../health.js';
-import type { Logger } from '../log.js';
-import type { Metrics } from '../metrics.js';
-import { explained } from '../taken.js';
-import type { Timeline } from '../timeline.js';
-import { formatHostPort, type HostPort, isLoopback } from '../units.js';
+import type { Certificates } from '../auth/certificates.js';
+import { formatHostPort, type HostPort, isLoopback } from '../config/units.js';
+import type { Health } from '../primary/health.js';
+import { explained } from '../primary/taken.js';
+import type { Logger } from '../telemetry/log.js';
+import type { Metrics } from '../telemetry/metrics.js';
+import type { Timeline } from '../telemetry/timeline.js';
 import { CACHE_PATH, type CacheDoor } from './cache.js';
 import { readDashboard } from './dashboard.js';
 import { readCluster, readHistory, readTraffic, shared, trafficFor } from './figures.js';
@@ -179,7 +179,7 @@ export class HttpServer {
     '/metrics': async (response) => {
       const { node } = this.#started;
       // prom-client is loaded at the first scrape, because its memory and its timer would cost every node.
-      this.#metrics ??= import('../metrics.js').then(({ Metrics }) => new Metrics(() => node.figures()));
+      this.#metrics ??= import('../telemetry/metrics.js').then(({ Metrics }) => new Metrics(() => node.figures()));
       const metrics = await this.#metrics;
       respond(response, 200, metrics.contentType, await metrics.text());
     },

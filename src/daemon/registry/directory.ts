@@ -19,8 +19,8 @@ import {
   type Registry,
   type RegistryRecord,
 } from '../../cluster/index.js';
-import { Beat } from '../beat.js';
-import { makeFolder } from '../files.js';
+import { Beat } from '../system/beat.js';
+import { makeFolder } from '../system/files.js';
 import { monotonicMs } from './clock.js';
 import { DirectoryLease, LeasedContent } from './directory-lease.js';
 import { KnownRecords, oneAtATime, type RegistryListener } from './known.js';

@@ -12,8 +12,8 @@ import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { rootCertificates } from 'node:tls';
 import { z } from 'zod';
 import { reasonOf } from '../../protocol/index.js';
-import { contentOf, readBody } from '../body.js';
-import type { Certificates } from '../certificates.js';
+import type { Certificates } from '../auth/certificates.js';
+import { contentOf, readBody } from '../system/body.js';
 import type { EtcdUser } from './location.js';
 
 /** How long a member may take to answer. A linearizable read takes a round trip between members, an election 1 s. */

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { RecordKey, RegistryRecord } from '../../cluster/index.js';
-import { contentOf } from '../body.js';
+import { contentOf } from '../system/body.js';
 import type { EtcdGateway } from './etcd-gateway.js';
 
 /** A 64-bit number, a string in JSON, absent when it is 0. Revisions stay below 2 ** 53. */

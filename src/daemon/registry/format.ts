@@ -14,8 +14,8 @@ import {
   type Registry,
   type RegistryRecord,
 } from '../../cluster/index.js';
-import { ConfigError } from '../config.js';
-import type { Logger } from '../log.js';
+import { ConfigError } from '../config/config.js';
+import type { Logger } from '../telemetry/log.js';
 import type { RegistryListener } from './known.js';
 
 const RECORD_FORMAT = 1;

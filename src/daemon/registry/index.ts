@@ -1,9 +1,9 @@
 /** Opens the registry that `--registry` names. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Registry } from '../../cluster/index.js';
-import type { Certificates } from '../certificates.js';
-import type { Health } from '../health.js';
-import type { Logger } from '../log.js';
+import type { Certificates } from '../auth/certificates.js';
+import type { Health } from '../primary/health.js';
+import type { Logger } from '../telemetry/log.js';
 import { DirectoryRegistry } from './directory.js';
 import { EtcdRegistry } from './etcd.js';
 import { EtcdError } from './etcd-gateway.js';

@@ -16,7 +16,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { open, readFile, rename, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { contentOf } from '../body.js';
+import { contentOf } from '../system/body.js';
 import { monotonicMs } from './clock.js';
 import { CounterObservation } from './counter.js';
 import { oneAtATime } from './known.js';

@@ -8,7 +8,7 @@
 import { once } from 'node:events';
 import { readlinkSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
-import { bootId } from '../processes.js';
+import { bootId } from '../system/processes.js';
 import { isCode } from './versions.js';
 
 /** Identifies this boot of this machine and this network namespace. */

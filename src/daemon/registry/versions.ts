@@ -16,7 +16,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { link, mkdir, open, readFile, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { RecordKey } from '../../cluster/index.js';
-import { contentOf } from '../body.js';
+import { contentOf } from '../system/body.js';
 
 /** Versions to keep beside the first, so that a reader seldom finds a file removed between listing and opening it. */
 const VERSIONS_KEPT = 8;

@@ -191,7 +191,7 @@ export class SimNode implements Machine {
   }
 
   /**
-   * Stops the daemon as planned (daemon/resting.ts, data-plane.ts). Calls `stopped` unless something else ended it
+   * Stops the daemon as planned (daemon/primary/resting.ts, data-plane.ts). Calls `stopped` unless something else ended it
    * first.
    */
   stop(losesMemory: boolean, stopped: () => void): void {
@@ -297,7 +297,7 @@ export class SimNode implements Machine {
     return !statesOf(worker.native).some((state) => waits.includes(state));
   }
 
-  /** Whether the node knows the name as a member's. It refuses connections of strangers (daemon/control.ts). */
+  /** Whether the node knows the name as a member's. It refuses connections of strangers (worker/control.ts). */
   knows(name: string): boolean {
     return this.workers.some(({ core }) => core.topology?.members.some((member) => member.name === name) === true);
   }

@@ -4,7 +4,7 @@
  */
 
 import type { ClusterReport, MemberRecord, ProbeResult, TopologyView } from '../../../src/cluster/index.js';
-import type { Guest } from '../../../src/daemon/control.js';
+import type { Guest } from '../../../src/daemon/worker/control.js';
 import type { Offer } from '../../../src/protocol/index.js';
 import type { NativeArena } from '../../../src/store/index.js';
 import type { Moves } from './moves.js';

@@ -7,8 +7,8 @@
 import type { TopologyMember, TopologyView } from '../../../src/cluster/index.js';
 import { Dispatcher, WorkerCore } from '../../../src/cluster/index.js';
 import { slotsWhere } from '../../../src/cluster/worker/slot-bits.js';
-import { Control } from '../../../src/daemon/control.js';
 import type { WorkerBoot } from '../../../src/daemon/messages.js';
+import { Control } from '../../../src/daemon/worker/control.js';
 import {
   frameBytes,
   helloAnswerExtras,

@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { describeConfig, loadConfig } from '../../../src/daemon/config.js';
-import { reachableAddress } from '../../../src/daemon/machine.js';
-import { whereaboutsOf } from '../../../src/daemon/membership.js';
-import { networkOf, parseDuration, parseHostPort, parseSize } from '../../../src/daemon/units.js';
+import { describeConfig, loadConfig } from '../../../src/daemon/config/config.js';
+import { reachableAddress } from '../../../src/daemon/config/machine.js';
+import { networkOf, parseDuration, parseHostPort, parseSize } from '../../../src/daemon/config/units.js';
+import { whereaboutsOf } from '../../../src/daemon/primary/membership.js';
 
 let folder: string;
 beforeAll(() => {

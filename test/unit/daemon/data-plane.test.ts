@@ -4,10 +4,10 @@ import { connect, type Socket } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ClusterSide } from '../../../src/cluster/index.js';
-import { Control } from '../../../src/daemon/control.js';
-import { DataPlane } from '../../../src/daemon/data-plane.js';
 import type { WorkerBoot } from '../../../src/daemon/messages.js';
-import type { OperatorDoor } from '../../../src/daemon/operator-door.js';
+import { Control } from '../../../src/daemon/worker/control.js';
+import { DataPlane } from '../../../src/daemon/worker/data-plane.js';
+import type { OperatorDoor } from '../../../src/daemon/worker/operator-door.js';
 import {
   frameBytes,
   Hint,

@@ -4,7 +4,7 @@ import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { parseDuration } from '../../../src/cli/command.js';
-import { loadConfig } from '../../../src/daemon/config.js';
+import { loadConfig } from '../../../src/daemon/config/config.js';
 
 type Environment = Record<string, string>;
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { TopologyMember, TopologyView } from '../../../src/cluster/index.js';
-import { changesOf } from '../../../src/daemon/member-news.js';
+import { changesOf } from '../../../src/daemon/primary/member-news.js';
 
 const view = (epoch: number, b: Partial<TopologyMember>): TopologyView => {
   const member = { number: 1, address: '', zone: 'default', weight: 1, state: 'in' } as const;

@@ -1,7 +1,7 @@
 /** What happens to operators' requests for a member, depending on the cluster's state in the registry. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type BaseMember, type EpochRecord, memberKey, TopologyRecord } from '../../../src/cluster/index.js';
-import { directMember, readTopology } from '../../../src/daemon/membership.js';
+import { directMember, readTopology } from '../../../src/daemon/primary/membership.js';
 import { DirectoryRegistry } from '../../../src/daemon/registry/directory.js';
 import { scratch } from '../../support/daemon.js';
 

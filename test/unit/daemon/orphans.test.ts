@@ -2,11 +2,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { loadConfig } from '../../../src/daemon/config.js';
-import { type Footprint, FootprintFile } from '../../../src/daemon/footprint.js';
-import { createLog } from '../../../src/daemon/log.js';
-import { Orphans } from '../../../src/daemon/orphans.js';
-import { bootId, isRunning, type ProcessMark, processMark } from '../../../src/daemon/processes.js';
+import { loadConfig } from '../../../src/daemon/config/config.js';
+import { type Footprint, FootprintFile } from '../../../src/daemon/primary/footprint.js';
+import { Orphans } from '../../../src/daemon/primary/orphans.js';
+import { bootId, isRunning, type ProcessMark, processMark } from '../../../src/daemon/system/processes.js';
+import { createLog } from '../../../src/daemon/telemetry/log.js';
 import { loadAddon } from '../../../src/store/index.js';
 import { scratch } from '../../support/daemon.js';
 

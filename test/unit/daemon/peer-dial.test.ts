@@ -2,11 +2,11 @@
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { TopologyView } from '../../../src/cluster/index.js';
-import { loadConfig } from '../../../src/daemon/config.js';
-import { Control, type Guest } from '../../../src/daemon/control.js';
-import { HEALTHY } from '../../../src/daemon/health.js';
+import { dialPeer } from '../../../src/daemon/auth/peer-dial.js';
+import { loadConfig } from '../../../src/daemon/config/config.js';
 import type { WorkerBoot } from '../../../src/daemon/messages.js';
-import { dialPeer } from '../../../src/daemon/peer-dial.js';
+import { HEALTHY } from '../../../src/daemon/primary/health.js';
+import { Control, type Guest } from '../../../src/daemon/worker/control.js';
 import {
   frameBytes,
   helloExtras,

@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
-import { secretInFile } from '../../../src/daemon/secret.js';
+import { secretInFile } from '../../../src/daemon/auth/secret.js';
 import { scratch } from '../../support/daemon.js';
 
 const folder = scratch();

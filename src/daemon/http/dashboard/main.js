@@ -3,7 +3,7 @@
  * behind the # of its address, it shows that node alone.
  */
 
-import { summaryOf } from '../../history.ts';
+import { summaryOf } from '../../telemetry/history.ts';
 import {
   bytes,
   copyCount,

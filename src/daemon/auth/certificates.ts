@@ -1,0 +1,83 @@
+/**
+ * The certificates of a node: read when it starts, and again on SIGHUP and when their files change. The primary process
+ * reads the files first. If it can use them, it tells the workers to read them too. Open connections keep the
+ * certificates that they began with.
+ */
+import { X509Certificate } from 'node:crypto';
+import { readFileSync, type StatsListener, unwatchFile, watchFile } from 'node:fs';
+import { type CertificateFiles, loadAddon, type NativeCertificates } from '../../store/index.js';
+import { type Config, ConfigError } from '../config/config.js';
+import type { Logger } from '../telemetry/log.js';
+
+/** How often to check whether the files have changed. */
+const LOOK_MS = 2_000;
+
+export class Certificates {
+  readonly native: NativeCertificates;
+  readonly #followers: (() => void)[] = [];
+
+  /** Undefined: this node does not use TLS. @throws ConfigError */
+  static of(config: Config, log: Logger): Certificates | undefined {
+    const { tlsCert, tlsKey, tlsCa, tlsClientAuth } = config;
+    if (tlsCert === undefined || tlsKey === undefined || tlsCa === undefined) return undefined;
+    const files = { certificate: tlsCert, key: tlsKey, authorities: tlsCa, mustClientsProve: tlsClientAuth };
+    try {
+      return new Certificates(files, log);
+    } catch (cause) {
+      throw new ConfigError(`--tls-cert, --tls-key, --tls-ca: ${(cause as Error).message}`);
+    }
+  }
+
+  private constructor(
+    readonly files: CertificateFiles,
+    private readonly log: Logger,
+  ) {
+    this.native = loadAddon().certificates(files);
+    this.#tell();
+    for (const path of this.#paths) watchFile(path, { interval: LOOK_MS, persistent: false }, this.#onChange);
+  }
+
+  read(): { readonly cert: Buffer; readonly key: Buffer; readonly ca: Buffer } {
+    const { certificate, key, authorities } = this.files;
+    return { cert: readFileSync(certificate), key: readFileSync(key), ca: readFileSync(authorities) };
+  }
+
+  /** Reads the files again. When they cannot be used, the certificates that were read before stay in use. */
+  renew(): void {
+    try {
+      this.native.read();
+    } catch (error) {
+      this.log.error({ event: 'certificates-refused', err: error }, 'the new certificates cannot be used');
+      return;
+    }
+    this.#tell();
+    for (const onRenewed of this.#followers) onRenewed();
+  }
+
+  follow(onRenewed: () => void): void {
+    this.#followers.push(onRenewed);
+  }
+
+  close(): void {
+    for (const path of this.#paths) unwatchFile(path, this.#onChange);
+  }
+
+  get #paths(): readonly string[] {
+    const { certificate, key, authorities } = this.files;
+    return [certificate, key, authorities];
+  }
+
+  readonly #onChange: StatsListener = (now, before) => {
+    // A file that is gone is about to be replaced.
+    if (now.mtimeMs !== 0 && (now.mtimeMs !== before.mtimeMs || now.ino !== before.ino)) this.renew();
+  };
+
+  #tell(): void {
+    const { subject, validTo } = new X509Certificate(readFileSync(this.files.certificate));
+    const until = new Date(validTo).toISOString();
+    this.log.info(
+      { event: 'certificates', subject, until },
+      `TLS uses the certificate of ${subject}, valid until ${until}`,
+    );
+  }
+}

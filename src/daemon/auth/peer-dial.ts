@@ -1,0 +1,115 @@
+/**
+ * Opens a connection to another node and proves, in both directions, that the two know the cluster's secret
+ * (peer-secret.ts). The result is a socket that is ready for frames between nodes.
+ */
+import { on } from 'node:events';
+import { connect, type Socket } from 'node:net';
+import { introduce } from '../../client/node/credentials.js';
+import { frameBytes, type ResponseFrame, Role, readResponse, reasonOf, Status } from '../../protocol/index.js';
+import type { NativeCertificates, NativeTlsStream } from '../../store/index.js';
+import { parseHostPort } from '../config/units.js';
+import { peerCredentials } from './peer-secret.js';
+
+/** Connecting and two round trips. A peer that needs longer is stuck, and is dialled again later. */
+export const DIAL_MS_MAX = 2_000;
+/** Answers to a hello are below 1 KiB. */
+const HANDSHAKE_BYTES_MAX = 4_096;
+const NOTHING = Buffer.alloc(0);
+/** Detects machines that vanished. The silence of a running peer is noticed by its missing heartbeats. */
+const KEEPALIVE_DELAY_MS = 5_000;
+
+export interface PeerDialling {
+  /** HOST:PORT */
+  readonly address: string;
+  /** The number of the node that must answer. */
+  readonly number: number;
+  readonly self: { readonly name: string; readonly number: number };
+  readonly secret: string;
+  /** Undefined: without TLS. */
+  readonly certificates?: NativeCertificates | undefined;
+  /** A request to send when both have proved who they are. */
+  readonly question?: Buffer;
+  readonly timeoutMs?: number;
+}
+
+/** A connection to another node, which sends nothing unasked. So native code can take the socket's descriptor. */
+export interface PeerSocket {
+  readonly socket: Socket;
+  /** Encrypts the connection; undefined: it does not use TLS. */
+  readonly stream: NativeTlsStream | undefined;
+  /** The value of the answer to `question`. */
+  readonly answer: Buffer;
+  /** Bits of `Feature` that both nodes have. */
+  readonly features: number;
+}
+
+type Outcome = Pick<PeerSocket, 'answer' | 'features'>;
+
+/** Resolves to an authenticated connection. @throws Error saying what went wrong, after closing it */
+export async function dialPeer(dialling: PeerDialling): Promise<PeerSocket> {
+  const { address, certificates, timeoutMs = DIAL_MS_MAX } = dialling;
+  const target = parseHostPort(address);
+  if (target === undefined) throw new Error(`${address} is not HOST:PORT`);
+  const socket = connect({ ...target, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_DELAY_MS });
+  const timer = setTimeout(() => socket.destroy(new Error('no answer in time')), timeoutMs);
+  try {
+    const stream = certificates?.dial();
+    const steps = handshake(dialling, () => stream?.binding() ?? NOTHING);
+    return { socket, stream, ...(await converse(socket, stream, steps)) };
+  } catch (error) {
+    socket.destroy();
+    throw new Error(`${address}: ${reasonOf(error)}`, { cause: error });
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Sends the requests that `steps` yields, and gives it their answers. Resolves to what it returns. */
+async function converse(socket: Socket, stream: NativeTlsStream | undefined, steps: Steps): Promise<Outcome> {
+  let step: IteratorResult<Buffer, Outcome> | undefined;
+  let received = NOTHING;
+  const take = (bytes: Buffer): void => {
+    const { plain, output, isOpen, failure } = stream?.receive(bytes) ?? unencrypted(bytes);
+    if (output.length > 0) socket.write(output);
+    if (failure !== '') throw new Error(`TLS: ${failure}`);
+    received = Buffer.concat([received, plain]);
+    const answer = answerIn(received);
+    const isDue = isOpen && (step === undefined || answer !== undefined);
+    if (!isDue) return;
+    received = NOTHING;
+    step = steps.next(answer as ResponseFrame);
+    if (!step.done) socket.write(stream?.send(step.value) ?? step.value);
+  };
+  take(NOTHING);
+  for await (const [bytes] of on(socket, 'data', { close: ['end'] })) {
+    take(bytes);
+    if (step?.done) return step.value;
+  }
+  throw new Error('it closed the connection');
+}
+
+/** The result of NativeTlsStream.receive() for a connection without TLS. */
+const unencrypted = (plain: Buffer) => ({ plain, output: NOTHING, isOpen: true, failure: '' });
+
+type Steps = Generator<Buffer, Outcome, ResponseFrame>;
+
+/** The dialer's side: yields requests and gets their answers. */
+function* handshake({ number, self, secret, question }: PeerDialling, binding: () => Buffer): Steps {
+  const credentials = peerCredentials(secret, self.number, number);
+  const exported = () => ({ kind: 'exporter', bytes: binding() }) as const;
+  const welcome = yield* introduce({ role: Role.PEER, name: self.name, credentials, binding: exported });
+  if (typeof welcome === 'string') throw new Error(welcome);
+  return { answer: question === undefined ? NOTHING : (yield question).value, features: welcome.features };
+}
+
+/** The answer that has arrived; undefined while it is not whole. @throws Error when it is not a good one */
+function answerIn(bytes: Buffer): ResponseFrame | undefined {
+  const length = frameBytes(bytes, 0) ?? 0;
+  if (Math.max(length, bytes.length) > HANDSHAKE_BYTES_MAX)
+    throw new Error('its answer is longer than any answer of a node');
+  if (length === 0 || bytes.length < length) return undefined;
+  if (bytes.length > length) throw new Error('it sent data without a request');
+  const answer = readResponse(bytes, 0);
+  if (answer.status !== Status.OK) throw new Error(`it refused: ${answer.value.toString()}`);
+  return answer;
+}

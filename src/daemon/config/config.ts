@@ -1,0 +1,348 @@
+/**
+ * The daemon's configuration: one table of options, which come from flags, HENGE_* variables and a file, in this order
+ * of precedence. Each value remembers its source.
+ *
+ * The flag `--max-value`, the variable HENGE_MAX_VALUE and the file's key `maxValue` are the same option. All values
+ * are checked here, so other code can trust them. A ConfigError's message is for the person who typed the value.
+ */
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { homedir, hostname } from 'node:os';
+import { join, resolve } from 'node:path';
+import type Yaml from 'yaml';
+import { z } from 'zod';
+import { NodeName } from '../../cluster/index.js';
+import { Limit } from '../../protocol/spec.js';
+import { RF_MAX, WEIGHT_MAX } from '../../ring/index.js';
+import { IO_CHOICES } from '../../store/index.js';
+import { maskPasswords, parseRegistryLocation } from '../registry/location.js';
+import { bytes } from '../wording.js';
+import { memoryLimit, processorLimit, reachableAddress } from './machine.js';
+import { formatHostPort, isLoopback, isWildcard, parseDuration, parseHostPort, parseSize } from './units.js';
+
+export class ConfigError extends Error {
+  override readonly name = 'ConfigError';
+}
+
+/** A store has 16 places for processes, and the primary process needs one. */
+const WORKERS_MAX = 15;
+const ARENA_BYTES_MIN = 8 * 2 ** 20;
+const ARENA_BYTES_DEFAULT = 256 * 2 ** 20;
+
+/** With shorter leases, a short pause of a process would cost its lease. With longer ones, failover takes too long. */
+const LEASE_MS_MIN = 1_000;
+const LEASE_MS_MAX = 60_000;
+
+const text = z.coerce.string().min(1, 'must not be empty');
+const absolutePath = text.transform((path) => resolve(path));
+const converted = <T>(parse: (value: string) => T | undefined, what: string) =>
+  z.coerce.string().transform((value, context): T => {
+    const result = parse(value);
+    if (result !== undefined) return result;
+    context.addIssue({ code: 'custom', message: what });
+    return z.NEVER;
+  });
+const size = converted(parseSize, 'is not a size; write for instance 512mb, 1gb or a number of bytes');
+const duration = converted(parseDuration, 'is not a duration; write for instance 500ms, 90s, 5m or 1h');
+const hostPort = converted(parseHostPort, 'is not an address; write HOST:PORT, for instance 127.0.0.1:7411');
+const count = (what: string) =>
+  converted((value) => (/^\d+$/.test(value) ? Number(value) : undefined), `is not a number of ${what}`);
+const yesNo = converted(
+  (value) => ({ true: true, '1': true, yes: true, false: false, '0': false, no: false })[value.toLowerCase()],
+  'is neither true nor false',
+);
+
+export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
+
+const schema = z.object({
+  name: NodeName.default(
+    () =>
+      hostname()
+        .replace(/[^A-Za-z0-9._-]/g, '-')
+        .slice(0, 63) || 'henge',
+  ),
+  listen: hostPort.prefault('127.0.0.1:7411'),
+  advertise: hostPort.optional(),
+  unix: absolutePath.optional(),
+  http: hostPort.prefault('127.0.0.1:7480'),
+  advertiseHttp: hostPort.optional(),
+  registry: text.prefault(() => `dir:${join(homedir(), '.henge', 'registry')}`),
+  memory: size
+    .pipe(z.number().min(ARENA_BYTES_MIN, 'is less than 8mb'))
+    .prefault(() => String(Math.min(ARENA_BYTES_DEFAULT, Math.floor(memoryLimit() / 2)))),
+  maxValue: size
+    .pipe(z.number().min(1, 'is zero').max(Limit.VALUE_BYTES_MAX, 'is more than 16mb'))
+    .prefault(String(Limit.VALUE_BYTES_DEFAULT)),
+  maxProtected: size.optional(),
+  workers: count('workers')
+    .pipe(z.number().min(1, 'must be at least 1').max(WORKERS_MAX, `must be at most ${WORKERS_MAX}`))
+    .prefault(() => String(Math.min(processorLimit(), WORKERS_MAX))),
+  zone: text.prefault('default'),
+  weight: z.coerce
+    .number('is not a number')
+    .positive('must be above 0')
+    .max(WEIGHT_MAX, `must be at most ${WEIGHT_MAX}`)
+    .prefault(1),
+  rf: count('copies')
+    .pipe(z.number().min(1, 'must be at least 1').max(RF_MAX, `must be at most ${RF_MAX}`))
+    .prefault('2'),
+  onPartition: z.enum(['serve', 'fence'], 'must be serve or fence').prefault('serve'),
+  leaseTtl: duration
+    .pipe(z.number().min(LEASE_MS_MIN, 'is less than 1s').max(LEASE_MS_MAX, 'is more than 1m'))
+    .prefault('3s'),
+  grace: duration.prefault('30s'),
+  rejoinWindow: duration.prefault('10m'),
+  rebalanceRate: size.prefault('0'),
+  drainOnStop: yesNo.prefault('false'),
+  arena: absolutePath.optional(),
+  secretFile: absolutePath.optional(),
+  users: absolutePath.optional(),
+  tlsCert: absolutePath.optional(),
+  tlsKey: absolutePath.optional(),
+  tlsCa: absolutePath.optional(),
+  tlsClientAuth: yesNo.prefault('false'),
+  maxConnections: count('connections').pipe(z.number().min(1, 'must be at least 1')).prefault('10000'),
+  idleTimeout: duration.prefault('1h'),
+  farewell: duration.prefault('30s'),
+  io: z.enum(IO_CHOICES, `must be one of ${IO_CHOICES.join(', ')}`).prefault('auto'),
+  logLevel: z.enum(LOG_LEVELS, `must be one of ${LOG_LEVELS.join(', ')}`).prefault('info'),
+  insecure: yesNo.prefault('false'),
+});
+
+export type Config = Readonly<z.infer<typeof schema>>;
+export type OptionName = keyof Config;
+
+/** For each option its argument, if it takes one, and what `--help` says, in the order of `--help`. */
+const HELP: Readonly<Record<OptionName, string>> = {
+  name: "NAME  the node's name, its identity on the ring (default: the host's name)",
+  listen: 'HOST:PORT  data port; port 0: any free port (default: 127.0.0.1:7411)',
+  advertise:
+    'HOST:PORT  address of the data port for other machines ' +
+    "(default: --listen, or this machine's address for a wildcard)",
+  unix: 'PATH  also serve clients on this Unix socket',
+  http: 'HOST:PORT  health, metrics, dashboard, cache over HTTP (default: 127.0.0.1:7480)',
+  advertiseHttp: 'HOST:PORT  address of the HTTP port for other machines (default: as for --advertise)',
+  registry: 'dir:PATH|etcd:URL  registry of the cluster: a folder or etcd (default: dir:~/.henge/registry)',
+  memory: "SIZE  memory for the store (default: 256mb, at most half of the machine's memory)",
+  maxValue: 'SIZE  largest value accepted, at most 16mb (default: 1mb)',
+  maxProtected: 'SIZE  most bytes that clients may protect from eviction (default: a quarter of --memory)',
+  workers: 'N  worker processes (default: one per available core)',
+  zone: 'NAME  machines that may fail together; copies are kept in different zones if possible (default: default)',
+  weight: 'W  share of the slots relative to other nodes (default: 1)',
+  rf: `N  copies of each item, at most ${RF_MAX}, the same on all nodes (default: 2)`,
+  onPartition: 'serve|fence  without the registry: go on serving, or refuse writes (default: serve)',
+  leaseTtl: 'TIME  time without a sign of life after which others take over from a node (default: 3s)',
+  grace: 'TIME  time after which the copies of a missing node are made again on other nodes (default: 30s)',
+  rejoinWindow:
+    'TIME  the same as --grace, for a node that was stopped in good order and has an --arena (default: 10m)',
+  rebalanceRate: 'SIZE  bytes per second sent to other nodes when nodes join or leave; 0: no limit (default: 0)',
+  drainOnStop: 'at SIGTERM or SIGINT, move all data to other nodes before stopping',
+  farewell: 'TIME  longest wait for connected clients when the node stops (default: 30s)',
+  arena: 'FILE  keep the store in this file, so that the data survives a restart of the daemon',
+  secretFile: "FILE  file with the cluster's secret",
+  users: 'FILE  serve only the users in this file (see henge user)',
+  tlsCert: "FILE  the node's certificate (PEM); turns TLS on",
+  tlsKey: 'FILE  private key of --tls-cert (PEM)',
+  tlsCa: 'FILE  authorities that sign the certificates of nodes and clients (PEM)',
+  tlsClientAuth: 'serve only clients with a certificate signed by --tls-ca',
+  maxConnections: 'N  client connections per worker (default: 10000)',
+  idleTimeout: 'TIME  close connections that are idle for this long; 0: never (default: 1h)',
+  io: `${IO_CHOICES.join('|')}  system interface for sockets; auto: io_uring if the kernel allows it (default: auto)`,
+  logLevel: `LEVEL  ${LOG_LEVELS.join(', ')} (default: info)`,
+  insecure: 'allow other machines to connect without authentication',
+};
+
+export const OPTIONS = Object.entries(HELP).map(([name, line]) => {
+  const [help = '', argument] = line.split('  ').reverse();
+  return { name: name as OptionName, argument, help };
+});
+
+export type Source = 'default' | `flag ${string}` | `environment ${string}` | `file ${string}`;
+
+export interface ConfigInput {
+  /** The typed values by option name; undefined for options that were not given. */
+  readonly flags: Readonly<Record<string, unknown>>;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+}
+
+export interface LoadedConfig {
+  readonly config: Config;
+  readonly sources: Readonly<Record<OptionName, Source>>;
+}
+
+const kebab = (name: string): string => name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+export const flagOf = (name: OptionName): string => `--${kebab(name)}`;
+export const variableOf = (name: OptionName): string => `HENGE_${kebab(name).replaceAll('-', '_').toUpperCase()}`;
+
+/** Combines flags, environment and file. @throws ConfigError with a sentence for each mistake */
+export function loadConfig({ flags, environment }: ConfigInput): LoadedConfig {
+  const file = (flags.config ?? environment.HENGE_CONFIG) as string | undefined;
+  const fromFile = file === undefined ? {} : readConfigFile(file);
+  const raw: Record<string, unknown> = {};
+  const sources = {} as Record<OptionName, Source>;
+  for (const { name } of OPTIONS) {
+    const variable = variableOf(name);
+    const candidates: readonly [unknown, Source][] = [
+      [flags[name], `flag ${flagOf(name)}`],
+      [environment[variable] || undefined, `environment ${variable}`],
+      [fromFile[name], `file ${file}`],
+    ];
+    const [value, source = 'default'] = candidates.find(([candidate]) => candidate !== undefined) ?? [];
+    raw[name] = value;
+    sources[name] = source;
+  }
+
+  const parsed = schema.safeParse(raw);
+  if (!parsed.success) {
+    const mistakes = parsed.error.issues.map((issue) => {
+      const name = issue.path[0] as OptionName;
+      return `${sources[name]}: ${JSON.stringify(raw[name])} ${issue.message}`;
+    });
+    throw new ConfigError(mistakes.join('\n'));
+  }
+  checkNames(environment);
+  checkTogether(parsed.data);
+  return { config: parsed.data, sources };
+}
+
+function readConfigFile(path: string): Record<string, unknown> {
+  // Most nodes have no file.
+  const yaml = createRequire(import.meta.url)('yaml') as typeof Yaml;
+  let content: unknown;
+  try {
+    content = yaml.parse(readFileSync(path, 'utf8')) ?? {};
+  } catch (cause) {
+    throw new ConfigError(`file ${path} cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`);
+  }
+  if (typeof content !== 'object' || content === null || Array.isArray(content)) {
+    throw new ConfigError(`file ${path} must hold options by name, for instance "memory: 512mb"`);
+  }
+  for (const key of Object.keys(content)) {
+    if (OPTIONS.some(({ name }) => name === key)) continue;
+    throw new ConfigError(`file ${path}: there is no option ${JSON.stringify(key)}${suggestion(key)}`);
+  }
+  return content as Record<string, unknown>;
+}
+
+function suggestion(key: string): string {
+  const plain = key.toLowerCase().replace(/[^a-z]/g, '');
+  const near = OPTIONS.find(({ name }) => {
+    const candidate = name.toLowerCase();
+    return candidate === plain || candidate.startsWith(plain) || isOneEditApart(candidate, plain);
+  });
+  return near ? ` (did you mean ${JSON.stringify(near.name)}?)` : '';
+}
+
+/** Refuses misspelt variables such as HENGE_MEMROY. Other unknown variables may belong to an app or to Kubernetes. */
+function checkNames(environment: ConfigInput['environment']): void {
+  const known = new Set(['HENGE_CONFIG', 'HENGE_USER', ...OPTIONS.map(({ name }) => variableOf(name))]);
+  for (const variable of Object.keys(environment)) {
+    if (!variable.startsWith('HENGE_') || known.has(variable)) continue;
+    const near = OPTIONS.find(({ name }) => isOneEditApart(variableOf(name), variable));
+    if (near === undefined) continue;
+    throw new ConfigError(`environment ${variable}: there is no such option (did you mean ${variableOf(near.name)}?)`);
+  }
+}
+
+/** Whether two names differ by one letter that was added, removed or changed, or by two swapped neighbours. */
+function isOneEditApart(a: string, b: string): boolean {
+  let start = 0;
+  while (start < a.length && a[start] === b[start]) start++;
+  let end = 0;
+  while (end < Math.min(a.length, b.length) - start && a.at(-1 - end) === b.at(-1 - end)) end++;
+  const [middleA, middleB] = [a.slice(start, a.length - end), b.slice(start, b.length - end)];
+  const isSwap = middleA.length === 2 && middleA[0] === middleB[1] && middleA[1] === middleB[0];
+  return isSwap || (middleA.length <= 1 && middleB.length <= 1);
+}
+
+/** Checks rules that involve more than one option. */
+function checkTogether(config: Config): void {
+  const bytesMax = memoryLimit();
+  if (config.memory > bytesMax) {
+    throw new ConfigError(
+      `a store of ${bytes(config.memory)} (--memory) is more than this machine, ` +
+        `or the control group of this process, has: ${bytes(bytesMax)}`,
+    );
+  }
+  const valueBytesMax = Math.floor(config.memory / 16);
+  if (config.maxValue > valueBytesMax) {
+    const [maxValue, memory] = [config.maxValue, config.memory];
+    throw new ConfigError(
+      `a value of ${maxValue} bytes (--max-value) can never fit: ` +
+        `a store of ${memory} bytes (--memory) takes at most ${valueBytesMax}`,
+    );
+  }
+  if (config.maxProtected !== undefined && config.maxProtected > config.memory / 2) {
+    throw new ConfigError(
+      `${bytes(config.maxProtected)} of protected items (--max-protected) are more than half ` +
+        `of a store of ${bytes(config.memory)} (--memory)`,
+    );
+  }
+  checkRegistry(config);
+  checkTls(config);
+  for (const option of ['listen', 'http'] as const) {
+    const { host, port } = config[option];
+    const isGuarded = config.tlsClientAuth || config.users !== undefined;
+    // Over plain HTTP, passwords can be read on the way.
+    const isOpen = !isGuarded || (option === 'http' && config.tlsCert === undefined);
+    if (isLoopback(host) || config.insecure || !isOpen) continue;
+    const why = isGuarded
+      ? 'passwords would go there as they are (--tls-cert)'
+      : 'there is no authentication (--users, --tls-client-auth)';
+    throw new ConfigError(
+      `--${option} ${host}:${port} can be reached by other machines, and ${why}; ` +
+        'say --insecure if that is meant, or use 127.0.0.1',
+    );
+  }
+  checkAdvertised(config, 'listen', 'advertise');
+  checkAdvertised(config, 'http', 'advertiseHttp');
+}
+
+function checkAdvertised(config: Config, option: 'listen' | 'http', advertised: 'advertise' | 'advertiseHttp'): void {
+  const { host, port } = config[option];
+  const told = config[advertised];
+  if (told === undefined && isWildcard(host) && reachableAddress() === undefined) {
+    throw new ConfigError(
+      `--${option} ${host}: this machine has no address for other machines; add ${flagOf(advertised)} HOST:PORT`,
+    );
+  }
+  if (told === undefined || !isLoopback(host) || isLoopback(told.host)) return;
+  throw new ConfigError(
+    `${flagOf(advertised)} ${formatHostPort(told)} sends others here, but --${option} ` +
+      `${formatHostPort({ host, port })} takes connections from this machine only; listen on ${told.host} or 0.0.0.0`,
+  );
+}
+
+/** Nodes on one machine find the secret in the registry's folder. With any other registry they need --secret-file. */
+function checkRegistry({ registry, secretFile }: Config): void {
+  try {
+    if (parseRegistryLocation(registry).kind === 'directory' || secretFile !== undefined) return;
+  } catch (cause) {
+    throw new ConfigError(`--${cause instanceof Error ? cause.message : String(cause)}`);
+  }
+  throw new ConfigError(
+    `--registry ${maskPasswords(registry)}: nodes prove to each other that they belong together; ` +
+      'give all of them the same --secret-file FILE with at least 16 characters',
+  );
+}
+
+function checkTls({ tlsCert, tlsKey, tlsCa, tlsClientAuth }: Config): void {
+  const files = { '--tls-cert': tlsCert, '--tls-key': tlsKey, '--tls-ca': tlsCa };
+  const missing = Object.entries(files).flatMap(([flag, file]) => (file === undefined ? [flag] : []));
+  if (missing.length === 0 || (missing.length === 3 && !tlsClientAuth)) return;
+  throw new ConfigError(
+    `TLS needs --tls-cert, --tls-key and --tls-ca together, but there is no ${missing.join(' and no ')}`,
+  );
+}
+
+/** The configuration as a YAML file with lines `name: value  # source`. Passwords in URLs are masked. */
+export function describeConfig({ config, sources }: LoadedConfig): string {
+  const lines = OPTIONS.filter(({ name }) => config[name] !== undefined).map(({ name, argument }) => {
+    const value = config[name];
+    const text = typeof value === 'object' ? formatHostPort(value) : String(value);
+    const shown = argument === 'TIME' ? `${text}ms` : text;
+    return { setting: `${name}: ${maskPasswords(shown)}`, source: sources[name] };
+  });
+  const width = Math.max(...lines.map(({ setting }) => setting.length));
+  return lines.map(({ setting, source }) => `${setting.padEnd(width)}  # ${source}\n`).join('');
+}

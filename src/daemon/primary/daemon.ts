@@ -1,0 +1,450 @@
+/**
+ * The primary process of a node: the control plane, and no data.
+ *
+ * It finds the node's place in the cluster, opens the memory and writes the epoch into it, starts the workers and keeps
+ * them alive, holds the node's lease, follows the topology (cluster/control/), and serves HTTP. It has no data socket,
+ * so no request waits when it is slow or dies.
+ *
+ * The daemon holds the node's name before it writes any other record (name.ts). Other nodes see it alive only when its
+ * workers serve.
+ */
+
+import type { Henge } from '../../client/index.js';
+import {
+  ControlPlane,
+  countLed,
+  installationOf,
+  type Lease,
+  type MemberRecord,
+  membersMaxFor,
+  type OperatorCommand,
+  type RebalanceStatus,
+  type Registry,
+  type TopologyView,
+} from '../../cluster/index.js';
+import type { NativeArena } from '../../store/index.js';
+import { Certificates } from '../auth/certificates.js';
+import { httpUsers, ownCredentials } from '../auth/users.js';
+import type { Config } from '../config/config.js';
+import { formatHostPort } from '../config/units.js';
+import { CacheDoor } from '../http/cache.js';
+import { Gate } from '../http/gate.js';
+import type { NodeState } from '../http/node-state.js';
+import { OwnClient } from '../http/own-client.js';
+import { HttpServer } from '../http/server.js';
+import type { Asker } from '../messages.js';
+import { openRegistry, whenReached } from '../registry/index.js';
+import { unless, until } from '../system/until.js';
+import type { Logger } from '../telemetry/log.js';
+import type { NodeFigures } from '../telemetry/metrics.js';
+import type { Timeline } from '../telemetry/timeline.js';
+import { daemonControlEnv } from './control-env.js';
+import { FootprintFile, footprintOf } from './footprint.js';
+import { Health, type NodeFacts } from './health.js';
+import { Leaving } from './leaving.js';
+import { changesOf } from './member-news.js';
+import { changeMember, claimMemory, joinCluster, type Membership, readTopology, whereaboutsOf } from './membership.js';
+import { configured, openMemory } from './memory.js';
+import { claimName } from './name.js';
+import { operate } from './operator.js';
+import { Orphans } from './orphans.js';
+import { patientWith } from './patience.js';
+import { type Prober, probeMember } from './probe.js';
+import { rest } from './resting.js';
+import { Supervisor } from './supervisor.js';
+import { refuseTakenAddress } from './taken.js';
+
+const ALIVE_POLL_MS = 5;
+
+export class Daemon implements NodeState {
+  readonly #prober: Prober;
+  readonly #plane: ControlPlane;
+  readonly #supervisor: Supervisor;
+  readonly #leaving: Leaving;
+  #slotsLed: number;
+  #port = 0;
+  #client: OwnClient | undefined;
+  /** The topology that was logged last. */
+  #adopted: TopologyView;
+  #isStopping = false;
+  #draining: Promise<void> | undefined;
+  #orphansEnded: Promise<void> | undefined;
+  #onEnd: () => void = () => {};
+  /** Resolves when the cluster no longer lists this process as the node: the daemon must end and start again. */
+  readonly misplaced = new Promise<void>((resolve) => {
+    this.#onEnd = resolve;
+  });
+
+  private constructor(private readonly parts: DaemonParts) {
+    const { config, log, registry, membership, arena } = parts;
+    const { self, secret, topology } = membership;
+    const { health, certificates } = parts.face;
+    this.#prober = { self, secret, certificates };
+    const env = daemonControlEnv({
+      registry,
+      arena,
+      log,
+      prober: this.#prober,
+      adopt: (view) => this.#adopt(view),
+      misplaced: (why) => this.#onMisplaced(why),
+      // The registry's folder, which has the footprint, may have been deleted together with the lease.
+      leased: () => this.#leaveFootprint(),
+    });
+    this.#plane = new ControlPlane(
+      env,
+      {
+        name: self.name,
+        number: self.number,
+        incarnation: arena.incarnation,
+        rf: config.rf,
+        membersMax: membersMaxFor(arena.linksMax, config.workers),
+        isFencing: config.onPartition === 'fence',
+        ttlMs: config.leaseTtl,
+        graceMs: config.grace,
+        rejoinWindowMs: config.rejoinWindow,
+      },
+      topology,
+    );
+    this.#adopted = this.topology;
+    this.#slotsLed = countLed(this.topology, self.number);
+    this.#leaving = new Leaving(registry, self, log, () => this.topology);
+    certificates?.follow(() => this.#supervisor.readCertificates());
+    this.#supervisor = new Supervisor({
+      arena,
+      log,
+      boot: {
+        config: { ...config, listen: { ...config.listen, port: config.listen.port || (parts.orphans?.port ?? 0) } },
+        self,
+        cluster: topology.value.cluster,
+        arenaPath: arena.path,
+        startedAtMs: Date.now(),
+        health: health.report,
+        topology: this.topology,
+        secret,
+        certificateFiles: certificates?.files,
+      },
+      onWorkers: () => this.#leaveFootprint(),
+      onReport: (report) => this.#plane.onReport(report),
+      onTopology: (view) => this.#plane.onPeerView(view),
+      operate: (command, by) => this.operate(command, by),
+    });
+  }
+
+  /**
+   * Starts a node; resolves when it serves. Once the node has taken its name, `stop` no longer ends the start: others
+   * may count on the node, so it must start and then stop in good order.
+   * @throws ConfigError, an error of the system, or the reason of `stop`
+   */
+  static async start(config: Config, { log, timeline, stop }: Surroundings): Promise<Daemon> {
+    const certificates = Certificates.of(config, log);
+    const gate = new Gate(config, httpUsers(config, log));
+    const health = new Health(log);
+    const http = new HttpServer({ health, log, gate, certificates, timeline });
+    await http.listen(config.http);
+    try {
+      return await Daemon.#start(config, { log, stop }, { health, http, certificates });
+    } catch (error) {
+      // Open timers and sockets would keep the process running.
+      health.close();
+      await http.close();
+      throw error;
+    }
+  }
+
+  static async #start(config: Config, { log, stop }: Omit<Surroundings, 'timeline'>, face: Face): Promise<Daemon> {
+    const { health, certificates } = face;
+    const footprint = new FootprintFile(config);
+    const found = Orphans.find(footprint.read(), { farewell: config.farewell, log });
+    await refuseTakenAddress(config, found?.port);
+    health.starting('reading the registry');
+    const registry = await openRegistry(config.registry, certificates, log);
+    const joined = await unless(stop, () => whenReached(() => joinCluster(registry, config), log, health));
+    health.starting('opening the memory');
+    const adopted = await found?.adoptMemory(config, joined.topology.value.cluster);
+    const arena = configured(adopted ?? (await openMemory(config, joined)), config);
+    const orphans = adopted && found;
+    const origin = adopted ? 'adopted' : arena.origin;
+    log.info({ event: 'arena', origin, incarnation: arena.incarnation, bytes: config.memory }, `memory ${origin}`);
+    if (stop.aborted && orphans === undefined) {
+      // The next daemon may trust this memory if this one could.
+      arena.close(arena.origin === 'warm');
+      throw stop.reason;
+    }
+    health.starting(`waiting for the lease of an earlier process named ${config.name} to end`);
+    // The name is claimed after the memory is open: checking a memory can take longer than a lease lasts.
+    const patiently = patientWith(log, health);
+    const lease = await patiently(() => claimName(registry, config, arena.incarnation));
+    const isFirst = await patiently(() => claimMemory(registry, joined.self, arena));
+    const topology = await patiently(() => readTopology(registry));
+    const daemon = new Daemon({
+      config,
+      log,
+      face,
+      registry,
+      footprint,
+      lease,
+      arena,
+      orphans,
+      membership: { ...joined, topology },
+    });
+    daemon.#prepare(isFirst && topology.value.current.epoch === 1);
+    try {
+      await daemon.#serve();
+    } catch (error) {
+      // Workers outlive their daemon, and these must not.
+      await daemon.#supervisor.drain();
+      throw error;
+    }
+    return daemon;
+  }
+
+  client(): Promise<Henge> | undefined {
+    return this.#client?.get();
+  }
+
+  get topology(): TopologyView {
+    return this.#plane.view;
+  }
+
+  #facts(): NodeFacts {
+    const { clocks, brokenLinks } = this.#plane.member.copies;
+    return {
+      isDraining: this.#isStopping || this.#draining !== undefined,
+      isAnswering: this.#plane.member.isAnswering && this.#supervisor.readyWorkers > 0,
+      isFenced: this.parts.arena.isFenced(),
+      hasLease: this.#plane.member.hasLease,
+      self: this.#plane.self,
+      whyNoRoom: this.#plane.whyNoRoom,
+      hasLivingMembers: this.#plane.hasLivingMembers,
+      isCoordinator: this.#plane.isCoordinator,
+      slotsLed: this.#slotsLed,
+      isClockOff: this.#plane.member.isClockOff,
+      peerClocksAheadMs: Object.values(clocks.peersAheadMs),
+      brokenLinks: [...brokenLinks, ...this.#plane.unreached],
+    };
+  }
+
+  get rebalance(): RebalanceStatus {
+    return this.#plane.rebalance;
+  }
+
+  /** Resolves when the node was asked to leave and other nodes lead its slots. */
+  get left(): Promise<void> {
+    return this.#leaving.left;
+  }
+
+  /** @throws ConfigError when the command cannot be done */
+  async operate(command: OperatorCommand, by: Asker): Promise<RebalanceStatus> {
+    const answers = async (member: MemberRecord): Promise<boolean> =>
+      member.name === this.#prober.self.name || typeof (await probeMember(this.#prober, member)) !== 'string';
+    const record = await operate({ registry: this.parts.registry, log: this.parts.log, answers }, command, by);
+    // The answer to the caller must include the change, so this does not wait for the registry's watch.
+    if (record !== undefined) this.#plane.onRecord(record);
+    return this.rebalance;
+  }
+
+  readCertificates(): void {
+    this.parts.face.certificates?.renew();
+  }
+
+  setLogLevel(level: Config['logLevel']): void {
+    this.parts.log.level = level;
+    this.#supervisor.setLogLevel(level);
+    this.parts.log.info({ event: 'log-level', to: level }, `log level is ${level}`);
+  }
+
+  /**
+   * Hands this node's work to others before it stops: all its data with `--drain-on-stop`, otherwise only the
+   * leadership of its slots. Resolves at once when no other node is there, and when `signal` aborts the waiting.
+   */
+  async prepareToStop(signal: AbortSignal): Promise<void> {
+    this.#isStopping = true;
+    const { rf, drainOnStop } = this.parts.config;
+    if (drainOnStop) await this.#leaving.beforeStop(signal);
+    else if (rf > 1) await rest(this.#plane, this.parts.log, signal);
+  }
+
+  /** Stops accepting, lets connections end, and closes the memory in order. Then the process may exit with 0. */
+  drain(): Promise<void> {
+    this.#draining ??= this.#drain();
+    return this.#draining;
+  }
+
+  /** Installs the epoch in the memory, unless orphaned workers use it: they install epochs themselves. */
+  #prepare(isFounding: boolean): void {
+    const { arena, orphans } = this.parts;
+    const { onPartition } = this.parts.config;
+    // The control plane lifts this fence when the node has its lease, and moves it whenever the lease is renewed.
+    arena.setFence(onPartition === 'fence' ? 1 : 0);
+    if (orphans !== undefined) return;
+    // After a clean close the node leads its slots again; after a kill it first has to ask the replicas. In both cases
+    // its replicas of other nodes' slots must be declared in sync again.
+    if (arena.origin !== 'new') arena.resume(arena.origin === 'warm');
+    arena.install(installationOf(this.topology, isFounding));
+  }
+
+  async #serve(): Promise<void> {
+    const { config, log, registry, arena, orphans, face, membership } = this.parts;
+    face.health.starting('starting the workers');
+    face.health.tellTo((report) => this.#supervisor.tellHealth(report));
+    const patiently = patientWith(log, face.health);
+    const prefixes = ['config', 'members/', 'rebalance'];
+    this.#plane.load((await patiently(() => Promise.all(prefixes.map((prefix) => registry.list(prefix))))).flat());
+    await orphans?.drain(arena, config.workers);
+    const data = await this.#startWorkers();
+    const own = {
+      seed: data,
+      name: `http of ${config.name}`,
+      certificateFiles: face.certificates?.files,
+      credentials: ownCredentials(membership.secret),
+    };
+    face.http.show({ node: this, cache: new CacheDoor(own, config.maxValue) });
+    face.health.starting('waiting for the registry to show this node as alive');
+    await patiently(() => this.#tellWhereabouts());
+    registry.watch('', (record) => this.#plane.onRecord(record));
+    await this.#showAlive();
+    this.#client = new OwnClient(own);
+    // This may take long, because the orphans' clients may stand still.
+    this.#orphansEnded = orphans?.drain(arena);
+    face.health.started(() => this.#facts());
+    const [slots, { workers }] = [this.#slotsLed, config];
+    log.info(
+      { event: 'ready', data, http: formatHostPort(face.http.address), slots, workers, epoch: this.topology.epoch },
+      `node ${config.name} serves ${slots} slots, workers: ${workers}`,
+    );
+  }
+
+  /** Resolves to the address of the data port. */
+  async #startWorkers(): Promise<string> {
+    const { listen, unix } = this.parts.config;
+    this.#port = await this.#supervisor.start();
+    this.#leaveFootprint();
+    const address = formatHostPort({ host: listen.host, port: this.#port });
+    this.parts.log.info({ event: 'listening', transport: 'tcp', address }, `data on ${address}`);
+    if (unix !== undefined) {
+      this.parts.log.info({ event: 'listening', transport: 'unix', address: unix }, `data on ${unix}`);
+    }
+    return address;
+  }
+
+  /** Writes into the registry where this node can be reached. */
+  async #tellWhereabouts(): Promise<void> {
+    const { config, registry, face, membership } = this.parts;
+    const { self } = membership;
+    const whereabouts = whereaboutsOf(config, { data: this.#port, http: face.http.address.port });
+    const record = await changeMember(registry, self, (found) => ({ ...found, ...self, ...whereabouts }));
+    // If the registry is lost before the watch has read this record, the control plane restores it.
+    if (record !== undefined) this.#plane.onRecord(record);
+  }
+
+  /** Shows the node as alive to the others. From here on it may coordinate. */
+  async #showAlive(): Promise<void> {
+    this.#plane.start();
+    const isListed = until(() => this.#plane.member.isListed, ALIVE_POLL_MS, Number.POSITIVE_INFINITY);
+    await Promise.race([isListed, this.misplaced]);
+    // The control plane has a lease of its own, under which it has taken over the node's name.
+    await this.parts.lease.close();
+  }
+
+  #adopt(view: TopologyView): void {
+    const { epoch, members } = view;
+    for (const { event, level, text, member } of changesOf(this.#adopted, view)) {
+      this.parts.log[level]({ event, member, epoch }, text);
+    }
+    this.#adopted = view;
+    this.#slotsLed = countLed(view, this.parts.membership.self.number);
+    const namesIn = (state: string) => members.filter((member) => member.state === state).map(({ name }) => name);
+    const overlay = { away: namesIn('away'), returning: namesIn('returning') };
+    this.parts.log.info(
+      { event: 'topology', epoch, ...overlay, isFilling: view.isFilling },
+      `the topology: epoch ${epoch}`,
+    );
+    this.#supervisor.tell({ topology: view });
+    void this.#leaving.consider(view);
+  }
+
+  #onMisplaced(why: string): void {
+    this.parts.arena.setFence(1);
+    this.parts.log.error({ event: 'misplaced', why }, `${why}: this node ends, and joins when it is started again`);
+    this.#onEnd();
+  }
+
+  async #drain(): Promise<void> {
+    const { arena, footprint, registry, face } = this.parts;
+    this.#leaving.close();
+    face.certificates?.close();
+    this.parts.log.info({ event: 'draining' }, 'draining');
+    await this.#client?.close();
+    face.health.close();
+    await face.http.close();
+    const isOrderly = await this.#supervisor.drain();
+    if (!isOrderly) this.parts.log.warn({ event: 'drain-forced' }, 'a worker did not end by itself');
+    await this.#orphansEnded;
+    // Killed workers have been reaped by now, so the memory is in order.
+    arena.close(true);
+    footprint.remove();
+    // The lease ends last, so that a node that still answers is not taken for dead.
+    await new Promise<void>((resolve) => this.#plane.close(resolve));
+    registry.close();
+    this.parts.log.info({ event: 'stopped' }, 'stopped');
+  }
+
+  /** Writes the footprint for the next daemon, in case this process dies and its workers live on. */
+  #leaveFootprint(): void {
+    if (this.#port === 0 || this.#draining !== undefined) return;
+    const { config, arena, footprint, membership } = this.parts;
+    const { incarnation } = arena;
+    const { cluster } = membership.topology.value;
+    try {
+      footprint.write(footprintOf(config, { cluster, incarnation, port: this.#port, workers: this.#supervisor.pids }));
+    } catch (error) {
+      // The disk may be full. The file matters only if this process dies alone.
+      this.parts.log.warn({ event: 'footprint-failed', err: error }, `${footprint.path} cannot be written`);
+    }
+  }
+
+  figures(): NodeFigures {
+    return {
+      ...this.#facts(),
+      name: this.parts.config.name,
+      stats: this.parts.arena.stats(),
+      report: this.#supervisor.report(),
+      topology: this.topology,
+      rebalance: this.rebalance,
+      copies: this.#plane.member.copies,
+      isInSync: this.#plane.member.copies.syncedEpoch === this.topology.epoch,
+      workers: this.parts.config.workers,
+      workersReady: this.#supervisor.readyWorkers,
+      workerRestarts: this.#supervisor.restarts,
+      isReady: this.parts.face.health.report.reasons.length === 0,
+    };
+  }
+}
+
+export interface Surroundings {
+  readonly log: Logger;
+  readonly timeline: Timeline;
+  /** Aborted when the node is told to stop while it starts. */
+  readonly stop: AbortSignal;
+}
+
+/** What a starting node shows already. */
+interface Face {
+  readonly health: Health;
+  readonly http: HttpServer;
+  readonly certificates: Certificates | undefined;
+}
+
+interface DaemonParts {
+  readonly face: Face;
+  readonly config: Config;
+  readonly log: Logger;
+  readonly registry: Registry;
+  readonly footprint: FootprintFile;
+  /** Holds the node's name during the start. */
+  readonly lease: Lease;
+  readonly arena: NativeArena;
+  /** Workers of a dead daemon that still use this memory, until they are told to end. */
+  readonly orphans: Orphans | undefined;
+  readonly membership: Membership;
+}

@@ -1,0 +1,92 @@
+/**
+ * The footprint is a small file that tells the next daemon of this node which processes serve, on which port, and with
+ * which memory. It is next to the registry's records, or in the user's folder for temporary files if the registry is
+ * not a folder. Its reader checks it against /proc.
+ */
+import { createHash } from 'node:crypto';
+import { readFileSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { z } from 'zod';
+import { type Config, ConfigError } from '../config/config.js';
+import { parseRegistryLocation } from '../registry/location.js';
+import { makeFolder, replaceFile } from '../system/files.js';
+import { bootId, ProcessMark, processMark } from '../system/processes.js';
+
+const Footprint = z.object({
+  cluster: z.string(),
+  incarnation: z.string(),
+  bootId: z.string(),
+  /** The data port, as it was bound. */
+  port: z.int(),
+  /** The settings that the memory was made for. A daemon with other settings cannot use it. */
+  memory: z.int(),
+  maxValue: z.int(),
+  rf: z.int(),
+  arena: z.string().optional(),
+  primary: ProcessMark,
+  workers: z.array(ProcessMark),
+});
+export type Footprint = Readonly<z.infer<typeof Footprint>>;
+
+export function footprintOf(
+  { memory, maxValue, rf, arena }: Config,
+  node: Pick<Footprint, 'cluster' | 'incarnation' | 'port'> & { readonly workers: readonly number[] },
+): Footprint {
+  const primary = processMark(process.pid);
+  if (primary === undefined) throw new Error('/proc does not show this process');
+  const workers = node.workers.flatMap((pid) => processMark(pid) ?? []);
+  return { memory, maxValue, rf, arena, ...node, bootId: bootId(), primary, workers };
+}
+
+export class FootprintFile {
+  readonly path: string;
+
+  constructor({ name, registry }: Pick<Config, 'name' | 'registry'>) {
+    this.path = join(folderFor(registry), `${name}.json`);
+  }
+
+  /** Undefined when there is none, or none that this release can read. */
+  read(): Footprint | undefined {
+    try {
+      return Footprint.safeParse(JSON.parse(readFileSync(this.path, 'utf8'))).data;
+    } catch {
+      // Missing, or cut off by a crash of the machine, which no process outlived.
+      return undefined;
+    }
+  }
+
+  write(footprint: Footprint): void {
+    // The registry's folder may have been removed.
+    makeFolder(dirname(this.path));
+    replaceFile(this.path, `${JSON.stringify(footprint, undefined, 2)}\n`);
+  }
+
+  remove(): void {
+    rmSync(this.path, { force: true });
+  }
+}
+
+function folderFor(registry: string): string {
+  const location = parseRegistryLocation(registry);
+  if (location.kind === 'directory') {
+    try {
+      return made(join(location.path, '.nodes'));
+    } catch (cause) {
+      throw new ConfigError(`--registry ${registry}: ${(cause as Error).message}`);
+    }
+  }
+  const user = process.getuid?.() ?? 0;
+  const digest = createHash('sha256').update(registry).digest('hex').slice(0, 16);
+  return made(join(made(join(process.env.XDG_RUNTIME_DIR ?? tmpdir(), `henge-${user}`)), digest));
+}
+
+/** Makes the folder. The folder above may be open to everybody, so another user may have made it first. */
+function made(folder: string): string {
+  makeFolder(folder);
+  const { uid, mode } = statSync(folder);
+  if (uid !== process.getuid?.() || (mode & 0o022) !== 0) {
+    throw new ConfigError(`${folder} is for a file about this node's processes, but other users may write there`);
+  }
+  return folder;
+}

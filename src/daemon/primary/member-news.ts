@@ -1,0 +1,46 @@
+/** What an epoch means for its members, in sentences for the log: a failover is a warning that wakes somebody up. */
+import type { TopologyMember, TopologyView } from '../../cluster/index.js';
+
+export interface MemberNews {
+  readonly event: 'failover' | 'member-joined' | 'member-left' | 'member-resting' | 'member-returning' | 'member-in';
+  readonly level: 'info' | 'warn';
+  readonly member: string;
+  readonly text: string;
+}
+
+export function changesOf(before: TopologyView, after: TopologyView): readonly MemberNews[] {
+  const known = new Map(before.members.map(({ name, state }) => [name, state]));
+  const news = after.members.flatMap((member) => {
+    const former = known.get(member.name);
+    known.delete(member.name);
+    return former === member.state ? [] : newsOf(member, former, after.epoch);
+  });
+  return [...news, ...Array.from(known.keys(), (name) => info('member-left', name, 'has left the cluster'))];
+}
+
+const info = (event: MemberNews['event'], member: string, what: string): MemberNews => ({
+  event,
+  level: 'info',
+  member,
+  text: `${member} ${what}`,
+});
+
+function newsOf(
+  { name, state, isResting }: TopologyMember,
+  former: TopologyMember['state'] | undefined,
+  epoch: number,
+): MemberNews[] {
+  if (former === undefined) return [info('member-joined', name, 'joins the cluster')];
+  if (state === 'away' && isResting === true) {
+    return [info('member-resting', name, `is about to stop: other nodes lead its slots from epoch ${epoch} on`)];
+  }
+  if (state === 'away') {
+    const text = `FAILOVER: ${name} does not answer. Other nodes lead its slots since epoch ${epoch}. See to that node`;
+    return [{ event: 'failover', level: 'warn', member: name, text }];
+  }
+  if (state === 'returning') {
+    return [info('member-returning', name, 'is back and catches up with missed writes; it leads no slots until then')];
+  }
+  const wasMissing = former === 'returning' || former === 'away';
+  return wasMissing ? [info('member-in', name, 'has all its copies again and leads its slots')] : [];
+}

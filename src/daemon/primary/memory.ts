@@ -1,0 +1,47 @@
+/** The node's memory, if there is none to take over from a dead daemon (orphans.ts). */
+import { createHmac } from 'node:crypto';
+import { loadAddon, type NativeArena } from '../../store/index.js';
+import { type Config, ConfigError } from '../config/config.js';
+import type { Membership } from './membership.js';
+
+/**
+ * Makes a memory, or reads it from its file. Discards a memory of another cluster, and one with a later epoch than the
+ * registry's. In the second case the registry was lost or restored while all nodes were down, and will use those epoch
+ * numbers again. Also discards an old copy of the node's file: the other nodes believe that this memory has what it
+ * acknowledged since. Works on another thread: the node must answer `/livez` and `/readyz` meanwhile.
+ */
+export async function openMemory(config: Config, membership: Membership): Promise<NativeArena> {
+  const free = process.availableMemory();
+  // A file's pages may be in memory already, so free memory says nothing about them.
+  if (config.arena === undefined && config.memory > free) {
+    throw new ConfigError(`--memory ${config.memory}: only ${free} bytes are free on this machine`);
+  }
+  const { self, secret, topology, memoryUsedAtMs } = membership;
+  const { cluster, current } = topology.value;
+  const options = {
+    bytes: config.memory,
+    valueBytesMax: config.maxValue,
+    nodeName: config.name,
+    nodeNumber: self.number,
+    copies: config.rf,
+    hashSeed: hashSeedOf(secret, cluster),
+    epochMax: current.epoch,
+    usedAtMsMin: memoryUsedAtMs,
+    ...(config.arena !== undefined && { file: config.arena }),
+  };
+  return loadAddon().createLater(options);
+}
+
+/** Applies the settings that may differ between starts with the same arena, also to an adopted one. */
+export function configured(arena: NativeArena, config: Config): NativeArena {
+  arena.limitProtected(config.maxProtected ?? Math.floor(config.memory / 4));
+  return arena;
+}
+
+/**
+ * All nodes of a cluster use the same seed, because deletions travel as hashes. The seed is secret: with it, a client
+ * could choose keys that collide. A memory with another seed belongs to another cluster and is discarded.
+ */
+function hashSeedOf(secret: string, cluster: string): bigint {
+  return createHmac('sha256', secret).update(`henge hash seed ${cluster}`).digest().readBigUInt64LE();
+}

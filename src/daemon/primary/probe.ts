@@ -1,0 +1,34 @@
+/**
+ * Asks another node whether it lives, over its data port, where a worker answers. Each question opens a connection of
+ * its own: a node that accepts no connection does not serve.
+ */
+import { type MemberRecord, PROBE_MS_MAX, ProbeAnswer, type ProbeResult } from '../../cluster/index.js';
+import { Opcode, requestFrame } from '../../protocol/index.js';
+import type { NativeCertificates } from '../../store/index.js';
+import { dialPeer } from '../auth/peer-dial.js';
+
+const QUESTION = requestFrame({ opcode: Opcode.PROBE, id: 1 });
+
+export interface Prober {
+  readonly self: { readonly name: string; readonly number: number };
+  readonly secret: string;
+  /** Undefined: this cluster does not use TLS. */
+  readonly certificates: { readonly native: NativeCertificates } | undefined;
+}
+
+/** Resolves within `timeoutMs`. Every failure is silence, except a refused connection: then no process listens. */
+export async function probeMember(
+  { certificates, ...own }: Prober,
+  { address, number }: MemberRecord,
+  timeoutMs: number = PROBE_MS_MAX,
+): Promise<ProbeResult> {
+  const asked = { certificates: certificates?.native, question: QUESTION, timeoutMs };
+  try {
+    const { socket, answer } = await dialPeer({ ...own, address, number, ...asked });
+    socket.destroy();
+    return ProbeAnswer.parse(JSON.parse(answer.toString()));
+  } catch (error) {
+    const { cause } = error as { readonly cause?: NodeJS.ErrnoException };
+    return cause?.code === 'ECONNREFUSED' ? 'refused' : 'silent';
+  }
+}

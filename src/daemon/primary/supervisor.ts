@@ -1,0 +1,297 @@
+/**
+ * Keeps a node's workers alive. It replaces dead workers, with growing pauses if they keep dying, and kills workers
+ * that hang. A dead worker's place in the memory is reaped before another worker takes it.
+ *
+ * A worker hangs when its heartbeat stands still: a number in the shared memory that its data plane raises at least
+ * twice a second. The kernel still accepts connections for such a worker, and nobody answers them. Clients are better
+ * off without it.
+ *
+ * The first worker binds the port before the others start, so that port 0 is chosen once, by the kernel.
+ */
+import cluster, { type Worker } from 'node:cluster';
+import { fileURLToPath } from 'node:url';
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type ClusterReport,
+  type OperatorCommand,
+  type RebalanceStatus,
+  Silence,
+  type TopologyView,
+} from '../../cluster/index.js';
+import type { NativeArena } from '../../store/index.js';
+import type { Config } from '../config/config.js';
+import type {
+  Asker,
+  FromWorker,
+  OperatorOutcome,
+  ToWorker,
+  WorkerBoot,
+  WorkerNews,
+  WorkerReport,
+} from '../messages.js';
+import { Beat } from '../system/beat.js';
+import { History, type Past } from '../telemetry/history.js';
+import type { Logger } from '../telemetry/log.js';
+import { addTraffic, NO_TRAFFIC, type Traffic } from '../telemetry/traffic.js';
+import type { HealthReport } from './health.js';
+
+const LOOK_MS = 500;
+/**
+ * How long a worker's heartbeat may stand still. The longest pause of a healthy worker that we measured is 2 s: four
+ * nodes on two cores, all installing a new epoch under load. A kill costs the worker's connections and half a second of
+ * CPU for its successor, which a slow machine can least afford.
+ */
+const SILENT_MS_MAX = 5_000;
+/** The limit for a worker that holds a lock. It is lower, because all other workers of the node wait for it. */
+const LOCKED_SILENT_MS_MAX = 2_000;
+/** How long a worker's JavaScript may be silent. Clients do not notice, but replicas are not kept in sync. */
+const MUTE_MS_MAX = 10_000;
+/** A worker that lived longer than this had started well. */
+const SETTLED_MS = 5_000;
+const BACKOFF_FIRST_MS = 100;
+const BACKOFF_MS_MAX = 5_000;
+/** The time to load the code and attach to the memory. */
+const START_MS_MAX = 10_000;
+/** A worker ends within 5 seconds after its clients have left; one that takes longer is stuck. */
+export const DRAIN_MS_MAX = 8_000;
+
+type OperateMessage = Extract<FromWorker, { kind: 'operate' }>;
+
+interface Place {
+  worker: Worker | undefined;
+  startedAtMs: number;
+  silence: Silence;
+  /** The silence of its JavaScript, which reports every two seconds. */
+  muteness: Silence;
+  reports: number;
+  /** Deaths in a row soon after the start. */
+  failures: number;
+  isReady: boolean;
+  report: WorkerReport;
+  traffic: Traffic;
+  restart: NodeJS.Timeout | undefined;
+}
+
+/** The counts that are 0 when a worker is dead. The others only grow. */
+const NOTHING_OPEN = { open: 0, clients: 0, watchers: 0, unsentBytes: 0 };
+const NO_REPORT: WorkerReport = { ...NOTHING_OPEN, accepted: 0, refused: 0, timedOut: 0, cpuSeconds: 0 };
+const VACANT = { worker: undefined, isReady: false, report: NO_REPORT, traffic: NO_TRAFFIC };
+
+export interface SupervisorParts {
+  readonly arena: NativeArena;
+  readonly boot: WorkerBoot;
+  readonly log: Logger;
+  /** The set of running workers has changed. */
+  readonly onWorkers: () => void;
+  /** A report on the node's replicas, from the worker that does the background work. */
+  readonly onReport: (report: ClusterReport) => void;
+  /** A worker learned of a newer topology from another node. */
+  readonly onTopology: (topology: TopologyView) => void;
+  /** An operator's command came to a worker. Rejects with a sentence when it cannot be done. */
+  readonly operate: (command: OperatorCommand, by: Asker) => Promise<RebalanceStatus>;
+}
+
+export class Supervisor {
+  readonly #places: Place[];
+  readonly #hungBeat: Beat;
+  readonly #history: History;
+  #boot: WorkerBoot;
+  /** False: the death of a worker makes start() fail. */
+  #isStarted = false;
+  #isDraining = false;
+  restarts = 0;
+  /** The counts of dead workers. */
+  #past: WorkerReport = NO_REPORT;
+
+  constructor(private readonly parts: SupervisorParts) {
+    const { boot } = parts;
+    this.#boot = boot;
+    this.#history = new History(() => parts.arena.stats());
+    this.#places = Array.from({ length: boot.config.workers }, () => ({
+      ...VACANT,
+      startedAtMs: 0,
+      silence: new Silence(),
+      muteness: new Silence(),
+      reports: 0,
+      failures: 0,
+      restart: undefined,
+    }));
+    // For the Unix socket only: the primary process binds it, and all workers accept from it.
+    cluster.schedulingPolicy = cluster.SCHED_NONE;
+    cluster.setupPrimary({ exec: fileURLToPath(new URL('../worker/worker.js', import.meta.url)), args: [] });
+    this.#hungBeat = new Beat(LOOK_MS, () => this.#killHung());
+  }
+
+  /** Starts all workers; resolves to the port once they all serve. @throws Error if one cannot start */
+  async start(): Promise<number> {
+    const [first, ...others] = this.#places;
+    if (first === undefined) throw new RangeError('a node needs a worker');
+    const port = await this.#startFirstTime(first);
+    const { config } = this.#boot;
+    this.#boot = { ...this.#boot, config: { ...config, listen: { ...config.listen, port } } };
+    await Promise.all(others.map((place) => this.#startFirstTime(place)));
+    this.#isStarted = true;
+    for (const place of this.#places) if (place.worker === undefined) this.#fork(place);
+    return port;
+  }
+
+  get readyWorkers(): number {
+    return this.#places.filter(({ isReady }) => isReady).length;
+  }
+
+  get pids(): readonly number[] {
+    return this.#places.flatMap(({ worker }) => worker?.process.pid ?? []);
+  }
+
+  /** Sums over all workers; totals include dead ones. */
+  report(): WorkerReport {
+    return [this.#past, ...this.#places.map(({ report }) => report)].reduce(addReports);
+  }
+
+  /** Tells running workers, and later ones, what has changed. */
+  tell(news: WorkerNews): void {
+    this.#boot = { ...this.#boot, ...news };
+    this.#tellAll({ kind: 'news', ...news });
+  }
+
+  setLogLevel(logLevel: Config['logLevel']): void {
+    this.tell({ config: { ...this.#boot.config, logLevel } });
+  }
+
+  readCertificates(): void {
+    this.#tellAll({ kind: 'certificates' });
+  }
+
+  tellHealth(health: HealthReport): void {
+    if (!isDeepStrictEqual(health, this.#boot.health)) this.tell({ health });
+  }
+
+  /** Resolves to whether every worker ended by itself, in time. */
+  async drain(): Promise<boolean> {
+    this.#isDraining = true;
+    this.#hungBeat.close();
+    this.#history.close();
+    for (const { restart } of this.#places) clearTimeout(restart);
+    const workers = this.#places.flatMap(({ worker }) => worker ?? []);
+    const ended = workers.map((worker) => new Promise<number | null>((resolve) => worker.once('exit', resolve)));
+    this.#tellAll({ kind: 'drain' });
+    const killing = setTimeout(() => {
+      for (const worker of workers) worker.process.kill('SIGKILL');
+    }, this.#boot.config.farewell + DRAIN_MS_MAX);
+    const statuses = await Promise.all(ended);
+    clearTimeout(killing);
+    return statuses.every((status) => status === 0);
+  }
+
+  #tellAll(message: ToWorker): void {
+    for (const { worker } of this.#places) if (worker?.isConnected()) worker.send(message);
+  }
+
+  #startFirstTime(place: Place): Promise<number> {
+    return new Promise((resolve, reject) => {
+      const worker = this.#fork(place);
+      let reason = `no word for ${START_MS_MAX} ms`;
+      worker.on('message', (message: FromWorker) => {
+        if (message.kind === 'failed') reason = message.message;
+        if (message.kind === 'ready') resolve(message.port);
+      });
+      worker.once('exit', (status, signal) =>
+        reject(new Error(`a worker did not start: ${reason} (${signal ?? `exit status ${status}`})`)),
+      );
+    });
+  }
+
+  #fork(place: Place): Worker {
+    const worker = cluster.fork();
+    place.worker = worker;
+    place.startedAtMs = performance.now();
+    place.silence = new Silence();
+    place.muteness = new Silence();
+    worker.on('message', (message: FromWorker) => {
+      if (message.kind === 'awake') {
+        worker.send({ kind: 'boot', boot: this.#boot } satisfies ToWorker);
+      } else if (message.kind === 'ready') {
+        place.isReady = true;
+        const { io } = message;
+        this.parts.log.info({ event: 'worker-ready', workerPid: worker.process.pid, io }, 'worker ready');
+      } else if (message.kind === 'report') {
+        place.report = message;
+        place.traffic = message.traffic;
+        place.reports++;
+      } else if (message.kind === 'cluster') {
+        this.parts.onReport(message);
+      } else if (message.kind === 'topology') {
+        this.parts.onTopology(message.topology);
+      } else if (message.kind === 'operate') {
+        void this.#operate(worker, message);
+      }
+    });
+    worker.on('error', (error) => {
+      this.parts.log.error({ event: 'worker-error', err: error }, 'worker channel failed');
+      // Node reports no exit of a process that it could not start, for example for want of file descriptors.
+      if (worker.process.pid === undefined) worker.process.emit('exit', 1, null);
+    });
+    worker.once('exit', (status, signal) => this.#onExit(place, worker, signal ?? `exit status ${status}`));
+    this.parts.onWorkers();
+    return worker;
+  }
+
+  async #operate(worker: Worker, { id, command, by }: OperateMessage): Promise<void> {
+    const outcome = await this.#answer(command, by).then(
+      (status): OperatorOutcome => ({ status }),
+      (error: unknown): OperatorOutcome => ({ refusal: error instanceof Error ? error.message : String(error) }),
+    );
+    if (worker.isConnected()) worker.send({ kind: 'operated', id, outcome } satisfies ToWorker);
+  }
+
+  async #answer(command: OperateMessage['command'], by: Asker): Promise<RebalanceStatus | Traffic | Past> {
+    if (command.kind === 'traffic') return addTraffic(this.#places.map(({ traffic }) => traffic));
+    return command.kind === 'history' ? this.#history.past : this.parts.operate(command, by);
+  }
+
+  #onExit(place: Place, worker: Worker, how: string): void {
+    const { pid } = worker.process;
+    // Before anything else: until then the worker's locks stand, and its place could be taken with them.
+    if (pid !== undefined) this.parts.arena.reap(pid);
+    this.#past = addReports(this.#past, { ...place.report, ...NOTHING_OPEN });
+    Object.assign(place, VACANT);
+    this.parts.onWorkers();
+    if (this.#isDraining || !this.#isStarted) return;
+
+    const hasSettled = performance.now() - place.startedAtMs > SETTLED_MS;
+    place.failures = hasSettled ? 0 : place.failures + 1;
+    const delayMs = place.failures <= 1 ? 0 : Math.min(BACKOFF_FIRST_MS * 2 ** (place.failures - 2), BACKOFF_MS_MAX);
+    this.restarts++;
+    this.parts.log.error({ event: 'worker-died', workerPid: pid, how, delayMs }, 'worker died, starting another');
+    place.restart = setTimeout(() => this.#fork(place), delayMs);
+  }
+
+  #killHung(): void {
+    const pulses = new Map(this.parts.arena.pulses().map((pulse) => [pulse.pid, pulse]));
+    for (const place of this.#places) {
+      if (place.worker === undefined) continue;
+      const workerPid = place.worker.process.pid ?? 0;
+      const pulse = pulses.get(workerPid);
+      const silentMs = place.silence.look(place.isReady ? (pulse?.beat ?? 0) : 0, performance.now());
+      const holdsLock = pulse?.holdsLock === true;
+      const silentMsMax = holdsLock ? LOCKED_SILENT_MS_MAX : place.isReady ? SILENT_MS_MAX : START_MS_MAX;
+      const isMute = place.muteness.look(place.reports, performance.now()) >= MUTE_MS_MAX && place.isReady;
+      if (silentMs < silentMsMax && !isMute) continue;
+      const who = isMute ? "the worker's JavaScript" : 'the worker';
+      const seconds = Math.round((isMute ? MUTE_MS_MAX : silentMs) / 1_000);
+      const what = place.isReady ? `${who} has not moved for ${seconds} s` : 'the worker does not start';
+      this.parts.log.error(
+        { event: 'worker-hung', workerPid, silentMs, holdsLock },
+        `${what}: killing it, starting another`,
+      );
+      place.worker.process.kill('SIGKILL');
+      place.silence = new Silence();
+      place.muteness = new Silence();
+    }
+  }
+}
+
+function addReports(a: WorkerReport, b: WorkerReport): WorkerReport {
+  const names = Object.keys(NO_REPORT) as (keyof WorkerReport)[];
+  return Object.fromEntries(names.map((name) => [name, a[name] + b[name]])) as Record<keyof WorkerReport, number>;
+}

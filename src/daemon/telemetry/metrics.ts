@@ -1,0 +1,264 @@
+/**
+ * The node's metrics for Prometheus. Only this file uses prom-client.
+ *
+ * Workers count in shared memory, so counts survive a worker's death. They are read at each scrape. Labels never
+ * contain keys or clients.
+ */
+import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import type { ClusterReport, RebalanceStatus, TopologyView } from '../../cluster/index.js';
+import { type Durations, type NativeStats, TIMED } from '../../store/index.js';
+import type { WorkerReport } from '../messages.js';
+import type { NodeFacts } from '../primary/health.js';
+import { VERSION } from '../version.js';
+
+/** The figures behind all metrics, at one moment. */
+export interface NodeFigures extends NodeFacts {
+  readonly name: string;
+  readonly stats: NativeStats;
+  readonly report: WorkerReport;
+  readonly topology: TopologyView;
+  readonly rebalance: RebalanceStatus;
+  readonly copies: ClusterReport;
+  readonly isInSync: boolean;
+  readonly workers: number;
+  readonly workersReady: number;
+  readonly workerRestarts: number;
+  readonly isReady: boolean;
+}
+
+type Plain = NativeStats & WorkerReport & ClusterReport & NodeFigures;
+/** The name of a figure, or a function that gives one, or figures by the values of a label. */
+type Reading = keyof Plain | ((figures: NodeFigures) => number | readonly (readonly [value: string, figure: number])[]);
+
+/** Gauges of prom-client whose names end like those of counters. */
+const MISNAMED = ['nodejs_active_handles_total', 'nodejs_active_requests_total', 'nodejs_active_resources_total'];
+
+/** How often prom-client measures the lag of the event loop. */
+const LAG_EVERY_MS = 200;
+
+/** All states of members, so that the metric also reports states with 0 members. */
+const MEMBER_STATES = ['in', 'away', 'returning', 'drain', 'gone'] as const;
+
+/** Names that end in _total are counters, all others are gauges. */
+const METRICS: readonly (readonly [name: string, help: string, reading: Reading, label?: string])[] = [
+  ['henge_up', '1 while the node serves its slots', 'isReady'],
+  ['henge_lease', '1 while the registry shows this node as alive', 'hasLease'],
+  ['henge_items', 'Items in the store', 'items'],
+  ['henge_items_bytes', 'Bytes in live records, their headers included', 'bytes'],
+  ['henge_memory_used_bytes', "The store's memory in use", 'memoryUsed'],
+  ['henge_memory_limit_bytes', 'All the memory the store may use', 'memoryLimit'],
+  ['henge_tombstones', 'Deleted keys remembered', 'tombstones'],
+  ['henge_protected_bytes', 'Bytes of items that are protected from eviction, replicas included', 'protectedBytes'],
+  ['henge_protected_limit_bytes', 'Most bytes that clients may protect (--max-protected)', 'protectedBytesMax'],
+  ['henge_connections', 'Client connections', 'open'],
+  ['henge_watchers', 'Connections that watch keys', 'watchers'],
+  ['henge_epoch', 'Epoch of the topology', ({ topology }) => topology.epoch],
+  ['henge_in_sync', '1 while everything this node holds is in sync and served', 'isInSync'],
+  [
+    'henge_clock_ahead_seconds',
+    "How far this machine's clock is ahead of the cluster's time; negative: behind",
+    ({ copies }) => (copies.clocks.aheadMs ?? 0) / 1_000,
+  ],
+  [
+    'henge_clock_off',
+    "1 while this machine's clock is so far off that other nodes lead instead of this one",
+    'isClockOff',
+  ],
+  ['henge_coordinator', '1 while this node coordinates the cluster', 'isCoordinator'],
+  ['henge_possible_loss_slots', 'Slots led here that may lack acknowledged writes', 'possibleLossSlots'],
+  [
+    'henge_rebalance_paused',
+    '1 while an operator has paused the moving of data between nodes',
+    ({ rebalance }) => Number(rebalance.isPaused),
+  ],
+  ['henge_hand_over_slots', 'Slots that this node still has to hand over or settle', 'handOvers'],
+  ['henge_slots', 'Slots this node leads', 'slotsLed'],
+  [
+    'henge_sealed_seconds_max',
+    'The longest time for which a hand-over kept a slot from taking writes',
+    ({ stats }) => stats.sealedMicrosecondsMax / 1e6,
+  ],
+  ['henge_workers', 'Workers configured', 'workers'],
+  ['henge_workers_ready', 'Workers serving', 'workersReady'],
+  [
+    'henge_memory_bytes',
+    'Where the memory of the store is; all kinds together are henge_memory_limit_bytes',
+    ({ stats }) => Object.entries(stats.memory),
+    'kind',
+  ],
+  // Progress of the whole cluster; all 0 while the list of members does not change.
+  [
+    'henge_rebalance_slots',
+    'Slots that get another leader or other copies, done and left',
+    ({ rebalance: { slotsDone, slotsTotal } }) => progress(slotsDone, slotsTotal),
+    'state',
+  ],
+  [
+    'henge_rebalance_bytes',
+    'Bytes of items that move between nodes, sent and left, as the nodes estimate it',
+    ({ rebalance: { bytesDone, bytesTotal } }) => progress(bytesDone, bytesTotal),
+    'state',
+  ],
+  ['henge_hits_total', 'Reads that found a value', 'hits'],
+  ['henge_misses_total', 'Reads that found no value', 'misses'],
+  ['henge_evictions_total', 'Items evicted to make room', 'evictions'],
+  [
+    'henge_evicted_items_total',
+    'Evicted items by reason: memory was full, a streamed item found no room on arrival, or the index could not grow',
+    ({ stats: { evictions, evictionsOnArrival, evictionsForIndex } }) => [
+      ['memory', Math.max(0, evictions - evictionsOnArrival - evictionsForIndex)],
+      ['arrival', evictionsOnArrival],
+      ['index', evictionsForIndex],
+    ],
+    'reason',
+  ],
+  ['henge_index_rebuilds_total', "How often a segment's index moved all its entries at once", 'indexRebuilds'],
+  ['henge_expirations_total', 'Items whose time to live was over', 'expirations'],
+  ['henge_busy_total', 'Requests refused because of overload', 'busy'],
+  ['henge_moved_total', 'Requests for slots that this node does not lead', 'moved'],
+  ['henge_out_of_memory_total', 'Writes refused for lack of memory', 'outOfMemory'],
+  ['henge_protections_refused_total', 'Writes refused at the limit of protected bytes', 'protectionsRefused'],
+  ['henge_protections_lost_total', 'Protected items that this node had no room to protect', 'protectionsLost'],
+  ['henge_copy_refusals_total', 'Writes that a replica refused; they are sent to it again', 'refusals'],
+  ['henge_events_total', 'Events (writes, deletions, expiries) sent to watchers, counted for each watcher', 'events'],
+  ['henge_event_gaps_total', 'How often a watcher was told that it had missed events', 'eventGaps'],
+  ['henge_protocol_errors_total', 'Connections closed for breaking the protocol', 'protocolErrors'],
+  ['henge_received_bytes_total', 'Bytes received from clients', 'bytesIn'],
+  ['henge_sent_bytes_total', 'Bytes sent to clients', 'bytesOut'],
+  ['henge_scrubs_total', 'Segments checked after the death of a lock holder', 'scrubs'],
+  ['henge_worker_restarts_total', 'Workers started in the place of dead ones', 'workerRestarts'],
+  ['henge_connections_accepted_total', 'Connections accepted', 'accepted'],
+  ['henge_connections_rejected_total', 'Connections refused or dropped at a limit', 'refused'],
+  ['henge_connections_timed_out_total', 'Connections closed after too long a silence', 'timedOut'],
+  ['henge_worker_cpu_seconds_total', 'Processor time of the workers', 'cpuSeconds'],
+  [
+    'henge_members',
+    'Members of the cluster, by what the topology says of them',
+    ({ topology: { members } }) =>
+      MEMBER_STATES.map((state) => [state, members.filter((member) => member.state === state).length]),
+    'state',
+  ],
+  [
+    'henge_peer_clock_ahead_seconds',
+    "How far another node's clock is ahead of this machine's, measured by heartbeats",
+    ({ copies, topology: { members } }) =>
+      members.flatMap(({ name, number }) => {
+        const aheadMs = copies.clocks.peersAheadMs[number];
+        return aheadMs === undefined ? [] : [[name, aheadMs / 1_000] as const];
+      }),
+    'peer',
+  ],
+];
+
+const progress = (done: number, total: number) => [['done', done] as const, ['left', total - done] as const];
+
+const HISTOGRAMS: readonly (readonly [name: string, help: string, read: (figures: NodeFigures) => Labelled[]])[] = [
+  [
+    'henge_command_duration_seconds',
+    'From the bytes of a request that were read to the bytes of its answer that were written, by command',
+    (figures) =>
+      TIMED.filter((what) => what !== 'javascript' && what !== 'lock').map((command) => ({
+        labels: { command },
+        durations: durationsOf(figures, command),
+      })),
+  ],
+  [
+    'henge_javascript_wait_seconds',
+    'How long control frames and lost connections waited for JavaScript; clients do not',
+    (figures) => [{ labels: {}, durations: durationsOf(figures, 'javascript') }],
+  ],
+  [
+    'henge_lock_wait_seconds',
+    'How long requests waited for the lock that JavaScript takes to work on the copies',
+    (figures) => [{ labels: {}, durations: durationsOf(figures, 'lock') }],
+  ],
+];
+
+export class Metrics {
+  readonly #registry = new Registry();
+  #figures: NodeFigures;
+  /** The text for all scrapes in this turn of the event loop. */
+  #text: Promise<string> | undefined;
+
+  /** `read` is called once for each scrape. */
+  constructor(private readonly read: () => NodeFigures) {
+    this.#figures = read();
+    const registers = [this.#registry];
+    // prom-client measures the lag with a timer. Its default of 10 ms would cause most of an idle node's CPU use.
+    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: LAG_EVERY_MS });
+    for (const name of MISNAMED) this.#registry.removeSingleMetric(name);
+    new Gauge({
+      name: 'henge_build_info',
+      help: 'Always 1; the labels say what runs',
+      labelNames: ['version', 'node', 'node_version'],
+      registers,
+    }).set({ version: VERSION, node: this.#figures.name, node_version: process.version }, 1);
+
+    const figures = (): NodeFigures => this.#figures;
+    for (const [name, help, reading, label] of METRICS) {
+      const Metric = name.endsWith('_total') ? Counter : Gauge;
+      new Metric({
+        name,
+        help,
+        labelNames: label === undefined ? [] : [label],
+        registers,
+        collect: function (this: Counter | Gauge) {
+          const read = typeof reading === 'function' ? reading(figures()) : Number(plain(figures())[reading]);
+          this.reset();
+          if (typeof read === 'number') this.inc(read);
+          else for (const [value, figure] of read) this.inc({ [label as string]: value }, figure);
+        },
+      });
+    }
+    for (const [name, help, read] of HISTOGRAMS) {
+      this.#registry.registerMetric(histogramOf(name, help, () => read(this.#figures)) as Gauge);
+    }
+  }
+
+  get contentType(): string {
+    return this.#registry.contentType;
+  }
+
+  /** Scrapes in the same turn of the event loop share one text, because making it takes milliseconds. */
+  text(): Promise<string> {
+    if (this.#text !== undefined) return this.#text;
+    this.#figures = this.read();
+    this.#text = this.#registry.metrics();
+    setImmediate(() => {
+      this.#text = undefined;
+    });
+    return this.#text;
+  }
+}
+
+const plain = (figures: NodeFigures): Plain => ({ ...figures.stats, ...figures.report, ...figures.copies, ...figures });
+
+const durationsOf = ({ stats }: NodeFigures, what: (typeof TIMED)[number]): Durations =>
+  stats.durations[TIMED.indexOf(what)] as Durations;
+
+interface Labelled {
+  readonly labels: Readonly<Record<string, string>>;
+  readonly durations: Durations;
+}
+
+/** A histogram of buckets that native code has filled. prom-client's own histogram takes only single observations. */
+const histogramOf = (name: string, help: string, read: () => readonly Labelled[]): object => ({
+  name,
+  help,
+  get: async () => ({ name, help, type: 'histogram', values: read().flatMap((one) => valuesOf(name, one)) }),
+});
+
+function valuesOf(name: string, { labels, durations: { microseconds, seconds } }: Labelled): readonly object[] {
+  let seen = 0;
+  const buckets = microseconds.slice(0, -1).map((count, power) => {
+    seen += count;
+    return { value: seen, labels: { ...labels, le: 2 ** power / 1e6 }, metricName: `${name}_bucket` };
+  });
+  const count = microseconds.reduce((sum, number) => sum + number, 0);
+  return [
+    ...buckets,
+    { value: count, labels: { ...labels, le: '+Inf' }, metricName: `${name}_bucket` },
+    { value: seconds, labels, metricName: `${name}_sum` },
+    { value: count, labels, metricName: `${name}_count` },
+  ];
+}

@@ -1,0 +1,264 @@
+/**
+ * Answers the frames that native code hands over and that are not about copies: hello, proof, topology, subscription,
+ * statistics. None is on the hot path.
+ *
+ * On a node without users, a client's hello is accepted as it is. Hellos of users and of nodes are answered with a
+ * challenge, and only the proof that follows opens the connection (protocol/password.ts).
+ */
+import { createHash } from 'node:crypto';
+import { countSlots, SlotSets, type TopologyView, type WorkerCore, withoutRows } from '../../cluster/index.js';
+import {
+  type Agreement,
+  CERTIFICATE_BINDING,
+  CLUSTER_ID_BYTES,
+  type Conversation,
+  certificateBinding,
+  challengeFeatures,
+  Feature,
+  Hint,
+  helloAnswerExtras,
+  Limit,
+  negotiate,
+  Opcode,
+  OWN_OFFER,
+  PROOF_BYTES,
+  REQUEST_HEADER_BYTES,
+  Role,
+  readHello,
+  readUserHello,
+  responseFrame,
+  Status,
+  textFrame,
+  userChallenge,
+} from '../../protocol/index.js';
+import { type ControlFrame, type NativeArena, type NativeWorker, SlotFlag, SlotState } from '../../store/index.js';
+import { checkPeer, peerChallenge } from '../auth/peer-secret.js';
+import type { Rights, UserDoor } from '../auth/users.js';
+import type { WorkerBoot } from '../messages.js';
+import type { HealthReport } from '../primary/health.js';
+import { VERSION } from '../version.js';
+
+export interface ControlAnswer {
+  readonly frame: Buffer;
+  /** The guest has been greeted with this answer. */
+  readonly isWelcome?: boolean;
+  /** Close the connection after this. */
+  readonly isLast?: boolean;
+}
+
+/** The client or node at the other end of a connection. */
+export interface Guest {
+  isGreeted: boolean;
+  /** As given in its hello. */
+  name?: string;
+  /** The version and features of its connection, from its hello on. */
+  agreement?: Agreement;
+  /** Its sign-in, which has succeeded when `isGreeted` is set. */
+  conversation?: Conversation;
+  /** Number of a node; undefined: this is a client. */
+  node?: number;
+  /** Undefined: no limits. */
+  rights?: Rights | undefined;
+}
+
+const NOTHING = Buffer.alloc(0);
+/** The request id of frames that a node sends without a request. */
+const PUSHED = 0;
+
+export class Control {
+  /** The node's health, as the primary process reported it last. */
+  health: HealthReport;
+
+  constructor(
+    private readonly boot: WorkerBoot,
+    private readonly arena: NativeArena,
+    private readonly native: Pick<NativeWorker, 'slotSets' | 'tls' | 'address'>,
+    private readonly core: Pick<WorkerCore, 'clocks' | 'topology'>,
+    /** Undefined: clients need no user. */
+    private readonly users?: UserDoor,
+  ) {
+    this.health = boot.health;
+  }
+
+  get #topology(): TopologyView {
+    return this.core.topology ?? this.boot.topology;
+  }
+
+  /** The frame that tells subscribers of a new topology. */
+  news(): Buffer {
+    return textFrame(Status.OK, PUSHED, JSON.stringify(withoutRows(this.#topology)));
+  }
+
+  /**
+   * The last frame to a subscriber. It has the topology, so the client knows the next leaders, and says that no
+   * unanswered request has run or will run.
+   */
+  farewell(): Buffer {
+    return responseFrame({
+      status: Status.OK,
+      id: PUSHED,
+      hints: Hint.FAREWELL,
+      value: Buffer.from(JSON.stringify(this.#topology)),
+    });
+  }
+
+  answer(frame: ControlFrame, guest: Guest): ControlAnswer {
+    const { requestId: id, opcode } = frame;
+    switch (opcode) {
+      case Opcode.HELLO:
+        return this.#hello(frame, guest);
+      case Opcode.AUTHENTICATE:
+        return this.#authenticate(frame, guest);
+      case Opcode.TOPOLOGY:
+        return { frame: textFrame(Status.OK, id, JSON.stringify(this.#topology)) };
+      case Opcode.SUBSCRIBE:
+        return { frame: responseFrame({ status: Status.OK, id }) };
+      case Opcode.STATS:
+        return { frame: textFrame(Status.OK, id, JSON.stringify(this.#stats())) };
+      default:
+        return { frame: textFrame(Status.REFUSED, id, `opcode 0x${opcode.toString(16)} is not offered here`) };
+    }
+  }
+
+  #hello(frame: ControlFrame, guest: Guest): ControlAnswer {
+    const { requestId: id, extras } = frame;
+    if (guest.isGreeted) return last(Status.PROTOCOL_ERROR, id, 'hello was said already');
+    guest.name = frame.key.toString();
+    const hello = readHello(extras);
+    if (hello === undefined) return last(Status.PROTOCOL_ERROR, id, 'this is not a Henge hello');
+    const { role, versionMin, versionMax } = hello;
+    const agreement = negotiate(hello);
+    if (agreement === undefined) {
+      const spoken = [...new Set([OWN_OFFER.versionMin, OWN_OFFER.versionMax])].join(' to ');
+      return last(Status.REFUSED, id, `this node speaks version ${spoken}, you speak ${versionMin} to ${versionMax}`);
+    }
+    guest.agreement = agreement;
+    if (role === Role.PEER) return this.#challengePeer(frame, guest);
+    if (role !== Role.CLIENT) return last(Status.REFUSED, id, `role ${role} is not offered here`);
+    if (this.users !== undefined) return this.#challengeUser(this.users, frame, guest);
+
+    guest.isGreeted = true;
+    const value = Buffer.from(this.boot.self.name);
+    const answer = responseFrame({ status: Status.OK, id, extras: this.#helloExtras(agreement), value });
+    return { frame: answer, isWelcome: true };
+  }
+
+  #challengeUser(users: UserDoor, frame: ControlFrame, guest: Guest): ControlAnswer {
+    const hello = readUserHello(frame.value);
+    if (hello === undefined) {
+      return last(Status.REFUSED, frame.requestId, 'this node serves only its users: give a user and a password');
+    }
+    return this.#challenge(frame, guest, { hello, challenge: users.challenge(hello) });
+  }
+
+  #challengePeer(frame: ControlFrame, guest: Guest): ControlAnswer {
+    const { connection, requestId: id, key } = frame;
+    const hello = readUserHello(frame.value);
+    if (hello === undefined) return last(Status.PROTOCOL_ERROR, id, "this is not a node's hello");
+    const [number = 0, wanted] = hello.user.split(' ').map(Number);
+    const name = key.toString();
+    const { self, certificateFiles } = this.boot;
+    if (certificateFiles !== undefined && !this.native.tls(connection)?.isNode) {
+      return last(Status.REFUSED, id, 'a node needs a certificate that may be used by servers');
+    }
+    const isMember = this.#topology.members.some((member) => member.number === number && member.name === name);
+    if (!isMember || number === self.number) {
+      return last(Status.REFUSED, id, `node ${name} (number ${number}) is not in this node's list of members`);
+    }
+    if (wanted !== self.number) return last(Status.REFUSED, id, `this is node ${self.number}, not ${wanted}`);
+    guest.node = number;
+    return this.#challenge(frame, guest, { hello, challenge: peerChallenge() });
+  }
+
+  #challenge(
+    { connection, requestId: id }: ControlFrame,
+    guest: Guest,
+    said: Omit<Conversation, 'binding'>,
+  ): ControlAnswer {
+    guest.conversation = { ...said, binding: this.native.tls(connection)?.binding ?? NOTHING };
+    const features = guest.agreement?.features ?? 0;
+    const value = challengeFeatures((features & Feature.CERTIFICATE_BINDING) === 0 ? 0 : features);
+    return { frame: responseFrame({ status: Status.OK, id, extras: userChallenge(said.challenge), value }) };
+  }
+
+  /** The proof in a frame, and what it covers. A mark that is not allowed here stays in, and spoils the proof. */
+  #proofIn({ connection, value }: ControlFrame, guest: Guest, said: Conversation): [Buffer, Conversation] {
+    const isAgreed = ((guest.agreement?.features ?? 0) & Feature.CERTIFICATE_BINDING) !== 0;
+    const isMarked = value.length === PROOF_BYTES + 1 && value[PROOF_BYTES] === CERTIFICATE_BINDING;
+    const certificate = this.native.tls(connection)?.certificate;
+    if (!isAgreed || !isMarked || guest.node !== undefined || !certificate?.length) return [value, said];
+    return [value.subarray(0, PROOF_BYTES), { ...said, binding: certificateBinding(certificate) }];
+  }
+
+  #authenticate(proved: ControlFrame, guest: Guest): ControlAnswer {
+    const { connection, requestId: id } = proved;
+    const { node, agreement } = guest;
+    if (guest.conversation === undefined || agreement === undefined || guest.isGreeted) {
+      return last(Status.PROTOCOL_ERROR, id, 'a proof came without a challenge');
+    }
+    const [value, conversation] = this.#proofIn(proved, guest, guest.conversation);
+    const outcome =
+      node === undefined
+        ? (this.users?.check(conversation, value, this.native.address(connection)) ?? 'there are no users')
+        : checkPeer(this.boot.secret, conversation, value);
+    if (typeof outcome === 'string') return last(Status.REFUSED, id, outcome);
+    guest.isGreeted = true;
+    guest.rights = 'rights' in outcome ? outcome.rights : undefined;
+    const answer = Buffer.concat([outcome.proof, Buffer.from(this.boot.self.name)]);
+    const frame = responseFrame({ status: Status.OK, id, extras: this.#helloExtras(agreement), value: answer });
+    return { frame, isWelcome: true };
+  }
+
+  #helloExtras(agreement: Agreement): Buffer {
+    const { self, config, cluster } = this.boot;
+    return helloAnswerExtras({
+      ...agreement,
+      clusterId: cluster
+        ? createHash('sha256').update(cluster).digest().toString('hex', 0, CLUSTER_ID_BYTES)
+        : undefined,
+      nodeNumber: self.number,
+      epoch: this.arena.epoch(),
+      valueBytesMax: config.maxValue,
+      frameBytesMax: REQUEST_HEADER_BYTES + Limit.EXTRAS_BYTES_MAX + Limit.KEY_BYTES_MAX + config.maxValue,
+    });
+  }
+
+  #stats(): Record<string, unknown> {
+    const { self, config, startedAtMs } = this.boot;
+    return {
+      name: self.name,
+      number: self.number,
+      version: VERSION,
+      epoch: this.arena.epoch(),
+      workers: config.workers,
+      uptimeMs: Date.now() - startedAtMs,
+      rebalanceBytesPerSecond: config.rebalanceRate,
+      reasons: this.health.reasons.map(({ text }) => text),
+      warnings: this.health.warnings.map(({ text }) => text),
+      isCoordinator: this.health.isCoordinator,
+      isFenced: this.health.reasons.some(({ code }) => code === 'fenced'),
+      clockAheadMs: this.core.clocks.aheadMs ?? 0,
+      ...this.#slotCounts(),
+      ...this.arena.stats(),
+    };
+  }
+
+  /** Slots that this node leads or has a copy of, and how many of them are not in order yet. */
+  #slotCounts(): Record<string, number> {
+    const sets = SlotSets.read(this.native);
+    const inState = (state: SlotState): number => countSlots(sets.inState(state));
+    const [takingOverSlots, joiningSlots] = [inState(SlotState.TAKING_OVER), inState(SlotState.JOINING)];
+    return {
+      slots: countSlots(sets.led) + takingOverSlots,
+      takingOverSlots,
+      copySlots: inState(SlotState.REPLICA) + joiningSlots,
+      joiningSlots,
+      possibleLossSlots: countSlots(sets.flagged(SlotFlag.POSSIBLE_LOSS)),
+    };
+  }
+}
+
+const last = (status: Status, id: number, sentence: string): ControlAnswer => ({
+  frame: textFrame(status, id, sentence),
+  isLast: true,
+});

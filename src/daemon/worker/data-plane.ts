@@ -1,0 +1,137 @@
+/**
+ * JavaScript's part of a worker's connections. Native code serves the sockets on its own thread (native/engine/), so
+ * requests never wait for this code:
+ *
+ *   sockets ◀──▶ engine ──▶ news ──▶ Dispatcher ─┬▶ the worker's core (cluster/worker/): frames of other nodes, links
+ *                   ▲                            └▶ control.ts, operator-door.ts: hello, topology, statistics, commands
+ *                   └── greet(), answer(), publish() ...
+ */
+import { createServer, type Server, type Socket } from 'node:net';
+import { type ClusterSide, Dispatcher } from '../../cluster/index.js';
+import { Opcode, Role, Status, textFrame, UserRole } from '../../protocol/index.js';
+import type { ControlFrame, EngineOptions, Io, NativeTlsStream, NativeWorker } from '../../store/index.js';
+import type { WorkerReport } from '../messages.js';
+import { until } from '../system/until.js';
+import { TrafficMeter } from '../telemetry/traffic.js';
+import type { Control, Guest } from './control.js';
+import type { OperatorDoor } from './operator-door.js';
+
+/** How long connections may take to send their last answers. */
+const DRAIN_MS_MAX = 5_000;
+/** How often drain() checks whether clients have left. */
+const LOOK_MS = 5;
+const NOTHING = Buffer.alloc(0);
+
+export interface DataPlaneOptions extends EngineOptions {
+  readonly native: NativeWorker;
+  readonly control: Control;
+  readonly operators: OperatorDoor;
+  readonly cluster: ClusterSide;
+  /** How long drain() waits for clients that stand still. */
+  readonly farewellMs: number;
+}
+
+export class DataPlane {
+  /** How this machine reads and writes sockets. */
+  readonly io: Io;
+  /** Connections that have sent a control frame: every client's and every node's. */
+  readonly #guests = new Map<number, Guest>();
+  readonly #servers: Server[] = [];
+  readonly traffic: TrafficMeter;
+
+  constructor(private readonly parts: DataPlaneOptions) {
+    const { native, cluster, io, clientsMax, idleTimeoutMs, certificates } = parts;
+    this.traffic = new TrafficMeter(native, this.#guests);
+    const dispatcher = new Dispatcher(native, cluster, {
+      onControl: (frame) => this.#onControl(frame),
+      ended: (connection) => this.#guests.delete(connection),
+    });
+    this.io = native.serve({ io, clientsMax, idleTimeoutMs, certificates }, () => dispatcher.dispatch());
+  }
+
+  /** A server that does not listen yet, for sockets that native code cannot open itself. */
+  server(): Server {
+    const server = createServer({ pauseOnConnect: true }, (socket) => void this.adopt(socket, false));
+    this.#servers.push(server);
+    return server;
+  }
+
+  /**
+   * Takes over an accepted socket, or with `isDialled` one that this node opened to another. Returns the connection, or
+   * undefined if it has closed or there is no room for it. `stream` encrypts it.
+   */
+  adopt(socket: Socket, isDialled: boolean, stream?: NativeTlsStream): number | undefined {
+    const { _handle: handle } = socket as unknown as { readonly _handle: { readonly fd: number } | null };
+    const connection = handle === null ? -1 : this.parts.native.adopt(handle.fd, isDialled, stream);
+    // Native code has a descriptor of its own, which keeps the connection open.
+    socket.destroy();
+    return connection < 0 ? undefined : connection;
+  }
+
+  report(): WorkerReport {
+    const { user, system } = process.cpuUsage();
+    return { ...this.parts.native.connections(), cpuSeconds: (user + system) / 1e6 };
+  }
+
+  /** Closes the connections of these users, so that they have to sign in again. */
+  dismissUsers(names: ReadonlySet<string>): void {
+    for (const [connection, { conversation }] of this.#guests) {
+      if (conversation !== undefined && names.has(conversation.hello.user)) this.parts.native.hangUp(connection);
+    }
+  }
+
+  /** Stops accepting, lets connections receive their last answers, closes them, and frees the worker's place. */
+  async drain(): Promise<void> {
+    this.parts.native.stopListening();
+    for (const server of this.#servers) server.close();
+    const haveLeft = await this.#dismissClients();
+    // If all clients have left, other nodes may still wait for data. Clients that did not leave had their time.
+    if (haveLeft) await until(() => this.parts.native.connections().unsentBytes === 0, LOOK_MS, DRAIN_MS_MAX);
+    this.parts.native.close();
+  }
+
+  /**
+   * Makes clients leave with no request in doubt. The node runs no more of their requests, waits until other nodes have
+   * confirmed the writes, sends the farewell, and waits until the clients have closed their connections. A client that
+   * stands still reads the farewell when it goes on. If its connection were closed by then, the kernel would answer its
+   * next write with a reset, and the client would lose all unread answers. False: some clients stayed until the
+   * deadline.
+   */
+  async #dismissClients(): Promise<boolean> {
+    this.parts.native.dismissClients();
+    const isAllAnswered = await until(() => this.parts.native.waiting() === 0, LOOK_MS, DRAIN_MS_MAX);
+    this.parts.native.sayFarewell(isAllAnswered ? this.parts.control.farewell() : NOTHING);
+    return until(() => this.parts.native.connections().clients === 0, LOOK_MS, this.parts.farewellMs);
+  }
+
+  #onControl(frame: ControlFrame): void {
+    const { connection, opcode, requestId } = frame;
+    if (opcode === Opcode.OPERATE) {
+      const { rights, conversation } = this.#guests.get(connection) ?? {};
+      const isAdmin = rights === undefined || (rights.roles & UserRole.ADMIN) !== 0;
+      const by = { user: conversation?.hello.user, address: this.parts.native.address(connection) };
+      const answered = this.parts.operators.answer(frame, by, isAdmin);
+      void answered.then((answer) => this.parts.native.answer(connection, answer));
+      return;
+    }
+    const guest = this.#guests.get(connection) ?? { isGreeted: false };
+    this.#guests.set(connection, guest);
+    const { frame: answer, isWelcome, isLast } = this.parts.control.answer(frame, guest);
+    if (isWelcome) {
+      const { node, rights } = guest;
+      const role = node === undefined ? Role.CLIENT : Role.PEER;
+      const hasRoom = this.parts.native.greet(connection, role, node ?? 0, answer, rights?.roles, rights?.prefixes);
+      if (!hasRoom) this.#refuseClient(connection, requestId);
+      return;
+    }
+    if (opcode === Opcode.SUBSCRIBE) this.parts.native.subscribe(connection);
+    this.parts.native.answer(connection, answer);
+    if (isLast) this.parts.native.finish(connection);
+  }
+
+  #refuseClient(connection: number, id: number): void {
+    const sentence = `${this.parts.clientsMax} clients are connected, the most it serves (--max-connections)`;
+    this.parts.native.answer(connection, textFrame(Status.BUSY, id, sentence));
+    this.parts.native.finish(connection);
+  }
+}

@@ -1,0 +1,49 @@
+/**
+ * Takes operators' commands and questions from the data port. The worker checks them. The primary process runs them,
+ * because only that process uses the registry and knows all workers. An orphaned worker refuses them.
+ */
+import { NodeQuestion, OperatorCommand } from '../../cluster/index.js';
+import { responseFrame, Status, textFrame } from '../../protocol/index.js';
+import type { ControlFrame } from '../../store/index.js';
+import type { Asker, FromWorker, OperatorOutcome } from '../messages.js';
+import { contentOf } from '../system/body.js';
+
+/** The most commands that may wait for the primary process. */
+const WAITING_MAX = 16;
+
+export class OperatorDoor {
+  readonly #waiting = new Map<number, (outcome: OperatorOutcome) => void>();
+  #lastId = 0;
+
+  constructor(private readonly tell: (message: FromWorker) => void) {}
+
+  /** Resolves to the frame that answers the request; never rejects. */
+  async answer({ requestId: id, value }: ControlFrame, by: Asker, isAdmin: boolean): Promise<Buffer> {
+    const { data: command } = OperatorCommand.or(NodeQuestion).safeParse(contentOf(value.toString()));
+    if (command === undefined) return refusal(id, 'unknown command for operators');
+    if (!isAdmin && command.kind !== 'progress')
+      return refusal(id, 'this user has no right to do that: it needs admin');
+    if (this.#waiting.size >= WAITING_MAX) return responseFrame({ status: Status.BUSY, id });
+    if (!process.connected) return refusal(id, 'the primary process of this node is gone: ask another node');
+    const outcome = await new Promise<OperatorOutcome>((resolve) => {
+      this.#waiting.set(++this.#lastId, resolve);
+      this.tell({ kind: 'operate', id: this.#lastId, command, by });
+    });
+    if ('refusal' in outcome) return refusal(id, outcome.refusal);
+    return textFrame(Status.OK, id, JSON.stringify(outcome.status));
+  }
+
+  operated(id: number, outcome: OperatorOutcome): void {
+    this.#waiting.get(id)?.(outcome);
+    this.#waiting.delete(id);
+  }
+
+  /** Answers all waiting commands, because the primary process has ended. */
+  close(): void {
+    for (const id of [...this.#waiting.keys()]) {
+      this.operated(id, { refusal: 'the primary process of this node ended: the command may have been done' });
+    }
+  }
+}
+
+const refusal = (id: number, sentence: string): Buffer => textFrame(Status.REFUSED, id, sentence);

@@ -1,0 +1,206 @@
+/**
+ * A worker process of node:cluster. It attaches to the node's store, and native code serves its socket. JavaScript
+ * answers control frames (data-plane.ts) and keeps replicas in sync (cluster/worker/).
+ *
+ * The primary process sends the worker everything that it needs (messages.ts); the worker never asks the registry. It
+ * ignores signals, because Ctrl-C reaches all processes and the primary process ends them in the right order.
+ *
+ * When the primary process dies, the worker becomes an *orphan*. It goes on serving, and learns new epochs from other
+ * nodes. It ends on SIGUSR2 (sent by the next daemon) or SIGTERM, or after ten minutes without a daemon.
+ */
+import cluster from 'node:cluster';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { DROP_DELAY_MS, type TopologyMember, WorkerCore } from '../../cluster/index.js';
+import { loadAddon, type NativeCertificates, type NativeWorker } from '../../store/index.js';
+import { dialPeer } from '../auth/peer-dial.js';
+import { UserDoor } from '../auth/users.js';
+import type { FromWorker, ToWorker, WorkerBoot } from '../messages.js';
+import { ORPHANED } from '../primary/health.js';
+import { monotonicMs } from '../registry/clock.js';
+import { Beat } from '../system/beat.js';
+import { surviveClosedTerminal } from '../system/closed-terminal.js';
+import { optimizeLater } from '../system/compiler.js';
+import { logClusterEvent } from '../telemetry/cluster-log.js';
+import { createLog } from '../telemetry/log.js';
+import { Control } from './control.js';
+import { DataPlane } from './data-plane.js';
+import { OperatorDoor } from './operator-door.js';
+
+/** Connections that may wait to be accepted: enough for a burst of reconnecting clients. */
+const BACKLOG = 1_024;
+/** Often enough for metrics. Ten seconds without a report mean that the JavaScript of the worker hangs. */
+const REPORT_MS = 2_000;
+
+/** After so long without a daemon, nobody is expected to restart the node. */
+const ORPHAN_MS_MAX = 10 * 60_000;
+
+const log = createLog({ worker: cluster.worker?.id, pid: process.pid }, 'info');
+// The primary process may have ended a moment ago. The worker must survive that.
+const tell = (message: FromWorker): void => {
+  if (process.connected) process.send?.(message, undefined, undefined, () => undefined);
+};
+
+process.on('SIGINT', () => {});
+process.on('SIGTERM', () => {});
+process.on('SIGHUP', () => {});
+process.on('uncaughtException', fail);
+process.on('unhandledRejection', fail);
+
+surviveClosedTerminal();
+optimizeLater();
+process.on('message', begin);
+tell({ kind: 'awake' });
+
+function begin(message: ToWorker): void {
+  // `boot` includes the content of all earlier messages.
+  if (message.kind !== 'boot') return;
+  process.off('message', begin);
+  const { config } = message.boot;
+  log.setBindings({ node: config.name });
+  log.level = config.logLevel;
+  new NodeWorker(message.boot).serve().catch(fail);
+}
+
+/** The parts of this process: its core, its connections, and its channel to the primary process. */
+class NodeWorker {
+  readonly #addon = loadAddon();
+  readonly #native: NativeWorker;
+  readonly #core: WorkerCore;
+  readonly #control: Control;
+  readonly #plane: DataPlane;
+  readonly #operators = new OperatorDoor(tell);
+  readonly #certificates: NativeCertificates | undefined;
+  #isDraining = false;
+
+  constructor(private readonly boot: WorkerBoot) {
+    const { config, self, secret, certificateFiles } = boot;
+    const arena = this.#addon.attach(boot.arenaPath);
+    this.#native = arena.worker();
+    this.#certificates = certificateFiles && this.#addon.certificates(certificateFiles);
+    this.#core = new WorkerCore({
+      self: { ...self, incarnation: arena.incarnation },
+      onPartition: config.onPartition,
+      rebalanceBytesPerSecond: config.rebalanceRate,
+      native: this.#native,
+      dropDelayMs: DROP_DELAY_MS,
+      arena,
+      monoMs: monotonicMs,
+      wallMs: () => Date.now(),
+      random: () => randomBytes(4).readUInt32LE() / 2 ** 32,
+      later: (delayMs, run) => void (delayMs === 0 ? setImmediate(run) : setTimeout(run, delayMs)),
+      dial: (member) => void this.#dial(member),
+      report: (report) => tell({ kind: 'cluster', ...report }),
+      learned: (topology) => {
+        this.#native.publish(this.#control.news());
+        tell({ kind: 'topology', topology });
+      },
+      log: (event, details) => logClusterEvent(log, event, details),
+    });
+    const users = config.users === undefined ? undefined : new UserDoor(config.users, secret, log);
+    this.#control = new Control(boot, arena, this.#native, this.#core, users);
+    this.#plane = new DataPlane({
+      native: this.#native,
+      control: this.#control,
+      operators: this.#operators,
+      cluster: this.#core,
+      io: config.io,
+      clientsMax: config.maxConnections,
+      idleTimeoutMs: config.idleTimeout,
+      farewellMs: config.farewell,
+      certificates: this.#certificates,
+    });
+    if (users !== undefined) users.onChanged = (names) => this.#plane.dismissUsers(names);
+  }
+
+  /** Adds its message listener before its first `await`, so that it misses no message after `boot`. */
+  async serve(): Promise<void> {
+    process.on('message', (message: ToWorker) => this.#take(message));
+    process.on('SIGUSR2', this.#drain);
+    process.on('disconnect', () => this.#operators.close());
+    cluster.worker?.on('disconnect', () => this.#loseDaemon());
+    this.#core.adopt(this.boot.topology);
+    this.#core.begin();
+    const port = await this.#listen();
+    const { io, traffic } = this.#plane;
+    new Beat(REPORT_MS, () => tell({ kind: 'report', ...this.#plane.report(), traffic: traffic.read() }));
+    tell({ kind: 'ready', port, io });
+    log.debug({ event: 'worker-serving' }, 'worker serves');
+  }
+
+  /** Resolves to the TCP port. */
+  async #listen(): Promise<number> {
+    const { listen, unix } = this.boot.config;
+    const { descriptor, port } = this.#addon.listenTcp(listen.host, listen.port, BACKLOG);
+    this.#native.listen(descriptor);
+    // A path can be bound only once. The primary process binds it, and all workers accept from it.
+    if (unix !== undefined) {
+      const server = this.#plane.server().listen({ path: unix });
+      await once(server, 'listening');
+      server.on('error', (error) => log.warn({ event: 'accept-failed', err: error }, 'a connection was not accepted'));
+    }
+    return port;
+  }
+
+  #take(message: ToWorker): void {
+    if (message.kind === 'news') {
+      const { topology, health, config } = message;
+      if (topology !== undefined && this.#core.adopt(topology)) this.#native.publish(this.#control.news());
+      if (health !== undefined) this.#control.health = health;
+      if (config !== undefined) log.level = config.logLevel;
+    } else if (message.kind === 'operated') this.#operators.operated(message.id, message.outcome);
+    else if (message.kind === 'certificates') this.#readCertificates();
+    else if (message.kind === 'drain') this.#drain();
+  }
+
+  async #dial({ address, number }: TopologyMember): Promise<void> {
+    const { self, secret } = this.boot;
+    try {
+      const peer = await dialPeer({ address, number, self, secret, certificates: this.#certificates });
+      const connection = this.#plane.adopt(peer.socket, true, peer.stream);
+      if (connection === undefined) throw new Error('it closed the connection');
+      this.#core.dialed(number, connection, peer.features);
+    } catch (error) {
+      this.#core.dialFailed(number, (error as Error).message);
+    }
+  }
+
+  #readCertificates(): void {
+    try {
+      this.#certificates?.read();
+    } catch (error) {
+      // The primary process could read them a moment ago, so they are being replaced again.
+      log.error(
+        { event: 'certificates-refused', err: error },
+        'the new certificates cannot be used: the old ones stay in use',
+      );
+    }
+  }
+
+  /** The primary process is gone. The worker goes on without it, unless the node's start has failed. */
+  #loseDaemon(): void {
+    const hasStarted = this.#control.health.reasons.every(({ code }) => code !== 'starting');
+    this.#control.health = ORPHANED;
+    if (!hasStarted) return;
+    // Keeps node:cluster from ending this process.
+    if (cluster.worker !== undefined) cluster.worker.exitedAfterDisconnect = true;
+    log.warn({ event: 'orphaned' }, 'the primary process is gone, serving on');
+    process.on('SIGTERM', this.#drain);
+    process.on('SIGINT', this.#drain);
+    setTimeout(this.#drain, ORPHAN_MS_MAX);
+  }
+
+  readonly #drain = (): void => {
+    if (this.#isDraining) return;
+    this.#isDraining = true;
+    void this.#plane.drain().then(() => process.exit(0), fail);
+  };
+}
+
+/** Ends the worker after an unexpected error. Another one takes its place and uses the same memory. */
+function fail(error: unknown): void {
+  log.fatal({ event: 'worker-failed', err: error }, 'worker ends');
+  tell({ kind: 'failed', message: error instanceof Error ? error.message : String(error) });
+  // Gives the message time to leave the process.
+  setTimeout(() => process.exit(1), 50);
+}
