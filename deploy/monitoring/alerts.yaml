@@ -9,67 +9,67 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} does not answer'
-          runbook: docs/operations.md#a-machine-died
+          runbook: docs/runbooks.md#a-machine-died
       - alert: HengeNodeNotServing
         expr: henge_up == 0
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} runs but does not serve; /readyz says why'
-          runbook: docs/operations.md#does-it-serve
+          runbook: docs/monitoring.md#health-checks
       - alert: HengeMemberAway
         expr: max by (job) (henge_members{state="away"}) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: '{{ $value }} members of the cluster are away; others lead their slots'
-          runbook: docs/operations.md#a-machine-died
+          runbook: docs/runbooks.md#a-machine-died
       - alert: HengePossibleLoss
         expr: henge_possible_loss_slots > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} leads {{ $value }} slots that may lack acknowledged writes'
-          runbook: docs/operations.md#when-nodes-fall
+          runbook: docs/runbooks.md#failover
       - alert: HengeNotInSync
         expr: henge_in_sync == 0
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: 'replicas on {{ $labels.instance }} have not been in sync for 15 minutes'
-          runbook: docs/operations.md#nodes-that-join-and-leave
+          runbook: docs/rebalancing.md#adding-and-draining-nodes
       - alert: HengeRegistryLost
         expr: henge_lease == 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} has no lease: it may not reach the registry'
-          runbook: docs/operations.md#the-registry-was-lost
+          runbook: docs/runbooks.md#the-registry-was-lost
       - alert: HengeClockOff
         expr: henge_clock_off == 1 or abs(henge_clock_ahead_seconds) > 5
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: 'the clock of {{ $labels.instance }} is off'
-          runbook: docs/operations.md#clocks-are-off
+          runbook: docs/runbooks.md#clock-skew
       - alert: HengeWorkersDie
         expr: increase(henge_worker_restarts_total[15m]) > 2
         labels: { severity: warning }
         annotations:
           summary: 'workers of {{ $labels.instance }} die repeatedly; the log says why (worker-died)'
-          runbook: docs/operations.md#signals-and-restarts
+          runbook: docs/runbooks.md#shutdown-and-restart
       - alert: HengeMemoryShort
         expr: increase(henge_out_of_memory_total[5m]) + increase(henge_copy_refusals_total[5m]) > 0
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} or one of its replicas refuses writes because memory is short'
-          runbook: docs/operations.md#alerts
+          runbook: docs/monitoring.md#alerts
       - alert: HengeOverloaded
         expr: increase(henge_busy_total[5m]) + increase(henge_connections_rejected_total[5m]) > 0
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} refuses requests or connections'
-          runbook: docs/operations.md#alerts
+          runbook: docs/monitoring.md#alerts
       - alert: HengeSlow
         expr: >
           histogram_quantile(0.99, sum by (job, instance, le) (rate(henge_command_duration_seconds_bucket[5m]))) > 0.05
@@ -77,11 +77,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'p99 of requests to {{ $labels.instance }} is above 50 ms'
-          runbook: docs/operations.md#alerts
+          runbook: docs/monitoring.md#alerts
       - alert: HengeRebalancePaused
         expr: henge_rebalance_paused == 1
         for: 1h
         labels: { severity: info }
         annotations:
           summary: 'an operator has paused the movement of data, and nobody has resumed it'
-          runbook: docs/operations.md#nodes-that-join-and-leave
+          runbook: docs/rebalancing.md#adding-and-draining-nodes

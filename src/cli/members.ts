@@ -1,4 +1,4 @@
-/** `henge drain`, `remove` and `weight`: change members, and wait until that is done (docs/operations.md). */
+/** `henge drain`, `remove` and `weight`: change members, and wait until that is done (docs/rebalancing.md). */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { Henge, Topology } from '../client/index.js';

@@ -1,4 +1,4 @@
-/** Runs commands of docs/operations.md exactly as they are printed there, on machines of their own. */
+/** Runs commands of docs/deployment.md exactly as they are printed there, on machines of their own. */
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -46,7 +46,7 @@ test.skipIf(!mayPartition || !isEtcdInstalled)(
     timeout: TIMEOUT_MS,
   },
   async () => {
-    const blocks = blocksOf('docs/operations.md', 'Three machines');
+    const blocks = blocksOf('docs/deployment.md', 'Three machines');
     const hosts = new Set([OWN, ...blocks.flat().map(({ host }) => host)]);
     using folder = scratch();
     await using machines = new TestMachines(folder.path, environmentIn(folder.path), ...hosts);
@@ -103,7 +103,7 @@ test.skipIf(!mayPartition || !isEtcdInstalled)(
     await areIn('abc');
     expect((await follow(use)).at(-1)).toBe('hello');
 
-    await follow(blocksOf('docs/operations.md', 'Planning a change')[0]);
+    await follow(blocksOf('docs/rebalancing.md', 'Planning a change')[0]);
 
     await losePower('10.0.0.3');
     await follow(replace);

@@ -7,7 +7,7 @@ replicas: 3
 # Longest time that a node gets to hand its data over: six hours. A pod ends as soon as its node has left.
 terminationGracePeriodSeconds: 21600
 
-# Settings of the nodes by the names that a file for `henge serve --config` has; docs/operations.md explains them.
+# Settings of the nodes by the names that a file for `henge serve --config` has; docs/configuration.md has them.
 settings:
   # All memory of a node's store.
   memory: 1gb

@@ -1,5 +1,5 @@
 /**
- * Operators' commands over HTTP (docs/operations.md, "Nodes that join and leave"). Every command is answered with the
+ * Operators' commands over HTTP (docs/rebalancing.md). Every command is answered with the
  * progress of the change of members, as on the data port.
  *
  * Commands need a header that a browser sends to another origin only with the server's permission, which this server

@@ -26,7 +26,7 @@ export interface Finding {
   readonly story: string;
 }
 
-/** The promises that are judged, by their names in verdicts. docs/client.md and docs/operations.md make them. */
+/** The promises that are judged, by their names in verdicts. docs/client.md and docs/runbooks.md make them. */
 export const PROMISES = {
   lost: 'an acknowledged write is gone',
   revived: 'a deleted key is back',
