@@ -198,7 +198,7 @@ describe('over HTTP', () => {
     await Promise.all(unfinished.map((socket) => once(socket, 'connect')));
     const inflated = Array.from({ length: 12 }, () => ask('/v1/cache/zeros').then(({ status }) => status));
     expect((await ask('/livez', { signal: AbortSignal.timeout(5_000) })).status).toBe(200);
-    expect(new Set(await Promise.all(inflated))).toEqual(new Set([200, 503]));
+    expect(new Set(await Promise.all(inflated))).toEqual(new Set([200]));
     expect((await ask('/readyz')).status).toBe(200);
     for (const socket of unfinished) socket.destroy();
   });

@@ -3,13 +3,15 @@
  * On a thread this neither blocks the primary process nor fills its memory.
  */
 import { parentPort, workerData } from 'node:worker_threads';
-import { HengeError, type HengeErrorCode, type Ttl } from '../../client/index.js';
+import { type Henge, HengeError, type HengeErrorCode, type Version } from '../../client/index.js';
 import { toJson } from '../json.js';
 import { OwnClient, type OwnSide } from './own-client.js';
+import { etagOf, failedOf, type Preconditions } from './preconditions.js';
 
 export interface CacheQuestion {
   readonly method: 'GET' | 'PUT' | 'DELETE';
   readonly key: Uint8Array;
+  readonly preconditions: Preconditions;
   readonly ttl?: string;
   readonly body?: Uint8Array;
 }
@@ -20,6 +22,7 @@ export interface CacheAnswer {
   readonly type?: string;
   readonly body?: string | Uint8Array;
   readonly code?: HengeErrorCode;
+  readonly etag?: string;
 }
 
 /** A question, or the answer with the same `id`. */
@@ -40,6 +43,9 @@ const STATUSES: Partial<Record<HengeErrorCode, number>> = {
 
 const MISSING: CacheAnswer = { status: 404, body: 'there is no such key' };
 const DONE: CacheAnswer = { status: 204 };
+const NOT_MET: CacheAnswer = { status: 412, body: 'the key does not meet If-Match or If-None-Match' };
+/** Tries of a conditional write. Each further one means that another write came in between, and may still match. */
+const TRIES_MAX = 16;
 
 const client = new OwnClient(workerData as OwnSide, { deadlineMs: DEADLINE_MS });
 
@@ -51,18 +57,45 @@ parentPort?.on('message', async ({ id, ...question }: Numbered<CacheQuestion>) =
   parentPort?.postMessage({ id, ...answer } satisfies Numbered<CacheAnswer>);
 });
 
-async function answerTo({ method, key: bytes, ttl, body }: CacheQuestion): Promise<CacheAnswer> {
+async function answerTo(question: CacheQuestion): Promise<CacheAnswer> {
+  const { method, preconditions, ttl, body } = question;
   const cache = await client.get();
-  const key = Buffer.from(bytes);
+  const key = Buffer.from(question.key);
+  if (method === 'GET') return read(cache, key, preconditions);
+  if (preconditions.ifMatch !== undefined || preconditions.ifNoneMatch !== undefined) return writeIf(cache, question);
   if (method === 'DELETE') return (await cache.delete(key)) ? DONE : MISSING;
-  if (method === 'GET') return shown(await cache.get(key));
-  // A number alone is milliseconds, as everywhere in the client.
-  await cache.set(key, body, ttl === undefined ? {} : { ttl: (/^\d+$/.test(ttl) ? Number(ttl) : ttl) as Ttl });
+  await cache.set(key, body, { ttl });
   return DONE;
 }
 
+async function read(cache: Henge, key: Buffer, preconditions: Preconditions): Promise<CacheAnswer> {
+  const entry = await cache.getEntry(key);
+  if (entry === undefined) return MISSING;
+  const failed = failedOf(preconditions, entry.version);
+  if (failed === 'ifMatch') return NOT_MET;
+  return { ...(failed === undefined ? shown(entry.value) : { status: 304 }), etag: etagOf(entry.version) };
+}
+
+/** Judges the present version, and writes only if the key still has it. */
+async function writeIf(cache: Henge, question: CacheQuestion): Promise<CacheAnswer> {
+  const { method, preconditions, ttl, body } = question;
+  const key = Buffer.from(question.key);
+  for (let tries = 0; tries < TRIES_MAX; tries++) {
+    const version = (await cache.getEntry(key))?.version;
+    if (version === undefined && method === 'DELETE') return MISSING;
+    if (failedOf(preconditions, version) !== undefined) return NOT_MET;
+    if (method === 'DELETE') {
+      if (await cache.delete(key, { ifVersion: version as Version })) return DONE;
+      continue;
+    }
+    const condition = version === undefined ? ({ ifAbsent: true } as const) : { ifVersion: version };
+    const written = await cache.set(key, body, { ttl, ...condition });
+    if (written !== undefined) return { ...DONE, etag: etagOf(written) };
+  }
+  return { status: 409, body: 'other writes keep changing the key; try again' };
+}
+
 function shown(value: unknown): CacheAnswer {
-  if (value === undefined) return MISSING;
   if (value instanceof Uint8Array) return { status: 200, type: 'application/octet-stream', body: value };
   if (['string', 'number', 'bigint'].includes(typeof value))
     return { status: 200, type: 'text/plain; charset=utf-8', body: String(value) };

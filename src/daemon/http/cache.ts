@@ -4,6 +4,7 @@
  *
  *   GET, HEAD   200 with the value, or 404      PUT ?ttl=90s   204      DELETE   204, or 404
  *
+ * A value's ETag is its version, and If-Match and If-None-Match make a request conditional (preconditions.ts).
  * Bytes are returned as application/octet-stream, strings and numbers as text, all other values as JSON. A thread does
  * this work (cache-thread.ts), and ends when it has been idle for a while.
  */
@@ -13,12 +14,14 @@ import { readBody } from '../system/body.js';
 import type { CacheAnswer, CacheQuestion, Numbered } from './cache-thread.js';
 import { checkRight, type HttpCall } from './gate.js';
 import type { OwnSide } from './own-client.js';
+import { preconditionsOf } from './preconditions.js';
 import { HttpError, respond } from './respond.js';
+import { Turns } from './turns.js';
 import { Unread } from './unread.js';
 
 export const CACHE_PATH = '/v1/cache/';
 const METHODS = 'GET, HEAD, PUT, DELETE';
-/** Requests at the same time. A body may arrive slowly, and take memory. A value may inflate to 64 MiB. */
+/** Requests at work at the same time; more wait. A body may arrive slowly, and take memory. A value may inflate to 64 MiB. */
 const LIMITS = { body: 64, question: 8 };
 const IDLE_MS_MAX = 30_000;
 const HEAP_MB_MAX = 512;
@@ -32,7 +35,8 @@ export class CacheDoor {
   /** Questions to this thread. An earlier thread that is about to end has its own. */
   #waiting: Waiting = new Map();
   #idle: NodeJS.Timeout | undefined;
-  readonly #busy = { body: 0, question: 0 };
+  readonly #bodies = new Turns(LIMITS.body);
+  readonly #questions = new Turns(LIMITS.question);
   readonly #unread = new Unread(UNREAD_BYTES_MAX);
   #lastId = 0;
 
@@ -51,13 +55,18 @@ export class CacheDoor {
     checkRight(caller, method === 'GET' ? 'read' : 'write', key);
     const foreign = [...query.keys()].find((name) => name !== 'ttl');
     if (foreign !== undefined) throw new HttpError(400, `there is no parameter '${foreign}' here; there is ttl`);
+    if (method === 'PUT' && request.headers['content-range'] !== undefined) {
+      throw new HttpError(400, 'a PUT replaces the whole value; Content-Range is not offered here');
+    }
+    const preconditions = preconditionsOf(request.headers);
     const ttl = query.get('ttl') ?? undefined;
     const bytesMax = this.valueBytesMax;
     const tooLarge = () => new HttpError(413, `a value has at most ${bytesMax} bytes`, 'VALUE_TOO_LARGE');
-    const read = () => readBody(request, bytesMax, tooLarge);
-    const body = method === 'PUT' ? await this.#within('body', read) : undefined;
-    const question = { method, key, ...(ttl !== undefined && { ttl }), ...(body && { body }) } as const;
-    const answer = await this.#within('question', () => this.#ask(question));
+    const question = { method, key, preconditions, ...(ttl !== undefined && { ttl }) } as const;
+    const ask = (body?: Buffer) => this.#questions.run(() => this.#ask({ ...question, ...(body && { body }) }));
+    // A body keeps its turn until it is stored, or the waiting bodies could fill the memory.
+    const put = async () => ask(await readBody(request, bytesMax, tooLarge));
+    const answer = await (method === 'PUT' ? this.#bodies.run(put) : ask());
     show(response, answer);
     this.#unread.add(response, Buffer.byteLength(answer.body ?? ''));
   }
@@ -68,18 +77,6 @@ export class CacheDoor {
     // The next request must not be sent to a thread that ends.
     this.#thread = undefined;
     await thread?.terminate();
-  }
-
-  async #within<T>(kind: keyof typeof LIMITS, work: () => Promise<T>): Promise<T> {
-    if (this.#busy[kind] >= LIMITS[kind]) {
-      throw new HttpError(503, `more than ${LIMITS[kind]} requests at a time; the data port is for more`);
-    }
-    this.#busy[kind]++;
-    try {
-      return await work();
-    } finally {
-      this.#busy[kind]--;
-    }
   }
 
   #ask(question: CacheQuestion): Promise<CacheAnswer> {
@@ -118,8 +115,9 @@ export class CacheDoor {
   }
 }
 
-function show(response: ServerResponse, { status, type, body = '', code }: CacheAnswer): void {
+function show(response: ServerResponse, { status, type, body = '', code, etag }: CacheAnswer): void {
   if (status >= 400) throw new HttpError(status, String(body), code);
+  if (etag !== undefined) response.setHeader('etag', etag);
   if (type === undefined) response.writeHead(status).end();
   else respond(response, status, type, body);
 }

@@ -191,7 +191,7 @@ export class SimNode implements Machine {
   }
 
   /**
-   * Stops the daemon as planned (daemon/primary/resting.ts, data-plane.ts). Calls `stopped` unless something else ended it
+   * Stops the daemon as planned (resting.ts, data-plane.ts). Calls `stopped` unless something else ended it
    * first.
    */
   stop(losesMemory: boolean, stopped: () => void): void {

@@ -1,0 +1,75 @@
+/** `/v1/cache` as HTTP clients expect it: conditional requests, no partial writes, and many callers at once. */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Turns } from '../../src/daemon/http/turns.js';
+import { scratch, TestDaemon } from '../support/daemon.js';
+
+const folder = scratch();
+let node: TestDaemon;
+beforeAll(async () => {
+  node = await TestDaemon.start(folder.path);
+});
+afterAll(async () => {
+  await node[Symbol.asyncDispose]();
+  folder[Symbol.dispose]();
+});
+
+async function ask(method: string, key: string, headers: Record<string, string> = {}, body?: string) {
+  const response = await fetch(`${node.http}/v1/cache/${key}`, { method, headers, body: body ?? null });
+  return { status: response.status, etag: response.headers.get('etag') ?? '', text: await response.text() };
+}
+
+test('If-None-Match: * creates a key once, however many try', async () => {
+  const puts = await Promise.all([...'abcdefghijkl'].map((body) => ask('PUT', 'once', { 'if-none-match': '*' }, body)));
+  const winner = puts.findIndex(({ status }) => status === 204);
+  expect(puts.filter(({ status }) => status === 412)).toHaveLength(11);
+  expect(await ask('GET', 'once')).toMatchObject({ text: 'abcdefghijkl'[winner], etag: puts[winner]?.etag });
+});
+
+test('If-Match replaces and deletes only the version that it names', async () => {
+  await ask('PUT', 'key', {}, 'first');
+  const { etag: first } = await ask('GET', 'key');
+  const { status, etag: second } = await ask('PUT', 'key', { 'if-match': `"other", ${first}` }, 'second');
+  expect(status).toBe(204);
+  for (const wrong of [first, `W/${second}`, '"nonsense"']) {
+    expect((await ask('PUT', 'key', { 'if-match': wrong }, 'third')).status).toBe(412);
+    expect((await ask('DELETE', 'key', { 'if-match': wrong })).status).toBe(412);
+    expect((await ask('GET', 'key', { 'if-match': wrong })).status).toBe(412);
+  }
+  expect((await ask('DELETE', 'key', { 'if-none-match': '*' })).status).toBe(412);
+  expect((await ask('GET', 'key')).text).toBe('second');
+  expect((await ask('DELETE', 'key', { 'if-match': second })).status).toBe(204);
+  expect((await ask('PUT', 'key', { 'if-match': '*' }, 'fourth')).status).toBe(412);
+  expect((await ask('GET', 'key')).status).toBe(404);
+});
+
+test('a GET of the version that the caller has is answered with 304', async () => {
+  await ask('PUT', 'same', {}, 'value');
+  const { etag } = await ask('GET', 'same');
+  expect(await ask('GET', 'same', { 'if-none-match': `W/${etag}` })).toEqual({ status: 304, etag, text: '' });
+  await ask('PUT', 'same', {}, 'newer');
+  expect(await ask('GET', 'same', { 'if-none-match': etag })).toMatchObject({ status: 200, text: 'newer' });
+});
+
+test.each([{ 'content-range': 'bytes 0-1/5' }, { 'if-match': 'unquoted' }, { 'if-none-match': '*, "a"' }])(
+  'a PUT with %j is refused and changes nothing',
+  async (headers) => {
+    await ask('PUT', 'whole', {}, 'whole');
+    expect((await ask('PUT', 'whole', headers, 'xx')).status).toBe(400);
+    expect((await ask('GET', 'whole')).text).toBe('whole');
+  },
+);
+
+test('a hundred callers at once are all served', async () => {
+  const callers = Array.from({ length: 100 }, async (_, at) => [
+    (await ask('PUT', `many-${at}`, {}, 'value')).status,
+    (await ask('GET', `many-${at}`)).status,
+  ]);
+  expect(new Set((await Promise.all(callers)).flat())).toEqual(new Set([204, 200]));
+});
+
+test('a request that waits too long for its turn gets 503, and the turn stays usable', async () => {
+  const turns = new Turns(1, 10);
+  const late = turns.run(() => turns.run(async () => 'never'));
+  await expect(late).rejects.toMatchObject({ status: 503 });
+  expect(await turns.run(async () => 'served')).toBe('served');
+});
