@@ -1,24 +1,43 @@
-/** Checks of arguments, for callers without TypeScript: whatever the client would ignore is refused and explained. */
+/** Checks of arguments, for callers without TypeScript: whatever the client would ignore is explained. */
 
 import { inspect } from 'node:util';
+import { deprecate } from './deprecation.js';
 import { wrongArgument } from './errors.js';
 
 /**
  * Refuses options that are not an object, such as a time to live alone, and options that `whose` does not have.
+ * `onSurplus` decides otherwise about the latter.
  * @throws HengeError INVALID_ARGUMENT
  */
-export function checkOptions(options: unknown, known: object, whose: string, example: string): void {
+export function checkOptions(
+  options: unknown,
+  known: object,
+  whose: string,
+  example: string,
+  onSurplus = refuseSurplus,
+): void {
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
     throw wrongArgument(`${whose} takes options like ${example}, not ${shown(options)}`);
   }
   for (const name in options) {
-    if (Object.hasOwn(known, name)) continue;
-    const names = Object.keys(known).join(', ');
-    throw wrongArgument(`${whose} has no option '${name}'; it has ${names}`);
+    if (!Object.hasOwn(known, name)) onSurplus(name, known, whose);
   }
   const { signal } = options as { signal?: Partial<AbortSignal> | null };
   if (signal === undefined || typeof signal?.addEventListener === 'function') return;
   throw wrongArgument(`signal must be an AbortSignal, not ${shown(signal)}`);
+}
+
+const noOption = (name: string, known: object, whose: string): string =>
+  `${whose} has no option '${name}'; it has ${Object.keys(known).join(', ')}`;
+
+function refuseSurplus(name: string, known: object, whose: string): void {
+  throw wrongArgument(noOption(name, known, whose));
+}
+
+/** For options of which a release ignored unknown names. */
+export function warnOfSurplus(name: string, known: object, whose: string): void {
+  const explain = () => `${noOption(name, known, whose)}. The option is ignored; passing it is deprecated.`;
+  deprecate('HENGE_UNKNOWN_OPTION', `${whose} ${name}`, explain);
 }
 
 /** A wrong argument as error messages show it: on one line, short, and without passwords. */

@@ -3,7 +3,8 @@
 import { EventEmitter } from 'node:events';
 import { Opcode, type ResponseFrame } from '../protocol/index.js';
 import { type Draft, rawDraft } from './calls/call.js';
-import { type HengeError, wrongArgument } from './errors.js';
+import { deprecate } from './deprecation.js';
+import type { HengeError } from './errors.js';
 import { Keyspace } from './keyspace.js';
 import {
   type CallOptions,
@@ -145,10 +146,11 @@ export class Henge extends Keyspace implements AsyncDisposable {
     return { ...this.#counts, near: { ...this.#nearCounts }, connections, calls: this.#meter.calls };
   }
 
-  /** @throws HengeError INVALID_ARGUMENT for an event that never comes, such as 'error' */
+  /** Warns of an event that never comes, such as 'error'. */
   on<E extends keyof HengeEvents>(event: E, listener: (...values: HengeEvents[E]) => void): this {
     if (!Object.hasOwn(EVENTS, event)) {
-      throw wrongArgument(`a client has no event '${event}'; it has ${Object.keys(EVENTS).join(', ')}`);
+      const explain = () => `a client has no event '${event}'; it has ${Object.keys(EVENTS).join(', ')}`;
+      deprecate('HENGE_UNKNOWN_EVENT', `event ${event}`, explain);
     }
     this.#events.on(event, listener as never);
     return this;

@@ -12,6 +12,7 @@ import { countOf, entriesOf, inBatches, laidOver, pairOf, type ValuesByKey } fro
 import { type Count, type Entry, safeNumber } from './calls/answer.js';
 import { AnswerKind, type Draft } from './calls/call.js';
 import {
+  hasVersion,
   integerOf,
   putCreateOptions,
   putIncrement,
@@ -203,7 +204,7 @@ export class Keyspace {
   async delete(key: Key, options?: DeleteOptions): Promise<boolean> {
     const draft = this.#requests.write(Opcode.DELETE, key, options, DELETE_OPTIONS);
     draft.answer = AnswerKind.FOUND;
-    if (options !== undefined && 'ifVersion' in options) putVersion(draft, options.ifVersion);
+    if (options !== undefined && hasVersion(options)) putVersion(draft, options.ifVersion);
     return this.#requests.send(draft, options);
   }
 
@@ -329,6 +330,8 @@ export class Keyspace {
 
   /** Deletes every key (of the namespace) except those written meanwhile; resolves to how many there were. */
   async clear(options: CallOptions = {}): Promise<number> {
+    // Ignoring a prefix would delete every key.
+    if ((options as ScanOptions)?.prefix !== undefined) throw wrongArgument('clear() has no prefix: use a namespace');
     const deadlineMs = deadlineOf(options, this.#settings.deadlineMs);
     this.#fleet.checkOpen();
     this.#fleet.endSharing();

@@ -2,7 +2,7 @@
 
 import { isVersion, Limit, type Version } from '../protocol/index.js';
 import { parseAddressMap } from './address-map.js';
-import { checkOptions, shown } from './arguments.js';
+import { checkOptions, shown, warnOfSurplus } from './arguments.js';
 import { millisecondsOf } from './duration.js';
 import { wrongArgument } from './errors.js';
 import { Credentials } from './node/credentials.js';
@@ -57,7 +57,7 @@ export interface SetOptions extends WriteOptions {
   /** Stores the value only if the key is missing. */
   readonly ifAbsent?: boolean | undefined;
   /** Stores the value only if the item still has this version. If the key was missing, use `ifAbsent`. */
-  readonly ifVersion?: Version;
+  readonly ifVersion?: Version | undefined;
 }
 
 /** Options of a conditional set, whose promise tells whether the value was stored. */
@@ -65,7 +65,7 @@ export type ConditionalSetOptions = SetOptions & ({ readonly ifAbsent: true } | 
 
 export interface DeleteOptions extends WriteOptions {
   /** Deletes the item only if it still has this version. */
-  readonly ifVersion?: Version;
+  readonly ifVersion?: Version | undefined;
 }
 
 export interface CreateOptions extends WriteOptions {
@@ -212,7 +212,7 @@ const READ_FLAGS: Readonly<Record<ReadLevel, number>> = { primary: 0, quorum: 1,
 /** A time to live that is a number in all but type, as from an environment variable. */
 const NUMBER_PATTERN = /^\s*(\d+|Infinity)\s*$/;
 
-/** Every option with its default. Others are refused: they are misspelt. */
+/** Every option with its default. Others are ignored with a warning. */
 const DEFAULTS = {
   url: undefined,
   seeds: '127.0.0.1:7411',
@@ -267,7 +267,7 @@ export const GET_OR_SET_OPTIONS: Names<GetOrSetOptions> = {
 
 /** Checks a client's options. @throws HengeError INVALID_ARGUMENT */
 export function settingsOf(options: ConnectOptions) {
-  checkOptions(options, DEFAULTS, 'the client', "{ seeds: '10.0.0.1:7411' }");
+  checkOptions(options, DEFAULTS, 'the client', "{ seeds: '10.0.0.1:7411' }", warnOfSurplus);
   const msOf = (name: Extract<keyof ConnectOptions, `${string}Ms`>, msMin?: number): number =>
     parseDeadline(options[name] ?? DEFAULTS[name], name, msMin);
   const location = locationIn(options);
@@ -304,7 +304,7 @@ export function optionsOf(
 ): ConnectOptions {
   const url = first instanceof URL ? first.href : first;
   if (!isUrl(url)) return (url === undefined ? (more ?? {}) : url) as ConnectOptions;
-  checkOptions(more ?? {}, DEFAULTS, 'the client', "{ ttl: '1h' }");
+  checkOptions(more ?? {}, DEFAULTS, 'the client', "{ ttl: '1h' }", warnOfSurplus);
   if (more?.url !== undefined) throw wrongArgument('the URL was given twice');
   return { ...more, url };
 }
@@ -351,10 +351,10 @@ export function parseDeadline(deadlineMs: number, name = 'deadlineMs', msMin = 1
   throw wrongArgument(`${name} must be milliseconds, from ${msMin} to a day, not ${shown(deadlineMs)}`);
 }
 
-/** The deadline of a call. Every call with options asks for it, so this refuses options that are not in `names`. */
+/** The deadline of a call. Every call with options asks for it, so this warns of options that are not in `names`. */
 export function deadlineOf(options: CallOptions | undefined, missing: number, names: object = CALL_OPTIONS): number {
   if (options === undefined) return missing;
-  checkOptions(options, names, 'this call', 'ttl' in names ? "{ ttl: '5m' }" : '{ deadlineMs: 500 }');
+  checkOptions(options, names, 'this call', 'ttl' in names ? "{ ttl: '5m' }" : '{ deadlineMs: 500 }', warnOfSurplus);
   return options.deadlineMs === undefined ? missing : parseDeadline(options.deadlineMs);
 }
 
@@ -367,9 +367,6 @@ export const readFlags = (level: ReadLevel | undefined, missing: number): number
 /** @throws HengeError INVALID_ARGUMENT */
 export function parseVersion(version: unknown): Version {
   if (isVersion(version)) return version;
-  if (version === undefined) {
-    throw wrongArgument('ifVersion is undefined: use ifAbsent if the key was missing, or leave the option out');
-  }
   throw wrongArgument(`a version has 28 hex digits (see getEntry), not ${String(version)}`);
 }
 
@@ -381,7 +378,7 @@ export function levelOf<L extends string>(what: string, level: L, flags: Readonl
 function parseCompression(compression: ConnectOptions['compression']): Compression | undefined {
   if (!compression) return undefined;
   const given = typeof compression === 'object' ? compression : { method: compression };
-  checkOptions(given, { method: true, bytesMin: true }, 'compression', "{ method: 'deflate' }");
+  checkOptions(given, { method: true, bytesMin: true }, 'compression', "{ method: 'deflate' }", warnOfSurplus);
   const { method, bytesMin = COMPRESSION_BYTES_MIN_DEFAULT } = given;
   if (method !== 'deflate' && method !== 'brotli') {
     throw wrongArgument(`compression must be 'deflate' or 'brotli', not ${shown(method)}`);
@@ -426,7 +423,7 @@ function parseHotKeys(hotKeys: ConnectOptions['hotKeys']): number | undefined {
 function parseHedge(hedge: ConnectOptions['hedge']): number | undefined {
   if (!hedge) return undefined;
   const given = hedge === true ? { percentile: HEDGE_PERCENTILE_DEFAULT } : hedge;
-  checkOptions(given, { percentile: true }, 'hedge', '{ percentile: 99 }');
+  checkOptions(given, { percentile: true }, 'hedge', '{ percentile: 99 }', warnOfSurplus);
   const { percentile } = given;
   if (percentile >= 50 && percentile < 100) return percentile;
   throw wrongArgument(`hedge.percentile must be at least 50 and below 100, not ${percentile}`);

@@ -120,39 +120,35 @@ describe.each(['a real node', 'the fake'])('%s', (kind) => {
       failureOf(cache.set('k', Buffer.alloc(1_048_577))),
       failureOf(cache.set('k', 1, { ttl: -1 })),
       failureOf(cache.set('k', 1, { ifAbsent: true, ifVersion: '0'.repeat(28) as never })),
-      // As after getEntry() of a missing key: such a write would not be conditional.
-      failureOf(cache.set('k', 1, { ifVersion: undefined as never })),
-      failureOf(cache.delete('k', { ifVersion: undefined as never })),
       failureOf(cache.get('k', { signal: AbortSignal.abort() })),
       failureOf(cache.stats('nobody')),
     ]);
     expect(refused.map((failure) => (failure as unknown[])[0])).toEqual([
       ...['INVALID_KEY', 'INVALID_KEY', 'INVALID_KEY', 'INVALID_ARGUMENT', 'VALUE_TOO_LARGE', 'INVALID_ARGUMENT'],
-      ...['INVALID_ARGUMENT', 'INVALID_ARGUMENT'],
       ...['INVALID_ARGUMENT', 'ABORTED', 'UNREACHABLE'],
     ]);
     expect(await cache.has('k')).toBe(false);
   });
 
-  it('refuses options that would have no effect on the call', async () => {
+  it('ignores options that a call does not have, unless that would delete every key', async () => {
     const version = (await cache.set('k', 1, { ifAbsent: true })) as Version;
     const known = { deadlineMs: 30_000, ack: 'one', read: 'primary' } as const;
     expect([await cache.get('k', known), await cache.touch('k', 0, known)]).toEqual([1, true]);
-    const calls: (() => unknown)[] = [
-      () => cache.get('k', { ...known, ttl: '1h' } as ReadOptions),
-      () => cache.set('k', 2, { ...known, create: false } as SetOptions),
-      () => cache.touch('k', 0, { ...known, ifVersion: version } as WriteOptions),
-      () => cache.take('k', { ...known, ifVersion: version } as WriteOptions),
-      () => cache.increment('k', 1, { ...known, ifVersion: version } as IncrementOptions<number>),
-      () => cache.append('k', 'x', { ...known, initial: 'x' } as CreateOptions),
-      () => cache.getOrSet('k', () => 2, { ...known, ifAbsent: true } as GetOrSetOptions),
+    const refused = [
       () => cache.clear({ prefix: 'k' } as CallOptions),
-      async () => cache.watch('k', { sgnal: undefined } as object),
-      async () => cache.on('error' as 'up', () => undefined),
+      () => cache.watch('k', { sgnal: undefined } as object),
     ];
-    const failures = await Promise.all(calls.map((call) => failureOf((async () => call())())));
-    expect(failures).toEqual(calls.map(() => ['INVALID_ARGUMENT', false, false]));
-    expect(await cache.get('k')).toBe(1);
+    const failures = await Promise.all(refused.map((call) => failureOf((async () => call())())));
+    expect(failures).toEqual(refused.map(() => ['INVALID_ARGUMENT', false, false]));
+
+    expect(await cache.get('k', { ...known, ttl: '1h' } as ReadOptions)).toBe(1);
+    await cache.set('k', 2, { ...known, create: false } as SetOptions);
+    expect(await cache.touch('k', 0, { ...known, ifVersion: version } as WriteOptions)).toBe(true);
+    expect(await cache.increment('k', 1, { ...known, ifVersion: version } as IncrementOptions<number>)).toBe(3);
+    expect(await cache.getOrSet('k', () => 0, { ...known, ifAbsent: true } as GetOrSetOptions)).toBe(3);
+    expect(await cache.take('k', { ...known, ifVersion: version } as WriteOptions)).toBe(3);
+    await cache.append('k', 'x', { ...known, initial: 'y' } as CreateOptions);
+    expect(String(await cache.get('k'))).toBe('x');
   });
 
   it('gives each entry of setMany its own options before the common ones', async () => {

@@ -2,6 +2,7 @@
 
 import { Encoding, RequestFlag, type Version, writeVersion } from '../../protocol/index.js';
 import { shown } from '../arguments.js';
+import { deprecate } from '../deprecation.js';
 import { wrongArgument } from '../errors.js';
 import {
   type CreateOptions,
@@ -72,11 +73,22 @@ export function putCreateOptions(
   if (options?.create === false) draft.flags |= RequestFlag.NO_CREATE;
 }
 
+const UNDEFINED_VERSION =
+  'ifVersion is undefined, so the write is not conditional. This is deprecated: ' +
+  'use ifAbsent if the key was missing, or leave the option out.';
+
+/** Whether a write compares versions. An undefined version, as after getEntry() of a missing key, gets a warning. */
+export function hasVersion(options: Pick<SetOptions, 'ifVersion'>): boolean {
+  if (!('ifVersion' in options)) return false;
+  if (options.ifVersion !== undefined) return true;
+  deprecate('HENGE_UNDEFINED_VERSION', 'ifVersion', () => UNDEFINED_VERSION);
+  return false;
+}
+
 /** Writes the options of a SET. */
 export function putSetOptions(draft: Draft, options: SetOptions, ttlMsDefault: number): void {
   const { keepTtl, ifAbsent } = options;
-  // An undefined version is refused: the write would not be conditional.
-  const isCompared = 'ifVersion' in options;
+  const isCompared = hasVersion(options);
   putExpiry(draft, TTL_AT, options, ttlMsDefault);
   if (keepTtl) draft.flags |= RequestFlag.KEEP_TTL;
   if (ifAbsent && isCompared) throw wrongArgument('ifAbsent and ifVersion exclude each other');

@@ -305,15 +305,8 @@ describe('options of a call', () => {
     await expect(client.get('k', 60 as never)).rejects.toThrow('options like { deadlineMs: 500 }, not 60');
   });
 
-  it('that no call has are refused, instead of ignored', async () => {
-    const calls = [
-      client.set('k', 1, { EX: 60 } as never),
-      client.get('k', { deadline: 5 } as never),
-      client.getOrSet('k', () => 1, { staleWhileRevalidated: '1h' } as never),
-      collect(client.scan({ match: 'k*' } as never)),
-      client.getOrSet('k', () => 1, { onCacheError: 'ignore' } as never),
-    ];
-    expect(new Set(await Promise.all(calls.map(codeOf)))).toEqual(new Set(['INVALID_ARGUMENT']));
+  it('with a wrong choice are refused', async () => {
+    expect(await codeOf(client.getOrSet('k', () => 1, { onCacheError: 'ignore' } as never))).toBe('INVALID_ARGUMENT');
     expect(await client.has('k')).toBe(false);
   });
 
