@@ -73,14 +73,17 @@ napi_value stats(const Call& call, ArenaBox& box) {
                     "evictions, evictionsForIndex, evictionsOnArrival, indexRebuilds, "
                     "expirations, busy, moved, outOfMemory, "
                     "protocolErrors, refusals, events, eventGaps, bytesIn, bytesOut, requests, "
-                    "scrubs, workerDeaths, sealedMicrosecondsMax, durations, memory",
+                    "scrubs, workerDeaths, sealedMicrosecondsMax, durations, memory, "
+                    "regionsTotal, regionsFree, indexBytes",
                     all.items, all.bytes, all.memoryUsed, all.memoryLimit, all.tombstones,
                     all.protectedBytes, all.protectedBytesMax, all.protectionsRefused, all.protectionsLost,
                     all.hits, all.misses, all.sets, all.deletes, all.increments, all.appends, all.touches,
                     all.evictions, all.evictionsForIndex, all.evictionsOnArrival, all.indexRebuilds,
                     all.expirations, all.busy, all.moved, all.outOfMemory,
                     all.protocolErrors, all.refusals, all.events, all.eventGaps, all.bytesIn, all.bytesOut,
-                    all.requests, all.scrubs, all.workerDeaths, all.sealedMicrosecondsMax, durations, all.memory);
+                    all.requests, all.scrubs, all.workerDeaths, all.sealedMicrosecondsMax, durations, all.memory,
+                    uint64_t{box.memory()->view().regionCount},
+                    all.memory.free / box.memory()->view().geometry.regionBytes, all.memory.index);
 }
 
 template <uint64_t Counters::* counter>

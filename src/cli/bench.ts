@@ -70,6 +70,7 @@ export function define(command: Command): void {
         '0',
       ),
     )
+    .addOption(valueOption('--seed <number>', 'seed of the random keys, operations and value', parseNumber, '1'))
     .option('--no-fill', 'do not write every key before measuring')
     .option('--keep', 'keep the keys after the run')
     .addOption(jsonOption());
@@ -149,7 +150,7 @@ function failures(tally: Tally): number {
 
 function result(run: Run, options: Options) {
   const { tally, elapsedMs } = run;
-  const { inFlight = null, rate = null, keys, valueBytes, readRatio, skew } = options;
+  const { inFlight = null, rate = null, keys, valueBytes, readRatio, skew, seed } = options;
   const inMs = (summary: LatencySummary) =>
     Object.fromEntries(Object.entries(summary).map(([name, microseconds]) => [name, microseconds / 1e3]));
   return {
@@ -167,7 +168,7 @@ function result(run: Run, options: Options) {
       reads: inMs(tally.readLatencies.summary()),
       writes: inMs(tally.writeLatencies.summary()),
     },
-    options: { durationMs: options.duration, inFlight, rate, keys, valueBytes, readRatio, skew },
+    options: { durationMs: options.duration, inFlight, rate, keys, valueBytes, readRatio, skew, seed },
   };
 }
 

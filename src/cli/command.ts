@@ -135,11 +135,18 @@ export function valueOption(flags: string, description: string, parse: (text: st
 export const jsonOption = () => new Option('--json', 'print JSON, for scripts');
 export const quietOption = () => new Option('-q, --quiet', 'print nothing, only set the exit status');
 
-/** `500ms`, `90s`, `5m`, `1h`, `2d`: milliseconds. Above 0. */
+/** `500ms`, `90s`, `5m`, `1h`, `2d`: milliseconds. Above 0. A bare number is milliseconds, and deprecated. */
 export function parseDuration(text: string): number {
-  const ms = parseTime(text);
+  const isBare = /^\d+(\.\d+)?$/.test(text);
+  const ms = isBare ? Math.round(Number(text)) : parseTime(text);
   if (ms === undefined || ms < 1) throw new InvalidArgumentError('Give a number with a unit: 500ms, 90s, 5m, 1h, 2d.');
+  if (isBare) warnOfBareNumber(text, 'milliseconds', 'ms');
   return ms;
+}
+
+export function warnOfBareNumber(text: string, meaning: string, unit: string): void {
+  const advice = `A number without a unit is deprecated: write ${text}${unit}.`;
+  process.stderr.write(`Warning: ${text} is read as ${meaning}. ${advice}\n`);
 }
 
 /** `100`, `4k`, `16MiB`, `1g`: bytes, in powers of 1,024. Above 0. */

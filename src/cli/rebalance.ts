@@ -4,7 +4,15 @@
  */
 import { Argument, type Command } from 'commander';
 import type { OperatorCommand, RebalanceStatus } from '../cluster/index.js';
-import { type ClusterOptions, clusterCommand, jsonOption, parseBytes, printResult, UsageError } from './command.js';
+import {
+  type ClusterOptions,
+  clusterCommand,
+  jsonOption,
+  parseBytes,
+  printResult,
+  UsageError,
+  warnOfBareNumber,
+} from './command.js';
 import { clusterName, tellCluster } from './operator.js';
 import { progressLines, watchProgress } from './progress.js';
 import { withCluster } from './session.js';
@@ -65,8 +73,7 @@ function commandOf(action: Action, size = ''): OperatorCommand {
 function parseRate(text: string): number | null {
   if (text === 'default') return null;
   if (text === '0') return 0;
-  if (/^\d+$/.test(text))
-    throw new UsageError(`'${text}' has no unit: ${text}mb is megabytes per second, ${text}b bytes.`);
+  if (/^\d+$/.test(text)) warnOfBareNumber(text, 'bytes per second', 'b');
   try {
     return parseBytes(text);
   } catch (error) {

@@ -137,6 +137,11 @@ export interface NativeStats {
   readonly durations: readonly Durations[];
   /** Bytes; together `memoryLimit`. */
   readonly memory: Readonly<Record<MemoryKind, number>>;
+  /** Regions of the log, all and free ones. */
+  readonly regionsTotal: number;
+  readonly regionsFree: number;
+  /** The same as `memory.index`. */
+  readonly indexBytes: number;
 }
 
 /** Sums over keys and versions (native/store/worker_whole_slots.cc). */

@@ -264,7 +264,7 @@ describe('a command that cannot be carried out', () => {
       ['constructor'],
       ['get', 'a', '--seeds', 'no:where'],
       ['set', 'a', 'b', '--ttl', 'soon'],
-      ['set', 'a', 'b', '--ttl', '5'],
+      ['set', 'a', 'b', '--ttl', '0.1'],
       ['set', 'a', 'b', '--if-version', '7'],
       ['set', '', 'empty key'],
       ['set', 'a', 'b', '--type', 'number'],
@@ -275,7 +275,7 @@ describe('a command that cannot be carried out', () => {
       ['plan', '--add', 'a'],
       ['plan', '--remove', 'nobody'],
       ['plan', '--weight', 'a=heavy'],
-      ['rebalance', 'rate', '16'],
+      ['rebalance', 'rate', 'fast'],
       ['verify', '--allow', 'lost'],
       ['verify', '--level', 'most'],
     ];

@@ -6,6 +6,7 @@
 import type { Henge, HengeError } from '../../client/index.js';
 import { weightedDraw } from './draw.js';
 import type { Outcome } from './generator.js';
+import { seededRandom } from './seeded-random.js';
 
 export interface WorkloadOptions {
   readonly keys: number;
@@ -14,6 +15,8 @@ export interface WorkloadOptions {
   readonly readRatio: number;
   /** Exponent of Zipf's law; 0 draws every key equally often. */
   readonly skew: number;
+  /** The same seed gives the same value and the same sequence of operations. */
+  readonly seed: number;
 }
 
 /** All keys are in this namespace, so that the clean-up finds them. */
@@ -26,6 +29,7 @@ const FILL_IN_FLIGHT = 256;
 export class Workload {
   private readonly keys: readonly string[];
   private readonly value: Buffer;
+  private readonly random: () => number;
   private readonly drawKey: () => number;
 
   constructor(
@@ -33,10 +37,11 @@ export class Workload {
     private readonly options: WorkloadOptions,
   ) {
     this.keys = Array.from({ length: options.keys }, (_, index) => `${NAMESPACE}:${String(index).padStart(8, '0')}`);
-    this.value = Buffer.from(Array.from({ length: options.valueBytes }, () => Math.random() * 256));
+    this.random = seededRandom(options.seed);
+    this.value = Buffer.from(Array.from({ length: options.valueBytes }, () => this.random() * 256));
     // Zipf's law: the key at place n, counted from 1, has the weight 1 / n^skew.
     const weights = Float64Array.from(this.keys, (_, index) => (index + 1) ** -options.skew);
-    this.drawKey = weightedDraw(weights, Math.random);
+    this.drawKey = weightedDraw(weights, this.random);
   }
 
   async fill(onProgress: (written: number) => void): Promise<void> {
@@ -54,7 +59,7 @@ export class Workload {
   readonly operation = async (): Promise<Outcome> => {
     const key = this.keys[this.drawKey()] as string;
     try {
-      if (Math.random() < this.options.readRatio) {
+      if (this.random() < this.options.readRatio) {
         return (await this.cluster.get(key)) === undefined ? 'miss' : 'hit';
       }
       await this.cluster.set(key, this.value, { ttl: TTL_MS });

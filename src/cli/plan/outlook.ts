@@ -31,6 +31,8 @@ export interface NodeOutlook extends Readonly<MemberMovement> {
   /** Shares of the slots that the node leads, from 0 to 1. */
   readonly shareBefore: number;
   readonly shareAfter: number;
+  /** The share that the node's weight asks for after the change. */
+  readonly target: number;
 }
 
 export interface Outlook extends Pace, Omit<MovementPlan, 'members'> {
@@ -94,6 +96,7 @@ function nodeOutlook(
     weightAfter: young?.weight,
     shareBefore: movement.slotsBefore / SLOTS,
     shareAfter: movement.slotsAfter / SLOTS,
+    target: young === undefined ? 0 : (young.weight ?? 1) / after.reduce((sum, { weight = 1 }) => sum + weight, 0),
   };
 }
 

@@ -20,12 +20,15 @@ export function shared<T>(ask: () => Promise<T>): () => Promise<T> {
   };
 }
 
-/** The members, each with its statistics, and the progress of a change. Nodes that do not answer have no `stats`. */
+/** The members, each with its statistics, and the progress of a change. A silent node has an `error` instead. */
 export async function readCluster(node: NodeState) {
   const { epoch, rf, members } = node.topology;
   const nodes = members.map(async (member) => {
-    const client = await node.client()?.catch(() => undefined);
-    return { ...member, stats: await client?.stats(member.name).catch(() => undefined) };
+    try {
+      return { ...member, stats: await (await node.client())?.stats(member.name) };
+    } catch (error) {
+      return { ...member, error: (error as Error).message };
+    }
   });
   return { epoch, rf, rebalance: node.rebalance, nodes: await Promise.all(nodes) };
 }

@@ -7,6 +7,7 @@
  */
 import type { OperatorCommand } from '../../cluster/index.js';
 import { ConfigError } from '../config/config.js';
+import { contentOf, readBody } from '../system/body.js';
 import { checkRight, type HttpCall } from './gate.js';
 import type { NodeState } from './node-state.js';
 import { HttpError, respondJson } from './respond.js';
@@ -14,18 +15,28 @@ import { HttpError, respondJson } from './respond.js';
 const OPERATOR_HEADER = 'x-henge-operator';
 const MEMBER_PATH = /^\/v1\/members\/([^/]*)\/(drain|keep|remove|weight)$/;
 const REBALANCE_PATH = /^\/v1\/rebalance\/(pause|resume|cancel|rate)$/;
+/** Room for a rate and its name. */
+const BODY_BYTES_MAX = 1_024;
 
 /** @throws HttpError */
 export async function obey(call: HttpCall, node: NodeState): Promise<void> {
   const { response, caller, path } = call;
   if (!MEMBER_PATH.test(path) && !REBALANCE_PATH.test(path)) throw new HttpError(404, `there is nothing at ${path}`);
   checkOperator(call);
-  const command = commandOf(call);
+  const command = await commandOf(call);
   call.request.resume();
   const status = await node.operate(command, caller).catch((error: unknown) => {
     throw error instanceof ConfigError ? new HttpError(409, error.message) : error;
   });
-  respondJson(response, 202, status);
+  respondJson(response, 202, { ...status, ...echoOf(command) });
+}
+
+/** The answer to a command for a member repeats what was asked. */
+function echoOf(command: OperatorCommand): object {
+  if (!('member' in command)) return {};
+  const { member } = command;
+  if (command.kind === 'weight') return { member, weight: command.weight };
+  return { member, wanted: { drain: 'drain', keep: 'in', remove: 'gone' }[command.kind] };
 }
 
 /** @throws HttpError unless the request may change the cluster */
@@ -40,13 +51,26 @@ function checkOperator({ request, response, caller, path }: HttpCall): void {
   checkRight(caller, 'admin');
 }
 
-function commandOf({ path, query }: HttpCall): OperatorCommand {
+async function commandOf({ request, path, query }: HttpCall): Promise<OperatorCommand> {
   const [, move] = REBALANCE_PATH.exec(path) ?? [];
-  if (move === 'rate') return { kind: move, bytesPerSecond: rateOf(query.get('bytes-per-second') ?? '') };
+  if (move === 'rate') {
+    const text = query.get('bytes-per-second');
+    return { kind: move, bytesPerSecond: text === null ? await rateInBody(request) : rateOf(text) };
+  }
   if (move !== undefined) return { kind: move as 'pause' | 'resume' | 'cancel' };
   const [, member = '', kind] = MEMBER_PATH.exec(path) ?? [];
   if (kind === 'weight') return { kind, member, weight: Number(query.get('value') ?? Number.NaN) };
   return { kind: kind as 'drain' | 'keep' | 'remove', member };
+}
+
+/** @throws HttpError */
+async function rateInBody(request: HttpCall['request']): Promise<number | null> {
+  const noRate = () =>
+    new HttpError(400, 'give ?bytes-per-second=N, or a body { "bytesPerSecond": N }; N is 0 or more, or null');
+  const body = contentOf((await readBody(request, BODY_BYTES_MAX, noRate)).toString());
+  const rate = (body as { bytesPerSecond?: unknown } | null)?.bytesPerSecond;
+  if (rate === null || (typeof rate === 'number' && Number.isFinite(rate) && rate >= 0)) return rate;
+  throw noRate();
 }
 
 /** @throws HttpError */

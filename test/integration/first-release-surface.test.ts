@@ -1,0 +1,92 @@
+/** Flags, JSON fields and metrics of the release ddd0d02 keep their meaning. */
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { Workload } from '../../src/cli/load/workload.js';
+import { fakeHenge } from '../../src/client/testing/index.js';
+import { Henge } from '../../src/index.js';
+import type { NativeStats } from '../../src/store/index.js';
+import { TestCluster } from '../support/cluster.js';
+import { type Command, commandFor } from '../support/command.js';
+
+let cluster: TestCluster;
+let henge: Command;
+let client: Henge;
+let http: string;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start('ab', '--workers=1');
+  await cluster.isInSync();
+  const node = cluster.node('a');
+  http = node.http;
+  henge = commandFor(node.address);
+  client = await Henge.connect({ seeds: node.address, deadlineMs: 10_000 });
+}, 60_000);
+afterAll(async () => {
+  await client.close();
+  await cluster[Symbol.asyncDispose]();
+});
+
+async function post(path: string, body: string | null = null): Promise<[number, unknown]> {
+  const response = await fetch(`${http}/v1/${path}`, { method: 'POST', headers: { 'x-henge-operator': 't' }, body });
+  return [response.status, await response.json()];
+}
+
+it('a bare duration is milliseconds, with a warning on standard error', async () => {
+  const { status, stderr } = await henge('set', 'k', 'v', '--ttl', '60000', '--deadline', '10s');
+  expect([status, stderr]).toEqual([0, expect.stringMatching(/^Warning: 60000 is read as milliseconds.*60000ms\.\n$/)]);
+  const ttlMs = await client.ttl('k');
+  expect(ttlMs).toBeGreaterThan(30_000);
+  expect(ttlMs).toBeLessThanOrEqual(60_000);
+});
+
+it('a bare rate is bytes per second, with a warning', async () => {
+  const { stdout, stderr } = await henge('rebalance', 'rate', '5000000', '--json', '--deadline=10s');
+  expect(JSON.parse(stdout)).toMatchObject({ bytesPerSecond: 5_000_000 });
+  expect(stderr).toContain('deprecated');
+});
+
+it('a rate may be the body of the request', async () => {
+  expect(await post('rebalance/rate', '{"bytesPerSecond":7000000}')).toMatchObject([202, { bytesPerSecond: 7e6 }]);
+  expect((await post('rebalance/rate', '{"bytesPerSecond":null}'))[0]).toBe(202);
+  for (const body of [null, 'null', '{"bytesPerSecond":-1}']) expect((await post('rebalance/rate', body))[0]).toBe(400);
+});
+
+it('bench takes a seed and reports it', async () => {
+  const { stdout } = await henge(...'bench -d 50ms --warmup 1ms -k 10 --seed 7 --json --deadline 10s'.split(' '));
+  expect(JSON.parse(stdout).options.seed).toBe(7);
+});
+
+it('the seed decides the operations of bench', async () => {
+  const readsOf = async (seed: number) => {
+    await using cache = fakeHenge();
+    const get = vi.spyOn(cache, 'get');
+    const workload = new Workload(cache, { keys: 100, valueBytes: 8, readRatio: 0.5, skew: 1, seed });
+    for (let done = 0; done < 50; done++) await workload.operation();
+    return get.mock.calls;
+  };
+  expect(await readsOf(7)).toEqual(await readsOf(7));
+  expect(await readsOf(7)).not.toEqual(await readsOf(8));
+});
+
+it("plan gives the share that each node's weight asks for", async () => {
+  const { stdout } = await henge('plan', '--add', 'c:3', '--remove', 'b', '--json', '--deadline=10s');
+  expect(JSON.parse(stdout).nodes).toMatchObject([{ target: 0.25 }, { target: 0 }, { target: 0.75 }]);
+});
+
+it('the answer to a command for a member repeats the command', async () => {
+  expect(await post('members/b/keep')).toMatchObject([202, { member: 'b', wanted: 'in', state: 'idle' }]);
+  expect(await post('members/b/weight?value=1')).toMatchObject([202, { member: 'b', weight: 1 }]);
+});
+
+it('statistics count regions and the bytes of the index', async () => {
+  const stats = (await client.stats('a')) as unknown as NativeStats;
+  const { items, dead, ends, open, free, index } = stats.memory;
+  expect(stats.indexBytes).toBe(index);
+  expect(stats.regionsFree).toBeGreaterThan(0);
+  expect(stats.regionsFree / stats.regionsTotal).toBeCloseTo(free / (items + dead + ends + open + free + index), 9);
+});
+
+it('/v1/cluster says why a node has no statistics', async () => {
+  cluster.node('b').killAll();
+  const { nodes } = (await (await fetch(`${http}/v1/cluster`)).json()) as { nodes: object[] };
+  expect(nodes).toMatchObject([{ stats: { name: 'a' } }, { name: 'b', error: expect.any(String) }]);
+});
