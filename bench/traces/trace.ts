@@ -3,12 +3,14 @@
  * from a seed.
  *
  * Files may be gzip-compressed. Their names tell the format: `.u32be` has big-endian 32-bit ids, `.csv` has lines of
- * `size,id`. Each id keeps the largest size that it was seen with. If a trace has no sizes, they are derived from the
- * ids and lie between half and one and a half times VALUE_BYTES_MEAN, so that the caches get items of different sizes.
+ * `size,id` (csv.ts). Each id keeps the largest size that it was seen with. If a trace has no sizes, they are derived
+ * and lie between half and one and a half times VALUE_BYTES_MEAN, so that the caches get items of different sizes.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
+import { decodeText } from '../../src/daemon/system/text.js';
+import { csvRequests } from './csv.js';
 
 export interface Trace {
   readonly name: string;
@@ -26,16 +28,21 @@ const VALUE_BYTES_MEAN = 8_192;
 /** Reads the traces of a folder, up to `requestsMax` requests of each. */
 export function readTraces(folder: string, requestsMax: number): Trace[] {
   return readdirSync(folder)
-    .filter((name) => /\.(u32be|csv)(\.gz)?$/.test(name))
+    .filter((name) => /\.(u32be|csv)(\.gz)?$/i.test(name))
     .sort()
     .map((name) => readTrace(join(folder, name), requestsMax));
 }
 
 function readTrace(file: string, requestsMax: number): Trace {
-  const isCompressed = file.endsWith('.gz');
+  const isCompressed = /\.gz$/i.test(file);
   const bytes = isCompressed ? gunzipSync(readFileSync(file)) : readFileSync(file);
-  const [name = '', kind] = basename(file, isCompressed ? '.gz' : '').split(/\.(?=[^.]+$)/);
-  return kind === 'csv' ? parseCsv(name, bytes.toString('latin1'), requestsMax) : parseIds(name, bytes, requestsMax);
+  const [name = '', kind] = basename(isCompressed ? file.slice(0, -3) : file).split(/\.(?=[^.]+$)/);
+  if (kind?.toLowerCase() !== 'csv') return parseIds(name, bytes, requestsMax);
+  try {
+    return parseCsv(name, decodeText(bytes), requestsMax);
+  } catch (cause) {
+    throw new Error(`${file}: ${(cause as Error).message}`, { cause });
+  }
 }
 
 function parseIds(name: string, bytes: Buffer, requestsMax: number): Trace {
@@ -46,28 +53,26 @@ function parseIds(name: string, bytes: Buffer, requestsMax: number): Trace {
 }
 
 function parseCsv(name: string, text: string, requestsMax: number): Trace {
-  const rows = text.split('\n', requestsMax).flatMap((line) => {
-    const [size, id] = line.split(',').map(Number);
-    return size === undefined || id === undefined || Number.isNaN(size) || Number.isNaN(id) ? [] : [{ size, id }];
+  const numbers = new Map<string, number>();
+  const largest: number[] = [];
+  const items = Uint32Array.from(csvRequests(text, requestsMax), ({ id, size }) => {
+    const item = numbers.get(id) ?? numbers.size;
+    numbers.set(id, item);
+    largest[item] = Math.max(size ?? sizeFromId(item), largest[item] ?? 1);
+    return item;
   });
-  const largest = new Map<number, number>();
-  for (const { size, id } of rows) largest.set(id, Math.max(size, largest.get(id) ?? 1));
-  return traceOf(
-    name,
-    rows.map(({ id }) => id),
-    (id) => largest.get(id) ?? 1,
-  );
+  return { name, items, valueBytes: Uint32Array.from(largest) };
 }
 
 /** Numbers the ids in the order of their first request. */
-function traceOf(name: string, ids: readonly number[], sizeOf: (id: number) => number = sizeFromId): Trace {
+function traceOf(name: string, ids: readonly number[]): Trace {
   const numbers = new Map<number, number>();
   const items = Uint32Array.from(ids, (id) => {
     const known = numbers.get(id) ?? numbers.size;
     numbers.set(id, known);
     return known;
   });
-  return { name, items, valueBytes: Uint32Array.from(numbers.keys(), sizeOf) };
+  return { name, items, valueBytes: Uint32Array.from(numbers.keys(), sizeFromId) };
 }
 
 function sizeFromId(id: number): number {
