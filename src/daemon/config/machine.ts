@@ -11,8 +11,20 @@ export function memoryLimit(): number {
 }
 
 export function processorLimit(): number {
-  const quotas = controlGroups().map((folder) => processorsOf(join(folder, 'cpu.max')));
-  return Math.max(1, Math.min(availableParallelism(), ...quotas.map(Math.floor)));
+  return Math.max(1, Math.min(availableParallelism(), Math.floor(processorQuota())));
+}
+
+/** The processors that the CPU quotas of cgroup v1 and v2 allow; infinite without a quota. */
+export function processorQuota(root = CGROUPS, membership = textOf('/proc/self/cgroup')): number {
+  const version2 = controlGroups(root, /^0::(\/.*)$/m.exec(membership)?.[1]);
+  const [, controllers = 'cpu', path] = /^\d+:((?:\w+,)*cpu(?:,\w+)*):(\/.*)$/m.exec(membership) ?? [];
+  const version1 = [controllers, 'cpu'].flatMap((mount) => controlGroups(join(root, mount), path));
+  return Math.min(
+    ...version2.map((folder) => processorsOf(...textOf(join(folder, 'cpu.max')).split(' '))),
+    ...version1.map((folder) =>
+      processorsOf(textOf(join(folder, 'cpu.cfs_quota_us')), textOf(join(folder, 'cpu.cfs_period_us'))),
+    ),
+  );
 }
 
 /** An address of this machine that is not loopback; undefined when there is none. */
@@ -22,17 +34,16 @@ export function reachableAddress(): string | undefined {
   return (outer.find(({ family }) => family === 'IPv4') ?? outer[0])?.address;
 }
 
-/** The folders of this process's control group and its parents, whose limits hold too (version 2 only). */
-function controlGroups(): readonly string[] {
-  const path = /^0::(\/.*)$/m.exec(textOf('/proc/self/cgroup'))?.[1] ?? '/';
+/** The folders of a control group and its parents, whose limits hold too. A container may see its group as `mount`. */
+function controlGroups(mount: string, path = '/'): readonly string[] {
   const names = path.split('/').filter((name) => name !== '');
-  return [...names.keys(), names.length].map((depth) => join(CGROUPS, ...names.slice(0, depth)));
+  return [...names.keys(), names.length].map((depth) => join(mount, ...names.slice(0, depth)));
 }
 
-/** `cpu.max` holds microseconds of processor time and the period in which they are given, or `max` and the period. */
-function processorsOf(file: string): number {
-  const [quota, period] = textOf(file).split(/\s/).map(Number);
-  return quota && period ? quota / period : Number.POSITIVE_INFINITY;
+/** A quota is microseconds of processor time in each period. Without a limit it is `max` in v2, and -1 in v1. */
+function processorsOf(quota?: string, period?: string): number {
+  const processors = Number(quota) / Number(period);
+  return processors > 0 ? processors : Number.POSITIVE_INFINITY;
 }
 
 function textOf(file: string): string {

@@ -1,7 +1,7 @@
 /**
  * The footprint is a small file that tells the next daemon of this node which processes serve, on which port, and with
  * which memory. It is next to the registry's records, or in the user's folder for temporary files if the registry is
- * not a folder. Its reader checks it against /proc.
+ * not a folder. Its reader checks it against /proc. A node without a writable temporary folder runs without it.
  */
 import { createHash } from 'node:crypto';
 import { readFileSync, rmSync, statSync } from 'node:fs';
@@ -41,13 +41,18 @@ export function footprintOf(
 
 export class FootprintFile {
   readonly path: string;
+  /** Why the folder could not be made. It is then never used, because another user may make it later. */
+  readonly #obstacle: Error | undefined;
 
   constructor({ name, registry }: Pick<Config, 'name' | 'registry'>) {
-    this.path = join(folderFor(registry), `${name}.json`);
+    const { folder, obstacle } = folderFor(registry);
+    this.path = join(folder, `${name}.json`);
+    this.#obstacle = obstacle;
   }
 
   /** Undefined when there is none, or none that this release can read. */
   read(): Footprint | undefined {
+    if (this.#obstacle) return undefined;
     try {
       return Footprint.safeParse(JSON.parse(readFileSync(this.path, 'utf8'))).data;
     } catch {
@@ -57,28 +62,40 @@ export class FootprintFile {
   }
 
   write(footprint: Footprint): void {
+    if (this.#obstacle) throw this.#obstacle;
     // The registry's folder may have been removed.
     makeFolder(dirname(this.path));
     replaceFile(this.path, `${JSON.stringify(footprint, undefined, 2)}\n`);
   }
 
   remove(): void {
-    rmSync(this.path, { force: true });
+    if (this.#obstacle) return;
+    try {
+      rmSync(this.path, { force: true });
+    } catch {
+      // The folder is read-only. The file does no harm, because its processes are gone when it is read.
+    }
   }
 }
 
-function folderFor(registry: string): string {
+function folderFor(registry: string): { readonly folder: string; readonly obstacle?: Error } {
   const location = parseRegistryLocation(registry);
   if (location.kind === 'directory') {
     try {
-      return made(join(location.path, '.nodes'));
+      return { folder: made(join(location.path, '.nodes')) };
     } catch (cause) {
       throw new ConfigError(`--registry ${registry}: ${(cause as Error).message}`);
     }
   }
   const user = process.getuid?.() ?? 0;
   const digest = createHash('sha256').update(registry).digest('hex').slice(0, 16);
-  return made(join(made(join(process.env.XDG_RUNTIME_DIR ?? tmpdir(), `henge-${user}`)), digest));
+  const above = join(process.env.XDG_RUNTIME_DIR || tmpdir(), `henge-${user}`);
+  try {
+    return { folder: made(join(made(above), digest)) };
+  } catch (error) {
+    if (error instanceof ConfigError) throw error;
+    return { folder: join(above, digest), obstacle: error as Error };
+  }
 }
 
 /** Makes the folder. The folder above may be open to everybody, so another user may have made it first. */
