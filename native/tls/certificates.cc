@@ -1,8 +1,10 @@
 #include "certificates.h"
 
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <fstream>
 #include <system_error>
 #include <utility>
 
@@ -18,6 +20,39 @@ std::string cannotRead(const std::string& path) {
   const char* reason = ERR_reason_error_string(ERR_peek_error());
   return path + " cannot be used: " + (reason == nullptr ? "it is not a valid PEM file" : reason);
 }
+
+// OpenSSL reads PEM only as ASCII. A file in UTF-16, or with byte order marks, becomes ASCII when its zero bytes and
+// those above 127 are dropped. OpenSSL gets that copy as a file in memory, and any other file as it is.
+class PemFile {
+ public:
+  explicit PemFile(const std::string& path) : path_(path) {
+    std::ifstream file(path, std::ios::binary);
+    std::string ascii;
+    size_t bytes = 0;
+    for (int byte = 0; bytes < BYTES_MAX && (byte = file.get()) >= 0; bytes++) {
+      if (byte > 0 && byte < 128) ascii.push_back(static_cast<char>(byte));
+    }
+    if (ascii.size() == bytes || bytes == BYTES_MAX) return;
+    copy_ = memfd_create("henge-pem", MFD_CLOEXEC);
+    if (copy_ >= 0 && write(copy_, ascii.data(), ascii.size()) == static_cast<ssize_t>(ascii.size())) {
+      path_ = "/proc/self/fd/" + std::to_string(copy_);
+    }
+  }
+  PemFile(const PemFile&) = delete;
+  PemFile& operator=(const PemFile&) = delete;
+  ~PemFile() {
+    if (copy_ >= 0) close(copy_);
+  }
+
+  const char* path() const { return path_.c_str(); }
+
+ private:
+  // Far more than a bundle of all public authorities.
+  static constexpr size_t BYTES_MAX = size_t{8} << 20;
+
+  std::string path_;
+  int copy_ = -1;
+};
 
 }  // namespace
 
@@ -44,10 +79,10 @@ std::string Certificates::fill(OsslContext* context) const {
   SSL_CTX_set_num_tickets(context, 0);
   SSL_CTX_set_default_passwd_cb(context, noPassword);
   const auto& [certificate, key, authorities, mustClientsProve] = files_;
-  if (SSL_CTX_use_certificate_chain_file(context, certificate.c_str()) != 1) return cannotRead(certificate);
-  if (SSL_CTX_use_PrivateKey_file(context, key.c_str(), OpenSsl::FILETYPE_PEM) != 1) return cannotRead(key);
+  if (SSL_CTX_use_certificate_chain_file(context, PemFile(certificate).path()) != 1) return cannotRead(certificate);
+  if (SSL_CTX_use_PrivateKey_file(context, PemFile(key).path(), OpenSsl::FILETYPE_PEM) != 1) return cannotRead(key);
   if (SSL_CTX_check_private_key(context) != 1) return key + " is not the key of " + certificate;
-  if (SSL_CTX_load_verify_locations(context, authorities.c_str(), nullptr) != 1) return cannotRead(authorities);
+  if (SSL_CTX_load_verify_locations(context, PemFile(authorities).path(), nullptr) != 1) return cannotRead(authorities);
   return {};
 }
 

@@ -25,8 +25,10 @@ export function define(command: Command): void {
 async function serve(flags: Readonly<Record<string, unknown>>): Promise<void> {
   const input = { flags, environment: process.env };
   try {
-    if (flags.printConfig === true) process.stdout.write(describeConfig(loadConfig(input)));
-    else await runNode(input);
+    if (flags.printConfig !== true) return await runNode(input);
+    const loaded = loadConfig(input);
+    for (const warning of loaded.warnings) process.stderr.write(`warning: ${warning}\n`);
+    process.stdout.write(describeConfig(loaded));
   } catch (error) {
     throw error instanceof ConfigError ? new UsageError(error.message) : error;
   }

@@ -5,7 +5,7 @@
  * The file is read again when it changes. Users whose rights or passwords have changed lose their connections.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import { readFileSync, type StatsListener, watchFile } from 'node:fs';
+import { type StatsListener, watchFile } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import {
@@ -26,6 +26,7 @@ import {
 import { type Config, ConfigError } from '../config/config.js';
 import { networkOf } from '../config/units.js';
 import { replaceFile } from '../system/files.js';
+import { readText } from '../system/text.js';
 import type { Logger } from '../telemetry/log.js';
 
 export const USER_ROLES = ['read', 'write', 'admin'] as const;
@@ -59,7 +60,7 @@ export type Users = z.infer<typeof Users>;
 /** @throws Error with a sentence */
 export function readUsers(file: string): Users {
   try {
-    return Users.parse(JSON.parse(readFileSync(file, 'utf8')));
+    return Users.parse(JSON.parse(readText(file)));
   } catch (cause) {
     const why = cause instanceof z.ZodError ? z.prettifyError(cause) : (cause as Error).message;
     throw new Error(`${file} cannot be used: ${why}`, { cause });

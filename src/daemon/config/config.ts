@@ -3,13 +3,10 @@
  * of precedence. Each value remembers its source.
  *
  * The flag `--max-value`, the variable HENGE_MAX_VALUE and the file's key `maxValue` are the same option. All values
- * are checked here, so other code can trust them. A ConfigError's message is for the person who typed the value.
+ * are checked here, so other code can trust them.
  */
-import { readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { homedir, hostname } from 'node:os';
 import { join, resolve } from 'node:path';
-import type Yaml from 'yaml';
 import { z } from 'zod';
 import { NodeName } from '../../cluster/index.js';
 import { Limit } from '../../protocol/spec.js';
@@ -17,12 +14,13 @@ import { RF_MAX, WEIGHT_MAX } from '../../ring/index.js';
 import { IO_CHOICES } from '../../store/index.js';
 import { maskPasswords, parseRegistryLocation } from '../registry/location.js';
 import { bytes } from '../wording.js';
+import { ConfigError } from './error.js';
+import { readConfigFile } from './file.js';
 import { memoryLimit, processorLimit, reachableAddress } from './machine.js';
 import { formatHostPort, isLoopback, isWildcard, parseDuration, parseHostPort, parseSize } from './units.js';
+import { isVerbatim, plainValue, variableValue } from './values.js';
 
-export class ConfigError extends Error {
-  override readonly name = 'ConfigError';
-}
+export { ConfigError };
 
 /** A store has 16 places for processes, and the primary process needs one. */
 const WORKERS_MAX = 15;
@@ -48,7 +46,7 @@ const hostPort = converted(parseHostPort, 'is not an address; write HOST:PORT, f
 const count = (what: string) =>
   converted((value) => (/^\d+$/.test(value) ? Number(value) : undefined), `is not a number of ${what}`);
 const yesNo = converted(
-  (value) => ({ true: true, '1': true, yes: true, false: false, '0': false, no: false })[value.toLowerCase()],
+  (value) => (/^(true|yes|y|on|1)$/.test(value) ? true : /^(false|no|n|off|0)$/.test(value) ? false : undefined),
   'is neither true nor false',
 );
 
@@ -83,7 +81,7 @@ const schema = z.object({
     .positive('must be above 0')
     .max(WEIGHT_MAX, `must be at most ${WEIGHT_MAX}`)
     .prefault(1),
-  rf: count('copies')
+  rf: count('replicas')
     .pipe(z.number().min(1, 'must be at least 1').max(RF_MAX, `must be at most ${RF_MAX}`))
     .prefault('2'),
   onPartition: z.enum(['serve', 'fence'], 'must be serve or fence').prefault('serve'),
@@ -112,9 +110,13 @@ const schema = z.object({
 export type Config = Readonly<z.infer<typeof schema>>;
 export type OptionName = keyof Config;
 
+/** Second names of options. Each works as a flag, a variable and a key. */
+const ALIASES = { deadTimeout: 'grace', shutdownTimeout: 'farewell' } as const;
+type Spelling = OptionName | keyof typeof ALIASES;
+
 /** For each option its argument, if it takes one, and what `--help` says, in the order of `--help`. */
-const HELP: Readonly<Record<OptionName, string>> = {
-  name: "NAME  the node's name, its identity on the ring (default: the host's name)",
+const HELP: Readonly<Record<Spelling, string>> = {
+  name: "NAME  the node's name, its identity on the consistent hashing ring (default: the host's name)",
   listen: 'HOST:PORT  data port; port 0: any free port (default: 127.0.0.1:7411)',
   advertise:
     'HOST:PORT  address of the data port for other machines ' +
@@ -124,27 +126,28 @@ const HELP: Readonly<Record<OptionName, string>> = {
   advertiseHttp: 'HOST:PORT  address of the HTTP port for other machines (default: as for --advertise)',
   registry: 'dir:PATH|etcd:URL  registry of the cluster: a folder or etcd (default: dir:~/.henge/registry)',
   memory: "SIZE  memory for the store (default: 256mb, at most half of the machine's memory)",
-  maxValue: 'SIZE  largest value accepted, at most 16mb (default: 1mb)',
+  maxValue: 'SIZE  largest value accepted, at most 16mb (default: 1mb, or less to fit a sixteenth of --memory)',
   maxProtected: 'SIZE  most bytes that clients may protect from eviction (default: a quarter of --memory)',
   workers: 'N  worker processes (default: one per available core)',
-  zone: 'NAME  machines that may fail together; copies are kept in different zones if possible (default: default)',
+  zone: 'NAME  failure domain; replicas are placed in different zones if possible (default: default)',
   weight: 'W  share of the slots relative to other nodes (default: 1)',
-  rf: `N  copies of each item, at most ${RF_MAX}, the same on all nodes (default: 2)`,
-  onPartition: 'serve|fence  without the registry: go on serving, or refuse writes (default: serve)',
-  leaseTtl: 'TIME  time without a sign of life after which others take over from a node (default: 3s)',
-  grace: 'TIME  time after which the copies of a missing node are made again on other nodes (default: 30s)',
-  rejoinWindow:
-    'TIME  the same as --grace, for a node that was stopped in good order and has an --arena (default: 10m)',
-  rebalanceRate: 'SIZE  bytes per second sent to other nodes when nodes join or leave; 0: no limit (default: 0)',
-  drainOnStop: 'at SIGTERM or SIGINT, move all data to other nodes before stopping',
-  farewell: 'TIME  longest wait for connected clients when the node stops (default: 30s)',
+  rf: `N  replication factor, at most ${RF_MAX}, the same on all nodes (default: 2)`,
+  onPartition: 'serve|fence  when the registry is unreachable: keep serving, or refuse writes (default: serve)',
+  leaseTtl: "TIME  TTL of the node's lease; failover starts when it expires (default: 3s)",
+  deadTimeout: 'TIME  time after which a node that is down counts as dead and is re-replicated (default: 30s)',
+  grace: 'TIME  alias of --dead-timeout',
+  rejoinWindow: 'TIME  replaces --dead-timeout after a graceful shutdown of a node with an --arena (default: 10m)',
+  rebalanceRate: 'SIZE  bytes per second sent to other nodes in a rebalance; 0: no limit (default: 0)',
+  drainOnStop: 'at SIGTERM or SIGINT, move all data to other nodes before shutting down',
+  shutdownTimeout: 'TIME  longest wait for connected clients in a graceful shutdown (default: 30s)',
+  farewell: 'TIME  alias of --shutdown-timeout',
   arena: 'FILE  keep the store in this file, so that the data survives a restart of the daemon',
   secretFile: "FILE  file with the cluster's secret",
   users: 'FILE  serve only the users in this file (see henge user)',
   tlsCert: "FILE  the node's certificate (PEM); turns TLS on",
   tlsKey: 'FILE  private key of --tls-cert (PEM)',
-  tlsCa: 'FILE  authorities that sign the certificates of nodes and clients (PEM)',
-  tlsClientAuth: 'serve only clients with a certificate signed by --tls-ca',
+  tlsCa: 'FILE  certificate authorities (CA) of nodes and clients (PEM)',
+  tlsClientAuth: 'mutual TLS: serve only clients with a certificate signed by --tls-ca',
   maxConnections: 'N  client connections per worker (default: 10000)',
   idleTimeout: 'TIME  close connections that are idle for this long; 0: never (default: 1h)',
   io: `${IO_CHOICES.join('|')}  system interface for sockets; auto: io_uring if the kernel allows it (default: auto)`,
@@ -154,7 +157,8 @@ const HELP: Readonly<Record<OptionName, string>> = {
 
 export const OPTIONS = Object.entries(HELP).map(([name, line]) => {
   const [help = '', argument] = line.split('  ').reverse();
-  return { name: name as OptionName, argument, help };
+  const option = (ALIASES[name as keyof typeof ALIASES] ?? name) as OptionName;
+  return { name: name as Spelling, option, argument, help };
 });
 
 export type Source = 'default' | `flag ${string}` | `environment ${string}` | `file ${string}`;
@@ -168,60 +172,92 @@ export interface ConfigInput {
 export interface LoadedConfig {
   readonly config: Config;
   readonly sources: Readonly<Record<OptionName, Source>>;
+  /** The configuration file, if there is one. */
+  readonly file: string | undefined;
+  /** Messages about settings that work, but should be changed. */
+  readonly warnings: readonly string[];
 }
 
 const kebab = (name: string): string => name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-export const flagOf = (name: OptionName): string => `--${kebab(name)}`;
-export const variableOf = (name: OptionName): string => `HENGE_${kebab(name).replaceAll('-', '_').toUpperCase()}`;
+export const flagOf = (name: Spelling): string => `--${kebab(name)}`;
+export const variableOf = (name: Spelling): string => `HENGE_${kebab(name).replaceAll('-', '_').toUpperCase()}`;
+
+/** One value of an option, as it was written. */
+interface Setting {
+  readonly option: OptionName;
+  readonly argument: string | undefined;
+  readonly text: string;
+  readonly source: Source;
+  /** The source for messages, with the key if it is a file. */
+  readonly place: string;
+}
 
 /** Combines flags, environment and file. @throws ConfigError with a sentence for each mistake */
 export function loadConfig({ flags, environment }: ConfigInput): LoadedConfig {
-  const file = (flags.config ?? environment.HENGE_CONFIG) as string | undefined;
-  const fromFile = file === undefined ? {} : readConfigFile(file);
-  const raw: Record<string, unknown> = {};
-  const sources = {} as Record<OptionName, Source>;
-  for (const { name } of OPTIONS) {
-    const variable = variableOf(name);
-    const candidates: readonly [unknown, Source][] = [
-      [flags[name], `flag ${flagOf(name)}`],
-      [environment[variable] || undefined, `environment ${variable}`],
-      [fromFile[name], `file ${file}`],
-    ];
-    const [value, source = 'default'] = candidates.find(([candidate]) => candidate !== undefined) ?? [];
-    raw[name] = value;
-    sources[name] = source;
-  }
+  const warnings: string[] = [];
+  const warnAbout = (place: string) => (message: string) => void warnings.push(`${place}: ${message}`);
+  const named = (flags.config as string | undefined) ?? variableValue(environment.HENGE_CONFIG);
+  const file = named ? plainValue(named, 'FILE', warnAbout('--config')) : undefined;
+  const layers = [
+    file === undefined ? [] : settingsInFile(file),
+    settingsOf((name) => [variableValue(environment[variableOf(name)]), `environment ${variableOf(name)}`]),
+    settingsOf((name) => [flags[name], `flag ${flagOf(name)}`]),
+  ];
+  for (const layer of layers) checkSetOnce(layer);
+  const chosen = new Map(layers.flat().map((setting) => [setting.option, setting]));
+  const plain = [...chosen.values()].map(({ option, text, argument, place }) => [
+    option,
+    plainValue(text, argument, warnAbout(place)),
+  ]);
 
-  const parsed = schema.safeParse(raw);
+  const parsed = schema.safeParse(Object.fromEntries(plain));
   if (!parsed.success) {
-    const mistakes = parsed.error.issues.map((issue) => {
-      const name = issue.path[0] as OptionName;
-      return `${sources[name]}: ${JSON.stringify(raw[name])} ${issue.message}`;
+    const mistakes = parsed.error.issues.map(({ path: [name], message }) => {
+      const { place = `the default of ${String(name)}`, text = '' } = chosen.get(name as OptionName) ?? {};
+      return `${place}: ${JSON.stringify(text)} ${message}`;
     });
     throw new ConfigError(mistakes.join('\n'));
   }
+  const { memory, maxValue } = parsed.data;
+  const config = chosen.has('maxValue')
+    ? parsed.data
+    : { ...parsed.data, maxValue: Math.min(maxValue, largestValueIn(memory)) };
   checkNames(environment);
-  checkTogether(parsed.data);
-  return { config: parsed.data, sources };
+  checkTogether(config);
+  const sources = OPTIONS.map(({ option }) => [option, chosen.get(option)?.source ?? 'default']);
+  return { config, sources: Object.fromEntries(sources), file, warnings };
 }
 
-function readConfigFile(path: string): Record<string, unknown> {
-  // Most nodes have no file.
-  const yaml = createRequire(import.meta.url)('yaml') as typeof Yaml;
-  let content: unknown;
-  try {
-    content = yaml.parse(readFileSync(path, 'utf8')) ?? {};
-  } catch (cause) {
-    throw new ConfigError(`file ${path} cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`);
+function settingsOf(lookUp: (name: Spelling) => readonly [value: unknown, source: Source]): Setting[] {
+  return OPTIONS.flatMap(({ name, option, argument }) => {
+    const [value, source] = lookUp(name);
+    return value === undefined ? [] : [{ option, argument, text: String(value), source, place: source }];
+  });
+}
+
+/** The keys `maxValue`, `max-value` and `MAX_VALUE` are the same. An empty value counts as unset. */
+function settingsInFile(file: string): Setting[] {
+  return readConfigFile(file).flatMap(({ key, typed, verbatim }) => {
+    const known = OPTIONS.find(({ name }) => name.toLowerCase() === key.toLowerCase().replace(/[-_\s]/g, ''));
+    if (!known) throw new ConfigError(`file ${file}: there is no option ${JSON.stringify(key)}${suggestion(key)}`);
+    const { option, argument } = known;
+    const place = `file ${file}, key ${key}`;
+    const values = [typed].flat();
+    if (typed === null || typed === '') return [];
+    // A list of etcd's addresses reads as one value with commas.
+    if (values.some((value) => typeof value === 'object') || (values.length > 1 && option !== 'registry')) {
+      throw new ConfigError(`${place}: takes one value, not a list or a mapping`);
+    }
+    return [{ option, argument, text: String(isVerbatim(argument) ? verbatim : typed), source: `file ${file}`, place }];
+  });
+}
+
+/** Refuses two spellings of an option with different values, where neither takes precedence. */
+function checkSetOnce(settings: readonly Setting[]): void {
+  for (const { option, text, place } of settings) {
+    const other = settings.find((each) => each.option === option && each.text !== text);
+    if (other) throw new ConfigError(`${place} and ${other.place} give one option different values; remove one`);
   }
-  if (typeof content !== 'object' || content === null || Array.isArray(content)) {
-    throw new ConfigError(`file ${path} must hold options by name, for instance "memory: 512mb"`);
-  }
-  for (const key of Object.keys(content)) {
-    if (OPTIONS.some(({ name }) => name === key)) continue;
-    throw new ConfigError(`file ${path}: there is no option ${JSON.stringify(key)}${suggestion(key)}`);
-  }
-  return content as Record<string, unknown>;
 }
 
 function suggestion(key: string): string {
@@ -255,6 +291,9 @@ function isOneEditApart(a: string, b: string): boolean {
   return isSwap || (middleA.length <= 1 && middleB.length <= 1);
 }
 
+/** An item may take a sixteenth of the arena, of which 1 KiB is kept for its key and header. */
+const largestValueIn = (memoryBytes: number): number => Math.floor(memoryBytes / 16) - 1_024;
+
 /** Checks rules that involve more than one option. */
 function checkTogether(config: Config): void {
   const bytesMax = memoryLimit();
@@ -264,7 +303,7 @@ function checkTogether(config: Config): void {
         `or the control group of this process, has: ${bytes(bytesMax)}`,
     );
   }
-  const valueBytesMax = Math.floor(config.memory / 16);
+  const valueBytesMax = largestValueIn(config.memory);
   if (config.maxValue > valueBytesMax) {
     const [maxValue, memory] = [config.maxValue, config.memory];
     throw new ConfigError(
@@ -337,11 +376,13 @@ function checkTls({ tlsCert, tlsKey, tlsCa, tlsClientAuth }: Config): void {
 
 /** The configuration as a YAML file with lines `name: value  # source`. Passwords in URLs are masked. */
 export function describeConfig({ config, sources }: LoadedConfig): string {
-  const lines = OPTIONS.filter(({ name }) => config[name] !== undefined).map(({ name, argument }) => {
+  const lines = OPTIONS.flatMap(({ name: spelling, option: name, argument }) => {
     const value = config[name];
+    if (value === undefined || spelling !== name) return [];
     const text = typeof value === 'object' ? formatHostPort(value) : String(value);
-    const shown = argument === 'TIME' ? `${text}ms` : text;
-    return { setting: `${name}: ${maskPasswords(shown)}`, source: sources[name] };
+    const shown = maskPasswords(argument === 'TIME' ? `${text}ms` : text);
+    const needsQuotes = /^[^\w/]|: | #|:$|^null$/i.test(shown);
+    return { setting: `${name}: ${needsQuotes ? JSON.stringify(shown) : shown}`, source: sources[name] };
   });
   const width = Math.max(...lines.map(({ setting }) => setting.length));
   return lines.map(({ setting, source }) => `${setting.padEnd(width)}  # ${source}\n`).join('');

@@ -2,9 +2,9 @@
  * The client through which a node's HTTP server reads data and statistics. It is closed when it has been idle for a
  * while, because a client that nobody uses still costs CPU at every new epoch.
  */
-import { readFileSync } from 'node:fs';
 import type { ConnectOptions, Henge } from '../../client/index.js';
 import type { CertificateFiles } from '../../store/index.js';
+import { readText } from '../system/text.js';
 
 /** An open dashboard asks more often than this. */
 const IDLE_MS_MAX = 30_000;
@@ -26,9 +26,9 @@ async function connectTo(
   // Most nodes never need a client.
   const { Henge } = await import('../../client/index.js');
   const tls = files && {
-    ca: readFileSync(files.authorities),
-    cert: readFileSync(files.certificate),
-    key: readFileSync(files.key),
+    ca: readText(files.authorities),
+    cert: readText(files.certificate),
+    key: readText(files.key),
     checkServerIdentity: () => undefined,
   };
   return Henge.connect({ seeds: [seed], name, tls, ...credentials, ...more });

@@ -17,10 +17,12 @@ import { Daemon } from './daemon.js';
 export async function runNode(input: ConfigInput): Promise<void> {
   // Each use of a disk that hangs occupies a thread of Node's pool, and the node's lease needs one. Node has 4.
   process.env.UV_THREADPOOL_SIZE ??= '16';
-  const { config } = loadConfig(input);
+  const { config, file: configFile, warnings } = loadConfig(input);
   optimizeLater();
   const timeline = new Timeline();
   const log = createLog({ node: config.name, pid: process.pid }, config.logLevel, timeline);
+  const warn = (message: string): void => log.warn({ event: 'setting' }, message);
+  for (const warning of warnings) warn(warning);
   const die = (error: unknown): void => {
     log.fatal({ event: 'fatal', err: error }, `the node ends: ${error instanceof Error ? error.message : error}`);
     process.exit(1);
@@ -32,14 +34,14 @@ export async function runNode(input: ConfigInput): Promise<void> {
   // From the start on: without a listener, SIGHUP ends the process.
   process.on('SIGHUP', async () => {
     // Another thread waits for the disk of these files, if it hangs.
-    const files = [input.flags.config ?? input.environment.HENGE_CONFIG, config.tlsCert] as (string | undefined)[];
+    const files = [configFile, config.tlsCert];
     await Promise.allSettled(files.map((file) => file && readFile(file)));
     reloadLogLevel(lifetime.daemon, input, log);
     lifetime.daemon?.readCertificates();
   });
   try {
     // The node itself reads the secret only when its registry has answered.
-    if (config.secretFile !== undefined) await secretInFile(config.secretFile);
+    if (config.secretFile !== undefined) await secretInFile(config.secretFile, warn);
     const daemon = await Daemon.start(config, { log, timeline, stop: lifetime.stopStarting });
     lifetime.begin(daemon);
     void daemon.left.then(() => lifetime.end('it has left the cluster'));

@@ -73,7 +73,7 @@ describe('mistakes are refused with a sentence that names the source and the val
     [{ registry: 'zookeeper:here' }, /--registry "zookeeper:here" is not understood/],
     [{ listen: '0.0.0.0:7411' }, /--listen 0.0.0.0:7411 can be reached by other machines.*--insecure/],
     [{ http: '10.1.2.3:80' }, /--http 10.1.2.3:80 can be reached by other machines/],
-    [{ idleTimeout: '60' }, /--idle-timeout: "60" is not a duration; write for instance 500ms/],
+    [{ idleTimeout: 'long' }, /--idle-timeout: "long" is not a duration; write for instance 500ms/],
     [{ memory: '900tb' }, /--memory\) is more than this machine, or the control group of this process, has/],
     [
       { advertise: '10.0.0.4:7411' },
@@ -92,7 +92,7 @@ describe('mistakes are refused with a sentence that names the source and the val
     expect(() => load({ config: file('typo.yaml', 'memroy: 1gb') })).toThrow(
       /no option "memroy" \(did you mean "memory"\?\)/,
     );
-    expect(() => load({ config: file('kebab.yaml', 'max-value: 1mb') })).toThrow(/did you mean "maxValue"/);
+    expect(() => load({ config: file('kebab.yaml', 'max-valeu: 1mb') })).toThrow(/did you mean "maxValue"/);
   });
 });
 

@@ -1,0 +1,33 @@
+/** Reads a configuration file, YAML or JSON, into its entries. It knows nothing of the options. */
+import { createRequire } from 'node:module';
+import type Yaml from 'yaml';
+import { readText } from '../system/text.js';
+import { ConfigError } from './error.js';
+
+export interface FileEntry {
+  readonly key: string;
+  /** The value as YAML reads it: 1 for `01`. Null if it is empty. */
+  readonly typed: unknown;
+  /** The value with its scalars as they were written: '01'. */
+  readonly verbatim: unknown;
+}
+
+/** @throws ConfigError */
+export function readConfigFile(path: string): readonly FileEntry[] {
+  // Most nodes have no file.
+  const yaml = createRequire(import.meta.url)('yaml') as typeof Yaml;
+  let typed: unknown;
+  let verbatim: Record<string, unknown>;
+  try {
+    // Text that is pasted from a web page has no-break spaces.
+    const text = readText(path).replace(/(?<=^[\w-]+:)\u00a0/gm, ' ');
+    typed = yaml.parse(text) ?? {};
+    verbatim = yaml.parse(text, { schema: 'failsafe', logLevel: 'error' });
+  } catch (cause) {
+    throw new ConfigError(`file ${path} cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`);
+  }
+  if (typeof typed !== 'object' || typed === null || Array.isArray(typed)) {
+    throw new ConfigError(`file ${path} must hold options by name, for instance "memory: 512mb"`);
+  }
+  return Object.entries(typed).map(([key, value]) => ({ key, typed: value, verbatim: verbatim[key] ?? value }));
+}

@@ -1,0 +1,47 @@
+/**
+ * Turns a value as it was written in a flag, a variable or a file into the plain form that the options' schema checks.
+ * The option's argument in `--help` tells the kind of value.
+ */
+import { existsSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join, resolve } from 'node:path';
+
+const QUOTED = /^(?:"(.*)"|'(.*)'|“(.*)”|‘(.*)’)$/s;
+const BARE_NUMBER = /^\d+(\.\d+)?$/;
+
+type Warn = (message: string) => void;
+
+/** Undefined if the variable is empty. `docker run --env-file` passes on quotes and a CR as part of the value. */
+export function variableValue(written = ''): string | undefined {
+  const text = written.trim();
+  return (QUOTED.test(text) ? text.slice(1, -1).trim() : text) || undefined;
+}
+
+/** Whether the value is taken letter by letter, even if it looks like a number. */
+export const isVerbatim = (argument?: string): boolean => argument === 'NAME' || isPath(argument);
+
+const isPath = (argument?: string): boolean => argument === 'FILE' || argument === 'PATH';
+
+export function plainValue(written: string, argument: string | undefined, warn: Warn): string {
+  const text = written.trim();
+  if (isPath(argument)) return expandHome(text, warn);
+  if (argument?.startsWith('dir:')) {
+    return text.replace(/^dir:\s*(.+)/, (_, path: string) => `dir:${expandHome(path, warn)}`);
+  }
+  if (argument === 'TIME' && BARE_NUMBER.test(text)) {
+    if (Number(text) > 0) warn(`a duration without a unit is deprecated and read as milliseconds; write ${text}ms`);
+    return `${text}ms`;
+  }
+  if (argument === 'LEVEL') return text.toLowerCase().replace(/^warning$/, 'warn');
+  return argument === undefined || argument.includes('|') ? text.toLowerCase() : text;
+}
+
+/** No shell expands `~` in a file, in a unit's variable or after `dir:`. */
+function expandHome(path: string, warn: Warn): string {
+  if (path !== '~' && !path.startsWith('~/')) return path;
+  const expanded = join(homedir(), path.slice(1));
+  if (!existsSync(path)) return expanded;
+  // Older releases made a folder named `~`. Leaving it would lose the node's data, or split its cluster.
+  warn(`${resolve(path)} exists and is used in place of ${expanded}; write the full path of the one that is meant`);
+  return path;
+}

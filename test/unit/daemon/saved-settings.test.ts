@@ -1,0 +1,165 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { dirname, join, relative } from 'node:path';
+import fc from 'fast-check';
+import { afterAll, afterEach, describe, expect, test, vi } from 'vitest';
+import { secretInFile } from '../../../src/daemon/auth/secret.js';
+import { readUsers, userWith, writeUsers } from '../../../src/daemon/auth/users.js';
+import { describeConfig, loadConfig } from '../../../src/daemon/config/config.js';
+import { processorQuota } from '../../../src/daemon/config/machine.js';
+import { type Footprint, FootprintFile } from '../../../src/daemon/primary/footprint.js';
+import { decodeText, readText } from '../../../src/daemon/system/text.js';
+import { loadAddon } from '../../../src/store/index.js';
+import { TestAuthority } from '../../support/certificates.js';
+import { scratch } from '../../support/daemon.js';
+
+const folder = scratch();
+afterAll(() => folder[Symbol.dispose]());
+afterEach(() => vi.unstubAllEnvs());
+
+function file(content: string | Buffer, name = 'henge.yaml'): string {
+  const path = join(folder.path, name);
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, content);
+  return path;
+}
+
+const load = (flags: Record<string, unknown>, environment = {}) => loadConfig({ flags, environment });
+const loadFile = (content: string | Buffer) => load({ config: file(content) });
+
+describe.each<[string, (text: string) => Buffer]>([
+  ['UTF-8 with a BOM', (text) => Buffer.from(`\uFEFF${text}`)],
+  ['CRLF', (text) => Buffer.from(text.replaceAll('\n', '\r\n'))],
+  ['UTF-16LE', (text) => Buffer.from(`\uFEFF${text.replaceAll('\n', '\r\n')}`, 'utf16le')],
+  ['UTF-16BE', (text) => Buffer.from(`\uFEFF${text}`, 'utf16le').swap16()],
+  ['UTF-16LE without a BOM', (text) => Buffer.from(text, 'utf16le')],
+])('saved as %s', (_, save) => {
+  test('any text is the same', () => {
+    const lines = fc.array(fc.string({ unit: 'grapheme' }).filter((line) => !/[\0\r\uFEFF]/.test(line)));
+    const text = lines.map((each) => `#${each.join('\n')}`).filter((each) => each.length > 1);
+    fc.assert(fc.property(text, (each) => decodeText(save(each)) === each));
+  });
+
+  test('a configuration is the same', () => {
+    expect(loadFile(save('zone: Zürich\nrf: 3\n')).config).toMatchObject({ zone: 'Zürich', rf: 3 });
+  });
+
+  test('users are the same', () => {
+    const [path, users] = [file('', 'users.json'), { app: userWith('secret', { roles: ['read'], prefixes: ['ü'] }) }];
+    writeUsers(path, users);
+    writeFileSync(path, save(readText(path)));
+    expect(readUsers(path)).toEqual(users);
+  });
+
+  test('PEM files are loaded', () => {
+    const authority = new TestAuthority(folder.path);
+    const { cert, key } = authority.issue('node');
+    for (const path of [cert, key, authority.file]) writeFileSync(path, save(readText(path)));
+    const files = { certificate: cert, key, authorities: authority.file, mustClientsProve: false };
+    expect(() => loadAddon().certificates(files)).not.toThrow();
+  });
+
+  test('a secret is the one that released nodes read', async () => {
+    const content = save('a secret of the cluster\n');
+    const warn = vi.fn();
+    expect(await secretInFile(file(content, 'secret'), warn)).toBe(content.toString('utf8').trim());
+    expect(warn).toHaveBeenCalledTimes(content.includes(0) ? 1 : 0);
+  });
+});
+
+describe('a configuration file', () => {
+  test.each<[string | Buffer, object]>([
+    ['arena:\nusers: ""', { arena: undefined, users: undefined }],
+    ['{ "arena": null, "zone": null }', { arena: undefined, zone: 'default' }],
+    ['registry: dir:~/x\narena: ~/a', { registry: `dir:${homedir()}/x`, arena: `${homedir()}/a` }],
+    ['zone: 01\nname: 1', { zone: '01', name: '1' }],
+    ['{ "zone": 1.10, "maxConnections": 1e3 }', { zone: '1.10', maxConnections: 1_000 }],
+    [Buffer.from('zone: Z\xfcrich \x96 \x80', 'latin1'), { zone: 'Zürich – €' }],
+    ['grace: 5 min\nidleTimeout: 1h30m', { grace: 300_000, idleTimeout: 5_400_000 }],
+    ['insecure: on\ndrainOnStop: OFF', { insecure: true, drainOnStop: false }],
+    ['logLevel: WARN\nonPartition: Fence', { logLevel: 'warn', onPartition: 'fence' }],
+    ['max-value: 2mb\nlease_ttl: 5s', { maxValue: 2 ** 21, leaseTtl: 5_000 }],
+    ['dead-timeout: 1m\nshutdownTimeout: 2s', { grace: 60_000, farewell: 2_000 }],
+  ])('reads %j', (content, expected) => {
+    const { config, warnings } = loadFile(content);
+    for (const [name, value] of Object.entries(expected)) expect(config[name as keyof typeof config]).toBe(value);
+    expect(warnings).toEqual([]);
+  });
+
+  test.each<[string | Buffer, RegExp]>([
+    ['memory: 1,5gb', /henge.yaml, key memory: "1,5gb" is not a size/],
+    ['arena: { path: a }', /henge.yaml, key arena: takes one value/],
+    ['insecure: constructor', /neither true nor false/],
+    ['max-value: 1mb\nmaxValue: 2mb', /key max-value and .* key maxValue give one option different values/],
+    [Buffer.from([0xff, 0xfe, 0x61]), /henge.yaml cannot be read: it begins as UTF-16/],
+  ])('refuses %j', (content, message) => expect(() => loadFile(content)).toThrow(message));
+
+  test('that --print-config wrote gives the same configuration', () => {
+    const loaded = load({ listen: '[::1]:7411', zone: 'a #1', name: '01', deadTimeout: '1m' });
+    expect(loadFile(describeConfig(loaded)).config).toEqual(loaded.config);
+  });
+});
+
+test('variables lose their quotes and a CR, and empty ones are unset', () => {
+  const environment = { HENGE_ZONE: '"a"\r', HENGE_NAME: "'b'", HENGE_RF: '3\r', HENGE_ARENA: '""', HENGE_CONFIG: '' };
+  const { config } = load({}, environment);
+  expect([config.zone, config.name, config.rf, config.arena]).toEqual(['a', 'b', 3, undefined]);
+});
+
+test('a registry in a folder named ~ stays in use, with a warning', () => {
+  const before = process.cwd();
+  const path = relative(folder.path, dirname(file('', '~/x/topology')));
+  process.chdir(folder.path);
+  try {
+    const { config, warnings } = load({ registry: `dir:${path}` });
+    expect(config.registry).toBe('dir:~/x');
+    expect(warnings).toEqual([expect.stringContaining('~/x exists and is used')]);
+  } finally {
+    process.chdir(before);
+  }
+});
+
+test('a bare duration is milliseconds, with a warning', () => {
+  const config = file('grace: 45000\nrejoinWindow: 0');
+  const loaded = load({ config, leaseTtl: '5000' }, { HENGE_IDLE_TIMEOUT: '60' });
+  expect(loaded.config).toMatchObject({ grace: 45_000, leaseTtl: 5_000, idleTimeout: 60, rejoinWindow: 0 });
+  expect(loaded.warnings).toHaveLength(3);
+  expect(loaded.warnings[0]).toMatch(/key grace: .* deprecated .* write 45000ms/);
+});
+
+test('the two names of a timeout are one option', () => {
+  const { config, sources } = load({ grace: '1s' }, { HENGE_DEAD_TIMEOUT: '2s', HENGE_SHUTDOWN_TIMEOUT: '3s' });
+  expect(config).toMatchObject({ grace: 1_000, farewell: 3_000 });
+  expect(sources).toMatchObject({ grace: 'flag --grace', farewell: 'environment HENGE_SHUTDOWN_TIMEOUT' });
+  expect(() => load({ farewell: '1s', shutdownTimeout: '2s' })).toThrow(/--shutdown-timeout and flag --farewell/);
+});
+
+test.each(['8mb', '16mb'])('the default value limit fits an arena of %s', async (memory) => {
+  const { config } = load({ memory });
+  const options = { bytes: config.memory, valueBytesMax: config.maxValue, nodeName: 'a', nodeNumber: 1, copies: 1 };
+  await expect(loadAddon().createLater({ ...options, hashSeed: 1n })).resolves.toBeDefined();
+});
+
+describe('in a container', () => {
+  test.each([
+    ['v2', '0::/a/b', { 'a/cpu.max': '150000 100000\n', 'a/b/cpu.max': 'max 100000\n' }, 1.5],
+    ['v1', '5:cpuset:/\n4:cpu,cpuacct:/a', { 'cpu,cpuacct/a/cpu.cfs_quota_us': '200000\n' }, 2],
+    ['v1 mounted at its group', '4:cpu,cpuacct:/docker/1\n0::/', { 'cpu/cpu.cfs_quota_us': '300000\n' }, 3],
+    ['v1 without a limit', '4:cpu:/', { 'cpu/cpu.cfs_quota_us': '-1\n' }, Number.POSITIVE_INFINITY],
+  ])('the CPU quota of cgroup %s counts', (name, membership, files, processors) => {
+    for (const [path, content] of Object.entries(files)) {
+      file(content, join(name, path));
+      file('100000\n', join(name, dirname(path), 'cpu.cfs_period_us'));
+    }
+    expect(processorQuota(join(folder.path, name), membership)).toBe(processors);
+  });
+
+  test('a temporary folder that cannot be written costs only the footprint', () => {
+    // Root ignores permissions, but cannot make a folder in a file either.
+    vi.stubEnv('XDG_RUNTIME_DIR', file('', 'not-a-folder'));
+    const footprint = new FootprintFile({ name: 'a', registry: 'etcd:http://127.0.0.1:2379' });
+    expect(footprint.read()).toBeUndefined();
+    expect(() => footprint.write({} as Footprint)).toThrow(/ENOTDIR/);
+    expect(() => footprint.remove()).not.toThrow();
+  });
+});
