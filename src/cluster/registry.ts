@@ -48,6 +48,8 @@ export interface Registry {
   readonly location: string;
   /** The longest time between a change and the watch's report of it, while the registry answers. */
   readonly noticeMsMax: number;
+  /** Why the registry refuses writes although it responds. It is kept up to date while there is a watch. */
+  readonly whyUnwritable?: string | undefined;
   get(key: RecordKey): Promise<RegistryRecord | undefined>;
   /** All records whose key starts with `prefix`, in no particular order. */
   list(prefix: string): Promise<RegistryRecord[]>;
@@ -73,8 +75,17 @@ export interface Registry {
    * has changed or is gone. A version that is written between the check and the end does not save the lease.
    */
   endLease(held: Guard): Promise<boolean>;
+  /** Describes the lease that holds a record; undefined if none does, or if this registry never extends leases. */
+  leaseOf?(key: RecordKey): Promise<LeaseState | undefined>;
   /** Ends the watches. Leases are closed by their holders. */
   close(): void;
+}
+
+export interface LeaseState {
+  /** The lease lapses within this time unless its holder renews it. 0: it has lapsed, and is about to be removed. */
+  readonly remainingMs: number;
+  /** Changes whenever the registry itself may have renewed the lease. */
+  readonly term: string;
 }
 
 export interface Lease {

@@ -29,9 +29,18 @@ const NOT_FOUND_CODE = 5;
 /** etcd's message for a token that has expired or is older than the last change of its users. */
 const OLD_TOKEN = /invalid auth token|auth store is old/;
 
+/** Permission denied, resource exhausted (the NOSPACE alarm), data loss (the CORRUPT alarm). */
+const UNWRITABLE_CODES: readonly number[] = [7, 8, 15];
+
+/**
+ * Up to 3.5 etcd sends the reason as `error` and as `message`, since 3.6 only as `message`
+ * (https://github.com/etcd-io/etcd/issues/21100). Streaming calls nest it in `error`.
+ */
 const ErrorAnswer = z.object({
-  error: z.union([z.string(), z.object({ message: z.string() })]),
-  code: z.int().optional(),
+  error: z.union([z.string(), z.object({ message: z.string() }).transform(({ message }) => message)]).optional(),
+  message: z.string().optional(),
+  // A proxy may send JSON too, with a code that is not gRPC's.
+  code: z.int().min(1).max(16).optional().catch(undefined),
 });
 
 export class EtcdError extends Error {
@@ -48,6 +57,10 @@ export class EtcdError extends Error {
 
   get isNotFound(): boolean {
     return this.code === NOT_FOUND_CODE;
+  }
+
+  get isUnwritable(): boolean {
+    return this.code !== undefined && UNWRITABLE_CODES.includes(this.code);
   }
 
   /** The call was not made: sign in again first. */
@@ -94,6 +107,8 @@ export class EtcdGateway {
   readonly #members: string[];
   /** Proves that the user has signed in. */
   #token: string | undefined;
+  /** Concurrent calls share one sign-in, because each costs etcd a bcrypt hash. */
+  #signingIn: Promise<string> | undefined;
 
   constructor(private readonly options: GatewayOptions) {
     const { endpoints, certificates } = options;
@@ -117,13 +132,15 @@ export class EtcdGateway {
     const triesMax = Math.max(this.#members.length, TRIES_MIN);
     for (let tries = 1; ; tries++) {
       const member = this.#preferred;
+      let token = this.#token;
       try {
-        if (user !== undefined) this.#token ??= await this.#signIn(member, user);
-        return await this.#callAt(member, options);
+        if (user !== undefined) token ??= await this.#signIn(member, user);
+        return await this.#callAt(member, options, token);
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
         if (error.isTransient) this.#avoid(member);
-        if (error.isSignedOut) this.#token = undefined;
+        // Another call may have signed in again already.
+        if (error.isSignedOut && this.#token === token) this.#token = undefined;
         const mayRepeat = error.isUnsent || error.isSignedOut || (options.isRepeatable && error.isTransient);
         if (tries >= triesMax || !mayRepeat) throw error;
       }
@@ -134,7 +151,7 @@ export class EtcdGateway {
   stream<T>({ path, body, message, onMessage }: StreamOptions<T>): EtcdStream {
     const member = this.#preferred;
     // Makes a member without a leader end its streams instead of staying silent.
-    const request = this.#post(`${member}${path}`, body, { 'grpc-metadata-hasleader': 'true' });
+    const request = this.#post(`${member}${path}`, body, this.#token, { 'grpc-metadata-hasleader': 'true' });
     // The first message says that the stream is open, and comes at once.
     const opening = setTimeout(() => request.destroy(), TRY_MS_MAX).unref();
     let partial = '';
@@ -166,20 +183,27 @@ export class EtcdGateway {
     return { ended, close: () => request.destroy() };
   }
 
-  async #signIn(member: string, user: EtcdUser): Promise<string> {
+  #signIn(member: string, user: EtcdUser): Promise<string> {
     const answer = z.object({ token: z.string() });
-    return (await this.#callAt(member, { path: '/v3/auth/authenticate', body: user, answer, isRepeatable: true }))
-      .token;
+    this.#signingIn ??= this.#callAt(member, { path: '/v3/auth/authenticate', body: user, answer, isRepeatable: true })
+      .then(({ token }) => {
+        this.#token = token;
+        return token;
+      })
+      .finally(() => {
+        this.#signingIn = undefined;
+      });
+    return this.#signingIn;
   }
 
-  async #callAt<T>(member: string, { path, body, answer, tryMsMax = TRY_MS_MAX }: CallOptions<T>): Promise<T> {
+  async #callAt<T>(member: string, options: CallOptions<T>, token?: string): Promise<T> {
+    const { path, body, answer, tryMsMax = TRY_MS_MAX } = options;
     const url = `${member}${path}`;
-    const { status, text } = await this.#exchange(url, body, tryMsMax);
+    const { status, text } = await this.#exchange(this.#post(url, body, token), url, tryMsMax);
     const content = contentOf(text);
     if (status !== 200) {
       const refusal = ErrorAnswer.safeParse(content).data;
-      const reason = typeof refusal?.error === 'string' ? refusal.error : refusal?.error.message;
-      const why = reason ?? `HTTP status ${status}: ${text.slice(0, 200).trim()}`;
+      const why = refusal?.error ?? refusal?.message ?? `HTTP status ${status}: ${text.slice(0, 200).trim()}`;
       throw new EtcdError(`${url}: ${why}`, refusal?.code);
     }
     const parsed = answer.safeParse(content);
@@ -187,8 +211,7 @@ export class EtcdGateway {
     throw new EtcdError(`${url} gave an answer that is not etcd's: ${text.slice(0, 200)}`);
   }
 
-  async #exchange(url: string, body: unknown, tryMsMax: number): Promise<{ status: number; text: string }> {
-    const request = this.#post(url, body);
+  async #exchange(request: ClientRequest, url: string, tryMsMax: number): Promise<{ status: number; text: string }> {
     let isConnected = false;
     request.on('socket', (socket) => {
       isConnected = !socket.connecting;
@@ -216,7 +239,7 @@ export class EtcdGateway {
     }
   }
 
-  #post(url: string, body: unknown, headers: Record<string, string> = {}): ClientRequest {
+  #post(url: string, body: unknown, token: string | undefined, headers: Record<string, string> = {}): ClientRequest {
     const bytes = Buffer.from(JSON.stringify(body));
     const options = {
       method: 'POST',
@@ -224,7 +247,7 @@ export class EtcdGateway {
         ...headers,
         'content-type': 'application/json',
         'content-length': bytes.length,
-        ...(this.#token !== undefined && { authorization: this.#token }),
+        ...(token !== undefined && { authorization: token }),
       },
     };
     const request = url.startsWith('https:')

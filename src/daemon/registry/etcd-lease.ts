@@ -2,10 +2,12 @@
  * A lease in etcd. It is lost only when etcd says that it does not exist. An etcd that was out of reach for longer than
  * the TTL may have been stopped, and a new leader gives every lease its full TTL again. `validUntilMs` is the earliest
  * moment at which others can see the lease ended; it counts from the sending of the last good keep-alive.
+ *
+ * etcd grants no TTL below one and a half election timeouts, so a lease may last longer than we asked for.
  */
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
-import type { RecordKey } from '../../cluster/index.js';
+import type { LeaseState, RecordKey } from '../../cluster/index.js';
 import { monotonicMs } from './clock.js';
 import { EtcdError } from './etcd-gateway.js';
 import type { EtcdRecords } from './etcd-records.js';
@@ -16,6 +18,13 @@ const FAILED_PRECONDITION_CODE = 9;
 
 /** An answer without a TTL means that the lease does not exist. */
 const KeptAlive = z.object({ result: z.object({ TTL: z.coerce.number().default(0) }) });
+
+/** The TTL is in whole seconds, rounded towards zero, and negative for a lease that has lapsed. */
+const TimeToLive = z.object({
+  header: z.object({ raft_term: z.coerce.string().default('') }),
+  TTL: z.coerce.number().default(0),
+  grantedTTL: z.coerce.number().default(0),
+});
 
 export class EtcdLease extends RecordLease {
   private constructor(
@@ -70,6 +79,15 @@ export class EtcdLease extends RecordLease {
     });
     return result.TTL > 0;
   }
+}
+
+/** A new leader of etcd renews all leases, and begins a new Raft term. @throws EtcdError */
+export async function leaseState({ gateway }: EtcdRecords, id: string): Promise<LeaseState> {
+  const call = { path: '/v3/lease/timetolive', body: { ID: id }, answer: TimeToLive, isRepeatable: true };
+  const { header, TTL, grantedTTL } = await gateway.call(call);
+  // A new leader adds an election timeout, which is less than a TTL. Until it has taken over, it reports centuries.
+  const seconds = Math.min(TTL, 2 * grantedTTL) + 1;
+  return { remainingMs: Math.max(0, seconds) * 1_000, term: header.raft_term };
 }
 
 /** False: the lease had ended already. @throws EtcdError */

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import type { RecordKey, RegistryRecord } from '../../cluster/index.js';
 import { contentOf } from '../system/body.js';
-import type { EtcdGateway } from './etcd-gateway.js';
+import { EtcdError, type EtcdGateway } from './etcd-gateway.js';
 
 /** A 64-bit number, a string in JSON, absent when it is 0. Revisions stay below 2 ** 53. */
 const Revision = z.coerce.number().default(0);
@@ -43,6 +43,8 @@ export interface Change {
 
 export class EtcdRecords {
   readonly #prefix: string;
+  /** etcd's reason for refusing the last write that it decided about. */
+  whyUnwritable: string | undefined;
 
   constructor(
     readonly gateway: EtcdGateway,
@@ -78,13 +80,25 @@ export class EtcdRecords {
       mod_revision: String(record.revision),
     }));
     const put = { key: this.#encode(key), value: base64(JSON.stringify(value)), lease };
-    const { header, succeeded } = await this.gateway.call({
-      path: '/v3/kv/txn',
-      body: { compare, success: [{ request_put: put }] },
-      answer: TransactionAnswer,
-      isRepeatable: false,
-    });
-    return succeeded ? header.revision : undefined;
+    const body = { compare, success: [{ request_put: put }] };
+    try {
+      const call = { path: '/v3/kv/txn', body, answer: TransactionAnswer, isRepeatable: false };
+      const { header, succeeded } = await this.gateway.call(call);
+      this.whyUnwritable = undefined;
+      return succeeded ? header.revision : undefined;
+    } catch (error) {
+      if (error instanceof EtcdError && error.isUnwritable) this.whyUnwritable = error.message;
+      throw error;
+    }
+  }
+
+  /**
+   * Updates `whyUnwritable` without changing anything: no record has a negative revision. etcd checks its quota and
+   * the user's permission before it compares, and unlike its list of alarms this needs no further permission.
+   */
+  async checkWrite(): Promise<void> {
+    const key = 'rebalance';
+    await this.commit({ key, value: {}, expected: [{ key, revision: -1 }] }).catch(() => {});
   }
 
   /** The keys from `prefix` up to the first that does not begin with it, as etcd wants them. */

@@ -7,22 +7,28 @@ import {
   type Guard,
   isLeased,
   type Lease,
+  type LeaseState,
   type RecordKey,
   type Registry,
   type RegistryRecord,
 } from '../../cluster/index.js';
+import { Beat } from '../system/beat.js';
 import { EtcdGateway, type GatewayOptions } from './etcd-gateway.js';
-import { EtcdLease, revokeLease } from './etcd-lease.js';
+import { EtcdLease, leaseState, revokeLease } from './etcd-lease.js';
 import { EtcdRecords } from './etcd-records.js';
 import { EtcdWatch, WATCH_NOTICE_MS_MAX } from './etcd-watch.js';
 import type { RegistryListener } from './known.js';
 import { maskPasswords } from './location.js';
+
+/** A quiet cluster writes nothing, so it would notice a full etcd only when it needs a failover. */
+const WRITE_CHECK_MS = 10_000;
 
 export class EtcdRegistry implements Registry {
   readonly location: string;
   readonly noticeMsMax = WATCH_NOTICE_MS_MAX;
   readonly #records: EtcdRecords;
   readonly #watches: EtcdWatch[] = [];
+  #writeChecks: Beat | undefined;
 
   constructor(location: string, { prefix, ...gateway }: GatewayOptions & { readonly prefix: string }) {
     this.location = maskPasswords(location);
@@ -45,6 +51,11 @@ export class EtcdRegistry implements Registry {
 
   watch(prefix: string, listener: RegistryListener): void {
     this.#watches.push(new EtcdWatch(this.#records, prefix, listener));
+    this.#writeChecks ??= new Beat(WRITE_CHECK_MS, () => void this.#records.checkWrite());
+  }
+
+  get whyUnwritable(): string | undefined {
+    return this.#records.whyUnwritable;
   }
 
   openLease(ttlMs: number): Promise<Lease> {
@@ -56,7 +67,13 @@ export class EtcdRegistry implements Registry {
     return found?.revision === revision && revokeLease(this.#records, found.lease);
   }
 
+  async leaseOf(key: RecordKey): Promise<LeaseState | undefined> {
+    const found = await this.#records.get(key);
+    return found && leaseState(this.#records, found.lease);
+  }
+
   close(): void {
+    this.#writeChecks?.close();
     for (const watch of this.#watches) watch.close();
     this.#records.gateway.close();
   }

@@ -10,6 +10,7 @@ import {
   type Guard,
   isLeased,
   type Lease,
+  type LeaseState,
   type RecordKey,
   type Registry,
   type RegistryRecord,
@@ -64,6 +65,14 @@ export class FormattedRegistry implements Registry {
 
   endLease(held: Guard): Promise<boolean> {
     return this.stored.endLease(held);
+  }
+
+  async leaseOf(key: RecordKey): Promise<LeaseState | undefined> {
+    return this.stored.leaseOf?.(key);
+  }
+
+  get whyUnwritable(): string | undefined {
+    return this.stored.whyUnwritable;
   }
 
   close(): void {

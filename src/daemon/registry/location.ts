@@ -22,17 +22,34 @@ export interface EtcdUser {
 
 const PREFIX_DEFAULT = '/henge';
 
-/** Replaces passwords in URLs, for people and logs. */
-export const maskPasswords = (text: string): string => text.replace(/(\/\/[^/:@\s]*):[^/@\s]*@/g, '$1:***@');
+/** Between two addresses. A comma elsewhere may belong to a password. */
+const NEXT_ADDRESS = /(?=,\s*https?:\/\/)/;
+/** The user of an address, which in a location may lack its scheme, and everything up to the last `@`. */
+const USER = /^([^@]*?\/\/[^/:]*|[^@]*?etcd:[^/:]*(?=:(?!\/\/))):.*@/s;
+const ADDRESS = 'http://HOST:PORT or https://HOST:PORT';
+const ENCODE = 'write / ? # , % in a password as %2F %3F %23 %2C %25';
+
+/** Replaces passwords in URLs, for people and logs: also passwords with signs that a URL does not allow. */
+export const maskPasswords = (text: string): string =>
+  text
+    .split(NEXT_ADDRESS)
+    .map((address) => address.replace(USER, '$1:***@'))
+    .join('');
 
 /** @throws RangeError with a sentence for the person who typed it */
 export function parseRegistryLocation(location: string): RegistryLocation {
   const [, kind, rest] = /^(dir|etcd):(.+)$/.exec(location) ?? [];
   if (kind === undefined || rest === undefined) {
-    throw new RangeError(`registry ${JSON.stringify(location)} is not understood; write dir:PATH or etcd:URL[,URL]`);
+    const shown = JSON.stringify(maskPasswords(location));
+    throw new RangeError(`registry ${shown} is not understood; write dir:PATH or etcd:URL[,URL]`);
   }
   if (kind === 'dir') return { kind: 'directory', path: rest };
 
+  if (rest.split(NEXT_ADDRESS).some(hasUnencodedPassword)) {
+    throw new RangeError(`registry ${maskPasswords(location)} is not understood; ${ENCODE}`);
+  }
+  if (/^[^/]*@/.test(rest) && !/^https?:/.test(rest))
+    throw new RangeError(`registry ${maskPasswords(location)} is not ${ADDRESS}`);
   const urls = rest.split(',').map(parseEndpoint);
   const path = urls.at(-1)?.pathname.replace(/\/+$/, '') ?? '';
   const early = urls.slice(0, -1).find(({ pathname }) => pathname !== '/');
@@ -48,10 +65,25 @@ export function parseRegistryLocation(location: string): RegistryLocation {
   return { kind: 'etcd', endpoints, prefix, user };
 }
 
+/** A URL parser takes the rest of such a password for a port, a path or the next address. */
+function hasUnencodedPassword(address: string): boolean {
+  const [, password, host = ''] = /^[^@]*?\/\/[^/:]*:(.*)@(.*)$/s.exec(address) ?? [];
+  if (password === undefined) return false;
+  // A prefix may have an @ too: http://HOST:2379/team@eu, or http://NAME:PASSWORD@HOST:2379/team@eu.
+  const isInPrefix = /^([^/]*@[^/]*|\d+|[\da-f:]*\](:\d+)?)\//i.test(password) && !/^[^/]*:\d+/.test(host);
+  if (isInPrefix) return false;
+  try {
+    decodeURIComponent(password);
+  } catch {
+    return true;
+  }
+  return /[/?#,\\]/.test(password);
+}
+
 function parseEndpoint(text: string): URL {
   const url = URL.parse(text);
   if (url?.protocol !== 'http:' && url?.protocol !== 'https:') {
-    throw new RangeError(`registry address ${maskPasswords(text)} is not http://HOST:PORT or https://HOST:PORT`);
+    throw new RangeError(`registry address ${maskPasswords(text)} is not ${ADDRESS}`);
   }
   if (url.search !== '' || url.hash !== '')
     throw new RangeError(`registry address ${maskPasswords(text)} has a query or a fragment`);

@@ -35,3 +35,27 @@ test.each([
 ])('%s is refused with a reason', (location, reason) => {
   expect(() => parseRegistryLocation(location)).toThrow(reason);
 });
+
+test.each(['sec/ret', '12/secret', '/secret', 'sec?ret', 'sec#ret', 'sec,ret', 'sec%ret', 'sec@r/et'])(
+  'the password %s is refused with a remedy, and not shown',
+  (password) => {
+    const location = `etcd:http://a:2379,http://me:${password}@b:2379/x`;
+    const shown = 'etcd:http://a:2379,http://me:***@b:2379/x';
+    expect(maskPasswords(location)).toBe(shown);
+    expect(() => parseRegistryLocation(location)).toThrow(`registry ${shown} is not understood; write / ? # , %`);
+  },
+);
+
+test.each(['etcd3://me:secret@a:2379', 'etcd:me:secret@a:2379', 'http://me:sec/secret@a:2379'])(
+  'the error for %s does not show the password',
+  (location) => {
+    expect(() => parseRegistryLocation(location)).toThrow(/^(?!.*secret).*me:\*\*\*@a:2379/);
+  },
+);
+
+test('an encoded password and a prefix with an @ are accepted', () => {
+  expect(parseRegistryLocation('etcd:http://me:a%2Fb@a:2379')).toMatchObject({ user: { password: 'a/b' } });
+  for (const host of ['a:2379', 'me:p@a:2379', '[::1]:2379']) {
+    expect(parseRegistryLocation(`etcd:http://${host}/team@eu`)).toMatchObject({ prefix: '/team@eu' });
+  }
+});
