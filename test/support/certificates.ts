@@ -30,10 +30,13 @@ export class TestAuthority {
   }
 
   /** Makes or replaces NAME.crt and NAME.key. `endsInMs` is the time until the certificate expires. */
-  issue(name: string, { purpose = 'node' as Purpose, hosts = ['127.0.0.1'], endsInMs = DAY_MS } = {}): Files {
+  issue(
+    name: string,
+    { purpose = 'node' as Purpose, hosts = ['127.0.0.1'], endsInMs = DAY_MS, beginsInMs = -2 * DAY_MS } = {},
+  ): Files {
     const files = { cert: join(this.#folder, `${name}.crt`), key: join(this.#folder, `${name}.key`) };
     const key = freshKey();
-    const [from, until] = [new Date(Date.now() - 2 * DAY_MS), new Date(Date.now() + endsInMs)];
+    const [from, until] = [new Date(Date.now() + beginsInMs), new Date(Date.now() + endsInMs)];
     writeFileSync(files.key, key.export({ type: 'pkcs8', format: 'pem' }));
     writeFileSync(files.cert, certify({ name, key, purpose, hosts, from, until }, this.#identity));
     return files;

@@ -3,18 +3,30 @@
  * reads the files first. If it can use them, it tells the workers to read them too. Open connections keep the
  * certificates that they began with.
  */
-import { X509Certificate } from 'node:crypto';
 import { readFileSync, type StatsListener, unwatchFile, watchFile } from 'node:fs';
 import { type CertificateFiles, loadAddon, type NativeCertificates } from '../../store/index.js';
 import { type Config, ConfigError } from '../config/config.js';
 import type { Logger } from '../telemetry/log.js';
+import { type Validity, validityOf, whyInvalid } from './validity.js';
 
 /** How often to check whether the files have changed. */
 const LOOK_MS = 2_000;
+/** The longest wait for a certificate that is not valid yet, because this machine's clock may be corrected. */
+const RETRY_MS_MAX = 60_000;
+
+export interface CertificateState extends Validity {
+  /** Why peers refuse the certificate in use. */
+  readonly whyInvalid: string | undefined;
+  /** Why the files, which have changed, are not in use. */
+  readonly whyNotRenewed: string | undefined;
+}
 
 export class Certificates {
   readonly native: NativeCertificates;
   readonly #followers: (() => void)[] = [];
+  #validity: Validity;
+  #whyNotRenewed: string | undefined;
+  #retry: NodeJS.Timeout | undefined;
 
   /** Undefined: this node does not use TLS. @throws ConfigError */
   static of(config: Config, log: Logger): Certificates | undefined {
@@ -33,6 +45,7 @@ export class Certificates {
     private readonly log: Logger,
   ) {
     this.native = loadAddon().certificates(files);
+    this.#validity = validityOf(this.read());
     this.#tell();
     for (const path of this.#paths) watchFile(path, { interval: LOOK_MS, persistent: false }, this.#onChange);
   }
@@ -42,11 +55,22 @@ export class Certificates {
     return { cert: readFileSync(certificate), key: readFileSync(key), ca: readFileSync(authorities) };
   }
 
+  get state(): CertificateState {
+    const validity = this.#validity;
+    return { ...validity, whyInvalid: whyInvalid(validity, Date.now()), whyNotRenewed: this.#whyNotRenewed };
+  }
+
   /** Reads the files again. When they cannot be used, the certificates that were read before stay in use. */
   renew(): void {
+    clearTimeout(this.#retry);
     try {
+      const validity = validityOf(this.read());
+      this.#refuseInvalid(validity);
       this.native.read();
+      this.#validity = validity;
+      this.#whyNotRenewed = undefined;
     } catch (error) {
+      this.#whyNotRenewed = (error as Error).message;
       this.log.error({ event: 'certificates-refused', err: error }, 'the new certificates cannot be used');
       return;
     }
@@ -59,7 +83,19 @@ export class Certificates {
   }
 
   close(): void {
+    clearTimeout(this.#retry);
     for (const path of this.#paths) unwatchFile(path, this.#onChange);
+  }
+
+  /** An issuer whose clock is ahead makes certificates that become valid later: those are read again then. */
+  #refuseInvalid(validity: Validity): void {
+    const nowMs = Date.now();
+    const why = whyInvalid(validity, nowMs);
+    if (why === undefined) return;
+    if (nowMs < validity.fromMs) {
+      this.#retry = setTimeout(() => this.renew(), Math.min(validity.fromMs - nowMs, RETRY_MS_MAX)).unref();
+    }
+    throw new Error(`${this.files.certificate}: ${why}`);
   }
 
   get #paths(): readonly string[] {
@@ -73,8 +109,8 @@ export class Certificates {
   };
 
   #tell(): void {
-    const { subject, validTo } = new X509Certificate(readFileSync(this.files.certificate));
-    const until = new Date(validTo).toISOString();
+    const { subject, untilMs } = this.#validity;
+    const until = new Date(untilMs).toISOString();
     this.log.info(
       { event: 'certificates', subject, until },
       `TLS uses the certificate of ${subject}, valid until ${until}`,

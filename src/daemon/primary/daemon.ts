@@ -39,6 +39,7 @@ import type { Logger } from '../telemetry/log.js';
 import type { NodeFigures } from '../telemetry/metrics.js';
 import type { Timeline } from '../telemetry/timeline.js';
 import { daemonControlEnv } from './control-env.js';
+import { clusterFacts } from './facts.js';
 import { FootprintFile, footprintOf } from './footprint.js';
 import { Health, type NodeFacts } from './health.js';
 import { Leaving } from './leaving.js';
@@ -207,20 +208,12 @@ export class Daemon implements NodeState {
   }
 
   #facts(): NodeFacts {
-    const { clocks, brokenLinks } = this.#plane.member.copies;
     return {
       isDraining: this.#isStopping || this.#draining !== undefined,
       isAnswering: this.#plane.member.isAnswering && this.#supervisor.readyWorkers > 0,
       isFenced: this.parts.arena.isFenced(),
-      hasLease: this.#plane.member.hasLease,
-      self: this.#plane.self,
-      whyNoRoom: this.#plane.whyNoRoom,
-      hasLivingMembers: this.#plane.hasLivingMembers,
-      isCoordinator: this.#plane.isCoordinator,
       slotsLed: this.#slotsLed,
-      isClockOff: this.#plane.member.isClockOff,
-      peerClocksAheadMs: Object.values(clocks.peersAheadMs),
-      brokenLinks: [...brokenLinks, ...this.#plane.unreached],
+      ...clusterFacts(this.#plane, this.parts.registry, this.parts.face.certificates),
     };
   }
 

@@ -6,6 +6,7 @@
  * node does not serve; a *warning* means that it does, but that somebody should look.
  */
 import { CLOCK_OFF_MS, type TopologyMember } from '../../cluster/index.js';
+import type { CertificateState } from '../auth/certificates.js';
 import { Beat } from '../system/beat.js';
 import type { Logger } from '../telemetry/log.js';
 
@@ -32,6 +33,10 @@ export interface NodeFacts {
   readonly peerClocksAheadMs: readonly number[];
   /** Why members cannot be reached from here. */
   readonly brokenLinks: readonly string[];
+  /** Why the registry refuses writes, although it responds. */
+  readonly whyRegistryUnwritable?: string | undefined;
+  /** Undefined without TLS. */
+  readonly certificate?: CertificateState | undefined;
 }
 
 export interface Finding {
@@ -75,6 +80,10 @@ const REASONS: Rules = {
     'writes are refused: the node has lost its lease, and the cluster runs with --on-partition fence',
     ({ isFenced }) => isFenced,
   ],
+  'certificate-invalid': [
+    ({ certificate }) => `${certificate?.whyInvalid}: clients and other nodes refuse new connections`,
+    ({ certificate }) => certificate?.whyInvalid !== undefined,
+  ],
   'cluster-full': [
     ({ whyNoRoom }) => `the cluster has no room for this node: ${whyNoRoom}`,
     ({ whyNoRoom }) => whyNoRoom !== undefined,
@@ -109,6 +118,14 @@ const WARNINGS: Rules = {
   'no-lease': [
     'no lease: the registry does not answer or has dropped this node; other nodes may take over its slots',
     ({ hasLease, isFenced }) => !hasLease && !isFenced,
+  ],
+  'registry-unwritable': [
+    ({ whyRegistryUnwritable: why }) => `the registry refuses writes, so failover and restarts cannot work: ${why}`,
+    ({ whyRegistryUnwritable }) => whyRegistryUnwritable !== undefined,
+  ],
+  'certificate-not-renewed': [
+    ({ certificate }) => `the TLS files cannot be used; replace them before a restart: ${certificate?.whyNotRenewed}`,
+    ({ certificate }) => certificate?.whyNotRenewed !== undefined,
   ],
   'clocks-differ': [
     'the clocks of this machine and of another node are far apart: set them right (see: henge status)',

@@ -43,6 +43,20 @@ const MEMBER_STATES = ['in', 'away', 'returning', 'drain', 'gone'] as const;
 const METRICS: readonly (readonly [name: string, help: string, reading: Reading, label?: string])[] = [
   ['henge_up', '1 while the node serves its slots', 'isReady'],
   ['henge_lease', '1 while the registry shows this node as alive', 'hasLease'],
+  [
+    'henge_registry_unwritable',
+    '1 while the registry refuses writes, as etcd does when it is out of space',
+    ({ whyRegistryUnwritable }) => Number(whyRegistryUnwritable !== undefined),
+  ],
+  [
+    'henge_certificate_expiry_timestamp_seconds',
+    'When the TLS certificate in use expires, and the first authority in its chain; absent without TLS',
+    ({ certificate }) =>
+      Object.entries({ node: certificate?.untilMs, authority: certificate?.authorityUntilMs }).flatMap(([kind, ms]) =>
+        ms === undefined ? [] : [[kind, ms / 1_000] as const],
+      ),
+    'certificate',
+  ],
   ['henge_items', 'Items in the store', 'items'],
   ['henge_items_bytes', 'Bytes in live records, their headers included', 'bytes'],
   ['henge_memory_used_bytes', "The store's memory in use", 'memoryUsed'],

@@ -1,0 +1,49 @@
+/**
+ * The period in which peers accept a node's certificate. It also depends on the authorities that vouch for the
+ * certificate, so this follows the chain from the node's certificate to the first trusted authority.
+ */
+import { X509Certificate } from 'node:crypto';
+
+export interface Validity {
+  readonly subject: string;
+  readonly fromMs: number;
+  /** When the node's own certificate expires. */
+  readonly untilMs: number;
+  /** When the first authority in the chain expires; undefined if the files have no issuer of the certificate. */
+  readonly authorityUntilMs: number | undefined;
+}
+
+const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+/** `cert` is the node's certificate, followed by intermediate ones. @throws Error if it has no certificate */
+export function validityOf({ cert, ca }: { readonly cert: Buffer; readonly ca: Buffer }): Validity {
+  const own = new X509Certificate(cert);
+  const [trusted, intermediates] = [certificatesIn(ca), certificatesIn(cert).slice(1)];
+  const ends: number[] = [];
+  for (let link: X509Certificate | undefined = own; link !== undefined; ) {
+    const issued: X509Certificate = link;
+    const isIssuer = (one: X509Certificate): boolean => issued.checkIssued(one) && issued.verify(one.publicKey);
+    const roots = trusted.filter(isIssuer);
+    // A file may have an authority twice: the expired certificate and the renewed one.
+    if (roots.length > 0) ends.push(Math.max(...roots.map(endOf)));
+    const next: number = roots.length > 0 ? -1 : intermediates.findIndex(isIssuer);
+    link = next < 0 ? undefined : intermediates.splice(next, 1)[0];
+    if (link !== undefined) ends.push(endOf(link));
+  }
+  const authorityUntilMs = ends.length > 0 ? Math.min(...ends) : undefined;
+  return { subject: own.subject, fromMs: Date.parse(own.validFrom), untilMs: endOf(own), authorityUntilMs };
+}
+
+/** Why peers refuse the certificate at this moment; undefined if its dates are in order. */
+export function whyInvalid(validity: Validity, nowMs: number): string | undefined {
+  const { fromMs, untilMs, authorityUntilMs = Number.POSITIVE_INFINITY } = validity;
+  const date = (ms: number): string => new Date(ms).toISOString();
+  if (nowMs > untilMs) return `the certificate expired at ${date(untilMs)}`;
+  if (nowMs > authorityUntilMs) return `the certificate's authority expired at ${date(authorityUntilMs)}`;
+  return nowMs < fromMs ? `the certificate is not valid before ${date(fromMs)}` : undefined;
+}
+
+const certificatesIn = (pem: Buffer): X509Certificate[] =>
+  (pem.toString().match(PEM_CERTIFICATE) ?? []).map((block) => new X509Certificate(block));
+
+const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);

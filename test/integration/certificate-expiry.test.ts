@@ -1,0 +1,45 @@
+/** Certificates that have expired or are not valid yet, and what an operator sees of TLS errors. */
+import { X509Certificate } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { Henge } from '../../src/client/index.js';
+import { TestAuthority } from '../support/certificates.js';
+import { scratch, TestDaemon } from '../support/daemon.js';
+
+const PATIENCE = { timeout: 15_000, interval: 100 };
+const endOf = (file: string): number => Date.parse(new X509Certificate(readFileSync(file)).validTo) / 1_000;
+const expiry = (node: TestDaemon, kind = 'node'): Promise<number> =>
+  node.metric(`henge_certificate_expiry_timestamp_seconds{certificate="${kind}"}`);
+
+test('a certificate replaces a good one only while it is valid', async () => {
+  using folder = scratch();
+  const authority = new TestAuthority(folder.path);
+  const files = authority.issue('a', { endsInMs: 3_600_000 });
+  const good = endOf(files.cert);
+  await using node = await TestDaemon.start(folder.path, ...authority.wordsFor(files), '--workers=1');
+  expect([await expiry(node), await expiry(node, 'authority')]).toEqual([good, endOf(authority.file)]);
+
+  authority.issue('a', { endsInMs: -1_000 });
+  node.signal('SIGHUP');
+  await expect.poll(() => JSON.stringify(node.log), PATIENCE).toMatch(/certificate-not-renewed.*expired at/);
+  await using client = await Henge.connect({ seeds: node.address, tls: { ca: readFileSync(authority.file) } });
+  expect(await client.get('key')).toBeUndefined();
+  expect(await expiry(node)).toBe(good);
+
+  authority.issue('a', { beginsInMs: 3_000 });
+  node.signal('SIGHUP');
+  await expect.poll(() => JSON.stringify(node.log), PATIENCE).toContain('not valid before');
+  await expect.poll(() => expiry(node), PATIENCE).toBe(endOf(files.cert));
+});
+
+test('a node is not ready while its certificate has expired', async () => {
+  using folder = scratch();
+  const authority = new TestAuthority(folder.path);
+  const words = authority.wordsFor(authority.issue('a', { endsInMs: -1_000 }));
+  await using node = await TestDaemon.start(folder.path, ...words, '--workers=1');
+  const response = await fetch(`${node.http}/readyz`);
+  expect([response.status, await response.text()]).toEqual([503, expect.stringContaining('certificate expired at')]);
+  authority.issue('a');
+  node.signal('SIGHUP');
+  await expect.poll(async () => (await fetch(`${node.http}/readyz`)).status, PATIENCE).toBe(200);
+});
