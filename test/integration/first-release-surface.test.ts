@@ -85,6 +85,23 @@ it('statistics count regions and the bytes of the index', async () => {
   expect(stats.regionsFree / stats.regionsTotal).toBeCloseTo(free / (items + dead + ends + open + free + index), 9);
 });
 
+it('the deprecated metrics agree with the statistics', async () => {
+  for (let key = 0; key < 50; key++) await client.set(`key:${key}`, key);
+  const stats = (await client.stats('a')) as unknown as NativeStats;
+  const lines = (await (await fetch(`${http}/metrics`)).text()).split('\n');
+  expect(stats.sets).toBeGreaterThan(0);
+  expect(lines).toEqual(
+    expect.arrayContaining([
+      `henge_regions ${stats.regionsTotal}`,
+      `henge_index_bytes ${stats.indexBytes}`,
+      `henge_commands_total{command="get"} ${stats.hits + stats.misses}`,
+      expect.stringMatching(/^henge_commands_total\{command="set"\} [1-9]/),
+      expect.stringMatching(/^henge_regions_free [1-9]/),
+      'henge_worker_deaths_total 0',
+    ]),
+  );
+});
+
 it('/v1/cluster says why a node has no statistics', async () => {
   cluster.node('b').killAll();
   const { nodes } = (await (await fetch(`${http}/v1/cluster`)).json()) as { nodes: object[] };

@@ -10,6 +10,7 @@ import { type Durations, type NativeStats, TIMED } from '../../store/index.js';
 import type { WorkerReport } from '../messages.js';
 import type { NodeFacts } from '../primary/health.js';
 import { VERSION } from '../version.js';
+import { DEPRECATED_METRICS } from './deprecated-metrics.js';
 
 /** The figures behind all metrics, at one moment. */
 export interface NodeFigures extends NodeFacts {
@@ -162,6 +163,7 @@ const METRICS: readonly (readonly [name: string, help: string, reading: Reading,
       }),
     'peer',
   ],
+  ...DEPRECATED_METRICS,
 ];
 
 const progress = (done: number, total: number) => [['done', done] as const, ['left', total - done] as const];
