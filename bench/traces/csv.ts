@@ -24,6 +24,7 @@ interface Layout {
 const DELIMITERS = ['\t', ';', ',', '|'];
 const ID_NAME = /^((obj|object|item|block|cache)?(id|key)|lbn|lba|url)$/;
 const SIZE_NAME = /^(obj|object|item|value)?(size|bytes|length|len)(b|bytes)?$/;
+const EXPONENT = /^\d(\.\d+)?E\+\d+$/i;
 /** A title and notes may stand above the header. */
 const ROWS_BEFORE_HEADER_MAX = 10;
 const SIZE_MAX = 2 ** 32 - 1;
@@ -37,6 +38,7 @@ export function csvRequests(text: string, requestsMax: number): Request[] {
     const isRepeatedHeader = layout.headerLine > 0 && headerOf(row)?.sizeColumn === layout.sizeColumn;
     if (row.line > layout.headerLine && !isRepeatedHeader) requests.push(requestOf(row, layout));
   }
+  if (requests.length === 0) throw new Error('it has no requests');
   return requests;
 }
 
@@ -72,11 +74,12 @@ function requestOf({ line, fields }: Row, { idColumn, sizeColumn }: Layout): Req
     throw new Error(`line ${line}: ${cause}; rows are "size,id", unless a header names these columns`);
   };
   if (id === '') refuse(`${JSON.stringify(fields.join(' '))} has no id`);
-  if (/^\d(\.\d+)?E\+\d+$/i.test(id)) refuse(`the id ${id} was rounded by a spreadsheet`);
+  if (EXPONENT.test(id)) refuse(`the id ${id} was rounded by a spreadsheet`);
   if (sizeColumn < 0) return { id, size: undefined };
   // 1.000 is a thousand in some countries.
-  const bytes = Number(/^(\d+)(?:[.,]00?)?$/.exec(size)?.[1]);
-  if (!(bytes <= SIZE_MAX)) refuse(`the size ${JSON.stringify(size)} is not a whole number of bytes below 4 GiB`);
+  const bytes = Number(EXPONENT.test(size) ? size : /^(\d+)(?:[.,]00?)?$/.exec(size)?.[1]);
+  if (!Number.isInteger(bytes) || bytes > SIZE_MAX)
+    refuse(`the size ${JSON.stringify(size)} is not a whole number of bytes below 4 GiB`);
   return { id, size: bytes };
 }
 

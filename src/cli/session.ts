@@ -4,8 +4,8 @@
  * The client is loaded here, when a command runs, so that `henge --help` and completion stay quick.
  */
 
-import { readFileSync } from 'node:fs';
 import type { ConnectOptions, Henge, HengeError } from '../client/index.js';
+import { readText } from '../daemon/system/text.js';
 import { type ClusterOptions, Failure, UsageError } from './command.js';
 
 /** Runs `work` with a client, closes the client, and returns the result of `work`. Throws Failure or UsageError. */
@@ -64,7 +64,7 @@ function tlsOf({ tls, tlsCa, tlsCert, tlsKey, tlsName }: ClusterOptions): Connec
 
 function contentOf(path: string): string {
   try {
-    const content = readFileSync(path, 'utf8');
+    const content = readText(path);
     if (content.includes('-----BEGIN ')) return content;
   } catch (error) {
     throw new UsageError(`${path} cannot be read: ${(error as Error).message}`);

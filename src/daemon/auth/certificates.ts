@@ -3,9 +3,11 @@
  * reads the files first. If it can use them, it tells the workers to read them too. Open connections keep the
  * certificates that they began with.
  */
-import { readFileSync, type StatsListener, unwatchFile, watchFile } from 'node:fs';
+
+import { type StatsListener, unwatchFile, watchFile } from 'node:fs';
 import { type CertificateFiles, loadAddon, type NativeCertificates } from '../../store/index.js';
 import { type Config, ConfigError } from '../config/config.js';
+import { readText } from '../system/text.js';
 import type { Logger } from '../telemetry/log.js';
 import { type Validity, validityOf, whyInvalid } from './validity.js';
 
@@ -50,9 +52,9 @@ export class Certificates {
     for (const path of this.#paths) watchFile(path, { interval: LOOK_MS, persistent: false }, this.#onChange);
   }
 
-  read(): { readonly cert: Buffer; readonly key: Buffer; readonly ca: Buffer } {
+  read(): { readonly cert: string; readonly key: string; readonly ca: string } {
     const { certificate, key, authorities } = this.files;
-    return { cert: readFileSync(certificate), key: readFileSync(key), ca: readFileSync(authorities) };
+    return { cert: readText(certificate), key: readText(key), ca: readText(authorities) };
   }
 
   get state(): CertificateState {

@@ -3,12 +3,14 @@ import { homedir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, afterEach, describe, expect, test, vi } from 'vitest';
+import { Certificates } from '../../../src/daemon/auth/certificates.js';
 import { secretInFile } from '../../../src/daemon/auth/secret.js';
 import { readUsers, userWith, writeUsers } from '../../../src/daemon/auth/users.js';
 import { describeConfig, loadConfig } from '../../../src/daemon/config/config.js';
 import { processorQuota } from '../../../src/daemon/config/machine.js';
 import { type Footprint, FootprintFile } from '../../../src/daemon/primary/footprint.js';
 import { decodeText, readText } from '../../../src/daemon/system/text.js';
+import { silentLog } from '../../../src/daemon/telemetry/log.js';
 import { loadAddon } from '../../../src/store/index.js';
 import { TestAuthority } from '../../support/certificates.js';
 import { scratch } from '../../support/daemon.js';
@@ -55,8 +57,10 @@ describe.each<[string, (text: string) => Buffer]>([
     const authority = new TestAuthority(folder.path);
     const { cert, key } = authority.issue('node');
     for (const path of [cert, key, authority.file]) writeFileSync(path, save(readText(path)));
-    const files = { certificate: cert, key, authorities: authority.file, mustClientsProve: false };
-    expect(() => loadAddon().certificates(files)).not.toThrow();
+    const { config } = load({ tlsCert: cert, tlsKey: key, tlsCa: authority.file });
+    const certificates = Certificates.of(config, silentLog());
+    certificates?.close();
+    expect(certificates?.read().key).toMatch(/^-----BEGIN PRIVATE KEY-----\n/);
   });
 
   test('a secret is the one that released nodes read', async () => {
