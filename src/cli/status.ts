@@ -1,6 +1,7 @@
 /** `henge status`: the nodes of the cluster, and what each holds. */
 import { styleText } from 'node:util';
 import type { Command } from 'commander';
+import { type Redundancy, redundancyOf } from '../ring/index.js';
 import { MEMORY_KINDS } from '../store/index.js';
 import { type ClusterOptions, clusterCommand, Failure, jsonOption, printResult, quietOption } from './command.js';
 import { tellCluster } from './operator.js';
@@ -40,7 +41,7 @@ async function status(options: Options): Promise<void> {
     const topology = await cluster.topology();
     const isOfInterest = topology.next !== undefined || topology.rebalance?.isPaused === true;
     const progress = isOfInterest ? tellCluster(cluster, { kind: 'progress' }).catch(() => undefined) : undefined;
-    return { report: await readCluster(cluster), rebalance: await progress };
+    return { report: { ...(await readCluster(cluster)), ...redundancyOf(topology) }, rebalance: await progress };
   });
   const drawn = options.memory ? drawMemory(report) : draw(report);
   const moving = rebalance === undefined ? [] : [styleText('yellow', progressLine(rebalance))];
@@ -53,6 +54,7 @@ async function status(options: Options): Promise<void> {
     ...(silent.length > 0 ? [`No answer from ${silent.join(', ')}.`] : []),
     ...(silent.length === report.nodes.length ? ['Start a member: new nodes wait until one of them runs.'] : []),
     ...(idle.length > 0 ? [`Not serving: ${idle.join(', ')}.`] : []),
+    ...(report.underReplicatedSlots > 0 ? [`${count(report.underReplicatedSlots)} slots are under-replicated.`] : []),
   ];
   if (complaints.length > 0) throw new Failure(complaints.join(' '));
 }
@@ -70,12 +72,13 @@ const COLUMNS = [
   { title: 'up', align: 'right', isSpare: true },
 ] as const;
 
-function draw(report: ClusterReport): string[] {
-  const { nodes, epoch, rf } = report;
+function draw(report: ClusterReport & Redundancy): string[] {
+  const { nodes, epoch, rf, copiesMin } = report;
+  const copies = copiesMin < rf && rf > 1 ? `${copiesMin} of ${rf} copies` : copyCount(rf);
   const items = nodes.reduce((sum, node) => sum + node.items, 0);
   const held = nodes.reduce((sum, node) => sum + node.bytes, 0);
   return [
-    `epoch ${epoch}, ${nodeCount(nodes.length)}, ${copyCount(rf)}, ${itemCount(items)} counting copies, ${bytes(held)}`,
+    `epoch ${epoch}, ${nodeCount(nodes.length)}, ${copies}, ${itemCount(items)} counting copies, ${bytes(held)}`,
     '',
     ...table(COLUMNS, nodes.map(row)),
     ...warnings(report),

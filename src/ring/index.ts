@@ -8,6 +8,7 @@ export * from './balance.js';
 export * from './plan.js';
 export * from './points.js';
 export * from './published.js';
+export * from './redundancy.js';
 export * from './rows.js';
 export * from './slot.js';
 export * from './table.js';

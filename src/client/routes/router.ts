@@ -53,6 +53,8 @@ export interface Topology {
   /** While the list of members changes: the new list. Slots are handed over to its members one by one. */
   readonly next?: readonly RingMember[];
   readonly isCancelled?: boolean;
+  /** The most members that the cluster had before it shrank. */
+  readonly sizeMax?: number;
   /** Which nodes hold each slot (ring/published.ts). */
   readonly table: PublishedTable;
   /** While the list of members changes: the slot table of the new list. */

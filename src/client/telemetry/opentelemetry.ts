@@ -5,6 +5,7 @@
 
 import {
   type Attributes,
+  type Histogram,
   type MeterProvider,
   metrics,
   SpanKind,
@@ -28,15 +29,13 @@ const BOUNDS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10];
 /** Reports all calls until the returned function is called. */
 export function instrument(options: InstrumentOptions = {}): () => void {
   const tracer = (options.tracerProvider ?? trace).getTracer('henge');
-  const meter = (options.meterProvider ?? metrics).getMeter('henge');
-  const durations = meter.createHistogram('db.client.operation.duration', {
-    description: 'Duration of database client operations.',
-    unit: 's',
-    advice: { explicitBucketBoundaries: BOUNDS },
-  });
+  let meter: { readonly provider: MeterProvider; readonly durations: Histogram } | undefined;
   return watchCommands((call, seconds) => {
     const attributes = attributesOf(call);
-    durations.record(seconds, attributes);
+    // The API connects tracers to an SDK that starts later, but not meters. So each call looks the provider up.
+    const provider = options.meterProvider ?? metrics.getMeterProvider();
+    if (meter?.provider !== provider) meter = { provider, durations: durationsIn(provider) };
+    meter.durations.record(seconds, attributes);
     const { command, address, keyCount, startedAt, error } = call;
     // The active context is still the caller's, so the span becomes a child of the caller's span.
     const span = tracer.startSpan(address === undefined ? command : `${command} ${address}`, {
@@ -49,6 +48,14 @@ export function instrument(options: InstrumentOptions = {}): () => void {
       span.setStatus({ code: SpanStatusCode.ERROR, message: error instanceof Error ? error.message : String(error) });
     }
     span.end(startedAt + seconds * 1_000);
+  });
+}
+
+function durationsIn(provider: MeterProvider): Histogram {
+  return provider.getMeter('henge').createHistogram('db.client.operation.duration', {
+    description: 'Duration of database client operations.',
+    unit: 's',
+    advice: { explicitBucketBoundaries: BOUNDS },
   });
 }
 

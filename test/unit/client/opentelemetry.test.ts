@@ -1,5 +1,5 @@
 /** Spans and metrics as OpenTelemetry's SDK receives them. */
-import { context, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
+import { context, metrics, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import {
   AggregationTemporality,
@@ -8,7 +8,7 @@ import {
   PeriodicExportingMetricReader,
 } from '@opentelemetry/sdk-metrics';
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { instrument } from '../../../src/client/telemetry/opentelemetry.js';
 import { fakeHenge } from '../../../src/client/testing/index.js';
 
@@ -67,6 +67,27 @@ it('a span lasts as long as its call, by the clock of the machine', async () => 
   expect(milliseconds(span?.duration ?? [0, 0])).toBeGreaterThan(18);
   expect(milliseconds(span?.startTime ?? [0, 0])).toBeGreaterThan(before - 5);
   expect(milliseconds(span?.endTime ?? [0, 0])).toBeLessThan(Date.now() + 5);
+});
+
+it('an SDK that starts after instrument() gets metrics and spans', async () => {
+  stop();
+  stop = instrument();
+  const cache = fakeHenge();
+  await cache.get('before');
+  const late = new PeriodicExportingMetricReader({
+    exporter: new InMemoryMetricExporter(AggregationTemporality.CUMULATIVE),
+  });
+  metrics.setGlobalMeterProvider(new MeterProvider({ readers: [late] }));
+  trace.setGlobalTracerProvider(tracerProvider);
+  onTestFinished(() => {
+    metrics.disable();
+    trace.disable();
+    return late.shutdown();
+  });
+  await cache.get('after');
+  const { resourceMetrics } = await late.collect();
+  expect(resourceMetrics.scopeMetrics[0]?.metrics[0]?.dataPoints).toMatchObject([{ value: { count: 1 } }]);
+  expect(spans.getFinishedSpans()).toHaveLength(1);
 });
 
 it('durations are a histogram in seconds, until the instrumentation ends', async () => {

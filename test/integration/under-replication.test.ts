@@ -1,0 +1,31 @@
+/** `henge status` and the metrics of real nodes, while a cluster grows and shrinks. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { TestCluster } from '../support/cluster.js';
+import { commandFor } from '../support/command.js';
+
+const PATIENCE = { timeout: 30_000 };
+const UNDER_REPLICATED = 'henge_under_replicated_slots';
+
+test('a single node is healthy, and so is a second one that waits for its data', { timeout: 60_000 }, async () => {
+  await using cluster = await TestCluster.start('a', '--workers=1');
+  const node = cluster.node('a');
+  const henge = commandFor(node.address);
+  const { status, stdout } = await henge('status', '--json');
+  expect(status).toBe(0);
+  expect(JSON.parse(stdout)).toMatchObject({ rf: 2, copiesMin: 1, underReplicatedSlots: 0 });
+
+  await henge('rebalance', 'pause');
+  const joining = await cluster.startNode('b');
+  await expect.poll(() => joining.metric('henge_joining'), PATIENCE).toBe(1);
+  expect(await joining.metric('henge_up')).toBe(0);
+  expect(await node.metric(UNDER_REPLICATED)).toBe(0);
+  await henge('rebalance', 'resume');
+  await expect.poll(() => joining.metric('henge_joining'), PATIENCE).toBe(0);
+});
+
+test("the lag of an idle node's event loop does not include the sampling period", { timeout: 30_000 }, async () => {
+  await using cluster = await TestCluster.start('a', '--workers=1');
+  await sleep(1_500);
+  expect(await cluster.node('a').metric('nodejs_eventloop_lag_p50_seconds')).toBeLessThan(0.15);
+});
