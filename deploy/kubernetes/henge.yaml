@@ -76,22 +76,29 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          # Otherwise a machine that takes no pods, such as one of the control plane, limits all others to one pod.
+          nodeTaintsPolicy: Honor
           labelSelector: { matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge } }
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
+          nodeTaintsPolicy: Honor
           labelSelector: { matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge } }
       containers:
         - name: henge
           image: henge:latest
+          # Copies are kept in different zones. Without a zone the machine is one, since it may run several pods.
+          command: [sh, -c, 'export HENGE_ZONE="${HENGE_ZONE:-$MACHINE}"; exec henge serve']
           env:
+            - name: MACHINE
+              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
             - name: HENGE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            # Kubernetes sets this label on pods from 1.35 on. Without it, all nodes are in one zone.
+            # Kubernetes sets this label on pods from 1.35 on.
             - name: HENGE_ZONE
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
-            - { name: HENGE_LISTEN, value: 0.0.0.0:7411 }
-            - { name: HENGE_HTTP, value: 0.0.0.0:7480 }
+            - { name: HENGE_LISTEN, value: '[::]:7411' }
+            - { name: HENGE_HTTP, value: '[::]:7480' }
             - { name: HENGE_SECRET_FILE, value: /identity/secret }
             - { name: HENGE_TLS_CA, value: /identity/ca.crt }
             - { name: HENGE_TLS_CERT, value: /identity/node.crt }
@@ -122,6 +129,7 @@ spec:
                     // Runs before a pod stops. If the StatefulSet has fewer replicas now, this pod will not return, so its node
                     // first hands all data over. Otherwise this does nothing, and the node keeps its place while it restarts.
                     const { spawnSync } = require('node:child_process');
+                    const { createHmac } = require('node:crypto');
                     const { readFileSync } = require('node:fs');
                     const { get } = require('node:https');
                     const { setTimeout: sleep } = require('node:timers/promises');
@@ -148,11 +156,19 @@ spec:
                     
                     // The pod's grace period is the only limit of the waiting.
                     async function drain() {
+                      const options = { stdio: 'inherit', env: { ...process.env, ...login() } };
                       for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
-                        if (spawnSync('henge', ['drain', node, '--wait', '365d'], { stdio: 'inherit' }).status === 0) return;
+                        if (spawnSync('henge', ['drain', node, '--wait', '365d'], options).status === 0) return;
                         await sleep(PAUSE_MS);
                       }
                       throw new Error(`${node} stops before it has handed all data over`);
+                    }
+                    
+                    // With users, a drain needs the role admin. The nodes' own user has it; its password follows from their secret.
+                    function login() {
+                      if (!process.env.HENGE_USERS) return {};
+                      const secret = readFileSync(process.env.HENGE_SECRET_FILE, 'utf8').trim();
+                      return { HENGE_USER: '.node', HENGE_PASSWORD: createHmac('sha256', secret).update('henge own client').digest('hex') };
                     }
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           resources: {"limits":{"memory":"2Gi"},"requests":{"cpu":1,"memory":"2Gi"}}

@@ -1,6 +1,7 @@
 // Runs before a pod stops. If the StatefulSet has fewer replicas now, this pod will not return, so its node
 // first hands all data over. Otherwise this does nothing, and the node keeps its place while it restarts.
 const { spawnSync } = require('node:child_process');
+const { createHmac } = require('node:crypto');
 const { readFileSync } = require('node:fs');
 const { get } = require('node:https');
 const { setTimeout: sleep } = require('node:timers/promises');
@@ -27,9 +28,17 @@ get(url, { ca, headers, signal: AbortSignal.timeout(API_MS_MAX) }, async (respon
 
 // The pod's grace period is the only limit of the waiting.
 async function drain() {
+  const options = { stdio: 'inherit', env: { ...process.env, ...login() } };
   for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
-    if (spawnSync('henge', ['drain', node, '--wait', '365d'], { stdio: 'inherit' }).status === 0) return;
+    if (spawnSync('henge', ['drain', node, '--wait', '365d'], options).status === 0) return;
     await sleep(PAUSE_MS);
   }
   throw new Error(`${node} stops before it has handed all data over`);
+}
+
+// With users, a drain needs the role admin. The nodes' own user has it; its password follows from their secret.
+function login() {
+  if (!process.env.HENGE_USERS) return {};
+  const secret = readFileSync(process.env.HENGE_SECRET_FILE, 'utf8').trim();
+  return { HENGE_USER: '.node', HENGE_PASSWORD: createHmac('sha256', secret).update('henge own client').digest('hex') };
 }

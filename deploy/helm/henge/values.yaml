@@ -22,10 +22,24 @@ settings:
 resources: { requests: { cpu: 1, memory: 2Gi }, limits: { memory: 2Gi } }
 
 # Name of the Secret with the cluster's secret and certificates: secret, ca.crt, node.crt and node.key.
+# It is mounted at /identity. For users, add users.json to it and set `settings.users` to /identity/users.json.
 identity: henge-identity
+
+# Name of a Secret with ca.crt, tls.crt and tls.key, as cert-manager makes it. Then `identity` needs only `secret`.
+tlsSecret: ''
+
+# What must not hold two copies of an item. `zone`: a zone, or a machine where pods have no zone label. `machine`: a
+# machine. Choose `machine` if all your machines are in one zone.
+failureDomain: zone
+
+# Address that the nodes listen on. [::] takes IPv4 and IPv6. Use 0.0.0.0 if the kernel was booted without IPv6.
+listenHost: '[::]'
 
 # More fields for the specification of the pods, for instance nodeSelector, tolerations or imagePullSecrets.
 pod: {}
 
 # Whether Prometheus reads the metrics. This needs the Prometheus operator.
 serviceMonitor: false
+
+# If the nodes have users: name of a Secret with the `username` and `password` for Prometheus.
+monitorLogin: ''

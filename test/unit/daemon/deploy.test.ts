@@ -49,7 +49,7 @@ it.each([...inCompose, ['a pod', inKubernetes] as const])('%s has settings that 
   expect(config.listen.port).toBe(7411);
   const taken = Object.values(sources).filter((source) => source !== 'default');
   // HENGE_TLS_NAME is for the `henge` command only.
-  expect(taken.length).toBe(Object.keys(environment).length - 1);
+  expect(taken.length).toBe(Object.keys(environment).filter((name) => name.startsWith('HENGE_')).length - 1);
 });
 
 it('the Helm chart uses each of its values', () => {

@@ -1,4 +1,10 @@
 {{- $name := .Release.Name }}
+{{- $host := .Values.listenHost | default "[::]" }}
+{{- $domain := .Values.failureDomain | default "zone" }}
+{{- if not (has $domain (list "zone" "machine")) }}
+{{- fail (printf "failureDomain must be zone or machine, not %v" $domain) }}
+{{- end }}
+{{- $tls := ternary "/identity/node" "/tls/tls" (empty .Values.tlsSecret) }}
 {{- $labels := printf "{ app.kubernetes.io/name: henge, app.kubernetes.io/instance: %s }" $name -}}
 # Clients connect to any node by the name of this service, and learn the addresses of the others from it.
 apiVersion: v1
@@ -37,10 +43,13 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          # Otherwise a machine that takes no pods, such as one of the control plane, limits all others to one pod.
+          nodeTaintsPolicy: Honor
           labelSelector: { matchLabels: {{ $labels }} }
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
+          nodeTaintsPolicy: Honor
           labelSelector: { matchLabels: {{ $labels }} }
       {{- with .Values.pod }}
       {{- toYaml . | nindent 6 }}
@@ -48,18 +57,24 @@ spec:
       containers:
         - name: henge
           image: {{ .Values.image }}
+          # Copies are kept in different zones. Without a zone the machine is one, since it may run several pods.
+          command: [sh, -c, 'export HENGE_ZONE="${HENGE_ZONE:-$MACHINE}"; exec henge serve']
           env:
+            - name: MACHINE
+              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
             - name: HENGE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            # Kubernetes sets this label on pods from 1.35 on. Without it, all nodes are in one zone.
+            {{- if eq $domain "zone" }}
+            # Kubernetes sets this label on pods from 1.35 on.
             - name: HENGE_ZONE
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
-            - { name: HENGE_LISTEN, value: 0.0.0.0:7411 }
-            - { name: HENGE_HTTP, value: 0.0.0.0:7480 }
+            {{- end }}
+            - { name: HENGE_LISTEN, value: '{{ $host }}:7411' }
+            - { name: HENGE_HTTP, value: '{{ $host }}:7480' }
             - { name: HENGE_SECRET_FILE, value: /identity/secret }
-            - { name: HENGE_TLS_CA, value: /identity/ca.crt }
-            - { name: HENGE_TLS_CERT, value: /identity/node.crt }
-            - { name: HENGE_TLS_KEY, value: /identity/node.key }
+            - { name: HENGE_TLS_CA, value: {{ dir $tls }}/ca.crt }
+            - { name: HENGE_TLS_CERT, value: {{ $tls }}.crt }
+            - { name: HENGE_TLS_KEY, value: {{ $tls }}.key }
             - { name: HENGE_TLS_CLIENT_AUTH, value: 'true' }
             # The nodes share one certificate, so commands in a pod check this name instead of a node's address.
             - { name: HENGE_TLS_NAME, value: henge }
@@ -87,9 +102,16 @@ spec:
           resources: {{ .Values.resources | toJson }}
           volumeMounts:
             - { name: identity, mountPath: /identity, readOnly: true }
+            {{- if .Values.tlsSecret }}
+            - { name: tls, mountPath: /tls, readOnly: true }
+            {{- end }}
       volumes:
         - name: identity
           secret: { secretName: {{ .Values.identity }}, defaultMode: 0440 }
+        {{- with .Values.tlsSecret }}
+        - name: tls
+          secret: { secretName: {{ . }}, defaultMode: 0440 }
+        {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,4 +1,6 @@
 {{- if .Values.serviceMonitor -}}
+{{- $secret := .Values.tlsSecret | default .Values.identity }}
+{{- $file := ternary "node" "tls" (empty .Values.tlsSecret) -}}
 # For the Prometheus operator. The job is called henge, as the rules in deploy/monitoring expect.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -13,7 +15,12 @@ spec:
       scheme: https
       tlsConfig:
         serverName: henge
-        ca: { secret: { name: {{ .Values.identity }}, key: ca.crt } }
-        cert: { secret: { name: {{ .Values.identity }}, key: node.crt } }
-        keySecret: { name: {{ .Values.identity }}, key: node.key }
+        ca: { secret: { name: {{ $secret }}, key: ca.crt } }
+        cert: { secret: { name: {{ $secret }}, key: {{ $file }}.crt } }
+        keySecret: { name: {{ $secret }}, key: {{ $file }}.key }
+      {{- with .Values.monitorLogin }}
+      basicAuth:
+        username: { name: {{ . }}, key: username }
+        password: { name: {{ . }}, key: password }
+      {{- end }}
 {{- end }}
