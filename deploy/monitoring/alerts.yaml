@@ -11,12 +11,35 @@ groups:
           summary: '{{ $labels.instance }} does not answer'
           runbook: docs/runbooks.md#a-machine-died
       - alert: HengeNodeNotServing
-        expr: henge_up == 0
+        expr: henge_up == 0 unless henge_joining == 1
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} runs but does not serve; /readyz says why'
           runbook: docs/monitoring.md#health-checks
+      - alert: HengeJoinStalled
+        expr: >
+          henge_joining == 1
+          unless henge_rebalance_paused == 1
+          unless ignoring (state) changes(henge_rebalance_bytes{state="done"}[15m]) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} is joining, but no data moves'
+          runbook: docs/rebalancing.md#adding-and-draining-nodes
+      - alert: HengeUnderReplicated
+        expr: max by (job) (henge_under_replicated_slots) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $value }} slots have fewer copies than the replication factor'
+          runbook: docs/monitoring.md#under-replicated-slots
+      - alert: HengeCertificateExpiring
+        expr: henge_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: 'the {{ $labels.certificate }} certificate of {{ $labels.instance }} has expired, or expires within 14 days'
+          runbook: docs/monitoring.md#alerts
       - alert: HengeMemberAway
         expr: max by (job) (henge_members{state="away"}) > 0
         for: 1m
@@ -32,7 +55,7 @@ groups:
           summary: '{{ $labels.instance }} leads {{ $value }} slots that may lack acknowledged writes'
           runbook: docs/runbooks.md#failover
       - alert: HengeNotInSync
-        expr: henge_in_sync == 0
+        expr: henge_in_sync == 0 unless henge_joining == 1
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -45,6 +68,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has no lease: it may not reach the registry'
           runbook: docs/runbooks.md#the-registry-was-lost
+      - alert: HengeRegistryUnwritable
+        expr: henge_registry_unwritable == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'the registry refuses writes of {{ $labels.instance }}, so failover cannot work'
+          runbook: docs/monitoring.md#alerts
       - alert: HengeClockOff
         expr: henge_clock_off == 1 or abs(henge_clock_ahead_seconds) > 5
         for: 1m

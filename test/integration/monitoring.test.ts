@@ -67,4 +67,11 @@ const slug = (heading: string): string =>
 describe.skipIf(!hasPromtool)('Prometheus', () => {
   it('accepts the metrics', () => expect(promtool(['check', 'metrics'], metrics)).toBe(''));
   it('accepts the rules', () => expect(promtool(['check', 'rules', RULES])).toBe(''));
+  it('fires the alerts when they are due, and only then', () => {
+    expect(promtool(['test', 'rules', join(ROOT, 'test/integration/alerts.test.yaml')])).toBe('');
+  });
+  it('has a test for every alert', () => {
+    const tests = read('test/integration/alerts.test.yaml');
+    expect(files.alerts.match(/(?<=alert: )\w+/g)?.filter((name) => !tests.includes(`"${name}"`))).toEqual([]);
+  });
 });

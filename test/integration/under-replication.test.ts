@@ -26,6 +26,9 @@ test('a single node is healthy, and so is a second one that waits for its data',
 
 test("the lag of an idle node's event loop does not include the sampling period", { timeout: 30_000 }, async () => {
   await using cluster = await TestCluster.start('a', '--workers=1');
+  const lag = () => cluster.node('a').metric('nodejs_eventloop_lag_p50_seconds');
+  // Sampling begins with the first scrape.
+  await lag();
   await sleep(1_500);
-  expect(await cluster.node('a').metric('nodejs_eventloop_lag_p50_seconds')).toBeLessThan(0.15);
+  expect(await lag()).toBeLessThan(0.15);
 });

@@ -1,0 +1,153 @@
+# For `promtool test rules`; monitoring.test.ts runs it. Each series has one sample a minute.
+rule_files: [../../deploy/monitoring/alerts.yaml]
+tests:
+  - name: a cluster stays under-replicated
+    interval: 1m
+    input_series:
+      - { series: 'henge_under_replicated_slots{instance="a"}', values: 0 16384x10 }
+      - { series: 'henge_under_replicated_slots{instance="b"}', values: 0 16384x10 }
+    promql_expr_test:
+      - eval_time: 4m
+        expr: &firing count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - { eval_time: 7m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeUnderReplicated"}', value: 1 }] }
+  - name: a restart is no under-replication to report
+    interval: 1m
+    input_series:
+      - { series: "henge_under_replicated_slots", values: 0 9000 9000 0x10 }
+    promql_expr_test:
+      - { eval_time: 2m, expr: *firing, exp_samples: [] }
+      - { eval_time: 7m, expr: *firing, exp_samples: [] }
+  - name: a long join is quiet
+    interval: 1m
+    input_series:
+      - { series: "henge_up", values: 0x120 }
+      - { series: "henge_joining", values: 1x120 }
+      - { series: "henge_in_sync", values: 0x120 }
+      - { series: 'henge_rebalance_bytes{state="done"}', values: 0+1000x120 }
+    promql_expr_test:
+      - { eval_time: 3m, expr: *firing, exp_samples: [] }
+      - { eval_time: 2h, expr: *firing, exp_samples: [] }
+  - name: a join stalls
+    interval: 1m
+    input_series:
+      - { series: "henge_up", values: 0x120 }
+      - { series: "henge_joining", values: 1x120 }
+      - { series: "henge_in_sync", values: 0x120 }
+      - { series: 'henge_rebalance_bytes{state="done"}', values: 0+1000x10 10000x100 }
+    promql_expr_test:
+      - { eval_time: 20m, expr: *firing, exp_samples: [] }
+      - { eval_time: 45m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeJoinStalled"}', value: 1 }] }
+  - name: a join is paused
+    interval: 1m
+    input_series:
+      - { series: "henge_up", values: 0x120 }
+      - { series: "henge_joining", values: 1x120 }
+      - { series: "henge_in_sync", values: 0x120 }
+      - { series: 'henge_rebalance_bytes{state="done"}', values: 0x120 }
+      - { series: "henge_rebalance_paused", values: 1x120 }
+    promql_expr_test:
+      - { eval_time: 45m, expr: *firing, exp_samples: [] }
+      - { eval_time: 61m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeRebalancePaused"}', value: 1 }] }
+  - name: a member does not serve
+    interval: 1m
+    input_series:
+      - { series: "henge_up", values: 0x5 }
+      - { series: "henge_joining", values: 0x5 }
+    promql_expr_test:
+      - { eval_time: 1m, expr: *firing, exp_samples: [] }
+      - { eval_time: 3m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeNodeNotServing"}', value: 1 }] }
+  - name: a node of a release without henge_joining does not serve
+    interval: 1m
+    input_series:
+      - { series: "henge_up", values: 0x5 }
+    promql_expr_test:
+      - { eval_time: 3m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeNodeNotServing"}', value: 1 }] }
+  - name: a certificate has 14 days and 5 minutes left
+    interval: 1m
+    input_series:
+      - { series: "henge_certificate_expiry_timestamp_seconds", values: 1209900x10 }
+    promql_expr_test:
+      - { eval_time: 4m, expr: *firing, exp_samples: [] }
+      - { eval_time: 6m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeCertificateExpiring"}', value: 1 }] }
+  - name: a node is down
+    interval: 1m
+    input_series:
+      - { series: 'up{job="henge"}', values: 1x2 0x5 }
+    promql_expr_test:
+      - { eval_time: 3m, expr: *firing, exp_samples: [] }
+      - { eval_time: 5m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeNodeDown"}', value: 1 }] }
+  - name: a member is away
+    interval: 1m
+    input_series:
+      - { series: 'henge_members{state="away"}', values: 0x2 1x5 }
+    promql_expr_test:
+      - { eval_time: 3m, expr: *firing, exp_samples: [] }
+      - { eval_time: 5m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeMemberAway"}', value: 1 }] }
+  - name: writes may be lost
+    interval: 1m
+    input_series:
+      - { series: "henge_possible_loss_slots", values: 0x2 7x5 }
+    promql_expr_test:
+      - { eval_time: 3m, expr: *firing, exp_samples: [] }
+      - { eval_time: 5m, expr: *firing, exp_samples: [{ labels: '{alertname="HengePossibleLoss"}', value: 1 }] }
+  - name: a lease is lost
+    interval: 1m
+    input_series:
+      - { series: "henge_lease", values: 1x2 0x5 }
+    promql_expr_test:
+      - { eval_time: 3m, expr: *firing, exp_samples: [] }
+      - { eval_time: 5m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeRegistryLost"}', value: 1 }] }
+  - name: a clock is behind
+    interval: 1m
+    input_series:
+      - { series: "henge_clock_ahead_seconds", values: 0x2 -6x5 }
+    promql_expr_test:
+      - { eval_time: 3m, expr: *firing, exp_samples: [] }
+      - { eval_time: 5m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeClockOff"}', value: 1 }] }
+  - name: replicas stay out of sync
+    interval: 1m
+    input_series:
+      - { series: "henge_in_sync", values: 0x20 }
+    promql_expr_test:
+      - { eval_time: 14m, expr: *firing, exp_samples: [] }
+      - { eval_time: 16m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeNotInSync"}', value: 1 }] }
+  - name: workers die
+    interval: 1m
+    input_series:
+      - { series: "henge_worker_restarts_total", values: 0x15 1+1x5 }
+    promql_expr_test:
+      - { eval_time: 16m, expr: *firing, exp_samples: [] }
+      - { eval_time: 20m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeWorkersDie"}', value: 1 }] }
+  - name: memory is short
+    interval: 1m
+    input_series:
+      - { series: "henge_out_of_memory_total", values: 0x10 }
+      - { series: "henge_copy_refusals_total", values: 0x5 1x5 }
+    promql_expr_test:
+      - { eval_time: 5m, expr: *firing, exp_samples: [] }
+      - { eval_time: 7m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeMemoryShort"}', value: 1 }] }
+  - name: requests are refused
+    interval: 1m
+    input_series:
+      - { series: "henge_busy_total", values: 0x5 1x5 }
+      - { series: "henge_connections_rejected_total", values: 0x10 }
+    promql_expr_test:
+      - { eval_time: 5m, expr: *firing, exp_samples: [] }
+      - { eval_time: 7m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeOverloaded"}', value: 1 }] }
+  - name: one request in ten is slow
+    interval: 1m
+    input_series:
+      - { series: 'henge_command_duration_seconds_bucket{le="0.03"}', values: 0+90x20 }
+      - { series: 'henge_command_duration_seconds_bucket{le="0.13"}', values: 0+100x20 }
+      - { series: 'henge_command_duration_seconds_bucket{le="+Inf"}', values: 0+100x20 }
+    promql_expr_test:
+      - { eval_time: 9m, expr: *firing, exp_samples: [] }
+      - { eval_time: 15m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeSlow"}', value: 1 }] }
+  - name: the registry is full
+    interval: 1m
+    input_series:
+      - { series: "henge_registry_unwritable", values: 0x2 1x5 }
+    promql_expr_test:
+      - { eval_time: 3m, expr: *firing, exp_samples: [] }
+      - { eval_time: 5m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeRegistryUnwritable"}', value: 1 }] }
