@@ -6,11 +6,13 @@
  */
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import type { ClusterReport, RebalanceStatus, TopologyView } from '../../cluster/index.js';
+import { redundancyOf } from '../../ring/index.js';
 import { type Durations, type NativeStats, TIMED } from '../../store/index.js';
 import type { WorkerReport } from '../messages.js';
-import type { NodeFacts } from '../primary/health.js';
+import { examine, type NodeFacts } from '../primary/health.js';
 import { VERSION } from '../version.js';
 import { DEPRECATED_METRICS } from './deprecated-metrics.js';
+import { EventLoopLag, LAG_STATISTICS, NO_LAG } from './event-loop-lag.js';
 
 /** The figures behind all metrics, at one moment. */
 export interface NodeFigures extends NodeFacts {
@@ -34,8 +36,8 @@ type Reading = keyof Plain | ((figures: NodeFigures) => number | readonly (reado
 /** Gauges of prom-client whose names end like those of counters. */
 const MISNAMED = ['nodejs_active_handles_total', 'nodejs_active_requests_total', 'nodejs_active_resources_total'];
 
-/** How often prom-client measures the lag of the event loop. */
-const LAG_EVERY_MS = 200;
+/** prom-client's timer for the lag of the event loop cannot be turned off. It runs once a day, and is not read. */
+const UNUSED_TIMER_MS = 86_400_000;
 
 /** All states of members, so that the metric also reports states with 0 members. */
 const MEMBER_STATES = ['in', 'away', 'returning', 'drain', 'gone'] as const;
@@ -43,6 +45,7 @@ const MEMBER_STATES = ['in', 'away', 'returning', 'drain', 'gone'] as const;
 /** Names that end in _total are counters, all others are gauges. */
 const METRICS: readonly (readonly [name: string, help: string, reading: Reading, label?: string])[] = [
   ['henge_up', '1 while the node serves its slots', 'isReady'],
+  ['henge_joining', '1 while the node does not serve only because it is joining the cluster', isJoining],
   ['henge_lease', '1 while the registry shows this node as alive', 'hasLease'],
   [
     'henge_registry_unwritable',
@@ -85,6 +88,11 @@ const METRICS: readonly (readonly [name: string, help: string, reading: Reading,
     'henge_rebalance_paused',
     '1 while an operator has paused the moving of data between nodes',
     ({ rebalance }) => Number(rebalance.isPaused),
+  ],
+  [
+    'henge_under_replicated_slots',
+    'Slots of the cluster with fewer copies than the replication factor, or than the most members it ever had if less',
+    ({ topology }) => redundancyOf(topology).underReplicatedSlots,
   ],
   ['henge_hand_over_slots', 'Slots that this node still has to hand over or settle', 'handOvers'],
   ['henge_slots', 'Slots this node leads', 'slotsLed'],
@@ -166,6 +174,14 @@ const METRICS: readonly (readonly [name: string, help: string, reading: Reading,
   ...DEPRECATED_METRICS,
 ];
 
+/** A new node waits for its data, or for the end of another membership change. Both may take hours. */
+function isJoining(figures: NodeFigures): number {
+  const { reasons } = examine(figures);
+  const isQueued = figures.topology.next !== undefined;
+  const waits = reasons.filter(({ code }) => code === 'joining' || (code === 'not-a-member' && isQueued));
+  return Number(waits.length > 0 && waits.length === reasons.length);
+}
+
 const progress = (done: number, total: number) => [['done', done] as const, ['left', total - done] as const];
 
 const HISTOGRAMS: readonly (readonly [name: string, help: string, read: (figures: NodeFigures) => Labelled[]])[] = [
@@ -192,6 +208,8 @@ const HISTOGRAMS: readonly (readonly [name: string, help: string, read: (figures
 
 export class Metrics {
   readonly #registry = new Registry();
+  readonly #eventLoop = new EventLoopLag();
+  #lag = NO_LAG;
   #figures: NodeFigures;
   /** The text for all scrapes in this turn of the event loop. */
   #text: Promise<string> | undefined;
@@ -200,9 +218,14 @@ export class Metrics {
   constructor(private readonly read: () => NodeFigures) {
     this.#figures = read();
     const registers = [this.#registry];
-    // prom-client measures the lag with a timer. Its default of 10 ms would cause most of an idle node's CPU use.
-    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: LAG_EVERY_MS });
+    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: UNUSED_TIMER_MS });
     for (const name of MISNAMED) this.#registry.removeSingleMetric(name);
+    for (const statistic of LAG_STATISTICS) {
+      const name = `nodejs_eventloop_lag_${statistic}_seconds`;
+      const help = `Lag of the event loop since the last scrape: ${statistic}`;
+      this.#registry.removeSingleMetric(name);
+      const gauge: Gauge = new Gauge({ name, help, registers, collect: () => gauge.set(this.#lag[statistic]) });
+    }
     new Gauge({
       name: 'henge_build_info',
       help: 'Always 1; the labels say what runs',
@@ -239,6 +262,7 @@ export class Metrics {
   text(): Promise<string> {
     if (this.#text !== undefined) return this.#text;
     this.#figures = this.read();
+    this.#lag = this.#eventLoop.take();
     this.#text = this.#registry.metrics();
     setImmediate(() => {
       this.#text = undefined;
