@@ -65,7 +65,13 @@ const slug = (heading: string): string =>
     .replaceAll(' ', '-');
 
 describe.skipIf(!hasPromtool)('Prometheus', () => {
-  it('accepts the metrics', () => expect(promtool(['check', 'metrics'], metrics)).toBe(''));
+  it('accepts the metrics, but for three released names of prom-client', () => {
+    expect(promtool(['check', 'metrics'], metrics).trim().split('\n')).toEqual(
+      ['handles', 'requests', 'resources'].map((what) =>
+        expect.stringMatching(`^nodejs_active_${what}_total .*suffix`),
+      ),
+    );
+  });
   it('accepts the rules', () => expect(promtool(['check', 'rules', RULES])).toBe(''));
   it('fires the alerts when they are due, and only then', () => {
     expect(promtool(['test', 'rules', join(ROOT, 'test/integration/alerts.test.yaml')])).toBe('');

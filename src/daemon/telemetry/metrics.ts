@@ -33,9 +33,6 @@ type Plain = NativeStats & WorkerReport & ClusterReport & NodeFigures;
 /** The name of a figure, or a function that gives one, or figures by the values of a label. */
 type Reading = keyof Plain | ((figures: NodeFigures) => number | readonly (readonly [value: string, figure: number])[]);
 
-/** Gauges of prom-client whose names end like those of counters. */
-const MISNAMED = ['nodejs_active_handles_total', 'nodejs_active_requests_total', 'nodejs_active_resources_total'];
-
 /** prom-client's timer for the lag of the event loop cannot be turned off. It runs once a day, and is not read. */
 const UNUSED_TIMER_MS = 86_400_000;
 
@@ -219,7 +216,6 @@ export class Metrics {
     this.#figures = read();
     const registers = [this.#registry];
     collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: UNUSED_TIMER_MS });
-    for (const name of MISNAMED) this.#registry.removeSingleMetric(name);
     for (const statistic of LAG_STATISTICS) {
       const name = `nodejs_eventloop_lag_${statistic}_seconds`;
       const help = `Lag of the event loop since the last scrape: ${statistic}`;
