@@ -3,7 +3,6 @@
  * reads the files first. If it can use them, it tells the workers to read them too. Open connections keep the
  * certificates that they began with.
  */
-
 import { type StatsListener, unwatchFile, watchFile } from 'node:fs';
 import { type CertificateFiles, loadAddon, type NativeCertificates } from '../../store/index.js';
 import { type Config, ConfigError } from '../config/config.js';
@@ -52,9 +51,10 @@ export class Certificates {
     for (const path of this.#paths) watchFile(path, { interval: LOOK_MS, persistent: false }, this.#onChange);
   }
 
-  read(): { readonly cert: string; readonly key: string; readonly ca: string } {
+  read(): { readonly cert: Buffer; readonly key: Buffer; readonly ca: Buffer } {
     const { certificate, key, authorities } = this.files;
-    return { cert: readText(certificate), key: readText(key), ca: readText(authorities) };
+    const pemOf = (path: string): Buffer => Buffer.from(readText(path));
+    return { cert: pemOf(certificate), key: pemOf(key), ca: pemOf(authorities) };
   }
 
   get state(): CertificateState {

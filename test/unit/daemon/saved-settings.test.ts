@@ -60,7 +60,7 @@ describe.each<[string, (text: string) => Buffer]>([
     const { config } = load({ tlsCert: cert, tlsKey: key, tlsCa: authority.file });
     const certificates = Certificates.of(config, silentLog());
     certificates?.close();
-    expect(certificates?.read().key).toMatch(/^-----BEGIN PRIVATE KEY-----\n/);
+    expect(certificates?.read().key.toString()).toMatch(/^-----BEGIN PRIVATE KEY-----\n/);
   });
 
   test('a secret is the one that released nodes read', async () => {
