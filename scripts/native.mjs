@@ -148,7 +148,7 @@ async function runTest(program) {
 }
 
 async function coreSources() {
-  const folders = await Promise.all(['store', 'wire', 'tls', 'engine'].map(sourcesIn));
+  const folders = await Promise.all(['store', 'wire', 'tls', 'engine', 'store/migrations'].map(sourcesIn));
   return folders.flat();
 }
 

@@ -2,6 +2,7 @@
 #include <memory>
 #include <utility>
 
+#include "../store/migrations/migrate.h"
 #include "classes.h"
 #include "invoke.h"
 
@@ -136,6 +137,7 @@ bool readOptions(const Fields& fields, napi_env env, MemoryOptions* options) {
 struct Creation {
   MemoryOptions options;
   Failure failure;
+  Migration migration;
   std::unique_ptr<Memory> memory;
   napi_async_work work = nullptr;
   napi_deferred deferred = nullptr;
@@ -143,13 +145,18 @@ struct Creation {
 
 void runCreation(napi_env, void* data) {
   auto* creation = static_cast<Creation*>(data);
+  if (!migrateArena(creation->options, &creation->migration, &creation->failure)) return;
   creation->memory = Memory::create(creation->options, &creation->failure);
 }
 
 void endCreation(napi_env env, napi_status, void* data) {
   const std::unique_ptr<Creation> creation(static_cast<Creation*>(data));
   if (creation->memory != nullptr) {
-    napi_resolve_deferred(env, creation->deferred, makeArena(env, std::move(creation->memory)));
+    const napi_value arena = makeArena(env, std::move(creation->memory));
+    const auto [layout, items, dropped] = creation->migration;
+    if (layout != 0)
+      setField(env, arena, "migration", makeRecord(env, "layout, items, dropped", layout, items, dropped));
+    napi_resolve_deferred(env, creation->deferred, arena);
   } else {
     napi_value error = nullptr;
     napi_create_error(env, makeText(env, creation->failure.code), makeText(env, creation->failure.message), &error);

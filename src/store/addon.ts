@@ -365,6 +365,8 @@ export interface Pulse {
 
 export interface NativeArena {
   readonly origin: ArenaOrigin;
+  /** Set if createLater() copied the file: its former layout, the items kept, and the records that did not fit. */
+  readonly migration?: { readonly layout: number; readonly items: number; readonly dropped: number };
   /** Random number made with the memory (hex), the same across warm restarts. */
   readonly incarnation: string;
   /** The path by which other processes can open the memory while this one lives: `/proc/PID/fd/N`, or the file. */
@@ -408,7 +410,7 @@ export interface NativeArena {
 
 export interface Addon {
   create(options: ArenaOptions): NativeArena;
-  /** As create(), on another thread: making gigabytes of memory takes seconds. */
+  /** As create(), on another thread, since gigabytes take seconds. Migrates a file of another layout or size first. */
   createLater(options: ArenaOptions): Promise<NativeArena>;
   attach(path: string): NativeArena;
   /**

@@ -162,7 +162,7 @@ export class Daemon implements NodeState {
     const joined = await unless(stop, () => whenReached(() => joinCluster(registry, config), log, health));
     health.starting('opening the memory');
     const adopted = await found?.adoptMemory(config, joined.topology.value.cluster);
-    const arena = configured(adopted ?? (await openMemory(config, joined)), config);
+    const arena = configured(adopted ?? (await openMemory(config, joined, log)), config);
     const orphans = adopted && found;
     const origin = adopted ? 'adopted' : arena.origin;
     log.info({ event: 'arena', origin, incarnation: arena.incarnation, bytes: config.memory }, `memory ${origin}`);

@@ -2,15 +2,21 @@
 import { createHmac } from 'node:crypto';
 import { loadAddon, type NativeArena } from '../../store/index.js';
 import { type Config, ConfigError } from '../config/config.js';
+import type { Logger } from '../telemetry/log.js';
 import type { Membership } from './membership.js';
 
+/** Begins the id of a cluster that the release ddd0d02 bootstrapped, and that got its id in the migration. */
+const MIGRATED_CLUSTER = new Date(0).toISOString();
+
 /**
- * Makes a memory, or reads it from its file. Discards a memory of another cluster, and one with a later epoch than the
+ * Makes a memory, or reads it from its file. A file of an older layout or of other sizes is copied into a new one.
+ *
+ * Discards a memory of another cluster, and one with a later epoch than the
  * registry's. In the second case the registry was lost or restored while all nodes were down, and will use those epoch
  * numbers again. Also discards an old copy of the node's file: the other nodes believe that this memory has what it
  * acknowledged since. Works on another thread: the node must answer `/livez` and `/readyz` meanwhile.
  */
-export async function openMemory(config: Config, membership: Membership): Promise<NativeArena> {
+export async function openMemory(config: Config, membership: Membership, log: Logger): Promise<NativeArena> {
   const free = process.availableMemory();
   // A file's pages may be in memory already, so free memory says nothing about them.
   if (config.arena === undefined && config.memory > free) {
@@ -29,7 +35,18 @@ export async function openMemory(config: Config, membership: Membership): Promis
     usedAtMsMin: memoryUsedAtMs,
     ...(config.arena !== undefined && { file: config.arena }),
   };
-  return loadAddon().createLater(options);
+  const arena = await loadAddon().createLater(options).catch(refuseFile);
+  if (arena.migration !== undefined) {
+    const { items, dropped } = arena.migration;
+    const message = `arena migrated: ${items} items kept, ${dropped} dropped`;
+    log[dropped > 0 ? 'warn' : 'info']({ event: 'arena-migrated', ...arena.migration }, message);
+  }
+  return arena;
+}
+
+/** A file that this version cannot read needs an operator: starting again would not help. */
+function refuseFile(error: NodeJS.ErrnoException): never {
+  throw error.code === 'NOT_AN_ARENA' ? new ConfigError(error.message) : error;
 }
 
 /** Applies the settings that may differ between starts with the same arena, also to an adopted one. */
@@ -41,7 +58,10 @@ export function configured(arena: NativeArena, config: Config): NativeArena {
 /**
  * All nodes of a cluster use the same seed, because deletions travel as hashes. The seed is secret: with it, a client
  * could choose keys that collide. A memory with another seed belongs to another cluster and is discarded.
+ *
+ * A migrated cluster keeps the seed of ddd0d02, because its tombstones have no keys that could be hashed again.
  */
 function hashSeedOf(secret: string, cluster: string): bigint {
-  return createHmac('sha256', secret).update(`henge hash seed ${cluster}`).digest().readBigUInt64LE();
+  const label = cluster.startsWith(MIGRATED_CLUSTER) ? 'henge hash seed' : `henge hash seed ${cluster}`;
+  return createHmac('sha256', secret).update(label).digest().readBigUInt64LE();
 }
