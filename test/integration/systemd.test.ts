@@ -2,13 +2,22 @@
 import { expect, test } from 'vitest';
 import { maySystemd, TestSystemd } from '../support/systemd.js';
 
-const SETTINGS = ['memory: 32mb', 'workers: 1', 'registry: dir:/var/lib/henge/own-registry'].join('\\n');
+const SETTINGS = [
+  'memory: 32mb',
+  'workers: 1',
+  'listen: 0.0.0.0:7411',
+  'insecure: true',
+  'registry: dir:/var/lib/henge/own-registry',
+].join('\\n');
 const PATIENCE = { timeout: 30_000, interval: 100 };
 
 test.skipIf(!maySystemd)(
   'a node under systemd keeps its data when its daemon is killed, and stops when asked to',
   async () => {
     using systemd = await TestSystemd.boot();
+    // A node that listens on all addresses looks for one to advertise.
+    systemd.run('ip link add own type veth peer name other; ip address add 10.9.0.1/24 dev own');
+    systemd.run('ip link set own up; ip link set other up');
     systemd.run(`useradd --system henge; mkdir -p /etc/henge; printf '${SETTINGS}\\n' >/etc/henge/henge.yaml`);
     systemd.run(
       'cp /opt/henge/deploy/henge.service /etc/systemd/system; systemctl daemon-reload; systemctl start henge',
