@@ -7,7 +7,8 @@ import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { replaceFile } from '../daemon/system/files.js';
-import { certify, freshKey, type Identity, type Purpose } from './cert/x509.js';
+import { issuerOf } from './cert/issuer.js';
+import { canSign, certify, freshKey, type Issuer, type Purpose } from './cert/x509.js';
 import { examples, Failure, parseCount, print, UsageError, valueOption } from './command.js';
 
 interface Options {
@@ -86,7 +87,7 @@ function make(order: Order): void {
   print(`${join(dir, name)}.crt and .key: ${what}${where}, valid until ${until.toISOString().slice(0, 10)}`);
 }
 
-function authorityIn(dir: string): Identity {
+function authorityIn(dir: string): Issuer {
   const path = join(dir, AUTHORITY);
   if (!existsSync(`${path}.crt`)) {
     make({ dir, name: AUTHORITY, purpose: 'authority', days: AUTHORITY_DAYS, hosts: [] });
@@ -94,5 +95,9 @@ function authorityIn(dir: string): Identity {
   const certificate = new X509Certificate(readFileSync(`${path}.crt`));
   const key: KeyObject = createPrivateKey(readFileSync(`${path}.key`));
   if (!certificate.checkPrivateKey(key)) throw new Failure(`${path}.key is not the key of ${path}.crt.`);
-  return { name: certificate.subject.replace(/^CN=/, ''), key };
+  if (!canSign(key)) {
+    throw new Failure(`${path}.key is of type ${key.asymmetricKeyType}: use an EC, RSA, Ed25519 or Ed448 authority.`);
+  }
+  if (Date.parse(certificate.validTo) < Date.now()) throw new Failure(`${path}.crt expired on ${certificate.validTo}.`);
+  return issuerOf(certificate, key);
 }

@@ -1,9 +1,11 @@
-/** Certificates that have expired or are not valid yet, and what an operator sees of TLS errors. */
+/** Certificates that have expired or are not valid yet, authorities of other programs, and what an operator sees of TLS errors. */
+import { execFileSync, spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { Henge } from '../../src/client/index.js';
 import { TestAuthority } from '../support/certificates.js';
+import { henge } from '../support/command.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 
 const PATIENCE = { timeout: 15_000, interval: 100 };
@@ -43,3 +45,18 @@ test('a node is not ready while its certificate has expired', async () => {
   node.signal('SIGHUP');
   await expect.poll(async () => (await fetch(`${node.http}/readyz`)).status, PATIENCE).toBe(200);
 });
+
+const hasOpenssl = spawnSync('openssl', ['version']).status === 0;
+if (!hasOpenssl) console.warn('skipped: authorities made by openssl, which is not installed');
+
+test.skipIf(!hasOpenssl).each(['rsa:2048', 'ed25519', 'ec -pkeyopt ec_paramgen_curve:P-384'])(
+  'henge cert signs with an authority that openssl made with -newkey %s',
+  async (key) => {
+    using folder = scratch();
+    const openssl = (words: string): string =>
+      execFileSync('openssl', words.split(' '), { cwd: folder.path, encoding: 'utf8', stdio: 'pipe' });
+    openssl(`req -x509 -newkey ${key} -nodes -keyout ca.key -out ca.crt -subj /C=DE/O=Example/CN=Root`);
+    expect(await henge(['cert', 'a', `--dir=${folder.path}`])).toMatchObject({ status: 0 });
+    expect(openssl('verify -CAfile ca.crt -purpose sslserver a.crt')).toBe('a.crt: OK\n');
+  },
+);

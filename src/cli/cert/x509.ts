@@ -1,6 +1,6 @@
 /**
  * Makes X.509 certificates (RFC 5280) for P-256 keys, with node:crypto alone: a certificate is a dozen fields in DER,
- * each a tag, a length and its content. It reads none, and revokes none.
+ * each a tag, a length and its content. The authority may have another kind of key. It revokes none.
  */
 import { createHash, createPublicKey, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -10,6 +10,11 @@ import { groupsOf } from '../../daemon/config/units.js';
 export interface Identity {
   readonly name: string;
   readonly key: KeyObject;
+}
+
+export interface Issuer extends Identity {
+  /** As in the authority's own certificate, which another program may have made (issuer.ts). */
+  readonly encoded?: { readonly name: Buffer; readonly keyIdentifier: Buffer | undefined };
 }
 
 export type Purpose = 'authority' | 'node' | 'client';
@@ -24,6 +29,9 @@ export interface Wish extends Identity {
 
 const OID = {
   ecdsaWithSha256: '2a8648ce3d040302',
+  sha256WithRsa: '2a864886f70d01010b',
+  ed25519: '2b6570',
+  ed448: '2b6571',
   commonName: '550403',
   subjectKeyIdentifier: '551d0e',
   keyUsage: '551d0f',
@@ -40,6 +48,7 @@ const Tag = {
   INTEGER: 0x02,
   BITS: 0x03,
   BYTES: 0x04,
+  NULL: 0x05,
   OID: 0x06,
   UTF8: 0x0c,
   SHORT_TIME: 0x17,
@@ -57,34 +66,48 @@ const SIGNS_HANDSHAKES = Buffer.from([7, 0b1000_0000]);
 
 export const freshKey = (): KeyObject => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
 
+/** By the type of the issuer's key: the signature's algorithm, and its hash unless the algorithm has its own. */
+const SIGNATURES: Readonly<Record<string, readonly [algorithm: keyof typeof OID, hash: string | null]>> = {
+  ec: ['ecdsaWithSha256', 'sha256'],
+  rsa: ['sha256WithRsa', 'sha256'],
+  ed25519: ['ed25519', null],
+  ed448: ['ed448', null],
+};
+
+export const canSign = (key: KeyObject): boolean => String(key.asymmetricKeyType) in SIGNATURES;
+
 /** The certificate as PEM, signed by `issuer`; an authority signs its own. */
-export function certify(wish: Wish, issuer: Identity): string {
-  const algorithm = der(SEQUENCE, oid('ecdsaWithSha256'));
+export function certify(wish: Wish, issuer: Issuer): string {
+  const [name, hash] = SIGNATURES[String(issuer.key.asymmetricKeyType)] ?? [];
+  if (name === undefined) throw new RangeError(`a key of type ${issuer.key.asymmetricKeyType} cannot sign`);
+  // RFC 4055, section 5: RSA has NULL for parameters.
+  const algorithm = der(SEQUENCE, oid(name), ...(name === 'sha256WithRsa' ? [der(Tag.NULL)] : []));
   const content = der(
     SEQUENCE,
     der(inside(0), der(Tag.INTEGER, Buffer.from([2]))),
     der(Tag.INTEGER, serialNumber()),
     algorithm,
-    nameOf(issuer),
+    issuer.encoded?.name ?? nameOf(issuer),
     der(SEQUENCE, time(wish.from), time(wish.until)),
     nameOf(wish),
     publicKeyOf(wish),
     der(inside(3), der(SEQUENCE, ...extensionsOf(wish, issuer))),
   );
-  const signature = sign('sha256', content, issuer.key);
+  const signature = sign(hash, content, issuer.key);
   const certificate = der(SEQUENCE, content, algorithm, der(Tag.BITS, Buffer.from([0]), signature));
   const lines = certificate.toString('base64').match(/.{1,64}/g) ?? [];
   return ['-----BEGIN CERTIFICATE-----', ...lines, '-----END CERTIFICATE-----', ''].join('\n');
 }
 
-function extensionsOf(wish: Wish, issuer: Identity): Buffer[] {
+function extensionsOf(wish: Wish, issuer: Issuer): Buffer[] {
+  const issuerKey = issuer.encoded?.keyIdentifier ?? keyIdentifierOf(issuer);
   const isAuthority = wish.purpose === 'authority';
   const signs = der(Tag.BITS, isAuthority ? SIGNS_CERTIFICATES : SIGNS_HANDSHAKES);
   const common = [
     extension('basicConstraints', true, der(SEQUENCE, ...(isAuthority ? [der(Tag.BOOLEAN, TRUE)] : []))),
     extension('keyUsage', true, signs),
     extension('subjectKeyIdentifier', false, der(Tag.BYTES, keyIdentifierOf(wish))),
-    extension('authorityKeyIdentifier', false, der(SEQUENCE, der(plain(0), keyIdentifierOf(issuer)))),
+    extension('authorityKeyIdentifier', false, der(SEQUENCE, der(plain(0), issuerKey))),
   ];
   if (isAuthority) return common;
   const uses = wish.purpose === 'node' ? [oid('serverAuth'), oid('clientAuth')] : [oid('clientAuth')];
