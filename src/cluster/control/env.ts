@@ -47,6 +47,8 @@ export interface ControlEnv {
 
   /** Asks a worker of the member's node, over its data port. Calls back within `timeoutMs`. */
   probe(member: MemberRecord, timeoutMs: number, done: (result: ProbeResult) => void): void;
+  /** For operators: why the last probe of this member counted as silence, if it did not time out. */
+  whySilent?(name: string): string | undefined;
   /** A number that grows while at least one worker of this node runs its data plane. */
   workerBeat(): number;
   /** Sets the moment from which on the node takes no writes; 0: never. */

@@ -12,6 +12,7 @@ import { peerCredentials } from './peer-secret.js';
 
 /** Connecting and two round trips. A peer that needs longer is stuck, and is dialled again later. */
 export const DIAL_MS_MAX = 2_000;
+export const TIMED_OUT = 'no answer in time';
 /** Answers to a hello are below 1 KiB. */
 const HANDSHAKE_BYTES_MAX = 4_096;
 const NOTHING = Buffer.alloc(0);
@@ -51,7 +52,7 @@ export async function dialPeer(dialling: PeerDialling): Promise<PeerSocket> {
   const target = parseHostPort(address);
   if (target === undefined) throw new Error(`${address} is not HOST:PORT`);
   const socket = connect({ ...target, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_DELAY_MS });
-  const timer = setTimeout(() => socket.destroy(new Error('no answer in time')), timeoutMs);
+  const timer = setTimeout(() => socket.destroy(new Error(TIMED_OUT)), timeoutMs);
   try {
     const stream = certificates?.dial();
     const steps = handshake(dialling, () => stream?.binding() ?? NOTHING);

@@ -20,6 +20,8 @@ export interface ControlEnvParts extends Pick<ControlEnv, 'adopt' | 'misplaced'>
 
 export function daemonControlEnv(parts: ControlEnvParts): ControlEnv {
   const { registry, arena, log, prober, adopt, misplaced } = parts;
+  /** By member: why its last probe failed. */
+  const failures = new Map<string, string>();
   return {
     monoMs: monotonicMs,
     setTimer: (delayMs, run) => setTimeout(run, delayMs),
@@ -41,12 +43,19 @@ export function daemonControlEnv(parts: ControlEnvParts): ControlEnv {
     },
     endLease: (held, done) => tell(registry.endLease(held), done, log, `the lease of ${held.key} could not be ended`),
     probe: (member, timeoutMs, done) => {
-      void probeMember(prober, member, timeoutMs).then((result) => {
+      let why: string | undefined;
+      const onFailure = (cause: string): void => {
+        why = cause;
+      };
+      void probeMember(prober, member, timeoutMs, onFailure).then((result) => {
+        if (why === undefined) failures.delete(member.name);
+        else failures.set(member.name, why);
         const answer = typeof result === 'string' ? result : 'answered';
-        log.debug({ event: 'probe', of: member.name, address: member.address, answer }, 'a member was probed');
+        log.debug({ event: 'probe', of: member.name, address: member.address, answer, why }, 'a member was probed');
         done(result);
       });
     },
+    whySilent: (name) => failures.get(name),
     workerBeat: () => Math.max(0, ...arena.pulses().map(({ beat }) => beat)),
     setFence: (deadlineMs) => arena.setFence(Math.floor(deadlineMs)),
     adopt,

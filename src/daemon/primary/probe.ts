@@ -3,9 +3,9 @@
  * its own: a node that accepts no connection does not serve.
  */
 import { type MemberRecord, PROBE_MS_MAX, ProbeAnswer, type ProbeResult } from '../../cluster/index.js';
-import { Opcode, requestFrame } from '../../protocol/index.js';
+import { Opcode, reasonOf, requestFrame } from '../../protocol/index.js';
 import type { NativeCertificates } from '../../store/index.js';
-import { dialPeer } from '../auth/peer-dial.js';
+import { dialPeer, TIMED_OUT } from '../auth/peer-dial.js';
 
 const QUESTION = requestFrame({ opcode: Opcode.PROBE, id: 1 });
 
@@ -16,11 +16,15 @@ export interface Prober {
   readonly certificates: { readonly native: NativeCertificates } | undefined;
 }
 
-/** Resolves within `timeoutMs`. Every failure is silence, except a refused connection: then no process listens. */
+/**
+ * Resolves within `timeoutMs`. Every failure is silence, except a refused connection: then no process listens.
+ * `onFailure` gets the cause of a silence that is not a timeout, such as a TLS error.
+ */
 export async function probeMember(
   { certificates, ...own }: Prober,
   { address, number }: MemberRecord,
   timeoutMs: number = PROBE_MS_MAX,
+  onFailure?: (why: string) => void,
 ): Promise<ProbeResult> {
   const asked = { certificates: certificates?.native, question: QUESTION, timeoutMs };
   try {
@@ -29,6 +33,8 @@ export async function probeMember(
     return ProbeAnswer.parse(JSON.parse(answer.toString()));
   } catch (error) {
     const { cause } = error as { readonly cause?: NodeJS.ErrnoException };
-    return cause?.code === 'ECONNREFUSED' ? 'refused' : 'silent';
+    if (cause?.code === 'ECONNREFUSED') return 'refused';
+    if (cause !== undefined && cause.message !== TIMED_OUT) onFailure?.(reasonOf(cause));
+    return 'silent';
   }
 }
