@@ -8,8 +8,10 @@
  */
 import { spawn } from 'node:child_process';
 import { chmod, cp, readFile, readlink, rm, symlink, writeFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { installNpmPackages } from './setup.mjs';
 import { filesIn, makeIfStale } from './stamp.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
@@ -17,13 +19,16 @@ const SOURCE = join(ROOT, 'src');
 const TARGET = join(ROOT, 'dist');
 /** Files that are run by their path: the command, a worker process, and a thread. */
 const ENTRIES = ['cli/main', 'daemon/worker/worker', 'daemon/http/cache-thread'];
+/** Packages that src/ loads by name when it needs them. Each becomes one file in dist/node_modules/. */
+const LATE_PACKAGES = ['hashring', 'yaml'];
 /** The dashboard: a page and its style, which the daemon reads as they are, and a script for browsers. */
 const DASHBOARD = 'daemon/http/dashboard';
 const COMMAND = join(TARGET, 'cli/main.js');
-/** Where `npx henge` looks for it. The clone's own package is the client, which has no command. */
+/** Puts the command on the PATH of npm's scripts: npm links only the commands of dependencies. */
 const COMMAND_LINK = join(ROOT, 'node_modules/.bin/henge');
 
-const isBuilt = (await buildNative()) && (await buildTypeScript());
+// The addon comes last: the commands that talk to a cluster work without it.
+const isBuilt = installNpmPackages() && (await buildTypeScript()) && (await buildNative());
 if (isBuilt) await linkCommand();
 process.exitCode = isBuilt ? 0 : 1;
 
@@ -54,13 +59,22 @@ async function buildTypeScript() {
     const names = { entryFileNames: '[name].js', chunkFileNames: '[name].js' };
     const { output } = await bundle.write({ dir: TARGET, format: 'cjs', comments: false, ...names });
     await writeFile(join(TARGET, 'package.json'), '{ "type": "commonjs" }\n');
-    await writeLicenses(output.flatMap(({ moduleIds = [] }) => moduleIds));
+    const packages = await Promise.all(LATE_PACKAGES.map((name) => bundlePackage(rolldown, name)));
+    await chmod(COMMAND, 0o755);
+    await writeLicenses([...output, ...packages.flat()].flatMap(({ moduleIds = [] }) => moduleIds));
     for (const name of ['index.html', 'style.css'])
       await cp(join(SOURCE, DASHBOARD, name), join(TARGET, DASHBOARD, name));
     const script = await rolldown({ input: join(SOURCE, DASHBOARD, 'main.js'), platform: 'browser' });
     await script.write({ file: join(TARGET, DASHBOARD, 'main.js'), format: 'esm', comments: false });
     return true;
   });
+}
+
+async function bundlePackage(rolldown, name) {
+  const input = createRequire(import.meta.url).resolve(name);
+  const bundle = await rolldown({ input, platform: 'node', logLevel: 'silent' });
+  const file = join(TARGET, 'node_modules', `${name}.js`);
+  return (await bundle.write({ file, format: 'cjs', comments: false })).output;
 }
 
 /** Keeps `import.meta.url` the place that a source file would have in dist/, although it is part of another file. */
@@ -93,7 +107,6 @@ async function writeLicenses(modules) {
 }
 
 async function linkCommand() {
-  await chmod(COMMAND, 0o755);
   const target = relative(dirname(COMMAND_LINK), COMMAND);
   if ((await readlink(COMMAND_LINK).catch(() => '')) === target) return;
   await rm(COMMAND_LINK, { force: true });

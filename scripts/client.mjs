@@ -1,7 +1,6 @@
 /**
  * Bundles the client into dist-client/, the content of the npm package `henge`. Each entry point becomes one file of
- * code and one of types, without dependencies. `npm pack` in a clone runs this script, and so does `npm install` with a
- * git URL. Takes little time when nothing has changed.
+ * code and one of types, without dependencies. Takes little time when nothing has changed.
  *
  * The code is CommonJS, which every Node, Jest and every module setting of TypeScript can load, and of which `import`
  * and `require` share one copy in a process. The types do not use @types/node: the compiler would need longer to read
@@ -10,9 +9,7 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { generateDtsBundle } from 'dts-bundle-generator';
-import { rolldown } from 'rolldown';
-import ts from 'typescript';
+import { installNpmPackages } from './setup.mjs';
 import { filesIn, makeIfStale } from './stamp.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
@@ -27,6 +24,9 @@ const TARGET = join(ROOT, 'dist-client');
 const FOLDERS = ['src/client', 'src/protocol', 'src/ring'];
 const FILES = ['src/index.ts', 'scripts/client.mjs', 'tsconfig.json', 'package-lock.json'];
 
+// A fresh clone has no packages yet, so the functions below import theirs when they run.
+if (!installNpmPackages()) process.exit(1);
+
 const sources = await Promise.all(
   FOLDERS.map(async (folder) => (await filesIn(join(ROOT, folder))).map((file) => join(ROOT, folder, file))),
 );
@@ -40,6 +40,7 @@ await makeIfStale(TARGET, [...FILES.map((file) => join(ROOT, file)), ...sources.
 });
 
 async function bundleCode() {
+  const { rolldown } = await import('rolldown');
   const bundle = await rolldown({
     input: { index: ENTRY, ...PARTS },
     platform: 'neutral',
@@ -57,6 +58,7 @@ function getModulesOfNode(code) {
 }
 
 async function bundleTypes() {
+  const { generateDtsBundle } = await import('dts-bundle-generator');
   const entry = { filePath: ENTRY, output: { noBanner: true, exportReferencedTypes: false } };
   const [types] = generateDtsBundle([entry], { preferredConfigPath: join(ROOT, 'tsconfig.json') });
   const plain = types
@@ -70,6 +72,7 @@ async function bundleTypes() {
 
 /** Writes the types of `henge/NAME`. Its source must say the type of all that it exports. */
 async function declare(name, source) {
+  const { default: ts } = await import('typescript');
   const compilerOptions = { stripInternal: true, module: ts.ModuleKind.NodeNext, target: ts.ScriptTarget.ES2023 };
   const { outputText } = ts.transpileDeclaration(await readFile(source, 'utf8'), { fileName: source, compilerOptions });
   await writeFile(join(TARGET, `${name}.d.cts`), outputText.replaceAll("'../index.js'", "'./index.cjs'"));

@@ -1,56 +1,81 @@
 /**
  * `npm run package`: makes all npm packages in dist-packages/, ready to be published:
  *
- *   henge                     the client: dist-client/, bundled by client.mjs
- *   henge-server              the daemon and the command: dist/, and the native sources for machines without a binary
- *   henge-server-linux-ARCH   the addon for one kind of processor, which npm installs where it fits (`os` and `cpu`)
+ *   NAME                     the client: dist-client/, bundled by client.mjs
+ *   NAME-server              the daemon and the command: dist/, and the native sources for machines without a binary
+ *   NAME-server-linux-ARCH   the addon for one kind of processor, which npm installs where it fits (`os` and `cpu`)
  *
- *   node scripts/package.mjs [ARCH...]   binaries for these processors, x64 or arm64 (default: both)
+ *   node scripts/package.mjs [--name NAME] [ARCH...]
+ *
+ * NAME is the published name, such as @scope/henge (default: henge). ARCH is x64 or arm64 (default: this machine's).
  */
 import { spawnSync } from 'node:child_process';
 import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { BuildError, buildPortableAddon } from './native.mjs';
+import { parseArgs } from 'node:util';
 import { portabilityFaults } from './portability.mjs';
+import { installNpmPackages } from './setup.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const TARGET = join(ROOT, 'dist-packages');
 const ARCHS = ['x64', 'arm64'];
 const CLIENT_FILES = ['README.md', 'dist-client', 'docs/client.md'];
-/** Packages that the server loads only when needed, so that no bundle has them, and one for compiling the addon. */
-const SERVER_DEPENDENCIES = ['hashring', 'node-api-headers', 'yaml'];
+/** For compiling the addon. The bundles in dist/ contain all other packages. */
+const SERVER_DEPENDENCIES = ['node-api-headers'];
 /** Tests and objects are no part of the server's package. */
 const SERVER_FILES = [
   ...['README.md', 'CHANGELOG.md', 'dist', 'docs', 'scripts/native.mjs'],
   ...['addon.cc', 'addon', 'engine', 'store', 'tls', 'wire'].map((name) => `native/${name}`),
 ];
 
+const { name: NAME, archs } = readArguments();
+const SERVER_NAME = `${NAME}-server`;
+
+if (!installNpmPackages()) process.exit(1);
+// This script needs a package, which a fresh clone has only from here on.
+const { BuildError, buildPortableAddon } = await import('./native.mjs');
+
 try {
-  await packAll(process.argv.slice(2));
+  await packAll();
 } catch (error) {
   if (!(error instanceof BuildError)) throw error;
   console.error(error.message);
   process.exitCode = 1;
 }
 
-async function packAll(archs) {
+function readArguments() {
+  try {
+    const options = { name: { type: 'string', default: 'henge' } };
+    const { values, positionals } = parseArgs({ options, allowPositionals: true });
+    if (!/^(@[a-z\d][a-z\d._-]*\/)?[a-z\d][a-z\d._-]*$/.test(values.name))
+      throw new Error(`'${values.name}' is not a name for an npm package`);
+    const unknown = positionals.find((arch) => !ARCHS.includes(arch));
+    if (unknown !== undefined) throw new Error(`There is no addon for '${unknown}'`);
+    return { name: values.name, archs: positionals.length > 0 ? positionals : [process.arch] };
+  } catch (error) {
+    console.error(`${error.message}\nUsage: npm run package -- [--name NAME] [x64] [arm64]`);
+    process.exit(2);
+  }
+}
+
+async function packAll() {
   run(process.execPath, 'scripts/build.mjs');
   run(process.execPath, 'scripts/client.mjs');
   await rm(TARGET, { recursive: true, force: true });
-  const { scripts, devDependencies, allowScripts, overrides, ...own } = JSON.parse(
+  const { bin, scripts, devDependencies, allowScripts, overrides, ...own } = JSON.parse(
     await readFile(join(ROOT, 'package.json')),
   );
   const { version, license, engines } = own;
   const common = { version, license, engines };
   const folders = [await layClient(own), await layServer(common, devDependencies)];
-  for (const arch of archs.length > 0 ? archs : ARCHS) folders.push(await layAddon(common, arch));
+  for (const arch of archs) folders.push(await layAddon(common, arch));
   run('npm', 'pack', '--silent', '--pack-destination', TARGET, ...folders);
 }
 
-/** What `npm pack` makes of the clone, without the words that are for the clone only. */
+/** The client alone: the command belongs to the server's package. */
 async function layClient(manifest) {
-  const folder = await layPackage(manifest);
+  const folder = await layPackage({ ...manifest, name: NAME, files: CLIENT_FILES });
   for (const file of CLIENT_FILES) await copyInto(folder, file);
   return folder;
 }
@@ -58,7 +83,7 @@ async function layClient(manifest) {
 /** The server's files as they will be installed. Returns their folder. */
 async function layServer(common, versions) {
   const folder = await layPackage({
-    name: 'henge-server',
+    name: SERVER_NAME,
     description: 'Nodes of a Henge cache cluster, and the command that runs and operates them',
     ...common,
     type: 'module',
@@ -76,7 +101,7 @@ async function layAddon(common, arch) {
   if (faults.length > 0) throw new BuildError(`The addon for ${arch} ${faults.join(',\nand ')}`);
   const folder = await layPackage({
     name: addonName(arch),
-    description: `The native part of henge-server for Linux on ${arch}`,
+    description: `The native part of ${SERVER_NAME} for Linux on ${arch}`,
     ...common,
     main: 'henge.node',
     os: ['linux'],
@@ -101,7 +126,7 @@ function copyInto(folder, path) {
 }
 
 function addonName(arch) {
-  return `henge-server-linux-${arch}`;
+  return `${SERVER_NAME}-linux-${arch}`;
 }
 
 function run(command, ...words) {

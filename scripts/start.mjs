@@ -5,12 +5,11 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { compile } from './compile.mjs';
-import { installNpmPackages } from './setup.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
 if (process.platform === 'linux') {
-  if (installNpmPackages() && build()) {
+  if (run('scripts/build.mjs') && run('scripts/client.mjs')) {
     await compile('demo', 'dist-demo');
     await import('../dist-demo/demo/main.js');
   } else process.exitCode = 1;
@@ -19,6 +18,6 @@ if (process.platform === 'linux') {
   process.exitCode = 1;
 }
 
-function build() {
-  return spawnSync(process.execPath, ['scripts/build.mjs'], { cwd: ROOT, stdio: 'inherit' }).status === 0;
+function run(script) {
+  return spawnSync(process.execPath, [script], { cwd: ROOT, stdio: 'inherit' }).status === 0;
 }

@@ -10,7 +10,7 @@ FROM ${BUILD_IMAGE} AS build
 WORKDIR /source
 COPY . .
 # Builds and installs the same packages as npm would: the server, and its native part for this processor.
-RUN npm ci --no-audit --no-fund && npm run package -- "$(node -p process.arch)" \
+RUN npm run package \
   && npm install --prefix /henge --omit=optional --no-audit --no-fund ./dist-packages/henge-server-*.tgz
 
 FROM ${RUN_IMAGE}

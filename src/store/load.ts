@@ -8,48 +8,57 @@ import { join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Addon } from './addon.js';
 
-/** The folder of the package henge-server, or of a clone. */
+/** The folder of the server's package, of a package installed from git, or of a clone. */
 const HOME = fileURLToPath(new URL('../..', import.meta.url));
 const BUILT = join(HOME, 'native/build/henge.node');
-const INSTALLED = `henge-server-linux-${process.arch}`;
+const BUILD_SCRIPT = join(HOME, 'scripts/native.mjs');
 
 /** The published ports are those of the advertised address, so that clients outside the container find the node. */
 const CONTAINER =
-  'docker run --rm -it -p 7411:7411 -p 7480:7480 node:22 npx --yes henge-server serve ' +
+  'docker build --file deploy/container/Dockerfile --tag henge . && ' +
+  'docker run --rm -it -p 7411:7411 -p 7480:7480 henge serve ' +
   '--listen 0.0.0.0:7411 --advertise 127.0.0.1:7411 --http 0.0.0.0:7480 --insecure';
+
+type Package = readonly [name: string, version: string];
 
 /** @throws Error with a command that gives this machine what is missing */
 export function loadAddon(): Addon {
   if (process.platform !== 'linux')
-    throw new Error(`A node runs on Linux only. Here, run it in a container: ${CONTAINER}`);
+    throw new Error(`A node runs on Linux only. Here, run it in a container. In a clone of Henge: ${CONTAINER}`);
   const require = createRequire(import.meta.url);
+  const prebuilt = existsSync(BUILT) ? undefined : prebuiltPackage(require);
   try {
-    return require(existsSync(BUILT) ? BUILT : INSTALLED) as Addon;
+    return require(prebuilt?.[0] ?? BUILT) as Addon;
   } catch (cause) {
     const [reason] = (cause as Error).message.split('\n');
-    throw new Error(`The native store cannot be loaded: ${reason}. ${remedyFor(require)}`);
+    throw new Error(`The native store cannot be loaded: ${reason}. ${remedyFor(require, prebuilt)}`);
   }
+}
+
+/** The package with the addon for this processor. Its name is chosen when the packages are made. */
+function prebuiltPackage(require: NodeJS.Require): Package | undefined {
+  const { optionalDependencies = {} } = require('../../package.json') as {
+    optionalDependencies?: Record<string, string>;
+  };
+  return Object.entries(optionalDependencies).find(([name]) => name.endsWith(`-linux-${process.arch}`));
 }
 
 /**
  * The command that gets the addon. Npm leaves optional packages out when it is told to, or when a lock file was made on
  * another system.
  */
-function remedyFor(require: NodeJS.Require): string {
-  const { optionalDependencies = {} } = require('../../package.json') as {
-    optionalDependencies?: Record<string, string>;
-  };
-  const version = optionalDependencies[INSTALLED];
-  if (version === undefined || isInstalled(require))
-    return `Build it with: node ${join(HOME, 'scripts/native.mjs')} build`;
+function remedyFor(require: NodeJS.Require, prebuilt: Package | undefined): string {
+  if (!existsSync(BUILD_SCRIPT))
+    return 'It is compiled when Henge is installed from git. Install g++, then uninstall Henge and install it again.';
+  if (prebuilt === undefined || isInstalled(require, prebuilt)) return `Build it with: node ${BUILD_SCRIPT} build`;
   const [project = ''] = HOME.split(`${sep}node_modules${sep}`);
   const where = existsSync(join(project, 'package.json')) ? `--prefix ${project}` : '--global';
-  return `Install it with: npm install ${where} ${INSTALLED}@${version}`;
+  return `Install it with: npm install ${where} ${prebuilt.join('@')} (or its file in dist-packages/)`;
 }
 
-function isInstalled(require: NodeJS.Require): boolean {
+function isInstalled(require: NodeJS.Require, [name]: Package): boolean {
   try {
-    return require.resolve(INSTALLED) !== '';
+    return require.resolve(name) !== '';
   } catch {
     return false;
   }
