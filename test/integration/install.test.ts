@@ -114,7 +114,7 @@ describe('a project that installed from a git URL', () => {
     const [dev = '', ...uses] = printedUnder('Start')[1]?.replace(/ *#.*/g, '').split('\n') ?? [];
     // Other ports than the usual ones, on which a developer may have a cluster.
     await using nodes = await startNodes(project, `${dev} --base-port 21411 --base-http-port 21480`);
-    expect(await shell(project, [`export HENGE_SEEDS=${nodes.address}`, ...uses].join('\n'))).toMatch(/hello\n$/);
+    expect(await shell(project, [`export HENGE_SEEDS=${nodes.address}`, ...uses].join('\n'))).toBe('stored\nhello');
     expect(await setAndGet(project, nodes.address)).toBe('value\n');
   });
 
@@ -148,7 +148,7 @@ describe('a fresh clone', () => {
     await shell(app, `${bare}; ${installClient}`);
     await using node = await startNodes(machine, `henge ${serve('packages-registry')}`);
     expect(await setAndGet(app, node.address)).toBe('value\n');
-    expect(await shell(machine, `henge get key --seeds ${node.address}`)).toBe('value\n');
+    expect(await shell(machine, `henge get key --seeds ${node.address}`)).toBe('value');
     expect(await setAndGet(clone, node.address)).toBe('value\n');
   });
 
