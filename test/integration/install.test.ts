@@ -1,4 +1,4 @@
-/** The install commands of README.md, read from that file and run by a shell outside the checkout, with the real npm. */
+/** The install commands of README.md, read from that file and run outside the checkout, with the real npm. */
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
