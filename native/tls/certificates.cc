@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <fstream>
+#include <cstdio>
 #include <system_error>
 #include <utility>
 
@@ -26,12 +26,15 @@ std::string cannotRead(const std::string& path) {
 class PemFile {
  public:
   explicit PemFile(const std::string& path) : path_(path) {
-    std::ifstream file(path, std::ios::binary);
+    // Not a C++ stream, which needs symbols that musl and older glibcs lack.
+    FILE* file = std::fopen(path.c_str(), "rbe");
+    if (file == nullptr) return;
     std::string ascii;
     size_t bytes = 0;
-    for (int byte = 0; bytes < BYTES_MAX && (byte = file.get()) >= 0; bytes++) {
+    for (int byte = 0; bytes < BYTES_MAX && (byte = std::fgetc(file)) >= 0; bytes++) {
       if (byte > 0 && byte < 128) ascii.push_back(static_cast<char>(byte));
     }
+    static_cast<void>(std::fclose(file));
     if (ascii.size() == bytes || bytes == BYTES_MAX) return;
     copy_ = memfd_create("henge-pem", MFD_CLOEXEC);
     if (copy_ >= 0 && write(copy_, ascii.data(), ascii.size()) == static_cast<ssize_t>(ascii.size())) {
