@@ -3,10 +3,11 @@
  * makes an authority, a key and a certificate in the same folder, which signs for all nodes and clients.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { replaceFile } from '../daemon/system/files.js';
+import { readText } from '../daemon/system/text.js';
 import { issuerOf } from './cert/issuer.js';
 import { canSign, certify, freshKey, type Issuer, type Purpose } from './cert/x509.js';
 import { examples, Failure, parseCount, print, UsageError, valueOption } from './command.js';
@@ -57,7 +58,7 @@ function cert(name: string, hosts: readonly string[], { dir, days, client }: Opt
 /** Without hosts a node's certificate is renewed: it keeps those of the old one. */
 function hostsFor(path: string, name: string, hosts: readonly string[]): readonly string[] {
   if (hosts.length > 0 || !existsSync(path)) return [...new Set([...hosts, name, ...USUAL_HOSTS])];
-  const { subjectAltName = '' } = new X509Certificate(readFileSync(path));
+  const { subjectAltName = '' } = new X509Certificate(readText(path));
   return subjectAltName.split(', ').map((entry) => entry.replace(/^[\w ]+:/, ''));
 }
 
@@ -92,8 +93,8 @@ function authorityIn(dir: string): Issuer {
   if (!existsSync(`${path}.crt`)) {
     make({ dir, name: AUTHORITY, purpose: 'authority', days: AUTHORITY_DAYS, hosts: [] });
   }
-  const certificate = new X509Certificate(readFileSync(`${path}.crt`));
-  const key: KeyObject = createPrivateKey(readFileSync(`${path}.key`));
+  const certificate = new X509Certificate(readText(`${path}.crt`));
+  const key: KeyObject = createPrivateKey(readText(`${path}.key`));
   if (!certificate.checkPrivateKey(key)) throw new Failure(`${path}.key is not the key of ${path}.crt.`);
   if (!canSign(key)) {
     throw new Failure(`${path}.key is of type ${key.asymmetricKeyType}: use an EC, RSA, Ed25519 or Ed448 authority.`);

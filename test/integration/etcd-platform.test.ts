@@ -26,7 +26,7 @@ async function leaveName(etcd: Etcd, seconds: number): Promise<void> {
   await etcd.ask('/v3/kv/put', { key: base64('/henge/alive/a'), value: base64('{}'), lease: ID });
 }
 
-describe.concurrent.skipIf(!isEtcdInstalled)('a starting node', () => {
+describe.skipIf(!isEtcdInstalled).concurrent('a starting node', () => {
   test('waits for a lease that is longer than its own', async ({ expect }) => {
     await using etcd = await Etcd.start();
     using registry = await open(etcd.url);
