@@ -2,6 +2,7 @@
  * `henge cert`: makes certificates for operators without a certificate authority of their own. The first call also
  * makes an authority, a key and a certificate in the same folder, which signs for all nodes and clients.
  */
+
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
