@@ -32,11 +32,9 @@ Applied Worker::merge(const Item& item, uint16_t sender, uint32_t epoch) {
   return applied;
 }
 
-// Another node may be set to take larger values than this one. And if a broken node's version were newer than all that
-// will ever be stamped, its key would never change again.
+// If a broken node's version were newer than all that will ever be stamped, its key would never change again.
 bool Worker::isStorable(const Item& item) const {
-  const bool isPossible = copies_.isPossible(item.version.epoch) && item.version.time >> 16 < SINCE_NOTHING;
-  return isPossible && item.value.size() <= view_.valueBytesMax;
+  return copies_.isPossible(item.version.epoch) && item.version.time >> 16 < SINCE_NOTHING;
 }
 
 Applied Worker::accept(Item item, const Arrival& arrival) {
@@ -116,7 +114,9 @@ Applied Worker::acceptRecord(const Item& item, const KeyPlace& place, const Arri
   // An item of a walk takes free space. Only one that is in use, young or protected may push others out
   // (docs/replication.md, rule 13).
   const bool mayEvict = !arrival.isMerge || !Learner::isNew(item.heat) || item.isYoung || item.isProtected;
-  bool hasRoom = isTombstone || isExpiry || stage(place, item.key, item.value, mayEvict, &chain);
+  // Another node may take larger values than this one. Such an item finds no room, and displaces its older version.
+  const bool fits = item.value.size() <= view_.valueBytesMax;
+  bool hasRoom = fits && (isTombstone || isExpiry || stage(place, item.key, item.value, mayEvict, &chain));
   // A change of expiry learns the size of its record under the lock, and then tries again.
   uint32_t bytes = (isTombstone ? TOMBSTONE_KEY_BYTES : chain.inlineBytes) + HEAD_BYTES_MAX;
   Applied result = Applied::NO_MEMORY;

@@ -17,6 +17,11 @@ using State = Connection::State;
 constexpr size_t ROLE_AT = 6;  // offset of the role in HELLO's extras
 constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
 
+// Another node may have a higher --max-value. Its frames must not break the link; the store drops what is too large.
+size_t peerFrameBytesMax() {
+  return frameBytesMax(protocol::Limit::VALUE_BYTES_MAX);
+}
+
 }  // namespace
 
 Session::Session(Worker& worker, uint32_t valueBytesMax, Clock clock)
@@ -36,7 +41,7 @@ void Session::greet(int32_t number, uint8_t role, uint16_t node, std::shared_ptr
   connection->state = State::OPEN;
   connection->gate.expects = Gate::Expects::REQUESTS;
   connection->gate.isPeer = role == protocol::Role::PEER;
-  connection->gate.frameBytesMax = frameBytesMax_;
+  connection->gate.frameBytesMax = connection->gate.isPeer ? peerFrameBytesMax() : frameBytesMax_;
   connection->gate.rights = std::move(rights);
   connection->node = connection->gate.isPeer ? node : uint16_t{0};
 }
@@ -186,7 +191,7 @@ size_t Session::runReplies(std::string_view bytes) {
   size_t used = 0;
   Reply reply;
   while (mayGoOn()) {
-    const bool isPossible = parseReply(bytes.substr(used), frameBytesMax_, &reply);
+    const bool isPossible = parseReply(bytes.substr(used), peerFrameBytesMax(), &reply);
     if (isPossible && reply.frameBytes == 0) break;
     used += reply.frameBytes;
     if (isPossible && leader_.hear(connection_->connection, reply)) continue;
@@ -375,9 +380,10 @@ void Session::hold(int32_t number, std::string_view input) {
 
 // Ends the connection if its backlog would exceed its limit.
 void Session::refuseExcess(size_t bytes) {
+  const bool isPeer = connection_->gate.isPeer || connection_->state == State::LINK;
   if (connection_->state == State::WAITING && bytes > WAITING_BYTES_MAX) {
     breakOff(0, Status::PROTOCOL_ERROR, "Wait for the answer to HELLO before sending this much");
-  } else if (bytes > frameBytesMax_ + HELD_BYTES_MAX) {
+  } else if (bytes > (isPeer ? peerFrameBytesMax() : frameBytesMax_) + HELD_BYTES_MAX) {
     breakOff(0, Status::BUSY, "Answers are not being read");
   }
 }

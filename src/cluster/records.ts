@@ -25,13 +25,16 @@ const ClusterId = z.string().default('');
  */
 const Counter = z.int().min(0).exactOptional();
 
-/** Options that all nodes share, written by the first node. A node whose flags differ refuses to start. */
+/**
+ * Options of the cluster, written by the first node. A node whose flags differ refuses to start. Only nodes of release
+ * 82fccb06 compare `leaseTtl` and `maxValue`.
+ */
 export const ConfigRecord = z.object({
   cluster: ClusterId,
   rf: z.int().min(1),
   /** A node without the registry goes on (`serve`), or stops writing before its lease can have ended (`fence`). */
   onPartition: z.enum(['serve', 'fence']).default('serve'),
-  /** Lifetime of a node's lease. It is shared, because the coordinator judges the leases of other nodes. */
+  /** In a cluster that fences, the longest lease TTL that any node ever had (daemon/primary/lease-ttl.ts). */
   leaseTtl: z.int().min(1).default(3_000),
   maxValue: z.int().min(1),
   /** First half of the secret's SHA-256 in hex; empty when the cluster has no secret. */
@@ -61,6 +64,8 @@ export const MemberRecord = BaseMember.extend({
   memoryUsedAtMs: z.number().optional(),
   /** The store is in a file (`--arena`), so it outlives the daemon. */
   hasArena: z.boolean().default(false),
+  /** The TTL of its lease. Missing: at most that of the ConfigRecord. */
+  leaseTtl: z.int().min(1).exactOptional(),
   counter: Counter,
 });
 export type MemberRecord = Readonly<z.infer<typeof MemberRecord>>;

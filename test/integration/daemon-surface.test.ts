@@ -78,7 +78,7 @@ describe('a node is not started', () => {
     });
   });
 
-  test('if its name or port is in use, or it has another --max-value than the cluster', async () => {
+  test('if its name or port is in use, or it has another --rf than the cluster', async () => {
     await using daemon = await TestDaemon.start(folder.path);
     const free = ['--listen=127.0.0.1:0', '--http=127.0.0.1:0', '--memory=32mb', '--workers=1', registry];
     const attempt = async (...words: readonly string[]) => {
@@ -86,7 +86,7 @@ describe('a node is not started', () => {
       return `${status} ${stdout}${stderr}`;
     };
     expect(await attempt('--name=a')).toMatch(/^2 [\s\S]*node a of the cluster in .* runs already/);
-    expect(await attempt('--name=b', '--max-value=2mb')).toMatch(/^2 .*--max-value is 2097152 here but 1048576 in/);
+    expect(await attempt('--name=b', '--rf=5')).toMatch(/^2 .*--rf is 5 here but \d in/);
     expect(await attempt('--name=a', `--listen=${daemon.address}`)).toMatch(
       /^1 .*another one with --listen .*EADDRINUSE/,
     );

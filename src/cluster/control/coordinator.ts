@@ -55,6 +55,8 @@ export interface Known extends Patience, Candidates {
   readonly self: string;
   /** Members whose missing lease may count against them, and since when it has been missing. */
   readonly lapsedAtMs: ReadonlyMap<string, number>;
+  /** The lease TTL that counts for a member whose record names none. Undefined: this node's own. */
+  readonly longestTtlMs?: number | undefined;
   /** When a lease last began or lapsed. */
   readonly leasesChangedAtMs: number;
   /** A lease that was missing by then may have lapsed because the registry was out of reach. */
@@ -145,9 +147,10 @@ function deadMembers(known: Known, nowMs: number): readonly string[] | 'ask agai
   const failing = [...lapsed, ...subjects.filter((name) => known.alive.has(name) && isFailing(name))];
   const present = participantsOf(current).length - current.away.length;
   if (lapsed.length * 2 > present && nowMs - known.leasesChangedAtMs < known.ttlMs) return [];
+  const ttlOf = (name: string) => known.members.get(name)?.leaseTtl ?? known.longestTtlMs ?? known.ttlMs;
   // Whether it is certain that the member acknowledges no more writes.
   const isOver = (name: string) =>
-    !known.isFencing || isRefused(name) || nowMs - (known.lapsedAtMs.get(name) ?? nowMs) >= known.ttlMs;
+    !known.isFencing || isRefused(name) || nowMs - (known.lapsedAtMs.get(name) ?? nowMs) >= ttlOf(name);
   if (known.isFencing || failing.length * 2 > present) return lapsed.filter(isOver);
   const isSettled = (name: string) =>
     isRefused(name) ||

@@ -41,6 +41,10 @@ export class PermanentRecords {
     return this.#others.get('rebalance')?.value as RebalanceRecord | undefined;
   }
 
+  get config(): ConfigRecord | undefined {
+    return this.#others.get('config')?.value as ConfigRecord | undefined;
+  }
+
   /** By name. */
   get memberRecords(): ReadonlyMap<string, MemberRecord> {
     return this.#members;
@@ -90,9 +94,11 @@ export class PermanentRecords {
   }
 }
 
-/** Of two configurations, the one of the cluster that was founded first is right. */
+/** Of two configurations, the one of the cluster that was founded first is right. Its lease TTL only grows. */
 function isOlder(found: Other, known: Other): boolean {
-  if ('cluster' in found && 'cluster' in known) return found.cluster > known.cluster;
+  if ('cluster' in found && 'cluster' in known) {
+    return found.cluster === known.cluster ? found.leaseTtl < known.leaseTtl : found.cluster > known.cluster;
+  }
   const changesOf = (record: Other): number => ('counter' in record ? (record.counter ?? 0) : 0);
   return changesOf(found) < changesOf(known);
 }

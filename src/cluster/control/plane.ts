@@ -323,6 +323,7 @@ export class ControlPlane {
       members,
       alive: this.#leases.alive,
       lapsedAtMs: new Map(lapsed),
+      longestTtlMs: this.#records.config?.leaseTtl,
       leasesChangedAtMs: this.#leases.changedAtMs,
       leasesResetAtMs: this.#leases.resetAtMs,
       awaySinceMs: this.#awaySinceMs,

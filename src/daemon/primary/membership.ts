@@ -29,8 +29,10 @@ import { freshSecret, secretFingerprint, secretInFile } from '../auth/secret.js'
 import { type Config, ConfigError, flagOf, type OptionName } from '../config/config.js';
 import { reachableAddress } from '../config/machine.js';
 import { formatHostPort, isWildcard } from '../config/units.js';
+import { migrateRegistry } from '../migrations/registry.js';
 import { parseRegistryLocation } from '../registry/location.js';
 import { until } from '../system/until.js';
+import { admitLeaseTtl } from './lease-ttl.js';
 
 /** Attempts at compare-and-set. Each failure means that another process succeeded. */
 const PUT_ATTEMPTS_MAX = 20;
@@ -53,12 +55,14 @@ export interface Membership {
 export async function joinCluster(registry: Registry, config: Config): Promise<Membership> {
   // Finds a record of a newer format before this node writes anything.
   await registry.list('');
+  await migrateRegistry(registry, config);
   if (!(await hasCluster(registry))) {
     const founder: BaseMember = { name: config.name, number: FIRST_NUMBER, zone: config.zone, weight: config.weight };
     await registry.put('topology', foundingTopology([founder], { cluster: newClusterId() }), 0);
   }
   const topology = await readTopology(registry);
   const secret = await agreeOn(registry, config, topology.value.cluster);
+  await admitLeaseTtl(registry, config, topology.value);
   const member = listedIn(topology.value.current).find(({ name }) => name === config.name);
   const number = member?.number ?? (await claimNumber(registry, config.name, topology.value));
   const { name, zone, weight } = config;
@@ -98,8 +102,8 @@ export async function readTopology(registry: Registry): Promise<Membership['topo
   const { data: value } = TopologyRecord.safeParse(record?.value);
   if (value !== undefined) return { revision: record?.revision ?? 0, value };
   throw new ConfigError(
-    `the topology in ${registry.location} has no slot table or is damaged: another version of Henge wrote it, ` +
-      'so start with an empty registry',
+    `the topology in ${registry.location} is damaged or has an unknown format, and stays as it is: ` +
+      'restore it from a backup, or start with an empty registry',
   );
 }
 
@@ -122,11 +126,11 @@ export async function claimMemory(registry: Registry, self: BaseMember, arena: N
   return isFirst;
 }
 
-/** Where other nodes and clients reach this node, which listens at these ports. */
+/** Where others reach this node, which listens at these ports, and what the coordinator must know of its settings. */
 export function whereaboutsOf(
-  { listen, advertise, http, advertiseHttp, unix, arena }: Config,
+  { listen, advertise, http, advertiseHttp, unix, arena, leaseTtl }: Config,
   ports: { readonly data: number; readonly http: number },
-): Pick<MemberRecord, 'address' | 'unix' | 'http' | 'hasArena'> {
+): Pick<MemberRecord, 'address' | 'unix' | 'http' | 'hasArena' | 'leaseTtl'> {
   const told = (host: string, port: number): string =>
     formatHostPort({ host: isWildcard(host) ? (reachableAddress() ?? host) : host, port });
   return {
@@ -134,6 +138,7 @@ export function whereaboutsOf(
     unix,
     http: advertiseHttp ? formatHostPort(advertiseHttp) : told(http.host, ports.http),
     hasArena: arena !== undefined,
+    leaseTtl,
   };
 }
 
@@ -244,12 +249,15 @@ async function agreeOn(registry: Registry, config: Config, cluster: string): Pro
     const shared = { cluster, rf, onPartition, leaseTtl, maxValue, secretFingerprint: secretFingerprint(secret) };
     await registry.put('config', { ...shared, ...(isKept && { secret }) } satisfies ConfigRecord, 0);
   }
-  const found = ConfigRecord.parse((await registry.get('config'))?.value);
+  const { data: found } = ConfigRecord.safeParse((await registry.get('config'))?.value);
+  if (found === undefined) {
+    throw new ConfigError(`the record config in ${registry.location} is damaged or has an unknown format`);
+  }
   const secret = own || (found.secret ?? '');
   const refuse = (option: OptionName, difference: string): never => {
     throw new ConfigError(`${flagOf(option)} ${difference} the cluster in ${registry.location}; all nodes must agree`);
   };
-  for (const option of ['rf', 'onPartition', 'leaseTtl', 'maxValue'] as const) {
+  for (const option of ['rf', 'onPartition'] as const) {
     if (found[option] !== config[option]) refuse(option, `is ${config[option]} here but ${found[option]} in`);
   }
   if (found.secretFingerprint !== secretFingerprint(secret)) refuse('secretFile', 'is not the secret of');

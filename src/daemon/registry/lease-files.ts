@@ -16,6 +16,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { open, readFile, rename, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { withoutCounterLine } from '../migrations/lease-file.js';
 import { contentOf } from '../system/body.js';
 import { monotonicMs } from './clock.js';
 import { CounterObservation } from './counter.js';
@@ -105,7 +106,8 @@ export class LeaseFiles {
     const text = await readFile(join(this.folder, token), 'utf8').catch(ignoreMissing);
     if (text === undefined) return undefined;
     // A power failure can cut the file off. Its holder is gone with it.
-    const terms = LeaseTerms.safeParse(contentOf(text)).data ?? { ttlMs: this.lookMs, place: this.#place };
+    const stated = LeaseTerms.safeParse(contentOf(withoutCounterLine(text))).data;
+    const terms = stated ?? { ttlMs: this.lookMs, place: this.#place };
     // Another call may have read the file meanwhile.
     const found = this.#observed.get(token);
     if (found !== undefined) return found;

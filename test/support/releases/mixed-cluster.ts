@@ -28,29 +28,42 @@ export interface MixedOptions {
   readonly registry?: RegistryKind;
   /** Keys of the configuration file. */
   readonly config?: Readonly<Record<string, string | number>>;
+  /** By default the cluster has users if its first build knows them. */
+  readonly hasUsers?: boolean;
 }
 
 export class MixedCluster implements AsyncDisposable {
   readonly #folder = scratch();
   readonly #nodes = new Map<string, Node>();
   readonly #passwords = new Map<string, string>();
+  /** The build that was started last. */
+  #newest = TODAY;
   readonly registry: string;
 
   private constructor(
     private readonly etcd: Etcd | undefined,
-    config: MixedOptions['config'],
+    private readonly options: MixedOptions,
   ) {
     this.registry = etcd === undefined ? `dir:${this.path('registry')}` : `etcd:${etcd.url}`;
     writeFileSync(this.path('secret'), randomUUID(), { mode: 0o600 });
-    const files = { registry: this.registry, secretFile: this.path('secret'), users: this.path('users.json') };
-    writeFileSync(this.path('henge.json'), JSON.stringify({ memory: '64mb', workers: 1, ...files, ...config }));
+    this.configure({});
+  }
+
+  /** Writes the configuration file that nodes read at their next start: the first one, with these changes. */
+  configure(changes: MixedOptions['config']): void {
+    const { config, hasUsers } = this.options;
+    const users = hasUsers ? this.path('users.json') : undefined;
+    const files = { registry: this.registry, secretFile: this.path('secret'), users };
+    const all = { memory: '64mb', workers: 1, ...files, ...config, ...changes };
+    writeFileSync(this.path('henge.json'), JSON.stringify(all));
   }
 
   /** Starts a node of `build` for each letter of `names`, and waits until all are members. */
-  static async start(build: Build, names: string, { registry, config }: MixedOptions = {}): Promise<MixedCluster> {
-    const cluster = new MixedCluster(registry === 'etcd' ? await Etcd.start() : undefined, config);
+  static async start(build: Build, names: string, options: MixedOptions = {}): Promise<MixedCluster> {
+    const { registry, hasUsers = build.isRolling } = options;
+    const cluster = new MixedCluster(registry === 'etcd' ? await Etcd.start() : undefined, { ...options, hasUsers });
     try {
-      await cluster.addUser(build, ADMIN, '--role', 'read', 'write', 'admin');
+      if (hasUsers) await cluster.addUser(build, ADMIN, '--role', 'read', 'write', 'admin');
       const [founder = '', ...others] = names;
       await cluster.startNode(build, founder);
       await Promise.all(others.map((name) => cluster.startNode(build, name)));
@@ -84,13 +97,14 @@ export class MixedCluster implements AsyncDisposable {
   }
 
   /** Starts a new node, or a stopped one again. Resolves to the origin of its arena: `new` or `warm`. */
-  async startNode({ main }: Build, name: string): Promise<unknown> {
+  async startNode(build: Build, name: string): Promise<unknown> {
     if (!this.#nodes.has(name)) {
       const [address, http] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
       const words = [`--config=${this.path('henge.json')}`, `--arena=${this.path(`${name}.arena`)}`];
       this.#nodes.set(name, new Node({ name, address, http, words }));
     }
-    await this.node(name).start(main);
+    this.#newest = build;
+    await this.node(name).start(build.main);
     return this.node(name).log.findLast(({ event }) => event === 'arena')?.origin;
   }
 
@@ -100,14 +114,15 @@ export class MixedCluster implements AsyncDisposable {
 
   /** Resolves when the running nodes are the members, all are `in`, and no data moves. */
   async settles(): Promise<void> {
-    await using client = await this.connect(TODAY);
+    await using client = await this.connect(this.#newest.isRolling ? TODAY : this.#newest);
     const names = this.#running.map(({ name }) => name).sort();
     await vi.waitFor(async () => {
       const { epoch, members, next } = await client.topology();
       expect(members.map(({ name, state }) => `${name} ${state}`)).toEqual(names.map((name) => `${name} in`));
       expect(next).toBeUndefined();
       for (const name of names) {
-        expect(await client.stats(name)).toMatchObject({ epoch, joiningSlots: 0, takingOverSlots: 0, reasons: [] });
+        const { reasons = [], ...stats } = await client.stats(name);
+        expect({ ...stats, reasons }).toMatchObject({ epoch, joiningSlots: 0, takingOverSlots: 0, reasons: [] });
       }
     }, SETTLING);
   }
@@ -115,15 +130,15 @@ export class MixedCluster implements AsyncDisposable {
   connect(build: Build, { user = ADMIN, ...options }: ConnectOptions = {}): Promise<Henge> {
     const seeds = this.#running.map(({ address }) => address);
     const deadlines = { deadlineMs: DEADLINE_MS, connectDeadlineMs: DEADLINE_MS };
-    return build.Henge.connect({ seeds, user, password: this.#passwords.get(user), ...deadlines, ...options });
+    const login = this.options.hasUsers ? { user, password: this.#passwords.get(user) } : {};
+    return build.Henge.connect({ seeds, ...login, ...deadlines, ...options });
   }
 
   /** Runs the `henge` command of a build against this cluster. */
   command({ main }: Build, ...words: readonly string[]): Promise<Finished> {
     const environment = {
       HENGE_SEEDS: this.#running.map(({ address }) => address).join(),
-      HENGE_USER: ADMIN,
-      HENGE_PASSWORD: this.#passwords.get(ADMIN) ?? '',
+      ...(this.options.hasUsers && { HENGE_USER: ADMIN, HENGE_PASSWORD: this.#passwords.get(ADMIN) ?? '' }),
     };
     return henge([...words, `--deadline=${DEADLINE_MS}ms`], environment, '', main);
   }

@@ -266,6 +266,19 @@ describe('death', () => {
     const killed = { ...situation.probed, d: 'refused' } as const;
     expect(published({ ...situation, probed: killed, lapsedForMs: { d: 5 } })).toBe('8 away:d returning:');
   });
+
+  test.each([
+    ['its own, if longer', 4 * TTL_MS, 9 * TTL_MS, 4 * TTL_MS],
+    ['its own, if shorter', TTL_MS / 2, 9 * TTL_MS, TTL_MS / 2],
+    ["the cluster's longest, if its record names none", undefined, 9 * TTL_MS, 9 * TTL_MS],
+  ])('a cluster that fences waits for the TTL of the silent member: %s', (_, leaseTtl, longestTtlMs, waitMs) => {
+    const kindAfter = (ms: number) => {
+      const all = known({ names: 'abc', isFencing: true, probed: { b: 'fit', c: 'unfit' }, lapsedForMs: { c: ms } });
+      const c = { ...(all.members.get('c') as MemberRecord), ...(leaseTtl !== undefined && { leaseTtl }) };
+      return decide({ ...all, longestTtlMs, members: new Map([...all.members, ['c', c]]) }, NOW_MS).kind;
+    };
+    expect([kindAfter(waitMs - 1), kindAfter(waitMs)]).toEqual(['nothing', 'publish']);
+  });
 });
 
 describe('return', () => {

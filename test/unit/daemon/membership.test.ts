@@ -45,6 +45,6 @@ test('a member can leave if another one stays', async () => {
 test('a topology without a slot table is refused with a sentence that says what to do', async () => {
   await registry.put('topology', { cluster: '', current: { epoch: 7, base: [memberOf('a', 1)] } }, 0);
   await expect(readTopology(registry)).rejects.toThrow(
-    /^the topology in dir:.* has no slot table .* start with an empty/,
+    /^the topology in dir:.* is damaged or has an unknown format.* start with an empty/,
   );
 });

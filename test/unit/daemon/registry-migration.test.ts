@@ -1,0 +1,112 @@
+/** The migration of a registry of release ddd0d02: its result, interruptions, races and refusals. */
+import { writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { ROOT } from '../../../bench/paths.js';
+import { ConfigRecord, type RecordKey, type Registry, TopologyRecord } from '../../../src/cluster/index.js';
+import { secretFingerprint } from '../../../src/daemon/auth/secret.js';
+import { migrateRegistry } from '../../../src/daemon/migrations/registry.js';
+import { DirectoryRegistry } from '../../../src/daemon/registry/directory.js';
+import { type buildSlotTable, readTable, TABLE_RANKS } from '../../../src/ring/index.js';
+import { scratch } from '../../support/daemon.js';
+import { FIRST_RELEASE } from '../../support/releases/builds.js';
+
+const SECRET = 'a secret of the old cluster';
+const memberOf = (name: string, number: number) => ({ name, number, zone: `z${number % 2}`, weight: 1 + number / 4 });
+const base = [memberOf('c', 1), memberOf('a', 2), memberOf('d', 4), memberOf('b', 7)];
+const next = [...base, memberOf('e', 8)];
+const current = { epoch: 9, base, next, away: ['a'], resting: ['a'], returning: ['b'], isFilling: true };
+const config = { rf: 3, onPartition: 'fence', leaseTtlMs: 5_000, valueBytesMax: 4_096 };
+const OLD = {
+  config: { ...config, secretFingerprint: secretFingerprint(SECRET) },
+  topology: { counter: 12, current },
+  'members/a': { ...base[1], address: 'host:1', wanted: 'drain', incarnation: 'abc', hasArena: true },
+  rebalance: { isPaused: true },
+};
+
+let folder: ReturnType<typeof scratch>;
+let registry: Registry;
+
+beforeEach(async () => {
+  folder = scratch();
+  registry = await DirectoryRegistry.open(folder.path);
+  writeFileSync(join(folder.path, '.secret'), `${SECRET}\n`);
+});
+afterEach(() => {
+  registry.close();
+  folder[Symbol.dispose]();
+});
+
+async function store(changes: object = {}): Promise<void> {
+  for (const [key, value] of Object.entries({ ...OLD, ...changes })) await registry.put(key as RecordKey, value, 0);
+}
+const migrate = () => migrateRegistry(registry, { registry: `dir:${folder.path}`, leaseTtl: 1_000 });
+const topology = async () => TopologyRecord.parse((await registry.get('topology'))?.value);
+
+async function expectMigratedOnce(): Promise<void> {
+  const { cluster, current: epoch } = await topology();
+  expect(epoch).toMatchObject(current);
+  expect(cluster).toMatch(/^1970-01-01T00:00:00.000Z \w{8}$/);
+  const settings = { cluster, rf: 3, onPartition: 'fence', leaseTtl: 5_000, maxValue: 4_096, secret: SECRET };
+  expect(await registry.list('')).toMatchObject([
+    { key: 'config', revision: 2, value: settings },
+    { key: 'topology', revision: 2 },
+    { key: 'rebalance', revision: 1, value: OLD.rebalance },
+    { key: 'members/a', revision: 1, value: OLD['members/a'] },
+  ]);
+}
+
+test.for(FIRST_RELEASE ? [FIRST_RELEASE] : [])('every slot stays on the nodes that $name chose', async ({ name }) => {
+  const old = createRequire(import.meta.url)(join(ROOT, 'dist-releases', name, 'dist/ring/table.js')) as {
+    readonly buildSlotTable: typeof buildSlotTable;
+  };
+  await store();
+  await migrate();
+  const { table, nextTable = { id: '', rows: '' } } = await topology();
+  for (const [list, published] of [
+    [base, table],
+    [next, nextTable],
+  ] as const) {
+    const { members, rows } = old.buildSlotTable(list, config.rf);
+    const numbers = members.map((one) => list.find((member) => member.name === one)?.number);
+    const copies = readTable(published).filter((_, at) => at % TABLE_RANKS < config.rf);
+    expect(copies.join()).toBe(Array.from(rows, (index) => numbers[index]).join());
+  }
+});
+
+test('nodes that start together migrate once', async () => {
+  await store();
+  await Promise.all([migrate(), migrate(), migrate()]);
+  await migrate();
+  await expectMigratedOnce();
+});
+
+test.each(['config', 'topology'])('the next start finishes a migration that failed at %s', async (failing) => {
+  await store();
+  const put = registry.put.bind(registry);
+  const spy = vi.spyOn(registry, 'put');
+  spy.mockImplementation((key, ...rest) => (key === failing ? Promise.reject(new Error('off')) : put(key, ...rest)));
+  await expect(migrate()).rejects.toThrow('off');
+  spy.mockRestore();
+  await migrate();
+  await expectMigratedOnce();
+});
+
+test('a cluster without a secret has none afterwards', async () => {
+  await store({ config: { ...config, secretFingerprint: '' } });
+  await migrate();
+  const found = ConfigRecord.parse((await registry.get('config'))?.value);
+  expect([found.secret, found.secretFingerprint]).toEqual([undefined, secretFingerprint('')]);
+});
+
+test.each([
+  ['topology', { counter: 1, current, shards: [] }],
+  ['config', { ...config, rf: 'three' }],
+  ['members/a', 'not JSON'],
+])('an unknown form of %s is refused, and nothing is written', async (key, value) => {
+  await store({ [key]: value });
+  const before = await registry.list('');
+  await expect(migrate()).rejects.toThrow(new RegExp(`^the record ${key} in .* unknown format`));
+  expect(await registry.list('')).toEqual(before);
+});
