@@ -44,6 +44,7 @@ services:
     image: quay.io/coreos/etcd:v3.5.21
     command: >
       etcd --data-dir /etcd-data --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://etcd:2379
+      --auto-compaction-retention 1h
     volumes: ['etcd:/etcd-data']
     restart: unless-stopped
 

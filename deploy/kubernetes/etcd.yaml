@@ -29,6 +29,7 @@ spec:
             - --data-dir=/data/etcd
             - --listen-client-urls=http://0.0.0.0:2379
             - --advertise-client-urls=http://etcd:2379
+            - --auto-compaction-retention=1h
           ports: [{ name: client, containerPort: 2379 }]
           volumeMounts: [{ name: data, mountPath: /data }]
   volumeClaimTemplates:
