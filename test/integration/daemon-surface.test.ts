@@ -169,7 +169,6 @@ describe('over HTTP', () => {
     expect(await status('/v1/cache/', { method: 'PUT', body: 'x' })).toBe(400);
     expect(await status('/v1/cache/100%', { method: 'PUT', body: 'x' })).toBe(400);
     expect(await status('/v1/cache/k?ttl=soon', { method: 'PUT', body: 'x' })).toBe(400);
-    expect(await status('/v1/cache/k?tll=90s', { method: 'PUT', body: 'x' })).toBe(400);
     expect(await status('/v1/cache/k', { method: 'POST', body: 'x' })).toBe(405);
     expect(await status('/v1/topology', { method: 'DELETE' })).toBe(405);
     expect(await status('/nowhere')).toBe(404);

@@ -50,6 +50,13 @@ it('a rate may be the body of the request', async () => {
   for (const body of [null, 'null', '{"bytesPerSecond":-1}']) expect((await post('rebalance/rate', body))[0]).toBe(400);
 });
 
+it('/v1/cache ignores surplus parameters, and says so in a header', async () => {
+  const put = await fetch(`${http}/v1/cache/page?v=1`, { method: 'PUT', body: 'text' });
+  expect([put.status, put.headers.get('warning')]).toEqual([204, expect.stringContaining('deprecated')]);
+  expect(await (await fetch(`${http}/v1/cache/page?_=123`)).text()).toBe('text');
+  expect((await fetch(`${http}/v1/cache/page`)).headers.has('warning')).toBe(false);
+});
+
 it('bench takes a seed and reports it', async () => {
   const { stdout } = await henge(...'bench -d 50ms --warmup 1ms -k 10 --seed 7 --json --deadline 10s'.split(' '));
   expect(JSON.parse(stdout).options.seed).toBe(7);

@@ -53,8 +53,9 @@ export class CacheDoor {
       throw new HttpError(405, `${request.method} is not offered here; use ${METHODS}`);
     }
     checkRight(caller, method === 'GET' ? 'read' : 'write', key);
-    const foreign = [...query.keys()].find((name) => name !== 'ttl');
-    if (foreign !== undefined) throw new HttpError(400, `there is no parameter '${foreign}' here; there is ttl`);
+    if ([...query.keys()].some((name) => name !== 'ttl')) {
+      response.setHeader('warning', '299 henge "parameters other than ttl are ignored, and deprecated"');
+    }
     if (method === 'PUT' && request.headers['content-range'] !== undefined) {
       throw new HttpError(400, 'a PUT replaces the whole value; Content-Range is not offered here');
     }
