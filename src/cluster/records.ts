@@ -90,6 +90,8 @@ export const EpochRecord = z.object({
   next: z.array(BaseMember).min(1).optional(),
   /** The change was cancelled: slots go back to the nodes that led them. */
   isCancelled: z.boolean().default(false),
+  /** The most members that the base had before it shrank (ring/redundancy.ts). Missing: it never shrank. */
+  sizeMax: z.int().min(1).exactOptional(),
 });
 export type EpochRecord = Readonly<z.infer<typeof EpochRecord>>;
 
@@ -187,6 +189,8 @@ export const TopologyView = z.object({
   /** The new list of members, while the list changes. */
   next: z.array(BaseMember).readonly().exactOptional(),
   isCancelled: z.boolean().exactOptional(),
+  /** The most members that the cluster had before it shrank. */
+  sizeMax: z.int().min(1).exactOptional(),
   table: SlotTableRecord,
   /** Slot table of `next`. */
   nextTable: SlotTableRecord.exactOptional(),
@@ -236,6 +240,7 @@ export function topologyView(
     members,
     ...(current.gone.length > 0 && { gone: current.gone }),
     ...(current.next !== undefined && { next: current.next, isCancelled: current.isCancelled }),
+    ...(current.sizeMax !== undefined && { sizeMax: current.sizeMax }),
     table: topology.table,
     ...(topology.nextTable && { nextTable: topology.nextTable }),
     ...(rebalance !== undefined && { rebalance }),

@@ -1,11 +1,33 @@
 /** `henge status` and the metrics of real nodes, while a cluster grows and shrinks. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { SLOTS } from '../../src/ring/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { commandFor } from '../support/command.js';
 
 const PATIENCE = { timeout: 30_000 };
 const UNDER_REPLICATED = 'henge_under_replicated_slots';
+
+test('three nodes that shrink to one are under-replicated until another one joins', { timeout: 90_000 }, async () => {
+  await using cluster = await TestCluster.start('abc', '--workers=1');
+  const node = cluster.node('a');
+  const henge = commandFor(node.address);
+  await cluster.isInSync();
+  expect(await henge('drain', 'c')).toMatchObject({ status: 0 });
+  expect(await node.metric(UNDER_REPLICATED)).toBe(0);
+
+  cluster.node('b').killAll();
+  await cluster.topology('a', ({ away }) => String(away) === 'b');
+  expect(await henge('remove', 'b')).toMatchObject({ status: 0 });
+  const { status, stdout, stderr } = await henge('status');
+  expect(status).toBe(1);
+  expect(stdout).toContain('1 of 2 copies');
+  expect(stderr).toContain('16,384 slots are under-replicated.');
+  expect(await node.metric(UNDER_REPLICATED)).toBe(SLOTS);
+
+  await cluster.startNode('d');
+  await expect.poll(() => node.metric(UNDER_REPLICATED), PATIENCE).toBe(0);
+});
 
 test('a single node is healthy, and so is a second one that waits for its data', { timeout: 60_000 }, async () => {
   await using cluster = await TestCluster.start('a', '--workers=1');

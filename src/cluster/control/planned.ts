@@ -39,7 +39,7 @@ export interface Situation {
   readonly isSettled: boolean;
 }
 
-type Change = Pick<EpochRecord, 'base' | 'next' | 'isCancelled'>;
+type Change = Pick<EpochRecord, 'base' | 'next' | 'isCancelled' | 'sizeMax'>;
 
 /** The list of members in the next epoch, and how far its change is. */
 export function planned(known: Candidates, { missing, isSettled }: Situation): Change {
@@ -55,7 +55,8 @@ export function planned(known: Candidates, { missing, isSettled }: Situation): C
   }
   // Members that were away or returning in the current epoch have had no part in the change yet.
   const wereAllPart = current.away.length + current.returning.length === 0;
-  if (isSettled && wereAllPart && isDone(known)) return isCancelled ? none : { ...none, base: next };
+  const shrunk = next.length < base.length && { sizeMax: Math.max(base.length, current.sizeMax ?? 0) };
+  if (isSettled && wereAllPart && isDone(known)) return isCancelled ? none : { ...none, base: next, ...shrunk };
   if (isCancelled) return stays;
   const left = next.filter(({ name }) => !missing.includes(name) || base.some((member) => member.name === name));
   if (left.length < next.length) return isSameList(left, base) ? none : { base, next: left, isCancelled: false };
