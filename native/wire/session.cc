@@ -253,6 +253,12 @@ bool Session::runPeers(size_t index) {
     refuse(request, "Only numbered nodes may send this");
     return true;
   }
+  // Only items may exceed this node's own limit. The answers to other frames grow with them, and must fit the output.
+  const bool hasItems = operation.opcode == Opcode::REPLICATE || operation.opcode == Opcode::ITEMS;
+  if (!hasItems && request.frameBytes > frameBytesMax_) {
+    breakOff(request.id, Status::PROTOCOL_ERROR, "Only a frame with items may be this long");
+    return true;
+  }
   Follower::Ran ran = Follower::Ran::BROKEN;
   if (operation.opcode == Opcode::REPLICATE) ran = follower_.replicate(request, operation, node, &out_);
   else if (operation.opcode == Opcode::ITEMS)

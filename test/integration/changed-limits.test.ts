@@ -43,11 +43,14 @@ test('a rolling restart raises both and lowers them again, and keeps the values 
 
 test('a stopped cluster starts with higher ones', SLOW, async () => {
   await using cluster = await MixedCluster.start(TODAY, 'a', { config: { onPartition: 'fence' }, hasUsers: false });
+  await using before = await cluster.connect(TODAY);
+  await before.set('kept', 1);
   await cluster.stopNode('a');
   cluster.configure({ maxValue: '2mb', leaseTtl: '6s' });
   await cluster.startNode(TODAY, 'a');
   await cluster.settles();
   await using client = await cluster.connect(TODAY);
+  expect(await client.get('kept')).toBe(1);
   await client.set('large', LARGE.subarray(0, 1_500_000));
   expect(await client.get<Buffer>('large')).toHaveLength(1_500_000);
 });

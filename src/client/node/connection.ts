@@ -150,7 +150,8 @@ export class Connection implements FrameSink {
     try {
       isUnderstood = this.#reader.read(buffer, view, count);
     } catch (cause) {
-      this.close(`${this.address} sent a frame that contradicts itself`, 'PROTOCOL', cause);
+      const why = cause instanceof Error ? `: ${cause.message}` : '';
+      this.close(`${this.address} sent a frame that cannot be read${why}`, 'PROTOCOL', cause);
     }
     if (!isUnderstood)
       this.close(`${this.address} broke the protocol; perhaps it is not a node's data port`, 'PROTOCOL');

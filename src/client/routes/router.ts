@@ -187,7 +187,7 @@ export class Routes {
 /** Parses a topology that a node sent as an answer. @throws TypeError if it is invalid */
 export function parseTopology(json: string): Topology {
   const { topology } = parsePushed(json);
-  if (topology === undefined) throw new TypeError('this topology has no slot table');
+  if (topology === undefined) throw new TypeError('this topology has no slot table; upgrade the nodes first');
   return topology;
 }
 

@@ -124,6 +124,14 @@ describe('a link', () => {
     expect(readResponse(answers.get(client) ?? NOTHING, 0)).toMatchObject({ id: 2, status: Status.OK });
   });
 
+  it('refuses a frame above the own limit if its answer could grow with it', () => {
+    const { copy, inbound } = joined();
+    const answers = copy.receive(inbound, requestFrame({ opcode: Opcode.USED, id: 2, value: Buffer.alloc(2 ** 20) }));
+    const answer = readResponse(answers.get(inbound) ?? NOTHING, 0);
+    expect(answer).toMatchObject({ status: Status.PROTOCOL_ERROR });
+    expect(answer?.value.toString()).toMatch(/^Only a frame with items/);
+  });
+
   it("carries frames between the JavaScript of two nodes, with the sender's number, and their answers", () => {
     const { leader, copy, link, inbound } = joined();
     const id = leader.worker.request(link, probe());
