@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { Henge } from '../../src/client/index.js';
 import { TestAuthority } from '../support/certificates.js';
+import { TestCluster } from '../support/cluster.js';
 import { henge } from '../support/command.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 
@@ -44,6 +45,19 @@ test('a node is not ready while its certificate has expired', async () => {
   authority.issue('a');
   node.signal('SIGHUP');
   await expect.poll(async () => (await fetch(`${node.http}/readyz`)).status, PATIENCE).toBe(200);
+});
+
+test('henge status gives the TLS error that keeps a node from joining', async () => {
+  using folder = scratch();
+  const authority = new TestAuthority(folder.path);
+  const places = {
+    a: { words: authority.wordsFor(authority.issue('a')) },
+    b: { words: authority.wordsFor(new TestAuthority(folder.path, 'other').issue('b')) },
+  };
+  await using cluster = await TestCluster.startIn(places, 'a', '--workers=1');
+  await cluster.startNode('b');
+  const words = ['status', `--seeds=${cluster.node('a').address}`, `--tls-ca=${authority.file}`];
+  await expect.poll(async () => (await henge(words)).stdout, PATIENCE).toMatch(/cannot reach b at \S+ TLS: .*issuer/);
 });
 
 const hasOpenssl = spawnSync('openssl', ['version']).status === 0;

@@ -150,7 +150,8 @@ export class ControlPlane {
     return newcomers(known).flatMap(({ name, address }) => {
       const fitness = fitnessOf(known, name) ?? 'fit';
       if (fitness === 'fit') return [];
-      return [`cannot reach ${name} at ${address}: ${fitness === 'refused' ? 'connection refused' : 'no answer'}`];
+      const why = fitness === 'refused' ? 'connection refused' : (this.env.whySilent?.(name) ?? 'no answer');
+      return [`cannot reach ${name} at ${address}: ${why}`];
     });
   }
 
