@@ -1,4 +1,4 @@
-/** Certificates that have expired or are not valid yet, authorities of other programs, and what an operator sees of TLS errors. */
+/** Certificates outside their dates, authorities of other programs, and what an operator sees of TLS errors. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
