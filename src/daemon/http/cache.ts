@@ -21,7 +21,10 @@ import { Unread } from './unread.js';
 
 export const CACHE_PATH = '/v1/cache/';
 const METHODS = 'GET, HEAD, PUT, DELETE';
-/** Requests at work at the same time; more wait. A body may arrive slowly, and take memory. A value may inflate to 64 MiB. */
+/**
+ * Requests at work at the same time; more wait. A body may arrive slowly, and take memory. A value may inflate to
+ * 64 MiB.
+ */
 const LIMITS = { body: 64, question: 8 };
 const IDLE_MS_MAX = 30_000;
 const HEAP_MB_MAX = 512;
