@@ -2,11 +2,9 @@
 import { createHmac } from 'node:crypto';
 import { loadAddon, type NativeArena } from '../../store/index.js';
 import { type Config, ConfigError } from '../config/config.js';
+import { isMigratedCluster } from '../migrations/registry.js';
 import type { Logger } from '../telemetry/log.js';
 import type { Membership } from './membership.js';
-
-/** Begins the id of a cluster that the release ddd0d02 bootstrapped, and that got its id in the migration. */
-const MIGRATED_CLUSTER = new Date(0).toISOString();
 
 /**
  * Makes a memory, or reads it from its file. A file of an older layout or of other sizes is copied into a new one.
@@ -62,6 +60,6 @@ export function configured(arena: NativeArena, config: Config): NativeArena {
  * A migrated cluster keeps the seed of ddd0d02, because its tombstones have no keys that could be hashed again.
  */
 function hashSeedOf(secret: string, cluster: string): bigint {
-  const label = cluster.startsWith(MIGRATED_CLUSTER) ? 'henge hash seed' : `henge hash seed ${cluster}`;
+  const label = isMigratedCluster(cluster) ? 'henge hash seed' : `henge hash seed ${cluster}`;
   return createHmac('sha256', secret).update(label).digest().readBigUInt64LE();
 }
