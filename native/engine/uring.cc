@@ -1,8 +1,6 @@
 #include "uring.h"
 
-#include <linux/time_types.h>
 #include <sys/mman.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -40,7 +38,7 @@ bool Uring::open() {
   params_.flags = IORING_SETUP_CQSIZE | IORING_SETUP_SUBMIT_ALL | IORING_SETUP_SINGLE_ISSUER |
                   IORING_SETUP_DEFER_TASKRUN;
   params_.cq_entries = COMPLETIONS;
-  descriptor_ = static_cast<int>(syscall(SYS_io_uring_setup, OPERATIONS, &params_));
+  descriptor_ = static_cast<int>(syscall(URING_SETUP, OPERATIONS, &params_));
   return descriptor_ >= 0 && map() && lendBuffers();
 }
 
@@ -71,7 +69,7 @@ bool Uring::lendBuffers() {
   group.ring_addr = reinterpret_cast<uint64_t>(lent_);
   group.ring_entries = BUFFERS_COUNT;
   group.bgid = BUFFERS;
-  if (syscall(SYS_io_uring_register, descriptor_, IORING_REGISTER_PBUF_RING, &group, 1) != 0) return false;
+  if (syscall(URING_REGISTER, descriptor_, IORING_REGISTER_PBUF_RING, &group, 1) != 0) return false;
   for (uint16_t i = 0; i < BUFFERS_COUNT; i++) lend(i);
   return true;
 }
@@ -102,12 +100,12 @@ void Uring::submit(uint32_t count, int waitMs) {
 
 // Without IORING_ENTER_GETEVENTS, operations that had to wait do not complete (IORING_SETUP_DEFER_TASKRUN).
 void Uring::enter(uint32_t count, int waitMs, uint32_t flags) {
-  __kernel_timespec wait = {waitMs / 1000, waitMs % 1000 * 1'000'000};
+  KernelTimespec wait = {waitMs / 1000, waitMs % 1000 * 1'000'000};
   io_uring_getevents_arg argument = {};
   argument.ts = reinterpret_cast<uint64_t>(&wait);
   __atomic_store_n(submittedTail_, tail_, __ATOMIC_RELEASE);
   for (;;) {
-    const long done = syscall(SYS_io_uring_enter, descriptor_, pending_, count, flags, &argument, sizeof argument);
+    const long done = syscall(URING_ENTER, descriptor_, pending_, count, flags, &argument, sizeof argument);
     if (done > 0) pending_ -= static_cast<uint32_t>(done);
     if (pending_ == 0) return;
     if (done < 0 && errno != EINTR && errno != EAGAIN && errno != EBUSY) return;

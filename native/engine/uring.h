@@ -2,11 +2,11 @@
 // bytes. For one thread only.
 #pragma once
 
-#include <linux/io_uring.h>
-
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
+
+#include "uring_abi.h"
 
 namespace henge {
 
