@@ -4,6 +4,7 @@ import { existsSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { compile } from './compile.mjs';
+import { addUnpackedToPath } from './debian.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const NODE = process.execPath;
@@ -17,6 +18,7 @@ const STEPS = [
   [NODE, [join(ROOT, 'scripts/build.mjs')]],
 ];
 
+addUnpackedToPath();
 process.exitCode = await main();
 
 async function main() {

@@ -6,19 +6,33 @@ import { spawnSync } from 'node:child_process';
 import { accessSync, constants, existsSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { addUnpackedToPath, installWithoutServices, UNPACKED, unpack } from './debian.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
-/** Debian packages that tests use, with the command each gives and what is left out without it. */
+/**
+ * Debian packages that tests use, with the command each gives and what is left out without it. Those with `programs`
+ * work from a folder of the project: each program is named with an argument that tries it. The others have fixed paths.
+ */
 export const TEST_PACKAGES = [
-  { name: 'redis-server', command: 'redis-server', uses: 'slots compared with Redis Cluster' },
-  { name: 'etcd-server', command: 'etcd', uses: 'registries in etcd' },
-  { name: 'faketime', command: 'faketime', uses: 'clocks that are wrong' },
-  { name: 'iproute2', command: 'ip', uses: 'partitions of the network' },
-  { name: 'memcached', command: 'memcached', uses: 'comparisons with memcached' },
+  {
+    name: 'redis-server',
+    command: 'redis-server',
+    programs: { 'redis-server': '--version', 'redis-cli': '--version' },
+    uses: 'slots compared with Redis Cluster',
+  },
+  { name: 'etcd-server', command: 'etcd', programs: { etcd: '--version' }, uses: 'registries in etcd' },
+  { name: 'faketime', command: 'faketime', programs: { faketime: '--version' }, uses: 'clocks that are wrong' },
+  { name: 'iproute2', command: 'ip', programs: { ip: '-V' }, uses: 'partitions of the network' },
+  { name: 'memcached', command: 'memcached', programs: { memcached: '-V' }, uses: 'comparisons with memcached' },
   { name: 'musl', command: 'ld-musl-config', uses: "the addon's symbols beside musl's" },
   { name: 'chromium', command: 'chromium', uses: 'the dashboard in a browser' },
-  { name: 'prometheus', command: 'promtool', uses: "Prometheus's own checks of metrics and rules" },
+  {
+    name: 'prometheus',
+    command: 'promtool',
+    programs: { promtool: '--version' },
+    uses: "Prometheus's own checks of metrics and rules",
+  },
 ];
 
 /** The same for `npm run check`. */
@@ -47,12 +61,23 @@ export function installNpmPackages() {
   return run('npm', ['ci', '--ignore-scripts', '--loglevel=error']);
 }
 
-/** Installs those Debian packages that are missing when that is allowed; else says what will be skipped. */
+/**
+ * Unpacks the missing Debian packages into the project. Installs those that do not work there into the system, if this
+ * is root. Says what will be skipped for lack of the rest.
+ */
 export function installDebianPackages(packages) {
-  const missing = missingOf(packages);
-  if (missing.length === 0) return;
-  const names = missing.map(({ name }) => name);
-  if (process.getuid?.() === 0 && isOnPath('apt-get')) aptInstall(names);
+  addUnpackedToPath();
+  const namesOf = (some) => some.map(({ name }) => name);
+  const movable = missingOf(packages).filter(({ programs }) => programs !== undefined);
+  if (movable.length > 0 && isOnPath('apt-get')) {
+    console.log(`unpacking Debian's ${namesOf(movable).join(', ')} into ${UNPACKED} ...`);
+    unpack(movable);
+  }
+  const fixed = namesOf(missingOf(packages));
+  if (fixed.length > 0 && process.getuid?.() === 0 && isOnPath('apt-get')) {
+    console.log(`installing ${fixed.join(', ')} into the system with apt-get, without starting services ...`);
+    installWithoutServices(fixed);
+  }
 
   const left = missingOf(packages);
   if (left.length === 0) return;
@@ -64,14 +89,14 @@ export function installDebianPackages(packages) {
 
 /** Installs other releases of Node below node_modules/. Without them the tests that use them are skipped. */
 export function installNodes() {
-  for (const major of NODE_MAJORS) installFromConda(`node-${major}`, 'node', [`nodejs=${major}`]);
+  for (const major of NODE_MAJORS) installFromConda(`node-${major}`, 'bin/node', [`nodejs=${major}`]);
 }
 
 /** Installs Bun and Deno below node_modules/. Without them the tests that use them are skipped. */
 export function installRuntimes() {
   for (const [runtime, { name, version }] of Object.entries(RUNTIMES)) {
     if (existsSync(programOf(runtime))) continue;
-    console.log(`installing ${name} for tests ...`);
+    console.log(`installing npm's ${name} into node_modules/.cache/${runtime} ...`);
     const quietly = ['--ignore-scripts', '--no-save', '--no-audit', '--loglevel=error'];
     run('npm', ['install', '--prefix', join(ROOT, 'node_modules/.cache', runtime), ...quietly, `${name}@${version}`]);
   }
@@ -88,14 +113,20 @@ export function programOf(runtime) {
 
 /** Installs helm, kubectl and an API server of Kubernetes below node_modules/. */
 export function installKubernetes() {
-  installFromConda('kubernetes', 'kube-apiserver', ['kubernetes-server', 'kubernetes-client', 'kubernetes-helm']);
+  installFromConda('kubernetes', 'bin/kube-apiserver', ['kubernetes-server', 'kubernetes-client', 'kubernetes-helm']);
 }
 
-/** Installs packages of conda-forge below node_modules/, unless `program` is there. Needs micromamba. */
-function installFromConda(name, program, packages) {
+/** Installs the headers of an old Linux below node_modules/. The native part must compile with them. */
+export function installKernelHeaders() {
+  const [platform, machine] = process.arch === 'arm64' ? ['aarch64', 'aarch64'] : ['64', 'x86_64'];
+  installFromConda('kernel-headers', `${machine}-conda-linux-gnu`, [`kernel-headers_linux-${platform}=4.18`]);
+}
+
+/** Installs packages of conda-forge below node_modules/, unless their `file` is there. Needs micromamba. */
+function installFromConda(name, file, packages) {
   const folder = join(ROOT, 'node_modules/.cache', name);
-  if (existsSync(join(folder, 'bin', program)) || !isOnPath('micromamba')) return;
-  console.log(`installing ${packages.join(', ')} for tests ...`);
+  if (existsSync(join(folder, file)) || !isOnPath('micromamba')) return;
+  console.log(`installing conda-forge's ${packages.join(', ')} into node_modules/.cache/${name} ...`);
   run('micromamba', ['create', '--yes', '--quiet', '--prefix', folder, '--channel', 'conda-forge', ...packages]);
 }
 
@@ -118,13 +149,6 @@ function packagesOf(lockFile) {
   }
 }
 
-function aptInstall(names) {
-  console.log(`installing Debian packages (apt-get install ${names.join(' ')}) ...`);
-  const install = ['install', '-y', '-qq', '--no-install-recommends', ...names];
-  // A fresh container has no package lists, and lists that are old name files that are gone.
-  if (!run('apt-get', install)) run('apt-get', ['update', '-qq']) && run('apt-get', install);
-}
-
 function missingOf(packages) {
   return packages.filter(({ command }) => !isOnPath(command));
 }
@@ -142,6 +166,5 @@ export function isOnPath(command) {
 }
 
 function run(command, commandArguments) {
-  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
-  return spawnSync(command, commandArguments, { cwd: ROOT, env, stdio: 'inherit' }).status === 0;
+  return spawnSync(command, commandArguments, { cwd: ROOT, stdio: 'inherit' }).status === 0;
 }

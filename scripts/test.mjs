@@ -1,25 +1,28 @@
 /**
  * `npm test`: installs packages in a fresh clone, builds, and runs every test. The tests of vitest often wait for
  * processes and leave the processor idle, so the native tests and then the simulator run beside them. The last line is
- * `N passed, N failed`. The exit status is 0 only if some test passed and none failed.
+ * `N skipped, N passed, N failed`, after the reasons to skip. The exit status is 0 only if some test passed and none
+ * failed.
  *
- * With HENGE_RESULTS=FILE the totals are also written there as JSON: { passed, failed }. Uses plain Node, since it runs
+ * With HENGE_RESULTS=FILE the totals are also written there as JSON (totals.mjs). Uses plain Node, since it runs
  * before any package is installed.
  */
 import { spawn } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { rmSync, writeFileSync } from 'node:fs';
+import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { setPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import {
   installDebianPackages,
+  installKernelHeaders,
   installKubernetes,
   installNodes,
   installNpmPackages,
   installRuntimes,
   TEST_PACKAGES,
 } from './setup.mjs';
+import { describeTotals, sumOf } from './totals.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
@@ -33,9 +36,11 @@ const BACKGROUND_NICE = 14;
 const OUTPUT_KEPT_CHARACTERS = 4_096;
 
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
+const reports = await mkdtemp(join(tmpdir(), 'henge-test-'));
+process.once('exit', () => rmSync(reports, { recursive: true, force: true }));
 const sum = await testAll();
 if (process.env.HENGE_RESULTS) await writeFile(process.env.HENGE_RESULTS, JSON.stringify(sum));
-console.log(`\n${sum.passed} passed, ${sum.failed} failed`);
+console.log(`\n${describeTotals(sum)}`);
 process.exitCode = sum.failed === 0 && sum.passed > 0 ? 0 : 1;
 
 async function testAll() {
@@ -44,6 +49,7 @@ async function testAll() {
   installNodes();
   installRuntimes();
   installKubernetes();
+  installKernelHeaders();
   if ((await run(['scripts/build.mjs'])).status !== 0) return FAILED_WHOLE;
   // Several test files need the packaged client, and must not build it at the same time.
   if ((await run(['scripts/client.mjs'])).status !== 0) return FAILED_WHOLE;
@@ -52,19 +58,19 @@ async function testAll() {
   const [[native, seeds], typescript] = await Promise.all([testInBackground(), testTypeScript()]);
   const [nativeText, seedsText, typescriptText] = [native, seeds, typescript].map(describe);
   console.log(`\nnative tests: ${nativeText}; simulated runs: ${seedsText}; TypeScript tests: ${typescriptText}`);
-  const parts = [native, seeds, typescript];
-  const total = (name) => parts.reduce((sum, part) => sum + part[name], 0);
-  return { passed: total('passed'), failed: total('failed') };
+  return sumOf([native, seeds, typescript]);
 }
 
 /** The native tests and the simulator. They need much processor time, but have no deadlines, unlike tests of vitest. */
 async function testInBackground() {
-  return [await countsOfScript('scripts/native.mjs', 'test'), await countsOfScript('scripts/simulate.mjs')];
+  const native = await countsOfScript(['scripts/native.mjs', 'test'], { HENGE_RESULTS: join(reports, 'native.json') });
+  const { skipped } = await readReport('native.json', {});
+  return [{ ...native, skipped }, await countsOfScript(['scripts/simulate.mjs'])];
 }
 
 /** Runs a script whose last line says how many passed and failed. */
-async function countsOfScript(...script) {
-  const { status, output } = await run(script, { isInBackground: true });
+async function countsOfScript(script, env) {
+  const { status, output } = await run(script, { isInBackground: true, env });
   return countsIn(output, status);
 }
 
@@ -75,15 +81,18 @@ function countsIn(output, status) {
 }
 
 async function testTypeScript() {
-  const folder = await mkdtemp(join(tmpdir(), 'henge-test-'));
-  const report = join(folder, 'vitest.json');
-  try {
-    const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--reporter=default', '--reporter=json'];
-    const { status } = await run([...vitest, `--outputFile.json=${report}`]);
-    return withStatus(countsOf(JSON.parse(await readFile(report, 'utf8').catch(() => '{}'))), status);
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
+  const reporters = ['default', 'json', './scripts/skip-reporter.mjs'].map((name) => `--reporter=${name}`);
+  const { status } = await run(
+    ['node_modules/vitest/vitest.mjs', 'run', ...reporters, `--outputFile.json=${join(reports, 'vitest.json')}`],
+    { env: { HENGE_SKIPPED: join(reports, 'skipped.json') } },
+  );
+  const counts = withStatus(countsOf(await readReport('vitest.json', {})), status);
+  return { ...counts, skipped: await readReport('skipped.json', []) };
+}
+
+/** A step that crashed has left no report. */
+function readReport(name, otherwise) {
+  return readFile(join(reports, name), 'utf8').then(JSON.parse, () => otherwise);
 }
 
 /** A file that could not be loaded has no tests that could fail, so it counts as one itself. */
@@ -104,10 +113,10 @@ function describe({ passed, failed }) {
 }
 
 /** Runs a script with this Node; its output is shown as it comes, and its end kept. */
-function run(script, { isInBackground = false } = {}) {
+function run(script, { isInBackground = false, env = {} } = {}) {
   return new Promise((resolve, reject) => {
     const options = { cwd: ROOT, stdio: ['ignore', 'pipe', 'inherit'], detached: isInBackground };
-    const child = spawn(process.execPath, script, options);
+    const child = spawn(process.execPath, script, { ...options, env: { ...process.env, ...env } });
     if (isInBackground) leaveProcessorToOthers(child);
     let output = '';
     child.stdout.on('data', (bytes) => {

@@ -6,6 +6,7 @@ import { isInstalled } from '../../bench/targets/process.js';
 
 /** Whether Debian's package `bindfs` is installed, and works here. */
 export const hasHangingDisk = existsSync('/dev/fuse') && process.getuid?.() === 0 && isInstalled('bindfs');
+if (!hasHangingDisk) console.warn('skipped: a disk that hangs, which needs root, /dev/fuse and bindfs');
 
 export class HangingDisk implements Disposable {
   private constructor(

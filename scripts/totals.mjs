@@ -1,0 +1,23 @@
+/**
+ * The totals of tests: { passed, failed, skipped }, where `skipped` has the reason of each skipped test.
+ * @typedef {{ passed: number, failed: number, skipped?: string[] }} Totals
+ */
+
+/** @param {Totals[]} parts */
+export function sumOf(parts) {
+  return {
+    passed: parts.reduce((sum, { passed }) => sum + passed, 0),
+    failed: parts.reduce((sum, { failed }) => sum + failed, 0),
+    skipped: parts.flatMap(({ skipped = [] }) => skipped),
+  };
+}
+
+/**
+ * A line for each reason to skip, and then `N skipped, N passed, N failed`.
+ * @param {Totals} totals
+ */
+export function describeTotals({ passed, failed, skipped = [] }) {
+  const count = (reason) => skipped.filter((other) => other === reason).length;
+  const reasons = [...new Set(skipped)].map((reason) => `skipped ${count(reason)}: ${reason}`);
+  return [...reasons, `${skipped.length} skipped, ${passed} passed, ${failed} failed`].join('\n');
+}
