@@ -7,10 +7,12 @@
  *
  *   node scripts/native.mjs build           native/build/henge.node, if missing or out of date
  *   node scripts/native.mjs test [NAME...]  native/test/NAME_test.cc (default: all), under AddressSanitizer and UBSan
+ *
+ * Tests that start threads also run under ThreadSanitizer. With HENGE_RESULTS=FILE the totals are also written there.
  */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { basename, dirname, join, relative } from 'node:path';
@@ -70,7 +72,19 @@ const SANITIZED = {
  * The tests' own files: a failed check leaves its test by an exception. They are hardly optimized, which would take the
  * compiler twice as long; the store that they test is.
  */
-const TESTS = { ...SANITIZED, compile: [...SANITIZED.compile, '-Og', '-fexceptions'] };
+const TEST_FLAGS = ['-Og', '-fexceptions'];
+
+/** ThreadSanitizer cannot be combined with AddressSanitizer. A race makes a program exit with 66. */
+const THREADED = {
+  compiler: COMPILERS[process.arch],
+  folder: join(BUILD, 'threaded'),
+  // -Wtsan objects to fences, which order the arena's memory between processes.
+  compile: [...COMMON, ...(MACHINES[process.arch] ?? []), '-Og', '-g1', '-fsanitize=thread', '-Wno-tsan'],
+  link: ['-pthread', '-fsanitize=thread'],
+};
+const STARTS_THREADS = /std::(thread|async)\b|henge::Loop\b/;
+/** Older ThreadSanitizers fail where the kernel randomizes addresses widely. Containers may forbid turning that off. */
+const THREADED_LAUNCHERS = [['setarch', '--addr-no-randomize'], []];
 
 export class BuildError extends Error {}
 
@@ -116,27 +130,51 @@ async function compileAddon(release) {
 
 /** Builds and runs the native tests; returns the exit status. */
 export async function testNative(names) {
-  const core = await compileAll(await coreSources(), SANITIZED);
   const tests = (await sourcesIn('test')).filter((path) => path.endsWith('_test.cc'));
   const chosen = tests.filter((path) => names.length === 0 || names.includes(basename(path, '_test.cc')));
   if (chosen.length === 0) throw new BuildError(`No native test is called ${names.join(' or ')}`);
 
-  const objects = await compileAll(chosen, TESTS);
-  const sum = { passed: 0, failed: 0 };
-  await forEach(objects, async (object) => {
-    const program = object.path.replace(/\.o$/, '');
-    await link([...core, object], program, SANITIZED);
-    const result = await runTest(program);
-    sum.passed += result.passed;
-    sum.failed += result.failed;
-  });
-  console.log(`${sum.passed} passed, ${sum.failed} failed`);
+  // Not imported above: the server's package has this file alone, to build the addon.
+  const { describeTotals, sumOf } = await import('./totals.mjs');
+  const threaded = chosen.filter((path) => STARTS_THREADS.test(readFileSync(path, 'utf8')));
+  const sum = sumOf([...(await runTests(chosen, SANITIZED)), ...(await runThreadedTests(threaded))]);
+  if (process.env.HENGE_RESULTS) await writeFile(process.env.HENGE_RESULTS, JSON.stringify(sum));
+  console.log(describeTotals(sum));
   return sum.failed === 0 ? 0 : 1;
 }
 
+/** Returns the totals of each program. `launcher` is a command that starts them. */
+async function runTests(sources, variant, launcher = []) {
+  const core = await compileAll(await coreSources(), variant);
+  const objects = await compileAll(sources, { ...variant, compile: [...variant.compile, ...TEST_FLAGS] });
+  const results = [];
+  await forEach(objects, async (object) => {
+    const program = object.path.replace(/\.o$/, '');
+    await link([...core, object], program, variant);
+    results.push(await runTest(program, launcher));
+  });
+  return results;
+}
+
+/** Runs tests under ThreadSanitizer, or skips them if it cannot even run an empty program here. */
+async function runThreadedTests(sources) {
+  if (sources.length === 0) return [];
+  const empty = join(THREADED.folder, 'empty');
+  await mkdir(THREADED.folder, { recursive: true });
+  await writeFile(`${empty}.cc`, 'int main() {}\n');
+  let { status, output } = await run(THREADED.compiler, [`${empty}.cc`, ...THREADED.link, '-o', empty]);
+  for (const launcher of status === 0 ? THREADED_LAUNCHERS : []) {
+    ({ status, output } = await run('env', [...launcher, empty]));
+    if (status === 0) return runTests(sources, THREADED, launcher);
+  }
+  const reason = `ThreadSanitizer does not run here: ${output.trim().split('\n')[0] || 'it crashes at its start'}`;
+  return [{ passed: 0, failed: 0, skipped: sources.map(() => reason) }];
+}
+
 /** A test program ends with a line `N passed, N failed`; one that dies before it has failed once more than it said. */
-async function runTest(program) {
-  const { status, output } = await run(program, []);
+async function runTest(program, launcher) {
+  const [command, ...words] = [...launcher, program];
+  const { status, output } = await run(command, words);
   console.log(`# ${relative(ROOT, program)}\n${output.trimEnd()}`);
   const counts = /(\d+) passed, (\d+) failed\s*$/.exec(output);
   if (counts === null) {
@@ -144,7 +182,8 @@ async function runTest(program) {
     return { passed: 0, failed: 1 };
   }
   const failed = Number(counts[2]);
-  return { passed: Number(counts[1]), failed: status !== 0 && failed === 0 ? 1 : failed };
+  const skipped = [...output.matchAll(/^SKIPPED {2}.* {2}\((.*)\)$/gm)].map(([, reason]) => reason);
+  return { passed: Number(counts[1]), failed: status !== 0 && failed === 0 ? 1 : failed, skipped };
 }
 
 async function coreSources() {

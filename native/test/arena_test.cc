@@ -73,8 +73,7 @@ TEST("a file that does not fit on its disk is refused, and takes no room") {
   world.options.bytes = 64ULL << 30;
   struct statvfs disk = {};
   if (statvfs("/dev/shm", &disk) != 0 || disk.f_blocks * disk.f_frsize >= world.options.bytes) {
-    printf("  skipped: /dev/shm is missing, or larger than 64 GiB\n");
-    return;
+    check::skip("/dev/shm is missing, or larger than 64 GiB");
   }
   Failure failure;
   CHECK(Memory::create(world.options, &failure) == nullptr);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <memory>
 #include <mutex>
 
@@ -14,7 +15,16 @@
 #include "../engine/loop.h"
 #include "../engine/tape.h"
 #include "../wire/requests.h"
+#include "support/uring_probe.h"
 #include "wire_support.h"
+
+// Two tests with one body, which gets `io`.
+#define TEST_EACH_IO(name)                                                         \
+  static void CHECK_JOIN(withIo, __LINE__)(Io io);                                 \
+  static const check::Registration CHECK_JOIN(testsOf, __LINE__)[] = {             \
+      {name ", by epoll", [] { CHECK_JOIN(withIo, __LINE__)(Io::EPOLL); }},        \
+      {name ", by io_uring", [] { CHECK_JOIN(withIo, __LINE__)(Io::IO_URING); }}}; \
+  static void CHECK_JOIN(withIo, __LINE__)(Io io)
 
 namespace {
 
@@ -22,7 +32,12 @@ using henge::Io;
 using namespace wire;
 
 constexpr int SEND_BYTES = 16 * 1024;
-constexpr Io KINDS[] = {Io::EPOLL, Io::IO_URING};
+// Races show with few clients. With many, the first ones would time out while ThreadSanitizer serves the rest.
+#ifdef __SANITIZE_THREAD__
+constexpr size_t SLOW_CLIENTS = 10;
+#else
+constexpr size_t SLOW_CLIENTS = 200;
+#endif
 
 sockaddr_in loopback(uint16_t port) {
   sockaddr_in address = {};
@@ -36,9 +51,10 @@ sockaddr_in loopback(uint16_t port) {
 class Server {
  public:
   explicit Server(Io io) {
+    if (io == Io::IO_URING && !hasUring()) check::skip(NO_URING);
     const std::string memory = "test/" + std::to_string(getpid());
     loop_ = std::make_unique<henge::Loop>(engine_, lock_, memory, nullptr, [this] { greetAll(); });
-    CHECK(loop_->start(io));
+    CHECK(loop_->start(io) && loop_->io() == io);
     const int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
     // Accepted connections inherit the small send buffer, so that a few answers fill it.
     setsockopt(listener, SOL_SOCKET, SO_SNDBUF, &SEND_BYTES, sizeof SEND_BYTES);
@@ -130,7 +146,11 @@ class Client {
  private:
   ssize_t read(std::string* bytes) {
     char chunk[16 * 1024];
-    const ssize_t count = recv(socket_, chunk, sizeof chunk, 0);
+    ssize_t count = 0;
+    // The kernel interrupts a thread some time after it has closed an io_uring.
+    do {
+      count = recv(socket_, chunk, sizeof chunk, 0);
+    } while (count < 0 && errno == EINTR);
     CHECK(count >= 0);
     bytes->append(chunk, static_cast<size_t>(count));
     return count;
@@ -169,6 +189,7 @@ class Echo final : public henge::Inlet {
 }  // namespace
 
 TEST("a request that arrives while answers go to more connections than one system call serves gets its answer once") {
+  if (!hasUring()) check::skip(NO_URING);
   constexpr int32_t CONNECTIONS = 1'100;
   rlimit files = {};
   getrlimit(RLIMIT_NOFILE, &files);
@@ -179,7 +200,7 @@ TEST("a request that arrives while answers go to more connections than one syste
   henge::EngineLock lock;
   henge::Engine engine(node.worker(), VALUE_BYTES_MAX, [] { return uint64_t{0}; }, tape);
   const std::unique_ptr<henge::Sockets> opened = henge::openUringSockets(engine, lock);
-  if (opened == nullptr) return;  // this system has no io_uring
+  CHECK(opened != nullptr);
   henge::Sockets& sockets = *opened;
   const std::string answer(20'000, 'a');
   Echo echo(sockets, answer);
@@ -203,81 +224,73 @@ TEST("a request that arrives while answers go to more connections than one syste
   for (const int client : clients) close(client);
 }
 
-TEST("clients that do not read delay no others, and get every answer once they read") {
+TEST_EACH_IO("clients that do not read delay no others, and get every answer once they read") {
   // Small answers are collected in a buffer and large ones are not. Both kinds fill the sockets.
   for (const size_t valueBytes : {size_t{1'000}, size_t{VALUE_BYTES_MAX / 2}}) {
     const std::string value(valueBytes, 'v');
     const size_t count = 100'000 / valueBytes + 5;
-    for (const Io io : KINDS) {
-      Server server(io);
-      Client honest(server);
-      honest.send(set(1, "key", value));
-      honest.answers(1);
-      std::vector<std::unique_ptr<Client>> slow;
-      slow.reserve(200);
-      for (int i = 0; i < 200; i++) slow.push_back(std::make_unique<Client>(server));
-      for (uint32_t i = 0; i < count; i++) {
-        for (const auto& client : slow) client->send(get(i + 2, "key"));
-      }
-      while (server.counts().unsentBytes == 0) usleep(1'000);
-      honest.send(gets(20, "key"));
-      checkValues(honest.answers(20), 20, value);
-      for (const auto& client : slow) checkValues(client->answers(count), count, value);
+    Server server(io);
+    Client honest(server);
+    honest.send(set(1, "key", value));
+    honest.answers(1);
+    std::vector<std::unique_ptr<Client>> slow;
+    slow.reserve(SLOW_CLIENTS);
+    for (size_t i = 0; i < SLOW_CLIENTS; i++) slow.push_back(std::make_unique<Client>(server));
+    for (uint32_t i = 0; i < count; i++) {
+      for (const auto& client : slow) client->send(get(i + 2, "key"));
     }
+    while (server.counts().unsentBytes == 0) usleep(1'000);
+    honest.send(gets(20, "key"));
+    checkValues(honest.answers(20), 20, value);
+    for (const auto& client : slow) checkValues(client->answers(count), count, value);
   }
 }
 
-TEST("a client that closes its sending side still gets all answers") {
+TEST_EACH_IO("a client that closes its sending side still gets all answers") {
   const std::string value(VALUE_BYTES_MAX, 'v');
-  for (const Io io : KINDS) {
-    Server server(io);
-    Client client(server);
-    client.send(set(1, "key", value));
-    client.answers(1);
-    client.send(gets(40, "key"));
-    client.finish();
-    checkValues(client.all(), 40, value);
-  }
+  Server server(io);
+  Client client(server);
+  client.send(set(1, "key", value));
+  client.answers(1);
+  client.send(gets(40, "key"));
+  client.finish();
+  checkValues(client.all(), 40, value);
 }
 
-TEST("clients that connect and disconnect at any moment get only their own answers") {
+TEST_EACH_IO("clients that connect and disconnect at any moment get only their own answers") {
   check::Random random;
-  for (const Io io : KINDS) {
-    Server server(io);
-    std::vector<std::pair<std::string, std::unique_ptr<Client>>> clients(40);
-    for (uint32_t turn = 0; turn < 1'000; turn++) {
-      auto& [key, client] = clients[random.below(static_cast<uint32_t>(clients.size()))];
-      if (client == nullptr) {
-        key = "key " + std::to_string(turn);
-        client = std::make_unique<Client>(server);
-        client->send(set(1, key, key + std::string(random.below(4) == 0 ? 30'000 : 10, 'v')));
-        client->answers(1);
-      }
-      const uint32_t count = 1 + random.below(20);
-      client->send(gets(count, key));
-      if (random.below(4) == 0) {
-        if (random.below(2) == 0) client->breakOff();
-        client.reset();
-        continue;
-      }
-      for (const Response& answer : client->answers(count)) CHECK(answer.value.compare(0, key.size(), key) == 0);
+  Server server(io);
+  std::vector<std::pair<std::string, std::unique_ptr<Client>>> clients(40);
+  for (uint32_t turn = 0; turn < 1'000; turn++) {
+    auto& [key, client] = clients[random.below(static_cast<uint32_t>(clients.size()))];
+    if (client == nullptr) {
+      key = "key " + std::to_string(turn);
+      client = std::make_unique<Client>(server);
+      client->send(set(1, key, key + std::string(random.below(4) == 0 ? 30'000 : 10, 'v')));
+      client->answers(1);
     }
-    server.hangUpAll();
-    for (const auto& [key, client] : clients) CHECK(client == nullptr || client->all().empty());
-    while (server.counts().open > 0) usleep(1'000);
+    const uint32_t count = 1 + random.below(20);
+    client->send(gets(count, key));
+    if (random.below(4) == 0) {
+      if (random.below(2) == 0) client->breakOff();
+      client.reset();
+      continue;
+    }
+    for (const Response& answer : client->answers(count)) CHECK(answer.value.compare(0, key.size(), key) == 0);
   }
+  server.hangUpAll();
+  for (const auto& [key, client] : clients) CHECK(client == nullptr || client->all().empty());
+  while (server.counts().open > 0) usleep(1'000);
 }
 
-TEST("a loop that ends has sent all answers, and closes all connections") {
-  for (const Io io : KINDS) {
-    auto server = std::make_unique<Server>(io);
-    Client client(*server);
-    Client idle(*server);
-    client.send(gets(10, "no such key"));
-    CHECK(client.answers(10).size() == 10);
-    server.reset();
-    CHECK(client.all().empty() && idle.all().empty());
-  }
+TEST_EACH_IO("a loop that ends has sent all answers, and closes all connections") {
+  auto server = std::make_unique<Server>(io);
+  Client client(*server);
+  Client idle(*server);
+  client.send(gets(10, "no such key"));
+  CHECK(client.answers(10).size() == 10);
+  server.reset();
+  CHECK(client.all().empty() && idle.all().empty());
 }
 
 TEST_MAIN

@@ -2,8 +2,7 @@
 #include <sched.h>
 #include <time.h>
 
-#include <cstdio>
-#include <thread>
+#include <future>
 
 #include "../engine/precedence.h"
 #include "support/check.h"
@@ -18,25 +17,37 @@ uint64_t usedNs() {
   return static_cast<uint64_t>(used.tv_sec) * 1'000 * MS + static_cast<uint64_t>(used.tv_nsec);
 }
 
+int policy() { return sched_getscheduler(0) & ~SCHED_RESET_ON_FORK; }
+
+// Returns the result of `work` in a new thread, or throws its failure.
+template <typename Work>
+auto inThread(Work work) {
+  return std::async(std::launch::async, work).get();
+}
+
+bool mayBeRealTime() {
+  sched_param lowest = {};
+  lowest.sched_priority = 1;
+  return inThread([&] { return sched_setscheduler(0, SCHED_RR, &lowest) == 0; });
+}
+
 }  // namespace
 
 TEST("a thread goes first while it needs little time, and shares the processor while it is busy") {
-  std::thread([] {
+  if (!mayBeRealTime()) check::skip("this user may start no real-time threads");
+  inThread([] {
     henge::Precedence precedence;
-    if (sched_getscheduler(0) == SCHED_OTHER) {
-      printf("  skipped: this user may start no real-time threads\n");
-      return;
-    }
+    CHECK(policy() == SCHED_RR);
     uint64_t nowNs = 1'000 * MS;
     precedence.look(nowNs);
-    CHECK((sched_getscheduler(0) & ~SCHED_RESET_ON_FORK) == SCHED_RR);
+    CHECK(policy() == SCHED_RR);
     for (const uint64_t began = usedNs(); usedNs() < began + 40 * MS;) continue;
     precedence.look(nowNs += 100 * MS);
-    CHECK((sched_getscheduler(0) & ~SCHED_RESET_ON_FORK) == SCHED_OTHER);
+    CHECK(policy() == SCHED_OTHER);
     precedence.look(nowNs += 1'000 * MS);
-    CHECK((sched_getscheduler(0) & ~SCHED_RESET_ON_FORK) == SCHED_RR);
-    std::thread([] { CHECK((sched_getscheduler(0) & ~SCHED_RESET_ON_FORK) == SCHED_OTHER); }).join();
-  }).join();
+    CHECK(policy() == SCHED_RR);
+    CHECK(inThread(policy) == SCHED_OTHER);
+  });
 }
 
 TEST_MAIN

@@ -11,6 +11,7 @@ import { type Files, pemOf, serialOf, TestAuthority } from '../support/certifica
 import { TestCluster } from '../support/cluster.js';
 import { henge } from '../support/command.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
+import { skipWithout } from '../support/io-uring.js';
 import { CIPHERS, KeyUpdates } from '../support/key-updates.js';
 
 const IO = ['io_uring', 'epoll'] as const;
@@ -29,7 +30,8 @@ async function handshake(address: string, options: object): Promise<TLSSocket> {
 
 const portOf = (address: string): number => Number(address.split(':')[1]);
 
-test.each(IO)('values of all sizes are read as they were written, by %s', async (io) => {
+test.for(IO)('values of all sizes are read as they were written, by %s', async (io, context) => {
+  skipWithout(io, context);
   using folder = scratch();
   const authority = new TestAuthority(folder.path);
   const words = authority.wordsFor(authority.issue('a'));
@@ -45,7 +47,8 @@ test.each(IO)('values of all sizes are read as they were written, by %s', async 
   expect((await node.event('worker-ready')).io).toBe(io);
 });
 
-test.each(IO)('a client that stops reading for a while gets all answers later, by %s', async (io) => {
+test.for(IO)('a client that stops reading for a while gets all answers later, by %s', async (io, context) => {
+  skipWithout(io, context);
   using folder = scratch();
   const authority = new TestAuthority(folder.path);
   const words = authority.wordsFor(authority.issue('a'));

@@ -1,11 +1,14 @@
 /** Events of keys, and near caches: real nodes with several workers, one of which is killed. */
 import { readFileSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Henge, type KeyEvent } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { until } from '../support/steady-time.js';
 
 const TIMEOUT_MS = 120_000;
+/** A near cache serves a value for at most this long after its key has changed (docs/client.md). */
+const STALE_MS_MAX = 1_500;
 const KEYS = Array.from({ length: 60 }, (_, index) => `key:${index}`);
 const all = (value: unknown): Record<string, unknown> => Object.fromEntries(KEYS.map((key) => [key, value]));
 
@@ -82,6 +85,21 @@ describe('a watch', { timeout: TIMEOUT_MS }, () => {
   });
 });
 
+/**
+ * Reads until all keys have the value whose write was just acknowledged. A read that begins after the promised time
+ * must return it, however slow the machine is.
+ */
+async function expectFresh(near: Henge, written: unknown): Promise<void> {
+  const dueMs = performance.now() + STALE_MS_MAX;
+  const fresh = KEYS.map(() => written);
+  await until(async () => {
+    const isDue = performance.now() > dueMs;
+    const values = await near.getMany(KEYS);
+    if (isDue) expect(values).toEqual(fresh);
+    return isDeepStrictEqual(values, fresh);
+  });
+}
+
 describe('a client with a near cache', { timeout: TIMEOUT_MS }, () => {
   it('reads from its own memory until another client writes', async () => {
     await using near = await connect(true);
@@ -94,9 +112,7 @@ describe('a client with a near cache', { timeout: TIMEOUT_MS }, () => {
     });
     for (let version = 1; version <= 20; version++) {
       await other.setMany(all({ version }));
-      await until(async () =>
-        (await near.getMany<{ version: number }>(KEYS)).every((value) => value?.version === version),
-      );
+      await expectFresh(near, { version });
     }
   });
 
@@ -113,11 +129,11 @@ describe('a client with a near cache', { timeout: TIMEOUT_MS }, () => {
     for (let round = 0; !isOver(round); round++) {
       const written = `${round} of ${Math.random()}`;
       await other.setMany(all(written), { ack: 'quorum' });
-      await until(async () => (await near.getMany(KEYS)).every((value) => value === written));
+      await expectFresh(near, written);
     }
   }
 
-  it('reads no outdated value after a node was killed, or after its return', async () => {
+  it('reads no value that is outdated by 1.5 s after a node was killed, or after its return', async () => {
     await using near = await connect(true);
     await using other = await connect();
     const iterator = other.watch('unrelated')[Symbol.asyncIterator]();
@@ -140,7 +156,7 @@ describe('a client with a near cache', { timeout: TIMEOUT_MS }, () => {
     });
   });
 
-  it('reads no outdated value while keys move to a joining node', async () => {
+  it('reads no value that is outdated by 1.5 s while keys move to a joining node', async () => {
     await using near = await connect(true);
     await using other = await connect();
     let isOver = false;

@@ -1,8 +1,8 @@
 // The framework of the native tests: TEST(name) { CHECK(cond); } and, once per program, TEST_MAIN.
 //
 // A failed CHECK prints its place and condition, and ends only its test. Random numbers come from Random. Its seed is
-// HENGE_SEED, or else drawn at the start, and is printed when a test fails. The last line is `N passed, N failed`, and
-// the exit status is 1 if any test failed.
+// HENGE_SEED, or else drawn at the start, and is printed when a test fails. A test that this system cannot run calls
+// check::skip(reason). The last line is `N skipped, N passed, N failed`, and the exit status is 1 if any test failed.
 #pragma once
 
 #include <chrono>
@@ -16,6 +16,13 @@
 namespace check {
 
 struct Failed {};
+
+struct Skipped {
+  const char* reason;
+};
+
+// Ends a test, which counts as neither passed nor failed. The reason must not depend on the code under test.
+[[noreturn]] inline void skip(const char* reason) { throw Skipped{reason}; }
 
 struct Test {
   const char* name;
@@ -70,16 +77,20 @@ inline int runAll() {
   std::setvbuf(stdout, nullptr, _IOLBF, 0);  // so that a crash loses no output
   uint32_t passed = 0;
   uint32_t failed = 0;
+  uint32_t skipped = 0;
   for (const Test& test : tests()) {
     try {
       test.body();
       ++passed;
+    } catch (const Skipped& skip) {
+      ++skipped;
+      std::printf("SKIPPED  %s  (%s)\n", test.name, skip.reason);
     } catch (const Failed&) {
       ++failed;
       std::printf("FAILED  %s  (HENGE_SEED=%llu)\n", test.name, static_cast<unsigned long long>(seed()));
     }
   }
-  std::printf("%u passed, %u failed\n", passed, failed);
+  std::printf("%u skipped, %u passed, %u failed\n", skipped, passed, failed);
   return failed == 0 ? 0 : 1;
 }
 

@@ -22,6 +22,7 @@ import {
 } from '../../../src/protocol/index.js';
 import { ROW_MAX } from '../../../src/ring/index.js';
 import { type Io, loadAddon } from '../../../src/store/index.js';
+import { skipWithout } from '../../support/io-uring.js';
 import { withTables } from '../../support/tables.js';
 
 const MEMBER = { name: 'a', number: 1, address: '', zone: '', weight: 1, state: 'in' } as const;
@@ -93,6 +94,7 @@ function serve({ clientsMax = 10, workers = 1, farewellMs = 5_000, onAnswers = (
     await drain();
     arena.close(false);
   });
+  expect(planes.map((plane) => plane.io)).toEqual(planes.map(() => io));
   return { natives, port, drain };
 }
 
@@ -124,7 +126,8 @@ class Client {
 }
 
 describe.each(['epoll', 'io_uring'] as const)('with %s', (kind) => {
-  beforeEach(() => {
+  beforeEach((context) => {
+    skipWithout(kind, context);
     io = kind;
   });
 
