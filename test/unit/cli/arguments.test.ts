@@ -9,7 +9,7 @@ describe('arguments', () => {
     expect(['500ms', '90s', '5m', '1h', '2d', '1.5s'].map(parseDuration)).toEqual([
       500, 90_000, 300_000, 3_600_000, 172_800_000, 1_500,
     ]);
-    for (const wrong of ['', '0', '5', '-5s', 'soon', '1w'])
+    for (const wrong of ['', '0', '5', '-5s', 'soon', '1y'])
       expect(() => parseDuration(wrong)).toThrow(InvalidArgumentError);
   });
 
