@@ -16,8 +16,9 @@ test.skipIf(!maySystemd)(
   async () => {
     using systemd = await TestSystemd.boot();
     // A node that listens on all addresses looks for one to advertise.
-    systemd.run('ip link add own type veth peer name other; ip address add 10.9.0.1/24 dev own');
-    systemd.run('ip link set own up; ip link set other up');
+    systemd.ip('link add own type veth peer name other');
+    systemd.ip('address add 10.9.0.1/24 dev own');
+    for (const device of ['own', 'other']) systemd.ip(`link set ${device} up`);
     systemd.run(`useradd --system henge; mkdir -p /etc/henge; printf '${SETTINGS}\\n' >/etc/henge/henge.yaml`);
     systemd.run(
       'cp /opt/henge/deploy/henge.service /etc/systemd/system; systemctl daemon-reload; systemctl start henge',

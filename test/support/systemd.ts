@@ -2,7 +2,7 @@
  * A separate systemd for tests. It runs in its own namespaces, on an overlay of this machine's files, and ends with the
  * test.
  */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { ROOT } from '../../bench/paths.js';
@@ -32,7 +32,7 @@ export class TestSystemd implements Disposable {
       if (performance.now() > untilMs) throw new Error('systemd does not boot');
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
-    systemd.run('ip link set lo up');
+    systemd.ip('link set lo up');
     return systemd;
   }
 
@@ -40,6 +40,11 @@ export class TestSystemd implements Disposable {
     const { pid } = this.#unshare;
     this.#init = Number(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim());
     return this.#init > 0 && /running|degraded/.test(this.run('systemctl is-system-running'));
+  }
+
+  /** Changes the network inside. `ip` comes from outside, since the overlay may lack the folder that it is in. */
+  ip(command: string): void {
+    execFileSync('nsenter', ['-t', String(this.#init), '--net', 'ip', ...command.split(' ')]);
   }
 
   /** Runs a shell command inside, and returns its output, errors included. */
