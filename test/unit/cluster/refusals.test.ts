@@ -20,7 +20,11 @@ function settled(options: WorldOptions): ControlWorld {
 
 function kill(world: ControlWorld, ...names: readonly string[]): void {
   for (const name of names) world.node(name).kill();
-  for (const name of names) world.resetLinksTo(name);
+  for (const name of names) {
+    world.resetLinksTo(name);
+    // The schedule shuffles events of the same moment, while a real worker's reports arrive in order.
+    world.run(1);
+  }
 }
 
 const coordinatorOf = (world: ControlWorld) =>
