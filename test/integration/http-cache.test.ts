@@ -67,6 +67,13 @@ test('a hundred callers at once are all served', async () => {
   expect(new Set((await Promise.all(callers)).flat())).toEqual(new Set([204, 200]));
 });
 
+test('requests beyond the queue get 503 at once, and those in it are served', async () => {
+  const turns = new Turns(1);
+  const results = await Promise.allSettled(Array.from({ length: 300 }, () => turns.run(async () => 'served')));
+  expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(1 + 256);
+  expect(results.at(-1)).toMatchObject({ reason: { status: 503 } });
+});
+
 test('a request that waits too long for its turn gets 503, and the turn stays usable', async () => {
   const turns = new Turns(1, 10);
   const late = turns.run(() => turns.run(async () => 'never'));

@@ -1,8 +1,10 @@
 /** Lets a limited number of requests work at once. The others wait in order, and are refused if that takes too long. */
 import { HttpError } from './respond.js';
 
-/** Half of the time that the server gives a whole request. The number of connections bounds the queue's length. */
+/** Half of the time that the server gives a whole request. */
 const WAIT_MS_MAX = 30_000;
+/** Waiting requests must leave some of the server's 1,000 connections to probes and scrapes. */
+const WAITING_MAX = 256;
 
 export class Turns {
   #free: number;
@@ -15,7 +17,7 @@ export class Turns {
     this.#free = count;
   }
 
-  /** @throws HttpError 503 if no turn came in time */
+  /** @throws HttpError 503 if too many wait, or no turn came in time */
   async run<T>(work: () => Promise<T>): Promise<T> {
     if (this.#free > 0) this.#free--;
     else await this.#wait();
@@ -29,6 +31,7 @@ export class Turns {
   }
 
   #wait(): Promise<void> {
+    if (this.#waiting.size >= WAITING_MAX) throw new HttpError(503, `${WAITING_MAX} requests are waiting`, 'BUSY');
     return new Promise((resolve, reject) => {
       const begin = (): void => {
         this.#waiting.delete(begin);
