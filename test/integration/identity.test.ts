@@ -57,7 +57,12 @@ describe.for([TODAY, ...RELEASES])('nodes of $name', (build) => {
     // The join raises the epoch above that of the next cluster.
     await old.startNode('b');
     await using app = await observed(old.seeds, { near: true });
-    await vi.waitFor(async () => expect(await app.client.topology()).not.toHaveProperty('next'), SOON);
+    // Every epoch is a gap, so the join must have begun and ended before gaps are counted.
+    await vi.waitFor(async () => {
+      const topology = await app.client.topology();
+      expect(topology.members).toHaveLength(2);
+      expect(topology).not.toHaveProperty('next');
+    }, SOON);
     await app.client.set('key', 'old');
     await vi.waitFor(async () => {
       await app.client.get('key');
@@ -67,7 +72,8 @@ describe.for([TODAY, ...RELEASES])('nodes of $name', (build) => {
     void (async () => {
       for await (const event of app.client.watch('')) heard.push(event.kind === 'gap' ? 'gap' : String(event.key));
     })();
-    await vi.waitFor(() => expect(heard).toEqual(['gap']), SOON);
+    await vi.waitFor(() => expect(heard[0]).toBe('gap'), SOON);
+    const heardBefore = heard.length;
 
     await old.kill();
     expect(await app.client.health({ deadlineMs: 200 })).toMatchObject({ ok: false });
@@ -80,7 +86,7 @@ describe.for([TODAY, ...RELEASES])('nodes of $name', (build) => {
       await app.client.set('new', 1);
       expect(heard).toContain('new');
     }, SOON);
-    expect(heard.slice(1, heard.indexOf('new'))).toContain('gap');
+    expect(heard.slice(heardBefore, heard.indexOf('new'))).toContain('gap');
     expect(app.replaced.mock.calls).toMatchObject([[{ members: [{ name: 'a' }, { name: 'b' }] }]]);
   });
 });

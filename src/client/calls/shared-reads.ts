@@ -27,7 +27,7 @@ export class SharedReads {
   readonly #hashes = new Int32Array(ENTRIES_MAX + 1);
   #calls: (Call | undefined)[] = [undefined];
   #count = 0;
-  /** Of the request that `join` saw last. */
+  /** Hash of the request that `join` saw last, and whether it may be shared. */
   #hash = 0;
   #isShareable = false;
   /** Requests whose callers have different deadlines, by their lists of sharers. */

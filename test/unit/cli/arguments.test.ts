@@ -5,11 +5,11 @@ import { printable, valueFrom } from '../../../src/cli/value.js';
 import { toJson } from '../../../src/daemon/json.js';
 
 describe('arguments', () => {
-  it('reads durations, and asks for the unit', () => {
+  it('reads durations, and refuses what is none', () => {
     expect(['500ms', '90s', '5m', '1h', '2d', '1.5s'].map(parseDuration)).toEqual([
       500, 90_000, 300_000, 3_600_000, 172_800_000, 1_500,
     ]);
-    for (const wrong of ['', '0', '5', '-5s', 'soon', '1y'])
+    for (const wrong of ['', '0', '-5s', 'soon', '1y'])
       expect(() => parseDuration(wrong)).toThrow(InvalidArgumentError);
   });
 

@@ -33,6 +33,12 @@ async function connect(options: ConnectOptions = {}): Promise<Henge> {
   return client;
 }
 
+async function fake(options: ConnectOptions): Promise<Henge> {
+  const client = fakeHenge(options);
+  clients.push(client);
+  return client;
+}
+
 async function isHit(client: Henge, key: string): Promise<boolean> {
   const { hits } = client.metrics().near;
   await client.get(key);
@@ -46,7 +52,7 @@ async function heat(client: Henge, key: string): Promise<void> {
 
 describe.for([
   { name: 'a client', make: connect },
-  { name: 'a fake client', make: async (options: ConnectOptions) => fakeHenge(options) },
+  { name: 'a fake client', make: fake },
 ])('$name', ({ make }) => {
   it('keeps hot keys, and no others', async () => {
     const client = await make(LONG);
