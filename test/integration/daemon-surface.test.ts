@@ -195,10 +195,17 @@ describe('over HTTP', () => {
     for (const socket of unfinished) socket.on('error', () => undefined);
     for (const socket of unfinished) socket.write(head);
     await Promise.all(unfinished.map((socket) => once(socket, 'connect')));
-    const inflated = Array.from({ length: 12 }, () => ask('/v1/cache/zeros').then(({ status }) => status));
-    expect((await ask('/livez', { signal: AbortSignal.timeout(5_000) })).status).toBe(200);
+    // The node closes its oldest connections to admit these, so the ones that fetch has kept cannot be used.
+    const statusOf = async (path: string, timeoutMs = 60_000): Promise<number | undefined> => {
+      const asked = request(`${daemon.http}${path}`, { agent: false, signal: AbortSignal.timeout(timeoutMs) }).end();
+      const [response] = await once(asked, 'response');
+      response.destroy();
+      return response.statusCode;
+    };
+    const inflated = Array.from({ length: 12 }, () => statusOf('/v1/cache/zeros'));
+    expect(await statusOf('/livez', 5_000)).toBe(200);
     expect(new Set(await Promise.all(inflated))).toEqual(new Set([200]));
-    expect((await ask('/readyz')).status).toBe(200);
+    expect(await statusOf('/readyz')).toBe(200);
     for (const socket of unfinished) socket.destroy();
   });
 
