@@ -112,8 +112,11 @@ export function versionOf(command: string): string | undefined {
   }
 }
 
-/** Linux takes the ports of outgoing connections from 32,768 on. One of them could take a free port before a server. */
-const PORTS = { first: 10_000, count: 22_768 };
+/**
+ * Linux takes the ports of outgoing connections from 32,768 on. One of them could take a free port before a server.
+ * `fetch` and browsers refuse some ports, the highest being 10,080 (Fetch Standard, "Port blocking").
+ */
+export const PORTS = { first: 10_081, count: 22_687 };
 
 /** A port that was free a moment ago. */
 export async function freePort(host = HOST): Promise<number> {

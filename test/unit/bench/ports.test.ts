@@ -1,0 +1,17 @@
+/** The ports that tests and benchmarks give to their servers. */
+import { expect, test } from 'vitest';
+import { PORTS } from '../../../bench/targets/process.js';
+
+/** A dispatcher that connects nowhere: `fetch` calls it only for a port that it accepts. */
+const dispatcher = {
+  dispatch() {
+    throw new Error('accepted');
+  },
+};
+
+const causeAt = (port) => fetch(`http://127.0.0.1:${port}/`, { dispatcher }).catch((error) => error.cause.message);
+
+test('fetch accepts the ports of test servers, which begin above the last one that it blocks', async () => {
+  expect(await causeAt(10_080)).toBe('bad port');
+  for (let port = PORTS.first; port < PORTS.first + 1_000; port++) expect(await causeAt(port)).toBe('accepted');
+});
