@@ -50,11 +50,11 @@ export interface DemoCluster {
 
 /**
  * Starts the cluster and resolves when every node answers. Throws an Error with an explanation if the cluster does not
- * start.
+ * start. `portShift` is added to the usual ports.
  */
-export async function startCluster(): Promise<DemoCluster> {
-  const dataPort = await freePorts(DATA_PORT);
-  const httpPort = await freePorts(HTTP_PORT);
+export async function startCluster({ memory = MEMORY, portShift = 0 } = {}): Promise<DemoCluster> {
+  const dataPort = await freePorts(DATA_PORT + portShift);
+  const httpPort = await freePorts(HTTP_PORT + portShift);
   const folder = await mkdtemp(join(tmpdir(), 'henge-demo-'));
   const seeds = Array.from({ length: NODES }, (_, node) => `127.0.0.1:${dataPort + node}`);
   const dev = spawn(
@@ -64,7 +64,7 @@ export async function startCluster(): Promise<DemoCluster> {
       'dev',
       `--dir=${folder}`,
       `--nodes=${NODES}`,
-      `--memory=${MEMORY}`,
+      `--memory=${memory}`,
       `--base-port=${dataPort}`,
       `--base-http-port=${httpPort}`,
     ],
@@ -98,7 +98,7 @@ export async function startCluster(): Promise<DemoCluster> {
           `--listen=${listen}`,
           `--http=${http}`,
           `--registry=dir:${join(folder, 'registry')}`,
-          `--memory=${MEMORY}`,
+          `--memory=${memory}`,
           '--workers=1',
         ]);
         added.push(node);
@@ -148,7 +148,7 @@ async function childNamed(parent: number, node: string): Promise<number> {
 }
 
 /** Finds as many free ports in a row as there will be nodes, and returns the first. */
-async function freePorts(wanted: number): Promise<number> {
+export async function freePorts(wanted: number): Promise<number> {
   for (let attempt = 0; attempt < PORT_TRIES_MAX; attempt++) {
     const first = wanted + attempt * PORT_STEP;
     const ports = Array.from({ length: NODES_EVER }, (_, node) => first + node);
