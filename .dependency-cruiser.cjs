@@ -37,6 +37,13 @@ module.exports = {
     ...downwardOnly,
     ...publicFaces,
     {
+      name: 'adapters-by-the-public-api',
+      comment: "An adapter uses what an app can: the client's public API and Node's own modules, and no package.",
+      severity: 'error',
+      from: { path: '^src/adapters/' },
+      to: { pathNot: '^src/(adapters/|index\\.ts$)', dependencyTypesNot: ['core'] },
+    },
+    {
       name: 'no-circles',
       severity: 'error',
       from: {},

@@ -9,6 +9,7 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { adaptersOf, declareAdapter, exportDefault } from './adapters.mjs';
 import { installNpmPackages } from './setup.mjs';
 import { filesIn, makeIfStale } from './stamp.mjs';
 
@@ -19,10 +20,12 @@ const PARTS = {
   testing: join(ROOT, 'src/client/testing/index.ts'),
   opentelemetry: join(ROOT, 'src/client/telemetry/opentelemetry.ts'),
 };
+const ADAPTERS = await adaptersOf(Object.keys(PARTS));
 const TARGET = join(ROOT, 'dist-client');
 /** The client's code, and everything else that decides how the bundle looks. */
-const FOLDERS = ['src/client', 'src/protocol', 'src/ring'];
-const FILES = ['src/index.ts', 'scripts/client.mjs', 'tsconfig.json', 'package-lock.json'];
+const FOLDERS = ['src/adapters', 'src/client', 'src/protocol', 'src/ring'];
+const SCRIPTS = ['scripts/client.mjs', 'scripts/adapters.mjs'];
+const FILES = ['src/index.ts', ...SCRIPTS, 'tsconfig.json', 'package.json', 'package-lock.json'];
 
 // A fresh clone has no packages yet, so the functions below import theirs when they run.
 if (!installNpmPackages()) process.exit(1);
@@ -36,25 +39,29 @@ await makeIfStale(TARGET, [...FILES.map((file) => join(ROOT, file)), ...sources.
   await bundleCode();
   await bundleTypes();
   for (const [name, source] of Object.entries(PARTS)) await declare(name, source);
+  for (const [name, source] of Object.entries(ADAPTERS)) await declareAdapter(name, source, TARGET);
   return true;
 });
 
 async function bundleCode() {
   const { rolldown } = await import('rolldown');
   const bundle = await rolldown({
-    input: { index: ENTRY, ...PARTS },
+    input: { index: ENTRY, ...PARTS, ...ADAPTERS },
     platform: 'neutral',
     external: /^node:|^@opentelemetry\//,
-    plugins: [{ name: 'modules-of-node', renderChunk: getModulesOfNode }],
+    plugins: [
+      { name: 'modules-of-node', renderChunk: getModulesOfNode },
+      { name: 'default-export', renderChunk: exportDefault },
+    ],
   });
   // What several entries need is in a file of its own, so that there is one HengeError in a process.
   const names = { entryFileNames: '[name].cjs', chunkFileNames: '[name].cjs' };
-  await bundle.write({ dir: TARGET, format: 'cjs', ...names });
+  await bundle.write({ dir: TARGET, format: 'cjs', exports: 'named', ...names });
 }
 
 /** Gets Node's own modules without `require`, which an app lacks if esbuild bundles it as an ES module. */
 function getModulesOfNode(code) {
-  return code.replaceAll(/\brequire\(("node:\w+")\)/g, 'process.getBuiltinModule($1)');
+  return code.replaceAll(/\brequire\(("node:[\w/]+")\)/g, 'process.getBuiltinModule($1)');
 }
 
 async function bundleTypes() {

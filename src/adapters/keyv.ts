@@ -1,0 +1,167 @@
+/** `henge/keyv`: stores for Keyv, and through it for cache-manager, NestJS and Apollo. */
+
+import { EventEmitter } from 'node:events';
+import { HengeError } from '../index.js';
+import { type ClientSource, Connection } from './shared/connection.js';
+import { namespaceOf, Shelf } from './shared/shelf.js';
+
+// biome-ignore lint/suspicious/noExplicitAny: fits the types of both versions of Keyv without importing either
+type Any = any;
+
+/** Begins a stored key that Keyv 5 gave without its namespace, so that the iterator can return it in the same form. */
+const UNPREFIXED = '\0';
+
+/** What Keyv 5 and 6 have in common. Each Keyv needs a store of its own, because it sets the store's namespace. */
+abstract class Store {
+  namespace?: string | undefined;
+  readonly #connection: Connection;
+  readonly #events = new EventEmitter();
+
+  constructor(source?: ClientSource) {
+    this.#connection = new Connection(source);
+  }
+
+  on(event: string, listener: (...values: Any[]) => void): this {
+    this.#events.on(event, listener);
+    return this;
+  }
+
+  clear(): Promise<void> {
+    return this.shelf.clear();
+  }
+
+  /** Closes the client only if this store made it. */
+  disconnect(): Promise<void> {
+    return this.#connection.close();
+  }
+
+  /** @internal */
+  protected get shelf(): Shelf {
+    return new Shelf(this.#connection, namespaceOf('keyv', this.namespace));
+  }
+
+  /** @internal */
+  protected report(error: unknown): void {
+    if (this.#events.listenerCount('error') > 0) this.#events.emit('error', error);
+  }
+}
+
+/** A store for Keyv 5: `new Keyv(new KeyvHenge('henge://10.0.0.1'))`. Lifetimes are milliseconds. */
+export class KeyvHenge extends Store {
+  /** Keyv 5 offers an iterator only for stores whose dialect it knows. */
+  readonly opts: { dialect: string } = { dialect: 'redis' };
+
+  /** Keyv 5 makes a miss of an error here, but does not report it. */
+  get(key: string): Promise<Any> {
+    return this.shelf.get(this.#own(key)).catch((error) => {
+      this.report(error);
+      throw error;
+    });
+  }
+
+  getMany(keys: string[]): Promise<Any[]> {
+    return this.#orMisses(keys, undefined, (own) => this.shelf.getMany(own));
+  }
+
+  async has(key: string): Promise<boolean> {
+    return (await this.hasMany([key]))[0] === true;
+  }
+
+  hasMany(keys: string[]): Promise<boolean[]> {
+    return this.#orMisses(keys, false, (own) => this.shelf.hasMany(own));
+  }
+
+  async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
+    await this.shelf.set(this.#own(key), value, ttl || undefined);
+    return true;
+  }
+
+  /** Resolves to a boolean for each entry: Keyv 5 returns this result, although its types ask for none. */
+  async setMany(entries: { key: string; value: unknown; ttl?: number | undefined }[]): Promise<Any> {
+    await this.shelf.setMany(entries.map(({ key, value, ttl }) => [this.#own(key), value, ttl || undefined]));
+    return entries.map(() => true);
+  }
+
+  async delete(key: string): Promise<boolean> {
+    return this.shelf.delete(this.#own(key));
+  }
+
+  async deleteMany(keys: string[]): Promise<boolean> {
+    return (await this.shelf.deleteMany(keys.map((key) => this.#own(key)))).includes(true);
+  }
+
+  async *iterator(_namespace?: string): AsyncGenerator<Any[], void> {
+    const prefix = this.namespace ? `${this.namespace}:` : '';
+    for await (const [key, value] of this.shelf.entries()) {
+      yield [prefix && key.startsWith(UNPREFIXED) ? key.slice(UNPREFIXED.length) : prefix + key, value];
+    }
+  }
+
+  /** Keyv 5 puts its namespace before each key, unless `useKeyPrefix` is false. */
+  #own(key: string): string {
+    if (!this.namespace) return key;
+    return key.startsWith(`${this.namespace}:`) ? key.slice(this.namespace.length + 1) : UNPREFIXED + key;
+  }
+
+  /** For the reads whose errors Keyv 5 would pass on to the app. */
+  async #orMisses<T>(keys: string[], miss: T, read: (own: string[]) => Promise<T[]>): Promise<T[]> {
+    try {
+      return await read(keys.map((key) => this.#own(key)));
+    } catch (error) {
+      this.report(error);
+      return keys.map(() => miss);
+    }
+  }
+}
+
+/** A store for Keyv 6, which gives the time of expiry instead of a lifetime, and handles all errors itself. */
+export class KeyvHenge6 extends Store {
+  readonly capabilities: Any = { compatible: true, store: 'keyvStorage', methods: {}, expires: true };
+
+  /** @internal Only Keyv 5 reads this. Its lifetimes would pass for times in 1970, and nothing would be stored. */
+  get opts(): never {
+    throw new HengeError('INVALID_ARGUMENT', 'KeyvHenge6 needs Keyv 6; with Keyv 5 use KeyvHenge');
+  }
+
+  get(key: string): Promise<Any> {
+    return this.shelf.get(key);
+  }
+
+  getMany(keys: string[]): Promise<Any[]> {
+    return this.shelf.getMany(keys);
+  }
+
+  has(key: string): Promise<boolean> {
+    return this.shelf.has(key);
+  }
+
+  hasMany(keys: string[]): Promise<boolean[]> {
+    return this.shelf.hasMany(keys);
+  }
+
+  async set(key: string, value: unknown, expires?: number): Promise<boolean> {
+    await this.shelf.set(key, value, lifetimeOf(expires));
+    return true;
+  }
+
+  async setMany(entries: { key: string; value: unknown; expires?: number | undefined }[]): Promise<boolean[]> {
+    await this.shelf.setMany(entries.map(({ key, value, expires }) => [key, value, lifetimeOf(expires)]));
+    return entries.map(() => true);
+  }
+
+  delete(key: string): Promise<boolean> {
+    return this.shelf.delete(key);
+  }
+
+  deleteMany(keys: string[]): Promise<boolean[]> {
+    return this.shelf.deleteMany(keys);
+  }
+
+  iterator(): AsyncGenerator<Any[], void> {
+    return this.shelf.entries();
+  }
+}
+
+function lifetimeOf(expires: number | undefined): number | undefined {
+  return expires === undefined ? undefined : expires - Date.now();
+}
