@@ -6,6 +6,7 @@ import { abortError } from './abort.js';
 import { type Draft, rawDraft } from './calls/call.js';
 import { HengeError } from './errors.js';
 import type { Key } from './options.js';
+import { isReserved } from './reserved.js';
 import type { Fleet } from './routes/fleet.js';
 
 const CURSOR_AT = 0;
@@ -119,7 +120,7 @@ function* keysOf(list: Buffer, skipped: number, isWanted: (key: Buffer) => boole
   for (let at = 0; at < list.length; at = end) {
     end = at + 2 + list.readUInt16LE(at);
     const whole = list.subarray(at + 2, end);
-    if (!isWanted(whole)) continue;
+    if (isReserved(whole) || !isWanted(whole)) continue;
     const key = whole.subarray(skipped);
     yield isUtf8(key) ? key.toString() : Buffer.from(key);
   }

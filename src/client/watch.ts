@@ -3,6 +3,7 @@
 import { isUtf8 } from 'node:buffer';
 import { EventKind } from '../protocol/index.js';
 import type { HengeError } from './errors.js';
+import { isReserved } from './reserved.js';
 import type { Watchable, Watcher } from './routes/watches.js';
 
 /**
@@ -80,7 +81,7 @@ export class KeyWatch implements AsyncIterable<KeyEvent>, Watcher {
 
   happened(kind: number, key: Buffer): void {
     // The watch begins with its first gap.
-    if (this.#sequence === 0) return;
+    if (this.#sequence === 0 || isReserved(key)) return;
     const rest = key.subarray(this.skipped);
     this.#give({
       kind: KINDS[kind as keyof typeof KINDS],

@@ -184,6 +184,8 @@ export const Encoding = {
   BIGINT: 0x04,
   MARKED: 0x05,
   FRESH_UNTIL: 0x06,
+  TAGGED: 0x07,
+  CHUNKED: 0x08,
   KIND_MASK: 0x0f,
   DEFLATE: 0x10,
   BROTLI: 0x20,
