@@ -20,7 +20,7 @@ import { installNpmPackages } from './setup.mjs';
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const TARGET = join(ROOT, 'dist-packages');
 const ARCHS = ['x64', 'arm64'];
-const CLIENT_FILES = ['README.md', 'dist-client', 'docs/client.md'];
+const CLIENT_FILES = ['README.md', 'dist-client', 'docs/client.md', 'docs/integrations.md'];
 /** For compiling the addon. The bundles in dist/ contain all other packages. */
 const SERVER_DEPENDENCIES = ['node-api-headers'];
 /** Tests and objects are no part of the server's package. */

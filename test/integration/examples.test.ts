@@ -29,15 +29,6 @@ it('a test of an app with a fake client', async () => {
   expect(await runExample('henge/testing')).toEqual({ stdout: '', stderr: '' });
 });
 
-it('a store for Keyv, whose values keep their types', async () => {
-  const after = `await keyv.set('day', { at: new Date(0) }, 60_000);
-    console.log(await items.scan().next(), await keyv.get('day'));
-    await keyv.clear();
-    console.log(await keyv.get('day'));`;
-  const { stdout } = await runExample('keyv', CLIENT, after);
-  expect(stdout).toBe("{ value: 'keyv:day', done: false } { at: 1970-01-01T00:00:00.000Z }\nundefined\n");
-});
-
 it('metrics for prom-client', async () => {
   const after = `import { register } from 'prom-client';
     await register.metrics();

@@ -69,6 +69,14 @@ export class Connection {
   }
 }
 
+/** For an adapter whose options have a `client`: takes that client or a URL in place of the options too. */
+export function optionsWithClient<O extends { readonly client?: ClientSource | undefined }>(
+  given: O | ClientSource = {},
+): O {
+  const isOptions = typeof given === 'object' && given !== null && !isPromise(given);
+  return (isOptions && !Array.isArray(given) && !isClient(given) ? given : { client: given }) as O;
+}
+
 /** Goes by shape: bundlers and hot reloads make several copies of the class. */
 export function isClient(value: unknown): value is Keyspace {
   return typeof (value as Partial<Keyspace> | undefined)?.getOrSet === 'function';

@@ -53,11 +53,6 @@ export class Shelf {
     return inBatches(keys, (key) => this.has(key));
   }
 
-  /** Milliseconds until the key expires; Infinity if it never does, undefined if it is missing. */
-  async ttl(key: string): Promise<number | undefined> {
-    return (await this.#client()).ttl(this.#keyOf(key));
-  }
-
   async take<T>(key: string): Promise<T | undefined> {
     return (await this.#client()).take<T>(this.#keyOf(key));
   }

@@ -1,0 +1,61 @@
+/** `henge/bentocache`: a driver for bentocache's second layer. Bentocache decides what an error of the cache means. */
+
+import type { ConnectOptions } from '../index.js';
+import { type ClientSource, Connection, optionsWithClient } from './shared/connection.js';
+import { namespaceOf, Shelf } from './shared/shelf.js';
+
+/** The options of the client that the driver makes, or a `client` to share. */
+export interface HengeDriverOptions extends Omit<ConnectOptions, 'ttl'> {
+  readonly client?: ClientSource | undefined;
+  /** Keeps this driver's keys apart from those of other drivers in the same cluster. Default: bentocache's prefix. */
+  readonly prefix?: string | undefined;
+}
+
+export interface HengeDriver {
+  readonly type: 'l2';
+  namespace(name: string): HengeDriver;
+  get(key: string): Promise<string | undefined>;
+  pull(key: string): Promise<string | undefined>;
+  /** `ttl` is in milliseconds. Without one the item never expires. */
+  set(key: string, value: string, ttl?: number): Promise<boolean>;
+  delete(key: string): Promise<boolean>;
+  deleteMany(keys: string[]): Promise<boolean>;
+  clear(): Promise<void>;
+  /** Closes the client only if this driver made it. */
+  disconnect(): Promise<void>;
+}
+
+export interface HengeLayer {
+  readonly options: { prefix?: string };
+  factory(config: { prefix?: string | undefined }): HengeDriver;
+}
+
+/** For `bentostore().useL2Layer(hengeDriver({ url }))`. */
+export function hengeDriver(given?: HengeDriverOptions | ClientSource): HengeLayer {
+  const { client, prefix, ...connectOptions } = optionsWithClient<HengeDriverOptions>(given);
+  const connection = new Connection(client === undefined ? connectOptions : client);
+  return {
+    options: prefix === undefined ? {} : { prefix },
+    factory: (config) => driverOf(connection, new Shelf(connection, namespaceOf('bentocache', config.prefix))),
+  };
+}
+
+function driverOf(connection: Connection, shelf: Shelf): HengeDriver {
+  return {
+    type: 'l2',
+    namespace: (name) => driverOf(connection, shelf.within(name)),
+    get: (key) => shelf.get(key),
+    pull: (key) => shelf.take(key),
+    async set(key, value, ttl) {
+      await shelf.set(key, value, ttl || Number.POSITIVE_INFINITY);
+      return true;
+    },
+    delete: (key) => shelf.delete(key),
+    async deleteMany(keys) {
+      await shelf.deleteMany(keys);
+      return true;
+    },
+    clear: () => shelf.clear(),
+    disconnect: () => connection.close(),
+  };
+}

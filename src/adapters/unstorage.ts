@@ -1,0 +1,81 @@
+/** `henge/unstorage`: a driver for unstorage, and through it for Nitro and Nuxt. It passes the cache's errors on. */
+
+import { type ConnectOptions, HengeError } from '../index.js';
+import { type ClientSource, Connection, optionsWithClient } from './shared/connection.js';
+import { namespaceOf, Shelf } from './shared/shelf.js';
+
+/** The options of the client that the driver makes, or a `client` to share. */
+export interface HengeDriverOptions extends Omit<ConnectOptions, 'ttl'> {
+  readonly client?: ClientSource | undefined;
+  /** Keeps this driver's keys apart from those of other drivers in the same cluster. */
+  readonly base?: string | undefined;
+  /** Default lifetime of items, in seconds. 0: they never expire. */
+  readonly ttl?: number | undefined;
+  /** Ignored. Nitro passes the driver's name along with its options. */
+  readonly driver?: string | undefined;
+}
+
+export interface ItemOptions {
+  /** Lifetime of the item, in seconds. 0: it never expires. */
+  readonly ttl?: number | undefined;
+  readonly [other: string]: unknown;
+}
+
+export interface HengeDriver {
+  readonly name: string;
+  readonly options: HengeDriverOptions;
+  hasItem(key: string): Promise<boolean>;
+  getItem(key: string): Promise<string | null>;
+  getItems(items: { key: string }[]): Promise<{ key: string; value: string | null }[]>;
+  getItemRaw(key: string): Promise<unknown>;
+  setItem(key: string, value: string, options?: ItemOptions): Promise<void>;
+  setItems(items: { key: string; value: string; options?: ItemOptions | undefined }[]): Promise<void>;
+  setItemRaw(key: string, value: unknown, options?: ItemOptions): Promise<void>;
+  removeItem(key: string): Promise<void>;
+  getKeys(base?: string): Promise<string[]>;
+  clear(base?: string): Promise<void>;
+  /** Closes the client only if this driver made it. */
+  dispose(): Promise<void>;
+}
+
+export default function hengeDriver(given?: HengeDriverOptions | ClientSource): HengeDriver {
+  const options = optionsWithClient<HengeDriverOptions>(given);
+  const { client, base, ttl, driver: _, ...connectOptions } = options;
+  const connection = new Connection(client === undefined ? connectOptions : client);
+  const shelf = new Shelf(connection, namespaceOf('unstorage', base && withoutColon(base)));
+  const defaultMs = millisecondsOf(ttl);
+  const lifetimeOf = (item: ItemOptions | undefined) => millisecondsOf(item?.ttl) ?? defaultMs;
+  const get = async (key: string) => (await shelf.get<string>(key)) ?? null;
+  const set = async (key: string, value: unknown, item?: ItemOptions) => shelf.set(key, value, lifetimeOf(item));
+  return {
+    name: 'henge',
+    options,
+    hasItem: (key) => shelf.has(key),
+    getItem: get,
+    getItemRaw: get,
+    async getItems(items) {
+      const values = await shelf.getMany<string>(items.map(({ key }) => key));
+      return items.map(({ key }, at) => ({ key, value: values[at] ?? null }));
+    },
+    setItem: set,
+    setItemRaw: set,
+    setItems: async (items) => shelf.setMany(items.map((item) => [item.key, item.value, lifetimeOf(item.options)])),
+    async removeItem(key) {
+      await shelf.delete(key);
+    },
+    getKeys: (prefix = '') => shelf.keys(prefix),
+    clear: (prefix) => (prefix ? shelf.within(withoutColon(prefix)) : shelf).clear(),
+    dispose: () => connection.close(),
+  };
+}
+
+function withoutColon(base: string): string {
+  return base.replace(/:$/, '');
+}
+
+/** Takes digits too, as from an environment variable. @throws HengeError INVALID_ARGUMENT */
+function millisecondsOf(seconds: number | undefined): number | undefined {
+  if (seconds === undefined || seconds === null) return undefined;
+  if (Number.isNaN(Number(seconds))) throw new HengeError('INVALID_ARGUMENT', `ttl must be seconds, not ${seconds}`);
+  return seconds * 1_000 || Number.POSITIVE_INFINITY;
+}

@@ -1,0 +1,87 @@
+/** Runs every snippet of docs/integrations.md as it is printed there, through the built package, on a real node. */
+import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import ts from 'typescript';
+import { beforeAll, expect, it } from 'vitest';
+import { ROOT } from '../../bench/paths.js';
+import { Henge } from '../../src/index.js';
+import { scratch, TestDaemon } from '../support/daemon.js';
+
+interface Use {
+  /** Code around the snippet. The process must end by itself. */
+  readonly before?: string;
+  readonly after: string;
+  readonly prints: string;
+  /** The beginning of a key that is then on the node. */
+  readonly stores?: string;
+}
+
+/** How each snippet is used, by the heading above it. */
+const USES: Readonly<Record<string, Use>> = {
+  Keyv: {
+    after: "console.log(await keyv.get('42')); await keyv.disconnect();",
+    prints: "{ name: 'Ada' }",
+    stores: 'keyv/users:42',
+  },
+  'cache-manager and NestJS': {
+    after: "console.log(user, await cache.get('user:42')); await cache.disconnect();",
+    prints: "{ name: 'Ada' } { name: 'Ada' }",
+    stores: 'keyv:user:42',
+  },
+  'Apollo Server': {
+    after: "await cache.set('q', 'answer', { ttl: 60 }); console.log(await cache.get('q')); await keyv.disconnect();",
+    prints: 'answer',
+    stores: 'keyv/apollo:q',
+  },
+  'unstorage, Nitro and Nuxt': {
+    after: "console.log(await storage.getItem('users:42')); await storage.dispose();",
+    prints: "{ name: 'Ada' }",
+    stores: 'unstorage/app:users:42',
+  },
+  bentocache: {
+    after: "console.log(user, await bento.get({ key: 'user:42' })); await bento.disconnectAll();",
+    prints: "{ name: 'Ada' } { name: 'Ada' }",
+    stores: 'bentocache:user:42',
+  },
+};
+
+const run = promisify(execFile);
+const BUILD_TIMEOUT_MS = 300_000;
+const SNIPPET_TIMEOUT_MS = 50_000;
+const snippets = readFileSync(join(ROOT, 'docs/integrations.md'), 'utf8')
+  .split(/^#+ /m)
+  .flatMap((section) => {
+    const heading = section.slice(0, section.indexOf('\n'));
+    return Array.from(section.matchAll(/^```[jt]s\n(.*?)^```/gms), ([, code = '']) => ({ heading, code }));
+  });
+let node: TestDaemon;
+
+beforeAll(async () => {
+  await run(process.execPath, [join(ROOT, 'scripts/client.mjs')]);
+  const folder = scratch();
+  node = await TestDaemon.start(folder.path, '--workers=1');
+  return async () => {
+    await node[Symbol.asyncDispose]();
+    folder[Symbol.dispose]();
+  };
+}, BUILD_TIMEOUT_MS);
+
+it('has a use for each snippet, and one snippet for each use', () => {
+  expect(snippets.map(({ heading }) => heading).sort()).toEqual(Object.keys(USES).sort());
+});
+
+it.for(snippets)('$heading', async ({ heading, code }) => {
+  const { before = '', after, prints, stores } = USES[heading] as Use;
+  const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2022 };
+  const { outputText } = ts.transpileModule([before, code, after].join('\n'), { compilerOptions });
+  const env = { ...process.env, NO_COLOR: '1', FORCE_COLOR: undefined, HENGE_URL: `henge://${node.address}` };
+  // In this folder the package's name leads to the build.
+  const place = { cwd: ROOT, env, timeout: SNIPPET_TIMEOUT_MS };
+  const output = await run(process.execPath, ['--input-type=module', '--eval', outputText], place);
+  expect(output).toEqual({ stdout: `${prints}\n`, stderr: '' });
+  if (stores === undefined) return;
+  await using client = await Henge.connect({ seeds: node.address, deadlineMs: 10_000 });
+  expect((await client.scan({ prefix: stores }).next()).done).toBe(false);
+});
