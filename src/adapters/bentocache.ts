@@ -1,7 +1,7 @@
 /** `henge/bentocache`: a driver for bentocache's second layer. Bentocache decides what an error of the cache means. */
 
 import type { ConnectOptions } from '../index.js';
-import { type ClientSource, Connection, optionsWithClient } from './shared/connection.js';
+import { type ClientOrUrl, type ClientSource, Connection, optionsWithClient } from './shared/connection.js';
 import { namespaceOf, Shelf } from './shared/shelf.js';
 
 /** The options of the client that the driver makes, or a `client` to share. */
@@ -31,7 +31,7 @@ export interface HengeLayer {
 }
 
 /** For `bentostore().useL2Layer(hengeDriver({ url }))`. */
-export function hengeDriver(given?: HengeDriverOptions | ClientSource): HengeLayer {
+export function hengeDriver(given?: HengeDriverOptions | ClientOrUrl): HengeLayer {
   const { client, prefix, ...connectOptions } = optionsWithClient<HengeDriverOptions>(given);
   const connection = new Connection(client === undefined ? connectOptions : client);
   return {

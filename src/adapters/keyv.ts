@@ -8,22 +8,32 @@ import { namespaceOf, Shelf } from './shared/shelf.js';
 // biome-ignore lint/suspicious/noExplicitAny: fits the types of both versions of Keyv without importing either
 type Any = any;
 
+/** What Keyv's types ask of an event emitter. The published types do not use those of Node. */
+type Emitter = Record<
+  | 'on'
+  | 'once'
+  | 'off'
+  | 'emit'
+  | `${'add' | 'remove' | 'prepend' | 'prependOnce'}Listener`
+  | `${'removeAll' | 'raw'}Listeners`
+  | 'listeners'
+  | 'listenerCount'
+  | 'eventNames',
+  (...values: Any[]) => Any
+>;
+const Emitter: new () => Emitter = EventEmitter;
+
 /** Begins a stored key that Keyv 5 gave without its namespace, so that the iterator can return it in the same form. */
 const UNPREFIXED = '\0';
 
 /** What Keyv 5 and 6 have in common. Each Keyv needs a store of its own, because it sets the store's namespace. */
-abstract class Store {
+abstract class Store extends Emitter {
   namespace?: string | undefined;
   readonly #connection: Connection;
-  readonly #events = new EventEmitter();
 
   constructor(source?: ClientSource) {
+    super();
     this.#connection = new Connection(source);
-  }
-
-  on(event: string, listener: (...values: Any[]) => void): this {
-    this.#events.on(event, listener);
-    return this;
   }
 
   clear(): Promise<void> {
@@ -42,7 +52,7 @@ abstract class Store {
 
   /** @internal */
   protected report(error: unknown): void {
-    if (this.#events.listenerCount('error') > 0) this.#events.emit('error', error);
+    if (this.listenerCount('error') > 0) this.emit('error', error);
   }
 }
 

@@ -1,7 +1,7 @@
 /** `henge/unstorage`: a driver for unstorage, and through it for Nitro and Nuxt. It passes the cache's errors on. */
 
 import { type ConnectOptions, HengeError } from '../index.js';
-import { type ClientSource, Connection, optionsWithClient } from './shared/connection.js';
+import { type ClientOrUrl, type ClientSource, Connection, optionsWithClient } from './shared/connection.js';
 import { namespaceOf, Shelf } from './shared/shelf.js';
 
 /** The options of the client that the driver makes, or a `client` to share. */
@@ -38,7 +38,7 @@ export interface HengeDriver {
   dispose(): Promise<void>;
 }
 
-export default function hengeDriver(given?: HengeDriverOptions | ClientSource): HengeDriver {
+export default function hengeDriver(given?: HengeDriverOptions | ClientOrUrl): HengeDriver {
   const options = optionsWithClient<HengeDriverOptions>(given);
   const { client, base, ttl, driver: _, ...connectOptions } = options;
   const connection = new Connection(client === undefined ? connectOptions : client);

@@ -262,7 +262,7 @@ describe('unstorage', () => {
 });
 
 describe('bentocache', () => {
-  const bentoOf = (source: ClientSource) => {
+  const bentoOf = (source: Henge) => {
     const shared = bentostore().useL2Layer(hengeDriver(source));
     return new BentoCache({ default: 'shared', stores: { shared }, suppressL2Errors: true });
   };

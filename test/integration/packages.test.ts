@@ -49,6 +49,11 @@ afterAll(() => folder[Symbol.dispose]());
 
 describe('an app that installed henge', () => {
   const home = dirname(app);
+  const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { exports: object };
+  /** All that need no other package. */
+  const entries = Object.keys(exports)
+    .filter((path) => !['./package.json', './opentelemetry'].includes(path))
+    .map((path) => join('henge', path));
 
   it('has one package of less than 3 MB', async () => {
     const manifest = JSON.parse(readFileSync(join(app, 'henge/package.json'), 'utf8')) as Record<string, unknown>;
@@ -78,6 +83,18 @@ describe('an app that installed henge', () => {
     }
   });
 
+  it('gets the same from import and require of each entry, without any framework', async () => {
+    const source = `import assert from 'node:assert/strict';
+      import { createRequire } from 'node:module';
+      for (const entry of ${JSON.stringify(entries)}) {
+        const [imported, required] = [await import(entry), createRequire(import.meta.url)(entry)];
+        assert.notDeepEqual(Object.keys(required), [], entry);
+        for (const name of Object.keys(required)) assert.equal(imported[name], required[name], entry + ' ' + name);
+      }`;
+    await writeFile(join(home, 'entries.mjs'), source);
+    expect(await run(process.execPath, [join(home, 'entries.mjs')])).toEqual({ stdout: '', stderr: '' });
+  });
+
   it('can be bundled as an ES module, which has no require', async () => {
     await writeFile(join(home, 'bundled.mjs'), "import { Henge } from 'henge'; console.log(typeof Henge.connect);");
     const file = join(home, 'bundle.mjs');
@@ -92,6 +109,7 @@ describe('an app that installed henge', () => {
   ])('compiles with module %s, every library checked, and without the types of Node', async (module, resolution) => {
     const source = `import { Henge, HengeError, type Entry } from 'henge';
       import { fakeHenge } from 'henge/testing';
+      ${entries.map((entry, at) => `export type Entry${at} = typeof import('${entry}');`).join('\n')}
       export const cache: Henge = fakeHenge({ ttl: '1h' });
       export async function visits(): Promise<number> {
         const cache = new Map<string, Entry<string>>();

@@ -7,12 +7,8 @@ import { type ConnectOptions, Henge, HengeError, type Keyspace } from '../../ind
  * seeds, or the options of a client: the adapter makes a client and closes it. Without a URL or seeds, the adapter
  * reads HENGE_URL, then HENGE_SEEDS.
  */
-export type ClientSource =
-  | Keyspace
-  | PromiseLike<Keyspace>
-  | (() => Keyspace | PromiseLike<Keyspace>)
-  | string
-  | ConnectOptions;
+export type ClientSource = ClientOrUrl | ConnectOptions;
+export type ClientOrUrl = Keyspace | PromiseLike<Keyspace> | (() => Keyspace | PromiseLike<Keyspace>) | string;
 
 export class Connection {
   readonly #source: ClientSource;
@@ -71,7 +67,7 @@ export class Connection {
 
 /** For an adapter whose options have a `client`: takes that client or a URL in place of the options too. */
 export function optionsWithClient<O extends { readonly client?: ClientSource | undefined }>(
-  given: O | ClientSource = {},
+  given: O | ClientOrUrl = {} as O,
 ): O {
   const isOptions = typeof given === 'object' && given !== null && !isPromise(given);
   return (isOptions && !Array.isArray(given) && !isClient(given) ? given : { client: given }) as O;
