@@ -18,8 +18,31 @@ interface Use {
   readonly stores?: string;
 }
 
+const SECRET = "const secret = 's'.repeat(32);";
+const EXPRESS = `import express from 'express'; const app = express(); ${SECRET}`;
+const FASTIFY = `import fastify from 'fastify'; const app = fastify(); ${SECRET}`;
+/** Visits the app twice, with the cookie of the first visit. Prints the second page and the remaining requests. */
+const visitTwice = (listen: string) => `
+  const server = ${listen};
+  if (!server.listening) await new Promise((resolve) => server.once('listening', resolve));
+  const { get } = await import('node:http');
+  const visit = (cookie = '') => new Promise((resolve) =>
+    get({ host: '127.0.0.1', port: server.address().port, headers: { cookie }, agent: false }, async (response) =>
+      resolve({ headers: response.headers, text: (await response.toArray()).join('') })));
+  const { headers, text } = await visit((await visit()).headers['set-cookie']?.[0].split(';')[0]);
+  console.log(text, headers['x-ratelimit-remaining'] ?? 'unlimited');
+  server.close();`;
+const COUNT = `app.get('/', (request, response) => void response.send(
+  request.session ? 'visit ' + (request.session.visits = (request.session.visits ?? 0) + 1) : 'ok'));`;
+const VISIT_EXPRESS = COUNT + visitTwice("app.listen(0, '127.0.0.1')");
+const VISIT_FASTIFY = COUNT + visitTwice("await app.listen({ port: 0, host: '127.0.0.1' }).then(() => app.server)");
+
 /** How each snippet is used, by the heading above it. */
 const USES: Readonly<Record<string, Use>> = {
+  'express-session': { before: EXPRESS, after: VISIT_EXPRESS, prints: 'visit 2 unlimited', stores: 'session:' },
+  '@fastify/session': { before: FASTIFY, after: VISIT_FASTIFY, prints: 'visit 2 unlimited', stores: 'session:' },
+  'express-rate-limit': { before: EXPRESS, after: VISIT_EXPRESS, prints: 'ok 98', stores: 'rate-limit/api/60000:' },
+  '@fastify/rate-limit': { before: FASTIFY, after: VISIT_FASTIFY, prints: 'ok 98', stores: 'rate-limit/api/global:' },
   Keyv: {
     after: "console.log(await keyv.get('42')); await keyv.disconnect();",
     prints: "{ name: 'Ada' }",
