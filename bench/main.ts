@@ -5,6 +5,7 @@ import { abuseSuite } from './abuse.js';
 import { clientSuite } from './client.js';
 import { parseCommandLine, refuse } from './command-line.js';
 import { evictionSuite } from './eviction.js';
+import { expressSuite } from './express.js';
 import { failoverSuite } from './failover.js';
 import { hitsSuite } from './hits.js';
 import { hotKeysSuite } from './hot-keys.js';
@@ -39,6 +40,7 @@ const SUITES: readonly Suite[] = [
   hitsSuite,
   evictionSuite,
   httpSuite,
+  expressSuite,
   failoverSuite,
   outageSuite,
   stampedeSuite,

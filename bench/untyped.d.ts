@@ -7,6 +7,8 @@ declare module 'autocannon' {
     readonly duration: number;
     /** Requests per second over all connections; as fast as possible by default. */
     readonly overallRate?: number;
+    /** Called for each connection. */
+    readonly setupClient?: (client: { setHeaders(headers: Record<string, string>): void }) => void;
   }
   export interface Result {
     readonly requests: { readonly average: number; readonly total: number };

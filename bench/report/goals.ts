@@ -28,6 +28,7 @@ const GOALS: ReadonlyMap<string, Goal> = new Map([
   ['tls.inflight64', ratioAtLeast(0.75)],
   ['tls.depth32', ratioAtLeast(0.6)],
   ...abuseGoals(),
+  ['express.route', ratioAtLeast(1.3)],
   ['memory.item', valueAtMost(140)],
   ['hits.misses', ratioAtMost(0.93)],
   ['hits.misses.worst', ratioAtMost(1.01)],
