@@ -29,7 +29,7 @@ const STORES = {
 export type StoreKind = keyof typeof STORES;
 
 async function onHenge(options: SessionStoreOptions): Promise<Stores> {
-  const henge = await Henge.connect(`127.0.0.1:${serverPort}`);
+  const henge = await Henge.connect({ seeds: `127.0.0.1:${serverPort}` });
   return { sessions: new HengeSessionStore(henge, options), limits: new HengeRateLimitStore(henge, { name: 'bench' }) };
 }
 
