@@ -3,6 +3,7 @@
 import { EventEmitter } from 'node:events';
 import { Opcode, type ResponseFrame } from '../protocol/index.js';
 import { type Draft, rawDraft } from './calls/call.js';
+import { KeyOrder } from './calls/key-order.js';
 import { deprecate } from './deprecation.js';
 import type { HengeError } from './errors.js';
 import { Keyspace } from './keyspace.js';
@@ -18,10 +19,12 @@ import {
 import { Fleet, type FleetEvents } from './routes/fleet.js';
 import { checkHealth, type Health } from './routes/health-check.js';
 import type { Topology } from './routes/router.js';
+import { Tags } from './tags/tags.js';
 import { announceCommands } from './telemetry/commands.js';
 import { type CallCounts, CallMeter } from './telemetry/metrics.js';
 import { Flights } from './values/flight.js';
 import { Near, type NearCounts } from './values/near.js';
+import { Opener } from './values/opener.js';
 
 /** Events that a client emits. There is no 'error' event: errors reject the calls they belong to. */
 export interface HengeEvents {
@@ -37,6 +40,8 @@ export interface HengeEvents {
   degraded: [count: number];
   /** getOrSet returned a loaded value that the cache did not store: it was too large, or no node was reachable. */
   unstored: [key: Key, error: HengeError];
+  /** Too few copies were there, so only leaders have this invalidation. The client repeats it when more are. */
+  unconfirmed: [tags: readonly string[], error: HengeError];
 }
 
 const EVENTS: Readonly<Record<keyof HengeEvents, true>> = {
@@ -46,6 +51,7 @@ const EVENTS: Readonly<Record<keyof HengeEvents, true>> = {
   down: true,
   degraded: true,
   unstored: true,
+  unconfirmed: true,
 };
 
 /** Counts and latencies of a client. */
@@ -77,6 +83,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
   readonly #fleet: Fleet;
   readonly #settings: ClientSettings;
   readonly #loads: Flights;
+  readonly #tags: Tags;
   readonly #events: EventEmitter<HengeEvents>;
   readonly #counts: { unstored: number };
   readonly #nearCounts: NearCounts;
@@ -107,15 +114,19 @@ export class Henge extends Keyspace implements AsyncDisposable {
       degraded: (count) => process.nextTick(() => events.emit('degraded', count)),
     });
     const near = settings.near && new Near(settings.near, () => performance.now(), settings.classes);
-    const flights = new Flights(fleet, settings, near, (key, error) => {
+    const tags = new Tags(fleet, near, (...values) => process.nextTick(() => events.emit('unconfirmed', ...values)));
+    const opener = new Opener(fleet, tags, settings.classes);
+    const shared = { fleet, settings, near, tags, opener, order: new KeyOrder() };
+    const flights = new Flights(shared, (key, error) => {
       counts.unstored++;
       process.nextTick(() => events.emit('unstored', key, error));
     });
-    super(fleet, settings, flights, '', near);
+    super(shared, flights, '');
     if (near !== undefined) fleet.watches.add(near);
     this.#fleet = fleet;
     this.#settings = settings;
     this.#loads = flights;
+    this.#tags = tags;
     this.#events = events;
     this.#counts = counts;
     this.#nearCounts = near?.counts ?? { hits: 0, misses: 0 };
@@ -205,9 +216,10 @@ export class Henge extends Keyspace implements AsyncDisposable {
   async #close(): Promise<void> {
     this.#fleet.refuse();
     const endAt = performance.now() + CLOSE_MS_MAX;
-    while (this.#fleet.awaited + this.#loads.count > 0 && performance.now() < endAt) {
+    while (this.#fleet.awaited + this.#loads.count + this.#tags.invalidations.count > 0 && performance.now() < endAt) {
       await new Promise((resolve) => setTimeout(resolve, CLOSE_STEP_MS));
     }
+    this.#tags.invalidations.close();
     this.#fleet.close();
     this.#meter?.stop();
   }

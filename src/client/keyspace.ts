@@ -9,7 +9,7 @@
 import { Encoding, Opcode, RequestFlag, type Version } from '../protocol/index.js';
 import { checkOptions } from './arguments.js';
 import { countOf, entriesOf, inBatches, laidOver, pairOf, type ValuesByKey } from './batches.js';
-import { type Count, type Entry, safeNumber } from './calls/answer.js';
+import { type Count, type Entry, type Kept, safeNumber } from './calls/answer.js';
 import { AnswerKind, type Draft } from './calls/call.js';
 import {
   hasVersion,
@@ -37,7 +37,6 @@ import {
   type IncrementOptions,
   type Key,
   parseTtl,
-  type ReadOptions,
   SCAN_OPTIONS,
   type ScanOptions,
   SET_OPTIONS,
@@ -45,8 +44,12 @@ import {
   type Ttl,
   type WriteOptions,
 } from './options.js';
-import { Requests } from './requests.js';
+import { Requests, type Shared } from './requests.js';
 import type { Fleet } from './routes/fleet.js';
+import type { EntryOptions, GetOptions, InvalidateOptions } from './tags/call-options.js';
+import { invalidateTags, takeStamp } from './tags/calls.js';
+import { isTagged, type Stamp } from './tags/options.js';
+import { setTagged } from './tags/tagged-set.js';
 import { encodeValue, kindOf } from './values/codec.js';
 import type { Flights, Loader } from './values/flight.js';
 import { isForNear, type Near } from './values/near.js';
@@ -54,10 +57,11 @@ import { clearNode, type FoundKey, nodesOf, pairsOf, scanAll } from './walk.js';
 import { type KeyEvent, KeyWatch } from './watch.js';
 
 export class Keyspace {
+  readonly #shared: Shared;
   readonly #fleet: Fleet;
   readonly #settings: ClientSettings;
   readonly #flights: Flights;
-  readonly #prefix: Key;
+  readonly #prefix: string;
   readonly #near: Near | undefined;
   readonly #requests: Requests;
   #encoding = 0;
@@ -65,14 +69,15 @@ export class Keyspace {
   readonly #client: Keyspace;
 
   /** @internal Use Henge.connect and namespace. */
-  constructor(fleet: Fleet, settings: ClientSettings, flights: Flights, prefix: Key, near?: Near, client?: Keyspace) {
+  constructor(shared: Shared, flights: Flights, prefix: string, client?: Keyspace) {
     this.#client = client ?? this;
-    this.#fleet = fleet;
-    this.#settings = settings;
+    this.#shared = shared;
+    this.#fleet = shared.fleet;
+    this.#settings = shared.settings;
     this.#flights = flights;
     this.#prefix = prefix;
-    this.#near = near;
-    this.#requests = new Requests(fleet, settings, flights, prefix, near);
+    this.#near = shared.near;
+    this.#requests = new Requests(shared, flights, prefix);
   }
 
   /** @internal The client that this keyspace belongs to. */
@@ -88,14 +93,7 @@ export class Keyspace {
 
   /** @internal The keys that begin with the prefix. */
   behind(prefix: string): Keyspace {
-    return new Keyspace(
-      this.#fleet,
-      this.#settings,
-      this.#flights,
-      joinKeys(this.#prefix, prefix),
-      this.#near,
-      this.#client,
-    );
+    return new Keyspace(this.#shared, this.#flights, this.#prefix + prefix, this.#client);
   }
 
   /** @internal The address of the key's leader. */
@@ -104,8 +102,9 @@ export class Keyspace {
   }
 
   /** The value, or undefined if the key is missing. Hot path without options: see Fleet.issue. */
-  get<T = unknown>(key: Key, options?: ReadOptions): Promise<T | undefined> {
+  get<T = unknown>(key: Key, options?: GetOptions): Promise<T | undefined> {
     try {
+      if (options?.tags !== undefined) return this.#requests.open(key, 0, AnswerKind.VALUE, options);
       const near =
         this.#near !== undefined && isForNear(options) ? this.#getNear<T>(this.#near, key, options) : undefined;
       if (near !== undefined) return near;
@@ -116,32 +115,33 @@ export class Keyspace {
   }
 
   /** Undefined if the key is not one for the near cache. */
-  #getNear<T>(near: Near, key: Key, options: ReadOptions | undefined): Promise<T | undefined> | undefined {
+  #getNear<T>(near: Near, key: Key, options: GetOptions | undefined): Promise<T | undefined> | undefined {
     checkKey(key);
     const fullKey = joinKeys(this.#prefix, key);
     if (!near.admits(fullKey)) return undefined;
-    return near.get(fullKey, () => this.#requests.ask(key, 0, options)) as Promise<T | undefined>;
+    const open = (kept: Kept): unknown => this.#requests.openKept(kept, key, options);
+    return near.get(fullKey, () => this.#requests.ask(key, 0, options), open) as Promise<T | undefined>;
   }
 
   /** The value with its version and its remaining time to live. */
-  async getEntry<T = unknown>(key: Key, options?: ReadOptions): Promise<Entry<T> | undefined> {
-    return this.#requests.send(this.#requests.read(key, RequestFlag.WANT_META, AnswerKind.ENTRY, options), options);
+  async getEntry<T = unknown>(key: Key, options?: EntryOptions): Promise<Entry<T> | undefined> {
+    return this.#requests.get(key, RequestFlag.WANT_META, AnswerKind.ENTRY, options);
   }
 
   /** The values, in the order of the keys. Rejects with the first error, if any. */
-  getMany<T = unknown>(keys: Iterable<Key>, options?: ReadOptions): Promise<(T | undefined)[]> {
+  getMany<T = unknown>(keys: Iterable<Key>, options?: GetOptions): Promise<(T | undefined)[]> {
     return inBatches(this.#fleet, keys, (key) => this.get<T>(key, options));
   }
 
-  /** Whether the key exists. The value is not sent. */
-  async has(key: Key, options?: ReadOptions): Promise<boolean> {
-    return this.#requests.send(this.#requests.read(key, RequestFlag.NO_VALUE, AnswerKind.FOUND, options), options);
+  /** Whether the key exists. The value is not sent, unless it has tags. */
+  async has(key: Key, options?: GetOptions): Promise<boolean> {
+    return this.#requests.get(key, RequestFlag.NO_VALUE, AnswerKind.FOUND, options);
   }
 
   /** Milliseconds until the key expires; Infinity if it never does, undefined if it is missing. */
-  async ttl(key: Key, options?: ReadOptions): Promise<number | undefined> {
+  async ttl(key: Key, options?: GetOptions): Promise<number | undefined> {
     const flags = RequestFlag.NO_VALUE | RequestFlag.WANT_META;
-    return this.#requests.send(this.#requests.read(key, flags, AnswerKind.TTL, options), options);
+    return this.#requests.get(key, flags, AnswerKind.TTL, options);
   }
 
   /**
@@ -152,18 +152,24 @@ export class Keyspace {
   set(key: Key, value: unknown, options?: SetOptions): Promise<void>;
   set(key: Key, value: unknown, options?: SetOptions): Promise<unknown> {
     try {
-      this.#encode(value);
-      const draft = this.#requests.write(Opcode.SET, key, options, SET_OPTIONS);
-      draft.answer = AnswerKind.DONE;
-      draft.extrasBytes = 8;
-      if (options === undefined) putTtl(draft, TTL_AT, this.#settings.ttlMs);
-      else putSetOptions(draft, options, this.#settings.ttlMs);
-      draft.encoding = this.#encoding;
-      draft.value = this.#encoded;
-      return this.#requests.send(draft, options);
+      this.#encode(value, isTagged(options));
+      return this.#set(key, options);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  /** Stores what was encoded last. */
+  #set(key: Key, options: SetOptions | undefined): Promise<unknown> {
+    const draft = this.#requests.write(Opcode.SET, key, options, SET_OPTIONS);
+    draft.answer = AnswerKind.DONE;
+    draft.extrasBytes = 8;
+    if (options === undefined) putTtl(draft, TTL_AT, this.#settings.ttlMs);
+    else putSetOptions(draft, options, this.#settings.ttlMs);
+    draft.encoding = this.#encoding;
+    draft.value = this.#encoded;
+    if (isTagged(options)) return setTagged(this.#shared, this.#requests, this.#prefix, draft, options as SetOptions);
+    return this.#requests.send(draft, options);
   }
 
   /**
@@ -305,11 +311,24 @@ export class Keyspace {
       this.#fleet.checkOpen();
       const fullKey = joinKeys(this.#prefix, key);
       const near = isForNear(options) ? this.#near?.fresh(fullKey) : undefined;
-      if (near !== undefined) return Promise.resolve(near.value as T);
-      return this.#flights.run(fullKey, load, options);
+      if (near !== undefined && options.tags === undefined) return Promise.resolve(near.value as T);
+      return this.#flights.run(fullKey, load, options, this.#prefix);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  /**
+   * Ends all values that have one of the tags in this namespace, in constant time: also those that are being loaded.
+   * If the call fails, the client keeps trying, and meanwhile treats the tags as invalidated.
+   */
+  async invalidateTags(tags: string | readonly string[], options: InvalidateOptions = {}): Promise<void> {
+    await invalidateTags(this.#shared, this.#prefix, tags, options);
+  }
+
+  /** The moment now. Take it before a load, and give it to `set`: invalidations in between then end the value. */
+  async stamp(options?: CallOptions): Promise<Stamp> {
+    return takeStamp(this.#shared, this.#prefix, options);
   }
 
   /**
@@ -338,6 +357,7 @@ export class Keyspace {
     this.#near?.clear();
     this.#flights.forgetAll(this.#prefix);
     const walk = { prefix: this.#prefix, deadlineMs, signal: options.signal };
+    if (!this.#shared.order.isEmpty) await this.#shared.order.passedOn();
     const nodes = await nodesOf(this.#fleet, deadlineMs);
     const cleared = await Promise.all(nodes.map((node) => clearNode(this.#fleet, node, walk)));
     this.#near?.clear();
@@ -365,10 +385,10 @@ export class Keyspace {
    * Encodes the value, or leaves that to the frame writer where it saves a copy. This must happen before drafting: the
    * caller's own toJSON may run here, and may use this client and its draft.
    */
-  #encode(value: unknown): void {
+  #encode(value: unknown, needsBytes: boolean): void {
     let encoding = kindOf(value, this.#settings);
     let encoded = value as Draft['value'];
-    if (encoding === Encoding.MSGPACK || this.#settings.compression !== undefined) {
+    if (needsBytes || encoding === Encoding.MSGPACK || this.#settings.compression !== undefined) {
       ({ encoding, bytes: encoded } = encodeValue(value, this.#settings));
     }
     this.#encoding = encoding;

@@ -8,6 +8,7 @@ import { wrongArgument } from './errors.js';
 import { Credentials } from './node/credentials.js';
 import { dialOf, type TlsOptions } from './node/secure.js';
 import { type ClusterLocation, isUrl, locationOf } from './seeds.js';
+import type { StampOptions, TagOptions } from './tags/options.js';
 import type { Compression } from './values/compression.js';
 import { type ValueOptions, valueSettingsOf } from './values/settings.js';
 
@@ -44,7 +45,7 @@ export interface WriteOptions extends CallOptions {
   readonly ack?: AckLevel | undefined;
 }
 
-export interface SetOptions extends WriteOptions {
+export interface SetOptions extends WriteOptions, StampOptions {
   /** Time to live. Default: the client's `ttl`; without one the item never expires. */
   readonly ttl?: Ttl | undefined;
   /** An existing item keeps its expiry and its protection. */
@@ -88,7 +89,7 @@ export interface ScanOptions extends CallOptions {
   readonly values?: boolean | undefined;
 }
 
-export interface GetOrSetOptions<T = unknown> extends CallOptions {
+export interface GetOrSetOptions<T = unknown> extends CallOptions, TagOptions {
   /**
    * How long a loaded value is fresh, or a function of the value that returns it. If it returns 0 or less, the value is
    * not stored. Default: the client's `ttl`.
@@ -250,6 +251,8 @@ export const SET_OPTIONS: Names<SetOptions> = {
   protect: true,
   ifAbsent: true,
   ifVersion: true,
+  tags: true,
+  stamp: true,
 };
 export const DELETE_OPTIONS: Names<DeleteOptions> = { ...CALL_OPTIONS, ifVersion: true };
 export const CREATE_OPTIONS: Names<CreateOptions> = { ...CALL_OPTIONS, ttl: true, protect: true, create: true };
@@ -263,6 +266,7 @@ export const GET_OR_SET_OPTIONS: Names<GetOrSetOptions> = {
   staleIfError: true,
   onCacheError: true,
   loadDeadlineMs: true,
+  tags: true,
 };
 
 /** Checks a client's options. @throws HengeError INVALID_ARGUMENT */

@@ -6,7 +6,8 @@
 import { Opcode, RequestFlag } from '../protocol/index.js';
 import { abortable, abortError } from './abort.js';
 import type { Kept, Lease } from './calls/answer.js';
-import { AnswerKind, Draft, isWrite } from './calls/call.js';
+import { AnswerKind, copyOfDraft, Draft, type Found, isWrite } from './calls/call.js';
+import type { KeyOrder } from './calls/key-order.js';
 import { checkKey, joinKeys } from './node/frame-writer.js';
 import {
   ackFlags,
@@ -19,7 +20,11 @@ import {
   type WriteOptions,
 } from './options.js';
 import type { Fleet } from './routes/fleet.js';
-import type { Near } from './values/near.js';
+import { ENTRY_OPTIONS, type EntryOptions, GET_OPTIONS } from './tags/call-options.js';
+import { parseTags } from './tags/options.js';
+import type { Tags } from './tags/tags.js';
+import { isForNear, type Near } from './values/near.js';
+import { askingOf, type Opener, type Opening } from './values/opener.js';
 import { Reviver, type Sender } from './values/reviver.js';
 
 /** The reads and loads of getOrSet, which a write outdates. */
@@ -27,17 +32,33 @@ interface Outdated {
   forget(key: Key): void;
 }
 
+/** The parts of a client that all its keyspaces use. */
+export interface Shared {
+  readonly fleet: Fleet;
+  readonly settings: ClientSettings;
+  readonly near: Near | undefined;
+  readonly tags: Tags;
+  readonly opener: Opener;
+  readonly order: KeyOrder;
+}
+
 export class Requests {
+  readonly #shared: Shared;
+  readonly #order: KeyOrder;
   readonly #sender: Sender;
   readonly #settings: ClientSettings;
   readonly #flights: Outdated;
-  readonly #prefix: Key;
+  readonly #prefix: string;
   readonly #near: Near | undefined;
   readonly #draft = new Draft();
 
-  constructor(fleet: Fleet, settings: ClientSettings, flights: Outdated, prefix: Key, near: Near | undefined) {
+  constructor(shared: Shared, flights: Outdated, prefix: string) {
+    const { fleet, settings, near, opener } = shared;
+    this.#shared = shared;
+    this.#order = shared.order;
+    this.#draft.unwrapper = opener;
     const sender = fleet.compressor ?? fleet;
-    this.#sender = settings.classes === undefined ? sender : new Reviver(sender, settings.classes);
+    this.#sender = settings.classes === undefined ? sender : new Reviver(sender, opener, fleet);
     this.#settings = settings;
     this.#flights = flights;
     this.#prefix = prefix;
@@ -58,7 +79,7 @@ export class Requests {
   }
 
   read(key: Key, flags: number, answer: AnswerKind, options: ReadOptions | undefined): Draft {
-    const draft = this.#begin(Opcode.GET, key, options);
+    const draft = this.#begin(Opcode.GET, key, options, answer === AnswerKind.ENTRY ? ENTRY_OPTIONS : GET_OPTIONS);
     draft.answer = answer;
     draft.flags = flags | readFlags(options?.read, this.#settings.readFlags);
     return draft;
@@ -72,6 +93,24 @@ export class Requests {
   }
 
   send<T>(draft: Draft, options: CallOptions | undefined): Promise<T> {
+    if (!this.#order.isEmpty && this.#order.has(draft.key))
+      return this.sendAfter(copyOfDraft(draft), undefined, options);
+    return this.#send(draft, options);
+  }
+
+  /** Sends a draft of its own after the key's earlier requests, and after `prepare`. Later ones wait for it. */
+  sendAfter<T>(draft: Draft, prepare: (() => Promise<void>) | undefined, options: CallOptions | undefined): Promise<T> {
+    const { fleet } = this.#shared;
+    const signal = options?.signal;
+    if (signal?.aborted) throw abortError(signal);
+    fleet.checkOpen();
+    const wrote = isWrite(draft.opcode);
+    if (wrote) this.#near?.forget(draft.key);
+    const sent = this.#order.add(draft.key, prepare?.(), () => fleet.goOn(() => this.#send(draft, options)));
+    return (signal === undefined ? sent : abortable(sent, signal, wrote)) as Promise<T>;
+  }
+
+  #send<T>(draft: Draft, options: CallOptions | undefined): Promise<T> {
     const signal = options?.signal;
     if (signal === undefined && this.#near === undefined) return this.#sender.issue(draft) as Promise<T>;
     if (signal?.aborted) throw abortError(signal);
@@ -85,6 +124,65 @@ export class Requests {
     const { key } = draft;
     near.forget(key);
     return this.#sender.issue(draft).finally(() => near.forget(key));
+  }
+
+  /** Reads a key for a caller who may name tags, or accept a stale value. */
+  get<T>(key: Key, flags: number, answer: AnswerKind, options: EntryOptions | undefined): Promise<T> {
+    if (options?.tags !== undefined || options?.stale) return this.open(key, flags, answer, options);
+    return this.send(this.read(key, flags, answer, options), options);
+  }
+
+  /** Reads the stored bytes together with the markers of the caller's tags, which belong to `scope`, and opens them. */
+  open<T>(
+    key: Key,
+    flags: number,
+    answer: AnswerKind,
+    options: EntryOptions | undefined,
+    scope = this.#prefix,
+  ): Promise<T> {
+    const signal = options?.signal;
+    if (signal?.aborted) throw abortError(signal);
+    const draft = this.read(key, flags, answer, options);
+    const near = this.#nearFor(draft, options);
+    const reading = this.#opening(draft, options, near !== undefined, scope);
+    // A hit of getOrSet has been counted by Near.fresh.
+    const kept = near?.wrapped(draft.key, answer === AnswerKind.VALUE);
+    let found: Promise<Found | Lease>;
+    if (near === undefined) {
+      draft.answer = AnswerKind.FOUND_BYTES;
+      found = this.send(draft, undefined);
+    } else found = kept ? Promise.resolve(kept) : near.read(draft.key, () => this.ask(key, flags, options));
+    const result = found.then((it) => this.#shared.opener.open(it, reading));
+    return (signal === undefined ? result : abortable(result, signal)) as Promise<T>;
+  }
+
+  /** The value of a wrapped item of the near cache. */
+  openKept(kept: Kept, key: Key, options: ReadOptions | undefined): Promise<unknown> {
+    const reading = this.#opening(this.read(key, 0, AnswerKind.VALUE, options), undefined, true, this.#prefix);
+    const result = Promise.resolve(this.#shared.opener.open(kept, reading));
+    return options?.signal === undefined ? result : abortable(result, options.signal);
+  }
+
+  /** The near cache, if it may answer the read. */
+  #nearFor({ key, answer }: Draft, options: ReadOptions | undefined): Near | undefined {
+    if (this.#near === undefined || !isForNear(options)) return undefined;
+    return answer === AnswerKind.FRESHNESS || (answer === AnswerKind.VALUE && this.#near.admits(key))
+      ? this.#near
+      : undefined;
+  }
+
+  /** What the opener must know of a drafted read. Begins to read the markers of the caller's tags. */
+  #opening(draft: Draft, options: EntryOptions | undefined, isNear: boolean, scope: string): Opening {
+    const { fleet, tags: client } = this.#shared;
+    const { flags, answer } = draft;
+    const key = typeof draft.key === 'string' ? draft.key : Buffer.from(draft.key);
+    const deadlineAt = fleet.now + draft.deadlineMs;
+    const mayBeStale = options?.stale === true && answer === AnswerKind.ENTRY;
+    if (options?.tags === undefined) return { key, flags, answer, deadlineAt, isNear, mayBeStale };
+    const tags = parseTags(options.tags);
+    fleet.checkOpen();
+    const reads = client.ask(scope, tags, askingOf({ flags, deadlineAt, isNear }));
+    return { key, flags, answer, deadlineAt, isNear, mayBeStale, given: { scope, tags, reads } };
   }
 
   /** A read whose answer the near cache may keep. */

@@ -15,15 +15,15 @@ import {
   type Version,
 } from '../../protocol/index.js';
 import { HengeError, type HengeErrorCode } from '../errors.js';
-import type { Classes } from '../values/classes.js';
 import {
   decodeBigint,
   decodeValueSoon,
   decodeWithFreshnessSoon,
   type Freshness,
+  isWrapped,
   valueIfFresh,
 } from '../values/codec.js';
-import { AnswerKind, type Call, ReadFlag } from './call.js';
+import { AnswerKind, type Call, type Found, ReadFlag } from './call.js';
 import type { CopyAnswer } from './copy-read.js';
 
 /** A value with its version and remaining time to live. */
@@ -37,6 +37,10 @@ export interface Entry<T> {
    * `all`; a write acknowledged at `one` may be missing.
    */
   readonly isDegraded: boolean;
+  /** The tags that the value was stored with, if it has a stamp. */
+  readonly tags?: readonly string[];
+  /** True for a stale value, which only the option `stale` returns. */
+  readonly isStale?: boolean;
 }
 
 /** The result of an increment, with the key's version and remaining time to live. */
@@ -87,11 +91,16 @@ export const REFUSALS: ReadonlySet<number> = new Set([
  * Hot path: nothing is allocated but the value.
  * @throws HengeError for a value that cannot be decoded, or a status that is an error
  */
-function readAnswer(call: Call, bytes: Buffer, at: number, end: number): unknown {
+function readAnswer(call: Call, bytes: Buffer, at: number, end: number, deadlineAt: number): unknown {
   const valueAt = at + RESPONSE_HEADER_BYTES + (bytes[at + 7] as number);
   if (valueAt > end) throw new HengeError('PROTOCOL', `an answer's extras are longer than its ${end - at} bytes`);
   if (bytes[at + 4] === Status.OK) {
+    if (isWrapped(bytes[at + ENCODING_AT] as number) && call.unwrapper !== undefined && OPENED.has(call.answer)) {
+      return unwrap(call, foundOf(bytes, at, valueAt, end), deadlineAt);
+    }
     switch (call.answer) {
+      case AnswerKind.FOUND_BYTES:
+        return foundOf(bytes, at, valueAt, end);
       case AnswerKind.VALUE:
         return decodeValueSoon(bytes[at + ENCODING_AT] as number, bytes, valueAt, end);
       case AnswerKind.FRESHNESS:
@@ -105,6 +114,30 @@ function readAnswer(call: Call, bytes: Buffer, at: number, end: number): unknown
     }
   }
   return readOther(call, readResponse(bytes, at));
+}
+
+const OPENED: ReadonlySet<AnswerKind> = new Set([
+  AnswerKind.VALUE,
+  AnswerKind.ENTRY,
+  AnswerKind.FRESHNESS,
+  AnswerKind.FOUND,
+  AnswerKind.TTL,
+]);
+
+/** The further requests begin in a microtask, when the connection has finished with its answers. */
+function unwrap(call: Call, found: Found, deadlineAt: number): unknown {
+  if (call.opcode !== Opcode.GET) return true;
+  const reading = { key: Buffer.from(call.key), flags: call.flags, answer: call.answer, deadlineAt };
+  return Promise.resolve().then(() => call.unwrapper?.open(found, reading));
+}
+
+function foundOf(bytes: Buffer, at: number, valueAt: number, end: number): Found {
+  const encoding = bytes[at + ENCODING_AT] as number;
+  const copy = Buffer.allocUnsafe(end - valueAt);
+  bytes.copy(copy, 0, valueAt, end);
+  if (valueAt - at < RESPONSE_HEADER_BYTES + META_BYTES) return { encoding, bytes: copy };
+  const frame = readResponse(bytes, at);
+  return { encoding, bytes: copy, ...metaOf(frame), isDegraded: (frame.hints & Hint.DEGRADED) !== 0 };
 }
 
 /** The Freshness of a value, or a promise of it. Hot path: a plain value is decoded in place. */
@@ -123,14 +156,14 @@ export function answerWith(call: Call, answer: Parameters<typeof responseFrame>[
 /** Completes a call with the answer in bytes [at, end). Each of its callers gets a value of its own. Hot path. */
 export function complete(call: Call, bytes: Buffer, at: number, end: number): void {
   try {
-    call.succeed(readAnswer(call, bytes, at, end));
+    call.succeed(readAnswer(call, bytes, at, end, call.deadlineAt));
   } catch (error) {
     call.fail(asError(error));
   }
   if (call.sharers === undefined) return;
   for (const sharer of call.sharers.splice(0)) {
     try {
-      sharer.resolve(readAnswer(call, bytes, at, end));
+      sharer.resolve(readAnswer(call, bytes, at, end, sharer.deadlineAt));
     } catch (error) {
       sharer.reject(asError(error));
     }
@@ -150,7 +183,12 @@ function readOther(call: Call, frame: ResponseFrame): unknown {
   return call.answer === AnswerKind.FOUND ? false : undefined;
 }
 
-const LEASED: ReadonlySet<AnswerKind> = new Set([AnswerKind.FRESHNESS, AnswerKind.LEASE, AnswerKind.KEPT]);
+const LEASED: ReadonlySet<AnswerKind> = new Set([
+  AnswerKind.FRESHNESS,
+  AnswerKind.LEASE,
+  AnswerKind.KEPT,
+  AnswerKind.FOUND_BYTES,
+]);
 
 function contentOf(kind: AnswerKind, frame: ResponseFrame): unknown {
   const { encoding, hints, value } = frame;
@@ -183,11 +221,11 @@ function contentOf(kind: AnswerKind, frame: ResponseFrame): unknown {
 }
 
 /** The Entry of an answer, or a promise of it; undefined if the value is stale. */
-export function entryOf(frame: ResponseFrame, classes?: Classes): unknown {
+function entryOf(frame: ResponseFrame): unknown {
   const rest = { ...metaOf(frame), isDegraded: (frame.hints & Hint.DEGRADED) !== 0 };
   const entry = (found: Freshness): Entry<unknown> | undefined =>
     valueIfFresh(found) === undefined ? undefined : { value: found.value, ...rest };
-  const found = decodeWithFreshnessSoon(frame.encoding, frame.value, classes);
+  const found = decodeWithFreshnessSoon(frame.encoding, frame.value);
   return 'then' in found ? found.then(entry) : entry(found);
 }
 

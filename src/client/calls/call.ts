@@ -5,7 +5,7 @@
  * for byte, even if the caller has changed the value meanwhile.
  */
 
-import { Opcode, REQUEST_HEADER_BYTES, RequestFlag, type ResponseFrame } from '../../protocol/index.js';
+import { Opcode, REQUEST_HEADER_BYTES, RequestFlag, type ResponseFrame, type Version } from '../../protocol/index.js';
 import type { Key } from '../options.js';
 
 /** The result that the caller gets from an answer (answer.ts). */
@@ -32,6 +32,10 @@ export const AnswerKind = {
   LEASE: 13,
   /** An undecoded value for the near cache; a Lease if the key is missing. */
   KEPT: 14,
+  /** The value as it is stored (Found); a Lease if the key is missing. */
+  FOUND_BYTES: 15,
+  /** A valid value without its tags, undecoded (Found). Only for Requests.open. */
+  ENCODED: 16,
 } as const;
 export type AnswerKind = (typeof AnswerKind)[keyof typeof AnswerKind];
 
@@ -41,6 +45,30 @@ const DEADLINE_AT = 6;
 
 /** Levels of a GET in a request's flags. */
 export const ReadFlag = { PRIMARY: 0, QUORUM: 1, NEAREST: 2, DEGRADED: 3 } as const;
+
+/** An undecoded value. The version and the time to live are there if the request asked for them. */
+export interface Found {
+  readonly encoding: number;
+  /** A copy. */
+  readonly bytes: Buffer;
+  readonly version?: Version | undefined;
+  readonly ttlMs?: number | undefined;
+  readonly isDegraded?: boolean | undefined;
+}
+
+/** A read that may take further requests. */
+export interface Reading {
+  readonly key: Key;
+  readonly flags: number;
+  readonly answer: AnswerKind;
+  /** Milliseconds on the client's clock. */
+  readonly deadlineAt: number;
+}
+
+/** Makes the result of a read whose value is wrapped (values/opener.ts). */
+export interface Unwrapper {
+  open(found: Found, reading: Reading): unknown;
+}
 
 /** Content of a request. A draft is reused: it is filled and written to a frame within one synchronous call. */
 export class Draft {
@@ -53,8 +81,20 @@ export class Draft {
   encoding = 0;
   /** Bytes, a string (as UTF-8), a safe integer or a bigint (as i64); undefined: none. */
   value: Uint8Array | string | number | bigint | undefined = undefined;
+  unwrapper: Unwrapper | undefined = undefined;
+  /** False: a replica must not answer while the leader can. */
+  mayHedge = true;
   readonly extras = Buffer.alloc(EXTRAS_BYTES_MAX);
   readonly extrasView = new DataView(this.extras.buffer, this.extras.byteOffset, EXTRAS_BYTES_MAX);
+}
+
+/** A draft that shares no memory with the caller or with later requests. */
+export function copyOfDraft({ extras, extrasView: _, key, value, ...fields }: Draft): Draft {
+  const copy = Object.assign(new Draft(), fields);
+  copy.extras.set(extras);
+  copy.key = typeof key === 'string' ? key : Buffer.from(key);
+  copy.value = typeof value === 'object' ? Buffer.from(value) : value;
+  return copy;
 }
 
 /** A request whose answer comes undecoded, as a ResponseFrame. */
@@ -111,16 +151,22 @@ export class Call {
   sharers: Sharer[] | undefined = undefined;
   /** Other copies were asked, and may answer the call. */
   private hasParts = false;
+  readonly answer: AnswerKind;
+  readonly opcode: number;
+  readonly unwrapper: Unwrapper | undefined;
 
   constructor(
-    readonly answer: AnswerKind,
-    readonly opcode: number,
+    request: Pick<Draft, 'answer' | 'opcode' | 'unwrapper'>,
     /** Milliseconds on the client's clock. */
     public deadlineAt: number,
     public chunk: Chunk,
     private resolve: Resolve,
     private reject: Reject,
-  ) {}
+  ) {
+    this.answer = request.answer;
+    this.opcode = request.opcode;
+    this.unwrapper = request.unwrapper;
+  }
 
   /**
    * Runs no code of the caller at once: promises continue later. After the first of succeed and fail, the other has no
@@ -177,6 +223,10 @@ export class Call {
     return isWrite(this.opcode);
   }
 
+  get flags(): number {
+    return this.chunk.view.getUint8(this.start + FLAGS_AT);
+  }
+
   get asksProtection(): boolean {
     return this.isWrite && (this.chunk.view.getUint8(this.start + FLAGS_AT) & RequestFlag.PROTECT) !== 0;
   }
@@ -206,8 +256,8 @@ export class Call {
 
   /** A read that gets a Lease if the key is missing. Only the leader can give leases. */
   get wantsLease(): boolean {
-    const isValueToo = this.answer === AnswerKind.FRESHNESS || this.answer === AnswerKind.KEPT;
-    const flags = this.chunk.view.getUint8(this.start + FLAGS_AT);
+    const isValueToo = this.answer !== AnswerKind.LEASE && !this.isPart && this.opcode === Opcode.GET;
+    const { flags } = this;
     return isValueToo && (flags & (RequestFlag.LEASE | RequestFlag.LEVEL_MASK)) === RequestFlag.LEASE;
   }
 
@@ -215,7 +265,8 @@ export class Call {
   partFor(level: number, answered: (answer: ResponseFrame) => void, failed: Reject): Call {
     this.hasParts = true;
     const resolve = answered as Resolve;
-    const part = new Call(AnswerKind.PART, this.opcode, this.deadlineAt, this.chunk, resolve, failed);
+    const request = { answer: AnswerKind.PART, opcode: this.opcode, unwrapper: undefined };
+    const part = new Call(request, this.deadlineAt, this.chunk, resolve, failed);
     part.start = this.start;
     part.bytes = this.bytes;
     part.detach();
@@ -228,7 +279,7 @@ export class Call {
 
   /** Makes a new call of this one, to be sent to another node. Late answers to this one are ignored. */
   takeOver(): Call {
-    const heir = new Call(this.answer, this.opcode, this.deadlineAt, this.chunk, this.resolve, this.reject);
+    const heir = new Call(this, this.deadlineAt, this.chunk, this.resolve, this.reject);
     heir.attempts = this.attempts;
     heir.sharers = this.sharers;
     heir.start = this.start;

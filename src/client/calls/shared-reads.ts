@@ -76,6 +76,10 @@ export class SharedReads {
     this.#heads[bucket] = entry;
   }
 
+  get newest(): Call | undefined {
+    return this.#calls[this.#count];
+  }
+
   #share(call: Call, deadlineMs: number): Promise<unknown> {
     return new Promise((resolve: Resolve, reject: Reject) => {
       const deadlineAt = this.clock() + deadlineMs;

@@ -133,7 +133,7 @@ export class Pipeline implements FrameSink {
 
     if (this.#batchBytes === 0 || this.#isBatchOld) this.#batchAt = this.clock();
     const promise = new Promise<unknown>(capture);
-    const call = new Call(draft.answer, draft.opcode, this.#batchAt + draft.deadlineMs, chunk, lastResolve, lastReject);
+    const call = new Call(draft, this.#batchAt + draft.deadlineMs, chunk, lastResolve, lastReject);
     this.#commit(call, index, id, bytes);
     shared?.add(call);
     if (begun !== undefined) begun(call);

@@ -148,6 +148,15 @@ export class Fleet {
     return count;
   }
 
+  /** Milliseconds on the clock of deadlines. */
+  get now(): number {
+    return this.#clock.now();
+  }
+
+  get isCutOff(): boolean {
+    return this.#map.isCutOff;
+  }
+
   get isCrowded(): boolean {
     return this.#map.isCrowded;
   }
@@ -165,11 +174,12 @@ export class Fleet {
 
   /** Runs a later step of an open call: a client that is being closed accepts the requests that it issues at once. */
   goOn<T>(step: () => T): T {
+    const wasLaterStep = this.#isLaterStep;
     this.#isLaterStep = true;
     try {
       return step();
     } finally {
-      this.#isLaterStep = false;
+      this.#isLaterStep = wasLaterStep;
     }
   }
 
@@ -188,6 +198,13 @@ export class Fleet {
     const slot = slotOf(draft.key);
     const link = readLevel(draft) === ReadFlag.NEAREST ? map.nearestTo(slot) : map.leaderOf(slot);
     return link === undefined ? this.#issueWarily(draft) : link.pipeline.append(draft, this.#shared);
+  }
+
+  /** Runs a step that issues one read, and adds the call that was made for it, if any. */
+  withCall<T>(step: () => T): [T, Call | undefined] {
+    const before = this.#shared.newest;
+    const result = step();
+    return [result, this.#shared.newest === before ? undefined : this.#shared.newest];
   }
 
   /** Later reads share no request with earlier ones, because any key may change. */
@@ -225,7 +242,7 @@ export class Fleet {
     }
     if (this.#held.blocks(slot, isOrdinaryRead)) return this.#issueApart(draft, (call) => this.#held.queue(call));
     if (link?.isDoubtful === false) {
-      const hedges = isOrdinaryRead ? this.#hedges : undefined;
+      const hedges = isOrdinaryRead && draft.mayHedge ? this.#hedges : undefined;
       return link.pipeline.append(draft, this.#shared, hedges && ((call) => hedges.watch(call, slot, link)));
     }
     // Without a link, the key's leader is just starting, or has not registered.
@@ -245,7 +262,7 @@ export class Fleet {
     chunk.end = bytes;
     chunk.isRetired = true;
     return new Promise((resolve: Resolve, reject: Reject) => {
-      const call = new Call(draft.answer, draft.opcode, this.#clock.now() + draft.deadlineMs, chunk, resolve, reject);
+      const call = new Call(draft, this.#clock.now() + draft.deadlineMs, chunk, resolve, reject);
       call.bytes = chunk.end;
       this.#shared.add(call);
       take(call);

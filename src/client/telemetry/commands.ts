@@ -15,7 +15,7 @@ import { Keyspace } from '../keyspace.js';
 export interface HengeCommand {
   /** The name of the method. */
   readonly command: string;
-  /** How many keys the call names; undefined for `scan` and `clear`. */
+  /** How many keys the call names; undefined for `scan`, `clear`, `invalidateTags` and `stamp`. */
   readonly keyCount: number | undefined;
   /** Address of the key's leader; undefined for several keys, and while the topology is unknown. */
   readonly address: string | undefined;
@@ -37,13 +37,14 @@ const ON_ONE_KEY = [
   ...['increment', 'incrementEntry', 'decrement', 'append'],
 ];
 const ON_MANY_KEYS = ['getMany', 'setMany', 'deleteMany', 'touchMany'];
+const ON_NO_KEY = ['clear', 'invalidateTags', 'stamp'];
 
 /** The twin of each keyspace, on which its traced calls run. A twin is its own twin. */
 const twins = new WeakMap<Keyspace, Keyspace>();
 
 /** Wraps the methods of Keyspace, so that they publish their calls. */
 export function announceCommands(): void {
-  for (const command of [...ON_ONE_KEY, ...ON_MANY_KEYS, 'clear']) announce(command, trace);
+  for (const command of [...ON_ONE_KEY, ...ON_MANY_KEYS, ...ON_NO_KEY]) announce(command, trace);
   announce('scan', traceWalk);
 }
 
@@ -65,8 +66,8 @@ async function trace(command: string, method: Method, on: Keyspace, words: unkno
   const isList = ON_MANY_KEYS.includes(command) && typeof words[0] === 'object' && words[0] !== null;
   const list = isList ? [...entriesOf(words[0] as Iterable<unknown>)] : undefined;
   const given = list === undefined ? words : [list, ...words.slice(1)];
-  const keyCount = list === undefined && command !== 'clear' ? 1 : list?.length;
-  const context = contextOf(command, on, keyCount, words[0]);
+  const keyCount = list === undefined && !ON_NO_KEY.includes(command) ? 1 : list?.length;
+  const context = contextOf(command, on, keyCount, keyCount === undefined ? undefined : words[0]);
   return channel.tracePromise(method as (...words: unknown[]) => Promise<unknown>, context, twinOf(on), ...given);
 }
 

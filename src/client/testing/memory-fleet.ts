@@ -78,6 +78,10 @@ export class MemoryFleet extends Fleet {
     return [NAME];
   }
 
+  override get isCutOff(): boolean {
+    return this.#failure !== undefined;
+  }
+
   override get connections(): number {
     return this.#isClosed || this.#failure === 'UNREACHABLE' ? 0 : 1;
   }
@@ -92,7 +96,7 @@ export class MemoryFleet extends Fleet {
     chunk.end = writeFrame(chunk, draft, 1, this.#node.valueBytesMax);
     return new Promise((resolve, reject) => {
       this.#check(isWrite(draft.opcode));
-      const call = new Call(draft.answer, draft.opcode, 0, chunk, resolve, reject);
+      const call = new Call(draft, this.now + draft.deadlineMs, chunk, resolve, reject);
       answerWith(call, { ...this.#node.run(readRequest(chunk.bytes, 0)), id: 1 });
     });
   }

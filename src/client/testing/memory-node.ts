@@ -16,6 +16,7 @@ import {
   type ResponseFrame,
   Status,
 } from '../../protocol/index.js';
+import { envelopeBytesOf } from '../tags/envelope.js';
 
 export type Reply = Pick<ResponseFrame, 'status'> & Partial<ResponseFrame>;
 
@@ -84,9 +85,10 @@ export class MemoryNode {
     for (const item of [...this.items.values(), ...this.#tokens.values()]) {
       item.expiresAt -= ms;
       if (item.leasedAt !== undefined) item.leasedAt -= ms;
-      if (item.encoding !== Encoding.FRESH_UNTIL) continue;
-      const freshUntil = Number(item.value.readBigUInt64LE(0));
-      item.value.writeBigUInt64LE(BigInt(Math.max(0, freshUntil - ms)), 0);
+      const at = item.encoding === Encoding.TAGGED ? envelopeBytesOf(item.value) : 0;
+      if ((at > 0 ? item.value[at - 1] : item.encoding) !== Encoding.FRESH_UNTIL) continue;
+      const freshUntil = Number(item.value.readBigUInt64LE(at));
+      item.value.writeBigUInt64LE(BigInt(Math.max(0, freshUntil - ms)), at);
     }
   }
 

@@ -9,6 +9,7 @@
 import { types } from 'node:util';
 import { Encoding } from '../../protocol/index.js';
 import { HengeError, wrongArgument } from '../errors.js';
+import type { Tagging } from '../tags/envelope.js';
 import type { Classes } from './classes.js';
 import { decompress, decompressSoon, isTooLarge } from './compression.js';
 import { unmark } from './msgpack/marks.js';
@@ -34,7 +35,13 @@ export interface Encoded {
 export interface Freshness {
   readonly value: unknown;
   readonly freshUntil: number;
+  readonly tagging?: Tagging | undefined;
+  /** One of its tags was invalidated with `staleFor`. */
+  readonly isStale?: boolean;
 }
+
+/** Whether a value takes further requests before it can be decoded (opener.ts). */
+export const isWrapped = (encoding: number): boolean => encoding === Encoding.TAGGED || encoding === Encoding.CHUNKED;
 
 const INTEGER_BYTES = 8;
 /** The time and the inner encoding, before a value of Encoding.FRESH_UNTIL. */
@@ -118,16 +125,16 @@ export function decodeWithFreshnessSoon(
   bytes: Buffer,
   classes?: Classes,
 ): Freshness | Promise<Freshness> {
-  const isWrapped = encoding === Encoding.FRESH_UNTIL;
-  const inner = isWrapped ? innerEncodingOf(bytes) : encoding;
+  const hasTime = encoding === Encoding.FRESH_UNTIL;
+  const inner = hasTime ? innerEncodingOf(bytes) : encoding;
   if ((inner & Encoding.COMPRESSION_MASK) === 0) return decodeWithFreshness(encoding, bytes, classes);
-  const freshUntil = isWrapped ? freshUntilOf(bytes) : Number.POSITIVE_INFINITY;
+  const freshUntil = hasTime ? freshUntilOf(bytes) : Number.POSITIVE_INFINITY;
   const decode = (plain: Buffer): Freshness => ({
     value: decodeValue(inner & Encoding.KIND_MASK, plain, 0, plain.length, classes),
     freshUntil,
   });
   try {
-    const plain = decompressSoon(inner, isWrapped ? bytes.subarray(FRESHNESS_BYTES) : bytes);
+    const plain = decompressSoon(inner, hasTime ? bytes.subarray(FRESHNESS_BYTES) : bytes);
     return 'then' in plain ? plain.then(decode, (cause) => refuse(inner, cause)) : decode(plain);
   } catch (cause) {
     return refuse(inner, cause);

@@ -4,9 +4,10 @@
  */
 
 import { Encoding, Opcode } from '../../protocol/index.js';
-import { Draft } from '../calls/call.js';
+import { copyOfDraft, type Draft } from '../calls/call.js';
+import { idOf } from '../calls/key-order.js';
 import { HengeError } from '../errors.js';
-import type { Key } from '../options.js';
+import { envelopeBytesOf } from '../tags/envelope.js';
 import { type Encoded, FRESHNESS_BYTES } from './codec.js';
 import { COMPRESSED_AT_ONCE_BYTES_MAX, type Compression, compress, compressInPool, isTooLarge } from './compression.js';
 
@@ -65,9 +66,10 @@ export class Compressor {
     const inner = innerOf(draft);
     if (packed.length >= inner.bytes.length) return;
     const encoding = inner.encoding | (this.compression.method === 'brotli' ? Encoding.BROTLI : Encoding.DEFLATE);
-    if (draft.encoding === Encoding.FRESH_UNTIL) {
-      const time = (draft.value as Uint8Array).subarray(0, FRESHNESS_BYTES - 1);
-      draft.value = Buffer.concat([time, Uint8Array.of(encoding), packed]);
+    const whole = draft.value as Uint8Array;
+    if (inner.bytes !== whole) {
+      const before = whole.subarray(0, whole.length - inner.bytes.length - 1);
+      draft.value = Buffer.concat([before, Uint8Array.of(encoding), packed]);
     } else {
       draft.encoding = encoding;
       draft.value = packed;
@@ -79,7 +81,7 @@ export class Compressor {
     if (!compresses && this.#waitingBytes > 2 * this.bytesMax) {
       throw new HengeError('QUEUE_FULL', `${this.#waitingBytes} bytes wait for compression; nothing was sent`);
     }
-    const draft = copyOf(reused);
+    const draft = copyOfDraft(reused);
     const id = idOf(draft.key);
     const bytes = REQUEST_BYTES + (typeof draft.value === 'object' ? draft.value.length : String(draft.value).length);
     const ready = Promise.all([this.#queues.get(id), compresses ? this.#compressInPool(draft) : undefined]);
@@ -105,21 +107,10 @@ export class Compressor {
   }
 }
 
-/** The draft's value, without the time that getOrSet puts before it. */
-function innerOf({ encoding, value }: Draft): Encoded {
-  const bytes = value as Uint8Array;
-  if (encoding !== Encoding.FRESH_UNTIL) return { encoding, bytes };
-  return { encoding: bytes[FRESHNESS_BYTES - 1] as number, bytes: bytes.subarray(FRESHNESS_BYTES) };
-}
-
-/** The same for a key as text and as bytes. */
-const idOf = (key: Key): string => Buffer.from(key as string).toString('latin1');
-
-/** A draft that shares no memory with the caller or with later requests. */
-function copyOf({ extras, extrasView: _, key, value, ...fields }: Draft): Draft {
-  const copy = Object.assign(new Draft(), fields);
-  copy.extras.set(extras);
-  copy.key = typeof key === 'string' ? key : Buffer.from(key);
-  copy.value = typeof value === 'object' ? Buffer.from(value) : value;
-  return copy;
+/** The draft's value, without the tags and the time before it. Each of those ends with the encoding of what follows. */
+function innerOf({ encoding, value }: Pick<Draft, 'encoding' | 'value'>): Encoded {
+  const bytes = value as Buffer;
+  if (encoding !== Encoding.FRESH_UNTIL && encoding !== Encoding.TAGGED) return { encoding, bytes };
+  const at = encoding === Encoding.TAGGED ? envelopeBytesOf(bytes) : FRESHNESS_BYTES;
+  return innerOf({ encoding: bytes[at - 1] as number, value: bytes.subarray(at) });
 }

@@ -13,6 +13,10 @@ import { abortable } from '../abort.js';
 import type { Lease } from '../calls/answer.js';
 import { HengeError } from '../errors.js';
 import type { ClientSettings, Key } from '../options.js';
+import type { Fleet } from '../routes/fleet.js';
+import type { Tagging } from '../tags/envelope.js';
+import { LoadTags } from '../tags/load-tags.js';
+import type { Tags } from '../tags/tags.js';
 import type { FlightCache } from './flight-cache.js';
 import type { FlightReads } from './flight-reads.js';
 import { loadDeadlineMsOf, type Task, ttlMsOf, windowMsOf } from './load-options.js';
@@ -36,6 +40,8 @@ export interface FillBase {
   readonly reads: FlightReads;
   readonly settings: ClientSettings;
   readonly turns: Turns;
+  readonly fleet: Fleet;
+  readonly tags: Tags;
   /** Counts the reads and loaders that fills have begun, to order them against calls. */
   readonly stamps: { last: number };
   /** Is called for every loaded value that the cache did not store. */
@@ -59,7 +65,14 @@ export interface Start {
 }
 
 /** The value, or the error of a read. Each caller handles that by its own `onCacheError`. */
-export type Outcome = { readonly value: unknown } | { readonly cacheError: unknown };
+export type Outcome = Filled | { readonly cacheError: unknown };
+
+export interface Filled {
+  readonly value: unknown;
+  readonly tagging?: Tagging | undefined;
+  /** The value is from this fill's loader, not from the cache. */
+  readonly isLoaded?: boolean;
+}
 
 export class Fill<T = unknown> {
   readonly load: Load;
@@ -99,7 +112,7 @@ export class Fill<T = unknown> {
       const { cacheError, isMissing, isTokenInDoubt } = this.start;
       const isKnown = cacheError !== undefined || (isMissing && !isTokenInDoubt && previous === undefined);
       const found = isKnown && !this.#lease.isTaken ? undefined : await this.#awaitLease();
-      return found ?? { value: await this.#loadAndStore() };
+      return found ?? (await this.#loadAndStore());
     } finally {
       this.load.end();
       if (!this.#isLeaseOver && !this.#lease.isTaken) this.#tell(RequestFlag.GIVE_BACK);
@@ -108,7 +121,7 @@ export class Fill<T = unknown> {
 
   /** Reads the key until it has a value, or until this fill may load it: then the result is undefined. */
   async #awaitLease(): Promise<Outcome | undefined> {
-    const { key, options } = this.task;
+    const { key, options, scope } = this.task;
     const { cache, reads, settings, stamps } = this.base;
     const staleMsMax = this.start.isRefresh ? 0 : windowMsOf(options.staleWhileRevalidate);
     const beganAt = performance.now();
@@ -122,14 +135,14 @@ export class Fill<T = unknown> {
         await this.#waitFor(this.load.holderOf(this.token), paused);
       }
       this.stamp = ++stamps.last;
-      const found = await reads.again(key, options.deadlineMs).catch((cacheError: unknown) => ({ cacheError }));
+      const found = await reads.again(key, options, scope).catch((cacheError: unknown) => ({ cacheError }));
       if ('cacheError' in found) return found;
       if ('isTaken' in found) {
         const isNew = tokenOf(found) !== this.token;
         this.adopt(found);
         if (isInDoubt && isNew) continue;
         if (!this.#lease.isTaken || waitedMs >= loadDeadlineMsOf(options, settings)) return undefined;
-      } else if (Date.now() - found.freshUntil < staleMsMax) return found;
+      } else if (Date.now() - found.freshUntil < staleMsMax && !(found.isStale && this.start.isRefresh)) return found;
       else if (mayLoad) return undefined;
       else this.adopt(await leaseOf(cache, this.task));
     }
@@ -148,7 +161,7 @@ export class Fill<T = unknown> {
     }
   }
 
-  async #loadAndStore(): Promise<T> {
+  async #loadAndStore(): Promise<Outcome> {
     const { turns, settings, stamps } = this.base;
     const { signal } = this.controller;
     this.adopt({ ...this.#lease, isTaken: false });
@@ -156,19 +169,29 @@ export class Fill<T = unknown> {
     // The loaders that hold all turns may wait for another process, whose loaders in turn wait for this lease.
     const keepLease = (): void => this.#tell(turns.isStuck(this.load) ? RequestFlag.GIVE_BACK : RequestFlag.RENEW);
     const renewal = setInterval(keepLease, LEASE_RENEW_MS).unref();
+    const { load, options, scope } = this.task;
+    const tags = new LoadTags(this.base.tags, scope, options.tags, load);
     try {
+      if (tags.isExpected && this.#lease.condition !== undefined) {
+        const failed = await tags.stamp(this.#deadlineAt).catch((cacheError: unknown) => ({ cacheError }));
+        if (failed) return failed;
+      }
       const value = await this.load.run(() => {
         // All callers may have left while the loader waited for its turn.
         signal.throwIfAborted();
         this.stamp = ++stamps.last;
-        const { load, options } = this.task;
-        return inTime(() => load({ signal }), loadDeadlineMsOf(options, settings), this.controller);
+        return inTime(() => load({ signal, addTags: tags.add }), loadDeadlineMsOf(options, settings), this.controller);
       });
-      this.#isLeaseOver = await this.#store(value);
-      return value;
+      this.#isLeaseOver = await this.#store(value, tags.tagging);
+      return { value, tagging: tags.tagging, isLoaded: true };
     } finally {
       clearInterval(renewal);
     }
+  }
+
+  /** The deadline of a step that begins now. */
+  get #deadlineAt(): number {
+    return this.base.fleet.now + (this.task.options.deadlineMs ?? this.base.settings.deadlineMs);
   }
 
   #tell(flag: number): void {
@@ -181,7 +204,7 @@ export class Fill<T = unknown> {
    * only effect is that the next caller loads again. True: the key has a new value, which ended the lease.
    * @throws errors that are the caller's own mistake
    */
-  async #store(value: T): Promise<boolean> {
+  async #store(value: T, tagging: Tagging | undefined): Promise<boolean> {
     const { key, options } = this.task;
     const ttlMs = value === undefined ? undefined : ttlMsOf(options, value, this.base.settings);
     if (ttlMs === undefined) return false;
@@ -195,13 +218,13 @@ export class Fill<T = unknown> {
       return false;
     }
     try {
-      await this.base.cache.store(key, value, staleMs > 0 ? Date.now() + ttlMs : undefined, {
-        ...condition,
-        ttl: ttlMs + staleMs,
-        protect: options.protect,
-        ack: options.ack,
-        deadlineMs: options.deadlineMs,
-      });
+      const { protect, ack, deadlineMs } = options;
+      const ttl = ttlMs + staleMs;
+      const freshUntil = staleMs > 0 ? Date.now() + ttlMs : undefined;
+      await Promise.all([
+        this.base.cache.store(key, value, freshUntil, { ...condition, ttl, protect, ack, deadlineMs }, tagging),
+        tagging && this.base.tags.prepare(tagging.scope, tagging.tags, this.#deadlineAt, protect ? ttl : 0),
+      ]);
       return true;
     } catch (error) {
       if (!(error instanceof HengeError) || error.code === 'INVALID_ARGUMENT') throw error;

@@ -1,6 +1,6 @@
 /** The requests of getOrSet: a read that asks for the fill lease, the lease's upkeep, and the write. Keys are whole. */
 
-import { Opcode, RequestFlag } from '../../protocol/index.js';
+import { Encoding, Opcode, RequestFlag } from '../../protocol/index.js';
 import type { Lease } from '../calls/answer.js';
 import { AnswerKind, ReadFlag } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
@@ -8,13 +8,15 @@ import {
   type CallOptions,
   type ClientSettings,
   type Key,
-  type ReadOptions,
+  readFlags,
   SET_OPTIONS,
   type SetOptions,
 } from '../options.js';
 import type { Requests } from '../requests.js';
 import type { Fleet } from '../routes/fleet.js';
-import { decodeWithFreshnessSoon, encodeValue, type Freshness, withFreshness } from './codec.js';
+import type { GetOptions } from '../tags/call-options.js';
+import { type Tagging, withEnvelope } from '../tags/envelope.js';
+import { encodeValue, type Freshness, withFreshness } from './codec.js';
 import { isForNear, type Near } from './near.js';
 
 export class FlightCache {
@@ -26,16 +28,17 @@ export class FlightCache {
   ) {}
 
   /** The value for getOrSet, with the time until which it is fresh. */
-  async read(key: Key, options: ReadOptions): Promise<Freshness | Lease> {
-    if (this.near !== undefined && isForNear(options)) {
-      const answer = await this.near.read(key, () => this.requests.ask(key, RequestFlag.LEASE, options));
-      return 'bytes' in answer ? decodeWithFreshnessSoon(answer.encoding, answer.bytes, this.settings.classes) : answer;
-    }
-    const draft = this.requests.read(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options);
-    const asksLeader = (draft.flags & RequestFlag.LEVEL_MASK) === ReadFlag.PRIMARY;
-    const found = await this.requests.send<Freshness | Lease>(draft, options);
+  async read(key: Key, options: GetOptions, scope: string): Promise<Freshness | Lease> {
+    const { requests } = this;
+    const asksLeader = readFlags(options.read, this.settings.readFlags) === ReadFlag.PRIMARY;
+    const found: Freshness | Lease = await (options.tags !== undefined || (this.near && isForNear(options))
+      ? requests.open<Freshness | Lease>(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options, scope)
+      : requests.send<Freshness | Lease>(
+          requests.read(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options),
+          options,
+        ));
     // Only the leader gives leases.
-    return asksLeader || 'freshUntil' in found ? found : this.read(key, { ...options, read: 'primary' });
+    return asksLeader || 'freshUntil' in found ? found : this.read(key, { ...options, read: 'primary' }, scope);
   }
 
   /** Asks for the key's fill lease. With a flag, its holder renews the lease or gives it back. */
@@ -46,7 +49,13 @@ export class FlightCache {
   }
 
   /** Stores a value that getOrSet loaded. After `freshUntil` it is stale, but still kept. */
-  store(key: Key, value: unknown, freshUntil: number | undefined, options: SetOptions): Promise<unknown> {
+  store(
+    key: Key,
+    value: unknown,
+    freshUntil: number | undefined,
+    options: SetOptions,
+    tagging?: Tagging,
+  ): Promise<unknown> {
     const plain = encodeValue(value, this.settings);
     const { encoding, bytes } = freshUntil === undefined ? plain : withFreshness(plain, freshUntil);
     const draft = this.requests.write(Opcode.SET, key, options, SET_OPTIONS);
@@ -55,6 +64,10 @@ export class FlightCache {
     putSetOptions(draft, options, this.settings.ttlMs);
     draft.encoding = encoding;
     draft.value = bytes;
+    if (tagging !== undefined) {
+      draft.encoding = Encoding.TAGGED;
+      draft.value = withEnvelope({ ...tagging, scopeBytes: Buffer.byteLength(tagging.scope), encoding }, bytes);
+    }
     return this.fleet.goOn(() => this.requests.send(draft, options));
   }
 }

@@ -6,9 +6,10 @@
 import { RequestFlag } from '../../protocol/index.js';
 import type { Lease } from '../calls/answer.js';
 import { AnswerKind, ReadFlag } from '../calls/call.js';
-import type { ClientSettings, Key, ReadOptions } from '../options.js';
+import type { ClientSettings, Key } from '../options.js';
 import type { Requests } from '../requests.js';
 import type { Fleet } from '../routes/fleet.js';
+import type { GetOptions } from '../tags/call-options.js';
 import type { Freshness } from './codec.js';
 import type { FlightCache } from './flight-cache.js';
 
@@ -35,21 +36,23 @@ export class FlightReads {
   }
 
   /** The first read of a call. Hot path: besides the request it costs one entry in a map. */
-  first(key: string | Buffer, { read, deadlineMs }: ReadOptions): Read {
-    if (read !== undefined || deadlineMs !== undefined) return this.cache.read(key, { read, deadlineMs });
+  first(key: string | Buffer, { read, deadlineMs, tags }: GetOptions, scope: string): Read {
+    if (read !== undefined || deadlineMs !== undefined || tags !== undefined) {
+      return this.cache.read(key, { read, deadlineMs, tags }, scope);
+    }
     const recent = typeof key === 'string' ? this.#recent : this.#recentBytes;
     const id = typeof key === 'string' ? key : key.toString('latin1');
     let found = recent.get(id);
     if (found !== undefined) return found;
-    found = this.#isDirect ? this.#askLeader(key) : this.cache.read(key, {});
+    found = this.#isDirect ? this.#askLeader(key) : this.cache.read(key, {}, scope);
     if (recent.size === 0) void NOW.then(this.#forgetAll);
     recent.set(id, found);
     return found;
   }
 
   /** A later read of an open call, from the leader. */
-  again(key: Key, deadlineMs: number | undefined): Read {
-    return this.fleet.goOn(() => this.cache.read(key, { read: 'primary', deadlineMs }));
+  again(key: Key, { deadlineMs, tags }: GetOptions, scope: string): Read {
+    return this.fleet.goOn(() => this.cache.read(key, { read: 'primary', deadlineMs, tags }, scope));
   }
 
   /** A write is being sent, and later calls must read after it. */

@@ -13,6 +13,8 @@
  * A call has no token if the cache fails, or if its user may only read. It then joins a flight only if the loader began
  * after the call. Otherwise it waits for the next flight, which begins when the present one ends.
  *
+ * An invalidation of tags changes no token. So a call that joined a running load checks the value's tags afterwards.
+ *
  * A caller's signal ends that caller's wait. The flight goes on for the others, and is aborted when no caller is left.
  */
 
@@ -20,13 +22,14 @@ import { isUtf8 } from 'node:buffer';
 import { abortable, abortError } from '../abort.js';
 import type { Lease } from '../calls/answer.js';
 import { HengeError } from '../errors.js';
-import type { ClientSettings, GetOrSetOptions, Key } from '../options.js';
-import { Requests } from '../requests.js';
-import type { Fleet } from '../routes/fleet.js';
+import { type GetOrSetOptions, type Key, readFlags } from '../options.js';
+import { Requests, type Shared } from '../requests.js';
+import { parseTags } from '../tags/options.js';
 import type { Freshness } from './codec.js';
 import {
   Fill,
   type FillBase,
+  type Filled,
   leaseOf,
   NO_LEASE,
   type Outcome,
@@ -38,7 +41,6 @@ import {
 import { FlightCache } from './flight-cache.js';
 import { FlightReads } from './flight-reads.js';
 import { checkLoad, type Loader, type Task, windowMsOf } from './load-options.js';
-import type { Near } from './near.js';
 import { Load } from './nesting.js';
 import { Turns } from './turns.js';
 
@@ -68,12 +70,14 @@ export class Flights {
   #openCount = 0;
   #clearedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(fleet: Fleet, settings: ClientSettings, near: Near | undefined, unstored: FillBase['unstored']) {
+  constructor(shared: Shared, unstored: FillBase['unstored']) {
+    const { fleet, settings, near, tags } = shared;
     // The write of a flight does not outdate that flight.
-    const requests = new Requests(fleet, settings, { forget: () => undefined }, '', near);
+    const requests = new Requests(shared, { forget: () => undefined }, '');
     const cache = new FlightCache(fleet, settings, requests, near);
     const reads = new FlightReads(fleet, settings, requests, cache);
-    this.#base = { cache, reads, settings, turns: new Turns(settings.loadsMax), stamps: { last: 0 }, unstored };
+    const turns = new Turns(settings.loadsMax);
+    this.#base = { cache, reads, settings, turns, fleet, tags, stamps: { last: 0 }, unstored };
   }
 
   /** Number of values that are being loaded. */
@@ -82,22 +86,23 @@ export class Flights {
   }
 
   /** Hot path: a hit costs its read and one `then`. */
-  run<T>(given: Key, load: Loader<T>, options: GetOrSetOptions<T>): Promise<T> {
-    checkLoad(load, options, this.#base.settings);
+  run<T>(given: Key, load: Loader<T>, asked: GetOrSetOptions<T>, scope: string): Promise<T> {
+    checkLoad(load, asked, this.#base.settings);
+    const options = asked.tags === undefined ? asked : { ...asked, tags: parseTags(asked.tags) };
     const { signal } = options;
     if (signal?.aborted) throw abortError(signal);
     // The caller may reuse its buffer.
     const key = typeof given === 'string' ? given : Buffer.from(given);
     const stamp = this.#base.stamps.last;
-    const result = this.#base.reads.first(key, options).then(
+    const result = this.#base.reads.first(key, options, scope).then(
       (found) => {
         if (!('freshUntil' in found) || !isFresh(found)) {
-          return this.#miss({ key, id: idOf(key), load, options, stamp }, found);
+          return this.#miss({ key, id: idOf(key), load, options, scope, stamp }, found);
         }
-        if (options.onCacheError === 'stale') this.#remember(idOf(key), found.value);
+        if (options.onCacheError === 'stale') this.#remember(idOf(key), found);
         return found.value;
       },
-      (error) => this.#withoutCache({ key, id: idOf(key), load, options, stamp }, error),
+      (error) => this.#withoutCache({ key, id: idOf(key), load, options, scope, stamp }, error),
     );
     return (signal === undefined ? result : abortable(result, signal)) as Promise<T>;
   }
@@ -142,7 +147,8 @@ export class Flights {
     const isWrongCall = !(error instanceof HengeError) || error.code.startsWith('INVALID') || error.code === 'CLOSED';
     const wish = task.options.onCacheError ?? 'load';
     if (isWrongCall || wish === 'throw') throw error;
-    if (wish === 'stale' && this.#lastValues.has(task.id)) return this.#lastValues.get(task.id);
+    if (wish === 'stale' && task.options.tags === undefined && this.#lastValues.has(task.id))
+      return this.#lastValues.get(task.id);
     return this.#join(task, this.#flightFor(task, { lease: NO_LEASE, isMissing: true, cacheError: error }), fallback);
   }
 
@@ -211,8 +217,29 @@ export class Flights {
       waiter?.stopWaitingFor(fill.load);
     }
     if ('cacheError' in outcome) return this.#withoutCache(task, outcome.cacheError, fallback);
-    if (onCacheError === 'stale' && flight.isLatest) this.#remember(task.id, outcome.value);
-    return outcome.value;
+    if (onCacheError === 'stale' && flight.isLatest) this.#remember(task.id, outcome);
+    const isTagged = outcome.tagging !== undefined || task.options.tags !== undefined;
+    const isNewEnough = outcome.isLoaded === true && fill.stamp > task.stamp;
+    return isTagged && !isNewEnough ? this.#recheck(task, outcome) : outcome.value;
+  }
+
+  /** The value of a flight, if no invalidation has ended it. Otherwise the call begins again. */
+  async #recheck<T>(task: Task<T>, { value, tagging }: Filled): Promise<unknown> {
+    const { fleet, tags, reads, settings } = this.#base;
+    const { key, options, scope } = task;
+    let found: Freshness | Lease;
+    try {
+      if (tagging !== undefined && (options.tags === undefined || tagging.scope === scope)) {
+        const deadlineAt = fleet.now + (options.deadlineMs ?? settings.deadlineMs);
+        const asking = { level: readFlags(options.read, settings.readFlags), deadlineAt, isNear: false };
+        const all = [...new Set([...tagging.tags, ...(options.tags ?? [])])];
+        if ((await tags.judge(tagging.moment, tags.ask(tagging.scope, all, asking))) !== 'dead') return value;
+      }
+      found = await reads.again(key, options, scope);
+    } catch (error) {
+      return this.#withoutCache(task, error);
+    }
+    return 'freshUntil' in found && isFresh(found) ? found.value : this.#miss(task, found);
   }
 
   #revalidate<T>(task: Task<T>): void {
@@ -232,20 +259,22 @@ export class Flights {
     flight.fill.callers++;
     const outcome = await flight.outcome;
     if (task.options.onCacheError === 'stale' && flight.isLatest && 'value' in outcome) {
-      this.#remember(task.id, outcome.value);
+      this.#remember(task.id, outcome);
     }
   }
 
-  #remember(id: string, value: unknown): void {
+  /** A value with tags is not kept: while the cache fails, nobody can tell whether it was invalidated. */
+  #remember(id: string, { value, tagging }: Filled): void {
     if (value === undefined) return;
     this.#lastValues.delete(id);
+    if (tagging !== undefined) return;
     this.#lastValues.set(id, value);
     if (this.#lastValues.size > LAST_VALUES_MAX) this.#lastValues.delete(this.#lastValues.keys().next().value ?? '');
   }
 }
 
-const isFresh = ({ freshUntil }: Freshness): boolean =>
-  freshUntil === Number.POSITIVE_INFINITY || freshUntil > Date.now();
+const isFresh = ({ freshUntil, isStale }: Freshness): boolean =>
+  isStale !== true && (freshUntil === Number.POSITIVE_INFINITY || freshUntil > Date.now());
 
 /** Begins the id of a key that is not UTF-8. */
 const BYTES_MARK = 'b';

@@ -17,7 +17,11 @@ import {
 /**
  * Loads a value from its origin. `signal` fires when no caller is waiting any more, or when the loader takes too long.
  */
-export type Loader<T> = (context: { readonly signal: AbortSignal }) => T | Promise<T>;
+export type Loader<T> = (context: {
+  readonly signal: AbortSignal;
+  /** Adds tags to the value. A loader that hands this function on without naming it needs the option `tags`. */
+  readonly addTags: (...tags: (string | readonly string[])[]) => void;
+}) => T | Promise<T>;
 
 /** A call of getOrSet that was not a hit. */
 export interface Task<T> {
@@ -25,6 +29,8 @@ export interface Task<T> {
   /** Equal for equal keys, whether they are strings or bytes. */
   readonly id: string;
   readonly load: Loader<T>;
+  /** The prefix of the call's namespace, to which its tags belong. */
+  readonly scope: string;
   readonly options: GetOrSetOptions<T>;
   /** The value of `FillBase.stamps` when the call began. */
   readonly stamp: number;

@@ -20,7 +20,7 @@ import { type Moment, momentAt, msSince } from '../moment.js';
 import type { Key, NearSettings, ReadOptions } from '../options.js';
 import { SILENCE_MS_MAX, type Watcher } from '../routes/watches.js';
 import type { Classes } from './classes.js';
-import { decodeValue, decodeValueSoon, decodeWithFreshness } from './codec.js';
+import { decodeValue, decodeValueSoon, decodeWithFreshness, isWrapped } from './codec.js';
 import { HotKeys } from './hot-keys.js';
 
 /** Hits and misses of a near cache since its client was made. */
@@ -74,33 +74,48 @@ export class Near implements Watcher {
   /** Counts a read of the key, and returns whether the key may be kept. Other keys are read without this cache. */
   admits(key: Key): boolean {
     if (typeof key !== 'string') return false;
-    return this.#isWatched(key) || this.#hot?.sketch.count(key, this.clock()) === true;
+    return this.watches(key) || this.#hot?.sketch.count(key, this.clock()) === true;
   }
 
-  #isWatched(key: string): boolean {
+  watches(key: string): boolean {
     const { prefixes } = this.settings;
     for (let i = 0; i < prefixes.length; i++) if (key.startsWith(prefixes[i] as string)) return true;
     return false;
   }
 
   /** The value, decoded for this caller alone. If it is not here, `ask` reads it from a node. */
-  async get(key: Key, ask: () => Promise<Kept | Lease>): Promise<unknown> {
+  async get(key: Key, ask: () => Promise<Kept | Lease>, open?: (kept: Kept) => unknown): Promise<unknown> {
     const item = this.#counted(this.#find(key));
-    if (item !== undefined) return item.kept === undefined ? item.value : this.#decoded(item.kept);
+    if (item !== undefined && item.kept === undefined) return item.value;
+    const answer = item?.kept ?? (await this.read(key, ask));
+    if (!('bytes' in answer)) return undefined;
+    const { encoding, bytes } = answer;
+    return open && isWrapped(encoding) ? open(answer) : decodeValueSoon(encoding, bytes, 0, bytes.length, this.classes);
+  }
+
+  /** The text of a tag's marker, which counts as neither hit nor miss. The key must be watched: none is kept as hot. */
+  async marker(key: string, ask: () => Promise<Kept | Lease>): Promise<unknown> {
+    const item = this.#find(key);
+    if (item !== undefined) return item.value;
     const answer = await this.read(key, ask);
-    return 'bytes' in answer ? this.#decoded(answer) : undefined;
+    return 'bytes' in answer ? answer.bytes.toString() : undefined;
   }
 
-  #decoded({ encoding, bytes }: Kept): unknown {
-    return decodeValueSoon(encoding, bytes, 0, bytes.length, this.classes);
+  /** A kept value that must be opened at each hit, because its tags may have been invalidated. */
+  wrapped(key: Key, isCounted: boolean): Kept | undefined {
+    const item = this.#find(key);
+    const kept = item?.kept !== undefined && isWrapped(item.kept.encoding) ? item.kept : undefined;
+    if (isCounted) this.#counted(kept && item);
+    return kept;
   }
 
-  /** The value for getOrSet; undefined if it is not here, or stale. */
+  /** The value for getOrSet; undefined if it is not here, stale or wrapped. */
   fresh(key: Key): { readonly value: unknown } | undefined {
     if (!this.admits(key)) return undefined;
     const near = this.#find(key);
     const item = this.#counted(near === MISSING ? undefined : near);
     if (item?.kept === undefined) return item;
+    if (isWrapped(item.kept.encoding)) return undefined;
     const found = decodeWithFreshness(item.kept.encoding, item.kept.bytes, this.classes);
     return found.freshUntil > Date.now() ? found : undefined;
   }
@@ -129,7 +144,7 @@ export class Near implements Watcher {
   async read(key: Key, ask: () => Promise<Kept | Lease>): Promise<Kept | Lease> {
     // Events name keys as UTF-8. A key that is not valid Unicode would not be recognised in them.
     if (typeof key !== 'string' || this.#readings.has(key) || LONE_SURROGATE.test(key)) return ask();
-    const isWatched = this.#isWatched(key);
+    const isWatched = this.watches(key);
     if (!(isWatched ? this.#isWhole : this.#hot?.sketch.isHot(key))) return ask();
     const askedAt = momentAt(this.clock());
     this.#readings.set(key, askedAt);
@@ -218,6 +233,7 @@ export const isForNear = (options: ReadOptions | undefined): boolean =>
 
 function itemOf(kept: Kept): Item {
   const { encoding, bytes } = kept;
+  if (isWrapped(encoding)) return { kept, value: undefined };
   // Without its class, a marked instance would look like a string.
   const mayBePlain = encoding !== Encoding.FRESH_UNTIL && (encoding & Encoding.KIND_MASK) !== Encoding.MARKED;
   const value = mayBePlain ? decodeValue(encoding, bytes, 0, bytes.length) : undefined;

@@ -3,11 +3,9 @@
  * a client asks them for the bytes, and decodes these itself.
  */
 
-import { RequestFlag, type ResponseFrame } from '../../protocol/index.js';
-import { entryOf, type Kept, type Lease } from '../calls/answer.js';
-import { AnswerKind, type Draft } from '../calls/call.js';
-import type { Classes } from './classes.js';
-import { decodeValueSoon, decodeWithFreshnessSoon } from './codec.js';
+import type { Lease } from '../calls/answer.js';
+import { AnswerKind, type Draft, type Found } from '../calls/call.js';
+import type { Opener } from './opener.js';
 
 /** Takes requests: the fleet, or a step on the way to it. */
 export interface Sender {
@@ -17,35 +15,17 @@ export interface Sender {
 export class Reviver implements Sender {
   constructor(
     private readonly next: Sender,
-    private readonly classes: Classes,
+    private readonly opener: Opener,
+    private readonly clock: { readonly now: number },
   ) {}
 
   issue(draft: Draft): Promise<unknown> {
-    const { classes } = this;
-    switch (draft.answer) {
-      case AnswerKind.VALUE:
-        return this.#frame(draft).then(
-          (it) => it && decodeValueSoon(it.encoding, it.value, 0, it.value.length, classes),
-        );
-      case AnswerKind.ENTRY:
-        return this.#frame(draft).then((frame) => frame && entryOf(frame, classes));
-      case AnswerKind.FRESHNESS:
-        return this.#keptOrLease(draft).then<unknown>((found) =>
-          'bytes' in found ? decodeWithFreshnessSoon(found.encoding, found.bytes, classes) : found,
-        );
-      default:
-        return this.next.issue(draft);
-    }
-  }
-
-  #frame(draft: Draft): Promise<ResponseFrame | undefined> {
-    draft.answer = AnswerKind.RAW;
-    return this.next.issue(draft) as Promise<ResponseFrame | undefined>;
-  }
-
-  #keptOrLease(draft: Draft): Promise<Kept | Lease> {
-    draft.answer = AnswerKind.KEPT;
-    draft.flags |= RequestFlag.WANT_META;
-    return this.next.issue(draft) as Promise<Kept | Lease>;
+    const { answer, flags } = draft;
+    const isDecoded = answer === AnswerKind.VALUE || answer === AnswerKind.ENTRY || answer === AnswerKind.FRESHNESS;
+    if (!isDecoded) return this.next.issue(draft);
+    const key = typeof draft.key === 'string' ? draft.key : Buffer.from(draft.key);
+    const reading = { key, flags, answer, deadlineAt: this.clock.now + draft.deadlineMs };
+    draft.answer = AnswerKind.FOUND_BYTES;
+    return this.next.issue(draft).then((found) => this.opener.open(found as Found | Lease, reading));
   }
 }

@@ -1,0 +1,27 @@
+/** Options of the calls that read by tags, and of `invalidateTags`. */
+
+import { CALL_OPTIONS, type CallOptions, type ReadOptions, type Ttl } from '../options.js';
+
+export interface GetOptions extends ReadOptions {
+  /**
+   * Tags that end the value besides its own. Their markers are read together with the value, which saves a round trip.
+   * A value that was stored without `tags` or `stamp` is a miss.
+   */
+  readonly tags?: readonly string[] | undefined;
+}
+
+export interface EntryOptions extends GetOptions {
+  /** Returns a stale value too, with `isStale: true`. */
+  readonly stale?: boolean | undefined;
+}
+
+export interface InvalidateOptions extends CallOptions {
+  /** For this long at most the values are stale, not missing: `getOrSet` returns them while it loads new ones. */
+  readonly staleFor?: Ttl | undefined;
+  /** Longest time that the call may take, in milliseconds. Default 10,000, which outlasts a failover. */
+  readonly deadlineMs?: number | undefined;
+}
+
+export const GET_OPTIONS: object = { ...CALL_OPTIONS, tags: true };
+export const ENTRY_OPTIONS: object = { ...GET_OPTIONS, stale: true };
+export const INVALIDATE_OPTIONS: object = { ...CALL_OPTIONS, staleFor: true };

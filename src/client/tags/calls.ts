@@ -1,0 +1,51 @@
+/** `invalidateTags` and `stamp` of a keyspace: their arguments, deadlines and signals. */
+
+import { abortable, abortError } from '../abort.js';
+import { checkOptions, shown } from '../arguments.js';
+import { wrongArgument } from '../errors.js';
+import { type CallOptions, deadlineOf, parseTtl, type Ttl } from '../options.js';
+import type { Shared } from '../requests.js';
+import { INVALIDATE_OPTIONS, type InvalidateOptions } from './call-options.js';
+import { INVALIDATED_MAX, INVALIDATION_DEADLINE_MS } from './invalidations.js';
+import { parseTags, type Stamp, stampOf } from './options.js';
+
+/** A signal ends the caller's wait, not the invalidation. */
+export async function invalidateTags(shared: Shared, scope: string, given: unknown, options: InvalidateOptions) {
+  checkOptions(options, INVALIDATE_OPTIONS, 'invalidateTags()', "{ staleFor: '1m' }");
+  const deadlineMs = deadlineOf(
+    options,
+    Math.max(INVALIDATION_DEADLINE_MS, shared.settings.deadlineMs),
+    INVALIDATE_OPTIONS,
+  );
+  const tags = [...new Set(parseTags(typeof given === 'string' ? [given] : given, INVALIDATED_MAX))];
+  const staleMs = staleMsOf(options.staleFor ?? 0);
+  const { signal } = options;
+  if (signal?.aborted) throw abortError(signal);
+  shared.fleet.checkOpen();
+  if (tags.length === 0) return;
+  const done = shared.tags.invalidate(scope, tags, staleMs, shared.fleet.now + deadlineMs);
+  await (signal === undefined ? done : abortable(done, signal, true));
+}
+
+/** Unlike a time to live, 0 is no time at all. */
+function staleMsOf(staleFor: Ttl): number {
+  if (Number(staleFor) === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY;
+  try {
+    return parseTtl(staleFor);
+  } catch {
+    throw wrongArgument(`staleFor must be milliseconds up to 100 years, or like '90s', '1h'; not ${shown(staleFor)}`);
+  }
+}
+
+export async function takeStamp(
+  { fleet, settings, tags }: Shared,
+  scope: string,
+  options?: CallOptions,
+): Promise<Stamp> {
+  const deadlineAt = fleet.now + deadlineOf(options, settings.deadlineMs);
+  const signal = options?.signal;
+  if (signal?.aborted) throw abortError(signal);
+  fleet.checkOpen();
+  const now = tags.momentFor(scope, undefined, deadlineAt);
+  return stampOf(await (signal === undefined ? now : abortable(now, signal)), scope);
+}

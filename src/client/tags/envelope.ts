@@ -1,0 +1,67 @@
+/**
+ * The bytes before a value of Encoding.TAGGED (docs/protocol.md, section 7):
+ *
+ *   u32 length of the envelope │ u16 length of the scope │ moment as text │ NUL and a tag, repeated │ u8 inner encoding
+ */
+
+import { Encoding, isVersion } from '../../protocol/index.js';
+import { HengeError } from '../errors.js';
+import { MOMENT_LENGTH } from './options.js';
+
+/** What a value is judged by. `scope` is the prefix of the namespace that the tags belong to. */
+export interface Tagging {
+  readonly scope: string;
+  readonly moment: string;
+  readonly tags: readonly string[];
+}
+
+export interface Envelope {
+  /** Length of the namespace's prefix, with which the value's key begins. The tags belong to that namespace. */
+  readonly scopeBytes: number;
+  /** The clock before the value was loaded. */
+  readonly moment: string;
+  readonly tags: readonly string[];
+  /** Encoding of the bytes after the envelope. */
+  readonly encoding: number;
+}
+
+const SCOPE_AT = 4;
+const MOMENT_AT = 6;
+const TAGS_AT = MOMENT_AT + MOMENT_LENGTH;
+
+/** The envelope and a copy of the value. */
+export function withEnvelope({ scopeBytes, moment, tags, encoding }: Envelope, value: Uint8Array): Buffer {
+  const text = [moment, ...tags].join('\0');
+  const length = MOMENT_AT + Buffer.byteLength(text) + 1;
+  const bytes = Buffer.allocUnsafe(length + value.length);
+  bytes.writeUInt32LE(length, 0);
+  bytes.writeUInt16LE(scopeBytes, SCOPE_AT);
+  bytes.write(text, MOMENT_AT);
+  bytes[length - 1] = encoding;
+  bytes.set(value, length);
+  return bytes;
+}
+
+/** Replaces the moment in what `withEnvelope` made. */
+export function putMoment(bytes: Buffer, moment: string): void {
+  bytes.write(moment, MOMENT_AT, 'latin1');
+}
+
+/** Length of the envelope. Its last byte is the inner encoding. @throws HengeError CORRUPT_VALUE */
+export function envelopeBytesOf(bytes: Buffer): number {
+  const length = bytes.length > TAGS_AT ? bytes.readUInt32LE(0) : 0;
+  if (length <= TAGS_AT || length > bytes.length) throw corrupt();
+  return length;
+}
+
+/** @throws HengeError CORRUPT_VALUE */
+export function readEnvelope(bytes: Buffer): Envelope {
+  const end = envelopeBytesOf(bytes) - 1;
+  const tags = bytes.toString('utf8', MOMENT_AT, end).split('\0');
+  const moment = tags.shift();
+  const encoding = bytes[end] as number;
+  if (!isVersion(moment) || (encoding & Encoding.KIND_MASK) === Encoding.TAGGED) throw corrupt();
+  return { scopeBytes: bytes.readUInt16LE(SCOPE_AT), moment, tags, encoding };
+}
+
+const corrupt = (): HengeError => new HengeError('CORRUPT_VALUE', 'the stamp and tags of a value cannot be decoded');

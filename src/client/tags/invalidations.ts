@@ -1,0 +1,214 @@
+/**
+ * Invalidates tags, and repeats what failed or reached too few copies.
+ *
+ *   write the clock ──▶ delete the groups' markers ──▶ delete the tags' markers, or make them stale
+ *
+ * Each step ends at `quorum` before the next begins. In any other order a refill could store an old moment for good.
+ */
+
+import { ReadFlag } from '../calls/call.js';
+import { HengeError } from '../errors.js';
+import type { AckLevel } from '../options.js';
+import { type MarkerStore, msLeft } from './marker-store.js';
+import { ALWAYS, CLOCK_TTL_MS, clockKey, groupKey, type Marker, type Markers, markerOf, tagKey } from './markers.js';
+import { NEVER } from './options.js';
+
+/** Most tags of one call, and most that wait to be repeated. */
+export const INVALIDATED_MAX = 10_000;
+/** A failover takes up to five seconds. */
+export const INVALIDATION_DEADLINE_MS = 10_000;
+/** Longest wait for one step, so that a call has time for several tries. */
+const STEP_MS = 2_000;
+const RETRY_MS = 50;
+const REPEAT_MS = 1_000;
+
+const DEAD: Marker = { dead: ALWAYS, stale: NEVER };
+const STALE: Marker = { dead: NEVER, stale: ALWAYS };
+
+interface Job {
+  readonly scope: string;
+  readonly tags: readonly string[];
+  /** 0: the values end at once. */
+  readonly staleMs: number;
+}
+
+/** A tag whose invalidation must be repeated. */
+interface Debt {
+  readonly scope: string;
+  readonly tag: string;
+  /** Not even the leader has it for sure. */
+  readonly isFailed: boolean;
+}
+
+export class Invalidations {
+  /** Calls that have not ended. */
+  count = 0;
+  /** By marker key: how many open calls end the tag's values, and how many make them stale. */
+  readonly #open = new Map<string, { dead: number; stale: number }>();
+  /** By marker key. */
+  readonly #debts = new Map<string, Debt>();
+  #timer: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  constructor(
+    private readonly store: MarkerStore,
+    private readonly markers: Markers,
+    private readonly unconfirmed: (tags: readonly string[], error: HengeError) => void,
+  ) {}
+
+  /** What holds for the tag in this process, whatever its marker says. */
+  verdictOf(scope: string, tag: string): Marker | undefined {
+    if (this.#open.size + this.#debts.size === 0) return undefined;
+    const key = tagKey(scope, tag);
+    const open = this.#open.get(key);
+    if (this.#debts.get(key)?.isFailed || (open?.dead ?? 0) > 0) return DEAD;
+    return open && STALE;
+  }
+
+  /** `before`: requests that must have ended before the clock moves. */
+  async run(job: Job, before: Promise<unknown> | undefined, deadlineAt: number): Promise<void> {
+    const debts = this.#debtsOf(job);
+    this.#note(job, 1);
+    try {
+      if (before !== undefined) await before;
+      const isConfirmed = await this.#persist(job, deadlineAt);
+      // Making values stale does not end those that an earlier call failed to end.
+      if (job.staleMs === 0) this.#settle(debts);
+      if (isConfirmed) return;
+      this.#owe(job, false);
+      const message = 'too few copies are there, so only leaders have the invalidation; it is repeated when more are';
+      this.unconfirmed(job.tags, new HengeError('NOT_ENOUGH_REPLICAS', message, { maybeApplied: true }));
+    } catch (cause) {
+      if (!isPassing(cause)) throw cause;
+      const next = this.#owe(job, true)
+        ? 'the client keeps trying'
+        : `over ${INVALIDATED_MAX} tags wait, so call again`;
+      throw new HengeError(cause.code, `tags were not invalidated: ${cause.message}; ${next}`, {
+        maybeApplied: true,
+        cause,
+      });
+    } finally {
+      this.#note(job, -1);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#timer);
+  }
+
+  #note({ scope, tags, staleMs }: Job, step: number): void {
+    this.count += step;
+    for (const tag of tags) {
+      const key = tagKey(scope, tag);
+      const open = this.#open.get(key) ?? { dead: 0, stale: 0 };
+      open[staleMs > 0 ? 'stale' : 'dead'] += step;
+      if (open.dead + open.stale > 0) this.#open.set(key, open);
+      else this.#open.delete(key);
+      this.store.near?.forget(key);
+    }
+  }
+
+  /** Tries until the deadline. False: only leaders have the invalidation. */
+  async #persist(job: Job, deadlineAt: number): Promise<boolean> {
+    const { fleet } = this.store;
+    for (;;) {
+      try {
+        if (fleet.topology === undefined) await fleet.known(msLeft(fleet, deadlineAt));
+        const { copies } = this.store;
+        await this.#write(job, copies === 'enough' ? 'quorum' : 'one', deadlineAt);
+        if (copies === 'enough' || this.store.copies === copies) return copies !== 'short';
+      } catch (error) {
+        if (!isPassing(error) || fleet.isCutOff || deadlineAt - fleet.now <= 2 * RETRY_MS) throw error;
+        // Other clients read from the leaders, and need not wait for the missing copies.
+        if (error.code === 'NOT_ENOUGH_REPLICAS') await this.#write(job, 'one', deadlineAt).catch(() => undefined);
+        await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      }
+    }
+  }
+
+  async #write({ scope, tags, staleMs }: Job, ack: AckLevel, deadlineAt: number): Promise<void> {
+    const { store } = this;
+    const soon = (): number => Math.min(deadlineAt, store.fleet.now + STEP_MS);
+    const moment = (await store.set(clockKey(scope), '', { ttl: CLOCK_TTL_MS, ack }, soon())) as string;
+    const groups = new Set(tags.map((tag) => groupKey(scope, tag)));
+    await Promise.all(Array.from(groups, (key) => store.delete(key, ack, soon())));
+    const end = async (tag: string): Promise<unknown> => {
+      const key = tagKey(scope, tag);
+      const isStale = staleMs > 0 && (await this.#makeStale(key, moment, staleMs, ack, soon()));
+      // The marker is refilled when it expires. By then the clock may be past the values that were loaded meanwhile.
+      return isStale ? this.markers.group(scope, tag, soon()).catch(() => undefined) : store.delete(key, ack, soon());
+    };
+    await Promise.all(tags.map(end));
+  }
+
+  /** The marker's expiry ends the stale values. False: the marker is missing, or keeps changing. */
+  async #makeStale(key: string, moment: string, staleMs: number, ack: AckLevel, deadlineAt: number): Promise<boolean> {
+    for (let tries = 0; tries < 3; tries++) {
+      const entry = await this.store.entry(key, ReadFlag.PRIMARY, deadlineAt);
+      const marker = markerOf(entry?.value);
+      if (entry === undefined || marker === undefined) return false;
+      const text = marker.dead + (marker.stale > moment ? marker.stale : moment);
+      // An earlier call's time is never prolonged.
+      const keepTtl = marker.stale !== NEVER && entry.ttlMs <= staleMs;
+      const options = { ifVersion: entry.version, ttl: Math.min(staleMs, CLOCK_TTL_MS), keepTtl, ack };
+      if ((await this.store.set(key, text, options, deadlineAt)) !== undefined) return true;
+    }
+    return false;
+  }
+
+  #debtsOf({ scope, tags }: Job): Debt[] {
+    return tags.flatMap((tag) => this.#debts.get(tagKey(scope, tag)) ?? []);
+  }
+
+  /** Forgets debts, but not newer ones of the same tags. */
+  #settle(debts: readonly Debt[]): void {
+    for (const debt of debts) {
+      const key = tagKey(debt.scope, debt.tag);
+      if (this.#debts.get(key) === debt) this.#debts.delete(key);
+    }
+  }
+
+  /** False: there was no room for some of the tags. */
+  #owe({ scope, tags }: Job, isFailed: boolean): boolean {
+    let isWhole = true;
+    for (const tag of tags) {
+      const key = tagKey(scope, tag);
+      const known = this.#debts.get(key);
+      if (known === undefined && this.#debts.size >= INVALIDATED_MAX) isWhole = false;
+      else this.#debts.set(key, { scope, tag, isFailed: isFailed || known?.isFailed === true });
+    }
+    this.#repeatSoon();
+    return isWhole;
+  }
+
+  #repeatSoon(): void {
+    if (this.#timer !== undefined || this.#isClosed || this.#debts.size === 0) return;
+    this.#timer = setTimeout(async () => {
+      await this.#repeat();
+      this.#timer = undefined;
+      this.#repeatSoon();
+    }, REPEAT_MS).unref();
+  }
+
+  /** A repeated invalidation ends the values at once, even if the call only made them stale. */
+  async #repeat(): Promise<void> {
+    const byScope = new Map<string, Debt[]>();
+    const { copies, fleet } = this.store;
+    for (const debt of this.#debts.values()) {
+      if (!debt.isFailed && copies === 'short') continue;
+      if (!byScope.has(debt.scope)) byScope.set(debt.scope, []);
+      byScope.get(debt.scope)?.push(debt);
+    }
+    const repeats = Array.from(byScope, async ([scope, debts]) => {
+      const job = { scope, tags: debts.map((debt) => debt.tag), staleMs: 0 };
+      const isConfirmed = await this.#persist(job, fleet.now + 2 * STEP_MS);
+      for (const tag of job.tags) this.store.near?.forget(tagKey(scope, tag));
+      this.#settle(debts);
+      if (!isConfirmed) this.#owe(job, false);
+    });
+    await Promise.allSettled(repeats);
+  }
+}
+
+const isPassing = (error: unknown): error is HengeError => error instanceof HengeError && error.retryable;

@@ -1,0 +1,93 @@
+/** The requests for clocks and markers, and the levels that the cluster allows for them. Keys are whole. */
+
+import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
+import type { Entry, Kept, Lease } from '../calls/answer.js';
+import { AnswerKind, Draft } from '../calls/call.js';
+import { putSetOptions } from '../calls/extras.js';
+import { HengeError } from '../errors.js';
+import { type AckLevel, ackFlags, type SetOptions } from '../options.js';
+import type { Fleet } from '../routes/fleet.js';
+import type { Near } from '../values/near.js';
+
+/**
+ * - `enough`: a majority of a key's copies can answer.
+ * - `alone`: the cluster is one node, whose copy is the only one.
+ * - `short`: more copies exist or will, but too few are there for `quorum`.
+ */
+export type Copies = 'enough' | 'alone' | 'short';
+
+export class MarkerStore {
+  readonly #draft = new Draft();
+
+  constructor(
+    readonly fleet: Fleet,
+    readonly near: Near | undefined,
+  ) {
+    this.#draft.mayHedge = false;
+  }
+
+  get copies(): Copies {
+    const { topology } = this.fleet;
+    if (topology === undefined || topology.rf === 1) return 'enough';
+    const { members, gone, rf } = topology;
+    if (members.length === 1) return 'alone';
+    const present = members.filter(
+      ({ name, state, isJoining }) => state !== 'away' && !isJoining && !gone?.includes(name),
+    );
+    return 2 * present.length > rf ? 'enough' : 'short';
+  }
+
+  text(key: string, level: number, deadlineAt: number): Promise<unknown> {
+    return this.#send(this.#begin(Opcode.GET, key, level, AnswerKind.VALUE), deadlineAt);
+  }
+
+  kept(key: string, deadlineAt: number): Promise<Kept | Lease> {
+    return this.#send(this.#begin(Opcode.GET, key, RequestFlag.WANT_META, AnswerKind.KEPT), deadlineAt);
+  }
+
+  entry(key: string, level: number, deadlineAt: number): Promise<Entry<unknown> | undefined> {
+    return this.#send(this.#begin(Opcode.GET, key, level | RequestFlag.WANT_META, AnswerKind.ENTRY), deadlineAt);
+  }
+
+  /** Resolves to the new version; to undefined if a condition did not hold. */
+  set(key: string, text: string, options: SetOptions, deadlineAt: number): Promise<Version | undefined> {
+    const draft = this.#begin(Opcode.SET, key, ackFlags(options.ack, 0) | RequestFlag.WANT_META, AnswerKind.STORED);
+    draft.extrasBytes = 8;
+    putSetOptions(draft, options, 0);
+    draft.encoding = Encoding.UTF8;
+    draft.value = text;
+    return this.#send(draft, deadlineAt);
+  }
+
+  delete(key: string, ack: AckLevel, deadlineAt: number): Promise<boolean> {
+    return this.#send(this.#begin(Opcode.DELETE, key, ackFlags(ack, 0), AnswerKind.FOUND), deadlineAt);
+  }
+
+  #begin(opcode: number, key: string, flags: number, answer: AnswerKind): Draft {
+    const draft = this.#draft;
+    draft.opcode = opcode;
+    draft.key = key;
+    draft.flags = flags;
+    draft.answer = answer;
+    draft.extrasBytes = 0;
+    draft.encoding = 0;
+    draft.value = undefined;
+    return draft;
+  }
+
+  #send<T>(draft: Draft, deadlineAt: number): Promise<T> {
+    try {
+      draft.deadlineMs = msLeft(this.fleet, deadlineAt);
+      return this.fleet.goOn(() => this.fleet.issue(draft)) as Promise<T>;
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+}
+
+/** The deadline of a call's next request. @throws HengeError DEADLINE */
+export function msLeft(fleet: Fleet, deadlineAt: number): number {
+  const ms = Math.ceil(deadlineAt - fleet.now);
+  if (ms > 0) return ms;
+  throw new HengeError('DEADLINE', 'the deadline passed between two requests of the call');
+}

@@ -1,0 +1,133 @@
+/**
+ * The clock and the markers of a namespace, the *scope* (docs/protocol.md, "Tags").
+ *
+ *   tag's marker ──missing──▶ marker of the tag's group ──missing──▶ clock ──missing──▶ written anew
+ *
+ * A moment is a version of the clock. A missing marker is refilled from the next one in this chain, which is never
+ * older than the tag's last invalidation. So a lost marker may end valid values, but brings no value back.
+ */
+
+import type { Version } from '../../protocol/index.js';
+import { slotOf } from '../../ring/index.js';
+import { ReadFlag } from '../calls/call.js';
+import { HengeError } from '../errors.js';
+import { reservedKey } from '../reserved.js';
+import type { MarkerStore } from './marker-store.js';
+import { MOMENT_LENGTH, NEVER } from './options.js';
+
+/** Values from before `dead` are misses, and those from before `stale` are stale. */
+export interface Marker {
+  readonly dead: string;
+  readonly stale: string;
+}
+
+/** Later than every moment. */
+export const ALWAYS = 'g';
+
+const GROUPS = 1_024;
+const DAY_MS = 86_400_000;
+/** Markers expire, so those of unused tags and namespaces do not pile up. */
+const TAG_TTL_MS = DAY_MS;
+export const CLOCK_TTL_MS = 30 * DAY_MS;
+const PLACEHOLDER_TTL_MS = 60_000;
+/** Ends the text of a marker that is protected from eviction. */
+const PROTECTED = 'p';
+
+export const clockKey = (scope: string): string => reservedKey(scope, 'clock');
+export const groupKey = (scope: string, tag: string): string => reservedKey(scope, `group:${slotOf(tag) % GROUPS}`);
+export const tagKey = (scope: string, tag: string): string => reservedKey(scope, `tag:${tag}`);
+
+/** Undefined for a missing marker or a placeholder. */
+export function markerOf(text: unknown): Marker | undefined {
+  if (typeof text !== 'string' || text.length < 2 * MOMENT_LENGTH) return undefined;
+  return { dead: text.slice(0, MOMENT_LENGTH), stale: text.slice(MOMENT_LENGTH, 2 * MOMENT_LENGTH) };
+}
+
+export class Markers {
+  constructor(private readonly store: MarkerStore) {}
+
+  /** The moment now, or an earlier one. */
+  async now(scope: string, deadlineAt: number): Promise<string> {
+    return this.#clock(scope, false, deadlineAt);
+  }
+
+  /** The marker of a tag for which a read found none. */
+  refill(scope: string, tag: string, deadlineAt: number): Promise<Marker> {
+    const source = async (): Promise<string> => (await this.group(scope, tag, deadlineAt)).dead;
+    return this.#refill(tagKey(scope, tag), TAG_TTL_MS, false, source, deadlineAt);
+  }
+
+  /** The marker of the tag's group, as a majority has it. */
+  async group(scope: string, tag: string, deadlineAt: number): Promise<Marker> {
+    const key = groupKey(scope, tag);
+    const found = markerOf(await this.store.text(key, this.#level(true), deadlineAt));
+    return found ?? this.#refill(key, CLOCK_TTL_MS, true, () => this.#clock(scope, true, deadlineAt), deadlineAt);
+  }
+
+  /** Protects a tag's marker for at least `ttlMs`: a protected value must not end because its marker was evicted. */
+  async protect(scope: string, tag: string, ttlMs: number, deadlineAt: number): Promise<void> {
+    const key = tagKey(scope, tag);
+    const entry = await this.store.entry(key, ReadFlag.PRIMARY, deadlineAt);
+    const marker = markerOf(entry?.value);
+    if (entry === undefined || marker === undefined) return;
+    // The expiry of such a marker ends the stale values, and must stay.
+    const keepTtl = marker.stale !== NEVER;
+    if ((entry.value as string).endsWith(PROTECTED) && (keepTtl || entry.ttlMs >= ttlMs)) return;
+    const options = { ifVersion: entry.version, ttl: ttlMs + Math.min(ttlMs, DAY_MS), keepTtl, protect: true };
+    await this.store.set(key, marker.dead + marker.stale + PROTECTED, options, deadlineAt);
+  }
+
+  /**
+   * The placeholder is written before the source is read. An invalidation that the source does not show yet deletes
+   * the placeholder later, or the marker that replaced it. If nothing can be written, as for a user who may only read,
+   * the source's moment still holds for this call.
+   */
+  async #refill(
+    key: string,
+    ttl: number,
+    isSure: boolean,
+    source: () => Promise<string>,
+    deadlineAt: number,
+  ): Promise<Marker> {
+    const { store } = this;
+    let ifVersion: Version | undefined;
+    try {
+      ifVersion = await store.set(key, '', { ifAbsent: true, ttl: PLACEHOLDER_TTL_MS }, deadlineAt);
+      if (ifVersion === undefined) {
+        const entry = await store.entry(key, this.#level(isSure), deadlineAt);
+        const found = markerOf(entry?.value);
+        if (found !== undefined) return found;
+        ifVersion = entry?.version;
+      }
+    } catch {
+      ifVersion = undefined;
+    }
+    const dead = await source();
+    if (ifVersion !== undefined && dead !== ALWAYS) {
+      await store.set(key, dead + NEVER, { ifVersion, ttl }, deadlineAt).catch(() => undefined);
+    }
+    return { dead, stale: NEVER };
+  }
+
+  /** `isSure`: the moment is no older than any invalidation that has ended; ALWAYS if this user cannot tell. */
+  async #clock(scope: string, isSure: boolean, deadlineAt: number): Promise<string> {
+    const key = clockKey(scope);
+    for (;;) {
+      const level = this.#level(isSure);
+      const entry = await this.store.entry(key, level, deadlineAt);
+      if (entry !== undefined) return entry.version;
+      const ack = level === ReadFlag.QUORUM ? 'quorum' : 'one';
+      try {
+        const version = await this.store.set(key, '', { ifAbsent: true, ttl: CLOCK_TTL_MS, ack }, deadlineAt);
+        if (version !== undefined) return version;
+      } catch (error) {
+        if (!(error instanceof HengeError) || error.code !== 'REFUSED') throw error;
+        return isSure ? ALWAYS : NEVER;
+      }
+    }
+  }
+
+  #level(isSure: boolean): number {
+    return isSure && this.store.copies === 'enough' ? ReadFlag.QUORUM : ReadFlag.PRIMARY;
+  }
+}

@@ -1,0 +1,62 @@
+/** Tags and stamps as callers give them: their types, limits and checks. */
+
+import { isVersion } from '../../protocol/index.js';
+import { shown } from '../arguments.js';
+import { wrongArgument } from '../errors.js';
+
+declare const stampBrand: unique symbol;
+
+/** A moment in one namespace, from `stamp()`. Of two stamps of a namespace the greater string is the later one. */
+export type Stamp = string & { readonly [stampBrand]: 'Stamp' };
+
+export interface TagOptions {
+  /** Names by which `invalidateTags` of the same namespace ends the value. At most 1,024, of 4,096 bytes each. */
+  readonly tags?: readonly string[] | undefined;
+}
+
+export interface StampOptions extends TagOptions {
+  /** The moment before the value was loaded: later invalidations end it. Default: the moment of this call. */
+  readonly stamp?: Stamp | undefined;
+}
+
+/** A moment is a version of a namespace's clock. */
+export const MOMENT_LENGTH = 28;
+/** Earlier than every moment. */
+export const NEVER = '0'.repeat(MOMENT_LENGTH);
+
+const TAGS_MAX = 1_024;
+const TAG_BYTES_MAX = 4_096;
+const UTF8_BYTES_MAX = 3;
+const ODD_CHARACTER = /[\0\p{Surrogate}]/u;
+
+export const isTagged = (options: StampOptions | undefined): boolean =>
+  options?.tags !== undefined || options?.stamp !== undefined;
+
+/** A copy of the list, with the tags as nodes see them. @throws HengeError INVALID_ARGUMENT */
+export function parseTags(tags: unknown, countMax = TAGS_MAX): string[] {
+  if (!Array.isArray(tags)) throw wrongArgument(`tags must be a list like ['user:7'], not ${shown(tags)}`);
+  const parsed: string[] = [];
+  for (const tag of tags.length > countMax ? new Set(tags) : tags) parsed.push(parseTag(tag));
+  if (parsed.length <= countMax) return parsed;
+  throw wrongArgument(`too many tags: at most ${countMax} are allowed, not ${parsed.length}`);
+}
+
+function parseTag(tag: unknown): string {
+  if (typeof tag !== 'string' || tag === '') throw wrongArgument(`a tag must be non-empty text, not ${shown(tag)}`);
+  if (tag.length * UTF8_BYTES_MAX > TAG_BYTES_MAX && Buffer.byteLength(tag) > TAG_BYTES_MAX) {
+    throw wrongArgument(`a tag is too long: at most ${TAG_BYTES_MAX} bytes are allowed, not ${Buffer.byteLength(tag)}`);
+  }
+  if (!ODD_CHARACTER.test(tag)) return tag;
+  if (tag.includes('\0')) throw wrongArgument(`a tag must not contain the character NUL, as ${shown(tag)} does`);
+  return Buffer.from(tag).toString();
+}
+
+/** Each namespace has a clock of its own, so a stamp names its namespace. */
+export const stampOf = (moment: string, scope: string): Stamp => (moment + scope) as Stamp;
+
+/** @throws HengeError INVALID_ARGUMENT */
+export function momentOf(stamp: unknown, scope: string): string {
+  const moment = typeof stamp === 'string' ? stamp.slice(0, MOMENT_LENGTH) : undefined;
+  if (isVersion(moment) && stamp === moment + scope) return moment;
+  throw wrongArgument(`stamp must come from stamp() of the same namespace, not ${shown(stamp)}`);
+}

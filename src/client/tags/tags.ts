@@ -1,0 +1,155 @@
+/** The tags of one client: judges values by their markers, takes stamps, and invalidates. */
+
+import { type Call, ReadFlag } from '../calls/call.js';
+import { turns } from '../clock.js';
+import type { HengeError } from '../errors.js';
+import type { Fleet } from '../routes/fleet.js';
+import type { Near } from '../values/near.js';
+import { Invalidations } from './invalidations.js';
+import { MarkerStore } from './marker-store.js';
+import { ALWAYS, type Marker, Markers, markerOf, tagKey } from './markers.js';
+import { NEVER } from './options.js';
+
+export type Verdict = 'fresh' | 'stale' | 'dead';
+
+/** How a call reads markers. */
+export interface Asking {
+  /** The level of the call's read. Markers are read at `quorum` if the value is, and otherwise from their leaders. */
+  readonly level: number;
+  /** Milliseconds on the fleet's clock. */
+  readonly deadlineAt: number;
+  /** The near cache may answer. */
+  readonly isNear: boolean;
+}
+
+/** The read of a marker, with its refill. */
+export class MarkerRead {
+  marker: Marker | undefined;
+  /** Never rejects, since a call that misses does not wait for it. */
+  readonly ended: Promise<unknown>;
+  error: unknown;
+
+  constructor(
+    read: Promise<Marker> | Marker,
+    readonly asking?: Asking,
+    readonly call?: Call,
+  ) {
+    if (!('then' in read)) this.marker = read;
+    this.ended = Promise.resolve(read).then(
+      (marker) => (this.marker = marker),
+      (error) => (this.error = error),
+    );
+  }
+}
+
+/** Calls share a marker's read if their deadlines differ by no more. */
+const DEADLINE_SLACK_MS = 20;
+
+export class Tags {
+  readonly invalidations: Invalidations;
+  readonly #store: MarkerStore;
+  readonly #markers: Markers;
+  /** Reads that began in this tick, by scope and tag. */
+  #recent = new Map<string, Map<string, MarkerRead>>();
+  /** Reads of clocks for writes that have been called. */
+  readonly #stamping = new Set<Promise<unknown>>();
+
+  constructor(
+    private readonly fleet: Fleet,
+    private readonly near: Near | undefined,
+    unconfirmed: (tags: readonly string[], error: HengeError) => void,
+  ) {
+    this.#store = new MarkerStore(fleet, near);
+    this.#markers = new Markers(this.#store);
+    this.invalidations = new Invalidations(this.#store, this.#markers, unconfirmed);
+  }
+
+  /** Begins to read the markers of the tags, and adds the reads to `reads`. */
+  ask(scope: string, tags: readonly string[], asking: Asking, reads: MarkerRead[] = []): MarkerRead[] {
+    for (const tag of tags) {
+      const own = this.invalidations.verdictOf(scope, tag);
+      if (own !== undefined) reads.push(new MarkerRead(own));
+      if (own?.dead !== ALWAYS) reads.push(this.#read(scope, tag, asking));
+    }
+    return reads;
+  }
+
+  /** Hot path: no promise if the markers have arrived. @throws HengeError if a marker cannot be read */
+  judge(moment: string, reads: readonly MarkerRead[], hasWaited = false): Verdict | Promise<Verdict> {
+    let verdict: Verdict = 'fresh';
+    let open: MarkerRead | undefined;
+    for (const read of reads) {
+      if (read.marker === undefined) open = read;
+      else if (read.marker.dead > moment) return 'dead';
+      else if (read.marker.stale > moment) verdict = 'stale';
+    }
+    if (open === undefined) return verdict;
+    if (hasWaited) throw open.error;
+    return allEnded(reads).then(() => this.judge(moment, reads, true));
+  }
+
+  now(scope: string, deadlineAt: number): Promise<string> {
+    return this.#markers.now(scope, deadlineAt);
+  }
+
+  /** The moment for a write that is being called. `given`: the caller's own. */
+  async momentFor(scope: string, given: string | undefined, deadlineAt: number): Promise<string> {
+    const now = this.now(scope, deadlineAt);
+    // A moment that is ahead of the clock is from another cluster, and no invalidation here would reach it.
+    if (given !== undefined) return given <= (await now) ? given : NEVER;
+    this.#stamping.add(now);
+    return now.finally(() => this.#stamping.delete(now));
+  }
+
+  /**
+   * Refills the markers of a value that is being stored: a later refill might end the value. It takes half of the time
+   * left at most, and never rejects, since the value is safe without it.
+   */
+  async prepare(scope: string, tags: readonly string[], callEndsAt: number, protectMs = 0): Promise<void> {
+    const deadlineAt = (this.fleet.now + callEndsAt) / 2;
+    const asking = { level: ReadFlag.PRIMARY, deadlineAt, isNear: false };
+    await allEnded(tags.map((tag) => this.#read(scope, tag, asking)));
+    if (protectMs > 0)
+      await Promise.allSettled(tags.map((tag) => this.#markers.protect(scope, tag, protectMs, deadlineAt)));
+  }
+
+  /** Also ends the values of writes that were called before, and still wait for their moment. */
+  invalidate(scope: string, tags: readonly string[], staleMs: number, deadlineAt: number): Promise<void> {
+    const before = this.#stamping.size > 0 ? Promise.allSettled(this.#stamping) : undefined;
+    return this.invalidations.run({ scope, tags, staleMs }, before, deadlineAt);
+  }
+
+  /** Joins a read that has not left this process. An earlier one might miss an invalidation that has ended since. */
+  #read(scope: string, tag: string, asking: Asking): MarkerRead {
+    let recent = this.#recent.get(scope);
+    const known = recent?.get(tag);
+    if (known?.call?.isUnsent && isAlike(known.asking as Asking, asking)) return known;
+    const { near } = this;
+    const { deadlineAt } = asking;
+    const key = tagKey(scope, tag);
+    const refill = (text: unknown): Marker | Promise<Marker> =>
+      markerOf(text) ?? this.#markers.refill(scope, tag, deadlineAt);
+    if (asking.isNear && near?.watches(key)) {
+      return new MarkerRead(near.marker(key, () => this.#store.kept(key, deadlineAt)).then(refill));
+    }
+    const level = asking.level === ReadFlag.QUORUM ? ReadFlag.QUORUM : ReadFlag.PRIMARY;
+    const [text, call] = this.fleet.withCall(() => this.#store.text(key, level, deadlineAt));
+    const read = new MarkerRead(text.then(refill), asking, call);
+    if (recent === undefined) {
+      if (this.#recent.size === 0) turns.nextTick(this.#forgetRecent);
+      recent = new Map();
+      this.#recent.set(scope, recent);
+    }
+    recent.set(tag, read);
+    return read;
+  }
+
+  readonly #forgetRecent = (): void => {
+    this.#recent = new Map();
+  };
+}
+
+const allEnded = (reads: readonly MarkerRead[]): Promise<unknown> => Promise.all(reads.map((read) => read.ended));
+
+const isAlike = (one: Asking, other: Asking): boolean =>
+  one.level === other.level && Math.abs(one.deadlineAt - other.deadlineAt) <= DEADLINE_SLACK_MS;
