@@ -335,6 +335,14 @@ describe.each(['a real node', 'the fake'])('%s', (kind) => {
     expect(await closed.health()).toEqual({ ok: false, problems: ['the client is closed'] });
   });
 
+  it('ends a value whose tag was invalidated after its stamp', async () => {
+    const stamp = await cache.stamp();
+    await cache.invalidateTags('cities');
+    await cache.set('old', 1, { tags: ['cities'], stamp });
+    await cache.set('new', 2, { tags: ['cities'] });
+    expect(await cache.getMany(['old', 'new'])).toEqual([undefined, 2]);
+  });
+
   it('returns the topology and statistics of its nodes', async () => {
     const { members, rf, epoch } = await cache.topology();
     expect([members.length, typeof rf, typeof epoch]).toEqual([1, 'number', 'number']);
