@@ -10,6 +10,7 @@ const IS_RETRYABLE = {
   NOT_TEXT: false,
   UNSAFE_INTEGER: false,
   CORRUPT_VALUE: false,
+  VALUE_LOST: true,
   DEADLINE: true,
   ABORTED: false,
   CLOSED: false,
@@ -36,10 +37,12 @@ const IS_RETRYABLE = {
  * - `VALUE_TOO_LARGE`: the value is larger than the cluster accepts, or too large when decompressed.
  * - `NOT_A_NUMBER`, `OVERFLOW`: the value to increment is not an integer, or the result would leave the signed 64-bit
  *   range.
- * - `NOT_TEXT`: the value to append to is neither a string nor bytes, or is compressed.
+ * - `NOT_TEXT`: the value to append to is neither a string nor bytes, or is compressed or large; the value of
+ *   getStream is neither a string nor bytes.
  * - `UNSAFE_INTEGER`: increment by a number ran, and its result is not a safe integer: use bigints. `maybeApplied` is
  *   true.
  * - `CORRUPT_VALUE`: the stored value cannot be decoded.
+ * - `VALUE_LOST`: a large value was replaced, deleted or evicted while its stream was being read.
  * - `DEADLINE`: no answer within `deadlineMs`.
  * - `ABORTED`: the caller's signal fired; `cause` is its reason.
  * - `CLOSED`: the client was closed.

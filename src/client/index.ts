@@ -4,6 +4,7 @@ export type { Count, Entry } from './calls/answer.js';
 export { HengeError, type HengeErrorCode } from './errors.js';
 export { Henge, type HengeEvents, type HengeMetrics } from './henge.js';
 export type { Keyspace } from './keyspace.js';
+export type { ByteSource } from './large/write-stream.js';
 export type { Pem, TlsOptions } from './node/secure.js';
 export type {
   AckLevel,

@@ -22,6 +22,8 @@ import {
   TTL_AT,
 } from './calls/extras.js';
 import { HengeError, wrongArgument } from './errors.js';
+import { getStream, type Space, setStream } from './large/calls.js';
+import type { ByteSource } from './large/write-stream.js';
 import { checkKey, joinKeys } from './node/frame-writer.js';
 import {
   type CallOptions,
@@ -53,7 +55,7 @@ import { setTagged } from './tags/tagged-set.js';
 import { encodeValue, kindOf } from './values/codec.js';
 import type { Flights, Loader } from './values/flight.js';
 import { isForNear, type Near } from './values/near.js';
-import { clearNode, type FoundKey, nodesOf, pairsOf, scanAll } from './walk.js';
+import { clearWithChunks, type FoundKey, nodesOf, pairsOf, scanAll } from './walk.js';
 import { type KeyEvent, KeyWatch } from './watch.js';
 
 export class Keyspace {
@@ -170,6 +172,30 @@ export class Keyspace {
     draft.value = this.#encoded;
     if (isTagged(options)) return setTagged(this.#shared, this.#requests, this.#prefix, draft, options as SetOptions);
     return this.#requests.send(draft, options);
+  }
+
+  /**
+   * Stores the bytes of a source of any size up to the limit of `largeValues`, with bounded memory. The value appears
+   * when the source has ended; until then, and if the source fails, the key keeps its old value.
+   */
+  setStream(key: Key, source: ByteSource, options: ConditionalSetOptions): Promise<Version | undefined>;
+  setStream(key: Key, source: ByteSource, options?: SetOptions): Promise<void>;
+  async setStream(key: Key, source: ByteSource, options: SetOptions = {}): Promise<unknown> {
+    return setStream(this.#space(), key, source, options);
+  }
+
+  /** A string or bytes of any size as a stream, or undefined if the key is missing. */
+  async getStream(key: Key, options: GetOptions = {}): Promise<ReadableStream<Uint8Array> | undefined> {
+    return getStream(this.#space(), key, options);
+  }
+
+  #space(): Space {
+    const set: Space['set'] = (key, { encoding, bytes }, options) => {
+      this.#encoding = encoding;
+      this.#encoded = bytes;
+      return this.#set(key, options);
+    };
+    return { shared: this.#shared, requests: this.#requests, prefix: this.#prefix, set };
   }
 
   /**
@@ -359,7 +385,7 @@ export class Keyspace {
     const walk = { prefix: this.#prefix, deadlineMs, signal: options.signal };
     if (!this.#shared.order.isEmpty) await this.#shared.order.passedOn();
     const nodes = await nodesOf(this.#fleet, deadlineMs);
-    const cleared = await Promise.all(nodes.map((node) => clearNode(this.#fleet, node, walk)));
+    const cleared = await Promise.all(nodes.map((node) => clearWithChunks(this.#fleet, node, walk)));
     this.#near?.clear();
     this.#flights.forgetAll(this.#prefix);
     return cleared.reduce((sum, count) => sum + count, 0);

@@ -5,6 +5,7 @@ import { parseAddressMap } from './address-map.js';
 import { checkOptions, shown, warnOfSurplus } from './arguments.js';
 import { millisecondsOf } from './duration.js';
 import { wrongArgument } from './errors.js';
+import { largeSettingsOf } from './large/settings.js';
 import { Credentials } from './node/credentials.js';
 import { dialOf, type TlsOptions } from './node/secure.js';
 import { type ClusterLocation, isUrl, locationOf } from './seeds.js';
@@ -231,6 +232,7 @@ const DEFAULTS = {
   suspectAfterMs: 250,
   hedge: false,
   compression: false,
+  largeValues: false,
   classes: undefined,
   messagePack: 'compact',
   inFlightMax: IN_FLIGHT_MAX,
@@ -292,6 +294,7 @@ export function settingsOf(options: ConnectOptions) {
     /** Undefined: no read is hedged. */
     hedgePercentile: parseHedge(options.hedge),
     compression: parseCompression(options.compression),
+    large: largeSettingsOf(options.largeValues),
     ...valueSettingsOf(options),
     inFlightMax: countOf('inFlightMax', options.inFlightMax ?? DEFAULTS.inFlightMax, IN_FLIGHT_MAX),
     unsentBytesMax: countOf('unsentBytesMax', options.unsentBytesMax ?? DEFAULTS.unsentBytesMax),

@@ -57,7 +57,7 @@ export class Requests {
     this.#shared = shared;
     this.#order = shared.order;
     this.#draft.unwrapper = opener;
-    const sender = fleet.compressor ?? fleet;
+    const sender = fleet.compressor ?? fleet.large;
     this.#sender = settings.classes === undefined ? sender : new Reviver(sender, opener, fleet);
     this.#settings = settings;
     this.#flights = flights;

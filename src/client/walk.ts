@@ -5,6 +5,7 @@ import { Limit, Opcode, RequestFlag, type ResponseFrame } from '../protocol/inde
 import { abortError } from './abort.js';
 import { type Draft, rawDraft } from './calls/call.js';
 import { HengeError } from './errors.js';
+import { spreadOf } from './large/keys.js';
 import type { Key } from './options.js';
 import { isReserved } from './reserved.js';
 import type { Fleet } from './routes/fleet.js';
@@ -33,6 +34,7 @@ type Step = Pick<Walk, 'prefix' | 'deadlineMs' | 'signal'>;
 export async function nodesOf(fleet: Fleet, deadlineMs: number): Promise<string[]> {
   // A walk comes after the writes that were called before it.
   if (fleet.compressor !== undefined) await fleet.compressor.passedOn();
+  if (fleet.large.waiting > 0) await fleet.large.passedOn();
   await fleet.known(deadlineMs);
   const members = fleet.topology?.members ?? [];
   return members.filter(({ address, state }) => address !== '' && state !== 'away').map((member) => member.name);
@@ -78,8 +80,19 @@ export function* pairsOf(keys: readonly FoundKey[], values: readonly unknown[]):
   for (const [at, key] of keys.entries()) if (values[at] !== undefined) yield [key, values[at]];
 }
 
+/** Like `clearNode`, and also deletes the chunks that ignore a hash tag in the prefix. */
+export async function clearWithChunks(fleet: Fleet, node: string, walk: Step): Promise<number> {
+  const prefix = spreadOf(walk.prefix);
+  const clearing = prefix === undefined ? undefined : clearNode(fleet, node, { ...walk, prefix });
+  await clearing?.catch((error: HengeError) => {
+    // A user without a right to such chunks has written none.
+    if (error.code !== 'REFUSED') throw error;
+  });
+  return clearNode(fleet, node, walk);
+}
+
 /** Deletes the node's keys that begin with the prefix and existed at the start; resolves to how many. */
-export async function clearNode(fleet: Fleet, node: string, walk: Step): Promise<number> {
+async function clearNode(fleet: Fleet, node: string, walk: Step): Promise<number> {
   let horizon = 0n;
   let deleted = 0;
   const steps = stepsOf(fleet, node, Opcode.CLEAR, walk, (draft) => {

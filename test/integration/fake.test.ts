@@ -254,6 +254,11 @@ describe.each(['a real node', 'the fake'])('%s', (kind) => {
     }
   });
 
+  it('writes and reads streams', async () => {
+    await cache.setStream('stream', new Blob(['a', 'b']).stream());
+    expect(await new Response(await cache.getStream('stream')).text()).toBe('ab');
+  });
+
   it('has namespaces, and scans keys', async () => {
     const cities = cache.namespace('city');
     await cities.setMany({ 3: 'Lagos', 4: 'Quito' });

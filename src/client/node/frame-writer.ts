@@ -87,7 +87,8 @@ function refuseKey(keyBytes: number): never {
 /** @throws HengeError VALUE_TOO_LARGE */
 export function checkValue(valueBytes: number, valueBytesMax: number): void {
   if (valueBytes <= valueBytesMax) return;
-  throw new HengeError('VALUE_TOO_LARGE', `a value has at most ${valueBytesMax} bytes here, not ${valueBytes}`);
+  const message = `a value has at most ${valueBytesMax} bytes here, not ${valueBytes}`;
+  throw new HengeError('VALUE_TOO_LARGE', `${message}; with the client's option largeValues, set stores it in chunks`);
 }
 
 function writeText(bytes: Buffer, at: number, text: string): number {

@@ -115,6 +115,12 @@ export class ClusterMap {
     return bytes;
   }
 
+  /** The same, but undefined until a node has stated its limit. */
+  get statedValueBytesMax(): number | undefined {
+    if (this.#links.some((link) => link !== undefined && link.greetings > 0)) return this.valueBytesMax;
+    return [...this.allLinks()].find((link) => link.greetings > 0)?.pipeline.valueBytesMax;
+  }
+
   /** Waits for the topology, with an address for the member `name`. Resolves to whether the topology is known. */
   async isKnownWithin(deadlineMs: number, name?: string): Promise<boolean> {
     const isUnheard = (member: RouteMember): boolean => member.name === name && member.address === '';

@@ -16,6 +16,7 @@ import { Budget, isBehind, type MishapKind, retryAfter, whyNotReady } from '../c
 import { SharedReads } from '../calls/shared-reads.js';
 import { rejectLater, SteadyClock, turns } from '../clock.js';
 import { closedError, HengeError } from '../errors.js';
+import { LargeValues } from '../large/large-values.js';
 import { checkValue, roomFor, writeFrame } from '../node/frame-writer.js';
 import type { Link } from '../node/link.js';
 import type { ClientSettings, Key } from '../options.js';
@@ -41,7 +42,8 @@ interface Failed {
 const SWEEP_MS = 10;
 
 export class Fleet {
-  /** With compression, requests for keys go through this instead of `issue`. */
+  /** Requests for keys go through the compressor, if any, and through `large` on their way to `issue`. */
+  readonly large: LargeValues;
   readonly compressor: Compressor | undefined;
   readonly #map: ClusterMap;
   readonly #held: HeldCalls;
@@ -66,7 +68,9 @@ export class Fleet {
     clock: () => number,
     private readonly random: () => number,
   ) {
-    this.compressor = settings.compression && new Compressor(this, settings.compression, settings.unsentBytesMax);
+    const { compression, unsentBytesMax } = settings;
+    this.large = new LargeValues(this, settings.large, unsentBytesMax);
+    this.compressor = compression && new Compressor(this, compression, unsentBytesMax, this.large);
     this.#clock = new SteadyClock(clock);
     this.#map = new ClusterMap(
       settings,
@@ -143,7 +147,7 @@ export class Fleet {
 
   /** Number of calls whose callers are still waiting. */
   get awaited(): number {
-    let count = this.#held.count + (this.compressor?.waiting ?? 0);
+    let count = this.#held.count + this.large.waiting + (this.compressor?.waiting ?? 0);
     for (const link of this.#map.allLinks()) count += link.pipeline.awaited;
     return count;
   }
@@ -158,7 +162,11 @@ export class Fleet {
   }
 
   get isCrowded(): boolean {
-    return this.#map.isCrowded;
+    return this.#map.isCrowded || this.large.isCrowded;
+  }
+
+  get valueBytesMax(): number | undefined {
+    return this.#map.statedValueBytesMax;
   }
 
   /** New calls fail with CLOSED from now on. Open ones go on. */

@@ -34,7 +34,7 @@ const channel = tracingChannel<unknown, HengeCommand>('henge:command');
 
 const ON_ONE_KEY = [
   ...['get', 'getEntry', 'has', 'ttl', 'set', 'take', 'delete', 'touch', 'getOrSet'],
-  ...['increment', 'incrementEntry', 'decrement', 'append'],
+  ...['increment', 'incrementEntry', 'decrement', 'append', 'setStream', 'getStream'],
 ];
 const ON_MANY_KEYS = ['getMany', 'setMany', 'deleteMany', 'touchMany'];
 const ON_NO_KEY = ['clear', 'invalidateTags', 'stamp'];

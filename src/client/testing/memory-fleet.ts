@@ -82,6 +82,10 @@ export class MemoryFleet extends Fleet {
     return this.#failure !== undefined;
   }
 
+  override get valueBytesMax(): number {
+    return this.#node.valueBytesMax;
+  }
+
   override get connections(): number {
     return this.#isClosed || this.#failure === 'UNREACHABLE' ? 0 : 1;
   }

@@ -16,6 +16,7 @@ import {
   type ResponseFrame,
   Status,
 } from '../../protocol/index.js';
+import { decodeHead, encodeHead } from '../large/head.js';
 import { envelopeBytesOf } from '../tags/envelope.js';
 
 export type Reply = Pick<ResponseFrame, 'status'> & Partial<ResponseFrame>;
@@ -86,7 +87,12 @@ export class MemoryNode {
       item.expiresAt -= ms;
       if (item.leasedAt !== undefined) item.leasedAt -= ms;
       const at = item.encoding === Encoding.TAGGED ? envelopeBytesOf(item.value) : 0;
-      if ((at > 0 ? item.value[at - 1] : item.encoding) !== Encoding.FRESH_UNTIL) continue;
+      const encoding = at > 0 ? item.value[at - 1] : item.encoding;
+      if (encoding === Encoding.CHUNKED) {
+        const head = decodeHead(item.value.subarray(at));
+        item.value.set(encodeHead({ ...head, freshUntil: Math.max(0, head.freshUntil - ms) }), at);
+      }
+      if (encoding !== Encoding.FRESH_UNTIL) continue;
       const freshUntil = Number(item.value.readBigUInt64LE(at));
       item.value.writeBigUInt64LE(BigInt(Math.max(0, freshUntil - ms)), at);
     }

@@ -109,9 +109,9 @@ export function decodeWithFreshness(encoding: number, bytes: Buffer, classes?: C
   return { value, freshUntil: freshUntilOf(bytes) };
 }
 
-const freshUntilOf = (bytes: Buffer): number => bytes.readUInt32LE(4) * 2 ** 32 + bytes.readUInt32LE(0);
+export const freshUntilOf = (bytes: Buffer): number => bytes.readUInt32LE(4) * 2 ** 32 + bytes.readUInt32LE(0);
 
-function innerEncodingOf(bytes: Buffer): number {
+export function innerEncodingOf(bytes: Buffer): number {
   const inner = bytes[8];
   if (inner === undefined) throw new HengeError('CORRUPT_VALUE', 'a value lacks the time until which it is fresh');
   // Otherwise a small value could be compressed again and again, and fill the memory of its readers.

@@ -84,7 +84,7 @@ function ignoreOverflow(error: unknown): undefined {
   return undefined;
 }
 
-function isDeflate(encoding: number): boolean {
+export function isDeflate(encoding: number): boolean {
   const method = encoding & Encoding.COMPRESSION_MASK;
   if (method === Encoding.DEFLATE || method === Encoding.BROTLI) return method === Encoding.DEFLATE;
   throw new HengeError('CORRUPT_VALUE', `a value is compressed by method ${method}, which this client does not know`);

@@ -33,6 +33,7 @@ export class Compressor {
     private readonly fleet: Target,
     private readonly compression: Compression,
     private readonly bytesMax: number,
+    private readonly next: Pick<Target, 'issue'> = fleet,
   ) {}
 
   /** The value of a SET must be bytes, or an integer. @throws HengeError as Fleet.issue does; QUEUE_FULL, CLOSED */
@@ -43,7 +44,7 @@ export class Compressor {
       if (isLarge && this.#waitingBytes <= this.bytesMax) return this.#hold(draft, true);
       this.#replace(draft, compress(plain, this.compression.method));
     }
-    return this.waiting > 0 && this.#queues.has(idOf(draft.key)) ? this.#hold(draft, false) : this.fleet.issue(draft);
+    return this.waiting > 0 && this.#queues.has(idOf(draft.key)) ? this.#hold(draft, false) : this.next.issue(draft);
   }
 
   /** Resolves when the requests that are waiting now have been passed on. */
@@ -55,7 +56,7 @@ export class Compressor {
   #compressible(draft: Draft): Uint8Array | undefined {
     if (draft.opcode !== Opcode.SET || typeof draft.value !== 'object') return undefined;
     const { encoding, bytes } = innerOf(draft);
-    if (bytes.length < this.compression.bytesMin) return undefined;
+    if (bytes.length < this.compression.bytesMin || encoding === Encoding.CHUNKED) return undefined;
     // No client would decompress a larger value. Nodes refuse it as it is.
     const isLeft = encoding === Encoding.INTEGER || encoding === Encoding.BIGINT || isTooLarge(encoding, bytes);
     return isLeft ? undefined : bytes;
@@ -85,7 +86,7 @@ export class Compressor {
     const id = idOf(draft.key);
     const bytes = REQUEST_BYTES + (typeof draft.value === 'object' ? draft.value.length : String(draft.value).length);
     const ready = Promise.all([this.#queues.get(id), compresses ? this.#compressInPool(draft) : undefined]);
-    const answer = ready.then(() => this.fleet.goOn(() => this.fleet.issue(draft)));
+    const answer = ready.then(() => this.fleet.goOn(() => this.next.issue(draft)));
     // Callbacks of a promise run in order, so this one runs after the request has been issued.
     const queue = ready.then(() => {
       this.waiting--;

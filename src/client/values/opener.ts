@@ -3,7 +3,7 @@
  * wrapped, or if the call names tags.
  *
  *   answer ──▶ tagged? ──▶ read the markers ──▶ dead: a miss
- *                 └────────────────┴──────────▶ #finish: the result that the call asked for
+ *                 └────────────────┴──────────▶ #finish: read the chunks, if any; the result that the call asked for
  */
 
 import { Encoding, Opcode, RequestFlag } from '../../protocol/index.js';
@@ -23,12 +23,18 @@ export interface Opening extends Reading {
   readonly isNear?: boolean;
   /** An entry is wanted even if its value is stale. */
   readonly mayBeStale?: boolean;
+  /** Heads that this call has read, and whose chunks were gone. */
+  readonly lostHeads?: readonly Buffer[];
   /** The caller's tags, whose markers are being read. A value without a stamp of this scope is a miss. */
   readonly given?: { readonly scope: string; readonly tags: readonly string[]; readonly reads: MarkerRead[] };
 }
 
 /** For getOrSet a dead value is one that is too stale for any use. */
 const DEAD: Freshness = { value: undefined, freshUntil: Number.NEGATIVE_INFINITY };
+
+/** Reads of a large value that is replaced again and again, before the call is a miss. */
+const HEADS_MAX = 3;
+const DECODED: ReadonlySet<AnswerKind> = new Set([AnswerKind.VALUE, AnswerKind.ENTRY, AnswerKind.FRESHNESS]);
 
 export class Opener implements Unwrapper {
   constructor(
@@ -90,6 +96,9 @@ export class Opener implements Unwrapper {
   /** Makes the result of a value that is valid, and has no envelope any more. */
   #finish(found: Found, reading: Opening, tagging?: Tagging, isStale = false): unknown {
     const { encoding, bytes } = found;
+    if (encoding === Encoding.CHUNKED && DECODED.has(reading.answer)) {
+      return this.#join(found, reading, (whole) => this.#finish(whole, reading, tagging, isStale));
+    }
     switch (reading.answer) {
       case AnswerKind.VALUE:
         return decodeValueSoon(encoding, bytes, 0, bytes.length, this.classes);
@@ -106,6 +115,16 @@ export class Opener implements Unwrapper {
     };
     const decoded = decodeWithFreshnessSoon(encoding, bytes, this.classes);
     return 'then' in decoded ? decoded.then(resultOf) : resultOf(decoded);
+  }
+
+  /** Reads the chunks of a head. If they are gone, the key has a newer value or none, so it is read again. */
+  async #join(head: Found, reading: Opening, finish: (whole: Found) => unknown): Promise<unknown> {
+    const { key, flags, lostHeads = [] } = reading;
+    if (lostHeads.length >= HEADS_MAX || lostHeads.some((lost) => lost.equals(head.bytes))) return missOf(reading);
+    const deadlineMs = msLeft(this.fleet, reading.deadlineAt);
+    const whole = await this.fleet.large.join({ key, deadlineMs, level: flags & RequestFlag.LEVEL_MASK }, head.bytes);
+    if (whole !== undefined) return finish({ ...head, ...whole });
+    return this.read({ ...reading, deadlineAt: this.fleet.now + deadlineMs, lostHeads: [...lostHeads, head.bytes] });
   }
 }
 

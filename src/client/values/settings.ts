@@ -2,6 +2,7 @@
 
 import { shown } from '../arguments.js';
 import { wrongArgument } from '../errors.js';
+import type { LargeValuesOption } from '../large/settings.js';
 import { Classes, type StoredClasses } from './classes.js';
 import type { MessagePackForm, ValueSettings } from './codec.js';
 import type { CompressionMethod } from './compression.js';
@@ -13,6 +14,8 @@ export interface ValueOptions {
     | CompressionMethod
     | { readonly method: CompressionMethod; readonly bytesMin?: number | undefined }
     | undefined;
+  /** Stores values beyond the nodes' `--max-value` in chunks, up to `bytesMax` (default 256 MiB). Off by default. */
+  readonly largeValues?: LargeValuesOption | undefined;
   /** Classes whose instances come back as instances, by the names under which they are stored: `{ Decimal }`. */
   readonly classes?: StoredClasses | undefined;
   /** `plain` writes standard MessagePack, for readers in other languages. The default, `compact`, is faster to read. */

@@ -1,0 +1,67 @@
+/** `setStream` and `getStream` of a keyspace: their arguments, and their ordinary write or read of the key. */
+
+import { RequestFlag } from '../../protocol/index.js';
+import { abortable, abortError } from '../abort.js';
+import { AnswerKind, Draft } from '../calls/call.js';
+import { putSetOptions } from '../calls/extras.js';
+import { checkKey, joinKeys } from '../node/frame-writer.js';
+import { ackFlags, deadlineOf, type Key, readFlags, SET_OPTIONS, type SetOptions } from '../options.js';
+import type { Requests, Shared } from '../requests.js';
+import { GET_OPTIONS, type GetOptions } from '../tags/call-options.js';
+import { takeStamp } from '../tags/calls.js';
+import { momentOf, parseTags } from '../tags/options.js';
+import type { Encoded } from '../values/codec.js';
+import type { Stored } from './layout.js';
+import { readStream } from './read-stream.js';
+import { type ByteSource, writeStream } from './write-stream.js';
+
+/** A keyspace, as the calls need it. */
+export interface Space {
+  readonly shared: Shared;
+  readonly requests: Requests;
+  readonly prefix: string;
+  /** Like `set`, for a value that is already encoded. */
+  readonly set: (key: Key, value: Encoded, options: SetOptions) => Promise<unknown>;
+}
+
+export function setStream(space: Space, given: Key, source: ByteSource, options: SetOptions): Promise<unknown> {
+  const { shared, prefix } = space;
+  const { fleet, settings } = shared;
+  // All arguments are checked before the source is read.
+  const written = writeStream(fleet.large, source, async () => {
+    const key = ownKey(given);
+    const deadlineMs = deadlineOf(options, settings.deadlineMs, SET_OPTIONS);
+    const { signal, ...rest } = options;
+    const draft = new Draft();
+    putSetOptions(draft, options, settings.ttlMs);
+    const level = ackFlags(options.ack, settings.ackFlags);
+    if (options.tags !== undefined) rest.tags = parseTags(options.tags);
+    if (options.stamp !== undefined) momentOf(options.stamp, prefix);
+    if (signal?.aborted) throw abortError(signal);
+    fleet.checkOpen();
+    // An invalidation while the source is being read must end the value.
+    if (rest.tags !== undefined) rest.stamp ??= await takeStamp(shared, prefix, { deadlineMs, signal });
+    const store = async (value: Encoded): Promise<unknown> => fleet.goOn(() => space.set(key, value, rest));
+    const isProtected = (draft.flags & RequestFlag.PROTECT) !== 0;
+    return { key: joinKeys(prefix, key), deadlineMs, level, isProtected, signal, store };
+  });
+  return fleet.large.during(written);
+}
+
+export function getStream(space: Space, given: Key, options: GetOptions) {
+  const { fleet, settings } = space.shared;
+  const key = ownKey(given);
+  const deadlineMs = deadlineOf(options, settings.deadlineMs, GET_OPTIONS);
+  const level = readFlags(options.read, settings.readFlags);
+  const { signal } = options;
+  fleet.checkOpen();
+  const find = () => fleet.goOn(() => space.requests.open<Stored | undefined>(key, 0, AnswerKind.ENCODED, options));
+  const stream = readStream(fleet.large, { key: joinKeys(space.prefix, key), deadlineMs, level, signal, find });
+  return signal === undefined ? stream : abortable(stream, signal);
+}
+
+/** The caller may change its bytes while the call goes on. @throws HengeError INVALID_KEY */
+function ownKey(key: Key): Key {
+  checkKey(key);
+  return typeof key === 'string' ? key : Buffer.from(key);
+}

@@ -1,0 +1,203 @@
+/**
+ * The requests for chunks, and for heads that have to be looked at. They are later steps of a call, and each has the
+ * call's whole deadline. All large values of a client share a few requests in flight, so that a burst of them neither
+ * fills the connections nor delays small requests for long.
+ */
+
+import { Encoding, META_BYTES, Opcode, RequestFlag, type ResponseFrame } from '../../protocol/index.js';
+import { AnswerKind, Draft, ReadFlag } from '../calls/call.js';
+import { putTtl, TTL_AT } from '../calls/extras.js';
+import { HengeError } from '../errors.js';
+import type { Key } from '../options.js';
+import { chunkCountOf, decodeHead, type Head } from './head.js';
+import { chunkKeyOf } from './keys.js';
+import { peel } from './layout.js';
+
+/** Chunks that one client reads at a time, and that it writes at a time: 4 MiB each. */
+const TRANSFERS_MAX = 16;
+/** Requests without a value that are sent at a time. A touch makes a leader send the chunk to its replicas. */
+const BATCH_MAX = 32;
+
+/** The part of the fleet that large values need. */
+export interface Target {
+  /** The nodes' `--max-value`; undefined until a node has said it. */
+  readonly valueBytesMax: number | undefined;
+  issue(draft: Draft): Promise<unknown>;
+  known(deadlineMs: number): Promise<void>;
+  checkOpen(): void;
+  goOn<T>(step: () => T): T;
+}
+
+/** The call that requests are made for. */
+export interface Job {
+  /** With the namespace's prefix. */
+  readonly key: Key;
+  readonly deadlineMs: number;
+  /** The level of the call's writes, or of its reads. */
+  readonly level: number;
+}
+
+/** The item that a key holds. */
+export interface Present {
+  /** As in a request's extras. */
+  readonly version: Buffer;
+  /** 0: it never expires. */
+  readonly ttlMs: number;
+  /** Undefined if it is not a large value. */
+  readonly head: Head | undefined;
+}
+
+export class Chunks {
+  readonly #reads = new Slots();
+  readonly #writes = new Slots();
+
+  constructor(private readonly fleet: Target) {}
+
+  /** The bytes must not change until the promise settles. */
+  async put(job: Job, key: Key, bytes: Uint8Array, life: { ttlMs: number; isProtected: boolean }): Promise<void> {
+    const draft = expiring(draftOf(Opcode.SET, key, job, AnswerKind.DONE), life.ttlMs);
+    if (life.isProtected) draft.flags |= RequestFlag.PROTECT;
+    draft.value = bytes;
+    await this.#writes.run(() => this.send(draft));
+  }
+
+  /** Undefined if the chunk is missing. @throws HengeError CORRUPT_VALUE if it has another size than the head says */
+  async get(job: Job, head: Head, index: number): Promise<Buffer | undefined> {
+    const frame = await this.#reads.run(() => this.#read(job, chunkKeyOf(job.key, head, index), 0));
+    const bytes = Math.min(head.chunkBytes, head.bytes - index * head.chunkBytes);
+    if (frame === undefined || frame.value.length === bytes) return frame?.value;
+    throw new HengeError('CORRUPT_VALUE', `a chunk of a large value has ${frame.value.length} bytes, not ${bytes}`);
+  }
+
+  hasAll(job: Job, head: Head): Promise<boolean> {
+    return forAll(job, head, async (key) => (await this.#read(job, key, RequestFlag.NO_VALUE)) !== undefined);
+  }
+
+  /** False if a chunk is missing. */
+  touchAll(job: Job, head: Head, ttlMs: number): Promise<boolean> {
+    return forAll(job, head, (key) => this.send(expiring(draftOf(Opcode.TOUCH, key, job, AnswerKind.FOUND), ttlMs)));
+  }
+
+  /** Ends the protection of the chunks, and gives them this time to live. False if a chunk is missing. */
+  unprotectAll(job: Job, head: Head, ttlMs: number): Promise<boolean> {
+    return forAll(job, head, async (key) => {
+      const touch = (ms: number) => this.send(expiring(draftOf(Opcode.TOUCH, key, job, AnswerKind.FOUND), ms));
+      return (await touch(0)) && (ttlMs === 0 || touch(ttlMs));
+    });
+  }
+
+  /** Never fails: a chunk that cannot be deleted expires, or is evicted, since nobody reads it. */
+  async deleteAll(job: Job, head: Head): Promise<void> {
+    const atOne = { ...job, level: 0 };
+    const endAt = performance.now() + job.deadlineMs;
+    await forAll(job, head, (key) =>
+      this.send(draftOf(Opcode.DELETE, key, atOne, AnswerKind.FOUND)).then(
+        () => true,
+        () => performance.now() < endAt,
+      ),
+    );
+  }
+
+  /** Asks the leader for the key's item. The request is issued before this returns. */
+  async present(job: Job): Promise<Present | undefined> {
+    const frame = await this.#read({ ...job, level: ReadFlag.PRIMARY }, job.key, RequestFlag.WANT_META);
+    if (frame === undefined) return undefined;
+    const { extras } = frame;
+    if (extras.length < META_BYTES) throw new HengeError('PROTOCOL', 'an answer lacks the version that was asked for');
+    return { version: extras.subarray(0, 16), ttlMs: Number(extras.readBigUInt64LE(16)), head: headIn(frame) };
+  }
+
+  /** Like `present`, but does not fetch a value that cannot be a head. */
+  async presentIfLarge(job: Job): Promise<Present | undefined> {
+    const frame = await this.#read({ ...job, level: ReadFlag.PRIMARY }, job.key, RequestFlag.NO_VALUE);
+    const mayBeLarge = frame?.encoding === Encoding.CHUNKED || frame?.encoding === Encoding.TAGGED;
+    return mayBeLarge ? this.present(job) : undefined;
+  }
+
+  /** Deletes the chunks of a head, unless the key may still hold it: then the result is false. Never fails. */
+  async release(job: Job, head: Head): Promise<boolean> {
+    const isGone = await this.presentIfLarge(job).then(
+      (present) => present?.head?.id !== head.id,
+      () => false,
+    );
+    if (isGone) await this.deleteAll(job, head);
+    return isGone;
+  }
+
+  /** Deletes a value that has lost a chunk, so that the key is missing for every kind of call. Never fails. */
+  async drop(job: Job, head: Head): Promise<void> {
+    try {
+      const present = await this.present(job);
+      if (present?.head?.id !== head.id) return;
+      const draft = draftOf(Opcode.DELETE, job.key, { ...job, level: 0 }, AnswerKind.FOUND);
+      draft.flags |= RequestFlag.IF_VERSION;
+      draft.extrasBytes = present.version.copy(draft.extras);
+      if (await this.send(draft)) await this.deleteAll(job, head);
+    } catch {
+      // The user may only read, or the leader is away. The value is a miss all the same.
+    }
+  }
+
+  async send<T = boolean>(draft: Draft): Promise<T> {
+    return this.fleet.goOn(() => this.fleet.issue(draft)) as Promise<T>;
+  }
+
+  async #read(job: Job, key: Key, flags: number): Promise<ResponseFrame | undefined> {
+    const draft = draftOf(Opcode.GET, key, job, AnswerKind.RAW);
+    draft.flags |= flags;
+    const frame = await this.send<ResponseFrame | undefined>(draft);
+    // A replica may have the head before it has the chunks.
+    if (frame !== undefined || job.level !== ReadFlag.NEAREST) return frame;
+    return this.#read({ ...job, level: ReadFlag.PRIMARY }, key, flags);
+  }
+}
+
+function draftOf(opcode: number, key: Key, { deadlineMs, level }: Job, answer: AnswerKind): Draft {
+  return Object.assign(new Draft(), { opcode, key, deadlineMs, answer, flags: level });
+}
+
+function expiring(draft: Draft, ttlMs: number): Draft {
+  draft.extrasBytes = 8;
+  putTtl(draft, TTL_AT, ttlMs);
+  return draft;
+}
+
+/** Asks for every chunk, batch by batch, until an answer is false. No request is in flight when it settles. */
+async function forAll(job: Job, head: Head, ask: (key: Key) => Promise<boolean>): Promise<boolean> {
+  const count = chunkCountOf(head);
+  for (let from = 0; from < count; from += BATCH_MAX) {
+    const length = Math.min(BATCH_MAX, count - from);
+    const answers = Array.from({ length }, (_, i) => ask(chunkKeyOf(job.key, head, from + i)));
+    await Promise.allSettled(answers);
+    if ((await Promise.all(answers)).includes(false)) return false;
+  }
+  return true;
+}
+
+function headIn({ encoding, value }: ResponseFrame): Head | undefined {
+  try {
+    const { inner } = peel({ encoding, bytes: value });
+    return inner.encoding === Encoding.CHUNKED ? decodeHead(inner.bytes) : undefined;
+  } catch {
+    // A corrupt value names no chunks, and must not keep its key from being written or deleted.
+    return undefined;
+  }
+}
+
+/** Runs at most TRANSFERS_MAX requests at a time, in the order of their arrival. */
+class Slots {
+  #running = 0;
+  readonly #waiting: (() => void)[] = [];
+
+  async run<T>(request: () => Promise<T>): Promise<T> {
+    if (this.#running < TRANSFERS_MAX) this.#running++;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    try {
+      return await request();
+    } finally {
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#running--;
+      else next();
+    }
+  }
+}

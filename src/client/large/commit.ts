@@ -1,0 +1,64 @@
+/**
+ * Makes an upload the value of its key: seals the chunks, writes the head, and deletes the chunks of the value that it
+ * replaced. The head is written on the condition that the key is still as it was just read. So even among concurrent
+ * writers, exactly one knows each replaced head, and deletes its chunks.
+ */
+
+import { Encoding, RequestFlag } from '../../protocol/index.js';
+import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
+import { TTL_AT } from '../calls/extras.js';
+import { HengeError } from '../errors.js';
+import type { Chunks, Job, Present } from './chunks.js';
+import { encodeHead } from './head.js';
+import { peel } from './layout.js';
+import { type Upload, unapplied } from './upload.js';
+
+/** After so many lost races the head is written without a condition, which may leave chunks to eviction. */
+const RACES_MAX = 16;
+const CONDITIONS = RequestFlag.IF_ABSENT | RequestFlag.IF_VERSION;
+const VERSION_AT = 8;
+
+/** `set` is the caller's request; its value is replaced by the head, inside its tags. Resolves as `set` would. */
+export async function commit(chunks: Chunks, job: Job, upload: Upload, set: Draft): Promise<unknown> {
+  const { wrap } = peel({ encoding: set.encoding, bytes: set.value as Buffer });
+  const { encoding, bytes } = wrap({ encoding: Encoding.CHUNKED, bytes: encodeHead(upload.head) });
+  const isConditional = (set.flags & CONDITIONS) !== 0;
+  for (let races = 0; ; races++) {
+    const old = await prepare(chunks, job, upload, set, races === 0);
+    const draft = copyOfDraft({ ...set, encoding, value: bytes });
+    const mayRace = !isConditional && races < RACES_MAX;
+    if (mayRace) requireUnchanged(draft, old);
+    const answer = await chunks.send<unknown>(draft).catch((error: unknown) => {
+      upload.mayHaveHead = error instanceof HengeError && error.maybeApplied;
+      throw error;
+    });
+    if (answer === undefined && mayRace) continue;
+    if (answer === undefined && isConditional) return undefined;
+    upload.mayHaveHead = true;
+    if (old?.head !== undefined) await chunks.deleteAll(job, old.head);
+    return isConditional ? answer : undefined;
+  }
+}
+
+/** Seals the chunks for the life that the head will have, and resolves to the item that it will replace. */
+async function prepare(chunks: Chunks, job: Job, upload: Upload, set: Draft, isFirst: boolean) {
+  const ttlMs = Number(set.extras.readBigUInt64LE(TTL_AT));
+  try {
+    if ((set.flags & RequestFlag.KEEP_TTL) === 0) {
+      if (isFirst) await upload.seal(ttlMs);
+      return await chunks.present(job);
+    }
+    const old = await chunks.present(job);
+    const needsExpiry = old?.ttlMs === 0 && (set.flags & RequestFlag.PROTECT) !== 0;
+    await upload.seal(old === undefined || needsExpiry ? ttlMs : old.ttlMs);
+    return old;
+  } catch (error) {
+    throw unapplied(error);
+  }
+}
+
+function requireUnchanged(draft: Draft, old: Present | undefined): void {
+  draft.answer = AnswerKind.STORED;
+  draft.flags |= RequestFlag.WANT_META | (old === undefined ? RequestFlag.IF_ABSENT : RequestFlag.IF_VERSION);
+  if (old !== undefined) draft.extrasBytes += old.version.copy(draft.extras, VERSION_AT);
+}

@@ -1,0 +1,260 @@
+/**
+ * Values beyond the nodes' `--max-value`: the key holds a head (head.ts), and the bytes are in chunks under other keys.
+ *
+ * This is the last step of a request before the fleet, after compression. It turns a SET that is too large into an
+ * upload and a head; meanwhile later requests for the key wait here, so that a node gets them in the order of the
+ * calls. It also makes chunks follow their head through TOUCH, DELETE and smaller values. A client that neither has
+ * the option nor has met a large value skips all of this.
+ */
+
+import { Encoding, Limit, Opcode, RequestFlag } from '../../protocol/index.js';
+import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
+import { HengeError } from '../errors.js';
+import type { Key } from '../options.js';
+import type { Encoded } from '../values/codec.js';
+import { Chunks, type Job, type Target } from './chunks.js';
+import { commit } from './commit.js';
+import { readInto } from './download.js';
+import { decodeHead, encodeHead, type Head } from './head.js';
+import { contentOf, peel, roomFor, type Stored } from './layout.js';
+import { checkSize, type LargeSettings } from './settings.js';
+import { CHUNK_BYTES_MAX, chunkTtlMsOf, evictedError, type Protection, Upload } from './upload.js';
+
+/** A value of at most this size is not compared with the nodes' limit. */
+const SMALL_BYTES_MAX = 192;
+const UTF8_BYTES_MAX = 3;
+/** Roughly the memory of a waiting request besides its value. */
+const REQUEST_BYTES = 1_024;
+/** Writes fail with QUEUE_FULL while so many times `unsentBytesMax` wait. */
+const WAITING_FACTOR = 4;
+/** Heads that are remembered, so that a small value can delete the chunks that it replaces without asking first. */
+const SEEN_MAX = 4_096;
+
+export class LargeValues {
+  readonly chunks: Chunks;
+  /** Calls that have steps to come. */
+  waiting = 0;
+  #waitingBytes = 0;
+  #isInUse: boolean;
+  /** By key: resolves when the key's last waiting request has been passed on. */
+  readonly #queues = new Map<string, Promise<unknown>>();
+  /** Uploads of streams whose heads are on their way here, by id. */
+  readonly #offered = new Map<string, Upload>();
+  readonly #seen = new Map<string, Head>();
+
+  constructor(
+    private readonly fleet: Target,
+    readonly settings: LargeSettings,
+    private readonly unsentBytesMax: number,
+  ) {
+    this.chunks = new Chunks(fleet);
+    this.#isInUse = settings.isOn;
+  }
+
+  get isCrowded(): boolean {
+    return this.#waitingBytes > this.unsentBytesMax;
+  }
+
+  /** Hot path: one flag; with large values in use, the sizes of two maps and of the value. */
+  issue(draft: Draft): Promise<unknown> {
+    if (!this.#isInUse) return this.fleet.issue(draft);
+    const isQueued = this.#queues.size > 0 && this.#queues.has(idOf(draft.key));
+    if (draft.opcode === Opcode.GET) return isQueued ? this.#readLater(draft) : this.fleet.issue(draft);
+    const upload = this.#offeredIn(draft);
+    return isQueued || upload !== undefined || this.#mayBeLarge(draft) ? this.#hold(draft, upload) : this.#pass(draft);
+  }
+
+  /** Resolves when the requests that are waiting now have been passed on. */
+  async passedOn(): Promise<void> {
+    await Promise.all(this.#queues.values());
+  }
+
+  /** The value of a head. Undefined if a chunk is missing: then the key has another value, or none. */
+  async join(job: Job, headBytes: Buffer): Promise<Stored | undefined> {
+    const head = this.note(job.key, decodeHead(headBytes));
+    const { whole, content } = roomFor(head);
+    if (await this.during(readInto(content, this.chunks, job, head))) return whole;
+    await this.chunks.drop(job, head);
+    return undefined;
+  }
+
+  /** Remembers that the key has held this head. */
+  note(key: Key, head: Head): Head {
+    this.#isInUse = true;
+    this.#seen.delete(idOf(key));
+    this.#seen.set(idOf(key), head);
+    if (this.#seen.size > SEEN_MAX) this.#seen.delete(this.#seen.keys().next().value as string);
+    return head;
+  }
+
+  /** The nodes' `--max-value`. @throws HengeError UNREACHABLE */
+  async valueBytesMax(deadlineMs: number): Promise<number> {
+    if (this.fleet.valueBytesMax === undefined) await this.fleet.known(deadlineMs);
+    return this.fleet.valueBytesMax ?? Limit.VALUE_BYTES_DEFAULT;
+  }
+
+  /** Makes a client that is being closed wait for the work. */
+  async during<T>(work: Promise<T>, bytes = 0): Promise<T> {
+    this.waiting++;
+    this.#waitingBytes += bytes;
+    try {
+      return await work;
+    } finally {
+      this.waiting--;
+      this.#waitingBytes -= bytes;
+    }
+  }
+
+  /** Stores the head of a stream by an ordinary write, which gets its tags on its way here and is then committed. */
+  async offer(upload: Upload, store: (head: Encoded) => Promise<unknown>): Promise<unknown> {
+    const { head } = upload;
+    this.#isInUse = true;
+    this.#offered.set(head.id, upload);
+    try {
+      return await store({ encoding: Encoding.CHUNKED, bytes: encodeHead(head) });
+    } finally {
+      this.#offered.delete(head.id);
+      await upload.end();
+    }
+  }
+
+  #offeredIn({ opcode, encoding, value }: Draft): Upload | undefined {
+    if (this.#offered.size === 0 || opcode !== Opcode.SET || !Buffer.isBuffer(value)) return undefined;
+    const { inner } = peel({ encoding, bytes: value });
+    return inner.encoding === Encoding.CHUNKED ? this.#offered.get(decodeHead(inner.bytes).id) : undefined;
+  }
+
+  async #commit(job: Job, upload: Upload, set: Draft): Promise<unknown> {
+    const answer = await commit(this.chunks, job, upload, set);
+    if (upload.mayHaveHead) this.note(job.key, upload.head);
+    return answer;
+  }
+
+  #mayBeLarge({ opcode, value }: Draft): boolean {
+    if (opcode !== Opcode.SET || !this.settings.isOn) return false;
+    const isText = typeof value === 'string';
+    const bytesMax = isText ? value.length * UTF8_BYTES_MAX : typeof value === 'object' ? value.length : 0;
+    if (bytesMax <= SMALL_BYTES_MAX) return false;
+    const limit = this.fleet.valueBytesMax ?? 0;
+    return bytesMax > limit && (!isText || Buffer.byteLength(value) > limit);
+  }
+
+  /** A read waits for the earlier writes of its key for half its deadline at most, and then goes ahead of them. */
+  #readLater(reused: Draft): Promise<unknown> {
+    // The upkeep of a fill lease must go on while the loaded value is being stored.
+    if (reused.answer === AnswerKind.LEASE) return this.fleet.issue(reused);
+    this.fleet.checkOpen();
+    const draft = copyOfDraft(reused);
+    const patienceMs = draft.deadlineMs >> 1;
+    draft.deadlineMs -= patienceMs;
+    let timer: NodeJS.Timeout | undefined;
+    const read = new Promise((resolve) => {
+      const send = (): void => {
+        if (timer !== undefined) resolve(this.chunks.send(draft));
+        clearTimeout(timer);
+        timer = undefined;
+      };
+      timer = setTimeout(send, patienceMs);
+      void this.#queues.get(idOf(draft.key))?.then(send);
+    });
+    return this.during(read);
+  }
+
+  #hold(reused: Draft, upload: Upload | undefined): Promise<unknown> {
+    this.fleet.checkOpen();
+    if (this.#waitingBytes > WAITING_FACTOR * this.unsentBytesMax) {
+      throw new HengeError('QUEUE_FULL', `${this.#waitingBytes} bytes of large values wait; nothing was sent`);
+    }
+    const draft = copyOfDraft(reused);
+    if (typeof draft.value === 'string') draft.value = Buffer.from(draft.value);
+    const id = idOf(draft.key);
+    const passed = Promise.resolve(this.#queues.get(id)).then(async () =>
+      upload === undefined ? this.#run(draft) : { answer: await this.#commit(jobOf(draft), upload, draft) },
+    );
+    const leave = (): void => {
+      if (this.#queues.get(id) === queue) this.#queues.delete(id);
+    };
+    const queue = passed.then(leave, leave);
+    this.#queues.set(id, queue);
+    const bytes = REQUEST_BYTES + (typeof draft.value === 'object' ? draft.value.length : 0);
+    return this.during(
+      passed.then(({ answer }) => answer),
+      bytes,
+    );
+  }
+
+  /** Resolves when later requests for the key may be sent. */
+  async #run(draft: Draft): Promise<{ readonly answer: unknown }> {
+    const limit = this.#mayBeLarge(draft) ? await this.valueBytesMax(draft.deadlineMs) : undefined;
+    if (limit === undefined || (draft.value as Buffer).length <= limit) {
+      return { answer: this.fleet.goOn(() => this.#pass(draft)) };
+    }
+    return { answer: await this.#split(draft, Math.min(limit, CHUNK_BYTES_MAX)) };
+  }
+
+  async #split(set: Draft, chunkBytes: number): Promise<unknown> {
+    const job = jobOf(set);
+    const { bytes, ...shape } = contentOf(peel({ encoding: set.encoding, bytes: set.value as Buffer }).inner);
+    checkSize(bytes.length, chunkBytes, this.settings);
+    if ((set.flags & RequestFlag.IF_ABSENT) !== 0 && (await this.chunks.present(job)) !== undefined) return undefined;
+    // A guard takes from the protected share, so it is only for the values that turn out to need one.
+    const attempts: Protection[] = (set.flags & RequestFlag.PROTECT) !== 0 ? ['always'] : ['none', 'guard'];
+    for (const protection of attempts) {
+      const upload = new Upload(this.chunks, job, { ...shape, chunkBytes }, protection);
+      try {
+        await upload.addAll(bytes);
+        return await this.#commit(job, upload, set);
+      } catch (error) {
+        if (!upload.hasLostChunks) throw error;
+      } finally {
+        await upload.end();
+      }
+    }
+    throw evictedError();
+  }
+
+  /** Sends a write that has no large value itself, but whose key may hold one. */
+  #pass(draft: Draft): Promise<unknown> {
+    if (draft.opcode === Opcode.TOUCH) return this.during(this.#touch(jobOf(draft), this.fleet.issue(draft)));
+    if (draft.opcode === Opcode.DELETE) return this.#delete(draft);
+    const seen = draft.opcode === Opcode.SET && this.#seen.size > 0 ? this.#seen.get(idOf(draft.key)) : undefined;
+    return seen === undefined ? this.fleet.issue(draft) : this.#replace(jobOf(draft), this.fleet.issue(draft), seen);
+  }
+
+  async #touch(job: Job, touched: Promise<unknown>): Promise<unknown> {
+    const [isFound, present] = await Promise.all([touched, this.chunks.presentIfLarge(job)]);
+    if (!isFound || present?.head === undefined) return isFound;
+    if (await this.chunks.touchAll(job, present.head, chunkTtlMsOf(present.ttlMs, job))) return true;
+    await this.chunks.drop(job, present.head);
+    return (await this.chunks.present(job)) !== undefined;
+  }
+
+  #delete(draft: Draft): Promise<unknown> {
+    this.fleet.checkOpen();
+    const job = jobOf(draft);
+    // The read travels just ahead of the delete. If it fails, the chunks are left to expiry and eviction.
+    const head = this.chunks.present(job).then(
+      (present) => present?.head,
+      () => undefined,
+    );
+    return this.#replace(job, this.chunks.send(draft), head);
+  }
+
+  #replace(job: Job, written: Promise<unknown>, replaced: Head | Promise<Head | undefined>): Promise<unknown> {
+    const release = async (answer: unknown): Promise<unknown> => {
+      const head = await replaced;
+      if (head !== undefined && (await this.chunks.release(job, head))) this.#seen.delete(idOf(job.key));
+      return answer;
+    };
+    return this.during(written.then(release));
+  }
+}
+
+const jobOf = ({ key, deadlineMs, flags }: Draft): Job => ({
+  key: typeof key === 'string' ? key : Buffer.from(key),
+  deadlineMs,
+  level: flags & RequestFlag.LEVEL_MASK,
+});
+
+/** The same for a key as text and as bytes. Keys that are not UTF-8 may share one, which does no harm. */
+const idOf = (key: Key): string => (typeof key === 'string' ? key : Buffer.from(key).toString());

@@ -1,0 +1,37 @@
+/** The option `largeValues`, and the limits of a large value. */
+
+import { checkOptions, shown } from '../arguments.js';
+import { HengeError, wrongArgument } from '../errors.js';
+
+/** The most that `largeValues.bytesMax` may allow, and that a reader accepts. */
+export const LARGE_BYTES_MAX = 1_073_741_824;
+const LARGE_BYTES_DEFAULT = 268_435_456;
+/** Bounds the requests for one value on nodes with a tiny `--max-value`. */
+export const CHUNKS_MAX = 65_536;
+
+export type LargeValuesOption = boolean | { readonly bytesMax?: number | undefined };
+
+export interface LargeSettings {
+  /** Whether `set` stores in chunks. `setStream` always does. */
+  readonly isOn: boolean;
+  readonly bytesMax: number;
+}
+
+/** @throws HengeError INVALID_ARGUMENT */
+export function largeSettingsOf(option: LargeValuesOption = false): LargeSettings {
+  const given = typeof option === 'boolean' ? {} : option;
+  checkOptions(given, { bytesMax: true }, 'largeValues', '{ bytesMax: 50_000_000 }');
+  const { bytesMax = LARGE_BYTES_DEFAULT } = given;
+  if (Number.isInteger(bytesMax) && bytesMax >= 1 && bytesMax <= LARGE_BYTES_MAX) {
+    return { isOn: option !== false, bytesMax };
+  }
+  throw wrongArgument(`largeValues.bytesMax must be an integer from 1 to ${LARGE_BYTES_MAX}, not ${shown(bytesMax)}`);
+}
+
+/** @throws HengeError VALUE_TOO_LARGE */
+export function checkSize(bytes: number, chunkBytes: number, { bytesMax }: LargeSettings): void {
+  const limit = Math.min(bytesMax, CHUNKS_MAX * chunkBytes);
+  if (bytes <= limit) return;
+  const source = limit === bytesMax ? 'largeValues.bytesMax' : `${CHUNKS_MAX} chunks of the nodes' --max-value`;
+  throw new HengeError('VALUE_TOO_LARGE', `a large value has at most ${limit} bytes (${source}); nothing was stored`);
+}
