@@ -10,7 +10,17 @@ import { ReadFlag } from '../calls/call.js';
 import { HengeError } from '../errors.js';
 import type { AckLevel } from '../options.js';
 import { type MarkerStore, msLeft } from './marker-store.js';
-import { ALWAYS, CLOCK_TTL_MS, clockKey, groupKey, type Marker, type Markers, markerOf, tagKey } from './markers.js';
+import {
+  ALWAYS,
+  CLOCK_TTL_MS,
+  clockKey,
+  explained,
+  groupKey,
+  type Marker,
+  type Markers,
+  markerOf,
+  tagKey,
+} from './markers.js';
 import { NEVER } from './options.js';
 
 /** Most tags of one call, and most that wait to be repeated. */
@@ -79,7 +89,7 @@ export class Invalidations {
       const message = 'too few copies are there, so only leaders have the invalidation; it is repeated when more are';
       this.unconfirmed(job.tags, new HengeError('NOT_ENOUGH_REPLICAS', message, { maybeApplied: true }));
     } catch (cause) {
-      if (!isPassing(cause)) throw cause;
+      if (!isPassing(cause)) throw explained(cause);
       const next = this.#owe(job, true)
         ? 'the client keeps trying'
         : `over ${INVALIDATED_MAX} tags wait, so call again`;

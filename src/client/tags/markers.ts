@@ -43,12 +43,20 @@ export function markerOf(text: unknown): Marker | undefined {
   return { dead: text.slice(0, MOMENT_LENGTH), stale: text.slice(MOMENT_LENGTH, 2 * MOMENT_LENGTH) };
 }
 
+/** A node's refusal speaks of a key that the caller never named. */
+export function explained(cause: unknown): unknown {
+  if (!(cause instanceof HengeError) || cause.code !== 'REFUSED') return cause;
+  const advice =
+    'tags need the roles read and write, and a user with prefixes must use them on a namespace within those';
+  return new HengeError('REFUSED', `${cause.message} (${advice})`, { cause });
+}
+
 export class Markers {
   constructor(private readonly store: MarkerStore) {}
 
   /** The moment now, or an earlier one. */
-  async now(scope: string, deadlineAt: number): Promise<string> {
-    return this.#clock(scope, false, deadlineAt);
+  now(scope: string, deadlineAt: number): Promise<string> {
+    return this.#clock(scope, false, deadlineAt).catch((error) => Promise.reject(explained(error)));
   }
 
   /** The marker of a tag for which a read found none. */

@@ -1,0 +1,51 @@
+/** The envelope of a tagged value. */
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { envelopeBytesOf, readEnvelope, withEnvelope } from '../../../src/client/tags/envelope.js';
+import { parseTags } from '../../../src/client/tags/options.js';
+import { Encoding } from '../../../src/protocol/index.js';
+
+const RUNS = { seed: 31, numRuns: 300 };
+const character = fc.integer({ min: 1, max: 0xffff }).map((code) => String.fromCharCode(code));
+const envelopes = fc.record({
+  scopeBytes: fc.nat({ max: 0xffff }),
+  moment: fc.uint8Array({ minLength: 14, maxLength: 14 }).map((bytes) => Buffer.from(bytes).toString('hex')),
+  tags: fc.array(fc.string({ unit: character, minLength: 1 })).map((tags) => parseTags(tags)),
+  encoding: fc.nat({ max: 255 }).filter((encoding) => (encoding & Encoding.KIND_MASK) !== Encoding.TAGGED),
+});
+
+it('gives back the stamp, the tags and the value', () => {
+  const property = fc.property(envelopes, fc.uint8Array(), (envelope, value) => {
+    const bytes = withEnvelope(envelope, value);
+    expect(readEnvelope(bytes)).toEqual(envelope);
+    expect(bytes.subarray(envelopeBytesOf(bytes))).toEqual(Buffer.from(value));
+  });
+  fc.assert(property, RUNS);
+});
+
+it('refuses an envelope that is cut short, or nested', () => {
+  const corrupt = expect.objectContaining({ code: 'CORRUPT_VALUE' });
+  const property = fc.property(envelopes, fc.nat(), (envelope, cut) => {
+    const bytes = withEnvelope(envelope, Buffer.alloc(0));
+    expect(() => readEnvelope(bytes.subarray(0, cut % bytes.length))).toThrow(corrupt);
+    expect(() => readEnvelope(withEnvelope({ ...envelope, encoding: Encoding.TAGGED }, bytes))).toThrow(corrupt);
+  });
+  fc.assert(property, RUNS);
+});
+
+it('reads a damaged envelope within its bytes, or refuses it', () => {
+  const property = fc.property(envelopes, fc.nat(), fc.nat({ max: 255 }), (envelope, at, byte) => {
+    const bytes = withEnvelope(envelope, Buffer.from('value'));
+    bytes[at % bytes.length] = byte;
+    let moment: string;
+    try {
+      ({ moment } = readEnvelope(bytes));
+    } catch (error) {
+      expect(error).toMatchObject({ code: 'CORRUPT_VALUE' });
+      return;
+    }
+    expect(moment).toMatch(/^[0-9a-f]{28}$/);
+    expect(envelopeBytesOf(bytes)).toBeLessThanOrEqual(bytes.length);
+  });
+  fc.assert(property, RUNS);
+});
