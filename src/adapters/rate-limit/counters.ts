@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import type { Keyspace } from '../../index.js';
 import type { Connection } from '../shared/connection.js';
 import { finiteTtl } from '../shared/settings.js';
+import { endOfTurn } from '../shared/turn.js';
 
 export interface Hits {
   readonly current: number;
@@ -71,6 +72,7 @@ export class Counters {
   }
 
   async #open(): Promise<Keyspace> {
+    await endOfTurn();
     const client = await this.#connection.client();
     if (this.#keys === undefined || client !== this.#client) this.#keys = client.namespace(this.#namespace);
     this.#client = client;

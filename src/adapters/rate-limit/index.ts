@@ -2,6 +2,7 @@
 import { HengeError } from '../../index.js';
 import { type ClientSource, Connection } from '../shared/connection.js';
 import { BOOLEAN, checkSettings, milliseconds, NAME } from '../shared/settings.js';
+import { endOfTurn } from '../shared/turn.js';
 import { Counters, type Hits } from './counters.js';
 
 export interface RateLimitOptions {
@@ -62,7 +63,7 @@ export class HengeRateLimitStore {
 
   /** Closes the client if the store made it. */
   shutdown(): Promise<void> {
-    return this.#connection.close();
+    return closeAfterCalls(this.#connection);
   }
 
   #initialized(): { readonly ms: number; readonly counters: Counters } {
@@ -119,7 +120,7 @@ export function fastifyRateLimitStore(source: ClientSource | undefined, options:
     }
 
     static close(): Promise<void> {
-      return connection.close();
+      return closeAfterCalls(connection);
     }
 
     incr(key: string, callback: FastifyCallback, timeWindow: number, max: number): void {
@@ -160,6 +161,11 @@ export function fastifyRateLimitStore(source: ClientSource | undefined, options:
 }
 
 const withPatterns = (_name: string, value: unknown): unknown => (value instanceof RegExp ? String(value) : value);
+
+/** Calls that wait for their turn are sent first. */
+function closeAfterCalls(connection: Connection): Promise<void> {
+  return endOfTurn().then(() => connection.close());
+}
 
 function report(hits: Promise<Hits | undefined>, callback: FastifyCallback): void {
   hits.then((found) => callback(null, found ?? { current: 0, ttl: 0 }), callback);

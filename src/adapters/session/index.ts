@@ -5,6 +5,7 @@
 import { HengeError } from '../../index.js';
 import { type ClientSource, Connection } from '../shared/connection.js';
 import { BOOLEAN, checkSettings, finiteTtl, milliseconds, NAME } from '../shared/settings.js';
+import { endOfTurn } from '../shared/turn.js';
 import { Emitter } from './emitter.js';
 import { SessionRecords } from './records.js';
 
@@ -69,6 +70,7 @@ export class HengeSessionStore extends Emitter {
     callback?: SessionCallback<Session | null>,
   ): Promise<Session | null> {
     return this.#run(callback, async (records) => {
+      await endOfTurn();
       const askedAt = performance.now();
       const found = await records.find(id);
       if (found === undefined) return null;
@@ -132,7 +134,9 @@ export class HengeSessionStore extends Emitter {
   }
 
   /** Closes the client if the store made it. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
+    // Reads that wait for their turn are sent first.
+    await endOfTurn();
     this.#records = undefined;
     return this.#connection.close();
   }
