@@ -2,7 +2,7 @@
 
 import type { ConnectOptions } from '../index.js';
 import { type ClientOrUrl, type ClientSource, Connection, optionsWithClient } from './shared/connection.js';
-import { namespaceOf, Shelf } from './shared/shelf.js';
+import { namespaceOf, Shelf, STORE_DEFAULTS } from './shared/shelf.js';
 
 /** The options of the client that the driver makes, or a `client` to share. */
 export interface HengeDriverOptions extends Omit<ConnectOptions, 'ttl'> {
@@ -33,7 +33,7 @@ export interface HengeLayer {
 /** For `bentostore().useL2Layer(hengeDriver({ url }))`. */
 export function hengeDriver(given?: HengeDriverOptions | ClientOrUrl): HengeLayer {
   const { client, prefix, ...connectOptions } = optionsWithClient<HengeDriverOptions>(given);
-  const connection = new Connection(client === undefined ? connectOptions : client);
+  const connection = new Connection(client === undefined ? connectOptions : client, STORE_DEFAULTS);
   return {
     options: prefix === undefined ? {} : { prefix },
     factory: (config) => driverOf(connection, new Shelf(connection, namespaceOf('bentocache', config.prefix))),

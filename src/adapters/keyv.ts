@@ -3,7 +3,7 @@
 import { EventEmitter } from 'node:events';
 import { HengeError } from '../index.js';
 import { type ClientSource, Connection } from './shared/connection.js';
-import { namespaceOf, Shelf } from './shared/shelf.js';
+import { namespaceOf, Shelf, STORE_DEFAULTS } from './shared/shelf.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: fits the types of both versions of Keyv without importing either
 type Any = any;
@@ -33,7 +33,7 @@ abstract class Store extends Emitter {
 
   constructor(source?: ClientSource) {
     super();
-    this.#connection = new Connection(source);
+    this.#connection = new Connection(source, STORE_DEFAULTS);
   }
 
   clear(): Promise<void> {

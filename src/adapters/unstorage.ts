@@ -2,7 +2,7 @@
 
 import { type ConnectOptions, HengeError } from '../index.js';
 import { type ClientOrUrl, type ClientSource, Connection, optionsWithClient } from './shared/connection.js';
-import { namespaceOf, Shelf } from './shared/shelf.js';
+import { namespaceOf, Shelf, STORE_DEFAULTS } from './shared/shelf.js';
 
 /** The options of the client that the driver makes, or a `client` to share. */
 export interface HengeDriverOptions extends Omit<ConnectOptions, 'ttl'> {
@@ -41,7 +41,7 @@ export interface HengeDriver {
 export default function hengeDriver(given?: HengeDriverOptions | ClientOrUrl): HengeDriver {
   const options = optionsWithClient<HengeDriverOptions>(given);
   const { client, base, ttl, driver: _, ...connectOptions } = options;
-  const connection = new Connection(client === undefined ? connectOptions : client);
+  const connection = new Connection(client === undefined ? connectOptions : client, STORE_DEFAULTS);
   const shelf = new Shelf(connection, namespaceOf('unstorage', base && withoutColon(base)));
   const defaultMs = millisecondsOf(ttl);
   const lifetimeOf = (item: ItemOptions | undefined) => millisecondsOf(item?.ttl) ?? defaultMs;

@@ -99,6 +99,19 @@ describe.for(Object.entries(LIBRARIES))('a store of %s', ([library, storeOf]) =>
     expect(await Promise.all(keys.map(store.get))).toEqual(keys.map((_, at) => `value ${at}`));
   });
 
+  it("stores values beyond the node's limit with its own client, and reads them with a shared one", async () => {
+    const [own, shared] = [storeOf(options, 'large'), storeOf(client, 'large')];
+    onTestFinished(async () => void (await own.close()));
+    const value = 'large '.repeat(500_000);
+    for (const key of ['key', 'k'.repeat(32_768)]) {
+      await own.set(key, value, HOUR_MS);
+      await expect(shared.set(key, `${value}!`)).rejects.toThrow();
+      expect((await shared.get(key)) === value).toBe(true);
+    }
+    await own.clear();
+    expect(await shared.get('key')).toBeUndefined();
+  });
+
   it("clears its own keys, and none of the app's or of another store", async () => {
     const others = Object.entries(LIBRARIES).flatMap(([other, of]) =>
       ['sessions', 'session:a', 'session%3Aa', other, ...(other === library ? [] : ['session'])].map((name) =>

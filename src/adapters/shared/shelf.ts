@@ -1,7 +1,7 @@
 /** The keys of one store of a caching library: apart from all others, of any length, and with any lifetime. */
 
 import { createHash } from 'node:crypto';
-import type { Keyspace, SetOptions } from '../../index.js';
+import type { ConnectOptions, Keyspace, SetOptions } from '../../index.js';
 import type { Connection } from './connection.js';
 
 /** Longer keys are shortened. The rest of a key's 65,535 bytes is left to namespaces. */
@@ -11,6 +11,9 @@ const KEPT_CHARACTERS = 1_024;
 const TTL_MS_MAX = 99 * 365 * 86_400_000;
 /** Calls in flight for one list of keys. */
 const BATCH = 1_024;
+
+/** For a client that a store makes: these libraries know no limit to a value's size. */
+export const STORE_DEFAULTS: ConnectOptions = { largeValues: true };
 
 /** Key, value, and lifetime in milliseconds: see Shelf.set. */
 export type Item = readonly [key: string, value: unknown, ttlMs: number | undefined];
