@@ -2,8 +2,8 @@
 
 import { EventEmitter } from 'node:events';
 import { HengeError } from '../index.js';
-import { type ClientSource, Connection } from './shared/connection.js';
-import { namespaceOf, Shelf, STORE_DEFAULTS } from './shared/shelf.js';
+import { type ClientSource, Connection } from './base/connection.js';
+import { namespaceOf, Shelf, STORE_DEFAULTS } from './base/shelf.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: fits the types of both versions of Keyv without importing either
 type Any = any;

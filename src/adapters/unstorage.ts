@@ -1,8 +1,8 @@
 /** `henge/unstorage`: a driver for unstorage, and through it for Nitro and Nuxt. It passes the cache's errors on. */
 
 import { type ConnectOptions, HengeError } from '../index.js';
-import { type ClientOrUrl, type ClientSource, Connection, optionsWithClient } from './shared/connection.js';
-import { namespaceOf, Shelf, STORE_DEFAULTS } from './shared/shelf.js';
+import { type ClientOrUrl, type ClientSource, Connection, optionsWithClient } from './base/connection.js';
+import { namespaceOf, Shelf, STORE_DEFAULTS } from './base/shelf.js';
 
 /** The options of the client that the driver makes, or a `client` to share. */
 export interface HengeDriverOptions extends Omit<ConnectOptions, 'ttl'> {

@@ -4,9 +4,9 @@
  */
 import { createHash } from 'node:crypto';
 import type { Keyspace } from '../../index.js';
-import type { Connection } from '../shared/connection.js';
-import { finiteTtl } from '../shared/settings.js';
-import { endOfTurn } from '../shared/turn.js';
+import type { Connection } from '../base/connection.js';
+import { finiteTtl } from '../base/settings.js';
+import { endOfTurn } from '../base/turn.js';
 
 export interface Hits {
   readonly current: number;

@@ -1,8 +1,8 @@
 /** `henge/rate-limit`: stores for express-rate-limit and @fastify/rate-limit. It imports neither. */
 import { HengeError } from '../../index.js';
-import { type ClientSource, Connection } from '../shared/connection.js';
-import { BOOLEAN, checkSettings, milliseconds, NAME } from '../shared/settings.js';
-import { endOfTurn } from '../shared/turn.js';
+import { type ClientSource, Connection } from '../base/connection.js';
+import { BOOLEAN, checkSettings, milliseconds, NAME } from '../base/settings.js';
+import { endOfTurn } from '../base/turn.js';
 import { Counters, type Hits } from './counters.js';
 
 export interface RateLimitOptions {

@@ -3,9 +3,9 @@
  * language of callbacks and cookies; records.ts keeps the sessions.
  */
 import { HengeError } from '../../index.js';
-import { type ClientSource, Connection } from '../shared/connection.js';
-import { BOOLEAN, checkSettings, finiteTtl, milliseconds, NAME } from '../shared/settings.js';
-import { endOfTurn } from '../shared/turn.js';
+import { type ClientSource, Connection } from '../base/connection.js';
+import { BOOLEAN, checkSettings, finiteTtl, milliseconds, NAME } from '../base/settings.js';
+import { endOfTurn } from '../base/turn.js';
 import { Emitter } from './emitter.js';
 import { SessionRecords } from './records.js';
 
