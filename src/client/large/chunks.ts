@@ -128,7 +128,8 @@ export class Chunks {
   async drop(job: Job, head: Head): Promise<void> {
     try {
       const present = await this.present(job);
-      if (present?.head?.id !== head.id) return;
+      // The miss may have come from a replica that was behind.
+      if (present?.head?.id !== head.id || (await this.hasAll({ ...job, level: ReadFlag.PRIMARY }, head))) return;
       const draft = draftOf(Opcode.DELETE, job.key, { ...job, level: 0 }, AnswerKind.FOUND);
       draft.flags |= RequestFlag.IF_VERSION;
       draft.extrasBytes = present.version.copy(draft.extras);
@@ -153,7 +154,8 @@ export class Chunks {
 }
 
 function draftOf(opcode: number, key: Key, { deadlineMs, level }: Job, answer: AnswerKind): Draft {
-  return Object.assign(new Draft(), { opcode, key, deadlineMs, answer, flags: level });
+  // A replica's miss must not pass for a lost chunk.
+  return Object.assign(new Draft(), { opcode, key, deadlineMs, answer, flags: level, mayHedge: false });
 }
 
 function expiring(draft: Draft, ttlMs: number): Draft {

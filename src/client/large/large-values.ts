@@ -146,13 +146,15 @@ export class LargeValues {
     this.fleet.checkOpen();
     const draft = copyOfDraft(reused);
     const patienceMs = draft.deadlineMs >> 1;
-    draft.deadlineMs -= patienceMs;
+    const heldAt = performance.now();
     let timer: NodeJS.Timeout | undefined;
     const read = new Promise((resolve) => {
       const send = (): void => {
-        if (timer !== undefined) resolve(this.chunks.send(draft));
+        if (timer === undefined) return;
         clearTimeout(timer);
         timer = undefined;
+        draft.deadlineMs -= Math.min(patienceMs, Math.floor(performance.now() - heldAt));
+        resolve(this.chunks.send(draft));
       };
       timer = setTimeout(send, patienceMs);
       void this.#queues.get(idOf(draft.key))?.then(send);
