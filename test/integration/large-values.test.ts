@@ -1,6 +1,6 @@
 /** Large values and streams. The same tests run against a real node and the fake. */
 import { Readable } from 'node:stream';
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
@@ -219,6 +219,22 @@ describe.each(['a real node', 'the fake'])('%s', (kind) => {
   });
 });
 
+test.for([{ bytesMax: 0 }, { bytesMax: 2 ** 30 + 1 }, { bytesMax: '1mb' }, { max: 1 }, 'yes', null])(
+  'largeValues: %o is refused',
+  (largeValues) => {
+    expect(() => fakeHenge({ largeValues } as ConnectOptions)).toThrow('largeValues');
+  },
+);
+
+test('close waits for a large write', async () => {
+  const cache = fakeHenge({ largeValues: true });
+  const calls = [cache.set('key', BIG), cache.setStream('stream', piecesOf(BIG)), cache.has('key')];
+
+  await cache.close();
+
+  expect(await Promise.all(calls)).toEqual([undefined, undefined, true]);
+});
+
 describe('over time', () => {
   test.for<[string, (cache: Henge) => Promise<unknown>]>([
     ['touch', (cache) => cache.set('key', BIG, { ttl: '1m' }).then(() => cache.touch('key', '1h'))],
@@ -232,6 +248,24 @@ describe('over time', () => {
     expect(digestOf(await cache.get('key'))).toBe(digestOf(BIG));
     cache.advance('2m');
     expect(await cache.clear()).toBe(0);
+  });
+
+  test('a source may pause for longer than chunks without a head live', async () => {
+    vi.useFakeTimers();
+    try {
+      await using cache = fakeHenge();
+      async function* source(): AsyncGenerator<Buffer> {
+        yield BIG.subarray(0, MIB);
+        await vi.advanceTimersByTimeAsync(3_600_000);
+        yield BIG.subarray(MIB);
+      }
+
+      await cache.setStream('key', source());
+
+      expect([digestOf(await cache.get('key')), vi.getTimerCount()]).toEqual([digestOf(BIG), 0]);
+    } finally {
+      vi.useRealTimers();
+    }
   });
 
   test('a large value of getOrSet becomes stale', async () => {
