@@ -39,6 +39,15 @@ const VISIT_FASTIFY = COUNT + visitTwice("await app.listen({ port: 0, host: '127
 
 /** How each snippet is used, by the heading above it. */
 const USES: Readonly<Record<string, Use>> = {
+  // next.test.ts builds a real app with these lines.
+  'Next.js': {
+    after: `const handler = new (await import(henge)).default();
+      await handler.get('url', { kind: 'FETCH' });
+      await handler.set('url', { kind: 'FETCH' }, {});
+      console.log((await handler.get('url', { kind: 'FETCH' })).value);`,
+    prints: "{ kind: 'FETCH' }",
+    stores: 'next:fetch:',
+  },
   'express-session': { before: EXPRESS, after: VISIT_EXPRESS, prints: 'visit 2 unlimited', stores: 'session:' },
   '@fastify/session': { before: FASTIFY, after: VISIT_FASTIFY, prints: 'visit 2 unlimited', stores: 'session:' },
   'express-rate-limit': { before: EXPRESS, after: VISIT_EXPRESS, prints: 'ok 98', stores: 'rate-limit/api/60000:' },

@@ -1,0 +1,128 @@
+/**
+ * A circuit breaker, and the invalidations that the cluster has not confirmed yet. During an outage requests bypass the
+ * cache, so that none waits for a deadline. The bypass ends only after every invalidation has been delivered.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { HengeError, type HengeErrorCode, type Keyspace } from '../../index.js';
+import { type Log, reasonOf } from './log.js';
+import { ROOT_TAG, TAGS_MAX } from './tags.js';
+
+const RETRY_MS = 500;
+/** Requests wait for a delivery, so it does not wait out a failover. It is repeated in the background instead. */
+const DELIVERY_MS = 2_000;
+/** Beyond this many tags, the whole app is invalidated instead. */
+const PENDING_MAX = 10_000;
+/** These errors concern one entry, not the cluster. */
+const ENTRY_ERRORS: readonly HengeErrorCode[] = [
+  'INVALID_ARGUMENT',
+  'VALUE_TOO_LARGE',
+  'CORRUPT_VALUE',
+  'OUT_OF_MEMORY',
+  'PROTECTED_FULL',
+];
+
+export class Breaker {
+  readonly #keys: Keyspace;
+  readonly #log: Log;
+  /** For each tag, how long its entries may be served stale. 0: not at all. */
+  #pending = new Map<string, number>();
+  #sendingCount = 0;
+  /** The last delivery that was scheduled, and whether it can still take more tags. */
+  #delivery: Promise<void> | undefined;
+  #isCollecting = false;
+  #isOpen = false;
+
+  constructor(keys: Keyspace, log: Log) {
+    this.#keys = keys;
+    this.#log = log;
+    process.once('exit', () => {
+      if (this.#pending.size + this.#sendingCount === 0) return;
+      log.tell(
+        "invalidations are lost: the process ends before the cache has them. Run revalidatePath('/', 'layout').",
+      );
+    });
+  }
+
+  /** Runs work on the cache, after this process's earlier invalidations. Undefined: it failed, or was not tried. */
+  async attempt<T>(work: () => Promise<T>): Promise<T | undefined> {
+    await this.#delivery;
+    if (this.#isOpen) return undefined;
+    try {
+      return await work();
+    } catch (error) {
+      if (error instanceof HengeError && !ENTRY_ERRORS.includes(error.code)) this.#open(error);
+      else this.#log.tellRarely((error as HengeError).code, `an entry is not cached: ${reasonOf(error)}`);
+      return undefined;
+    }
+  }
+
+  /** Never rejects. Next tells each handler of an invalidation, and these calls become one. */
+  async invalidate(tags: readonly string[], staleMs: number): Promise<void> {
+    for (const tag of tags) this.#add(tag, staleMs);
+    if (!this.#isOpen && !this.#isCollecting) {
+      this.#isCollecting = true;
+      this.#delivery = this.#deliverAfter(this.#delivery);
+    }
+    await this.#delivery;
+    if (!this.#isOpen) return;
+    const message =
+      'invalidations wait in this process until the cache is back; other instances may serve old entries.';
+    this.#log.tellRarely('pending', message);
+  }
+
+  #add(tag: string, staleMs: number): void {
+    if (this.#pending.size >= PENDING_MAX) this.#pending = new Map([[ROOT_TAG, 0]]);
+    this.#pending.set(tag, Math.min(staleMs, this.#pending.get(tag) ?? staleMs));
+  }
+
+  async #deliverAfter(previous: Promise<void> | undefined): Promise<void> {
+    await previous;
+    this.#isCollecting = false;
+    if (!this.#isOpen) await this.#deliver().catch((error) => this.#open(error));
+  }
+
+  async #deliver(): Promise<void> {
+    const sending = this.#pending;
+    this.#pending = new Map();
+    this.#sendingCount += sending.size;
+    const count = sending.size;
+    try {
+      for (const staleMs of new Set(sending.values())) {
+        const tags = [...sending.keys()].filter((tag) => sending.get(tag) === staleMs);
+        while (tags.length > 0) {
+          const batch = tags.splice(0, TAGS_MAX);
+          await this.#keys.invalidateTags(batch, {
+            deadlineMs: DELIVERY_MS,
+            ...(staleMs > 0 && { staleFor: staleMs }),
+          });
+          for (const tag of batch) sending.delete(tag);
+        }
+      }
+    } finally {
+      this.#sendingCount -= count;
+      for (const [tag, staleMs] of sending) this.#add(tag, staleMs);
+    }
+  }
+
+  #open(error: unknown): void {
+    if (this.#isOpen) return;
+    this.#isOpen = true;
+    const message = `the cache is unavailable, so pages are rendered without it: ${reasonOf(error)}`;
+    void this.#recover(this.#log.tellRarely('outage', message));
+  }
+
+  async #recover(isLogged: boolean): Promise<void> {
+    for (;;) {
+      try {
+        await this.#keys.stamp();
+        await this.#delivery;
+        while (this.#pending.size > 0) await this.#deliver();
+        break;
+      } catch {
+        await sleep(RETRY_MS, undefined, { ref: false });
+      }
+    }
+    this.#isOpen = false;
+    if (isLogged) this.#log.tell('the cache is back, and has every invalidation of this process.');
+  }
+}

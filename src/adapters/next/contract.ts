@@ -1,0 +1,51 @@
+/** The parts of Next's cache interfaces that the handlers use (next/dist/server/lib, 16.5). Durations are seconds. */
+
+export interface ServerContext {
+  readonly serverDistDir?: string | undefined;
+}
+
+export interface CacheControl {
+  readonly revalidate: number | false;
+  readonly expire?: number | undefined;
+}
+
+export interface Durations {
+  readonly expire?: number | undefined;
+}
+
+export interface ReadContext {
+  /** FETCH, IMAGE, or a kind of page or route. */
+  readonly kind: string;
+  readonly revalidate?: number | false | undefined;
+  readonly tags?: readonly string[] | undefined;
+  /** The tags that stand for the path of the page that reads. */
+  readonly softTags?: readonly string[] | undefined;
+}
+
+export interface WriteContext {
+  readonly tags?: readonly string[] | undefined;
+  readonly cacheControl?: CacheControl | undefined;
+}
+
+/** A page, the response of a route or of a fetch, or an image. */
+export interface ResponseEntry {
+  /** Null: a page that was not found. */
+  readonly value: {
+    readonly kind: string;
+    readonly headers?: Readonly<Record<string, unknown>> | undefined;
+    readonly revalidate?: number | false | undefined;
+  } | null;
+  readonly lastModified: number;
+  readonly cacheControl?: CacheControl | undefined;
+}
+
+/** The result of a `use cache` function. */
+export interface FunctionEntry {
+  value: ReadableStream<Uint8Array>;
+  tags: string[];
+  stale: number;
+  /** When the function was called, in milliseconds. */
+  timestamp: number;
+  expire: number;
+  revalidate: number;
+}

@@ -1,0 +1,63 @@
+/**
+ * `henge/next`: the cache of a Next.js app (docs/next.md). One class serves both settings of next.config: its instances
+ * are the `cacheHandler`, and its static methods are the `cacheHandlers`.
+ *
+ * Next also bundles this file into middleware and routes of the edge runtime, which has no sockets. So the client is
+ * imported on a condition that the bundler can evaluate.
+ */
+import type { Durations, FunctionEntry, ReadContext, ResponseEntry, ServerContext, WriteContext } from './contract.js';
+import type { Handlers } from './handlers.js';
+import type { ResponseCache } from './responses.js';
+import { checkVersionOfNext } from './version.js';
+
+if (process.env.NEXT_RUNTIME !== 'edge') checkVersionOfNext();
+
+const handlers: Promise<Handlers | undefined> =
+  process.env.NEXT_RUNTIME === 'edge'
+    ? Promise.resolve(undefined)
+    : import('./handlers.js').then(({ handlersOfProcess }) => handlersOfProcess());
+
+export default class HengeCacheHandler {
+  readonly #responses: Promise<ResponseCache | undefined>;
+
+  /** Next makes an instance for each request. */
+  constructor(context: ServerContext = {}) {
+    const startedAt = performance.timeOrigin + performance.now();
+    this.#responses = handlers.then((all) => all?.responsesFor(context, startedAt));
+  }
+
+  async get(key: string, context: ReadContext): Promise<ResponseEntry | null> {
+    return (await (await this.#responses)?.get(key, context)) ?? null;
+  }
+
+  async set(key: string, value: ResponseEntry['value'], context: WriteContext): Promise<void> {
+    await (await this.#responses)?.set(key, value, context);
+  }
+
+  revalidateTag(tags: string | readonly string[], durations?: Durations): Promise<void> {
+    return HengeCacheHandler.updateTags(typeof tags === 'string' ? [tags] : tags, durations);
+  }
+
+  resetRequestCache(): void {}
+
+  static async get(key: string, softTags: readonly string[] = []): Promise<FunctionEntry | undefined> {
+    return (await handlers)?.functions.get(key, softTags);
+  }
+
+  static async set(key: string, entry: Promise<FunctionEntry>): Promise<void> {
+    await (await handlers)?.functions.set(key, entry);
+  }
+
+  /** Without `durations` the entries end at once. Otherwise they are stale for `expire` seconds. */
+  static async updateTags(tags: readonly string[], durations?: Durations): Promise<void> {
+    await (await handlers)?.invalidate(tags, durations);
+  }
+
+  /** There is no local copy of the tags: every read checks them in the cluster. */
+  static async refreshTags(): Promise<void> {}
+
+  /** Infinity makes Next pass the tags of the page to get(). */
+  static async getExpiration(): Promise<number> {
+    return Number.POSITIVE_INFINITY;
+  }
+}

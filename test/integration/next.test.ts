@@ -1,0 +1,287 @@
+import { spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { chromium } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { ROOT } from '../../bench/paths.js';
+import { isInstalled } from '../../bench/targets/process.js';
+import { TestCluster } from '../support/cluster.js';
+import { scratch, TestDaemon } from '../support/daemon.js';
+import { freeAddress } from '../support/fixed-cluster.js';
+import { APP, buildApp, Instance, largeText, Origin, PATIENCE } from '../support/next.js';
+
+const hasChromium = isInstalled('chromium');
+if (!hasChromium && process.env.CI === 'true') throw new Error('CI needs chromium: apt-get install chromium');
+if (!hasChromium) console.warn('skipped: a server action in a browser, which is not installed (chromium)');
+
+/** A path for each kind of entry that has tags. A name at its end is the tag, and the name of the data. */
+const KINDS = ['/isr', '/route', '/data/fetch', '/data/unstable', '/data/cached', '/data/remote'];
+
+describe('a Next.js app', { timeout: 120_000 }, () => {
+  const origin = new Origin();
+  let cluster: TestCluster;
+  let variables: NodeJS.ProcessEnv;
+  let buildOutput: string;
+  let a: Instance;
+  let b: Instance;
+  let names = 0;
+
+  const fresh = (kind: string, prefix = 'name') => {
+    const name = `${prefix}${++names}`;
+    return { name, path: `${kind}/${name}` };
+  };
+
+  /**
+   * Waits until the instances serve the same load, later than `after`, from the cache. One request is not enough: Next
+   * may store after it has answered, and a tag's first use may cost a load.
+   */
+  const cached = (path: string, after = 0, instances = [a, b]): Promise<number> =>
+    vi.waitFor(async () => {
+      const loads: number[] = [];
+      for (const instance of [...instances, ...instances]) loads.push(await instance.load(path));
+      expect(new Set(loads).size, `${path}: ${loads}\n${instances.map(({ notices }) => notices)}`).toBe(1);
+      expect(loads[0]).toBeGreaterThan(after);
+      return Number(loads[0]);
+    }, PATIENCE);
+
+  /** Route handlers answer before their invalidation is done, but the next read of that instance waits for it. */
+  const invalidate = async (instance: Instance, what: Parameters<Instance['invalidate']>[0]) => {
+    await instance.invalidate(what);
+    await instance.text('/isr/built');
+  };
+
+  beforeAll(async () => {
+    await origin.listen();
+    buildOutput = await buildApp({ HENGE_SEEDS: await freeAddress() });
+    cluster = await TestCluster.start('abc', '--memory=128mb', '--workers=1');
+    variables = { ORIGIN: origin.url, HENGE_URL: `henge://${cluster.seeds.join(',')}` };
+    const bySeeds = { ORIGIN: origin.url, HENGE_SEEDS: cluster.seeds.join(',') };
+    [a, b] = await Promise.all([Instance.start(variables), Instance.start(bySeeds)]);
+    await cluster.isInSync();
+  }, 400_000);
+
+  afterAll(async () => {
+    await Promise.all([a, b, cluster, origin].map((part) => part?.[Symbol.asyncDispose]()));
+  });
+
+  it('is built without a cache, by the configuration of the manual', () => {
+    expect(buildOutput).not.toMatch(/henge\/next|dist-client/);
+    const config = readFileSync(join(APP, 'example.config.mjs'), 'utf8');
+    for (const page of ['next', 'integrations']) {
+      expect(readFileSync(join(ROOT, `docs/${page}.md`), 'utf8')).toContain(config);
+    }
+  });
+
+  it.each(KINDS)('shares %s, and ends it by a tag and by its path', async (kind) => {
+    const { name, path } = fresh(kind);
+    const first = await cached(path);
+    await invalidate(a, { tag: name });
+    expect(await b.load(path)).toBeGreaterThan(first);
+    const second = await cached(path, first);
+    await invalidate(b, { path });
+    expect(await a.load(path)).toBeGreaterThan(second);
+  });
+
+  it.each(KINDS)('serves a stale %s while it is loaded again', async (kind) => {
+    const { name, path } = fresh(kind);
+    const first = await cached(path);
+    const release = origin.hold(name);
+    await invalidate(a, { tag: name, profile: 'max' });
+    expect(await b.load(path)).toBe(first);
+    release();
+    await cached(path, first);
+  });
+
+  it.each(KINDS)('does not keep a %s that was invalidated during its load', async (kind) => {
+    const { name, path } = fresh(kind);
+    const release = origin.hold(name);
+    const loading = b.load(path);
+    await vi.waitFor(() => expect(origin.loads(name)).toBe(1), PATIENCE);
+    await invalidate(a, { tag: name });
+    release();
+    await loading;
+    await cached(path, 1);
+  });
+
+  it('does not keep a page that joined the load of another, from before an invalidation', async () => {
+    const { name, path } = fresh('/isr');
+    const release = origin.hold(name);
+    const first = b.load(path);
+    await vi.waitFor(() => expect(origin.loads(name)).toBe(1), PATIENCE);
+    await invalidate(a, { tag: name });
+    const second = b.load(`${path}_twin`);
+    // A whole render of another page gives the twin time to join.
+    await b.load(fresh('/isr').path);
+    release();
+    await Promise.all([first, second]);
+    await cached(`${path}_twin`, 1);
+  });
+
+  it('ends an entry that has more tags than Henge allows', async () => {
+    const { path } = fresh('/data/cached', 'many');
+    const first = await cached(path);
+    await invalidate(a, { tag: '10-99' });
+    expect(await b.load(path)).toBeGreaterThan(first);
+  });
+
+  it('shares pages of the pages router, their lifetimes and their absence', async () => {
+    const { path } = fresh('/classic');
+    const first = await cached(path);
+    await a.text(`/api/revalidate?path=${path}`);
+    await cached(path, first);
+    expect((await fetch(b.url + path)).headers.get('cache-control')).toContain('s-maxage=3600');
+
+    const brief = fresh('/classic', 'brief');
+    await cached(brief.path, await a.load(brief.path));
+
+    const absent = fresh('/classic', 'absent');
+    for (const { url } of [a, b]) expect((await fetch(url + absent.path)).status).toBe(404);
+    expect(origin.loads(absent.name)).toBe(1);
+  });
+
+  it('caches a page of 3 MB', async () => {
+    const { path } = fresh('/isr', 'large');
+    await cached(path);
+    const response = await fetch(b.url + path);
+    expect(response.headers.get('x-nextjs-cache')).toBe('HIT');
+    expect((await response.text()).includes(largeText())).toBe(true);
+  });
+
+  it('shares optimized images', async () => {
+    const get = (instance: Instance) => fetch(`${instance.url}/_next/image?url=/picture.png&w=64&q=75`);
+    const made = await (await get(a)).arrayBuffer();
+    const shared = await get(b);
+    expect(shared.headers.get('x-nextjs-cache')).toBe('HIT');
+    expect(await shared.arrayBuffer()).toEqual(made);
+  });
+
+  it.each(['/classic', '/isr', '/data/cached'])('loads a missing %s once for concurrent requests', async (kind) => {
+    // On a busy machine a render may outlast the wait. Without leases, every attempt loads twice.
+    await vi.waitFor(async () => {
+      const { name, path } = fresh(kind);
+      const release = origin.hold(name);
+      const loads = Promise.all([a, b, a, b, a, b].map((instance) => instance.load(path)));
+      await vi.waitFor(() => expect(origin.loads(name)).toBeGreaterThan(0), PATIENCE);
+      await Promise.all([a, b].map((instance) => instance.text('/isr/built')));
+      release();
+      expect(await loads).toEqual([1, 1, 1, 1, 1, 1]);
+    }, PATIENCE);
+  });
+
+  it('goes on when the instance that loads never stores', async () => {
+    const { path } = fresh('/data/fetch', 'failing');
+    for (const [index, instance] of [a, a, b, b, a].entries()) expect(await instance.load(path)).toBe(index + 1);
+  });
+
+  it.skipIf(!hasChromium)('shows a server action of one instance on the other', async () => {
+    // Chromium's sandbox does not work for root, and the page is our own.
+    await using browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args: ['--no-sandbox'] });
+    const page = await browser.newPage();
+    const errors: Error[] = [];
+    page.on('pageerror', (error) => errors.push(error));
+    const color = () => page.locator('#primary').textContent();
+    const colorAt = async ({ url }: Instance) => {
+      await page.goto(url);
+      return color();
+    };
+    const agreed = () =>
+      vi.waitFor(async () => {
+        const other = await colorAt(b);
+        expect(await colorAt(a)).toBe(other);
+        return other;
+      }, PATIENCE);
+    const before = await agreed();
+    await page.getByRole('button', { name: "updateTag('primary')" }).click();
+    await vi.waitFor(async () => expect(await color()).not.toBe(before), PATIENCE);
+    expect(await colorAt(b)).not.toBe(before);
+    await agreed();
+    expect(errors).toEqual([]);
+  });
+
+  it('runs standalone, and apart from an app with another namespace', async () => {
+    using folder = scratch();
+    cpSync(join(APP, '.next/standalone'), folder.path, { recursive: true, verbatimSymlinks: true });
+    await using other = await Instance.start({ ...variables, HENGE_NAMESPACE: 'shop' }, join(folder.path, 'dist-next'));
+    for (const kind of ['/isr', '/data/fetch']) {
+      const { name, path } = fresh(kind);
+      const ours = await cached(path);
+      const theirs = await cached(path, ours, [other]);
+      await invalidate(other, { tag: name });
+      await cached(path, theirs, [other]);
+      expect(await cached(path)).toBe(ours);
+    }
+  });
+
+  it.each([
+    [{}, /nothing is cached. Set HENGE_URL/],
+    [{ HENGE_URL: 'redis://cache' }, /HENGE_URL is wrong: a URL begins with henge:\/\//],
+  ])('runs without a cache and says why, given %o', async (settings, message) => {
+    await using instance = await Instance.start({ ORIGIN: origin.url, ...settings });
+    for (const kind of KINDS) expect(await instance.load(fresh(kind).path)).toBeGreaterThan(0);
+    expect(instance.notices).toEqual([expect.stringMatching(message)]);
+  });
+
+  it('starts before its cache, which is a single node', async () => {
+    using folder = scratch();
+    const address = await freeAddress();
+    await using instance = await Instance.start({ ORIGIN: origin.url, HENGE_SEEDS: address });
+    for (const kind of KINDS) await instance.text(fresh(kind).path);
+    expect(instance.notices).toEqual([expect.stringContaining('the cache is unavailable')]);
+    await using _node = await TestDaemon.start(folder.path, `--listen=${address}`);
+    const { name, path } = fresh('/isr');
+    const first = await cached(path, 0, [instance]);
+    await invalidate(instance, { tag: name });
+    await cached(path, first, [instance]);
+  });
+
+  it('answers while the cache hangs, and delivers its invalidations afterwards', async () => {
+    const { name, path } = fresh('/isr');
+    const first = await cached(path);
+    const signal = (what: NodeJS.Signals) => {
+      for (const node of 'abc') cluster.node(node).signalAll(what);
+    };
+    signal('SIGSTOP');
+    try {
+      for (const kind of KINDS) await a.text(fresh(kind).path);
+      await invalidate(a, { tag: name });
+      expect(await a.load(path)).toBeGreaterThan(first);
+      await vi.waitFor(() => expect(a.notices.join()).toContain('invalidations wait'), PATIENCE);
+    } finally {
+      signal('SIGCONT');
+    }
+    await cached(path, first, [b]);
+    await cached(path, first);
+    await cluster.isInSync();
+  });
+
+  it('answers and invalidates after a node was killed', async () => {
+    const entries = KINDS.map((kind) => fresh(kind));
+    const loads = await Promise.all(entries.map(({ path }) => cached(path)));
+    cluster.node('a').killAll();
+    await Promise.all(entries.flatMap(({ path }) => [a.text(path), b.text(path)]));
+    for (const { name } of entries) await a.invalidate({ tag: name });
+    await Promise.all(entries.map(({ path }, index) => cached(path, loads[index])));
+  });
+
+  it('answers when the cache is dead, and tells of invalidations that it takes with it', async () => {
+    for (const node of 'bc') cluster.node(node).killAll();
+    for (const kind of [...KINDS, '/classic']) {
+      const { path } = fresh(kind);
+      await Promise.all([a.text(path), b.text(path)]);
+    }
+    await Promise.all([a.text('/'), b.text('/')]);
+    await invalidate(b, { path: '/' });
+    await b.stop();
+    expect(b.notices.at(-1)).toContain('invalidations are lost');
+  });
+
+  it('refuses a Next.js older than 16.5', () => {
+    using folder = scratch();
+    mkdirSync(join(folder.path, 'node_modules/next'), { recursive: true });
+    writeFileSync(join(folder.path, 'node_modules/next/package.json'), '{ "version": "16.4.9" }');
+    writeFileSync(join(folder.path, 'server.cjs'), `require(${JSON.stringify(join(ROOT, 'dist-client/next.cjs'))});`);
+    const { status, stderr } = spawnSync(process.execPath, ['server.cjs'], { cwd: folder.path, encoding: 'utf8' });
+    expect(stderr).toContain('henge/next needs Next.js 16.5 or later, but this is 16.4.9');
+    expect(status).toBe(1);
+  });
+});
