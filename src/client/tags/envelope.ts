@@ -4,7 +4,7 @@
  *   u32 length of the envelope │ u16 length of the scope │ moment as text │ NUL and a tag, repeated │ u8 inner encoding
  */
 
-import { Encoding, isVersion } from '../../protocol/index.js';
+import { Encoding } from '../../protocol/index.js';
 import { HengeError } from '../errors.js';
 import { MOMENT_LENGTH } from './options.js';
 
@@ -57,11 +57,35 @@ export function envelopeBytesOf(bytes: Buffer): number {
 /** @throws HengeError CORRUPT_VALUE */
 export function readEnvelope(bytes: Buffer): Envelope {
   const end = envelopeBytesOf(bytes) - 1;
-  const tags = bytes.toString('utf8', MOMENT_AT, end).split('\0');
-  const moment = tags.shift();
+  const tags = tagsOf(bytes, end);
+  const moment = bytes.toString('latin1', MOMENT_AT, TAGS_AT);
   const encoding = bytes[end] as number;
-  if (!isVersion(moment) || (encoding & Encoding.KIND_MASK) === Encoding.TAGGED) throw corrupt();
+  if (!hasMoment(bytes) || (encoding & Encoding.KIND_MASK) === Encoding.TAGGED) throw corrupt();
   return { scopeBytes: bytes.readUInt16LE(SCOPE_AT), moment, tags, encoding };
+}
+
+function hasMoment(bytes: Buffer): boolean {
+  for (let at = MOMENT_AT; at < TAGS_AT; at++) {
+    const code = bytes[at] as number;
+    if (!((code >= 0x30 && code <= 0x39) || (code >= 0x61 && code <= 0x66))) return false;
+  }
+  return true;
+}
+
+/** Values that are read in a row tend to have the same tags, and comparing bytes is cheaper than making strings. */
+let last = { bytes: new Uint8Array(0), tags: [] as readonly string[] };
+
+function tagsOf(bytes: Buffer, end: number): readonly string[] {
+  const known = last.bytes;
+  let at = known.length === end - TAGS_AT ? known.length - 1 : undefined;
+  while (at !== undefined && at >= 0 && known[at] === bytes[TAGS_AT + at]) at--;
+  if (at === -1) return last.tags;
+  const tags = bytes.toString('utf8', TAGS_AT, end).split('\0');
+  if (tags.shift() !== '') throw corrupt();
+  const copy = Buffer.allocUnsafe(end - TAGS_AT);
+  bytes.copy(copy, 0, TAGS_AT, end);
+  last = { bytes: copy, tags };
+  return tags;
 }
 
 const corrupt = (): HengeError => new HengeError('CORRUPT_VALUE', 'the stamp and tags of a value cannot be decoded');

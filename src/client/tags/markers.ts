@@ -40,7 +40,12 @@ export const tagKey = (scope: string, tag: string): string => reservedKey(scope,
 /** Undefined for a missing marker or a placeholder. */
 export function markerOf(text: unknown): Marker | undefined {
   if (typeof text !== 'string' || text.length < 2 * MOMENT_LENGTH) return undefined;
-  return { dead: text.slice(0, MOMENT_LENGTH), stale: text.slice(MOMENT_LENGTH, 2 * MOMENT_LENGTH) };
+  // V8 compares a slice of a string several times slower than a string of its own.
+  const bytes = Buffer.from(text, 'latin1');
+  const stale = text.startsWith(NEVER, MOMENT_LENGTH)
+    ? NEVER
+    : bytes.toString('latin1', MOMENT_LENGTH, 2 * MOMENT_LENGTH);
+  return { dead: bytes.toString('latin1', 0, MOMENT_LENGTH), stale };
 }
 
 /** A node's refusal speaks of a key that the caller never named. */

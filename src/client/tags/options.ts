@@ -32,11 +32,22 @@ const ODD_CHARACTER = /[\0\p{Surrogate}]/u;
 export const isTagged = (options: StampOptions | undefined): boolean =>
   options?.tags !== undefined || options?.stamp !== undefined;
 
+/** Reads in a row tend to name the same tags. */
+let lastParsed: readonly string[] = [];
+
+/** Whether `list` begins with the tags. */
+export function beginsWith(list: readonly unknown[], tags: readonly string[]): boolean {
+  for (let at = 0; at < tags.length; at++) if (list[at] !== tags[at]) return false;
+  return true;
+}
+
 /** A copy of the list, with the tags as nodes see them. @throws HengeError INVALID_ARGUMENT */
-export function parseTags(tags: unknown, countMax = TAGS_MAX): string[] {
+export function parseTags(tags: unknown, countMax = TAGS_MAX): readonly string[] {
   if (!Array.isArray(tags)) throw wrongArgument(`tags must be a list like ['user:7'], not ${shown(tags)}`);
+  if (tags.length === lastParsed.length && beginsWith(tags, lastParsed)) return lastParsed;
   const parsed: string[] = [];
   for (const tag of tags.length > countMax ? new Set(tags) : tags) parsed.push(parseTag(tag));
+  if (parsed.length <= TAGS_MAX) lastParsed = parsed;
   if (parsed.length <= countMax) return parsed;
   throw wrongArgument(`too many tags: at most ${countMax} are allowed, not ${parsed.length}`);
 }

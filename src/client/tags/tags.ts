@@ -23,24 +23,32 @@ export interface Asking {
 }
 
 /** The read of a marker, with its refill. */
-export class MarkerRead {
+class Fetch {
   marker: Marker | undefined;
   /** Never rejects, since a call that misses does not wait for it. */
   readonly ended: Promise<unknown>;
   error: unknown;
 
+  /** The marker is set in the first microtask after its answer, so a value that came with it need not wait. */
   constructor(
-    read: Promise<Marker> | Marker,
-    readonly asking?: Asking,
+    text: Promise<unknown>,
+    refill: () => Promise<Marker>,
+    readonly asking: Asking,
     readonly call?: Call,
   ) {
-    if (!('then' in read)) this.marker = read;
-    this.ended = Promise.resolve(read).then(
-      (marker) => (this.marker = marker),
-      (error) => (this.error = error),
-    );
+    const fail = (error: unknown): void => {
+      this.error = error;
+    };
+    this.ended = text.then((found) => {
+      this.marker = markerOf(found);
+      return this.marker ?? refill().then((marker) => (this.marker = marker), fail);
+    }, fail);
   }
 }
+
+export type MarkerRead = Pick<Fetch, 'marker' | 'ended' | 'error'>;
+
+const ENDED = Promise.resolve();
 
 /** Calls share a marker's read if their deadlines differ by no more. */
 const DEADLINE_SLACK_MS = 20;
@@ -50,7 +58,7 @@ export class Tags {
   readonly #store: MarkerStore;
   readonly #markers: Markers;
   /** Reads that began in this tick, by scope and tag. */
-  #recent = new Map<string, Map<string, MarkerRead>>();
+  #recent = new Map<string, Map<string, Fetch>>();
   /** Reads of clocks for writes that have been called. */
   readonly #stamping = new Set<Promise<unknown>>();
 
@@ -68,7 +76,7 @@ export class Tags {
   ask(scope: string, tags: readonly string[], asking: Asking, reads: MarkerRead[] = []): MarkerRead[] {
     for (const tag of tags) {
       const own = this.invalidations.verdictOf(scope, tag);
-      if (own !== undefined) reads.push(new MarkerRead(own));
+      if (own !== undefined) reads.push({ marker: own, ended: ENDED, error: undefined });
       if (own?.dead !== ALWAYS) reads.push(this.#read(scope, tag, asking));
     }
     return reads;
@@ -81,11 +89,16 @@ export class Tags {
     for (const read of reads) {
       if (read.marker === undefined) open = read;
       else if (read.marker.dead > moment) return 'dead';
-      else if (read.marker.stale > moment) verdict = 'stale';
+      else if (read.marker.stale !== NEVER && read.marker.stale > moment) verdict = 'stale';
     }
     if (open === undefined) return verdict;
     if (hasWaited) throw open.error;
-    return allEnded(reads).then(() => this.judge(moment, reads, true));
+    return this.#judgeLater(moment, reads);
+  }
+
+  async #judgeLater(moment: string, reads: readonly MarkerRead[]): Promise<Verdict> {
+    for (const read of reads) if (read.marker === undefined) await read.ended;
+    return this.judge(moment, reads, true);
   }
 
   now(scope: string, deadlineAt: number): Promise<string> {
@@ -121,20 +134,26 @@ export class Tags {
 
   /** Joins a read that has not left this process. An earlier one might miss an invalidation that has ended since. */
   #read(scope: string, tag: string, asking: Asking): MarkerRead {
-    let recent = this.#recent.get(scope);
-    const known = recent?.get(tag);
-    if (known?.call?.isUnsent && isAlike(known.asking as Asking, asking)) return known;
+    const known = this.#recent.get(scope)?.get(tag);
+    return known?.call?.isUnsent && isAlike(known.asking, asking) ? known : this.#fetch(scope, tag, asking);
+  }
+
+  #fetch(scope: string, tag: string, asking: Asking): Fetch {
     const { near } = this;
     const { deadlineAt } = asking;
     const key = tagKey(scope, tag);
-    const refill = (text: unknown): Marker | Promise<Marker> =>
-      markerOf(text) ?? this.#markers.refill(scope, tag, deadlineAt);
+    const refill = (): Promise<Marker> => this.#markers.refill(scope, tag, deadlineAt);
     if (asking.isNear && near?.watches(key)) {
-      return new MarkerRead(near.marker(key, () => this.#store.kept(key, deadlineAt)).then(refill));
+      return new Fetch(
+        near.marker(key, () => this.#store.kept(key, deadlineAt)),
+        refill,
+        asking,
+      );
     }
     const level = asking.level === ReadFlag.QUORUM ? ReadFlag.QUORUM : ReadFlag.PRIMARY;
     const [text, call] = this.fleet.withCall(() => this.#store.text(key, level, deadlineAt));
-    const read = new MarkerRead(text.then(refill), asking, call);
+    const read = new Fetch(text, refill, asking, call);
+    let recent = this.#recent.get(scope);
     if (recent === undefined) {
       if (this.#recent.size === 0) turns.nextTick(this.#forgetRecent);
       recent = new Map();

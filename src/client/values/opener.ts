@@ -14,6 +14,7 @@ import type { Key } from '../options.js';
 import type { Fleet } from '../routes/fleet.js';
 import { envelopeBytesOf, readEnvelope, type Tagging } from '../tags/envelope.js';
 import { msLeft } from '../tags/marker-store.js';
+import { beginsWith } from '../tags/options.js';
 import type { Asking, MarkerRead, Tags, Verdict } from '../tags/tags.js';
 import type { Classes } from './classes.js';
 import { decodeValueSoon, decodeWithFreshnessSoon, type Freshness } from './codec.js';
@@ -54,9 +55,14 @@ export class Opener implements Unwrapper {
     const { given } = reading;
     if (given !== undefined && scopeBytes !== Buffer.byteLength(given.scope)) return missOf(reading);
     const tagging = { scope: given?.scope ?? scopeOf(reading.key, scopeBytes), moment, tags };
-    const { version, ttlMs, isDegraded } = found;
-    const inner = { encoding, bytes: found.bytes.subarray(envelopeBytesOf(found.bytes)), version, ttlMs, isDegraded };
+    const { bytes, version, ttlMs, isDegraded } = found;
+    const from = envelopeBytesOf(bytes);
     const verdict = this.tags.judge(moment, this.#readsOf(tagging, reading));
+    // Hot path: a plain value whose markers came with it is decoded in place.
+    if (verdict === 'fresh' && reading.answer === AnswerKind.VALUE && encoding < Encoding.FRESH_UNTIL) {
+      return decodeValueSoon(encoding, bytes, from, bytes.length, this.classes);
+    }
+    const inner = { encoding, bytes: bytes.subarray(from), version, ttlMs, isDegraded };
     if (typeof verdict === 'string') return this.#judged(verdict, inner, reading, tagging);
     return verdict.then((late) => this.#judged(late, inner, reading, tagging));
   }
@@ -81,7 +87,7 @@ export class Opener implements Unwrapper {
   #readsOf({ scope, tags }: Tagging, reading: Opening): MarkerRead[] {
     const { given } = reading;
     if (given === undefined) return this.tags.ask(scope, tags, askingOf(reading));
-    if (tags.every((tag, at) => tag === given.tags[at])) return given.reads;
+    if (beginsWith(given.tags, tags)) return given.reads;
     const asked = new Set(given.tags);
     const others = tags.filter((tag) => !asked.has(tag));
     return this.tags.ask(scope, others, askingOf(reading), [...given.reads]);
@@ -143,7 +149,7 @@ function entryOf(judged: Freshness, { version, ttlMs, isDegraded }: Found, readi
   const { value, tagging } = judged;
   const isStale = judged.isStale === true || judged.freshUntil <= Date.now();
   if (isStale && !reading.mayBeStale) return undefined;
-  const more = { ...(tagging && { tags: tagging.tags }), ...(isStale && { isStale }) };
+  const more = { ...(tagging && { tags: [...tagging.tags] }), ...(isStale && { isStale }) };
   return { value, version, ttlMs, isDegraded, ...more } as Entry<unknown>;
 }
 
