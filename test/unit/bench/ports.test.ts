@@ -9,7 +9,8 @@ const dispatcher = {
   },
 };
 
-const causeAt = (port) => fetch(`http://127.0.0.1:${port}/`, { dispatcher }).catch((error) => error.cause.message);
+const causeAt = (port: number) =>
+  fetch(`http://127.0.0.1:${port}/`, { dispatcher: dispatcher as never }).catch((error) => error.cause.message);
 
 test('fetch accepts the ports of test servers, which begin above the last one that it blocks', async () => {
   expect(await causeAt(10_080)).toBe('bad port');
