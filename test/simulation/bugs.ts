@@ -1,7 +1,7 @@
 /** Planted bugs: the simulator must catch each of them within its first seeds. */
 import { type RunOptions, simulate } from './run.js';
-import type { Mutation } from './world/mutations.js';
-import { WORLDS } from './worlds.js';
+import { MUTATIONS, type Mutation } from './world/mutations.js';
+import { tagWorldOf, WORLDS } from './worlds.js';
 
 /** Worlds for bugs that the usual ones rarely show. */
 const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
@@ -10,6 +10,8 @@ const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
   missedEpochIsNone: WORLDS['whose leaders return late'],
   readAlone: WORLDS['whose leaders are cut off for long'],
   unsettled: WORLDS['whose members change while leaders fade away'],
+  invalidateAtOne: { ...WORLDS['whose leaders are cut off for long'], hasTags: true },
+  markersFromAnyCopy: { faults: ['clogged'], world: { rf: 3 }, hasTags: true },
   undrained: WORLDS['whose members change'],
 };
 const SEEDS_MAX = 200;
@@ -18,7 +20,8 @@ const PROBLEM_SHOWN = 100;
 /** The first seed that catches the planted bug, and the problem found there; undefined if no seed does. */
 export async function firstProblem(mutation: Mutation): Promise<string | undefined> {
   for (let seed = 1; seed <= SEEDS_MAX; seed++) {
-    const { problems } = await simulate({ ...WORLD_OF[mutation], seed, mutations: new Set([mutation]) });
+    const world = WORLD_OF[mutation] ?? (MUTATIONS[mutation].startsWith('tags:') ? tagWorldOf(seed) : {});
+    const { problems } = await simulate({ ...world, seed, mutations: new Set([mutation]) });
     const [problem] = problems;
     if (problem !== undefined) return `caught at seed ${seed} by: ${problem.slice(0, PROBLEM_SHOWN)}`;
   }

@@ -12,6 +12,7 @@ import { MUTATIONS, type Mutation } from './world/mutations.js';
 const USAGE = `npm run simulate                            what npm test runs: the seeds 1 to 500, and all scenes
 npm run simulate -- --start S --seeds N     the seeds S to S + N - 1; a single one with the end of its event log
 npm run simulate -- --fresh N               N seeds that nobody has run yet
+npm run simulate -- --tags ...              seeds whose applications use tags; prints how much was judged
 npm run simulate -- --scenes [PART]         the scenes (scenes.ts), all or those with PART in their names
 npm run simulate -- --mutants [NAME,...]    the planted bugs, all or those named, and what catches each
 
@@ -64,6 +65,7 @@ const { values, positionals } = parseCommandLine(USAGE, {
   start: { type: 'string' },
   scenes: { type: 'boolean', default: false },
   fresh: { type: 'string' },
+  tags: { type: 'boolean', default: false },
   mutants: { type: 'boolean', default: false },
   jobs: { type: 'string', default: String(availableParallelism()) },
 });
@@ -74,12 +76,14 @@ async function main(): Promise<boolean> {
   const jobs = Number(values.jobs);
   const reached = new Set<string>();
   const hashes = new Map<number, string | undefined>();
+  const totals = new Map<string, number>();
   let passed = 0;
   let failed = 0;
-  const count = (task: Task, { isPassed, lines, reached: states, traceHash }: Verdict): void => {
+  const count = (task: Task, { isPassed, lines, reached: states, traceHash, counts = {} }: Verdict): void => {
     if (isPassed) passed++;
     else failed++;
     for (const state of states) reached.add(state);
+    for (const [name, times] of Object.entries(counts)) totals.set(name, (totals.get(name) ?? 0) + times);
     if ('seed' in task) hashes.set(task.seed, traceHash);
     if (lines.length > 0) console.log(lines.join('\n'));
     if (!isPassed && !('mutation' in task)) console.log(`to run it again: npm run simulate -- ${wordsFor(task)}\n`);
@@ -94,18 +98,23 @@ async function main(): Promise<boolean> {
     for (const lack of lacks) console.log(lack);
     failed += lacks.length;
   }
+  for (const [name, total] of totals) console.log(`${String(total).padStart(9)} ${name}`);
   console.log(`${passed} passed, ${failed} failed`);
   return failed === 0;
 }
 
 function wordsFor(task: { readonly seed: number } | { readonly scene: string }): string {
-  return 'seed' in task ? `--start ${task.seed} --seeds 1` : `--scenes '${task.scene}'`;
+  return 'seed' in task ? `${tagsWord()}--start ${task.seed} --seeds 1` : `--scenes '${task.scene}'`;
+}
+
+function tagsWord(): string {
+  return values.tags ? '--tags ' : '';
 }
 
 /** Runs some seeds again in new processes, and reports those whose events differ. */
 async function differencesOf(hashes: ReadonlyMap<number, string | undefined>, jobs: number): Promise<string[]> {
   const differences: string[] = [];
-  const tasks = REPLAYED.filter((seed) => hashes.has(seed)).map((seed) => ({ seed, notes: 0 }));
+  const tasks = REPLAYED.filter((seed) => hashes.has(seed)).map((seed) => ({ seed, notes: 0, hasTags: values.tags }));
   await runAll(tasks, jobs, (task, { traceHash }) => {
     if (!('seed' in task) || hashes.get(task.seed) === traceHash) return;
     differences.push(`seed ${task.seed} ran differently in another process`);
@@ -116,7 +125,7 @@ async function differencesOf(hashes: ReadonlyMap<number, string | undefined>, jo
 function tasksWanted(): Task[] {
   if (values.mutants) return mutationTasks(positionals[0]);
   if (values.scenes) return sceneTasks(positionals[0]);
-  const isChosen = [values.seeds, values.start, values.fresh].some((value) => value !== undefined);
+  const isChosen = values.tags || [values.seeds, values.start, values.fresh].some((value) => value !== undefined);
   return isChosen ? seedTasks() : [...sceneTasks(), ...seedTasks()];
 }
 
@@ -132,8 +141,11 @@ function seedTasks(): Task[] {
   const seeds = Number(values.fresh ?? values.seeds ?? SEEDS);
   const start = isFresh ? randomInt(FRESH_START, FRESH_END - seeds) : Number(values.start ?? 1);
   if (isFresh)
-    console.log(`seeds ${start} to ${start + seeds - 1}: npm run simulate -- --start ${start} --seeds ${seeds}`);
-  return Array.from({ length: seeds }, (_, index) => ({ seed: start + index, notes: seeds === 1 ? NOTES_SHOWN : 0 }));
+    console.log(
+      `seeds ${start} to ${start + seeds - 1}: npm run simulate -- ${tagsWord()}--start ${start} --seeds ${seeds}`,
+    );
+  const notes = seeds === 1 ? NOTES_SHOWN : 0;
+  return Array.from({ length: seeds }, (_, index) => ({ seed: start + index, notes, hasTags: values.tags }));
 }
 
 function mutationTasks(names: string | undefined): Task[] {

@@ -11,6 +11,7 @@ import { checkMemory } from './check/memory.js';
 import { checkPlacement } from './check/placement.js';
 import { checkQuiet } from './check/quiet.js';
 import { checkStops } from './check/stops.js';
+import { checkTags, type TagCounts } from './check/tag-faults.js';
 import { checkVersions } from './check/versions.js';
 import { checkZones } from './check/zones.js';
 import { replaceTimers } from './world/application.js';
@@ -20,6 +21,8 @@ import { Faults } from './world/faults.js';
 import type { Mutations } from './world/mutations.js';
 import type { WorldOptions } from './world/parts.js';
 import { Random } from './world/random.js';
+import { tagSlotsOf } from './world/tag-keys.js';
+import { TagWorkload } from './world/tag-workload.js';
 import { Workload } from './world/workload.js';
 import { World } from './world/world.js';
 
@@ -39,6 +42,8 @@ export interface RunOptions {
   readonly mayLoseMore?: boolean;
   /** Uneven data that the cluster holds besides the workload's keys. */
   readonly bulk?: BulkOptions;
+  /** The applications use tagged values instead of the usual keys. */
+  readonly hasTags?: boolean;
   readonly world?: Partial<WorldOptions>;
   readonly mutations?: Mutations;
 }
@@ -55,6 +60,8 @@ export interface RunResult {
   readonly reached: ReadonlySet<string>;
   readonly faults: readonly string[];
   readonly operations: number;
+  /** Figures of what the check of tags has judged; undefined in a run without tags. */
+  readonly counts: TagCounts | undefined;
   readonly steps: number;
   readonly traceHash: string;
   readonly notes: readonly string[];
@@ -93,6 +100,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
   const faults = new Faults(world, random.fork(), { ...faultsOf(options, changes), hasDeaths });
   let history: readonly Operation[] = [];
   let lost: readonly string[] = [];
+  let tagged: TagWorkload | undefined;
   try {
     try {
       for (const node of world.nodes) node.start();
@@ -100,7 +108,9 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
       const bulk =
         options.bulk && new Bulk(world, new SimClient(world, 'bulk', random.fork(), DEADLINE_MS), options.bulk);
       await bulk?.write();
-      const workload = makeWorkload(world, random);
+      const clients = makeClients(world, random);
+      if (options.hasTags) tagged = new TagWorkload(world, clients, random.fork());
+      const workload = tagged ?? makeWorkload(world, clients, random);
       history = workload.history;
       await live(world, { workload, faults, safetyMs: options.safetyMs ?? SAFETY_MS });
       lost = (await bulk?.lost()) ?? [];
@@ -115,9 +125,12 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
     const judged = mayLoseMore ? history.filter(isJudged) : history;
     const missing = lost.filter((key) => !mayLoseMore || isJudged({ key }));
     if (missing.length > 0) world.violations.push(`${missing.length} items are lost, among them ${missing[0]}`);
+    const isLost = (slot: number): boolean => mayLoseMore && world.reportedLosses.has(slot);
+    const tags = tagged && checkTags(tagged, (tag) => tagSlotsOf(tag).some(isLost));
     return {
       seed: options.seed,
-      problems: [...world.violations, ...judge(judged, world)],
+      problems: [...world.violations, ...judge(judged, world), ...(tags?.problems ?? [])],
+      counts: tags?.counts,
       reached: world.reached,
       faults: faults.names,
       operations: history.length,
@@ -144,8 +157,10 @@ function faultsOf(
   return { allowed: drawn, always: changes === 'none' ? [] : ['members changed', 'change struck'] };
 }
 
+type Work = Pick<Workload, 'load' | 'start' | 'stop' | 'readAll' | 'open'>;
+
 interface Life {
-  readonly workload: Workload;
+  readonly workload: Work;
   readonly faults: Faults;
   readonly safetyMs: number;
 }
@@ -208,16 +223,17 @@ function drawWorld(random: Random, changes: Changes): WorldOptions {
   };
 }
 
-function makeWorkload(world: World, random: Random): Workload {
-  const clients = Array.from({ length: CLIENTS }, (_, index) => {
-    return new SimClient(world, `c${index}`, random.fork(), DEADLINE_MS);
-  });
+function makeClients(world: World, random: Random): SimClient[] {
+  return Array.from({ length: CLIENTS }, (_, index) => new SimClient(world, `c${index}`, random.fork(), DEADLINE_MS));
+}
+
+function makeWorkload(world: World, clients: readonly SimClient[], random: Random): Workload {
   const pauseMs = random.pick([5, 10, 20]);
   const options = { keys: 3 + random.below(10), pauseMs, isQuiet: world.isQuiet };
   return new Workload(world, clients, random.fork(), options);
 }
 
-async function converges(world: World, workload: Workload): Promise<boolean> {
+async function converges(world: World, workload: Work): Promise<boolean> {
   const endMs = world.schedule.nowMs + LIVENESS_MS;
   while (world.schedule.nowMs < endMs) {
     await runAndLook(world, world.schedule.nowMs + LOOK_MS);
@@ -226,7 +242,7 @@ async function converges(world: World, workload: Workload): Promise<boolean> {
   return false;
 }
 
-function whyNotSettled(world: World, workload: Workload): string | undefined {
+function whyNotSettled(world: World, workload: Work): string | undefined {
   if (workload.open > 0) return `${workload.open} calls are open`;
   const { members, epoch, next, gone } = world.view;
   if (next !== undefined) return `a change is under way in epoch ${epoch}`;

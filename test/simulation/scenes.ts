@@ -6,6 +6,7 @@
  * - `stops`: nodes stop as planned and return, one at a time, like in an upgrade. No call at `quorum` fails.
  * - `struck`, `dead`: a fault hits a change of members, in each phase and at each participant. In `dead` scenes
  *   the machine never returns. Without other faults the promises must hold, and the change must end.
+ * - `tags`: the applications use tags, in the worlds of `--tags`.
  * - `found`: seeds that found bugs which no other test shows.
  * - `bug`: planted bugs that the first seeds catch, to prove that the checks work. `--mutants` tries all bugs.
  */
@@ -13,13 +14,14 @@ import { firstProblem } from './bugs.js';
 import { type RunOptions, simulate } from './run.js';
 import type { Mutation } from './world/mutations.js';
 import { STRIKES, type Strike, strikeState } from './world/strikes.js';
-import { UNEVEN_WORLDS, WORLDS } from './worlds.js';
+import { tagWorldOf, UNEVEN_WORLDS, WORLDS } from './worlds.js';
 
 /** Plays the scene and returns the problems found. */
 type Scene = () => Promise<readonly string[]>;
 
 const WORLD_SEEDS = 16;
 const UNEVEN_SEEDS = 4;
+const TAG_SEEDS = 14;
 const STOP_SEEDS = 8;
 const STOPS_MS = 10_000;
 /** Longer than a stopped node is away, so that it is never counted out. */
@@ -39,6 +41,8 @@ const BUGS: readonly Mutation[] = [
   'forgetInFlight',
   'countReceivers',
   'refuseMoved',
+  'missingIsValid',
+  'stampAfterLoad',
 ];
 
 /** An epoch's number was used twice, after the registry had lost its records. */
@@ -67,6 +71,7 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
       () => problems({ ...world, seed }),
     ]),
   ),
+  ...upTo(TAG_SEEDS).map((seed): [string, Scene] => [`tags: seed ${seed}`, () => problems(tagWorldOf(seed))]),
   ...FOUND.map((seed): [string, Scene] => [`found: seed ${seed}`, () => problems({ seed })]),
   ...[2, 3].flatMap((rf) =>
     upTo(STOP_SEEDS).map((seed): [string, Scene] => [`stops with ${rf} copies, seed ${seed}`, () => stopped(rf, seed)]),

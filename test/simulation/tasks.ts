@@ -4,14 +4,19 @@
  */
 import { readFileSync } from 'node:fs';
 import { firstProblem } from './bugs.js';
+import type { TagCounts } from './check/tag-faults.js';
 import { simulate } from './run.js';
 import { SCENES } from './scenes.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
+import { tagWorldOf } from './worlds.js';
 
-export type Task =
-  | { readonly seed: number; readonly notes: number }
-  | { readonly scene: string }
-  | { readonly mutation: Mutation };
+export interface SeedTask {
+  readonly seed: number;
+  readonly notes: number;
+  readonly hasTags: boolean;
+}
+
+export type Task = SeedTask | { readonly scene: string } | { readonly mutation: Mutation };
 
 export interface Verdict {
   readonly isPassed: boolean;
@@ -21,6 +26,7 @@ export interface Verdict {
   readonly reached: readonly string[];
   /** Hash of all events of a seed's run, which must be the same in every process. */
   readonly traceHash?: string;
+  readonly counts?: TagCounts | undefined;
 }
 
 /**
@@ -31,23 +37,34 @@ const KNOWN: readonly { seed: number; problem: string }[] = JSON.parse(
   readFileSync(`${process.cwd()}/test/simulation/seeds.json`, 'utf8'),
 );
 
+/** One lost invalidation makes many reads wrong. */
+const PROBLEMS_SHOWN = 10;
+
 export function run(task: Task): Promise<Verdict> {
-  if ('seed' in task) return runSeed(task.seed, task.notes);
+  if ('seed' in task) return runSeed(task);
   return 'scene' in task ? playScene(task.scene) : runMutation(task.mutation);
 }
 
-async function runSeed(seed: number, notesShown: number): Promise<Verdict> {
-  const { problems, notes, faults, reached: states, traceHash } = await simulate({ seed });
+async function runSeed({ seed, notes: notesShown, hasTags }: SeedTask): Promise<Verdict> {
+  const {
+    problems,
+    notes,
+    faults,
+    reached: states,
+    traceHash,
+    counts,
+  } = await simulate(hasTags ? tagWorldOf(seed) : { seed });
   const reached = [...states];
-  const known = KNOWN.find((one) => one.seed === seed);
+  const known = KNOWN.find((one) => one.seed === seed && !hasTags);
   if (known !== undefined) {
     const isAsSaid = problems.length === 1 && problems[0]?.includes(known.problem) === true;
     const lines = isAsSaid ? [] : [`seed ${seed} does not fail as seeds.json says: ${problems.join('; ')}`];
     return { isPassed: isAsSaid, lines, reached, traceHash };
   }
-  if (problems.length === 0) return { isPassed: true, lines: [], reached, traceHash };
+  if (problems.length === 0) return { isPassed: true, lines: [], reached, traceHash, counts };
   const shown = notesShown > 0 ? notes.slice(-notesShown) : [];
-  return { isPassed: false, lines: [`seed ${seed} (${faults.join(', ')})`, ...problems, ...shown], reached, traceHash };
+  const lines = [`seed ${seed} (${faults.join(', ')})`, ...problems.slice(0, PROBLEMS_SHOWN), ...shown];
+  return { isPassed: false, lines, reached, traceHash, counts };
 }
 
 async function playScene(name: string): Promise<Verdict> {

@@ -81,3 +81,20 @@ export const UNEVEN_WORLDS = {
   'with one giant slot, whose machines fail': { changes: 'struck', bulk: { items: 15_000, tags: 1 }, world: ROOMY },
   'with a few large slots, whose machines fail': { changes: 'struck', bulk: { items: 10_000, tags: 5 }, world: ROOMY },
 } satisfies Readonly<Record<string, WorldOf>>;
+
+/** The worlds in which seeds with tags take turns. Their number is odd, because run.ts counts seeds in fours. */
+const TAG_WORLDS: readonly WorldOf[] = [
+  { safetyMs: 1_500 },
+  {},
+  { faults: ['isolated'], world: { ttlMs: 600, nodes: 3 } },
+  WORLDS['whose memories are full'],
+  { world: WORLDS['whose memories are full'].world },
+  { ...WORLDS['whose members change while leaders fade away'], safetyMs: 3_000 },
+  { ...WORLDS['whose leaders are cut off for long'], safetyMs: 3_000 },
+];
+
+export const tagWorldOf = (seed: number): RunOptions => ({
+  ...TAG_WORLDS[seed % TAG_WORLDS.length],
+  seed,
+  hasTags: true,
+});

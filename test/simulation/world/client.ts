@@ -1,12 +1,15 @@
 /** The real client on the virtual network. Only its sockets, its clock and its timers are replaced. */
-import { AnswerKind, type Draft } from '../../../src/client/calls/call.js';
+import { AnswerKind, copyOfDraft, type Draft } from '../../../src/client/calls/call.js';
 import { Henge, HengeError } from '../../../src/client/index.js';
 import type { ClientSettings } from '../../../src/client/options.js';
 import { Fleet, type FleetEvents } from '../../../src/client/routes/fleet.js';
 import { Opcode, RequestFlag } from '../../../src/protocol/index.js';
 import { Application } from './application.js';
+import type { Mutations } from './mutations.js';
 import type { Random } from './random.js';
 import { openSocket } from './socket.js';
+import { isTagKey, placed } from './tag-keys.js';
+import { mutatedIssue } from './tag-mutations.js';
 import type { World } from './world.js';
 
 /** A deadline that no run reaches, for the mutation `noDeadline`. */
@@ -14,6 +17,10 @@ const NO_DEADLINE_MS = 1_000_000;
 
 /** The client looks at deadlines every 10 ms. */
 const LATE_MS_MAX = 12;
+
+/** Some writes of markers leave late, so other clients act between the steps of a refill or an invalidation. */
+const HELD_CHANCE = 0.15;
+const HELD_MS_MAX = 40;
 
 /** How a call ended. `unknown`: it may have been applied. `failed`: it surely was not. */
 export type Ended<T> = { readonly outcome: 'ok'; readonly result: T } | { readonly outcome: 'unknown' | 'failed' };
@@ -24,7 +31,7 @@ export class SimClient {
 
   constructor(
     private readonly world: World,
-    name: string,
+    readonly name: string,
     random: Random,
     private readonly deadlineMs: number,
   ) {
@@ -36,12 +43,17 @@ export class SimClient {
     });
     const clock = (): number => Math.floor(schedule.nowMs);
     const makeFleet = (settings: ClientSettings, events: FleetEvents): Fleet =>
-      new VersionedFleet({ ...settings, dial }, events, clock, () => random.next());
+      new SimFleet({ mutations, random }, { ...settings, dial }, events, clock, () => random.next());
     const seeds = view.members.map(({ address }) => address);
     const options = { seeds, name, deadlineMs: mutations.has('noDeadline') ? NO_DEADLINE_MS : deadlineMs };
     this.application = application;
     world.applications.push(application);
     this.#henge = application.run(() => new Henge(options, makeFleet));
+  }
+
+  /** Tells of invalidations that only the leaders have. */
+  onUnconfirmed(listener: (tags: readonly string[]) => void): void {
+    this.#henge.on('unconfirmed', listener);
   }
 
   /** Makes a call. Only for code of the client's application. */
@@ -63,12 +75,25 @@ export class SimClient {
 }
 
 /** A fleet whose writes all resolve to their versions, which the checks of a history need. */
-class VersionedFleet extends Fleet {
+class SimFleet extends Fleet {
+  constructor(
+    private readonly sim: { readonly mutations: Mutations; readonly random: Random },
+    ...parts: ConstructorParameters<typeof Fleet>
+  ) {
+    super(...parts);
+  }
+
   override issue(draft: Draft): Promise<unknown> {
     if (draft.opcode === Opcode.SET || draft.opcode === Opcode.DELETE) {
       draft.flags |= RequestFlag.WANT_META;
       draft.answer = AnswerKind.STORED;
     }
-    return super.issue(draft);
+    if (typeof draft.key === 'string') draft.key = placed(draft.key);
+    const { mutations, random } = this.sim;
+    const isHeld = draft.opcode !== Opcode.GET && isTagKey(draft.key) && random.chance(HELD_CHANCE);
+    if (!isHeld) return mutatedIssue(draft, mutations, () => super.issue(draft));
+    const copy = copyOfDraft(draft);
+    const held = new Promise((resolve) => setTimeout(resolve, random.below(HELD_MS_MAX)));
+    return held.then(() => mutatedIssue(copy, mutations, () => super.issue(copy)));
   }
 }

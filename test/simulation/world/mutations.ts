@@ -55,6 +55,13 @@ export const MUTATIONS = {
   refuseMoved: 'no request fails in a planned change: the former leader refuses requests for good',
   keepDropped: 'copies are where the table says: nodes keep the items of slots that moved away',
   shrunkList: 'rule 19: rows are those of the shorter list, whose first member is taken to have everything',
+  missingIsValid: 'tags: a missing marker means that the tag was never invalidated',
+  stampAfterLoad: 'tags: the stamp of a value is taken after its load',
+  groupKept: "tags: an invalidation leaves the group's marker, from which the tag's is refilled",
+  blindRefill: 'tags: a refill stores its marker even if an invalidation has deleted the placeholder',
+  invalidateAtOne: 'tags: an invalidation is acknowledged by the leaders alone',
+  markersFromAnyCopy: 'tags: markers and the clock are read from any copy',
+  staleForGood: 'tags: the marker of stale values does not expire',
 } as const;
 
 export type Mutation = keyof typeof MUTATIONS;

@@ -253,7 +253,7 @@ for (let tag = 0, found = 0; found < SLOTS; tag++) {
 export const keyInSlot = (name: string, slot: number): string => `${name}{${TAGS[slot]}}`;
 
 /** The key with this name, in a slot of the world. */
-const keyOf = (name: string): string => keyInSlot(name, slotOf(name) % SLOTS);
+export const keyOf = (name: string): string => keyInSlot(name, slotOf(name) % SLOTS);
 
 interface SetPlan {
   readonly index: number;

@@ -1,0 +1,57 @@
+/**
+ * The limits of the promise of tags, as docs/tags.md states them. An invalidated value may return in three cases only:
+ *
+ * - **A node that is cut off answers.** The read is not at `quorum`. When it began, a node had missed the epoch that
+ *   took the tag's markers from it. This is the same under `serve` and `fence`, since a fenced node answers reads.
+ * - **Too many copies are lost.** The run loses more nodes at once than a quorum survives, and a node has reported a
+ *   possible loss in the slot of the tag's marker, of its group's marker, or of the clock.
+ * - **The invalidation is unconfirmed.** Too few copies were there for a quorum, and the client has emitted the event.
+ */
+import type { ReadLevel } from './history.js';
+import { describeRevival, type Hit, type Invalidation, revivalsOf } from './tags.js';
+
+export interface TagHit extends Hit {
+  readonly level: ReadLevel;
+  /** Tags for which a node that was cut off still answered when the read began. Empty for a read at `quorum`. */
+  readonly inDoubt: readonly string[];
+}
+
+export interface TagInvalidation extends Invalidation {
+  isConfirmed: boolean;
+}
+
+export interface TagHistory {
+  readonly hits: readonly TagHit[];
+  readonly invalidations: readonly TagInvalidation[];
+}
+
+/** The simulator adds these up and prints them by their names. */
+export type TagCounts = Readonly<Record<string, number>>;
+
+/** Nodes convert an expiry between their clocks, which they compare over a network with delays. */
+const EXPIRY_SLACK_MS = 20;
+
+export function checkTags(
+  { hits, invalidations }: TagHistory,
+  mayBeLost: (tag: string) => boolean,
+): { readonly problems: readonly string[]; readonly counts: TagCounts } {
+  const revivals = revivalsOf(hits, invalidations, EXPIRY_SLACK_MS);
+  const confirmed = revivals.filter(({ invalidation }) => invalidation.isConfirmed);
+  const kept = confirmed.filter(({ invalidation }) => !mayBeLost(invalidation.tag));
+  const broken = kept.filter(({ hit, invalidation }) => !hit.inDoubt.includes(invalidation.tag));
+  const hitsOf = (list: typeof revivals): number => new Set(list.map(({ hit }) => hit)).size;
+  return {
+    problems: broken.map((revival) => describeRevival(revival, (ms) => ms.toFixed(3))),
+    counts: {
+      'tagged hits judged': hits.length,
+      'of them at quorum': hits.filter(({ level }) => level === 'quorum').length,
+      'invalidations acknowledged': invalidations.length,
+      'of them with staleFor': invalidations.filter(({ staleForMs }) => staleForMs > 0).length,
+      'of them unconfirmed': invalidations.filter(({ isConfirmed }) => !isConfirmed).length,
+      'invalidated values returned after an unconfirmed invalidation': hitsOf(revivals) - hitsOf(confirmed),
+      'invalidated values returned by a node that was cut off': hitsOf(kept) - hitsOf(broken),
+      'invalidated values returned after a reported loss': hitsOf(confirmed) - hitsOf(kept),
+      'invalidated values returned otherwise': hitsOf(broken),
+    },
+  };
+}

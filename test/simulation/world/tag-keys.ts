@@ -1,0 +1,37 @@
+/**
+ * Where the clock and the markers of tags live in a world. A world has only a few slots, so these keys get a hash tag
+ * on their way to the network.
+ */
+import type { Key } from '../../../src/client/options.js';
+import { reservedKey } from '../../../src/client/reserved.js';
+import { clockKey, groupKey, tagKey } from '../../../src/client/tags/markers.js';
+import { slotOf } from '../../../src/ring/index.js';
+import { SlotState } from '../../../src/store/index.js';
+import { SLOTS } from './node.js';
+import { keyInSlot } from './workload.js';
+import type { World } from './world.js';
+
+const slotInWorld = (key: string): number => slotOf(key) % SLOTS;
+
+export const isTagKey = (key: Key): boolean => typeof key === 'string' && key.includes(reservedKey('', ''));
+
+/** A key of the world stays as it is. */
+export const placed = (key: string): string => (slotOf(key) < SLOTS ? key : keyInSlot('', slotInWorld(key)) + key);
+
+/** The keys that decide whether a value of the tag is valid. */
+export const ownKeysOf = (tag: string): string[] => [tagKey('', tag), groupKey('', tag), clockKey('')];
+
+export const tagSlotsOf = (tag: string): number[] => ownKeysOf(tag).map(slotInWorld);
+
+/** The tags for whose keys a node that has missed an epoch still answers, in a role that this epoch took from it. */
+export function tagsInDoubt(world: World, tags: readonly string[]): string[] {
+  const behind = world.nodes.filter(({ isUp, arena }) => isUp && arena.epoch() < world.view.epoch);
+  return behind.flatMap((node) => {
+    const [states, { number }, { layout }] = [node.states(), node.member, world];
+    const isOusted = (slot: number): boolean =>
+      states[slot] === SlotState.PRIMARY
+        ? layout.leaderOf(slot) !== number
+        : states[slot] === SlotState.REPLICA && !layout.presentIn(slot).includes(number);
+    return tags.filter((tag) => tagSlotsOf(tag).some(isOusted));
+  });
+}

@@ -1,0 +1,272 @@
+/**
+ * Applications that cache tagged values: they store, load slowly, read and invalidate, with the real client. Every
+ * value is the number of its load, so the run knows when it was read from its origin (check/tags.ts).
+ *
+ * Hot markers are rarely evicted, so the applications also delete markers and the clock at random.
+ */
+import type { Henge } from '../../../src/client/index.js';
+import type { TagHit, TagInvalidation } from '../check/tag-faults.js';
+import type { SimClient } from './client.js';
+import type { Random } from './random.js';
+import { ownKeysOf, tagsInDoubt } from './tag-keys.js';
+import { keyOf } from './workload.js';
+import type { World } from './world.js';
+
+const READS = ['get', 'get', 'get', 'get', 'getStale', 'getOrSet', 'getOrSet', 'getOrSet'] as const;
+const DEEDS = [...READS, 'set', 'setStamped', 'invalidate', 'forget'] as const;
+const LOADING_MS_MAX = 80;
+const STALE_MS = [20, 100, 400];
+/** Items written with every call and never read again, which keep memories full. */
+const FILLERS = 4;
+const FILLER = Buffer.alloc(900);
+/** Tells apart events of one simulated instant. */
+const INSTANT_MS = 1e-6;
+/** Tag operations take several requests, and a load takes its own time. */
+const UNLIMITED = Number.POSITIVE_INFINITY;
+
+interface Load {
+  readonly tags: readonly string[];
+  loadedMs: number;
+}
+
+/** A call that may return a value. `fetch` resolves to the number of a load, and tells whether it may be stale. */
+interface Reading {
+  readonly key: string;
+  readonly call: string;
+  readonly named: readonly string[];
+  fetch(henge: Henge, read: TagHit['level']): Promise<{ value: number | undefined; mayBeStale: boolean }>;
+}
+
+export class TagWorkload {
+  readonly history = [];
+  readonly hits: TagHit[] = [];
+  readonly invalidations: TagInvalidation[] = [];
+  open = 0;
+  readonly #loads: Load[] = [];
+  readonly #tags: readonly string[];
+  readonly #keys: readonly string[];
+  readonly #pauseMs: number;
+  /** Some runs leave the loss of markers to eviction. */
+  readonly #forgetChance: number;
+  /** The invalidations of each client. */
+  readonly #ended = new Map<SimClient, TagInvalidation[]>();
+  /** In some runs one application only reads, and is on the wrong side of every partition. */
+  readonly #stranded: SimClient | undefined;
+  #lastMs = 0;
+  #fillers = 0;
+  #isStopped = false;
+
+  constructor(
+    private readonly world: World,
+    private readonly clients: readonly SimClient[],
+    private readonly random: Random,
+  ) {
+    this.#tags = Array.from({ length: random.pick([2, 5, 20]) }, (_, at) => `tag${world.seed % 97}-${at}`);
+    this.#keys = Array.from({ length: 2 + random.below(6) }, (_, at) => keyOf(`t${at}`));
+    this.#pauseMs = world.options.isFull ? 20 : random.pick([15, 30]);
+    this.#forgetChance = random.pick([0, 0.3, 1]);
+    this.#stranded = random.chance(0.5) ? clients[0] : undefined;
+    for (const client of clients) client.onUnconfirmed((tags) => this.#unconfirm(client, tags));
+  }
+
+  /** Tagged values need no ballast. */
+  load(): void {}
+
+  start(): void {
+    for (const client of this.clients) this.#later(client, 0, () => this.#next(client));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Every client reads every key one last time. */
+  readAll(): void {
+    for (const client of this.clients) {
+      this.#later(client, 0, () => {
+        for (const key of this.#keys) void this.#track(this.#get(client, key));
+      });
+    }
+  }
+
+  #later(client: SimClient, delayMs: number, run: () => void): void {
+    this.world.schedule.after(delayMs, () => client.application.enter(run));
+  }
+
+  #next(client: SimClient): void {
+    if (this.#isStopped) return;
+    if (client === this.#stranded) this.#strand(client);
+    void this.#track(this.#act(client, this.random.pick(this.#keys)));
+    for (let count = 0; this.world.options.isFull && count < FILLERS; count++) {
+      void client.call((henge) => henge.set(keyOf(`filler${this.#fillers++}`), FILLER));
+    }
+    this.#later(client, this.#pauseMs * this.random.between(0.2, 2), () => this.#next(client));
+  }
+
+  /** While some nodes are cut off from the registry, the client reaches only those. */
+  #strand({ name: client }: SimClient): void {
+    const { nodes, network, registry } = this.world;
+    const { unreachable } = registry.faults;
+    for (const { name } of nodes) {
+      const isCut = unreachable.size > 0 && !unreachable.has(name);
+      if (network.direction(client, name).isCut === isCut) continue;
+      const change = isCut ? 'cut' : 'mend';
+      network[change](client, name);
+      network[change](name, client);
+    }
+  }
+
+  #act(client: SimClient, key: string): Promise<void> {
+    const deeds = {
+      get: () => this.#get(client, key),
+      getStale: () => this.#getStale(client, key),
+      getOrSet: () => this.#getOrSet(client, key),
+      set: () => this.#set(client, key),
+      setStamped: () => this.#setStamped(client, key),
+      invalidate: () => this.#invalidate(client, key),
+      forget: () => this.#forget(client),
+    };
+    return deeds[this.random.pick(client === this.#stranded ? READS : DEEDS)]();
+  }
+
+  async #track(operation: Promise<void>): Promise<void> {
+    this.open++;
+    await operation;
+    this.open--;
+  }
+
+  /** A moment that is later than all moments taken before. */
+  #now(): number {
+    this.#lastMs = Math.max(this.world.schedule.nowMs, this.#lastMs + INSTANT_MS);
+    return this.#lastMs;
+  }
+
+  /** The tag that every value of the key has. */
+  #tagOf(key: string): string {
+    return this.#tags[this.#keys.indexOf(key) % this.#tags.length] as string;
+  }
+
+  #someTags(): string[] {
+    return this.random.chance(0.4) ? [this.random.pick(this.#tags)] : [];
+  }
+
+  /** Reads the origin now, and returns the value. */
+  #loadNow(tags: readonly string[]): number {
+    return this.#loads.push({ tags, loadedMs: this.#now() }) - 1;
+  }
+
+  #takeTime(): Promise<void> {
+    return new Promise((resolve) => setTimeout(resolve, this.random.below(LOADING_MS_MAX)));
+  }
+
+  #get(client: SimClient, key: string): Promise<void> {
+    const named = this.#someTags();
+    const fetch: Reading['fetch'] = async (henge, read) => {
+      const value = await henge.get<number>(key, { read, ...(named.length > 0 && { tags: named }) });
+      return { value, mayBeStale: false };
+    };
+    return this.#read(client, { key, call: 'get', named, fetch });
+  }
+
+  #getStale(client: SimClient, key: string): Promise<void> {
+    const fetch: Reading['fetch'] = async (henge, read) => {
+      const entry = await henge.getEntry<number>(key, { read, stale: true });
+      this.world.sometimes(entry?.isStale === true, 'a stale value was read');
+      return { value: entry?.value, mayBeStale: entry?.isStale === true };
+    };
+    return this.#read(client, { key, call: 'getEntry', named: [], fetch });
+  }
+
+  #getOrSet(client: SimClient, key: string): Promise<void> {
+    const [tags, added] = [[this.#tagOf(key)], this.#someTags()];
+    const fetch: Reading['fetch'] = async (henge, read) => {
+      const value = await henge.getOrSet(
+        key,
+        async ({ addTags }) => {
+          const loaded = this.#loadNow([...tags, ...added]);
+          await this.#takeTime();
+          if (added.length > 0) addTags(added);
+          return loaded;
+        },
+        { tags, read },
+      );
+      return { value, mayBeStale: true };
+    };
+    return this.#read(client, { key, call: 'getOrSet', named: tags, fetch });
+  }
+
+  async #read(client: SimClient, { key, call, named, fetch }: Reading): Promise<void> {
+    const level = this.random.pick(['primary', 'primary', 'nearest', 'quorum', 'quorum'] as const);
+    const beganMs = this.#now();
+    const inDoubt = level === 'quorum' ? [] : tagsInDoubt(this.world, this.#tags);
+    const ended = await client.call((henge) => fetch(henge, level), UNLIMITED);
+    const { value, mayBeStale = false } = ended.outcome === 'ok' ? ended.result : { value: undefined };
+    this.world.note(`${call} ${key} at ${level} since ${beganMs.toFixed(3)}: ${ended.outcome} ${value}`);
+    if (value === undefined) return;
+    const load = this.#loads[value] as Load;
+    // A caller's own load says nothing about the cache.
+    if (load.loadedMs > beganMs && Number.isFinite(load.loadedMs)) return;
+    const tags = [...new Set([...load.tags, ...named])];
+    this.hits.push({
+      ...{ key, call: `${call} at ${level}`, level, tags, beganMs, mayBeStale, inDoubt },
+      get loadedMs() {
+        return load.loadedMs;
+      },
+    });
+  }
+
+  /** Without a stamp the value counts as loaded at some moment of the call, so at its end at the latest. */
+  async #set(client: SimClient, key: string): Promise<void> {
+    const load: Load = { tags: [this.#tagOf(key), ...this.#someTags()], loadedMs: Number.POSITIVE_INFINITY };
+    const value = this.#loads.push(load) - 1;
+    const ack = this.random.pick(['one', 'quorum'] as const);
+    const { outcome } = await client.call((henge) => henge.set(key, value, { tags: load.tags, ack }), UNLIMITED);
+    load.loadedMs = this.#now();
+    this.world.note(`set ${key} to ${value} with ${load.tags}: ${outcome}`);
+  }
+
+  async #setStamped(client: SimClient, key: string): Promise<void> {
+    const tags = [this.#tagOf(key), ...this.#someTags()];
+    await client.call(async (henge) => {
+      const before = await henge.stamp();
+      const value = this.#loadNow(tags);
+      await this.#takeTime();
+      const stamp = this.world.mutations.has('stampAfterLoad') ? await henge.stamp() : before;
+      this.world.note(`set ${key} to ${value} with ${tags} and stamp ${stamp}`);
+      await henge.set(key, value, { tags, stamp });
+    }, UNLIMITED);
+  }
+
+  /** The same application reads the key at once afterwards, which is when an old value is most likely to be found. */
+  async #invalidate(client: SimClient, key: string): Promise<void> {
+    const tags = [this.#tagOf(key), ...this.#someTags()];
+    const staleForMs = this.random.chance(0.35) ? this.random.pick(STALE_MS) : 0;
+    const options = staleForMs > 0 ? { staleFor: staleForMs } : {};
+    const beganMs = this.#now();
+    const { outcome } = await client.call((henge) => henge.invalidateTags(tags, options), UNLIMITED);
+    const endedMs = this.#now();
+    this.world.note(`invalidate ${tags} for ${staleForMs} since ${beganMs.toFixed(3)}: ${outcome}`);
+    if (outcome !== 'ok') return;
+    const done = tags.map((tag) => ({ tag, beganMs, endedMs, staleForMs, isConfirmed: true }));
+    this.invalidations.push(...done);
+    this.#ended.set(client, [...(this.#ended.get(client) ?? []), ...done]);
+    await (this.random.chance(0.5) ? this.#get(client, key) : this.#getOrSet(client, key));
+  }
+
+  /** The event comes in the same instant as the end of its call. */
+  #unconfirm(client: SimClient, tags: readonly string[]): void {
+    this.world.note(`unconfirmed: ${tags}`);
+    for (const invalidation of this.#ended.get(client) ?? []) {
+      if (invalidation.endedMs >= this.world.schedule.nowMs && tags.includes(invalidation.tag)) {
+        invalidation.isConfirmed = false;
+      }
+    }
+  }
+
+  async #forget(client: SimClient): Promise<void> {
+    if (!this.random.chance(this.#forgetChance)) return;
+    const key = this.random.pick(ownKeysOf(this.random.pick(this.#tags)));
+    const { outcome } = await client.call((henge) => henge.delete(key), UNLIMITED);
+    this.world.note(`forget ${JSON.stringify(key)}: ${outcome}`);
+  }
+}
