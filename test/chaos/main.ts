@@ -97,6 +97,7 @@ function lines(verdict: Verdict | Crash): string[] {
   const figures = [
     `${seconds.toFixed(0)} s`,
     `${calls} calls`,
+    ...Object.entries(verdict.judged).map(([name, count]) => `${count} ${name}`),
     steady,
     `longest read ${longestReadMs.toFixed(0)} ms`,
     ...(excuses.length > 0 ? [`excused: ${excuses.join(', ')}`] : []),

@@ -35,6 +35,8 @@ export interface Verdict {
   /** Failed calls that a fault explains, by error code. */
   readonly excused: Readonly<Record<string, number>>;
   readonly calls: number;
+  /** Counts of what some parts of the load have judged. */
+  readonly judged: Readonly<Record<string, number>>;
   readonly withheld: number;
   readonly longestReadMs: number;
   readonly longestWriteMs: number;

@@ -30,6 +30,7 @@ export interface Finding {
 export const PROMISES = {
   lost: 'an acknowledged write is gone',
   revived: 'a deleted key is back',
+  invalidated: 'a read returned a value that was loaded before an acknowledged invalidation of its tag',
   stale: 'a read returned something older than what was acknowledged before it began',
   foreign: 'a read returned a value that was never written to that key, or was refused',
   miscounted: 'a counter lacks increments, or has too many',

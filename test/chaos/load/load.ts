@@ -9,10 +9,12 @@ import { type Circumstances, Costs, type Failure } from '../judge/costs.js';
 import { type Finding, spanText } from '../judge/history.js';
 import { Caller } from './caller.js';
 import { Counters } from './counters.js';
+import { Fillers } from './fillers.js';
 import { Lifetimes } from './lifetimes.js';
 import { Locks } from './locks.js';
 import type { Part } from './part.js';
 import { Registers } from './registers.js';
+import { Tagged } from './tagged.js';
 
 export interface LoadOptions {
   readonly seeds: readonly string[];
@@ -26,12 +28,16 @@ export interface LoadOptions {
   readonly isMixed?: boolean;
   /** Number of hash tags that these keys share; by default they are plain. */
   readonly tags?: number;
+  /** Instead of the usual keys: `keys` values with invalidation tags, and items of `bytes` that fill the memory. */
+  readonly isTagged?: boolean;
   /** Longer than a failover, so that writes can wait for the next leader. */
   readonly deadlineMs: number;
 }
 
 export interface LoadReport {
   readonly calls: number;
+  /** Counts of what some parts of the load have judged. */
+  readonly judged: Readonly<Record<string, number>>;
   readonly findings: readonly Finding[];
   /** Failed calls that a fault explains, by error code. */
   readonly excused: Readonly<Record<string, number>>;
@@ -40,6 +46,9 @@ export interface LoadReport {
   /** Calls that were skipped because too many were in flight. */
   readonly withheld: number;
 }
+
+/** Each call draws a number from 0 to 1; the first part whose bound is above it makes the call. */
+type Parts = readonly (readonly [below: number, Part])[];
 
 const TICK_MS = 4;
 /** A load that fell behind by more than this skips the missed calls: a burst would test something else. */
@@ -59,26 +68,16 @@ export class Load {
   private constructor(
     private readonly caller: Caller,
     private readonly random: Random,
-    /** Each call draws a number from 0 to 1; the first part whose bound is above it makes the call. */
-    private readonly parts: readonly (readonly [below: number, Part])[],
+    private readonly parts: Parts,
     private readonly perSecond: number,
   ) {}
 
   /** Resolves when the first values are written and the load has begun. */
   static async start(options: LoadOptions): Promise<Load> {
-    const { seeds, seed, perSecond, keys, bytes, isMixed = false, tags = 0, deadlineMs } = options;
+    const { seeds, seed, perSecond, deadlineMs } = options;
     const random = new Random(seed);
     const caller = await Caller.connect(seeds, deadlineMs, random.fork());
-    const prefix = `chaos-${seed}-${process.pid}`;
-    const registers = { keys, bytes, isMixed, tags, prefix: `${prefix}-quorum`, level: 'quorum' } as const;
-    const fast = { ...registers, keys: keys / 4, prefix: `${prefix}-one`, level: 'one' } as const;
-    const parts = [
-      [0.6, new Registers(caller, random.fork(), registers)],
-      [0.8, new Registers(caller, random.fork(), fast)],
-      [0.9, new Counters(caller, random.fork(), { prefix: `${prefix}-count`, keys: 50 })],
-      [0.97, new Lifetimes(caller, random.fork(), { prefix: `${prefix}-ttl` })],
-      [1, new Locks(caller, random.fork(), { prefix: `${prefix}-lock`, keys: 20 })],
-    ] as const;
+    const parts = (options.isTagged ? taggedParts : usualParts)(caller, random, options);
     const load = new Load(caller, random, parts, perSecond);
     for (const [, part] of parts) await part.fill();
     load.#running = load.#run();
@@ -104,7 +103,8 @@ export class Load {
     for (const failure of failures) {
       if (costs.accountFor(failure)) excused[failure.code] = (excused[failure.code] ?? 0) + 1;
     }
-    return { calls, findings, excused, longestReadMs, longestWriteMs, withheld: this.#withheld };
+    const judged = Object.fromEntries(this.parts.flatMap(([, part]) => Object.entries(part.figures ?? {})));
+    return { calls, judged, findings, excused, longestReadMs, longestWriteMs, withheld: this.#withheld };
   }
 
   async #run(): Promise<void> {
@@ -129,6 +129,31 @@ export class Load {
     const call = this.random.chance(READS) ? part?.read() : part?.write();
     void call?.finally(() => this.#inFlight--);
   }
+}
+
+const prefixOf = ({ seed }: LoadOptions): string => `chaos-${seed}-${process.pid}`;
+
+function usualParts(caller: Caller, random: Random, options: LoadOptions): Parts {
+  const { keys, bytes, isMixed = false, tags = 0 } = options;
+  const prefix = prefixOf(options);
+  const registers = { keys, bytes, isMixed, tags, prefix: `${prefix}-quorum`, level: 'quorum' } as const;
+  const fast = { ...registers, keys: keys / 4, prefix: `${prefix}-one`, level: 'one' } as const;
+  return [
+    [0.6, new Registers(caller, random.fork(), registers)],
+    [0.8, new Registers(caller, random.fork(), fast)],
+    [0.9, new Counters(caller, random.fork(), { prefix: `${prefix}-count`, keys: 50 })],
+    [0.97, new Lifetimes(caller, random.fork(), { prefix: `${prefix}-ttl` })],
+    [1, new Locks(caller, random.fork(), { prefix: `${prefix}-lock`, keys: 20 })],
+  ];
+}
+
+function taggedParts(caller: Caller, random: Random, options: LoadOptions): Parts {
+  const { keys, bytes, deadlineMs } = options;
+  const prefix = prefixOf(options);
+  return [
+    [0.5, new Tagged(caller, random.fork(), { prefix: `${prefix}-tagged`, keys, deadlineMs })],
+    [1, new Fillers(caller, { prefix: `${prefix}-filler`, bytes })],
+  ];
 }
 
 function findingOf({ isWrite, level, code, maybeApplied, beganMs, endedMs }: Failure): Finding {

@@ -3,6 +3,8 @@ import type { Costs } from '../judge/costs.js';
 import type { Finding } from '../judge/history.js';
 
 export interface Part {
+  /** Counts of what was judged, for the verdict. */
+  readonly figures?: Readonly<Record<string, number>>;
   /** Writes the keys that must exist before the faults begin. */
   fill(): Promise<void>;
   /** Makes one read, on a random key. */

@@ -7,12 +7,14 @@ import { monkeys } from './monkeys.js';
 import { networks } from './networks.js';
 import { nodes } from './nodes.js';
 import { registry } from './registry.js';
+import { tags } from './tags.js';
 import { uneven } from './uneven.js';
 
 export const SCENARIOS: readonly Scenario[] = [
   ...nodes,
   ...changes,
   ...uneven,
+  ...tags,
   ...combined,
   ...machines,
   ...registry,
