@@ -5,11 +5,10 @@
 import { once } from 'node:events';
 import { buffer } from 'node:stream/consumers';
 import { Argument, type Command, InvalidArgumentError, Option } from 'commander';
-import type { Henge } from '../client/index.js';
+import type { Keyspace } from '../client/index.js';
 import { harmless, toJson } from '../daemon/json.js';
 import { isVersion, type Version } from '../protocol/index.js';
 import {
-  type ClusterOptions,
   clusterCommand,
   Failure,
   jsonOption,
@@ -20,8 +19,11 @@ import {
   quietOption,
   valueOption,
 } from './command.js';
-import { withCluster } from './session.js';
+import { type KeyspaceOptions, namespaceOption, withKeyspace } from './keyspace.js';
 import { printable, VALUE_TYPES, type ValueType, valueFrom } from './value.js';
+
+/** The chunks of a large value follow it through a change. */
+const WITH_CHUNKS = { largeValues: true };
 
 const DEFINITIONS = {
   get: defineGet,
@@ -34,6 +36,7 @@ const DEFINITIONS = {
 };
 
 export function define(command: Command): void {
+  command.addOption(namespaceOption());
   DEFINITIONS[command.name() as keyof typeof DEFINITIONS](command);
 }
 
@@ -42,18 +45,18 @@ function defineGet(command: Command): void {
   clusterCommand(command, get, [
     'henge get user:42',
     'henge get logo.png > logo.png # strings and bytes come out as they went in, other values as JSON',
-    'henge get user:42 --json # { "key", "value", "version", "ttlMs" }',
+    'henge get user:42 --json # { "key", "value", "version", "ttlMs" }, and "tags" if it has any',
     'henge get -q user:42 || echo absent',
   ]);
 }
 
-async function get(key: string, options: ClusterOptions): Promise<void> {
-  const entry = await withCluster(options, (cluster) => cluster.getEntry(key));
+async function get(key: string, options: KeyspaceOptions): Promise<void> {
+  const entry = await withKeyspace(options, (cluster) => cluster.getEntry(key));
   if (entry === undefined) throw NOTHING;
   if (options.quiet) return;
-  const { value, version, ttlMs } = entry;
+  const { value, version, ttlMs, tags } = entry;
   // An infinite time to live becomes null.
-  const printed = options.json ? toJson({ key, value, version, ttlMs }) : printable(value);
+  const printed = options.json ? toJson({ key, value, version, ttlMs, ...(tags && { tags }) }) : printable(value);
   process.stdout.write(shown(printed));
   // A pipe gets a string or bytes and nothing else. On a screen a newline keeps the prompt off the value.
   if (process.stdout.isTTY || printed !== value) process.stdout.write('\n');
@@ -63,11 +66,13 @@ async function get(key: string, options: ClusterOptions): Promise<void> {
 const shown = (text: string | Uint8Array): string | Uint8Array =>
   process.stdout.isTTY ? harmless(text.toString()) : text;
 
-interface SetOptions extends ClusterOptions {
+interface SetOptions extends KeyspaceOptions {
   readonly type?: ValueType;
   readonly ttl?: number;
   readonly keepTtl?: boolean;
   readonly protect?: boolean;
+  readonly tag?: readonly string[];
+  readonly large?: boolean;
   readonly ifAbsent?: boolean;
   readonly ifVersion?: Version;
 }
@@ -82,6 +87,8 @@ function defineSet(command: Command): void {
     .addOption(valueOption('--ttl <duration>', 'time to live: 500ms, 90s, 5m, 1h, 2d', parseDuration))
     .addOption(new Option('--keep-ttl', 'keep the time to live of an existing key').conflicts('ttl'))
     .addOption(new Option('--protect', 'protect from eviction until it expires; needs --ttl').conflicts('keepTtl'))
+    .addOption(new Option('--tag <tag>', 'tag for `henge invalidate`; may be repeated').argParser(withTag))
+    .option('--large', "store a value beyond the nodes' --max-value in chunks")
     .addOption(new Option('--if-absent', 'store only if the key is missing').conflicts('ifVersion'))
     .addOption(valueOption('--if-version <version>', ifVersion, parseVersion))
     .addOption(jsonOption())
@@ -90,10 +97,14 @@ function defineSet(command: Command): void {
     "henge set greeting 'good morning' --ttl 1h",
     `henge set user:42 '{"name":"Ada"}' --type json`,
     'henge set logo.png - < logo.png',
+    'henge set product:7 lamp --tag products --tag shop:3',
+    'henge set film.mp4 - --large --deadline 1m < film.mp4',
     'henge set session:7 ada --ttl 30m --protect',
     'henge set lock:report me --if-absent --ttl 30s || echo taken',
   ]);
 }
+
+const withTag = (tag: string, earlier: readonly string[] = []): readonly string[] => [...earlier, tag];
 
 function parseVersion(text: string): Version {
   if (!isVersion(text)) throw new InvalidArgumentError('A version is 28 hex digits.');
@@ -103,7 +114,9 @@ function parseVersion(text: string): Version {
 async function set(key: string, text: string, options: SetOptions): Promise<void> {
   const input = text === '-' ? await buffer(process.stdin) : Buffer.from(text);
   const value = valueFrom(input, options.type ?? (text === '-' ? 'bytes' : 'string'));
-  const isStored = await withCluster(options, (cluster) => store(cluster, key, value, options));
+  const isStored = await withKeyspace(options, (cluster) => store(cluster, key, value, options), {
+    largeValues: options.large,
+  });
   if (isStored || options.json) printResult(options, { key, stored: isStored }, 'stored');
   if (isStored) return;
   if (options.quiet || options.json) throw NOTHING;
@@ -111,12 +124,12 @@ async function set(key: string, text: string, options: SetOptions): Promise<void
 }
 
 /** Resolves to whether the value was stored: false if its condition did not hold. */
-async function store(cluster: Henge, key: string, value: unknown, options: SetOptions): Promise<boolean> {
+async function store(cluster: Keyspace, key: string, value: unknown, options: SetOptions): Promise<boolean> {
   const { ifAbsent, ifVersion } = options;
-  const expiry = { ttl: options.ttl, keepTtl: options.keepTtl, protect: options.protect };
-  if (ifAbsent) return (await cluster.set(key, value, { ...expiry, ifAbsent })) !== undefined;
-  if (ifVersion !== undefined) return (await cluster.set(key, value, { ...expiry, ifVersion })) !== undefined;
-  await cluster.set(key, value, expiry);
+  const common = { ttl: options.ttl, keepTtl: options.keepTtl, protect: options.protect, tags: options.tag };
+  if (ifAbsent) return (await cluster.set(key, value, { ...common, ifAbsent })) !== undefined;
+  if (ifVersion !== undefined) return (await cluster.set(key, value, { ...common, ifVersion })) !== undefined;
+  await cluster.set(key, value, common);
   return true;
 }
 
@@ -125,12 +138,12 @@ function defineDelete(command: Command): void {
   clusterCommand(command, remove, ['henge delete user:42', 'henge delete user:42 user:43 --json # { "deleted": 2 }']);
 }
 
-async function remove(keys: readonly string[], options: ClusterOptions): Promise<void> {
-  const deleted = await withCluster(options, (cluster) => cluster.deleteMany(keys));
+async function remove(keys: readonly string[], options: KeyspaceOptions): Promise<void> {
+  const deleted = await withKeyspace(options, (cluster) => cluster.deleteMany(keys), WITH_CHUNKS);
   printResult(options, { deleted }, String(deleted));
 }
 
-interface CounterOptions extends ClusterOptions {
+interface CounterOptions extends KeyspaceOptions {
   readonly initial?: number;
   readonly ttl?: number;
 }
@@ -158,7 +171,7 @@ function parseInteger(text: string): number {
 
 async function increment(key: string, delta: number, options: CounterOptions): Promise<void> {
   const { initial, ttl } = options;
-  const value = await withCluster(options, (cluster) => cluster.increment(key, delta, { initial, ttl }));
+  const value = await withKeyspace(options, (cluster) => cluster.increment(key, delta, { initial, ttl }));
   printResult(options, { key, value }, String(value));
 }
 
@@ -170,8 +183,8 @@ function defineTtl(command: Command): void {
   ]);
 }
 
-async function printTtl(key: string, options: ClusterOptions): Promise<void> {
-  const left = await withCluster(options, (cluster) => cluster.ttl(key));
+async function printTtl(key: string, options: KeyspaceOptions): Promise<void> {
+  const left = await withKeyspace(options, (cluster) => cluster.ttl(key));
   if (left === undefined) throw NOTHING;
   // JSON writes an infinite number as null.
   printResult(options, { key, ttlMs: left }, Number.isFinite(left) ? String(left) : 'none');
@@ -189,13 +202,13 @@ function defineTouch(command: Command): void {
 /** 0 stands for no expiry, as in the client. */
 const parseTtl = (text: string): number => (text === 'none' ? 0 : parseDuration(text));
 
-async function touch(key: string, ttl: number, options: ClusterOptions): Promise<void> {
-  const isThere = await withCluster(options, (cluster) => cluster.touch(key, ttl));
+async function touch(key: string, ttl: number, options: KeyspaceOptions): Promise<void> {
+  const isThere = await withKeyspace(options, (cluster) => cluster.touch(key, ttl), WITH_CHUNKS);
   if (!isThere) throw NOTHING;
   printResult(options, { key, ttlMs: ttl === 0 ? null : ttl }, 'touched');
 }
 
-interface ScanOptions extends ClusterOptions {
+interface ScanOptions extends KeyspaceOptions {
   readonly limit?: number;
   readonly values?: boolean;
 }
@@ -215,7 +228,7 @@ function defineScan(command: Command): void {
 
 async function scan(prefix: string, options: ScanOptions): Promise<void> {
   const limit = options.limit ?? Number.POSITIVE_INFINITY;
-  await withCluster(options, async (cluster) => {
+  await withKeyspace(options, async (cluster) => {
     let printed = 0;
     for await (const line of linesOf(cluster, prefix, options)) {
       // Waits for a slow reader instead of collecting keys in memory.
@@ -225,7 +238,7 @@ async function scan(prefix: string, options: ScanOptions): Promise<void> {
   });
 }
 
-async function* linesOf(cluster: Henge, prefix: string, options: ScanOptions): AsyncGenerator<string | Buffer> {
+async function* linesOf(cluster: Keyspace, prefix: string, options: ScanOptions): AsyncGenerator<string | Buffer> {
   if (options.values) {
     for await (const [key, value] of cluster.scan({ prefix, values: true })) yield toJson({ key, value });
   } else {

@@ -23,6 +23,7 @@ const COMMANDS: Readonly<Record<string, readonly [description: string, load: Loa
   get: ['print the value of a key; if it is missing, print nothing and exit with status 1', keys],
   set: ['store a value', keys],
   delete: ['delete keys and print how many existed', keys],
+  invalidate: ['invalidate all values that have one of these tags', () => import('./tags.js')],
   incr: ['add to a counter and print its new value; a missing counter is created', keys],
   ttl: ["print the milliseconds until a key expires, or 'none' if it does not expire", keys],
   touch: ['set a new time to live for a key; if it is missing, print nothing and exit with status 1', keys],

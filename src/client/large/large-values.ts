@@ -17,7 +17,7 @@ import { commit } from './commit.js';
 import { readInto } from './download.js';
 import { decodeHead, encodeHead, type Head } from './head.js';
 import { contentOf, peel, roomFor, type Stored } from './layout.js';
-import { checkSize, type LargeSettings } from './settings.js';
+import { checkReadSize, checkSize, type LargeSettings } from './settings.js';
 import { CHUNK_BYTES_MAX, chunkTtlMsOf, evictedError, type Protection, Upload } from './upload.js';
 
 /** A value of at most this size is not compared with the nodes' limit. */
@@ -72,6 +72,7 @@ export class LargeValues {
   /** The value of a head. Undefined if a chunk is missing: then the key has another value, or none. */
   async join(job: Job, headBytes: Buffer): Promise<Stored | undefined> {
     const head = this.note(job.key, decodeHead(headBytes));
+    checkReadSize(head.bytes, this.settings);
     const { whole, content } = roomFor(head);
     if (await this.during(readInto(content, this.chunks, job, head))) return whole;
     await this.chunks.drop(job, head);

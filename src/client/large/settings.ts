@@ -9,23 +9,34 @@ const LARGE_BYTES_DEFAULT = 268_435_456;
 /** Bounds the requests for one value on nodes with a tiny `--max-value`. */
 export const CHUNKS_MAX = 65_536;
 
-export type LargeValuesOption = boolean | { readonly bytesMax?: number | undefined };
+export type LargeValuesOption =
+  | boolean
+  | { readonly bytesMax?: number | undefined; readonly readBytesMax?: number | undefined };
 
 export interface LargeSettings {
   /** Whether `set` stores in chunks. `setStream` always does. */
   readonly isOn: boolean;
   readonly bytesMax: number;
+  /** The largest stored value that a read may collect in memory. */
+  readonly readBytesMax: number;
 }
 
 /** @throws HengeError INVALID_ARGUMENT */
 export function largeSettingsOf(option: LargeValuesOption = false): LargeSettings {
   const given = typeof option === 'boolean' ? {} : option;
-  checkOptions(given, { bytesMax: true }, 'largeValues', '{ bytesMax: 50_000_000 }');
-  const { bytesMax = LARGE_BYTES_DEFAULT } = given;
-  if (Number.isInteger(bytesMax) && bytesMax >= 1 && bytesMax <= LARGE_BYTES_MAX) {
-    return { isOn: option !== false, bytesMax };
+  checkOptions(given, { bytesMax: true, readBytesMax: true }, 'largeValues', '{ bytesMax: 50_000_000 }');
+  const { bytesMax = LARGE_BYTES_DEFAULT, readBytesMax = LARGE_BYTES_MAX } = given;
+  for (const [name, bytes] of Object.entries({ bytesMax, readBytesMax })) {
+    if (Number.isInteger(bytes) && bytes >= 1 && bytes <= LARGE_BYTES_MAX) continue;
+    throw wrongArgument(`largeValues.${name} must be an integer from 1 to ${LARGE_BYTES_MAX}, not ${shown(bytes)}`);
   }
-  throw wrongArgument(`largeValues.bytesMax must be an integer from 1 to ${LARGE_BYTES_MAX}, not ${shown(bytesMax)}`);
+  return { isOn: option !== false, bytesMax, readBytesMax };
+}
+
+/** @throws HengeError VALUE_TOO_LARGE */
+export function checkReadSize(bytes: number, { readBytesMax }: LargeSettings): void {
+  if (bytes <= readBytesMax) return;
+  throw new HengeError('VALUE_TOO_LARGE', `the value has ${bytes} bytes, and at most ${readBytesMax} are read at once`);
 }
 
 /** @throws HengeError VALUE_TOO_LARGE */

@@ -31,6 +31,9 @@ export type Numbered<T> = T & { readonly id: number };
 /** Long enough for several large values, which are inflated one after the other. */
 const DEADLINE_MS = 10_000;
 
+/** A chunked value may be as large as an inflated one. The node holds several responses in its memory at once. */
+const LARGE_VALUES = { readBytesMax: 64 * 2 ** 20 };
+
 /** All other errors are 503. */
 const STATUSES: Partial<Record<HengeErrorCode, number>> = {
   INVALID_ARGUMENT: 400,
@@ -47,7 +50,7 @@ const NOT_MET: CacheAnswer = { status: 412, body: 'the key does not meet If-Matc
 /** Tries of a conditional write. Each further one means that another write came in between, and may still match. */
 const TRIES_MAX = 16;
 
-const client = new OwnClient(workerData as OwnSide, { deadlineMs: DEADLINE_MS });
+const client = new OwnClient(workerData as OwnSide, { deadlineMs: DEADLINE_MS, largeValues: LARGE_VALUES });
 
 parentPort?.on('message', async ({ id, ...question }: Numbered<CacheQuestion>) => {
   const answer = await answerTo(question).catch((error: unknown): CacheAnswer => {
@@ -88,11 +91,21 @@ async function writeIf(cache: Henge, question: CacheQuestion): Promise<CacheAnsw
       if (await cache.delete(key, { ifVersion: version as Version })) return DONE;
       continue;
     }
-    const condition = version === undefined ? ({ ifAbsent: true } as const) : { ifVersion: version };
-    const written = await cache.set(key, body, { ttl, ...condition });
+    const written = await (version === undefined
+      ? create(cache, key, question)
+      : cache.set(key, body, { ttl, ifVersion: version }));
     if (written !== undefined) return { ...DONE, etag: etagOf(written) };
   }
   return { status: 409, body: 'other writes keep changing the key; try again' };
+}
+
+/** Stores the body if the key is missing, or if its value was invalidated. */
+async function create(cache: Henge, key: Buffer, { body, ttl }: CacheQuestion): Promise<Version | undefined> {
+  const created = await cache.set(key, body, { ttl, ifAbsent: true });
+  if (created !== undefined || (await cache.has(key))) return created;
+  // Only a write with tags replaces an invalidated value. Released clients cannot read its stamp, which is removed.
+  const stamped = await cache.set(key, body, { ttl, ifAbsent: true, tags: [] });
+  return stamped && ((await cache.set(key, body, { ttl, ifVersion: stamped })) ?? stamped);
 }
 
 function shown(value: unknown): CacheAnswer {

@@ -10,6 +10,7 @@ const COMMAND_LINES = [
   'get key',
   'ttl key',
   'touch key 2h',
+  'invalidate tag',
   'incr counter',
   'scan',
   'delete counter',

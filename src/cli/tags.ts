@@ -1,0 +1,30 @@
+/** `henge invalidate`: invalidates all values that have a tag. */
+import type { Command } from 'commander';
+import { clusterCommand, jsonOption, parseDuration, printResult, quietOption, valueOption } from './command.js';
+import { type KeyspaceOptions, namespaceOption, withKeyspace } from './keyspace.js';
+
+interface InvalidateOptions extends KeyspaceOptions {
+  readonly staleFor?: number;
+}
+
+export function define(command: Command): void {
+  const staleFor = 'let applications serve the old values for this long while they load new ones';
+  command
+    .argument('<tag...>')
+    .addOption(valueOption('--stale-for <duration>', staleFor, parseDuration))
+    .addOption(namespaceOption())
+    .addOption(jsonOption())
+    .addOption(quietOption());
+  clusterCommand(command, invalidate, [
+    'henge invalidate user:42 products',
+    'henge invalidate products --stale-for 1m',
+    'henge invalidate products --namespace shop # a tag belongs to the namespace in which it was set',
+    'henge invalidate products --json # { "invalidated": ["products"], "staleForMs" }',
+  ]);
+}
+
+async function invalidate(tags: readonly string[], options: InvalidateOptions): Promise<void> {
+  const { staleFor, deadline: deadlineMs } = options;
+  await withKeyspace(options, (keys) => keys.invalidateTags(tags, { staleFor, deadlineMs }));
+  printResult(options, { invalidated: tags, staleForMs: staleFor ?? 0 }, 'invalidated');
+}
