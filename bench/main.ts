@@ -25,6 +25,7 @@ import { ringSuite } from './ring.js';
 import { scaleSuite } from './scale.js';
 import { stampedeSuite } from './stampede.js';
 import type { Context, Suite } from './suite.js';
+import { tagsSuite } from './tags.js';
 import { tlsSuite } from './tls.js';
 import { valuesSuite } from './values.js';
 
@@ -46,6 +47,7 @@ const SUITES: readonly Suite[] = [
   stampedeSuite,
   loadsSuite,
   nearSuite,
+  tagsSuite,
   hotKeysSuite,
   replicationSuite,
   rebalanceSuite,
