@@ -6,7 +6,7 @@
  * A default export becomes `module.exports`, with the named exports as its properties. Only this form gives the same
  * value to `require`, to a default `import`, and to frameworks that load a module by its path.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -29,7 +29,10 @@ export async function adaptersOf(others) {
 /** For rolldown's `renderChunk`. */
 export function exportDefault(code, chunk) {
   if (!chunk.isEntry || !chunk.exports.includes('default')) return null;
-  return `${code}\nmodule.exports = Object.assign(exports.default, exports);\n`;
+  // To TypeScript the static methods of a default class are named exports. Node finds those by reading the code.
+  const statics = readFileSync(chunk.facadeModuleId, 'utf8').matchAll(/^ {2}static (?:async )?(\w+)\(/gm);
+  const named = Array.from(statics, ([, name]) => `exports.${name} = exports.default.${name};\n`).join('');
+  return `${code}\n${named}module.exports = Object.assign(exports.default, exports);\n`;
 }
 
 /** Writes NAME.d.cts, and the types that it needs to the places that their sources have in src/. */
