@@ -92,7 +92,9 @@ describe('an app that installed henge', () => {
         for (const name of Object.keys(required)) assert.equal(imported[name], required[name], entry + ' ' + name);
       }`;
     await writeFile(join(home, 'entries.mjs'), source);
-    expect(await run(process.execPath, [join(home, 'entries.mjs')])).toEqual({ stdout: '', stderr: '' });
+    // Except during a build, henge/next looks for its cluster when it is loaded.
+    const place = { cwd: home, env: { NEXT_PHASE: 'phase-production-build' } };
+    expect(await run(process.execPath, [join(home, 'entries.mjs')], place)).toEqual({ stdout: '', stderr: '' });
   });
 
   it('can be bundled as an ES module, which has no require', async () => {
