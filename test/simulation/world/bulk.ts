@@ -5,8 +5,8 @@
 import { slotOf } from '../../../src/ring/index.js';
 import { unevenBytes } from '../../support/uneven.js';
 import type { SimClient } from './client.js';
+import { keyInSlot } from './keys.js';
 import { SLOTS } from './node.js';
-import { keyInSlot } from './workload.js';
 import type { World } from './world.js';
 
 export interface BulkOptions {

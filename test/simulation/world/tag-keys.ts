@@ -7,8 +7,8 @@ import { reservedKey } from '../../../src/client/reserved.js';
 import { clockKey, groupKey, tagKey } from '../../../src/client/tags/markers.js';
 import { slotOf } from '../../../src/ring/index.js';
 import { SlotState } from '../../../src/store/index.js';
+import { keyInSlot } from './keys.js';
 import { SLOTS } from './node.js';
-import { keyInSlot } from './workload.js';
 import type { World } from './world.js';
 
 const slotInWorld = (key: string): number => slotOf(key) % SLOTS;

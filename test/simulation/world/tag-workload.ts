@@ -7,9 +7,9 @@
 import type { Henge } from '../../../src/client/index.js';
 import type { TagHit, TagInvalidation } from '../check/tag-faults.js';
 import type { SimClient } from './client.js';
+import { keyOf } from './keys.js';
 import type { Random } from './random.js';
 import { ownKeysOf, tagsInDoubt } from './tag-keys.js';
-import { keyOf } from './workload.js';
 import type { World } from './world.js';
 
 const READS = ['get', 'get', 'get', 'get', 'getStale', 'getOrSet', 'getOrSet', 'getOrSet'] as const;

@@ -15,8 +15,8 @@ import { slotOf } from '../../../src/ring/index.js';
 import { type Acknowledged, checkCopies, checkLeader } from '../check/copies.js';
 import type { Level, Operation, ReadLevel, Write } from '../check/history.js';
 import type { Ended, SimClient } from './client.js';
+import { keyOf } from './keys.js';
 import { Loads } from './loads.js';
-import { SLOTS } from './node.js';
 import type { Random } from './random.js';
 import type { World } from './world.js';
 
@@ -240,20 +240,6 @@ export class Workload {
     return { client, key, beganMs, endedMs: this.world.schedule.nowMs };
   }
 }
-
-/** For each slot of the world a hash tag, because clients know only clusters with all slots. */
-const TAGS: string[] = [];
-for (let tag = 0, found = 0; found < SLOTS; tag++) {
-  const slot = slotOf(String(tag));
-  if (slot >= SLOTS || TAGS[slot] !== undefined) continue;
-  TAGS[slot] = String(tag);
-  found++;
-}
-
-export const keyInSlot = (name: string, slot: number): string => `${name}{${TAGS[slot]}}`;
-
-/** The key with this name, in a slot of the world. */
-export const keyOf = (name: string): string => keyInSlot(name, slotOf(name) % SLOTS);
 
 interface SetPlan {
   readonly index: number;
