@@ -30,15 +30,19 @@ export class FlightCache {
   /** The value for getOrSet, with the time until which it is fresh. */
   async read(key: Key, options: GetOptions, scope: string): Promise<Freshness | Lease> {
     const { requests } = this;
-    const asksLeader = readFlags(options.read, this.settings.readFlags) === ReadFlag.PRIMARY;
+    const level = readFlags(options.read, this.settings.readFlags);
     const found: Freshness | Lease = await (options.tags !== undefined || (this.near && isForNear(options))
       ? requests.open<Freshness | Lease>(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options, scope)
       : requests.send<Freshness | Lease>(
           requests.read(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options),
           options,
         ));
+    if (level === ReadFlag.PRIMARY || 'freshUntil' in found) return found;
     // Only the leader gives leases.
-    return asksLeader || 'freshUntil' in found ? found : this.read(key, { ...options, read: 'primary' }, scope);
+    const second = await this.read(key, { ...options, read: 'primary' }, scope);
+    // A tagged value that has arrived meanwhile must be judged at `quorum` too: a marker's leader may be cut off.
+    const isJudgedWeakly = level === ReadFlag.QUORUM && 'freshUntil' in second && second.tagging !== undefined;
+    return isJudgedWeakly ? this.read(key, options, scope) : second;
   }
 
   /** Asks for the key's fill lease. With a flag, its holder renews the lease or gives it back. */
