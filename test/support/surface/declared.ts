@@ -11,6 +11,12 @@ const SOURCES: Readonly<Record<string, string>> = {
   '.': 'src/index.ts',
   './testing': 'src/client/testing/index.ts',
   './opentelemetry': 'src/client/telemetry/opentelemetry.ts',
+  './keyv': 'src/adapters/keyv.ts',
+  './unstorage': 'src/adapters/unstorage.ts',
+  './bentocache': 'src/adapters/bentocache.ts',
+  './session': 'src/adapters/session/index.ts',
+  './rate-limit': 'src/adapters/rate-limit/index.ts',
+  './next': 'src/adapters/next/index.ts',
 };
 /** Reaches `ConnectOptions.compression.method` and its values. */
 const DEPTH_MAX = 2;
