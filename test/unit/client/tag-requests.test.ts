@@ -73,6 +73,14 @@ describe('on three nodes', () => {
     expect(seen.filter((line) => line.includes('tag'))).toEqual(['get tag 0', 'get tag 1']);
   });
 
+  it('judges at quorum a value that arrives while getOrSet at quorum asks for the lease', async () => {
+    await start();
+    let misses = 1;
+    disturb = () => (misses-- > 0 ? { status: Status.NOT_FOUND } : undefined);
+    expect(await client.getOrSet('k', () => 2, { read: 'quorum' })).toBe(1);
+    expect(seen.slice(-2)).toEqual(['get value 1', 'get tag 1']);
+  });
+
   it('has no hit if a marker cannot be read', async () => {
     await start();
     const options = { tags, onCacheError: 'stale' } as const;
