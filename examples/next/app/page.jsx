@@ -11,17 +11,18 @@ async function pickColor(name) {
   cacheLife('days');
   await sleep(300);
   const hue = Math.floor(Math.random() * 360);
-  return { hue, port: process.env.PORT, time: new Date().toISOString().slice(11, 23) };
+  // Not PORT: Next puts the environment variables that this module reads into the key, so nothing would be shared.
+  return { hue, pid: process.pid, time: new Date().toISOString().slice(11, 23) };
 }
 
 async function Card({ name, action, call, children }) {
-  const { hue, port, time } = await pickColor(name);
+  const { hue, pid, time } = await pickColor(name);
   return (
     <form action={action} className="card">
       <div className="swatch" style={{ background: `oklch(0.8 0.13 ${hue})` }}>
         <h2>{name}</h2>
         <p id={name}>
-          hue {hue}, picked by :{port} at {time} UTC
+          hue {hue}, by process {pid} at {time}
         </p>
       </div>
       <p>{children}</p>
@@ -32,7 +33,7 @@ async function Card({ name, action, call, children }) {
 
 async function Instance() {
   await connection();
-  return `:${process.env.PORT}`;
+  return `process ${process.pid}`;
 }
 
 export default function Page() {

@@ -1,4 +1,4 @@
-/** Next's `cacheHandlers`: results of `use cache` functions. Their keys contain the build already. */
+/** Next's `cacheHandlers`: results of `use cache` functions. Their keys identify the code already. */
 import type { FunctionEntry } from './contract.js';
 import { keyOf, lifetimeMsOf, type Store } from './store.js';
 
