@@ -119,8 +119,8 @@ export class Fleet {
     return this.#map.routes?.topology;
   }
 
-  addressOf(key: Key): string | undefined {
-    return this.#map.leaderOf(slotOf(key))?.address;
+  linkOf(key: Key): Link | undefined {
+    return this.#map.leaderOf(slotOf(key));
   }
 
   leaderOf(key: Key): string | undefined {

@@ -2,10 +2,10 @@
 
 import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import type { Entry, Kept, Lease } from '../calls/answer.js';
-import { AnswerKind, Draft } from '../calls/call.js';
+import { AnswerKind, copyOfDraft, Draft } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
 import { HengeError } from '../errors.js';
-import { type AckLevel, ackFlags, type SetOptions } from '../options.js';
+import { type AckLevel, ackFlags, type Key, type SetOptions } from '../options.js';
 import type { Fleet } from '../routes/fleet.js';
 import type { Near } from '../values/near.js';
 
@@ -16,8 +16,13 @@ import type { Near } from '../values/near.js';
  */
 export type Copies = 'enough' | 'alone' | 'short';
 
+/** How often requests that wait for room look for it. */
+const WAIT_MS = 1;
+
 export class MarkerStore {
   readonly #draft = new Draft();
+  /** In the order of their calls. Each leaves by its deadline. */
+  #waiting: { readonly key: Key; readonly deadlineAt: number; send(): void }[] = [];
 
   constructor(
     readonly fleet: Fleet,
@@ -75,7 +80,32 @@ export class MarkerStore {
     return draft;
   }
 
+  /** One call may need thousands of markers. They wait for room, and leave half of each pipeline to other requests. */
   #send<T>(draft: Draft, deadlineAt: number): Promise<T> {
+    if (this.#hasRoom(draft.key)) return this.#issue(draft, deadlineAt);
+    const copy = copyOfDraft(draft);
+    return new Promise((resolve) => {
+      const send = (): void => resolve(this.#issue<T>(copy, deadlineAt));
+      if (this.#waiting.push({ key: copy.key, deadlineAt, send }) === 1) setTimeout(this.#sendWaiting, WAIT_MS);
+    });
+  }
+
+  /** A request that is past its deadline fails without being sent. */
+  readonly #sendWaiting = (): void => {
+    const { now } = this.fleet;
+    this.#waiting = this.#waiting.filter(({ key, deadlineAt, send }) => {
+      if (deadlineAt > now && !this.#hasRoom(key)) return true;
+      send();
+      return false;
+    });
+    if (this.#waiting.length > 0) setTimeout(this.#sendWaiting, WAIT_MS);
+  };
+
+  #hasRoom(key: Key): boolean {
+    return !this.fleet.isCrowded || !this.fleet.linkOf(key)?.pipeline.isCrowded;
+  }
+
+  #issue<T>(draft: Draft, deadlineAt: number): Promise<T> {
     try {
       draft.deadlineMs = msLeft(this.fleet, deadlineAt);
       return this.fleet.goOn(() => this.fleet.issue(draft)) as Promise<T>;
