@@ -48,7 +48,7 @@ export async function inBatches<I, R>(fleet: Fleet, items: Iterable<I>, send: (i
   try {
     for (const item of items) {
       batch.push(results.length === 0 ? send(item) : fleet.goOn(() => send(item)));
-      if (batch.length < MANY_IN_FLIGHT_MAX && !fleet.isCrowded) continue;
+      if (batch.length < MANY_IN_FLIGHT_MAX && !fleet.isCrowded()) continue;
       results.push(...(await Promise.all(batch)));
       batch = [];
     }

@@ -100,7 +100,7 @@ export class Keyspace {
 
   /** @internal The address of the key's leader. */
   addressOf(key: Key): string | undefined {
-    return this.#fleet.linkOf(joinKeys(this.#prefix, key))?.address;
+    return this.#fleet.addressOf(joinKeys(this.#prefix, key));
   }
 
   /** The value, or undefined if the key is missing. Hot path without options: see Fleet.issue. */

@@ -119,8 +119,8 @@ export class Fleet {
     return this.#map.routes?.topology;
   }
 
-  linkOf(key: Key): Link | undefined {
-    return this.#map.leaderOf(slotOf(key));
+  addressOf(key: Key): string | undefined {
+    return this.#map.leaderOf(slotOf(key))?.address;
   }
 
   leaderOf(key: Key): string | undefined {
@@ -161,8 +161,10 @@ export class Fleet {
     return this.#map.isCutOff;
   }
 
-  get isCrowded(): boolean {
-    return this.#map.isCrowded || this.large.isCrowded;
+  /** With a key: whether the pipeline of its leader is half full. */
+  isCrowded(key?: Key): boolean {
+    if (key === undefined) return this.#map.isCrowded || this.large.isCrowded;
+    return this.#map.isCrowded && this.#map.leaderOf(slotOf(key))?.pipeline.isCrowded === true;
   }
 
   get valueBytesMax(): number | undefined {

@@ -82,7 +82,7 @@ export class MarkerStore {
 
   /** One call may need thousands of markers. They wait for room, and leave half of each pipeline to other requests. */
   #send<T>(draft: Draft, deadlineAt: number): Promise<T> {
-    if (this.#hasRoom(draft.key)) return this.#issue(draft, deadlineAt);
+    if (!this.fleet.isCrowded(draft.key)) return this.#issue(draft, deadlineAt);
     const copy = copyOfDraft(draft);
     return new Promise((resolve) => {
       const send = (): void => resolve(this.#issue<T>(copy, deadlineAt));
@@ -94,16 +94,12 @@ export class MarkerStore {
   readonly #sendWaiting = (): void => {
     const { now } = this.fleet;
     this.#waiting = this.#waiting.filter(({ key, deadlineAt, send }) => {
-      if (deadlineAt > now && !this.#hasRoom(key)) return true;
+      if (deadlineAt > now && this.fleet.isCrowded(key)) return true;
       send();
       return false;
     });
     if (this.#waiting.length > 0) setTimeout(this.#sendWaiting, WAIT_MS);
   };
-
-  #hasRoom(key: Key): boolean {
-    return !this.fleet.isCrowded || !this.fleet.linkOf(key)?.pipeline.isCrowded;
-  }
 
   #issue<T>(draft: Draft, deadlineAt: number): Promise<T> {
     try {
