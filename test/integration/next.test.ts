@@ -5,6 +5,7 @@ import { chromium } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
 import { isInstalled } from '../../bench/targets/process.js';
+import { emptyShellOf } from '../../src/adapters/next/shells.js';
 import { TestCluster } from '../support/cluster.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 import { freeAddress } from '../support/fixed-cluster.js';
@@ -147,6 +148,16 @@ describe('a Next.js app', { timeout: 120_000 }, () => {
     expect((await response.text()).includes(largeText())).toBe(true);
   });
 
+  it('has the empty shell of the build, which Next cannot render again under partialPrefetching', () => {
+    const serverDistDir = join(APP, '.next/server');
+    const metaOf = (name: string) => JSON.parse(readFileSync(join(serverDistDir, `app/isr/${name}.meta`), 'utf8'));
+    expect(emptyShellOf(serverDistDir, metaOf('[name]').routeCache.key)).toMatchObject({
+      html: '',
+      postponed: expect.stringMatching(/^\d+:.*\]null$/),
+    });
+    expect(emptyShellOf(serverDistDir, metaOf('built').routeCache.key)).toBeUndefined();
+  });
+
   it('shares optimized images', async () => {
     const get = (instance: Instance) => fetch(`${instance.url}/_next/image?url=/picture.png&w=64&q=75`);
     const made = await (await get(a)).arrayBuffer();
@@ -264,7 +275,7 @@ describe('a Next.js app', { timeout: 120_000 }, () => {
   });
 
   it('answers when the cache is dead, and tells of invalidations that it takes with it', async () => {
-    for (const node of 'bc') cluster.node(node).killAll();
+    for (const node of 'abc') cluster.node(node).killAll();
     for (const kind of [...KINDS, '/classic']) {
       const { path } = fresh(kind);
       await Promise.all([a.text(path), b.text(path)]);

@@ -16,6 +16,8 @@ export interface Durations {
 export interface ReadContext {
   /** FETCH, IMAGE, or a kind of page or route. */
   readonly kind: string;
+  /** The key is that of a shell for all paths of a dynamic route. */
+  readonly isFallback?: boolean | undefined;
   readonly revalidate?: number | false | undefined;
   readonly tags?: readonly string[] | undefined;
   /** The tags that stand for the path of the page that reads. */

@@ -1,10 +1,12 @@
 /** Makes the handlers, once for each process. */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { Durations, ServerContext } from './contract.js';
+import type { Durations, ResponseEntry, ServerContext } from './contract.js';
 import { buildOf, connect } from './environment.js';
 import { FunctionCache } from './functions.js';
 import { Log } from './log.js';
 import { ResponseCache } from './responses.js';
+import { emptyShellOf } from './shells.js';
+import { now } from './stamps.js';
 import { lifetimeMsOf, Store } from './store.js';
 
 export interface Handlers {
@@ -36,4 +38,15 @@ function makeHandlers(): Handlers | undefined {
       new ResponseCache(store, startedAt, () => (build ??= buildOf(serverDistDir))),
     invalidate: (tags, durations) => store.invalidate(tags, durations ? lifetimeMsOf(durations.expire) : 0),
   };
+}
+
+/** Has an entry for each fallback shell of the build. */
+const shells = new Map<string, ResponseEntry['value'] | undefined>();
+
+/** A shell that only the build can supply. It is needed without a cache too. */
+export function builtShellOf({ serverDistDir }: ServerContext, key: string): ResponseEntry | undefined {
+  if (serverDistDir === undefined || process.env.NEXT_PHASE === 'phase-production-build') return undefined;
+  if (!shells.has(serverDistDir + key)) shells.set(serverDistDir + key, emptyShellOf(serverDistDir, key));
+  const value = shells.get(serverDistDir + key);
+  return value ? { value, lastModified: now() } : undefined;
 }

@@ -12,22 +12,23 @@ import { checkVersionOfNext } from './version.js';
 
 if (process.env.NEXT_RUNTIME !== 'edge') checkVersionOfNext();
 
-const handlers: Promise<Handlers | undefined> =
-  process.env.NEXT_RUNTIME === 'edge'
-    ? Promise.resolve(undefined)
-    : import('./handlers.js').then(({ handlersOfProcess }) => handlersOfProcess());
+const loaded = process.env.NEXT_RUNTIME === 'edge' ? Promise.resolve(undefined) : import('./handlers.js');
+const handlers: Promise<Handlers | undefined> = loaded.then((all) => all?.handlersOfProcess());
 
 export default class HengeCacheHandler {
+  readonly #context: ServerContext;
   readonly #responses: Promise<ResponseCache | undefined>;
 
   /** Next makes an instance for each request. */
   constructor(context: ServerContext = {}) {
     const startedAt = performance.timeOrigin + performance.now();
+    this.#context = context;
     this.#responses = handlers.then((all) => all?.responsesFor(context, startedAt));
   }
 
   async get(key: string, context: ReadContext): Promise<ResponseEntry | null> {
-    return (await (await this.#responses)?.get(key, context)) ?? null;
+    const shell = context.isFallback ? (await loaded)?.builtShellOf(this.#context, key) : undefined;
+    return shell ?? (await (await this.#responses)?.get(key, context)) ?? null;
   }
 
   async set(key: string, value: ResponseEntry['value'], context: WriteContext): Promise<void> {
