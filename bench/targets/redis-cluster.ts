@@ -1,6 +1,6 @@
 /**
- * A Redis Cluster of masters without replicas: real servers on free ports that store nothing on disk. It can be filled,
- * and can spread its keys to an empty master that is added later.
+ * A Redis Cluster, of Redis or Valkey: real servers on free ports that store nothing on disk. It can be filled, and can
+ * spread its keys to an empty master that is added later.
  */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,32 +10,60 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { slotOf } from '../../src/ring/index.js';
+import { SLOTS, slotOf } from '../../src/ring/index.js';
 import type { Context } from '../suite.js';
 import { freePort, launch, type Target } from './process.js';
 
 const HOST = '127.0.0.1';
 const CREATE_MS_MAX = 30_000;
-const POLL_MS = 100;
+const MIGRATION_MS_MAX = 120_000;
+const POLL_MS = 50;
 const LAUNCHES_MAX = 3;
 /** SETs that are written to a server at once. */
 const PIPELINE = 1_000;
 const OK_BYTES = '+OK\r\n'.length;
 
+export interface RedisClusterOptions {
+  /** Replicas of each master; none by default. */
+  readonly replicas?: number;
+  /** The server's program; `redis-server` by default. */
+  readonly server?: string;
+  /** Its command line client; `redis-cli` by default. */
+  readonly cli?: string;
+  /** A command that runs the server, such as `taskset -c 0`. */
+  readonly prefix?: readonly string[];
+  /** Further settings, such as `cluster-node-timeout`. */
+  readonly settings?: Readonly<Record<string, string | number>>;
+}
+
+interface SlotRange {
+  /** The port of the master that has these slots. */
+  readonly port: number;
+  readonly first: number;
+  readonly last: number;
+}
+
 export class RedisCluster {
   readonly #context: Context;
+  readonly #options: RedisClusterOptions;
   readonly #servers: Target[] = [];
+  /** The servers that began as masters. */
+  readonly #masters: Target[] = [];
 
-  private constructor(context: Context) {
+  private constructor(context: Context, options: RedisClusterOptions) {
     this.#context = context;
+    this.#options = options;
   }
 
-  /** Resolves when all slots are served. The servers stop with the suite at the latest. */
-  static async start(context: Context, masters: number): Promise<RedisCluster> {
-    const cluster = new RedisCluster(context);
+  /** Resolves when all slots are served and all replicas are in sync. The servers stop with the suite at the latest. */
+  static async start(context: Context, masters: number, options: RedisClusterOptions = {}): Promise<RedisCluster> {
+    const cluster = new RedisCluster(context, options);
     context.defer(() => cluster.stop());
-    for (let master = 0; master < masters; master++) await cluster.#launch();
-    await redisCli(['--cluster', 'create', ...cluster.#servers.map(addressOf), '--cluster-yes']);
+    const { replicas = 0 } = options;
+    for (let server = 0; server < masters * (1 + replicas); server++) await cluster.#launch();
+    await cluster.#cli('--cluster', 'create', ...cluster.seeds, '--cluster-replicas', replicas, '--cluster-yes');
+    const ports = new Set((await cluster.#ranges()).map(({ port }) => port));
+    cluster.#masters.push(...cluster.#servers.filter(({ port }) => ports.has(port)));
     await cluster.#agreed();
     return cluster;
   }
@@ -44,39 +72,88 @@ export class RedisCluster {
     return this.#servers.map(addressOf);
   }
 
+  /** Masters and replicas. */
+  get servers(): readonly Target[] {
+    return this.#servers;
+  }
+
   /** Sets every key to `value` with pipelines to the masters. Must run before a master is added. */
   async fill(keys: readonly string[], value: string): Promise<void> {
-    const places = await this.#places();
-    const shares = new Map(this.#servers.map(({ port }): [number, string[]] => [port, []]));
+    const places: number[] = new Array(SLOTS).fill(0);
+    for (const { port, first, last } of await this.#ranges()) places.fill(port, first, last + 1);
+    const shares = new Map(this.#masters.map(({ port }): [number, string[]] => [port, []]));
     for (const key of keys) shares.get(places[slotOf(Buffer.from(key))] ?? 0)?.push(key);
     await Promise.all([...shares].map(([port, share]) => fillOne(port, share, value)));
   }
 
-  /** Adds a master without slots. */
+  /** Adds a master without slots, and its replicas. */
   async add(): Promise<void> {
-    const first = addressOf(this.#servers[0] as Target);
-    const server = await this.#launch();
-    await redisCli(['--cluster', 'add-node', addressOf(server), first]);
+    const master = await this.#meet();
+    this.#masters.push(master);
+    const replicas: Target[] = [];
+    while (replicas.length < (this.#options.replicas ?? 0)) replicas.push(await this.#meet());
+    const id = await this.#ask(master, 'cluster', 'myid');
+    for (const replica of replicas) {
+      await this.#until(replica, ['cluster', 'nodes'], (nodes) => nodes.includes(id));
+      await this.#ask(replica, 'cluster', 'replicate', id);
+    }
     await this.#agreed();
   }
 
   /** Spreads the keys over all masters with redis-cli's fastest settings. Resolves to the time that it took. */
   async rebalance(): Promise<{ readonly keysMoved: number; readonly seconds: number }> {
-    const added = this.#servers.at(-1) as Target;
-    const words = ['--cluster', 'rebalance', addressOf(this.#servers[0] as Target)];
+    const words = ['--cluster', 'rebalance', addressOf(this.#first)];
     const begunAtMs = performance.now();
-    await redisCli([...words, '--cluster-use-empty-masters', '--cluster-pipeline', '100']);
+    await this.#cli(...words, '--cluster-use-empty-masters', '--cluster-pipeline', '100');
     const seconds = (performance.now() - begunAtMs) / 1_000;
-    return { keysMoved: Number(await redisCli(['-p', String(added.port), 'dbsize'])), seconds };
+    return { keysMoved: Number(await this.#ask(this.#added, 'dbsize')), seconds };
+  }
+
+  /**
+   * Gives the added master its share of the slots in the best way that the server has: atomic slot migration (from
+   * Redis 8.4 and Valkey 9.0 on), or else key by key. Resolves to the name of the way.
+   */
+  async migrate(): Promise<string> {
+    const added = this.#added;
+    const help = await this.#ask(added, 'cluster', 'help');
+    const command = ['MIGRATESLOTS', 'MIGRATION'].find((name) => new RegExp(`^${name} `, 'm').test(help));
+    if (command === undefined) return this.rebalance().then(() => 'redis-cli --cluster rebalance');
+    const id = await this.#ask(added, 'cluster', 'myid');
+    for (const range of await this.#ranges()) {
+      const { first } = range;
+      const last = first + Math.floor((range.last - first) / this.#masters.length);
+      if (command === 'MIGRATION') await this.#ask(added, 'cluster', command, 'import', first, last);
+      else await this.#ask(range, 'cluster', command, 'slotsrange', first, last, 'node', id);
+      const isMoved = (nodes: string) => rangesOf(nodes).some((one) => one.port === added.port && one.last === last);
+      for (const asked of [added, range]) await this.#until(asked, ['cluster', 'nodes'], isMoved, MIGRATION_MS_MAX);
+    }
+    return `atomic slot migration (CLUSTER ${command})`;
   }
 
   /** Kills this many masters at once with SIGKILL. */
   kill(masters: number): void {
-    for (const { pid } of this.#servers.slice(0, masters)) process.kill(pid, 'SIGKILL');
+    for (const { pid } of this.#masters.slice(0, masters)) process.kill(pid, 'SIGKILL');
   }
 
   async stop(): Promise<void> {
     await Promise.all(this.#servers.splice(0).map((server) => server.stop()));
+  }
+
+  get #first(): Target {
+    return this.#masters[0] as Target;
+  }
+
+  get #added(): Target {
+    return this.#masters.at(-1) as Target;
+  }
+
+  /** Starts a server and introduces it to all others, which is faster than waiting for gossip. */
+  async #meet(): Promise<Target> {
+    const server = await this.#launch();
+    const [, busPort = ''] = /@(\d+)/.exec(await this.#ask(server, 'cluster', 'nodes')) ?? [];
+    for (const other of this.#servers.slice(0, -1))
+      await this.#ask(other, 'cluster', 'meet', HOST, server.port, busPort);
+    return server;
   }
 
   /** Starts a server. An outgoing connection may take its free port first; then it gets another port. */
@@ -102,44 +179,73 @@ export class RedisCluster {
       save: '',
       appendonly: 'no',
       dir: folder,
+      // By default a master waits five seconds for further replicas before it sends its data.
+      'repl-diskless-sync-delay': 0,
+      ...this.#options.settings,
     };
     const words = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)]);
-    const server = await launch({ name: 'redis-server', command: 'redis-server', words, port });
+    const { prefix = [], server: program = 'redis-server' } = this.#options;
+    const [command = program, ...rest] = [...prefix, program, ...words];
+    const server = await launch({ name: 'redis-server', command, words: rest, port });
     this.#servers.push(server);
     return server;
   }
 
-  /** The port of each slot's master. */
-  async #places(): Promise<readonly number[]> {
-    const places: number[] = [];
-    const nodes = await redisCli(['-p', String(this.#servers[0]?.port), 'cluster', 'nodes']);
-    for (const [, port, first, last] of nodes.matchAll(/:(\d+)@.* (\d+)-(\d+)$/gm)) {
-      for (let slot = Number(first); slot <= Number(last); slot++) places[slot] = Number(port);
-    }
-    return places;
+  async #ranges(): Promise<SlotRange[]> {
+    return rangesOf(await this.#ask(this.#servers[0] as Target, 'cluster', 'nodes'));
   }
 
-  /** Resolves when every server reports a complete cluster and knows all others. */
+  /** Resolves when every server reports a complete cluster and knows all others, and the replicas are in sync. */
   async #agreed(): Promise<void> {
-    const untilMs = performance.now() + CREATE_MS_MAX;
-    for (const { port } of this.#servers) {
-      for (;;) {
-        const info = await redisCli(['-p', String(port), 'cluster', 'info']);
-        const isWhole = info.includes('cluster_state:ok');
-        if (isWhole && info.includes(`cluster_known_nodes:${this.#servers.length}`)) break;
-        if (performance.now() > untilMs) throw new Error(`the Redis Cluster did not become whole:\n${info}`);
-        await sleep(POLL_MS);
-      }
+    const count = this.#servers.length;
+    const isKnown = (nodes: string) =>
+      nodes.match(/[ ,]master /g)?.length === this.#masters.length &&
+      nodes.match(/[ ,](master|slave) /g)?.length === count;
+    for (const server of this.#servers) {
+      await this.#until(server, ['cluster', 'info'], (info) => info.includes('cluster_state:ok'));
+      await this.#until(server, ['cluster', 'nodes'], isKnown);
+      if (this.#masters.includes(server)) continue;
+      await this.#until(server, ['info', 'replication'], (info) => info.includes('master_link_status:up'));
     }
-    await redisCli(['--cluster', 'check', addressOf(this.#servers[0] as Target)]);
+    await this.#cli('--cluster', 'check', addressOf(this.#first));
+  }
+
+  async #until(server: Port, words: Words, isMet: (reply: string) => boolean, waitMs = CREATE_MS_MAX): Promise<void> {
+    const untilMs = performance.now() + waitMs;
+    for (;;) {
+      const reply = await this.#ask(server, ...words);
+      if (isMet(reply)) return;
+      if (performance.now() > untilMs) throw new Error(`the Redis Cluster did not become whole:\n${reply}`);
+      await sleep(POLL_MS);
+    }
+  }
+
+  /** @throws Error if the server answers with one */
+  #ask({ port }: Port, ...words: Words): Promise<string> {
+    return this.#cli('-e', '-p', port, ...words);
+  }
+
+  async #cli(...words: Words): Promise<string> {
+    const { stdout } = await promisify(execFile)(this.#options.cli ?? 'redis-cli', ['-h', HOST, ...words.map(String)]);
+    return stdout.trim();
   }
 }
 
-const addressOf = ({ port }: Target): string => `${HOST}:${port}`;
+type Port = Pick<Target, 'port'>;
+type Words = readonly (string | number)[];
 
-async function redisCli(words: readonly string[]): Promise<string> {
-  const { stdout } = await promisify(execFile)('redis-cli', ['-h', HOST, ...words]);
-  return stdout.trim();
+const addressOf = ({ port }: Port): string => `${HOST}:${port}`;
+
+/** The ranges of slots in an answer to CLUSTER NODES. */
+function rangesOf(nodes: string): SlotRange[] {
+  return nodes.split('\n').flatMap((line) => {
+    const port = Number(/:(\d+)@/.exec(line)?.[1]);
+    return [...line.matchAll(/ (\d+)-(\d+)/g)].map(([, first, last]) => ({
+      port,
+      first: Number(first),
+      last: Number(last),
+    }));
+  });
 }
 
 async function fillOne(port: number, keys: readonly string[], value: string): Promise<void> {
