@@ -6,7 +6,7 @@
  * mark to the next. For each group of keys a phase also tells when the first and the last write was acknowledged, and
  * the longest time without one.
  */
-import { Latencies } from '../../src/cli/load/latencies.js';
+import { Latencies } from '../../src/bench/load/latencies.js';
 import type { AckLevel } from '../../src/index.js';
 import { slotOf } from '../../src/ring/index.js';
 import type { Callers } from './callers.js';

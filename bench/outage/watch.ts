@@ -3,7 +3,7 @@
  * time, whether or not earlier ones have ended. A call that has not ended at the end counts with the time it has
  * waited.
  */
-import { Latencies } from '../../src/cli/load/latencies.js';
+import { Latencies } from '../../src/bench/load/latencies.js';
 import { CALLS, type CallName, type Running } from './sides.js';
 
 /** Calls per second of each kind. */

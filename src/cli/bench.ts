@@ -7,6 +7,8 @@
  */
 import { styleText } from 'node:util';
 import { type Command, InvalidArgumentError } from 'commander';
+import type { LatencySummary } from '../bench/load/index.js';
+import { generate, type Run, type Tally } from '../bench/load/index.js';
 import type { Henge } from '../client/index.js';
 import {
   type ClusterOptions,
@@ -21,8 +23,6 @@ import {
   printResult,
   valueOption,
 } from './command.js';
-import { generate, type Run, type Tally } from './load/generator.js';
-import type { LatencySummary } from './load/latencies.js';
 import { Workload, type WorkloadOptions } from './load/workload.js';
 import { withCluster } from './session.js';
 import { bytes, count, duration, latency, numbers, ProgressLine, percent, table } from './terminal.js';

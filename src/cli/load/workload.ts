@@ -3,9 +3,10 @@
  *
  * Keys and the value are made before the run, so that the run measures the cluster and not the making of strings.
  */
+
+import type { Outcome } from '../../bench/load/index.js';
 import type { Henge, HengeError } from '../../client/index.js';
 import { weightedDraw } from './draw.js';
-import type { Outcome } from './generator.js';
 import { seededRandom } from './seeded-random.js';
 
 export interface WorkloadOptions {

@@ -5,7 +5,7 @@
  * A change is noticed late, so its first seconds look quiet at the time. Therefore calls are collected in windows. A
  * window counts as quiet only if no change was seen in it, in the one before, or in the one after.
  */
-import { Latencies } from '../load/latencies.js';
+import { Latencies } from '../../bench/load/latencies.js';
 
 export interface WaitSummary {
   readonly count: number;

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { generate, type Outcome } from '../../../src/cli/load/generator.js';
+import { generate, type Outcome } from '../../../src/bench/load/index.js';
 import { pass, useSteadyTime } from '../../support/steady-time.js';
 
 useSteadyTime();

@@ -1,0 +1,206 @@
+/**
+ * Runs an asynchronous operation again and again, and measures how long it takes, in one of two ways.
+ *
+ * Closed loop: N lanes, each starts its next operation when its last one ended. Shows what a system can do at most, and
+ * hides its pauses: while it stalls, nobody asks (coordinated omission).
+ * Open loop: operations are due at fixed intervals, whatever became of those before, and latency counts from the
+ * moment an operation was *due*, not from when it was sent. Shows what callers feel at a given rate.
+ *
+ * No operation vanishes. One that throws has failed, one that waits for room starts late, one that is still waiting
+ * at the end is `unstarted`, and one that never ends fails with NO_RESPONSE.
+ */
+import { Alarm } from './alarm.js';
+import { failureOf, type Outcome, type Sample, Tally } from './tally.js';
+
+export interface Load {
+  /** Gets the moment from which its latency counts, by `performance.now()`, and in a closed loop its lane. */
+  readonly operation: (dueAtMs: number, lane: number) => Promise<Outcome>;
+  /** Infinity: until the signal aborts. */
+  readonly durationMs: number;
+  /** Closed loop: how many operations are always under way. Open loop: how many may be at most. */
+  readonly inFlight: number;
+  /** Operations a second; makes it an open loop. */
+  readonly rate?: number | undefined;
+  /** Open loop: starts the due operations together, by a timer of this period, instead of each at its own time. */
+  readonly batchMs?: number | undefined;
+  /** Length of a sample. One second by default, and longer if the run would have too many. */
+  readonly intervalMs?: number | undefined;
+  /** How long operations may take to end after the load has. */
+  readonly drainMs?: number | undefined;
+  /** Ends the load early. The result covers the time until then. */
+  readonly signal?: AbortSignal | undefined;
+  readonly onSample?: ((sample: Sample) => void) | undefined;
+  /** Called about four times a second. */
+  readonly onProgress?: ((tally: Tally, elapsedMs: number) => void) | undefined;
+}
+
+export interface Run {
+  readonly tally: Tally;
+  /** By `performance.now()`. The times of samples count from here. */
+  readonly beganAtMs: number;
+  /** From the first start to the last end. */
+  readonly elapsedMs: number;
+  /** CPU time of the whole process, all threads and the generator included. */
+  readonly cpuMicroseconds: number;
+}
+
+const PROGRESS_INTERVAL_MS = 250;
+/** Longer than the deadline of any call. Some clients have none, and wait for a dead server forever. */
+const DRAIN_MS = 60_000;
+
+export async function generate(load: Load): Promise<Run> {
+  const loop = new Loop(load);
+  const { tally } = loop;
+  const cpuBefore = process.cpuUsage();
+  const progress = setInterval(() => {
+    const nowMs = performance.now();
+    tally.advance(nowMs);
+    load.onProgress?.(tally, nowMs - tally.beganAtMs);
+  }, PROGRESS_INTERVAL_MS);
+  try {
+    await loop.run();
+  } finally {
+    clearInterval(progress);
+  }
+  const endMs = performance.now();
+  const { user, system } = process.cpuUsage(cpuBefore);
+  tally.close(endMs);
+  return { tally, beganAtMs: tally.beganAtMs, elapsedMs: endMs - tally.beganAtMs, cpuMicroseconds: user + system };
+}
+
+class Loop {
+  readonly tally: Tally;
+  private readonly endMs: number;
+  private readonly alarm = new Alarm(() => this.startDue(performance.now(), true));
+  private readonly stopped = latch();
+  private readonly drained = latch();
+  /** Lanes of a closed loop, operations of an open one. */
+  private underWay = 0;
+  /** Open loop: operations started so far. */
+  private started = 0;
+  private isStopped = false;
+
+  constructor(private readonly load: Load) {
+    this.tally = new Tally(load);
+    this.endMs = this.tally.beganAtMs + load.durationMs;
+  }
+
+  async run(): Promise<void> {
+    const { signal, rate, inFlight, drainMs = DRAIN_MS } = this.load;
+    if (signal?.aborted || this.load.durationMs <= 0) return;
+    const stop = () => this.stop();
+    signal?.addEventListener('abort', stop);
+    // Lanes that all wait for a response do not see the end.
+    const watch = setInterval(() => performance.now() >= this.endMs && stop(), PROGRESS_INTERVAL_MS);
+    if (rate === undefined) for (let lane = 0; lane < inFlight; lane++) void this.lane(lane);
+    else this.startDue(performance.now(), true);
+    await this.stopped.promise;
+    clearInterval(watch);
+    signal?.removeEventListener('abort', stop);
+
+    const giveUp = setTimeout(this.drained.resolve, drainMs);
+    if (this.underWay > 0) await this.drained.promise;
+    clearTimeout(giveUp);
+    const nowMs = performance.now();
+    for (let left = this.underWay; left > 0; left--) this.tally.record({ failure: 'NO_RESPONSE' }, nowMs, nowMs);
+  }
+
+  private stop(): void {
+    if (this.isStopped) return;
+    this.isStopped = true;
+    this.alarm.cancel();
+    if (this.load.rate !== undefined) this.tally.unstarted = this.startUntil(performance.now());
+    this.stopped.resolve();
+  }
+
+  /** Hot path: besides the operation, one reading of the clock and the tally. */
+  private async lane(lane: number): Promise<void> {
+    const { operation } = this.load;
+    this.underWay++;
+    for (let beganMs = performance.now(); beganMs < this.endMs && !this.isStopped; ) {
+      let outcome: Outcome;
+      try {
+        outcome = await operation(beganMs, lane);
+      } catch (error) {
+        outcome = failureOf(error);
+        // A client that fails without I/O would keep timers and signals from ever running.
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+      const doneMs = performance.now();
+      this.tally.record(outcome, beganMs, doneMs);
+      beganMs = doneMs;
+    }
+    this.stop();
+    if (--this.underWay === 0) this.drained.resolve();
+  }
+
+  /** Starts the operations that are due and have room, and sets the alarm for the next one. */
+  private startDue(nowMs: number, isByAlarm: boolean): void {
+    const { batchMs } = this.load;
+    if (this.isStopped || (batchMs !== undefined && !isByAlarm)) return;
+    if (nowMs >= this.endMs) {
+      this.stop();
+      return;
+    }
+    this.startUntil(nowMs);
+    if (batchMs !== undefined) this.alarm.after(batchMs);
+    else this.alarm.at(Math.min(this.dueAt(this.started), this.endMs), this.underWay === 0);
+  }
+
+  /** Returns how many due operations found no room. */
+  private startUntil(nowMs: number): number {
+    const { durationMs, inFlight, rate = 0 } = this.load;
+    const dueByNow = Math.floor(((nowMs - this.tally.beganAtMs) * rate) / 1000) + 1;
+    const due = Math.min(dueByNow, Math.ceil((durationMs * rate) / 1000));
+    while (this.started < due && this.underWay < inFlight) void this.start(this.dueAt(this.started++));
+    return due - this.started;
+  }
+
+  private dueAt(operation: number): number {
+    return this.tally.beganAtMs + (operation * 1000) / (this.load.rate ?? 0);
+  }
+
+  private async start(dueAtMs: number): Promise<void> {
+    this.underWay++;
+    this.tally.startDelays.record((performance.now() - dueAtMs) * 1000);
+    let outcome: Outcome;
+    try {
+      outcome = await this.load.operation(dueAtMs, 0);
+    } catch (error) {
+      outcome = failureOf(error);
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    const doneMs = performance.now();
+    this.tally.record(outcome, dueAtMs, doneMs);
+    this.underWay--;
+    this.startDue(doneMs, false);
+    if (this.isStopped && this.underWay === 0) this.drained.resolve();
+  }
+}
+
+function latch(): { readonly promise: Promise<void>; readonly resolve: () => void } {
+  let resolve = (): void => undefined;
+  const promise = new Promise<void>((done) => {
+    resolve = done;
+  });
+  return { promise, resolve };
+}
+
+/** Runs a job for every item, `inFlight` at a time. After a failure it waits for the running jobs and throws. */
+export async function inLanes<T>(
+  items: Iterable<T>,
+  inFlight: number,
+  job: (item: T) => Promise<unknown>,
+): Promise<void> {
+  const iterator = items[Symbol.iterator]();
+  const errors: unknown[] = [];
+  const lane = async () => {
+    try {
+      for (let next = iterator.next(); !next.done && errors.length === 0; next = iterator.next()) await job(next.value);
+    } catch (error) {
+      errors.push(error);
+    }
+  };
+  await Promise.all(Array.from({ length: inFlight }, lane));
+  if (errors.length > 0) throw errors[0];
+}

@@ -1,0 +1,178 @@
+/** Runs the operations of a plan through a driver, and gives the result as plain JSON. */
+import type { Driver } from './driver.js';
+import { generate, inLanes, type Load, type Run } from './generator.js';
+import type { Latencies, LatencySummary } from './latencies.js';
+import type { Outcome, Sample, Tally } from './tally.js';
+
+interface Operation {
+  readonly kind: 'get' | 'set' | 'delete' | 'increment' | 'getMany' | 'touch' | 'getOrSet';
+  readonly key: string;
+  readonly keys: readonly string[];
+  readonly value: unknown;
+  readonly ttlMs: number;
+}
+
+export interface LoadOptions extends Omit<Load, 'operation' | 'onProgress'> {
+  /** The same load before the measurement. Only its failures are reported. */
+  readonly warmupMs?: number | undefined;
+  /** Called about four times a second. */
+  readonly onProgress?: ((progress: LoadProgress) => void) | undefined;
+}
+
+export interface LoadProgress {
+  readonly phase: 'warmup' | 'measure';
+  /** These three count from the start of the phase. */
+  readonly elapsedMs: number;
+  readonly calls: number;
+  readonly failed: number;
+  /** The latest whole sample. */
+  readonly sample: Sample | undefined;
+}
+
+export interface LoadResult {
+  readonly seconds: number;
+  /** Start of the measurement, by `Date.now()`. The times of samples count from here. */
+  readonly beganAt: number;
+  /** Calls that were due: successes and failures. */
+  readonly calls: number;
+  /** Successful calls a second. */
+  readonly perSecond: number;
+  readonly failed: number;
+  /** By code. NOT_STARTED counts calls of an open loop that were due and found no room until the end. */
+  readonly failures: Readonly<Record<string, number>>;
+  readonly warmupCalls: number;
+  readonly warmupFailed: number;
+  /** Successful calls. */
+  readonly reads: number;
+  readonly writes: number;
+  /** Keys that reads found, and did not find. */
+  readonly hits: number;
+  readonly misses: number;
+  /** Of successful calls. An open loop counts from the intended start. */
+  readonly latencyMs: LatencySummary;
+  readonly readMs: LatencySummary;
+  readonly writeMs: LatencySummary;
+  /** Open loop: the part of the latency that passed before a call started. All 0 in a closed loop. */
+  readonly startDelayMs: LatencySummary;
+  /** Pairs of a percentile and its latency in milliseconds, for a chart. */
+  readonly percentiles: [number, number][];
+  /** Microseconds of the whole process. An open loop includes its wake-ups, so compare closed loops. */
+  readonly cpuUsPerCall: number;
+  readonly intervalMs: number;
+  readonly samples: readonly Sample[];
+}
+
+const PERCENTILES = [10, 25, 50, 75, 90, 95, 99, 99.5, 99.9, 99.99];
+/** Writes under way at once while keys are filled in. */
+const FILL_IN_FLIGHT = 128;
+
+export function runLoad(driver: Driver, plan: { next(): Operation }, options: LoadOptions): Promise<LoadResult> {
+  return runOperation(() => perform(driver, plan.next()), options);
+}
+
+/** Like `runLoad`, for the caller's own operation: one that keeps a ledger of acknowledged writes, for example. */
+export async function runOperation(operation: Load['operation'], options: LoadOptions): Promise<LoadResult> {
+  const { warmupMs = 0, onProgress, ...load } = options;
+  const reporter = (phase: LoadProgress['phase']) => (tally: Tally, elapsedMs: number) =>
+    onProgress?.({ phase, elapsedMs, calls: tally.operations, failed: tally.failed, sample: tally.samples.at(-1) });
+  const warmup = { durationMs: warmupMs, onSample: undefined, onProgress: reporter('warmup') };
+  const { tally } = await generate({ ...load, operation, ...warmup });
+  return resultOf(await generate({ ...load, operation, onProgress: reporter('measure') }), tally);
+}
+
+/** Writes the plan's keys, until the signal aborts. Throws if a write fails. Resolves to the number of writes. */
+export async function fill(
+  driver: Driver,
+  plan: { fill(): Iterable<Operation> },
+  { signal, onProgress }: { signal?: AbortSignal | undefined; onProgress?: (written: number) => void } = {},
+): Promise<number> {
+  let written = 0;
+  function* untilAborted() {
+    for (const operation of plan.fill()) {
+      if (signal?.aborted) return;
+      yield operation;
+    }
+  }
+  await inLanes(untilAborted(), FILL_IN_FLIGHT, async (operation) => {
+    await perform(driver, operation);
+    written++;
+    onProgress?.(written);
+  });
+  return written;
+}
+
+/** Hot path: one promise besides the client's. A plan may reuse the operation, so no field is read after a wait. */
+export function perform(driver: Driver, operation: Operation): Promise<Outcome> {
+  switch (operation.kind) {
+    case 'get':
+      return driver.get(operation.key).then(readOutcome);
+    case 'set':
+      return driver.set(operation.key, operation.value, operation.ttlMs).then(written);
+    case 'delete':
+      return driver.delete(operation.key).then(written);
+    case 'increment':
+      return driver.increment(operation.key, operation.ttlMs).then(written);
+    case 'touch':
+      return driver.touch(operation.key, operation.ttlMs).then(written);
+    case 'getMany':
+      return driver.getMany(operation.keys).then(readsOutcome);
+    case 'getOrSet':
+      return readThrough(driver, operation);
+  }
+}
+
+const isFound = (value: unknown): boolean => value !== undefined && value !== null;
+const written = (): Outcome => 'written';
+const readOutcome = (value: unknown): Outcome => (isFound(value) ? 'hit' : 'miss');
+
+function readsOutcome(values: readonly unknown[]): Outcome {
+  let hits = 0;
+  for (const value of values) if (isFound(value)) hits++;
+  return { hits, misses: values.length - hits };
+}
+
+async function readThrough(driver: Driver, { key, value, ttlMs }: Operation): Promise<Outcome> {
+  if (driver.getOrSet === undefined) {
+    if (isFound(await driver.get(key))) return 'hit';
+    await driver.set(key, value, ttlMs);
+    return 'miss';
+  }
+  let outcome: Outcome = 'hit';
+  const load = () => {
+    outcome = 'miss';
+    return value;
+  };
+  await driver.getOrSet(key, load, ttlMs);
+  return outcome;
+}
+
+function resultOf({ tally, beganAtMs, elapsedMs, cpuMicroseconds }: Run, warmup: Tally): LoadResult {
+  const { latencies, unstarted } = tally;
+  return {
+    seconds: elapsedMs / 1000,
+    beganAt: Date.now() - (performance.now() - beganAtMs),
+    calls: tally.operations + unstarted,
+    perSecond: (latencies.count * 1000) / elapsedMs || 0,
+    failed: tally.failed + unstarted,
+    failures: { ...Object.fromEntries(tally.failures), ...(unstarted > 0 && { NOT_STARTED: unstarted }) },
+    warmupCalls: warmup.operations + warmup.unstarted,
+    warmupFailed: warmup.failed + warmup.unstarted,
+    reads: tally.readLatencies.count,
+    writes: tally.writeLatencies.count,
+    hits: tally.hits,
+    misses: tally.misses,
+    latencyMs: inMs(latencies),
+    readMs: inMs(tally.readLatencies),
+    writeMs: inMs(tally.writeLatencies),
+    startDelayMs: inMs(tally.startDelays),
+    percentiles: PERCENTILES.map((percentile) => [percentile, latencies.percentile(percentile) / 1000]),
+    cpuUsPerCall: cpuMicroseconds / Math.max(1, tally.operations),
+    intervalMs: tally.intervalMs,
+    samples: tally.samples,
+  };
+}
+
+function inMs(latencies: Latencies): LatencySummary {
+  const { p50, p90, p99, p999, max, mean } = latencies.summary();
+  return { p50: p50 / 1e3, p90: p90 / 1e3, p99: p99 / 1e3, p999: p999 / 1e3, max: max / 1e3, mean: mean / 1e3 };
+}

@@ -1,0 +1,137 @@
+/**
+ * Counts the operations of a load: in all, and in samples of equal length for timelines. An operation belongs to the
+ * sample in which it ends, and latencies are those of successes. Memory does not grow with the length of a run.
+ */
+import { Latencies } from './latencies.js';
+
+/** How one operation ended. A read of several keys gives both counts, and a failure carries a short stable code. */
+export type Outcome =
+  | 'hit'
+  | 'miss'
+  | 'written'
+  | { readonly hits: number; readonly misses: number }
+  | { readonly failure: string };
+
+export interface Sample {
+  /** Start of the sample, from the start of the load. */
+  readonly atMs: number;
+  /** Calls that ended, the failed ones included. */
+  readonly calls: number;
+  readonly failed: number;
+  /** Latencies are 0 if no call succeeded. */
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+  readonly maxMs: number;
+}
+
+interface Sampling {
+  readonly durationMs: number;
+  readonly intervalMs?: number | undefined;
+  readonly onSample?: ((sample: Sample) => void) | undefined;
+}
+
+/** More than a chart can show. A load without a fixed end keeps its latest samples. */
+const SAMPLES_MAX = 10_000;
+/** Bounds the codes of a client whose errors are all different. */
+const CODES_MAX = 50;
+
+export class Tally {
+  /** Operations that ended, the failed ones included. */
+  operations = 0;
+  failed = 0;
+  /** Keys that reads found, and did not find. */
+  hits = 0;
+  misses = 0;
+  readonly failures = new Map<string, number>();
+  /** Open loop: operations that were due but never started, because `inFlight` others were under way. */
+  unstarted = 0;
+  readonly readLatencies = new Latencies();
+  readonly writeLatencies = new Latencies();
+  /** Open loop: how long after their due time operations started. Their latencies include it. */
+  readonly startDelays = new Latencies();
+  readonly samples: Sample[] = [];
+  readonly intervalMs: number;
+  private readonly sampleLatencies = new Latencies();
+  private sampleFailed = 0;
+  private sampleIndex = 0;
+  private sampleEndMs: number;
+  private isClosed = false;
+  readonly beganAtMs = performance.now();
+
+  constructor(private readonly sampling: Sampling) {
+    const { durationMs, intervalMs = 1_000 } = sampling;
+    this.intervalMs = Math.max(intervalMs, Number.isFinite(durationMs) ? Math.ceil(durationMs / SAMPLES_MAX) : 0);
+    this.sampleEndMs = this.beganAtMs + this.intervalMs;
+  }
+
+  /** Reads and writes together. Each use merges two histograms. */
+  get latencies(): Latencies {
+    const all = new Latencies();
+    all.add(this.readLatencies);
+    all.add(this.writeLatencies);
+    return all;
+  }
+
+  /** Hot path: two histogram records, no allocation. */
+  record(outcome: Outcome, beganMs: number, doneMs: number): void {
+    if (this.isClosed) return;
+    this.advance(doneMs);
+    this.operations++;
+    if (outcome === 'hit') this.hits++;
+    else if (outcome === 'miss') this.misses++;
+    else if (outcome !== 'written') {
+      if ('failure' in outcome) {
+        this.fail(outcome.failure);
+        return;
+      }
+      this.hits += outcome.hits;
+      this.misses += outcome.misses;
+    }
+    const microseconds = (doneMs - beganMs) * 1000;
+    (outcome === 'written' ? this.writeLatencies : this.readLatencies).record(microseconds);
+    this.sampleLatencies.record(microseconds);
+  }
+
+  /** Ends the samples that are over, also those in which nothing happened. */
+  advance(nowMs: number): void {
+    while (nowMs >= this.sampleEndMs) this.endSample();
+  }
+
+  /** Ends the count. A last stretch under half an interval gives a sample only if it has failures or is the first. */
+  close(nowMs: number): void {
+    this.advance(nowMs);
+    const isShort = this.sampleEndMs - nowMs > this.intervalMs / 2;
+    if (!isShort || this.sampleFailed > 0 || this.sampleIndex === 0) this.endSample();
+    this.isClosed = true;
+  }
+
+  private fail(code: string): void {
+    const counted = this.failures.has(code) || this.failures.size < CODES_MAX ? code : 'OTHER';
+    this.failures.set(counted, (this.failures.get(counted) ?? 0) + 1);
+    this.failed++;
+    this.sampleFailed++;
+  }
+
+  private endSample(): void {
+    const latencies = this.sampleLatencies;
+    const sample = {
+      atMs: this.sampleIndex++ * this.intervalMs,
+      calls: latencies.count + this.sampleFailed,
+      failed: this.sampleFailed,
+      p50Ms: latencies.percentile(50) / 1000,
+      p99Ms: latencies.percentile(99) / 1000,
+      maxMs: latencies.percentile(100) / 1000,
+    };
+    latencies.reset();
+    this.sampleFailed = 0;
+    this.sampleEndMs += this.intervalMs;
+    if (this.samples.push(sample) > SAMPLES_MAX + 1) this.samples.shift();
+    this.sampling.onSample?.(sample);
+  }
+}
+
+/** Names a failure by the error's code, by the first word of a Redis error (CLUSTERDOWN), or by its class. */
+export function failureOf(error: unknown): Outcome {
+  const { code, name, message } = (error ?? {}) as { code?: unknown; name?: string; message?: string };
+  return { failure: typeof code === 'string' ? code : (/^[A-Z]{3,}\b/.exec(message ?? '')?.[0] ?? name ?? 'Error') };
+}
