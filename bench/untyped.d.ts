@@ -22,9 +22,12 @@ declare module 'autocannon' {
 
 declare module 'memjs' {
   export class Client {
-    static create(servers: string): Client;
+    static create(servers: string, options?: { timeout?: number; logger?: { log(): void } }): Client;
     get(key: string): Promise<{ readonly value: Buffer | null }>;
-    set(key: string, value: string, options: { readonly expires?: number }): Promise<boolean>;
+    set(key: string, value: string | Buffer, options: { readonly expires?: number }): Promise<boolean>;
+    delete(key: string): Promise<boolean>;
+    touch(key: string, expires: number): Promise<boolean>;
+    increment(key: string, by: number, options: { initial: number; expires: number }): Promise<unknown>;
     close(): void;
   }
 }

@@ -21,6 +21,8 @@ export interface ClusterOptions {
   readonly words?: readonly string[];
   /** The core to run on; all cores by default. */
   readonly core?: number;
+  /** Runs each daemon, in place of the pinning to `core`. */
+  readonly command?: readonly string[];
   /** Keeps each node's memory in a file, so that it survives the node. */
   readonly hasArenas?: boolean;
   /** Each node's --memory; 256 MiB by default. */
@@ -111,7 +113,7 @@ export class BenchCluster {
       name,
       address,
       http: `127.0.0.1:${await freePort()}`,
-      command: onCore(core),
+      command: this.#options.command ?? onCore(core),
       words: [
         `--registry=${registry}`,
         `--secret-file=${this.#folder}/secret`,

@@ -43,6 +43,11 @@ export class Node {
     return this.#daemons.at(-1)?.isRunning === true;
   }
 
+  /** Process id of the primary process. */
+  get pid(): number {
+    return this.#last.child.pid ?? 0;
+  }
+
   /** The log lines of all its starts. */
   get log(): readonly LogLine[] {
     return this.#daemons.flatMap(({ log }) => log);
@@ -101,7 +106,7 @@ export class Node {
 
   /** Sends a signal to the workers but not to the primary process. */
   signalWorkers(name: NodeJS.Signals): void {
-    for (const pid of descendants(this.#pid)) signal(pid, name);
+    for (const pid of descendants(this.pid)) signal(pid, name);
   }
 
   signalPrimary(name: NodeJS.Signals): void {
@@ -110,16 +115,12 @@ export class Node {
 
   /** CPU time of all the node's processes, in seconds. */
   cpuSeconds(): number {
-    return cpuSecondsOf(this.#pid);
+    return cpuSecondsOf(this.pid);
   }
 
   get #last(): Daemon {
     const daemon = this.#daemons.at(-1);
     if (daemon === undefined) throw new Error(`node ${this.name} was never started`);
     return daemon;
-  }
-
-  get #pid(): number {
-    return this.#last.child.pid ?? 0;
   }
 }

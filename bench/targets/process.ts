@@ -197,7 +197,8 @@ function ownCpuSeconds(pid: number): number {
   return Number.isNaN(ticks) ? 0 : ticks / TICKS_PER_SECOND;
 }
 
-function memoryBytesOf(pid: number): number {
+/** Proportional set size of one process. */
+export function memoryBytesOf(pid: number): number {
   const kib = /^Pss:\s+(\d+) kB$/m.exec(read(`/proc/${pid}/smaps_rollup`))?.[1];
   return Number(kib ?? 0) * 1024;
 }

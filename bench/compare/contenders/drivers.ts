@@ -1,0 +1,177 @@
+/**
+ * Every client behind the load generator's `Driver`. The peers' drivers do what an application does with them: objects
+ * travel as JSON, and a counter gets its TTL when it is created. Defaults that would slow a peer or fail its calls
+ * under load are changed in its favour (`CLIENT_SETTINGS`). Each client is imported only by the process that uses it.
+ */
+import { once } from 'node:events';
+import { type Driver, hengeDriver } from '../../../src/bench/load/index.js';
+import { Henge } from '../../../src/index.js';
+import type { ClientName } from './clients.js';
+
+export interface Access {
+  readonly client: ClientName;
+  /** Each is HOST:PORT. */
+  readonly seeds: readonly string[];
+  readonly isCluster: boolean;
+}
+
+/** An application knows the type of its values: it parses JSON, and uses text and bytes as they come. */
+export type ValueFormat = 'json' | 'text' | 'bytes';
+
+type Stored = string | Buffer;
+
+/** A peer's client, on values as they are stored. A TTL of 0 is none. */
+interface Store {
+  get(key: string): Promise<Stored | null>;
+  /** Absent if the client cannot read keys of several slots or servers in one call. */
+  getMany?: ((keys: string[]) => Promise<(Stored | null)[]>) | undefined;
+  set(key: string, value: Stored, ttlMs: number): Promise<unknown>;
+  delete(key: string): Promise<unknown>;
+  touch(key: string, ttlMs: number): Promise<unknown>;
+  increment(key: string, ttlMs: number): Promise<unknown>;
+  close(): void;
+}
+
+const TIMEOUT_MS = 5_000;
+const IN_FLIGHT_MAX = 65_536;
+
+export async function openDriver(access: Access, format: ValueFormat = 'json'): Promise<Driver> {
+  if (access.client === 'henge') return hengeDriver(await Henge.connect({ seeds: [...access.seeds] }));
+  return driverOf(await STORES[access.client](access, format === 'bytes'), format);
+}
+
+const STORES: Readonly<Record<Exclude<ClientName, 'henge'>, (access: Access, isBinary: boolean) => Promise<Store>>> = {
+  ioredis: openIoredis,
+  'ioredis-auto': openIoredis,
+  'iovalkey-auto': openIoredis,
+  'node-redis': openNodeRedis,
+  glide: openGlide,
+  memjs: openMemjs,
+};
+
+function driverOf(store: Store, format: ValueFormat): Driver {
+  const encode = (value: unknown): Stored => {
+    if (format === 'json') return JSON.stringify(value);
+    return Buffer.isBuffer(value) ? value : String(value);
+  };
+  const decode = (stored: Stored | null): unknown => {
+    if (stored === null) return undefined;
+    if (format === 'bytes') return stored;
+    return format === 'json' ? JSON.parse(stored.toString()) : stored.toString();
+  };
+  const getMany = store.getMany ?? ((keys: string[]) => Promise.all(keys.map(store.get)));
+  const finite = (ttlMs: number) => (Number.isFinite(ttlMs) ? Math.ceil(ttlMs) : 0);
+  return {
+    get: (key) => store.get(key).then(decode),
+    getMany: (keys) => getMany(keys as string[]).then((values) => values.map(decode)),
+    set: (key, value, ttlMs) => store.set(key, encode(value), finite(ttlMs)),
+    delete: store.delete,
+    touch: (key, ttlMs) => store.touch(key, finite(ttlMs)),
+    increment: (key, ttlMs) => store.increment(key, finite(ttlMs)),
+    close: async () => store.close(),
+  };
+}
+
+/** INCR, and PEXPIRE only for a new counter: the cheapest form of the pattern in the documentation of INCR. */
+function counter(increment: (key: string) => Promise<number>, touch: Store['touch']): Store['increment'] {
+  return (key, ttlMs) => increment(key).then((count) => (count === 1 && ttlMs > 0 ? touch(key, ttlMs) : count));
+}
+
+function addressesOf({ seeds }: Access): [{ host: string; port: number }, ...{ host: string; port: number }[]] {
+  const addressOf = (seed = '') => ({ host: seed.split(':')[0] ?? '', port: Number(seed.split(':')[1]) });
+  return [addressOf(seeds[0]), ...seeds.slice(1).map(addressOf)];
+}
+
+/** A lost connection also fails the calls, and those are counted. */
+const ignore = () => undefined;
+
+async function openIoredis(access: Access, isBinary: boolean): Promise<Store> {
+  // iovalkey is a fork of ioredis, with the same interface.
+  const library = access.client === 'iovalkey-auto' ? import('iovalkey') : import('ioredis');
+  const { Redis, Cluster } = (await library) as unknown as typeof import('ioredis');
+  const options = { enableAutoPipelining: access.client !== 'ioredis' };
+  const addresses = addressesOf(access);
+  const redis = access.isCluster ? new Cluster(addresses, options) : new Redis({ ...addresses[0], ...options });
+  await once(redis, 'ready');
+  redis.on('error', ignore);
+  const touch: Store['touch'] = (key, ttlMs) => (ttlMs > 0 ? redis.pexpire(key, ttlMs) : redis.persist(key));
+  return {
+    get: isBinary ? (key) => redis.getBuffer(key) : (key) => redis.get(key),
+    getMany: access.isCluster ? undefined : (keys) => (isBinary ? redis.mgetBuffer(keys) : redis.mget(keys)),
+    set: (key, value, ttlMs) => (ttlMs > 0 ? redis.set(key, value, 'PX', ttlMs) : redis.set(key, value)),
+    delete: (key) => redis.del(key),
+    touch,
+    increment: counter((key) => redis.incr(key), touch),
+    close: () => redis.disconnect(),
+  };
+}
+
+async function openNodeRedis(access: Access, isBinary: boolean): Promise<Store> {
+  const { createClient, createCluster, RESP_TYPES } = await import('redis');
+  const addresses = addressesOf(access);
+  // The default timeout costs an AbortSignal for each command.
+  const commandOptions = { timeout: 0, ...(isBinary && { typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer } }) };
+  const alone = () => createClient({ socket: addresses[0], commandOptions });
+  const rootNodes = addresses.map((socket) => ({ socket }));
+  // The commands that are used here have the same form in a cluster.
+  const redis = access.isCluster
+    ? (createCluster({ rootNodes, commandOptions, defaults: { commandOptions } }) as unknown as ReturnType<
+        typeof alone
+      >)
+    : alone();
+  redis.on('error', ignore);
+  await redis.connect();
+  const touch: Store['touch'] = (key, ttlMs) => (ttlMs > 0 ? redis.pExpire(key, ttlMs) : redis.persist(key));
+  return {
+    get: (key) => redis.get(key),
+    getMany: access.isCluster ? undefined : (keys) => redis.mGet(keys),
+    set: (key, value, ttlMs) => (ttlMs > 0 ? redis.pSetEx(key, ttlMs, value) : redis.set(key, value)),
+    delete: (key) => redis.del(key),
+    touch,
+    increment: counter((key) => redis.incr(key), touch),
+    close: () => redis.destroy(),
+  };
+}
+
+async function openGlide(access: Access, isBinary: boolean): Promise<Store> {
+  const { Decoder, GlideClient, GlideClusterClient, Logger, TimeUnit } = await import('@valkey/valkey-glide');
+  Logger.init('off');
+  const options = {
+    addresses: addressesOf(access),
+    requestTimeout: TIMEOUT_MS,
+    inflightRequestsLimit: IN_FLIGHT_MAX,
+    defaultDecoder: isBinary ? Decoder.Bytes : Decoder.String,
+    advancedConfiguration: { connectionTimeout: TIMEOUT_MS },
+  };
+  const valkey = await (access.isCluster
+    ? GlideClusterClient.createClient(options)
+    : GlideClient.createClient(options));
+  const touch: Store['touch'] = (key, ttlMs) => (ttlMs > 0 ? valkey.pexpire(key, ttlMs) : valkey.persist(key));
+  return {
+    get: (key) => valkey.get(key),
+    getMany: (keys) => valkey.mget(keys),
+    set: (key, value, count) =>
+      valkey.set(key, value, count > 0 ? { expiry: { type: TimeUnit.Milliseconds, count } } : undefined),
+    delete: (key) => valkey.del([key]),
+    touch,
+    increment: counter((key) => valkey.incr(key), touch),
+    close: () => valkey.close(),
+  };
+}
+
+/** memcached takes a TTL beyond 30 days for a Unix time (doc/protocol.txt, "Expiration times"). */
+const MEMCACHED_TTL_SECONDS_MAX = 30 * 24 * 3600;
+
+async function openMemjs({ seeds }: Access): Promise<Store> {
+  const { Client } = await import('memjs');
+  const memcached = Client.create(seeds.join(','), { timeout: TIMEOUT_MS / 1000, logger: { log: ignore } });
+  const seconds = (ttlMs: number) => Math.min(MEMCACHED_TTL_SECONDS_MAX, Math.ceil(ttlMs / 1000));
+  return {
+    get: (key) => memcached.get(key).then(({ value }) => value),
+    set: (key, value, ttlMs) => memcached.set(key, value, { expires: seconds(ttlMs) }),
+    delete: (key) => memcached.delete(key),
+    touch: (key, ttlMs) => memcached.touch(key, seconds(ttlMs)),
+    increment: (key, ttlMs) => memcached.increment(key, 1, { initial: 1, expires: seconds(ttlMs) }),
+    close: () => memcached.close(),
+  };
+}

@@ -1,0 +1,9 @@
+/**
+ * The contenders of a comparison. A contender is a server program, started in some shape, with one of its Node clients.
+ * All servers start under equal conditions (conditions.ts).
+ */
+export { CLIENTS, type ClientName, clientsOf } from './clients.js';
+export { loadCommand } from './conditions.js';
+export { type Access, openDriver, type ValueFormat } from './drivers.js';
+export { findProgram, HENGE, INSTALL, PEERS, type Product, type Program, TWIN } from './programs.js';
+export { accessOf, canRun, contenderOf, type Servers, type Shape, startServers } from './servers.js';

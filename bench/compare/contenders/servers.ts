@@ -1,0 +1,154 @@
+/** Starts the servers of a product in a given shape: no persistence, one worker thread, and eviction when full. */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Contender } from '../../../src/bench/report/index.js';
+import type { Context } from '../../suite.js';
+import { BenchCluster } from '../../targets/cluster.js';
+import { descendants, freePort, launch, memoryBytesOf, type Target } from '../../targets/process.js';
+import { RedisCluster } from '../../targets/redis-cluster.js';
+import { CLIENTS, type ClientName, clientsOf } from './clients.js';
+import { serverPrefix } from './conditions.js';
+import type { Access } from './drivers.js';
+import { cpuSecondsOfThreads } from './inspection.js';
+import type { Program } from './programs.js';
+
+export interface Shape {
+  /** Henge's nodes, or the masters of a Redis Cluster. */
+  readonly nodes: number;
+  readonly copies: number;
+  /** Memory of a node. A Redis master shares it with its replicas, so the sums are equal. */
+  readonly memoryBytes: number;
+}
+
+export interface Servers {
+  readonly program: Program;
+  readonly shape: Shape;
+  /** HOST:PORT of every server. */
+  readonly seeds: readonly string[];
+  /** The cluster itself, for joins and kills. */
+  readonly henge?: BenchCluster;
+  readonly redis?: RedisCluster;
+  /** All living processes, workers included. */
+  pids(): number[];
+  cpuSeconds(): number;
+  /** Proportional set size of all processes. */
+  memoryBytes(): number;
+  stop(): Promise<void>;
+}
+
+export interface Tuning {
+  /** Further arguments of `henge serve`. */
+  readonly henge?: readonly string[];
+  /** Further settings of Redis and Valkey. */
+  readonly redis?: Readonly<Record<string, string | number>>;
+}
+
+type Started = Pick<Servers, 'seeds' | 'henge' | 'redis' | 'stop'> & { roots(): number[] };
+
+const MIB = 1024 * 1024;
+
+/** memcached has no replication. */
+export function canRun({ product }: Program, { nodes }: Pick<Shape, 'nodes'>): boolean {
+  return product !== 'memcached' || nodes === 1;
+}
+
+/** Resolves when the servers serve. They stop with the context at the latest. */
+export async function startServers(
+  context: Context,
+  program: Program,
+  shape: Shape,
+  tuning: Tuning = {},
+): Promise<Servers> {
+  const start = { henge: startHenge, redis: startRedis, valkey: startRedis, memcached: startMemcached };
+  const { roots, ...started } = await start[program.product](context, { program, shape, tuning });
+  const pids = () => roots().flatMap((pid) => [pid, ...descendants(pid)]);
+  const sumOf = (figure: (pid: number) => number) => pids().reduce((sum, pid) => sum + figure(pid), 0);
+  return {
+    ...started,
+    program,
+    shape,
+    pids,
+    cpuSeconds: () => sumOf(cpuSecondsOfThreads),
+    memoryBytes: () => sumOf(memoryBytesOf),
+  };
+}
+
+/** The address of these servers for `openDriver`, in plain JSON. */
+export function accessOf({ program, seeds, shape }: Servers, client = clientsOf(program.product)[0]): Access {
+  return { client, seeds, isCluster: shape.nodes > 1 };
+}
+
+/** The report's entry for these servers with one of their clients. */
+export function contenderOf(
+  { program, shape }: Pick<Servers, 'program' | 'shape'>,
+  client: ClientName = clientsOf(program.product)[0],
+): Contender {
+  const { nodes, copies } = shape;
+  const isOurs = program.product === 'henge';
+  const server = isOurs || nodes === 1 ? program.name : `${program.name} Cluster`;
+  return {
+    id: [program.id, ...(isOurs ? [] : [client]), `${nodes}x${copies}`].join('/'),
+    name: isOurs ? server : `${server} (${CLIENTS[client].name})`,
+    isHenge: program.id === 'henge',
+    server: isOurs ? `Henge ${program.version}` : server,
+    client: CLIENTS[client].name,
+    nodes,
+    copies,
+    settings: {},
+  };
+}
+
+interface Order {
+  readonly program: Program;
+  readonly shape: Shape;
+  readonly tuning: Tuning;
+}
+
+async function startHenge(context: Context, { shape, tuning }: Order): Promise<Started> {
+  const { nodes, copies, memoryBytes } = shape;
+  // A value may take at most a sixteenth of the memory.
+  const valueBytesMax = Math.min(MIB, Math.floor(memoryBytes / 32));
+  const henge = await BenchCluster.start(context, {
+    nodes,
+    rf: copies,
+    memory: String(memoryBytes),
+    command: serverPrefix(nodes, { needsSession: false }),
+    words: [`--max-value=${valueBytesMax}`, ...(tuning.henge ?? [])],
+  });
+  const roots = () => henge.nodes.filter(({ isRunning }) => isRunning).map(({ pid }) => pid);
+  return { henge, seeds: henge.seeds, roots, stop: () => henge.stop() };
+}
+
+async function startRedis(context: Context, { program, shape, tuning }: Order): Promise<Started> {
+  const { nodes, copies, memoryBytes } = shape;
+  const settings = { maxmemory: Math.floor(memoryBytes / copies), 'maxmemory-policy': 'allkeys-lru', ...tuning.redis };
+  if (nodes > 1) {
+    const { server, cli = 'redis-cli' } = program;
+    const prefix = serverPrefix(nodes, { needsSession: true });
+    const redis = await RedisCluster.start(context, nodes, { replicas: copies - 1, server, cli, prefix, settings });
+    return { redis, seeds: redis.seeds, roots: () => redis.servers.map(({ pid }) => pid), stop: () => redis.stop() };
+  }
+  const dir = await mkdtemp(join(tmpdir(), 'henge-bench-redis-'));
+  context.defer(() => rm(dir, { recursive: true, force: true }));
+  return startAlone(context, program, (port) =>
+    Object.entries({ port, bind: '127.0.0.1', save: '', appendonly: 'no', dir, ...settings }).flatMap(
+      ([name, value]) => [`--${name}`, String(value)],
+    ),
+  );
+}
+
+function startMemcached(context: Context, { program, shape }: Order): Promise<Started> {
+  // memcached refuses to run as root unless it is told a user. A change of user would cancel the parent-death signal.
+  const user = process.getuid?.() === 0 ? ['-u', 'root'] : [];
+  const size = ['-t', '1', '-m', String(Math.floor(shape.memoryBytes / MIB))];
+  return startAlone(context, program, (port) => ['-l', '127.0.0.1', '-p', String(port), '-U', '0', ...size, ...user]);
+}
+
+async function startAlone(context: Context, program: Program, wordsOf: (port: number) => string[]): Promise<Started> {
+  const port = await freePort();
+  const [command = '', ...words] = [...serverPrefix(1, { needsSession: true }), program.server, ...wordsOf(port)];
+  const target: Target = await launch({ name: program.name, command, words, port });
+  context.defer(() => target.stop());
+  return { seeds: [`${target.host}:${port}`], roots: () => [target.pid], stop: () => target.stop() };
+}
