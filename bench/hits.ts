@@ -49,7 +49,7 @@ export const hitsSuite: Suite = {
     const names = await installed(context, ['henge', 'redis-server', 'memcached']);
     const requestsMax = context.isQuick ? 100_000 : REQUESTS_MAX;
     const synthetic = syntheticTraces(Math.min(requestsMax, SYNTHETIC_REQUESTS));
-    const real = context.tracesFolder === undefined ? [] : readTraces(context.tracesFolder, requestsMax);
+    const real = context.tracesFolder === undefined ? [] : await readTraces(context.tracesFolder, requestsMax);
     if (real.length === 0) context.note('no real traces (--traces DIR): hits.misses is skipped, synthetic traces only');
     return [
       ...figures('hits.misses', await measureAll(context, names, real)),

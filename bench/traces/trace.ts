@@ -2,15 +2,13 @@
  * A trace: the items that were requested, in order, and the size of each item. Traces are read from files or generated
  * from a seed.
  *
- * Files may be gzip-compressed. Their names tell the format: `.u32be` has big-endian 32-bit ids, `.csv` has lines of
- * `size,id` (csv.ts). Each id keeps the largest size that it was seen with. If a trace has no sizes, they are derived
- * and lie between half and one and a half times VALUE_BYTES_MEAN, so that the caches get items of different sizes.
+ * If a trace has no sizes, they are derived and lie between half and one and a half times VALUE_BYTES_MEAN, so that the
+ * caches get items of different sizes.
  */
-import { readdirSync, readFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
-import { gunzipSync } from 'node:zlib';
-import { decodeText } from '../../src/daemon/system/text.js';
-import { csvRequests } from './csv.js';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { seededRandom } from '../../src/bench/workload/index.js';
+import { readTrace } from '../../src/bench/workload/trace.js';
 
 export interface Trace {
   readonly name: string;
@@ -25,43 +23,18 @@ export interface Trace {
  */
 const VALUE_BYTES_MEAN = 8_192;
 
+const TRACE_ENDING = /\.(u32be|csv)(\.gz)?$/i;
+
 /** Reads the traces of a folder, up to `requestsMax` requests of each. */
-export function readTraces(folder: string, requestsMax: number): Trace[] {
-  return readdirSync(folder)
-    .filter((name) => /\.(u32be|csv)(\.gz)?$/i.test(name))
-    .sort()
-    .map((name) => readTrace(join(folder, name), requestsMax));
-}
-
-function readTrace(file: string, requestsMax: number): Trace {
-  const isCompressed = /\.gz$/i.test(file);
-  const bytes = isCompressed ? gunzipSync(readFileSync(file)) : readFileSync(file);
-  const [name = '', kind] = basename(isCompressed ? file.slice(0, -3) : file).split(/\.(?=[^.]+$)/);
-  if (kind?.toLowerCase() !== 'csv') return parseIds(name, bytes, requestsMax);
-  try {
-    return parseCsv(name, decodeText(bytes), requestsMax);
-  } catch (cause) {
-    throw new Error(`${file}: ${(cause as Error).message}`, { cause });
+export async function readTraces(folder: string, requestsMax: number): Promise<Trace[]> {
+  const traces: Trace[] = [];
+  for (const file of readdirSync(folder).sort()) {
+    if (!TRACE_ENDING.test(file)) continue;
+    const { items, valueBytes, hasSizes } = await readTrace(join(folder, file), requestsMax);
+    const sizes = hasSizes ? valueBytes : valueBytes.map((_, item) => sizeFromId(item));
+    traces.push({ name: file.replace(TRACE_ENDING, ''), items, valueBytes: sizes });
   }
-}
-
-function parseIds(name: string, bytes: Buffer, requestsMax: number): Trace {
-  const ids = Array.from({ length: Math.min(bytes.length >> 2, requestsMax) }, (_, index) =>
-    bytes.readUInt32BE(index * 4),
-  );
-  return traceOf(name, ids);
-}
-
-function parseCsv(name: string, text: string, requestsMax: number): Trace {
-  const numbers = new Map<string, number>();
-  const largest: number[] = [];
-  const items = Uint32Array.from(csvRequests(text, requestsMax), ({ id, size }) => {
-    const item = numbers.get(id) ?? numbers.size;
-    numbers.set(id, item);
-    largest[item] = Math.max(size ?? sizeFromId(item), largest[item] ?? 1);
-    return item;
-  });
-  return { name, items, valueBytes: Uint32Array.from(largest) };
+  return traces;
 }
 
 /** Numbers the ids in the order of their first request. */
@@ -119,7 +92,7 @@ function zipfDraw(count: number, exponent: number, seed: number): () => number {
     total += (rank + 1) ** -exponent;
     cumulative[rank] = total;
   }
-  const random = uniform(seed);
+  const random = seededRandom(seed);
   return () => {
     const wanted = random() * total;
     let low = 0;
@@ -130,16 +103,5 @@ function zipfDraw(count: number, exponent: number, seed: number): () => number {
       else high = middle;
     }
     return low;
-  };
-}
-
-/** Uniform random numbers from 0 up to, but not including, 1 (Mulberry32). */
-function uniform(seed: number): () => number {
-  let state = seed;
-  return () => {
-    state = (state + 0x6d2b79f5) | 0;
-    let mixed = Math.imul(state ^ (state >>> 15), 1 | state);
-    mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed;
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
   };
 }

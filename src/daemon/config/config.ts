@@ -17,6 +17,7 @@ import { bytes } from '../wording.js';
 import { ConfigError } from './error.js';
 import { readConfigFile } from './file.js';
 import { memoryLimit, processorLimit, reachableAddress } from './machine.js';
+import { isOneEditApart, suggestionFor } from './spelling.js';
 import { formatHostPort, isLoopback, isWildcard, parseDuration, parseHostPort, parseSize } from './units.js';
 import { isVerbatim, plainValue, variableValue } from './values.js';
 
@@ -239,7 +240,13 @@ function settingsOf(lookUp: (name: Spelling) => readonly [value: unknown, source
 function settingsInFile(file: string): Setting[] {
   return readConfigFile(file).flatMap(({ key, typed, verbatim }) => {
     const known = OPTIONS.find(({ name }) => name.toLowerCase() === key.toLowerCase().replace(/[-_\s]/g, ''));
-    if (!known) throw new ConfigError(`file ${file}: there is no option ${JSON.stringify(key)}${suggestion(key)}`);
+    if (!known) {
+      const hint = suggestionFor(
+        key,
+        OPTIONS.map(({ name }) => name),
+      );
+      throw new ConfigError(`file ${file}: there is no option ${JSON.stringify(key)}${hint}`);
+    }
     const { option, argument } = known;
     const place = `file ${file}, key ${key}`;
     const values = [typed].flat();
@@ -260,15 +267,6 @@ function checkSetOnce(settings: readonly Setting[]): void {
   }
 }
 
-function suggestion(key: string): string {
-  const plain = key.toLowerCase().replace(/[^a-z]/g, '');
-  const near = OPTIONS.find(({ name }) => {
-    const candidate = name.toLowerCase();
-    return candidate === plain || candidate.startsWith(plain) || isOneEditApart(candidate, plain);
-  });
-  return near ? ` (did you mean ${JSON.stringify(near.name)}?)` : '';
-}
-
 /** Refuses misspelt variables such as HENGE_MEMROY. Other unknown variables may belong to an app or to Kubernetes. */
 function checkNames(environment: ConfigInput['environment']): void {
   const known = new Set(['HENGE_CONFIG', 'HENGE_USER', ...OPTIONS.map(({ name }) => variableOf(name))]);
@@ -278,17 +276,6 @@ function checkNames(environment: ConfigInput['environment']): void {
     if (near === undefined) continue;
     throw new ConfigError(`environment ${variable}: there is no such option (did you mean ${variableOf(near.name)}?)`);
   }
-}
-
-/** Whether two names differ by one letter that was added, removed or changed, or by two swapped neighbours. */
-function isOneEditApart(a: string, b: string): boolean {
-  let start = 0;
-  while (start < a.length && a[start] === b[start]) start++;
-  let end = 0;
-  while (end < Math.min(a.length, b.length) - start && a.at(-1 - end) === b.at(-1 - end)) end++;
-  const [middleA, middleB] = [a.slice(start, a.length - end), b.slice(start, b.length - end)];
-  const isSwap = middleA.length === 2 && middleA[0] === middleB[1] && middleA[1] === middleB[0];
-  return isSwap || (middleA.length <= 1 && middleB.length <= 1);
 }
 
 /** An item may take a sixteenth of the arena, of which 1 KiB is kept for its key and header. */

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { csvRequests } from '../../../bench/traces/csv.js';
+import { csvRequests } from '../../../src/bench/workload/trace-csv.js';
 import { decodeText } from '../../../src/daemon/system/text.js';
 
-const read = (text: string) => csvRequests(decodeText(Buffer.from(text)), 100);
+const read = (text: string) => [...csvRequests(decodeText(Buffer.from(text)))];
 
 test.each([
   '\uFEFF512,7\r\n4096,9\r\n',
@@ -40,6 +40,5 @@ test.each([
   ['512,7\n512', /line 2: "512" has no id/],
   ['512;7\n1.024;8', /line 2: the size "1.024" is not a whole number/],
   ['512,1.84467E+19', /line 1: the id 1.84467E\+19 was rounded/],
-  ['size,id\n', /has no requests/],
   ['a,b\n512,7', /line 1: the size "a"/],
 ])('%j is refused', (text, message) => expect(() => read(text)).toThrow(message));

@@ -46,24 +46,24 @@ describe('traces', () => {
   });
   afterAll(() => rm(folder, { recursive: true }));
 
-  test('lines of size,id are read, an id keeping its largest size', () => {
-    const blocks = readTraces(folder, 1000).find(({ name }) => name === 'blocks');
+  test('lines of size,id are read, an id keeping its largest size', async () => {
+    const blocks = (await readTraces(folder, 1000)).find(({ name }) => name === 'blocks');
     expect([...(blocks?.items ?? [])]).toEqual([0, 1, 0]);
     expect([...(blocks?.valueBytes ?? [])]).toEqual([1024, 4096]);
   });
 
-  test('big-endian ids are read, each with a size of its own', () => {
-    const pages = readTraces(folder, 1000).find(({ name }) => name === 'pages');
+  test('big-endian ids are read, each with a size of its own', async () => {
+    const pages = (await readTraces(folder, 1000)).find(({ name }) => name === 'pages');
     expect([...(pages?.items ?? [])]).toEqual([0, 1, 0]);
     expect(new Set(pages?.valueBytes).size).toBe(2);
   });
 
-  test('other files of the folder are left alone', () => {
-    expect(readTraces(folder, 1000).map(({ name }) => name)).toEqual(['blocks', 'pages']);
+  test('other files of the folder are left alone', async () => {
+    expect((await readTraces(folder, 1000)).map(({ name }) => name)).toEqual(['blocks', 'pages']);
   });
 
-  test('no more requests are taken than were asked for', () => {
-    expect(readTraces(folder, 2).map(({ items }) => items.length)).toEqual([2, 2]);
+  test('no more requests are taken than were asked for', async () => {
+    expect((await readTraces(folder, 2)).map(({ items }) => items.length)).toEqual([2, 2]);
   });
 
   test('the synthetic ones are the same in every run', () => {

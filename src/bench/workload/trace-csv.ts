@@ -29,17 +29,26 @@ const EXPONENT = /^\d(\.\d+)?E\+\d+$/i;
 const ROWS_BEFORE_HEADER_MAX = 10;
 const SIZE_MAX = 2 ** 32 - 1;
 
-/** @throws Error with the line, the value and the cause */
-export function csvRequests(text: string, requestsMax: number): Request[] {
-  const layout = layoutOf(text);
-  const requests: Request[] = [];
-  for (const row of rowsOf(text, layout.delimiter)) {
-    if (requests.length >= requestsMax) break;
-    const isRepeatedHeader = layout.headerLine > 0 && headerOf(row)?.sizeColumn === layout.sizeColumn;
-    if (row.line > layout.headerLine && !isRepeatedHeader) requests.push(requestOf(row, layout));
+export class CsvError extends Error {
+  constructor(
+    readonly line: number,
+    override readonly cause: string,
+  ) {
+    super(`line ${line}: ${cause}`);
   }
-  if (requests.length === 0) throw new Error('it has no requests');
-  return requests;
+}
+
+/** @throws CsvError */
+export function* csvRequests(text: string, sizeMax = SIZE_MAX): Generator<Request> {
+  const layout = layoutOf(text);
+  for (const row of rowsOf(text, layout.delimiter)) {
+    const isRepeatedHeader = layout.headerLine > 0 && headerOf(row)?.sizeColumn === layout.sizeColumn;
+    if (row.line <= layout.headerLine || isRepeatedHeader) continue;
+    const request = requestOf(row, layout);
+    if ((request.size ?? 0) > sizeMax)
+      throw new CsvError(row.line, `the size ${request.size} is above the limit of ${sizeMax} bytes`);
+    yield request;
+  }
 }
 
 function layoutOf(text: string): Layout {
@@ -71,15 +80,14 @@ function headerOf({ line, fields }: Row): Omit<Layout, 'delimiter'> | undefined 
 function requestOf({ line, fields }: Row, { idColumn, sizeColumn }: Layout): Request {
   const [id = '', size = ''] = [fields[idColumn], fields[sizeColumn]];
   const refuse = (cause: string): never => {
-    throw new Error(`line ${line}: ${cause}; rows are "size,id", unless a header names these columns`);
+    throw new CsvError(line, `${cause}; rows are "size,id", unless a header names these columns`);
   };
   if (id === '') refuse(`${JSON.stringify(fields.join(' '))} has no id`);
   if (EXPONENT.test(id)) refuse(`the id ${id} was rounded by a spreadsheet`);
   if (sizeColumn < 0) return { id, size: undefined };
   // 1.000 is a thousand in some countries.
   const bytes = Number(EXPONENT.test(size) ? size : /^(\d+)(?:[.,]00?)?$/.exec(size)?.[1]);
-  if (!Number.isInteger(bytes) || bytes > SIZE_MAX)
-    refuse(`the size ${JSON.stringify(size)} is not a whole number of bytes below 4 GiB`);
+  if (!Number.isInteger(bytes)) refuse(`the size ${JSON.stringify(size)} is not a whole number of bytes`);
   return { id, size: bytes };
 }
 

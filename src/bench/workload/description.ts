@@ -1,0 +1,123 @@
+/** Checks the text of a workload file (docs/benchmarks.md), and reads the samples or the trace that it names. */
+import { existsSync } from 'node:fs';
+import { dirname, parse, resolve } from 'node:path';
+import { Field } from './field.js';
+import { madeUpSamples } from './made-up.js';
+import { PRESETS } from './presets.js';
+import { readSamples } from './samples.js';
+import { readTrace } from './trace.js';
+import {
+  type Distribution,
+  type Mix,
+  OPERATION_KINDS,
+  VALUE_BYTES_MAX,
+  type Values,
+  type Workload,
+} from './workload.js';
+
+const NAMES = [
+  ...['name', 'description', 'keys', 'distribution', 'mix', 'batch'],
+  ...['ttl', 'rate', 'inFlight', 'values', 'trace', 'requests'],
+] as const;
+type Fields = Partial<Record<(typeof NAMES)[number], Field>>;
+type Calls = Pick<Workload, 'keys' | 'mix' | 'batch' | 'distribution' | 'values'>;
+
+/** Keys have eight digits. */
+const KEYS_MAX = 100_000_000;
+/** A trace is held in memory, at 4 bytes a request and 4 a key. */
+const REQUESTS_MAX = 10_000_000;
+const DEFAULT_REQUESTS = 2_000_000;
+const DEFAULT_VALUES: Values = { kind: 'bytes', bytes: { min: 1_024, max: 1_024 } };
+const DEFAULT_ZIPF: Distribution = { kind: 'zipf', exponent: 0.9 };
+const HOUR_MS = 3_600_000;
+
+/** @throws WorkloadError */
+export async function parseWorkload(source: string, text: string): Promise<Workload> {
+  const fields = Field.parse(source, text).fields(NAMES);
+  const folder = dirname(source);
+  const settings = {
+    source,
+    name: fields.name?.text() ?? parse(source).name,
+    ttlMs: fields.ttl?.durations() ?? { min: HOUR_MS, max: HOUR_MS },
+    ...(fields.rate && { rate: fields.rate.count(100_000_000) }),
+    ...(fields.inFlight && { inFlight: fields.inFlight.count(1_000_000) }),
+  };
+  const calls = fields.trace ? await tracedCalls(fields.trace, fields, folder) : drawnCalls(fields, folder);
+  const notes = [fields.description?.text(), replayNote(calls.distribution)];
+  return { ...settings, ...calls, description: notes.filter((note) => note !== undefined).join('. ') };
+}
+
+function drawnCalls(fields: Fields, folder: string): Calls {
+  fields.requests?.refuse('applies only to a trace');
+  const mix = fields.mix ? mixOf(fields.mix) : { get: 0.9, set: 0.1 };
+  if (!mix.getMany) fields.batch?.refuse('applies only to a mix with getMany');
+  const isWritten = Boolean(mix.set || mix.getOrSet);
+  const fallback: Values = mix.increment && !isWritten ? { kind: 'counters' } : DEFAULT_VALUES;
+  const values = fields.values ? valuesOf(fields.values, folder) : fallback;
+  if (values.kind === 'counters' && isWritten) fields.values?.refuse('counters need a mix without set and getOrSet');
+  return {
+    keys: fields.keys?.count(KEYS_MAX) ?? 10_000,
+    mix,
+    batch: fields.batch?.count(1_000) ?? 10,
+    distribution: fields.distribution ? distributionOf(fields.distribution) : DEFAULT_ZIPF,
+    values,
+  };
+}
+
+async function tracedCalls(field: Field, fields: Fields, folder: string): Promise<Calls> {
+  for (const name of ['keys', 'distribution', 'mix', 'batch'] as const)
+    fields[name]?.refuse('cannot be combined with a trace, which gives the keys and their order');
+  const values = fields.values && valuesOf(fields.values, folder);
+  if (values?.kind === 'counters') fields.values?.refuse('a trace cannot be replayed on counters');
+  const requestsMax = fields.requests?.count(REQUESTS_MAX) ?? DEFAULT_REQUESTS;
+  const { items, isCut, valueBytes, hasSizes } = await readTrace(pathOf(field, folder), requestsMax, VALUE_BYTES_MAX);
+  return {
+    keys: valueBytes.length,
+    mix: { getOrSet: 1 },
+    batch: 1,
+    distribution: { kind: 'trace', items, isCut },
+    values: values ?? (hasSizes ? { kind: 'traced', bytes: valueBytes } : DEFAULT_VALUES),
+  };
+}
+
+function replayNote(distribution: Distribution): string | undefined {
+  if (distribution.kind !== 'trace') return undefined;
+  const requests = distribution.items.length.toLocaleString('en-US');
+  return `Replays ${distribution.isCut ? 'the first' : 'all'} ${requests} requests of a trace as cache-aside`;
+}
+
+/** Percentages that add up to 100, or fractions that add up to 1. Three times 33.3% is close enough. */
+function mixOf(field: Field): Mix {
+  const entries = Object.entries(field.fields(OPERATION_KINDS));
+  const total = entries.reduce((sum, [, share]) => sum + share.decimal(100), 0);
+  const whole = total > 2 || entries.some(([, share]) => share.isPercent) ? 100 : 1;
+  if (Math.abs(total / whole - 1) > 0.005)
+    field.refuse(`the shares add up to ${Number(((total / whole) * 100).toFixed(2))}%, not to 100%`);
+  return Object.fromEntries(entries.map(([kind, share]) => [kind, share.decimal(100) / total]));
+}
+
+function distributionOf(field: Field): Distribution {
+  if (!field.isMap) return field.oneOf(['uniform', 'zipf']) === 'zipf' ? DEFAULT_ZIPF : { kind: 'uniform' };
+  const { zipf, hotKeys, hotCalls } = field.fields(['zipf', 'hotKeys', 'hotCalls']);
+  if (zipf?.isPercent) zipf.refuse('give the exponent, such as 0.9');
+  if (zipf && !hotKeys && !hotCalls) return { kind: 'zipf', exponent: zipf.decimal(5) };
+  if (zipf || !hotKeys || !hotCalls) return field.refuse('give either zipf, or both hotKeys and hotCalls');
+  const [keyShare, callShare] = [hotKeys.share(), hotCalls.share()];
+  if (callShare < keyShare) hotCalls.refuse('is below hotKeys, which makes the hot keys the cold ones');
+  return { kind: 'hot', keyShare, callShare };
+}
+
+function valuesOf(field: Field, folder: string): Values {
+  const { size, type, samples, like } = field.fields(['size', 'type', 'samples', 'like']);
+  if ([size, samples, like].filter(Boolean).length > 1) field.refuse('give only one of size, samples and like');
+  if (size) return { kind: type?.oneOf(['bytes', 'text']) ?? 'bytes', bytes: size.sizes(VALUE_BYTES_MAX) };
+  type?.refuse('applies only to values by size');
+  if (samples) return { kind: 'samples', samples: readSamples(pathOf(samples, folder)) };
+  const preset = like?.oneOf(PRESETS) ?? field.refuse('give one of size, samples and like');
+  return preset === 'counters' ? { kind: 'counters' } : { kind: 'samples', samples: madeUpSamples(preset) };
+}
+
+function pathOf(field: Field, folder: string): string {
+  const path = resolve(folder, field.text());
+  return existsSync(path) ? path : field.refuse(`${path} does not exist; paths start at the workload file's folder`);
+}

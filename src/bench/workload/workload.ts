@@ -1,0 +1,80 @@
+/** A workload as it was read and checked, and the operations that a plan makes of it. */
+
+export const OPERATION_KINDS = ['get', 'set', 'delete', 'increment', 'getMany', 'touch', 'getOrSet'] as const;
+export type OperationKind = (typeof OPERATION_KINDS)[number];
+
+/** Bounds the memory that values by size are cut from. */
+export const VALUE_BYTES_MAX = 64 * 1_024 * 1_024;
+
+export interface Workload {
+  /** The preset's name or the file's absolute path. Another process passes it to `loadWorkload`. */
+  readonly source: string;
+  /** Text from the user's file, as is the description: escape both. */
+  readonly name: string;
+  readonly description: string;
+  readonly keys: number;
+  /** Calls per second of an open loop. Without it, the loop is closed. */
+  readonly rate?: number;
+  readonly inFlight?: number;
+  /** Shares that add up to 1. */
+  readonly mix: Mix;
+  /** Keys of one `getMany`. */
+  readonly batch: number;
+  readonly distribution: Distribution;
+  /** Always above 0, so that the keys of an interrupted run expire. */
+  readonly ttlMs: Range;
+  readonly values: Values;
+}
+
+export type Mix = Readonly<Partial<Record<OperationKind, number>>>;
+
+/** Both ends are included. */
+export interface Range {
+  readonly min: number;
+  readonly max: number;
+}
+
+export type Distribution =
+  | { readonly kind: 'uniform' }
+  | { readonly kind: 'zipf'; readonly exponent: number }
+  | { readonly kind: 'hot'; readonly keyShare: number; readonly callShare: number }
+  /** `isCut`: the file has more requests than were read. */
+  | { readonly kind: 'trace'; readonly items: Uint32Array; readonly isCut: boolean };
+
+export type Values =
+  | { readonly kind: 'bytes' | 'text'; readonly bytes: Range }
+  | { readonly kind: 'samples'; readonly samples: readonly unknown[] }
+  /** Bytes, of the size that a trace gives each key. */
+  | { readonly kind: 'traced'; readonly bytes: Uint32Array }
+  /** Every key is a counter, which only `increment` writes. */
+  | { readonly kind: 'counters' };
+
+export interface Operation {
+  readonly kind: OperationKind;
+  /** For `getMany`, the first of `keys`. */
+  readonly key: string;
+  /** Empty, except for `getMany`. */
+  readonly keys: string[];
+  /** The value of `set`, or the one that `getOrSet` stores after a miss. */
+  readonly value: unknown;
+  readonly ttlMs: number;
+}
+
+export interface Plan {
+  /** Writes every key once: by `set`, or by `increment` for counters. Empty for a trace, which starts cold. */
+  fill(): Iterable<Operation>;
+  next(): Operation;
+}
+
+/** The message is `file:line: cause`, ready to be printed. */
+export class WorkloadError extends Error {
+  override readonly name = 'WorkloadError';
+
+  constructor(
+    readonly file: string,
+    readonly line: number | undefined,
+    override readonly cause: string,
+  ) {
+    super(`${file}${line === undefined ? '' : `:${line}`}: ${cause}`);
+  }
+}
