@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
 import { isInstalled } from '../../bench/targets/process.js';
 import { emptyShellOf } from '../../src/adapters/next/shells.js';
+import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 import { freeAddress } from '../support/fixed-cluster.js';
@@ -138,6 +139,31 @@ describe('a Next.js app', { timeout: 120_000 }, () => {
     const absent = fresh('/classic', 'absent');
     for (const { url } of [a, b]) expect((await fetch(url + absent.path)).status).toBe(404);
     expect(origin.loads(absent.name)).toBe(1);
+  });
+
+  it('stores the page of res.revalidate, after an invalidation that the instance has not seen', async () => {
+    const { name, path } = fresh('/classic');
+    await invalidate(b, { path: '/', type: 'layout' });
+    await cached(path, 0, [b]);
+    await a.text(`/api/revalidate?path=${path}`);
+    const revalidated = origin.loads(name);
+    expect(await b.load(path)).toBe(revalidated);
+  });
+
+  it('leaves no lease to wait for when it serves a fallback of the pages router', async () => {
+    await using client = new Henge({ seeds: cluster.seeds });
+    const leases = async () => {
+      const keys: unknown[] = [];
+      for await (const key of client.namespace('next').namespace('lease').scan()) keys.push(key);
+      return keys;
+    };
+    const { path } = fresh('/fallback');
+    const before = await leases();
+    for (const instance of [a, b]) expect(await instance.text(path)).toContain('<p>loading</p>');
+    // A lease that was left behind lasts longer than this wait.
+    await vi.waitFor(async () => expect(before).toEqual(expect.arrayContaining(await leases())), PATIENCE);
+    await a.text(`/_next/data/${readFileSync(join(APP, '.next/BUILD_ID'), 'utf8')}${path}.json`);
+    await cached(path);
   });
 
   it('caches a page of 3 MB', async () => {

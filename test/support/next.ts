@@ -87,7 +87,7 @@ export class Instance implements AsyncDisposable {
     return Number(/load-(\d+)/.exec(await this.text(path))?.[1]);
   }
 
-  async invalidate(what: { path: string } | { tag: string; profile?: string }): Promise<void> {
+  async invalidate(what: { path: string; type?: string } | { tag: string; profile?: string }): Promise<void> {
     await this.text('/invalidate', { method: 'POST', body: JSON.stringify(what) });
   }
 

@@ -1,7 +1,11 @@
 /** The parts of Next's cache interfaces that the handlers use (next/dist/server/lib, 16.5). Durations are seconds. */
 
+export type RequestHeaders = Readonly<Record<string, unknown>>;
+
 export interface ServerContext {
   readonly serverDistDir?: string | undefined;
+  /** The same object for all handlers that Next makes for one request. */
+  readonly _requestHeaders?: RequestHeaders | undefined;
 }
 
 export interface CacheControl {

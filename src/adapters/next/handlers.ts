@@ -34,8 +34,8 @@ function makeHandlers(): Handlers | undefined {
   let build: string | undefined;
   return {
     functions: new FunctionCache(store),
-    responsesFor: ({ serverDistDir }, startedAt) =>
-      new ResponseCache(store, startedAt, () => (build ??= buildOf(serverDistDir))),
+    responsesFor: ({ serverDistDir, _requestHeaders = {} }, startedAt) =>
+      new ResponseCache(store, _requestHeaders, startedAt, () => (build ??= buildOf(serverDistDir))),
     invalidate: (tags, durations) => store.invalidate(tags, durations ? lifetimeMsOf(durations.expire) : 0),
   };
 }

@@ -1,9 +1,14 @@
 /** Next's `cacheHandler` for one request: pages, route handlers, fetches and images. */
-import type { ReadContext, ResponseEntry, WriteContext } from './contract.js';
+import type { ReadContext, RequestHeaders, ResponseEntry, WriteContext } from './contract.js';
 import { now } from './stamps.js';
 import { keyOf, lifetimeMsOf, type Store } from './store.js';
 
 const TAGS_HEADER = 'x-next-cache-tags';
+/** Marks the request of `res.revalidate`, which renders even a fresh page. */
+const REVALIDATE_HEADER = 'x-prerender-revalidate';
+
+/** The key of the pages router that a request has missed. */
+const missedPages = new WeakMap<RequestHeaders, string>();
 
 interface Read {
   readonly startedAt: number;
@@ -13,13 +18,15 @@ interface Read {
 
 export class ResponseCache {
   readonly #store: Store;
+  readonly #headers: RequestHeaders;
   readonly #startedAt: number;
   readonly #build: () => string;
   /** The first read of each key. Next loads after it, and does not tell set() when. */
   readonly #reads = new Map<string, Read>();
 
-  constructor(store: Store, startedAt: number, build: () => string) {
+  constructor(store: Store, headers: RequestHeaders, startedAt: number, build: () => string) {
     this.#store = store;
+    this.#headers = headers;
     this.#startedAt = startedAt;
     this.#build = build;
   }
@@ -29,13 +36,16 @@ export class ResponseCache {
     const key = this.#keyOf(kind, cacheKey);
     // Images have no tags, and share one instance for the life of the process.
     if (kind === 'IMAGE') return (await this.#store.read<ResponseEntry>(key))?.value;
+    if (kind === 'PAGES' && context.isFallback) return this.#skipFallback();
 
     const lifeMsOf = ({ value, cacheControl }: ResponseEntry) =>
       ((kind === 'FETCH' ? context.revalidate || value?.revalidate : cacheControl?.revalidate) || Infinity) * 1_000;
-    const dueAt = (entry: ResponseEntry) => entry.lastModified + lifeMsOf(entry);
+    const dueAt = (entry: ResponseEntry) =>
+      this.#headers[REVALIDATE_HEADER] ? 0 : entry.lastModified + lifeMsOf(entry);
     const startedAt = now();
     const found = await this.#store.read(key, [...tags, ...softTags], dueAt);
     if (!this.#reads.has(key)) this.#reads.set(key, { startedAt, endedAt: now(), value: found?.value.value });
+    if (kind === 'PAGES' && found === undefined) missedPages.set(this.#headers, key);
     if (!found?.isStale) return found?.value;
 
     // Next tells staleness by age alone. A lastModified of -1 would make the visitor wait for the new page.
@@ -59,6 +69,15 @@ export class ResponseCache {
     const header = value?.headers?.[TAGS_HEADER];
     const all = typeof header === 'string' ? [...tags, ...header.split(',')] : tags;
     await this.#store.write(key, entry, { tags: all, startedAt, ttlMs });
+  }
+
+  /**
+   * With `fallback: true`, Next answers a miss with a placeholder, and the browser asks for the data afterwards. This
+   * request stores neither the page nor the placeholder, so nobody must wait for it.
+   */
+  async #skipFallback(): Promise<undefined> {
+    const key = missedPages.get(this.#headers);
+    if (key !== undefined) await this.#store.release(key);
   }
 
   /** A page refers to the scripts of its build. Fetches and images outlive a deployment. */

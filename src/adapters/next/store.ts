@@ -83,6 +83,11 @@ export class Store {
     await this.#attempt(() => this.#leases.abandon(key));
   }
 
+  /** A read has missed, but leaves the load to a later request. */
+  async release(key: string): Promise<void> {
+    await this.#attempt(() => this.#leases.release(key));
+  }
+
   /** With a `staleMs` of 0 the entries end at once. */
   async invalidate(tags: readonly string[], staleMs: number): Promise<void> {
     if (tags.length > 0) await this.#outside(() => this.#breaker.invalidate([...tags.map(tagOf), ANY_TAG], staleMs));

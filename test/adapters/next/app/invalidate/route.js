@@ -1,8 +1,8 @@
 import { revalidatePath, revalidateTag } from 'next/cache';
 
 export async function POST(request) {
-  const { path, tag, profile = { expire: 0 } } = await request.json();
-  if (path) revalidatePath(path);
+  const { path, type, tag, profile = { expire: 0 } } = await request.json();
+  if (path) revalidatePath(path, type);
   else revalidateTag(tag, profile);
   return new Response('done');
 }
