@@ -1,0 +1,48 @@
+import { describe, expect, it } from 'vitest';
+import { type Draft, ReadFlag } from '../../../src/client/calls/call.js';
+import { Chunks } from '../../../src/client/large/chunks.js';
+import { encodeHead, type Head } from '../../../src/client/large/head.js';
+import { Encoding, META_BYTES, Opcode } from '../../../src/protocol/index.js';
+
+const HEAD: Head = {
+  id: '01'.repeat(16),
+  bytes: 2 << 18,
+  chunkBytes: 1 << 18,
+  encoding: 0,
+  isSpread: false,
+  freshUntil: Number.POSITIVE_INFINITY,
+};
+const LEVEL_MASK = 3;
+const jobAt = (level: number) => ({ key: 'video', deadlineMs: 1_000, level });
+
+/** The replica has the head but no chunk, and it answers every read that it may. */
+function withLaggingReplica(leaderHasChunks: boolean) {
+  const deleted: unknown[] = [];
+  const issue = async ({ opcode, key, flags, mayHedge }: Draft) => {
+    if (opcode === Opcode.DELETE) return deleted.push(key) > 0;
+    if (key === 'video')
+      return { encoding: Encoding.CHUNKED, value: encodeHead(HEAD), extras: Buffer.alloc(META_BYTES) };
+    const isLeader = !mayHedge && (flags & LEVEL_MASK) === ReadFlag.PRIMARY;
+    return isLeader && leaderHasChunks ? { value: Buffer.alloc(HEAD.chunkBytes) } : undefined;
+  };
+  const fleet = { valueBytesMax: 1 << 20, issue, known: async () => {}, checkOpen() {} };
+  return { deleted, chunks: new Chunks({ ...fleet, goOn: (step) => step() }) };
+}
+
+describe('a chunk that a replica lacks', () => {
+  it('is read from the leader, without a hedge', async () => {
+    const { chunks } = withLaggingReplica(true);
+    expect((await chunks.get(jobAt(ReadFlag.PRIMARY), HEAD, 0))?.length).toBe(HEAD.chunkBytes);
+  });
+
+  it.each([
+    { leaderHasChunks: true, deletes: 0 },
+    { leaderHasChunks: false, deletes: 3 },
+  ])('ends its value only if the leader lacks it too: %o', async ({ leaderHasChunks, deletes }) => {
+    const { chunks, deleted } = withLaggingReplica(leaderHasChunks);
+    const job = jobAt(ReadFlag.DEGRADED);
+    expect(await chunks.get(job, HEAD, 0)).toBeUndefined();
+    await chunks.drop(job, HEAD);
+    expect(deleted).toHaveLength(deletes);
+  });
+});
