@@ -25,6 +25,8 @@ export interface ClusterOptions {
   readonly command?: readonly string[];
   /** Keeps each node's memory in a file, so that it survives the node. */
   readonly hasArenas?: boolean;
+  /** The folder in which the cluster makes its own; the system's temporary folder by default. */
+  readonly parent?: string;
   /** Each node's --memory; 256 MiB by default. */
   readonly memory?: string;
   /** Gives the address at which others reach a node that listens on this one, such as that of a proxy. */
@@ -48,7 +50,7 @@ export class BenchCluster {
 
   /** Resolves when all nodes serve. They are killed, and their files removed, when the suite ends. */
   static async start(context: Context, options: ClusterOptions): Promise<BenchCluster> {
-    const folder = await mkdtemp(join(tmpdir(), 'henge-bench-'));
+    const folder = await mkdtemp(join(options.parent ?? tmpdir(), 'henge-bench-'));
     context.defer(() => rm(folder, { recursive: true, force: true }));
     await writeFile(join(folder, 'secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
     const registry = options.registry ?? `dir:${folder}/registry`;

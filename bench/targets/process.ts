@@ -118,11 +118,17 @@ export function versionOf(command: string): string | undefined {
  */
 export const PORTS = { first: 10_081, count: 22_687 };
 
+/** Ports that were handed out lately. They look free until their servers start, and while those restart. */
+const latestPorts: number[] = [];
+const LATEST_PORTS_MAX = 1_000;
+
 /** A port that was free a moment ago. */
 export async function freePort(host = HOST): Promise<number> {
   for (;;) {
     const server = createServer();
     const port = PORTS.first + Math.floor(Math.random() * PORTS.count);
+    if (latestPorts.includes(port)) continue;
+    if (latestPorts.push(port) > LATEST_PORTS_MAX) latestPorts.shift();
     try {
       await once(server.listen(port, host), 'listening');
       await new Promise((resolve) => server.close(resolve));
