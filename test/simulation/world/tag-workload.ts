@@ -172,6 +172,7 @@ export class TagWorkload {
     const fetch: Reading['fetch'] = async (henge, read) => {
       const entry = await henge.getEntry<number>(key, { read, stale: true });
       this.world.sometimes(entry?.isStale === true, 'a stale value was read');
+      this.world.sometimes(entry?.isDegraded === true, 'a degraded read is answered');
       return { value: entry?.value, mayBeStale: entry?.isStale === true };
     };
     return this.#read(client, { key, call: 'getEntry', named: [], fetch });
