@@ -7,10 +7,11 @@
  * than ES modules: `henge get` needs an eighth less processor time. `npm run check` checks the types.
  */
 import { spawn } from 'node:child_process';
-import { chmod, cp, readFile, readlink, rm, symlink, writeFile } from 'node:fs/promises';
+import { chmod, readFile, readlink, rm, symlink, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { buildPages } from './pages.mjs';
 import { installNpmPackages } from './setup.mjs';
 import { filesIn, makeIfStale } from './stamp.mjs';
 
@@ -21,8 +22,6 @@ const TARGET = join(ROOT, 'dist');
 const ENTRIES = ['cli/main', 'daemon/worker/worker', 'daemon/http/cache-thread'];
 /** Packages that src/ loads by name when it needs them. Each becomes one file in dist/node_modules/. */
 const LATE_PACKAGES = ['hashring', 'yaml'];
-/** The dashboard: a page and its style, which the daemon reads as they are, and a script for browsers. */
-const DASHBOARD = 'daemon/http/dashboard';
 const COMMAND = join(TARGET, 'cli/main.js');
 /** Puts the command on the PATH of npm's scripts: npm links only the commands of dependencies. */
 const COMMAND_LINK = join(ROOT, 'node_modules/.bin/henge');
@@ -42,7 +41,9 @@ function buildNative() {
 
 async function buildTypeScript() {
   const files = (await filesIn(SOURCE)).map((file) => join(SOURCE, file));
-  const configuration = ['package.json', 'package-lock.json', 'scripts/build.mjs'].map((name) => join(ROOT, name));
+  const configuration = ['package.json', 'package-lock.json', 'scripts/build.mjs', 'scripts/pages.mjs'].map((name) =>
+    join(ROOT, name),
+  );
   return makeIfStale(TARGET, [...configuration, ...files], async () => {
     console.log('bundling src/ ...');
     // Loaded here, because most builds have nothing to do.
@@ -61,11 +62,8 @@ async function buildTypeScript() {
     await writeFile(join(TARGET, 'package.json'), '{ "type": "commonjs" }\n');
     const packages = await Promise.all(LATE_PACKAGES.map((name) => bundlePackage(rolldown, name)));
     await chmod(COMMAND, 0o755);
-    await writeLicenses([...output, ...packages.flat()].flatMap(({ moduleIds = [] }) => moduleIds));
-    for (const name of ['index.html', 'style.css'])
-      await cp(join(SOURCE, DASHBOARD, name), join(TARGET, DASHBOARD, name));
-    const script = await rolldown({ input: join(SOURCE, DASHBOARD, 'main.js'), platform: 'browser' });
-    await script.write({ file: join(TARGET, DASHBOARD, 'main.js'), format: 'esm', comments: false });
+    const ofPages = await buildPages(rolldown, SOURCE, TARGET);
+    await writeLicenses([...[...output, ...packages.flat()].flatMap(({ moduleIds = [] }) => moduleIds), ...ofPages]);
     return true;
   });
 }

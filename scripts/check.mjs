@@ -20,6 +20,7 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 /** Each returns { isPassed, output }, or { skipped: reason }. */
 const CHECKS = {
   types: () => npx('tsc', '--noEmit', '-p', 'tsconfig.json'),
+  'browser-types': () => npx('tsc', '--noEmit', '-p', 'src/charts/browser'),
   style: () => npx('biome', 'check', '--error-on-warnings', '--colors=off'),
   layers: () => npx('depcruise', '--config', '.dependency-cruiser.cjs', 'src', 'bench', 'demo', 'test'),
   dead: () => npx('knip', '--no-progress'),

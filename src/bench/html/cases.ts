@@ -1,0 +1,55 @@
+/** The cases of a report as bars, one section for each metric. The bars are plain HTML and need no script. */
+import { colorOf, quantity } from '../../charts/chart.js';
+import { type Case, type Report, summarize, type Verdict } from '../report/index.js';
+import { lookOf, named, type Section } from './figure.js';
+import { grouped, html, type Markup } from './markup.js';
+import { anchorOf, OUTCOMES } from './verdict.js';
+
+const TITLES = new Map([
+  ['rate', 'Throughput'],
+  ['p50', 'Median latency'],
+  ['p99', 'p99 latency'],
+  ['cpuPerCall', 'CPU per call'],
+  ['bytesPerItem', 'Memory per item'],
+]);
+
+const LEAD = 'A bar is the median of the rounds. The thin line on it runs from the lowest to the highest round.';
+
+/** By metric. The cases of all metrics without a title of their own are under `other`. */
+export function caseSections(report: Report, verdict: Verdict): Map<string, Section> {
+  const findings = [...verdict.losses, ...verdict.ties, ...verdict.wins];
+  const groups = grouped(report.cases, ({ metric }) => (TITLES.has(metric) ? metric : 'other'));
+  const card = (shown: Case) => {
+    const outcome = findings.find((finding) => finding.case.id === shown.id)?.outcome;
+    return html`<figure class="card" id="${anchorOf(report, shown)}">
+      <figcaption><h3>${shown.title}</h3>
+      <p>${shown.better} is better${outcome && html` · <b class="${outcome}">${OUTCOMES[outcome]}</b>`}</p></figcaption>
+      ${bars(report, shown)}</figure>`;
+  };
+  const sections = [...groups].map(([metric, cases], index): [string, Section] => {
+    const body = html`<div class="cards">${cases.map(card)}</div>`;
+    return [metric, { title: TITLES.get(metric) ?? 'Other figures', body, ...(index === 0 && { lead: LEAD }) }];
+  });
+  return new Map(sections);
+}
+
+function bars(report: Report, { rounds, unit, better, failures }: Case): Markup {
+  const rows = Object.entries(rounds)
+    .filter(([, values]) => values.length > 0)
+    .map(([id, values]) => ({ id, values, ...summarize(values) }))
+    .sort((a, b) => (better === 'higher' ? b.median - a.median : a.median - b.median));
+  const top = Math.max(...rows.map(({ highest }) => highest));
+  const share = (value: number) => `${(top > 0 ? (100 * Math.max(0, value)) / top : 0).toFixed(1)}%`;
+  const made = rows.map(({ id, values, median, lowest, highest, spread }) => {
+    const look = lookOf(report, id);
+    const failed = failures?.[id] ?? 0;
+    const isRepeated = values.length > 1 && Number.isFinite(spread);
+    return html`<li title="Rounds: ${values.map((value) => quantity(value, unit)).join('; ')}">
+      <span>${named(look)}${failed > 0 && html` <b class="loss">${quantity(failed, 'failed')}</b>`}</span>
+      <span class="value"><b>${quantity(median, unit)}</b>
+      ${isRepeated && html`<small>spread ${Math.round(100 * spread)} %</small>`}</span>
+      <span class="bar"><i style="width: ${share(median)}; background: ${colorOf(look.look)}"></i>
+      ${isRepeated && html`<u style="left: ${share(lowest)}; width: ${share(highest - lowest)}"></u>`}</span></li>`;
+  });
+  return html`<ol class="bars">${made}</ol>`;
+}

@@ -1,0 +1,56 @@
+/** The curves of a report as charts, one section for each kind. */
+import type { Chart, Line, Scale } from '../../charts/chart.js';
+import type { Axis, Curve, Report } from '../report/index.js';
+import { legend, lookOf, numbers, plot, pointsOf, type Section } from './figure.js';
+import { grouped, html } from './markup.js';
+
+const KINDS: Readonly<Record<Curve['kind'], Omit<Section, 'body'>>> = {
+  percentiles: { title: 'Latency percentiles', lead: 'Lower is better. The slowest calls are on the right.' },
+  load: { title: 'Latency against load', lead: 'Lower is better. A line turns upward where its side cannot keep up.' },
+  hitRatio: { title: 'Hit ratio against memory', lead: 'Higher is better.' },
+  drift: { title: 'Drift', lead: 'A flat line means that nothing leaks or slows down.' },
+};
+
+/** By kind. */
+export function curveSections(report: Report): Map<string, Section> {
+  const drawn = report.curves.filter(({ series }) => series.some(({ points }) => points.length > 0));
+  const card = (curve: Curve) => {
+    const chart = chartOf(report, curve);
+    return html`<figure class="card"><figcaption><h3>${curve.title}</h3></figcaption>
+      ${plot(curve.title, chart)}${legend(chart.lines)}${numbers(pointsOf(chart))}</figure>`;
+  };
+  const sections = [...grouped(drawn, ({ kind }) => kind)].map(([kind, curves]): [string, Section] => [
+    kind,
+    { ...KINDS[kind as Curve['kind']], body: html`<div class="cards">${curves.map(card)}</div>` },
+  ]);
+  return new Map(sections);
+}
+
+/** More points than these would merge into a thick line. */
+const MARKED_POINTS_MAX = 24;
+
+function chartOf(report: Report, { kind, x, y, series }: Curve): Chart {
+  const lines = series.map(({ contender, label, points }, index): Line => {
+    const { name, look } = lookOf(report, contender);
+    const isOnlySide = series.every((other) => other.contender === contender);
+    const isRepeated = series.filter((other) => other.contender === contender).length > 1;
+    const full = label === undefined ? name : isOnlySide ? label : `${name}, ${label}`;
+    return { name: full, look, points, ...(isRepeated && { dashes: index }) };
+  });
+  const shape = lines.every(({ points }) => points.length <= MARKED_POINTS_MAX) ? 'points' : 'line';
+  const chart = { x: scaleOf(x), y: scaleOf(y), lines, shape } as const;
+  return kind === 'percentiles' ? withEvenSteps(chart) : chart;
+}
+
+const scaleOf = ({ label, unit, scale }: Axis): Scale => ({ label, unit, isLog: scale === 'log' });
+
+/** Gives each percentile the same room. On a linear axis p99 and p99.9 would fall on one pixel. */
+function withEvenSteps(chart: Chart): Chart {
+  const steps = [...new Set(chart.lines.flatMap(({ points }) => points.map(([at]) => at)))].sort((a, b) => a - b);
+  const ticks = steps.map((percentile, step) => [step, percentile === 100 ? 'max' : `p${percentile}`] as const);
+  const lines = chart.lines.map((line) => ({
+    ...line,
+    points: line.points.map(([at, value]) => [steps.indexOf(at), value] as const),
+  }));
+  return { ...chart, x: { label: chart.x.label, unit: '', ticks }, lines };
+}

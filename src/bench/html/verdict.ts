@@ -1,0 +1,38 @@
+/** The top of a report. Henge's losses come first, and get the same room and the same type as its wins. */
+import { type Case, type Finding, type Report, RULE, type Verdict } from '../report/index.js';
+import { html, type Markup } from './markup.js';
+
+/** Each outcome has a sign and words, so that it does not depend on its color. */
+export const OUTCOMES: Readonly<Record<Finding['outcome'], string>> = {
+  loss: '▼ Henge is behind',
+  win: '▲ Henge is ahead',
+  tie: '= No difference',
+  unjudged: 'Not judged',
+};
+
+export const anchorOf = ({ cases }: Report, { id }: Case): string =>
+  `case-${cases.findIndex((other) => other.id === id)}`;
+
+export function verdictPart(report: Report, { headline, warnings, losses, wins, ties, unjudged }: Verdict): Markup {
+  const entry = (finding: Finding) =>
+    html`<li><a href="#${anchorOf(report, finding.case)}">${finding.case.title}</a><p>${finding.text}</p></li>`;
+  const list = (
+    outcome: Finding['outcome'],
+    findings: readonly Finding[],
+  ) => html`<div class="card findings ${outcome}">
+    <h3><span>${OUTCOMES[outcome]}</span><span>${findings.length}</span></h3>
+    ${findings.length > 0 ? html`<ul>${findings.map(entry)}</ul>` : html`<p>In no case.</p>`}</div>`;
+  const isJudged = losses.length + wins.length + ties.length > 0;
+  const tile = ({ case: shown, text }: Finding) =>
+    html`<a class="card" href="#${anchorOf(report, shown)}"><small>${shown.title}</small>${text}</a>`;
+  return html`<section id="verdict">
+    <h2>${headline}</h2>
+    ${warnings.length > 0 && html`<ul class="warnings">${warnings.map((warning) => html`<li>${warning}</li>`)}</ul>`}
+    ${
+      isJudged
+        ? html`<div class="outcomes">${list('loss', losses)}${list('win', wins)}
+          ${ties.length > 0 && list('tie', ties)}${unjudged.length > 0 && list('unjudged', unjudged)}</div>
+          <p class="lead">${RULE}</p>`
+        : html`<div class="tiles">${unjudged.map(tile)}</div>`
+    }</section>`;
+}
