@@ -7,6 +7,7 @@
  * `failover`: an app reads through two nodes whose memory is full, and one of them is killed. The same reads are made
  * before and after, without setting what is missing, so the figures tell what the replicas had kept.
  */
+import { inLanes } from '../src/bench/load/index.js';
 import { whereIs } from '../src/cli/report.js';
 import { Henge } from '../src/index.js';
 import { keyOf } from './load/closed.js';
@@ -102,13 +103,13 @@ async function failoverFigures(context: Context): Promise<Measurement[]> {
   const readThrough = async (item: number): Promise<void> => {
     if (!(await wasHit(item))) await client.set(keys[item] as string, Buffer.alloc(trace.valueBytes[item] ?? 0));
   };
-  await inLanes(trace.items.subarray(0, from), readThrough);
+  await inLanes(trace.items.subarray(0, from), LANES, readThrough);
 
   const places = await whereIs(client, keys);
   const concerned = trace.items.subarray(from).filter((item) => places[item]?.node === VICTIM);
   const hitShare = async (): Promise<number> => {
     let hits = 0;
-    await inLanes(concerned, async (item) => {
+    await inLanes(concerned, LANES, async (item) => {
       if (await wasHit(item)) hits++;
     });
     return hits / concerned.length;
@@ -118,12 +119,4 @@ async function failoverFigures(context: Context): Promise<Measurement[]> {
   const after = await hitShare();
   context.note(`hits before ${before.toFixed(4)}, after ${after.toFixed(4)}, ${formatNumber(concerned.length)} reads`);
   return [{ id: 'eviction.failover.hits', unit: '', values: [after], against: { name: 'before', values: [before] } }];
-}
-
-async function inLanes(items: Uint32Array, run: (item: number) => Promise<void>): Promise<void> {
-  let next = 0;
-  const lane = async (): Promise<void> => {
-    while (next < items.length) await run(items[next++] as number);
-  };
-  await Promise.all(Array.from({ length: LANES }, lane));
 }

@@ -2,7 +2,9 @@
  * Skewed reads on six nodes: the reads that the busiest node serves, over the mean. One client reads with 32 callers,
  * with and without `hotKeys`. The figures are counts, so they hardly depend on the machine.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { generate } from '../src/bench/load/index.js';
 import { Henge } from '../src/index.js';
 import type { Measurement } from './report/figure.js';
 import type { Suite } from './suite.js';
@@ -46,11 +48,8 @@ export const hotKeysSuite: Suite = {
 };
 
 async function read(client: Henge, draw: () => number, ms: number): Promise<void> {
-  const endAt = performance.now() + ms;
-  const caller = async (): Promise<void> => {
-    while (performance.now() < endAt) await client.get(`k${draw()}`);
-  };
-  await Promise.all(Array.from({ length: CALLERS }, caller));
+  const operation = () => client.get(`k${draw()}`).then(() => 'hit' as const);
+  await generate({ operation, inFlight: CALLERS, durationMs: ms, isStrict: true });
 }
 
 async function imbalanceOf(cluster: BenchCluster, load: () => Promise<void>): Promise<number> {

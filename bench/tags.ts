@@ -2,8 +2,10 @@
  * Tags: the time to invalidate a tag of a million keys compared with one of ten keys, and tagged reads compared with
  * untagged ones. Round trips are counted as the time of a read through a proxy that delays every request.
  */
+
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { generate } from '../src/bench/load/index.js';
 import { type ConnectOptions, Henge } from '../src/index.js';
 import { type Measurement, median } from './report/figure.js';
 import { alternate, type Context, measureCases, type Suite } from './suite.js';
@@ -100,19 +102,17 @@ async function store(client: Henge, keys: number, prefix: string, tagsOf: Readin
   }
 }
 
-async function read(client: Henge, { id, tagsOf, isNamed }: Reading, key: number): Promise<void> {
+async function read(client: Henge, { id, tagsOf, isNamed }: Reading, key: number): Promise<'hit'> {
   const value = await client.get(`${id}:${key}`, isNamed ? { tags: tagsOf(key) } : undefined);
   if (value === undefined) throw new Error(`${id}:${key} is missing`);
+  return 'hit';
 }
 
 async function readsPerSecond(client: Henge, reading: Reading, forMs: number): Promise<number> {
-  const endMs = performance.now() + forMs;
   let reads = 0;
-  const lane = async (): Promise<void> => {
-    while (performance.now() < endMs) await read(client, reading, reads++ % READ_KEYS);
-  };
-  const tookMs = await msOf(() => Promise.all(Array.from({ length: IN_FLIGHT }, lane)));
-  return (1_000 * reads) / tookMs;
+  const operation = () => read(client, reading, reads++ % READ_KEYS);
+  const { elapsedMs } = await generate({ operation, inFlight: IN_FLIGHT, durationMs: forMs, isStrict: true });
+  return (1_000 * reads) / elapsedMs;
 }
 
 async function msOf(run: () => Promise<unknown>): Promise<number> {

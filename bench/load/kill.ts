@@ -5,6 +5,7 @@
  * may have been written since, so it can judge every get:
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { generate, inLanes } from '../../src/bench/load/index.js';
 import { Henge, HengeError } from '../../src/index.js';
 import type { Measurement } from '../report/figure.js';
 import type { Context } from '../suite.js';
@@ -30,21 +31,40 @@ interface Counts {
   failed: number;
 }
 
+interface Lane {
+  readonly client: Henge;
+  readonly key: string;
+  readonly ledger: Ledger;
+  /** The last number that was tried. */
+  number: number;
+}
+
 type Server = Awaited<ReturnType<typeof start>>;
 
 export async function killFigures(context: Context): Promise<Measurement[]> {
   const server = await startTarget(context, 'henge', { workers: WORKERS });
   const counts: Counts = { operations: 0, lost: 0, mismarked: 0, hung: 0, outside: 0, failed: 0 };
   const run = new KilledRun(counts);
-  const lanes: Promise<void>[] = [];
+  const lanes: Lane[] = [];
   for (let index = 0; index < CLIENTS; index++) {
     const client = await Henge.connect({ seeds: [`${server.host}:${server.port}`], deadlineMs: DEADLINE_MS });
     context.defer(() => client.close());
-    for (let lane = 0; lane < LANES_PER_CLIENT; lane++) lanes.push(run.lane(client, `kill:${index}:${lane}`));
+    for (let lane = 0; lane < LANES_PER_CLIENT; lane++)
+      lanes.push({ client, key: `kill:${index}:${lane}`, ledger: new Ledger(), number: 0 });
   }
-  await killWorkers(context, server, run);
-  run.isOver = true;
-  await Promise.all(lanes);
+  await inLanes(lanes, lanes.length, (lane) => run.begin(lane));
+  const stop = new AbortController();
+  await Promise.all([
+    generate({
+      operation: (_, lane) => run.step(lanes[lane] as Lane).then(() => 'written'),
+      inFlight: lanes.length,
+      durationMs: Number.POSITIVE_INFINITY,
+      isStrict: true,
+      signal: stop.signal,
+    }),
+    killWorkers(context, server, run).finally(() => stop.abort()),
+  ]);
+  await inLanes(lanes, lanes.length, (lane) => run.readBack(lane));
   return Object.entries(counts).map(([name, value]) => ({ id: `client.kill.${name}`, unit: 'calls', values: [value] }));
 }
 
@@ -63,23 +83,21 @@ async function killWorkers(context: Context, server: Server, run: KilledRun): Pr
 }
 
 class KilledRun {
-  isOver = false;
   killedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(readonly counts: Counts) {}
 
-  async lane(client: Henge, key: string): Promise<void> {
-    const ledger = new Ledger();
+  async begin({ client, key }: Lane): Promise<void> {
     await this.settle(() => client.set(key, '0'));
-    for (let number = 1; !this.isOver; number++) {
-      const outcome = await this.settle(() => client.set(key, String(number)));
-      ledger.wrote(number, outcome);
-      await this.readBack(client, key, ledger);
-    }
-    await this.readBack(client, key, ledger);
   }
 
-  private async readBack(client: Henge, key: string, ledger: Ledger): Promise<void> {
+  async step(lane: Lane): Promise<void> {
+    const number = ++lane.number;
+    lane.ledger.wrote(number, await this.settle(() => lane.client.set(lane.key, String(number))));
+    await this.readBack(lane);
+  }
+
+  async readBack({ client, key, ledger }: Lane): Promise<void> {
     const found = await this.settle(() => client.get<string>(key));
     if (found.kind !== 'done') return;
     const verdict = ledger.judge(found.value === undefined ? undefined : Number(found.value));

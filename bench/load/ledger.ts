@@ -4,6 +4,8 @@
  * Each key has one writer, which writes growing numbers. The ledger knows the last acknowledged number and the last one
  * tried. If a lower number is found than the first, writes were lost; a higher one than the second was never written.
  */
+import { inLanes } from '../../src/bench/load/index.js';
+
 export interface Verdict {
   /** Keys that have a number older than the last acknowledged one, or no value. */
   readonly lost: readonly number[];
@@ -50,19 +52,15 @@ export class Ledger {
   /** Compares the final values, after all writes have ended. */
   async judge(read: (key: number) => Promise<number | undefined>): Promise<Verdict> {
     const [lost, foreign]: [number[], number[]] = [[], []];
-    let [next, lostWrites] = [0, 0];
-    const lane = async (): Promise<void> => {
-      while (next < this.keys) {
-        const key = next++;
-        const found = (await read(key)) ?? 0;
-        const missing = this.acknowledgedOf(key) - found;
-        if (missing > 0) {
-          lost.push(key);
-          lostWrites += missing;
-        } else if (found > (this.#tried[key] ?? 0)) foreign.push(key);
-      }
-    };
-    await Promise.all(Array.from({ length: READS_MAX }, lane));
+    let lostWrites = 0;
+    await inLanes(this.#tried.keys(), READS_MAX, async (key) => {
+      const found = (await read(key)) ?? 0;
+      const missing = this.acknowledgedOf(key) - found;
+      if (missing > 0) {
+        lost.push(key);
+        lostWrites += missing;
+      } else if (found > (this.#tried[key] ?? 0)) foreign.push(key);
+    });
     return { lost, lostWrites, foreign, keys: this.keys };
   }
 }

@@ -6,7 +6,7 @@
  * mark to the next. For each group of keys a phase also tells when the first and the last write was acknowledged, and
  * the longest time without one.
  */
-import { Latencies } from '../../src/bench/load/latencies.js';
+import { generate, inLanes, Latencies, type Outcome } from '../../src/bench/load/index.js';
 import type { AckLevel } from '../../src/index.js';
 import { slotOf } from '../../src/ring/index.js';
 import type { Callers } from './callers.js';
@@ -101,8 +101,8 @@ export class PacedLoad {
   readonly #isWriting: Uint8Array;
   #recorder: Recorder;
   #open = 0;
-  #isOver = false;
-  #running: Promise<void> = Promise.resolve();
+  readonly #stop = new AbortController();
+  #running: Promise<unknown> = Promise.resolve();
 
   /** @param groupOf returns the index of a key's group */
   constructor(client: Callers, options: PacedOptions, groupOf: (name: string) => number) {
@@ -121,16 +121,19 @@ export class PacedLoad {
 
   /** Writes every key once, so that reads find values. */
   async fill(): Promise<void> {
-    let next = 0;
-    const lane = async (): Promise<void> => {
-      while (next < this.#options.keys) await this.#write(next++);
-    };
-    await Promise.all(Array.from({ length: FILL_AT_ONCE }, lane));
+    await inLanes(this.#names.keys(), FILL_AT_ONCE, (key) => this.#write(key));
     this.mark();
   }
 
   start(): void {
-    this.#running = this.#run();
+    this.#running = generate({
+      operation: () => this.#issue(),
+      rate: this.#options.ratePerSecond,
+      batchMs: PORTION_MS,
+      inFlight: Number.POSITIVE_INFINITY,
+      durationMs: Number.POSITIVE_INFINITY,
+      signal: this.#stop.signal,
+    });
   }
 
   /** Ends a phase and begins the next one. A request counts in the phase in which it ends. */
@@ -142,9 +145,8 @@ export class PacedLoad {
 
   /** Ends the load. Resolves when every request has ended. */
   async stop(): Promise<void> {
-    this.#isOver = true;
+    this.#stop.abort();
     await this.#running;
-    while (this.#open > 0) await pause(PORTION_MS);
   }
 
   /** Reads every key and compares it with the acknowledged writes. */
@@ -161,23 +163,16 @@ export class PacedLoad {
     return new Recorder(this.#groupCount, this.#options.tellsWrittenKeys === true);
   }
 
-  async #run(): Promise<void> {
-    const { ratePerSecond } = this.#options;
-    const beganAtMs = performance.now();
-    let issued = 0;
-    while (!this.#isOver) {
-      const due = Math.floor(((performance.now() - beganAtMs) / 1_000) * ratePerSecond);
-      for (; issued < due && this.#open < OPEN_MAX; issued++) this.#issue();
-      this.#recorder.notIssued += due - issued;
-      issued = due;
-      await pause(PORTION_MS);
+  /** The recorder keeps the results by phase, so the generator's own tally is not read. */
+  async #issue(): Promise<Outcome> {
+    if (this.#open >= OPEN_MAX) {
+      this.#recorder.notIssued++;
+      return { failure: 'NOT_ISSUED' };
     }
-  }
-
-  #issue(): void {
     const key = Math.floor(Math.random() * this.#options.keys);
     const isWrite = Math.random() < this.#options.writeShare && this.#isWriting[key] === 0;
-    void (isWrite ? this.#write(key) : this.#read(key));
+    await (isWrite ? this.#write(key) : this.#read(key));
+    return isWrite ? 'written' : 'hit';
   }
 
   async #write(key: number): Promise<void> {
@@ -306,5 +301,3 @@ class Recorder {
     };
   }
 }
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

@@ -3,7 +3,7 @@
  * time, whether or not earlier ones have ended. A call that has not ended at the end counts with the time it has
  * waited.
  */
-import { Latencies } from '../../src/bench/load/latencies.js';
+import { generate, Latencies } from '../../src/bench/load/index.js';
 import { CALLS, type CallName, type Running } from './sides.js';
 
 /** Calls per second of each kind. */
@@ -40,13 +40,19 @@ export async function watch(
   const timed: Record<CallName, Timed[]> = { get: [], set: [], getOrSet: [] };
   await running.kill(killed);
   const killedAtMs = performance.now();
-  const endAtMs = killedAtMs + Math.max(...seconds) * 1_000;
-  for (let issued = 0; performance.now() < endAtMs; ) {
-    const due = Math.floor(((performance.now() - killedAtMs) / 1_000) * RATE);
-    for (; issued < due; issued++) for (const name of CALLS) timed[name].push(time(running, name, issued));
-    await pause(PORTION_MS);
-  }
-  await pause(PATIENCE_MS);
+  let issued = 0;
+  await generate({
+    operation: async () => {
+      const number = issued++;
+      await Promise.all(CALLS.map((name) => time(running, name, number, timed[name])));
+      return 'hit';
+    },
+    rate: RATE,
+    batchMs: PORTION_MS,
+    inFlight: Number.POSITIVE_INFINITY,
+    durationMs: Math.max(...seconds) * 1_000,
+    drainMs: PATIENCE_MS,
+  });
   const nowMs = performance.now();
   const timesOf = (name: CallName, second: number): Times => {
     const latencies = new Latencies();
@@ -65,15 +71,13 @@ export async function watch(
 }
 
 /** Times one call. getOrSet always gets a new key, so that it reads, loads and stores. */
-function time(running: Running, name: CallName, number: number): Timed {
+function time(running: Running, name: CallName, number: number, timed: Timed[]): Promise<void> {
   const call: Timed = { begunAtMs: performance.now(), endedAtMs: undefined };
   const end = (): void => {
     call.endedAtMs = performance.now();
   };
-  running.call(name, name === 'getOrSet' ? `new:${number}` : keyOf(number % KEYS)).then(end, end);
-  return call;
+  timed.push(call);
+  return running.call(name, name === 'getOrSet' ? `new:${number}` : keyOf(number % KEYS)).then(end, end);
 }
 
 const keyOf = (number: number): string => `outage:${number}`;
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

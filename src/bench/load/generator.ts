@@ -27,6 +27,8 @@ export interface Load {
   readonly intervalMs?: number | undefined;
   /** How long operations may take to end after the load has. */
   readonly drainMs?: number | undefined;
+  /** The first operation that throws ends the load, which then throws its error. */
+  readonly isStrict?: boolean | undefined;
   /** Ends the load early. The result covers the time until then. */
   readonly signal?: AbortSignal | undefined;
   readonly onSample?: ((sample: Sample) => void) | undefined;
@@ -79,6 +81,7 @@ class Loop {
   /** Open loop: operations started so far. */
   private started = 0;
   private isStopped = false;
+  private fatal: { readonly error: unknown } | undefined;
 
   constructor(private readonly load: Load) {
     this.tally = new Tally(load);
@@ -103,6 +106,17 @@ class Loop {
     clearTimeout(giveUp);
     const nowMs = performance.now();
     for (let left = this.underWay; left > 0; left--) this.tally.record({ failure: 'NO_RESPONSE' }, nowMs, nowMs);
+    if (this.fatal !== undefined) throw this.fatal.error;
+  }
+
+  private async failed(error: unknown): Promise<Outcome> {
+    if (this.load.isStrict) {
+      this.fatal ??= { error };
+      this.stop();
+    }
+    // A client that fails without I/O would keep timers and signals from ever running.
+    await new Promise((resolve) => setImmediate(resolve));
+    return failureOf(error);
   }
 
   private stop(): void {
@@ -122,9 +136,7 @@ class Loop {
       try {
         outcome = await operation(beganMs, lane);
       } catch (error) {
-        outcome = failureOf(error);
-        // A client that fails without I/O would keep timers and signals from ever running.
-        await new Promise((resolve) => setImmediate(resolve));
+        outcome = await this.failed(error);
       }
       const doneMs = performance.now();
       this.tally.record(outcome, beganMs, doneMs);
@@ -167,8 +179,7 @@ class Loop {
     try {
       outcome = await this.load.operation(dueAtMs, 0);
     } catch (error) {
-      outcome = failureOf(error);
-      await new Promise((resolve) => setImmediate(resolve));
+      outcome = await this.failed(error);
     }
     const doneMs = performance.now();
     this.tally.record(outcome, dueAtMs, doneMs);

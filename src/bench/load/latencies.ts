@@ -2,7 +2,7 @@
  * A histogram of latencies in microseconds, from 1 µs to 60 s at three significant digits. Longer ones count as 60 s:
  * no call lasts that long, since every call has a deadline.
  */
-import { createHistogram } from 'node:perf_hooks';
+import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
 
 const HIGHEST_US = 60_000_000;
 
@@ -16,11 +16,16 @@ export interface LatencySummary {
 }
 
 export class Latencies {
-  private readonly histogram = createHistogram({ highest: HIGHEST_US, figures: 3 });
+  private readonly histogram: RecordableHistogram;
+
+  /** @param steps per microsecond. Only histograms with the same number can be added. */
+  constructor(private readonly steps = 1) {
+    this.histogram = createHistogram({ highest: HIGHEST_US * steps, figures: 3 });
+  }
 
   /** Hot path: about 0.03 µs, no allocation. */
   record(microseconds: number): void {
-    this.histogram.record(Math.min(HIGHEST_US, Math.max(1, Math.round(microseconds))));
+    this.histogram.record(Math.max(1, Math.round(Math.min(HIGHEST_US, microseconds) * this.steps)));
   }
 
   get count(): number {
@@ -29,7 +34,7 @@ export class Latencies {
 
   /** In microseconds; 0 when nothing was recorded. */
   percentile(percentile: number): number {
-    return this.histogram.percentile(percentile);
+    return this.histogram.percentile(percentile) / this.steps;
   }
 
   /** In microseconds; all 0 when nothing was recorded. */
@@ -39,8 +44,8 @@ export class Latencies {
       p90: this.percentile(90),
       p99: this.percentile(99),
       p999: this.percentile(99.9),
-      max: this.histogram.max,
-      mean: Math.round(this.histogram.mean) || 0,
+      max: this.histogram.max / this.steps,
+      mean: Math.round(this.histogram.mean) / this.steps || 0,
     };
   }
 

@@ -34,6 +34,8 @@ interface Sampling {
 const SAMPLES_MAX = 10_000;
 /** Bounds the codes of a client whose errors are all different. */
 const CODES_MAX = 50;
+/** Steps per microsecond. Whole microseconds would round the fastest calls by several percent. */
+const STEPS = 10;
 
 export class Tally {
   /** Operations that ended, the failed ones included. */
@@ -45,13 +47,13 @@ export class Tally {
   readonly failures = new Map<string, number>();
   /** Open loop: operations that were due but never started, because `inFlight` others were under way. */
   unstarted = 0;
-  readonly readLatencies = new Latencies();
-  readonly writeLatencies = new Latencies();
+  readonly readLatencies = new Latencies(STEPS);
+  readonly writeLatencies = new Latencies(STEPS);
   /** Open loop: how long after their due time operations started. Their latencies include it. */
-  readonly startDelays = new Latencies();
+  readonly startDelays = new Latencies(STEPS);
   readonly samples: Sample[] = [];
   readonly intervalMs: number;
-  private readonly sampleLatencies = new Latencies();
+  private readonly sampleLatencies = new Latencies(STEPS);
   private sampleFailed = 0;
   private sampleIndex = 0;
   private sampleEndMs: number;
@@ -66,7 +68,7 @@ export class Tally {
 
   /** Reads and writes together. Each use merges two histograms. */
   get latencies(): Latencies {
-    const all = new Latencies();
+    const all = new Latencies(STEPS);
     all.add(this.readLatencies);
     all.add(this.writeLatencies);
     return all;
