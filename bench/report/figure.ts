@@ -4,7 +4,10 @@
  * A round measures both sides one after the other, so that a slow minute of the machine slows both. The ratio is taken
  * within each round, and the median over all rounds is reported. The spread tells how much the rounds differ.
  */
+import { median, spread } from '../../src/bench/report/statistics.js';
 import { goalOf } from './goals.js';
+
+export { median, spread };
 
 /** The result of a suite: one value per round, with the other side's values of the same rounds. */
 export interface Measurement {
@@ -29,8 +32,10 @@ export interface Figure {
   /** (highest - lowest) / median over the rounds, of the ratio if there is one, and otherwise of the value. */
   readonly spread: number;
   readonly rounds: number;
+  /** The value of each round, from which a diff takes the spread of the value. */
+  readonly values: readonly number[];
   readonly command: string;
-  /** The goal in docs/performance.md; null for figures that only inform. */
+  /** The goal in goals.ts; null for figures that only inform. */
   readonly goal: string | null;
   readonly isHeld: boolean | null;
 }
@@ -51,6 +56,7 @@ export function toFigure(measurement: Measurement, command: string): Figure {
     ratio,
     spread: spread(ratios ?? values),
     rounds: values.length,
+    values,
     command,
     goal: goal === undefined ? null : goal.text,
     isHeld: goal === undefined ? null : goal.isHeldBy(value, ratio),
@@ -65,20 +71,6 @@ function ratiosOf({ id, values, ratio }: Measurement, theirs: readonly number[])
     const other = theirs[round] ?? Number.NaN;
     return ratio === 'theirs/ours' ? other / ours : ours / other;
   });
-}
-
-/** The middle value, or the mean of the two middle values; NaN for an empty list. */
-export function median(values: readonly number[]): number {
-  const sorted = [...values].sort((a, b) => a - b);
-  const upper = sorted[sorted.length >> 1] ?? Number.NaN;
-  const lower = sorted[(sorted.length - 1) >> 1] ?? Number.NaN;
-  return (lower + upper) / 2;
-}
-
-/** (highest - lowest) / median; 0 if all values are equal. */
-export function spread(values: readonly number[]): number {
-  const width = Math.max(...values) - Math.min(...values);
-  return width === 0 ? 0 : width / Math.abs(median(values));
 }
 
 /** The geometric mean, for ratios: it treats half and double alike. */

@@ -1,4 +1,4 @@
-/** The goals by the figures' ids; docs/performance.md explains the figures. A figure without a goal only informs. */
+/** The goals by the figures' ids; each suite explains its figures. A figure without a goal only informs. */
 export interface Goal {
   readonly text: string;
   isHeldBy(value: number, ratio: number | null): boolean;

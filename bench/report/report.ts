@@ -1,10 +1,12 @@
 /** The whole result of a suite: the figures, the machine, and the versions of all programs. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { cpus, release, totalmem } from 'node:os';
 import { join } from 'node:path';
+import { describeMachine, type Machine } from '../../src/bench/report/machine.js';
 import { ROOT } from '../paths.js';
 import type { Figure } from './figure.js';
+
+export { describeMachine };
 
 export interface Report {
   readonly suite: string;
@@ -14,23 +16,6 @@ export interface Report {
   /** Versions of all programs, Node and Henge included. Programs that are not installed are left out. */
   readonly versions: Readonly<Record<string, string>>;
   readonly figures: readonly Figure[];
-}
-
-export interface Machine {
-  readonly cpu: string;
-  readonly cores: number;
-  readonly memoryBytes: number;
-  readonly system: string;
-}
-
-export function describeMachine(): Machine {
-  const cores = cpus();
-  return {
-    cpu: cores[0]?.model.trim() ?? 'unknown',
-    cores: cores.length,
-    memoryBytes: totalmem(),
-    system: `${process.platform} ${process.arch} ${release()}`,
-  };
 }
 
 /** Version of an installed npm package; undefined if it is not installed. */

@@ -1,5 +1,8 @@
 /** Formats a report for people: aligned columns, and numbers with a sensible number of digits. */
+import { formatNumber } from '../../src/bench/report/wording.js';
 import type { Figure } from './figure.js';
+
+export { formatNumber };
 
 const HEADINGS = ['figure', 'value', 'unit', 'against', 'its value', 'ratio', 'spread', 'rounds', 'goal'] as const;
 /** Columns of numbers, which are aligned to the right. */
@@ -34,10 +37,4 @@ function goalCell({ goal, isHeld }: Figure): string {
 
 function align(cell: string, column: number, width: number): string {
   return RIGHT.has(HEADINGS[column] ?? '') ? cell.padStart(width) : cell.padEnd(width);
-}
-
-/** Formats whole numbers in full and others with about four digits. Thousands are grouped. */
-export function formatNumber(value: number): string {
-  if (Number.isInteger(value) || Math.abs(value) >= 1000) return Math.round(value).toLocaleString('en-US');
-  return value.toFixed(Math.abs(value) >= 100 ? 1 : Math.abs(value) >= 1 ? 2 : 4);
 }

@@ -7,15 +7,15 @@
  */
 
 export const RULE =
-  'A difference counts only if every round of one side beats every round of the other, and the medians are more ' +
-  'than 5 % and more than the spread apart. The spread is the range from the lowest to the highest round of the ' +
-  'noisier side, or both ranges added with fewer than five rounds.';
+  'A difference counts only if every round of one side beats every round of the other, and the medians differ by ' +
+  "more than 5 % and by more than the spread. A side's spread is (highest round - lowest round) / median; the wider " +
+  'of the two applies, or their sum with fewer than five rounds.';
 
 /** Fewer rounds say nothing about the spread. */
 export const ROUNDS_MIN = 3;
-const ROUNDS_FOR_ONE_RANGE = 5;
+const ROUNDS_FOR_ONE_SPREAD = 5;
 /** Two processes of one program differ by a few percent for as long as they live, which no round reveals. */
-export const DIFFERENCE_MIN = 0.05;
+const DIFFERENCE_MIN = 0.05;
 
 /** A side's rounds in short. */
 export interface Summary {
@@ -40,10 +40,10 @@ export function summarize(values: readonly number[]): Summary {
 /** Applies RULE. */
 export function differs(a: Summary, b: Summary): boolean {
   const isSeparate = a.lowest > b.highest || b.lowest > a.highest;
-  const [rangeA, rangeB] = [a.highest - a.lowest, b.highest - b.lowest];
-  const noise = Math.min(a.rounds, b.rounds) < ROUNDS_FOR_ONE_RANGE ? rangeA + rangeB : Math.max(rangeA, rangeB);
-  const floor = DIFFERENCE_MIN * Math.min(Math.abs(a.median), Math.abs(b.median));
-  return isSeparate && Math.abs(a.median - b.median) > Math.max(noise, floor);
+  const gap = Math.abs(a.median - b.median) / Math.min(Math.abs(a.median), Math.abs(b.median));
+  const isFew = Math.min(a.rounds, b.rounds) < ROUNDS_FOR_ONE_SPREAD;
+  const noise = isFew ? a.spread + b.spread : Math.max(a.spread, b.spread);
+  return isSeparate && gap > Math.max(noise, DIFFERENCE_MIN);
 }
 
 /** The middle value, or the mean of the two middle values; NaN for an empty list. */
