@@ -37,13 +37,13 @@ export async function parseWorkload(source: string, text: string): Promise<Workl
   const folder = dirname(source);
   const settings = {
     source,
-    name: fields.name?.text() ?? parse(source).name,
+    name: fields.name?.optionalText() ?? parse(source).name,
     ttlMs: fields.ttl?.durations() ?? { min: HOUR_MS, max: HOUR_MS },
     ...(fields.rate && { rate: fields.rate.count(100_000_000) }),
     ...(fields.inFlight && { inFlight: fields.inFlight.count(1_000_000) }),
   };
   const calls = fields.trace ? await tracedCalls(fields.trace, fields, folder) : drawnCalls(fields, folder);
-  const notes = [fields.description?.text(), replayNote(calls.distribution)];
+  const notes = [fields.description?.optionalText(), replayNote(calls.distribution)];
   return { ...settings, ...calls, description: notes.filter((note) => note !== undefined).join('. ') };
 }
 
@@ -88,7 +88,7 @@ function replayNote(distribution: Distribution): string | undefined {
 
 /** Percentages that add up to 100, or fractions that add up to 1. Three times 33.3% is close enough. */
 function mixOf(field: Field): Mix {
-  const entries = Object.entries(field.fields(OPERATION_KINDS));
+  const entries = Object.entries(field.fields(OPERATION_KINDS)).sort(([a], [b]) => a.localeCompare(b));
   const total = entries.reduce((sum, [, share]) => sum + share.decimal(100), 0);
   const whole = total > 2 || entries.some(([, share]) => share.isPercent) ? 100 : 1;
   if (Math.abs(total / whole - 1) > 0.005)

@@ -34,9 +34,10 @@ export class Field {
     });
     const [error] = errors;
     if (error) {
-      const cause = error.code === 'MULTIPLE_DOCS' ? 'a second document starts here; keep one' : error.message;
-      throw new WorkloadError(file, lines.linePos(error.pos[0]).line, cause);
+      const { line } = lines.linePos(error.pos[0]);
+      throw new WorkloadError(file, line, syntaxCause(error, plain.split('\n')[line - 1] ?? ''));
     }
+    if (contents === null) throw new WorkloadError(file, undefined, 'it is empty');
     return new Field({ file, yaml, lines }, contents, { path: '', line: 1 });
   }
 
@@ -64,8 +65,15 @@ export class Field {
   }
 
   text(): string {
-    if (this.node !== null && !this.origin.yaml.isScalar(this.node)) this.refuse('expected a single value');
-    return String(this.node ?? '').trim() || this.refuse('the value is missing');
+    return this.optionalText() ?? this.refuse('the value is missing');
+  }
+
+  /** Undefined if the value is empty or null. */
+  optionalText(): string | undefined {
+    if (this.node === null) return undefined;
+    if (!this.origin.yaml.isScalar(this.node)) this.refuse('expected a single value');
+    const text = String(this.node).trim();
+    return text === '' || (this.node.type === 'PLAIN' && /^(null|~)$/.test(text)) ? undefined : text;
   }
 
   oneOf<Name extends string>(names: readonly Name[]): Name {
@@ -82,9 +90,9 @@ export class Field {
   }
 
   /** A number from 0 to `max`, with or without a percent sign, which the caller looks at. */
-  decimal(max: number): number {
+  decimal(max: number, expected = `a number from 0 to ${max}`): number {
     const number = Number(/^(\d*\.?\d+(?:e[+-]?\d+)?) ?%?$/i.exec(this.text())?.[1]);
-    return number <= max ? number : this.isNot(`a number from 0 to ${max}`);
+    return number <= max ? number : this.isNot(expected);
   }
 
   get isPercent(): boolean {
@@ -93,8 +101,9 @@ export class Field {
 
   /** `20%` or `0.2`. */
   share(): number {
-    const share = this.decimal(100) / (this.isPercent ? 100 : 1);
-    return share > 0 && share < 1 ? share : this.isNot('a share above 0% and below 100%, such as 20%');
+    const expected = 'a share above 0% and below 100%, such as 20%';
+    const share = this.decimal(100, expected) / (this.isPercent ? 100 : 1);
+    return share > 0 && share < 1 ? share : this.isNot(expected);
   }
 
   sizes(max: number): Range {
@@ -116,6 +125,12 @@ export class Field {
   private isNot(expected: string): never {
     return this.refuse(`${JSON.stringify(this.text())} is not ${expected}`);
   }
+}
+
+function syntaxCause(error: Yaml.YAMLError, line: string): string {
+  if (line.startsWith('```')) return 'remove the Markdown fence (```)';
+  if (/^\s*\/[/*]/.test(line)) return 'a comment starts with #';
+  return error.code === 'MULTIPLE_DOCS' ? 'a second document starts here; keep one' : error.message;
 }
 
 function unknown(what: string, name: string, names: readonly string[]): string {

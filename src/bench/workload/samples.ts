@@ -16,6 +16,8 @@ const JSON_LINES = /\.(jsonl|ndjson)$/i;
 export function readSamples(path: string): unknown[] {
   const samples = statSync(path).isDirectory() ? filesIn(path).flatMap((file) => valuesIn(file)) : listIn(path);
   if (samples.length === 0) throw new WorkloadError(path, undefined, 'it has no samples in JSON or JSON Lines');
+  const at = samples.indexOf(null);
+  if (at >= 0) throw new WorkloadError(path, undefined, `sample ${at + 1} is null, which would count as a miss`);
   return samples;
 }
 
@@ -41,7 +43,10 @@ function valuesIn(file: string): unknown[] {
   const text = readWhole(file, BYTES_MAX);
   const lines = text.split('\n').flatMap((json, index) => (json.trim() === '' ? [] : [{ json, line: index + 1 }]));
   // Exports often call JSON Lines `.json`. A document of several lines never has a whole value in its first.
-  const isLines = JSON_LINES.test(file) || lines.length < 2 || jsonFault(lines[0]?.json ?? '') === undefined;
+  const first = lines[0]?.json.trim() ?? '';
+  const isLines = lines.length < 2 || JSON_LINES.test(file) || jsonFault(first) === undefined;
+  if (isLines && first === '[' && lines.length > 1)
+    throw new WorkloadError(file, lines[0]?.line, 'an array of several lines is not JSON Lines; name the file .json');
   return (isLines ? lines : [{ json: text, line: 1 }]).map(({ json, line }) => {
     try {
       return JSON.parse(json);

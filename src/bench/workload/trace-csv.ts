@@ -86,7 +86,7 @@ function requestOf({ line, fields }: Row, { idColumn, sizeColumn }: Layout): Req
   if (EXPONENT.test(id)) refuse(`the id ${id} was rounded by a spreadsheet`);
   if (sizeColumn < 0) return { id, size: undefined };
   // 1.000 is a thousand in some countries.
-  const bytes = Number(EXPONENT.test(size) ? size : /^(\d+)(?:[.,]00?)?$/.exec(size)?.[1]);
+  const bytes = Number(EXPONENT.test(size) ? size : /^(\d+)(?:[.,]00?)?$/.exec(size.replace(/\s(?=\d{3})/g, ''))?.[1]);
   if (!Number.isInteger(bytes)) refuse(`the size ${JSON.stringify(size)} is not a whole number of bytes`);
   return { id, size: bytes };
 }

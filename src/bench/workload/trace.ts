@@ -21,7 +21,8 @@ export interface RecordedTrace {
 
 type Request = { readonly id: string | number; readonly size?: number | undefined };
 
-const TEXT_BYTES_MAX = 128 * 2 ** 20;
+/** Some two million rows. Reading them takes several times this much memory for a moment. */
+const TEXT_BYTES_MAX = 64 * 2 ** 20;
 
 /** @throws WorkloadError */
 export async function readTrace(file: string, requestsMax: number, sizeMax?: number): Promise<RecordedTrace> {
