@@ -35,6 +35,8 @@ export interface Finding {
   readonly standings: readonly Standing[];
   /** Ratio of the medians, above 1 if Henge is better. It is missing without a peer, or if a median is not positive. */
   readonly advantage?: number;
+  /** The result in a few words: `1.50 × worse`, `no difference`. */
+  readonly result: string;
   /** The result in one sentence, without the case's title. */
   readonly text: string;
 }
@@ -87,7 +89,8 @@ function findingOf(report: Report, measured: Case): Finding | undefined {
   const winner = peers.find((other) => isJudged(other) && lead(other, henge) > 0 && differs(henge, other));
   const peer = winner ?? peers[0];
   const ours = formatFigure(henge.median, measured.unit);
-  if (peer === undefined) return { case: measured, outcome: 'unjudged', henge, standings, text: ours };
+  if (peer === undefined)
+    return { case: measured, outcome: 'unjudged', henge, standings, result: 'no peer', text: ours };
 
   const [above, below] = measured.better === 'higher' ? [henge, peer] : [peer, henge];
   const advantage = above.median > 0 && below.median > 0 ? above.median / below.median : undefined;
@@ -100,6 +103,7 @@ function findingOf(report: Report, measured: Case): Finding | undefined {
     peer,
     standings,
     ...(advantage === undefined ? {} : { advantage }),
+    result,
     text: `${result}: ${figures}`,
   });
   if (winner !== undefined) return finding('loss', `${factor}worse`);
