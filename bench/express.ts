@@ -4,6 +4,9 @@
  *
  * By default Henge's store skips the renewal of a session that was just renewed, and connect-redis renews it at every
  * request. Two more sides compare like with like: Henge with every renewal, and Redis with none.
+ *
+ * Node.js, Express and its middleware take most of the app's time, so the stores in memory show the most that any store
+ * can gain.
  */
 import autocannon from 'autocannon';
 import type { StoreKind } from './load/express-app.js';

@@ -3,6 +3,9 @@
  * second (a fifth of them writes) from another process, and a record of every acknowledged write.
  *
  * Counts are summed over all rounds, and of times the worst one counts, because a promise must hold in every round.
+ *
+ * Nodes are killed on a machine that goes on running, so their ports refuse connections. For a silent node the lease
+ * time comes on top.
  */
 import { etcdFigures } from './failover/etcd.js';
 import { killFigures } from './failover/kill.js';

@@ -6,6 +6,10 @@
  * is charged the key and the size of Henge's record header for each item. The goal counts only cells of real traces
  * with at least 64 regions. It compares with the other servers from 16 MiB upwards, because below that their own tables
  * fill most of the memory.
+ *
+ * The LRU spends every byte on items, while Henge also pays for its index, its tables and free regions, which weighs
+ * most in a small memory. The same traces chose the store's learned values: LRU, (uses + 1) / age and S3-FIFO in the
+ * same regions all missed more often, most of all when the popular items change.
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -2,6 +2,9 @@
  * What a cache that is down costs an app. One, two or all of three nodes are killed and stay away, while calls go on at
  * a steady rate. The times are those of all calls, failed ones too, that began in the 1st, 5th and 30th second after
  * the kill.
+ *
+ * ioredis runs on a Redis Cluster of three masters without replicas, with its default options and with a
+ * `commandTimeout`.
  */
 import { CALLS, HENGE, NODES, PEERS, type Side } from './outage/sides.js';
 import { fill, watch } from './outage/watch.js';

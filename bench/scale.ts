@@ -1,4 +1,9 @@
-/** Clusters with real-sized and uneven data: no change may lose a key, and a join must be quick under load. */
+/**
+ * Clusters with real-sized and uneven data: no change may lose a key, and a join must be quick under load.
+ *
+ * The replication factor is 2, and every node has memory for all keys, so any eviction is a defect. The delay of the
+ * case `delayed` comes from a proxy on the same machine, which takes processor time from the nodes.
+ */
 import { joinFigures } from './scale/join.js';
 import { stepFigures } from './scale/steps.js';
 import { type Case, measureCases, type Suite } from './suite.js';

@@ -2,6 +2,9 @@
  * One Node process that caches objects and large text with Henge's client, against the fastest of ioredis (with and
  * without auto-pipelining) and node-redis with JSON. The load is 90 % gets and 10 % sets. The server runs on one core
  * and the client on the other.
+ *
+ * The fastest peer is chosen for each case. Henge has its default options, without compression. Each round is a fresh
+ * process that runs all cases in turn. The suite uses the `node` and the `redis-server` in PATH.
  */
 import type { DriverName } from './load/driver.js';
 import { runValueRound, type ValueCase } from './load/value-round.js';
