@@ -62,7 +62,7 @@ export async function load(target: Target, options: Options): Promise<LoadResult
   return result;
 }
 
-export async function replay(target: Target, file: string): Promise<ReplayResult> {
+export async function replay(target: Place, file: string): Promise<ReplayResult> {
   return (await generate('replay', target, { file })) as ReplayResult;
 }
 

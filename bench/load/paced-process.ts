@@ -96,7 +96,7 @@ export async function answerOf<T>(child: ChildProcess): Promise<T> {
 async function serve({ callers, seeds, load, options }: Order): Promise<void> {
   // Real callers have machines of their own. This one would measure how long it waits for a processor itself, so it
   // becomes a real-time process where it may: as root.
-  spawnSync('chrt', ['--rr', '--pid', '1', `${process.pid}`]);
+  if (load.isOrdinary !== true) spawnSync('chrt', ['--rr', '--pid', '1', `${process.pid}`]);
   const client = await connectCallers(callers, seeds, options);
   const places = client instanceof Henge ? await whereIs(client, keyNames(load)) : [];
   const leaders = [...new Set(places.map(({ node }) => node))].sort();

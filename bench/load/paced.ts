@@ -31,6 +31,8 @@ export interface PacedOptions {
   readonly hasCounters?: boolean;
   /** A bitmap in base64 of the slots to use: slot s is bit s & 7 of byte s >> 3. All slots by default. */
   readonly slots?: string;
+  /** The client's process keeps the priority of any application, instead of becoming a real-time one. */
+  readonly isOrdinary?: boolean;
   /** Report with each phase which keys were written. */
   readonly tellsWrittenKeys?: boolean;
 }

@@ -7,6 +7,9 @@
  * One of eight keys is a counter, and the others are written whole; all are read at the end. `p99` is that of all calls
  * from the publishing of the change to its end, compared with the seconds before. `sealed` is the longest time that a
  * slot took no writes, as the servers count it.
+ *
+ * The client is a real-time process where it may be one, like a client with a machine of its own. The mixed load runs
+ * again as `ordinary`, from a client without priority that competes with the nodes for the cores.
  */
 import { failed, figure, ratePerSecond, sleep, sum, tell } from '../failover/load.js';
 import type { Verdict } from '../load/ledger.js';
@@ -33,13 +36,15 @@ interface Traffic {
   readonly writeShare: number;
   /** Only keys of slots that move are used. */
   readonly isAimed: boolean;
+  readonly isOrdinary: boolean;
   /** The only change that is measured with --quick. */
   readonly quickKind: string;
 }
 
 const TRAFFIC: readonly Traffic[] = [
-  { name: 'mixed', ratePerSecond: 20_000, writeShare: 0.2, isAimed: false, quickKind: 'join' },
-  { name: 'writes', ratePerSecond: 30_000, writeShare: 1, isAimed: true, quickKind: 'drain' },
+  { name: 'mixed', ratePerSecond: 20_000, writeShare: 0.2, isAimed: false, isOrdinary: false, quickKind: 'join' },
+  { name: 'ordinary', ratePerSecond: 20_000, writeShare: 0.2, isAimed: false, isOrdinary: true, quickKind: 'join' },
+  { name: 'writes', ratePerSecond: 30_000, writeShare: 1, isAimed: true, isOrdinary: false, quickKind: 'drain' },
 ];
 
 interface Times {
@@ -67,8 +72,11 @@ interface Outcome {
 export async function contractFigures(context: Context): Promise<Measurement[]> {
   const times = context.isQuick ? TIMES_QUICK : TIMES;
   const outcomes: Outcome[] = [];
+  // Loads that differ only in their client get the same rate.
+  const rates = new Map<number, number>();
   for (const traffic of TRAFFIC) {
-    const rate = await affordableRate(context, traffic, times);
+    const rate = rates.get(traffic.writeShare) ?? (await affordableRate(context, traffic, times));
+    rates.set(traffic.writeShare, rate);
     for (const kind of context.isQuick ? KINDS.filter(({ name }) => name === traffic.quickKind) : KINDS) {
       outcomes.push(await changeUnder(context, kind, { traffic: { ...traffic, ratePerSecond: rate }, times }));
     }
@@ -136,7 +144,7 @@ async function changeUnder(context: Context, kind: Kind, { traffic, times }: Set
   };
 }
 
-function loadOf(kind: Kind, { ratePerSecond, writeShare, isAimed }: Traffic): PacedOptions {
+function loadOf(kind: Kind, { ratePerSecond, writeShare, isAimed, isOrdinary }: Traffic): PacedOptions {
   const slots = isAimed ? { slots: movingSlots(kind) } : {};
   return {
     ratePerSecond,
@@ -145,6 +153,7 @@ function loadOf(kind: Kind, { ratePerSecond, writeShare, isAimed }: Traffic): Pa
     keys: LOAD_KEYS,
     writeDeadlineMs: 30_000,
     hasCounters: true,
+    isOrdinary,
     ...slots,
   };
 }
