@@ -4,6 +4,9 @@ import { type ParseArgsConfig, parseArgs } from 'node:util';
 type Options = NonNullable<ParseArgsConfig['options']>;
 type Parsed<O extends Options> = ReturnType<typeof parseArgs<{ options: O; allowPositionals: true }>>;
 
+/** Wrong usage that is found after the parsing. */
+export class UsageError extends Error {}
+
 export function parseCommandLine<O extends Options>(usage: string, options: O): Parsed<O> {
   if (process.argv.includes('--help')) {
     console.log(usage);

@@ -1,9 +1,14 @@
 /** The benchmark harness, which puts the same load on Henge and on other servers in one run. */
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
+import { ReportError } from '../src/bench/report/index.js';
+import { PRESETS, WorkloadError } from '../src/bench/workload/index.js';
 import { abuseSuite } from './abuse.js';
 import { clientSuite } from './client.js';
-import { parseCommandLine, refuse } from './command-line.js';
+import { parseCommandLine, refuse, UsageError } from './command-line.js';
+import { PEERS, type Peer, putOnPath } from './compare/contenders/index.js';
+import { ALL_PARTS, compare, OPPONENTS, planComparison } from './compare/index.js';
+import { diffFiles } from './diff.js';
 import { evictionSuite } from './eviction.js';
 import { expressSuite } from './express.js';
 import { failoverSuite } from './failover.js';
@@ -16,15 +21,17 @@ import { memorySuite } from './memory.js';
 import { nearSuite } from './near.js';
 import { nodeSuite } from './node.js';
 import { outageSuite } from './outage.js';
+import { problemOf, writeReport } from './outputs.js';
 import { rebalanceSuite } from './rebalance.js';
 import { replicationSuite } from './replication.js';
 import { toFigure } from './report/figure.js';
-import { describeMachine, hengeVersion, type Report } from './report/report.js';
+import { describeMachine, type Report } from './report/report.js';
 import { renderTable } from './report/table.js';
 import { ringSuite } from './ring.js';
+import { withContext } from './run.js';
 import { scaleSuite } from './scale.js';
 import { stampedeSuite } from './stampede.js';
-import type { Context, Suite } from './suite.js';
+import type { Suite } from './suite.js';
 import { tagsSuite } from './tags.js';
 import { tlsSuite } from './tls.js';
 import { valuesSuite } from './values.js';
@@ -54,61 +61,120 @@ const SUITES: readonly Suite[] = [
   scaleSuite,
 ];
 
-const USAGE = `npm run bench                                  lists the suites
-npm run bench -- SUITE [--quick] [--json FILE] [--traces DIR] [--kill] [--only CASE]
+/** The peers that suites run by name. */
+const PEERS_OF = new Map<Suite, readonly Peer[]>([
+  [nodeSuite, PEERS],
+  ...[clientSuite, memorySuite, hitsSuite].map((suite) => [suite, ['redis', 'memcached']] as const),
+  ...[valuesSuite, tlsSuite, expressSuite, outageSuite, rebalanceSuite].map((suite) => [suite, ['redis']] as const),
+]);
 
-The exit status is 0 when the suite ran, whether or not the goals were held; 1 when it failed; 2 for wrong usage.`;
+const USAGE = `npm run bench                                  lists the suites
+npm run bench -- compare [--quick] [--html FILE] [--json FILE] [--workload PRESET|FILE]... [--against NAME,...]
+                         [--only PART,...] [--offline] [--tiny]
+npm run bench -- diff BASE.json HEAD.json
+npm run bench -- SUITE [--quick] [--json FILE] [--traces DIR] [--kill] [--only CASE] [--offline]
+
+compare runs the same workloads on Henge and its peers, in about 12 minutes, or 4 with --quick.
+  --workload  ${PRESETS.join(', ')}, or a file (docs/benchmarks.md); all presets by default
+  --against   ${OPPONENTS.join(', ')}; all but henge by default, which compares Henge with itself
+  --only      ${ALL_PARTS.map(({ name }) => name).join(', ')}; all by default
+  --offline   installs nothing; otherwise missing or outdated peers are fetched into node_modules/.cache
+  --tiny      only checks that everything runs, offline; its figures mean nothing
+
+The exit status is 0 when the run is complete, whatever its figures; 1 when it failed; 2 for wrong usage.`;
 
 const OPTIONS = {
-  quick: { type: 'boolean', default: false },
+  quick: { type: 'boolean' },
   json: { type: 'string' },
+  html: { type: 'string' },
+  workload: { type: 'string', multiple: true },
+  against: { type: 'string' },
   traces: { type: 'string' },
-  kill: { type: 'boolean', default: false },
+  kill: { type: 'boolean' },
   only: { type: 'string' },
+  offline: { type: 'boolean' },
+  tiny: { type: 'boolean' },
 } as const;
 
+interface Command {
+  readonly flags: readonly (keyof typeof OPTIONS)[];
+  /** The numbers of arguments that it takes; none by default. */
+  readonly words?: readonly number[];
+  /** Resolves to the exit status. */
+  run(words: readonly string[]): Promise<number>;
+}
+
+const COMMANDS = new Map<string, Command>([
+  ['compare', { flags: ['quick', 'html', 'json', 'workload', 'against', 'only', 'offline', 'tiny'], run: runCompare }],
+  ['diff', { flags: [], words: [2], run: ([base = '', head = '']) => print(diffFiles(base, head)) }],
+  ...SUITES.map((suite): [string, Command] => [
+    suite.name,
+    { flags: ['quick', 'json', 'traces', 'kill', 'only', 'offline'], run: () => runSuite(suite) },
+  ]),
+]);
+
 const { values, positionals } = parseCommandLine(USAGE, OPTIONS);
+const command = ['npm run bench --', ...process.argv.slice(2)].join(' ');
+const isOffline = Boolean(values.offline || values.tiny);
+const choices = {
+  isQuick: Boolean(values.quick || values.tiny),
+  tracesFolder: values.traces,
+  isKilling: Boolean(values.kill),
+  only: values.only,
+};
 process.exitCode = await main();
 
 async function main(): Promise<number> {
-  if (positionals.length === 0) return list();
-  const suite = SUITES.find(({ name }) => name === positionals[0]);
-  if (suite === undefined || positionals.length > 1) refuse(`There is no suite ${positionals.join(' ')}.`, USAGE);
-  if (values.traces !== undefined && !existsSync(values.traces)) refuse(`There is no folder ${values.traces}.`, USAGE);
+  const [name, ...words] = positionals;
+  if (name === undefined) return list();
+  const { flags, words: counts = [0], run } = COMMANDS.get(name) ?? refuse(`There is no suite ${name}.`, USAGE);
+  if (!counts.includes(words.length))
+    refuse(`${name} takes ${counts.join(' or ')} arguments, not ${words.length}.`, USAGE);
+  const stray = Object.keys(values).find((flag) => !flags.some((known) => known === flag));
+  if (stray !== undefined) refuse(`${name} does not take --${stray}.`, USAGE);
+  try {
+    return await run(words);
+  } catch (error) {
+    if (![UsageError, WorkloadError, ReportError].some((kind) => error instanceof kind)) throw error;
+    console.error((error as Error).message);
+    return 2;
+  }
+}
 
-  const report = await runSuite(suite, ['npm run bench --', ...process.argv.slice(2)].join(' '));
+async function runCompare(): Promise<number> {
+  const comparison = await planComparison(values);
+  checkOutputs(comparison.workloads.map(({ source }) => source));
+  const manner = { command, isTiny: Boolean(values.tiny), isOffline };
+  const { report, isComplete } = await withContext(choices, async (context, versions) => {
+    const compared = await compare(context, comparison, manner);
+    return { ...compared, report: { ...compared.report, versions } };
+  });
+  await writeReport(report, values);
+  return isComplete ? 0 : 1;
+}
+
+async function runSuite(suite: Suite): Promise<number> {
+  if (values.traces !== undefined && !existsSync(values.traces)) refuse(`There is no folder ${values.traces}.`, USAGE);
+  checkOutputs();
+  putOnPath(PEERS_OF.get(suite) ?? [], { isOffline });
+  const at = new Date().toISOString();
+  const report = await withContext(choices, async (context, versions): Promise<Report> => {
+    const figures = (await suite.run(context)).map((measurement) => toFigure(measurement, command));
+    return { suite: suite.name, at, machine: describeMachine(), versions, figures };
+  });
   console.log(renderTable(report.figures));
   if (values.json !== undefined) await writeFile(values.json, `${JSON.stringify(report, null, 2)}\n`);
   return 0;
 }
 
-async function runSuite(suite: Suite, command: string): Promise<Report> {
-  const at = new Date().toISOString();
-  const versions: Record<string, string> = { henge: hengeVersion(), node: process.version };
-  const cleanUps: (() => Promise<void> | void)[] = [];
-  const context: Context = {
-    isQuick: values.quick,
-    tracesFolder: values.traces,
-    isKilling: values.kill,
-    only: values.only,
-    note: (line) => console.error(`# ${line}`),
-    version: (name, version) => {
-      versions[name] = version;
-    },
-    defer: (cleanUp) => cleanUps.push(cleanUp),
-  };
-  const undo = async () => {
-    for (let cleanUp = cleanUps.pop(); cleanUp !== undefined; cleanUp = cleanUps.pop()) await cleanUp();
-  };
-  // An interrupted run must not leave servers behind.
-  process.once('SIGINT', () => void undo().then(() => process.exit(130)));
-  try {
-    const measurements = await suite.run(context);
-    const figures = measurements.map((measurement) => toFigure(measurement, command));
-    return { suite: suite.name, at, machine: describeMachine(), versions, figures };
-  } finally {
-    await undo();
-  }
+function checkOutputs(inputs?: readonly string[]): void {
+  const problem = problemOf(values, inputs);
+  if (problem !== undefined) throw new UsageError(problem);
+}
+
+async function print(text: Promise<string>): Promise<number> {
+  console.log(await text);
+  return 0;
 }
 
 function list(): number {

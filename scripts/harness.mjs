@@ -41,6 +41,7 @@ function run(command, commandWords, stdio) {
     const child = spawn(command, commandWords, { cwd, stdio });
     // Ctrl-C reaches the whole group; this process waits for the harness to clean up.
     process.on('SIGINT', () => {});
+    process.on('SIGTERM', () => child.kill());
     child.on('error', reject);
     child.on('close', (status) => resolve(status ?? 1));
   });

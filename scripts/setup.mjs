@@ -123,7 +123,7 @@ export function installKernelHeaders() {
 }
 
 /** Installs packages of conda-forge below node_modules/, unless their `file` is there. Needs micromamba. */
-function installFromConda(name, file, packages) {
+export function installFromConda(name, file, packages) {
   const folder = join(ROOT, 'node_modules/.cache', name);
   if (existsSync(join(folder, file)) || !isOnPath('micromamba')) return;
   console.log(`installing conda-forge's ${packages.join(', ')} into node_modules/.cache/${name} ...`);

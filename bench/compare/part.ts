@@ -1,6 +1,7 @@
 /** The interface of a part of the comparison, and the context that it gets. */
 import type { Report } from '../../src/bench/report/index.js';
 import type { Workload } from '../../src/bench/workload/index.js';
+import { CleanUps } from '../clean-ups.js';
 import type { Context } from '../suite.js';
 import type { Program } from './contenders/index.js';
 
@@ -27,14 +28,11 @@ export type PartResult = Partial<Pick<Report, 'contenders' | 'cases' | 'curves' 
 
 /** Runs `work` with clean-ups of its own, so that its servers stop when it ends and not with the whole run. */
 export async function within<C extends Context, T>(context: C, work: (scope: C) => Promise<T>): Promise<T> {
-  const cleanUps: (() => Promise<void> | void)[] = [];
-  const undo = async () => {
-    for (let cleanUp = cleanUps.pop(); cleanUp !== undefined; cleanUp = cleanUps.pop()) await cleanUp();
-  };
+  const { defer, undo } = new CleanUps();
   // An interrupted run does not come back here.
   context.defer(undo);
   try {
-    return await work({ ...context, defer: (cleanUp) => cleanUps.push(cleanUp) });
+    return await work({ ...context, defer });
   } finally {
     await undo();
   }

@@ -17,7 +17,7 @@ export type ClientName = keyof typeof CLIENTS;
 const BY_PRODUCT: Readonly<Record<Product, readonly [ClientName, ...ClientName[]]>> = {
   henge: ['henge'],
   redis: ['ioredis-auto', 'node-redis', 'ioredis'],
-  valkey: ['iovalkey-auto', 'node-redis', 'glide'],
+  valkey: ['iovalkey-auto', 'glide', 'node-redis'],
   memcached: ['memjs'],
 };
 

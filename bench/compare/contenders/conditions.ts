@@ -17,15 +17,15 @@ export interface Cores {
 const CORES_AMPLE = 5;
 
 /** The servers get a core for each node, as far as there are any; the load gets others. */
-export function coresFor(nodes: number, allowed = coresOf('/proc/self/status')): Cores {
+export function coresFor(nodes: number, allowed = coresIn(readFileSync('/proc/self/status', 'utf8'))): Cores {
   if (allowed.length < 2) return { servers: allowed, load: allowed };
   const load = allowed.slice(allowed.length >= CORES_AMPLE ? -2 : -1);
   return { servers: allowed.slice(0, Math.min(nodes, allowed.length - load.length)), load };
 }
 
-/** The cores that a `status` file of /proc allows. */
-export function coresOf(statusPath: string): number[] {
-  const list = /^Cpus_allowed_list:\s*(\S+)/m.exec(readFileSync(statusPath, 'utf8'))?.[1] ?? '0';
+/** The cores that the text of a `status` file of /proc allows. */
+export function coresIn(status: string): number[] {
+  const list = /^Cpus_allowed_list:\s*(\S+)/m.exec(status)?.[1] ?? '0';
   return list.split(',').flatMap((range) => {
     const [first = 0, last = first] = range.split('-').map(Number);
     return Array.from({ length: last - first + 1 }, (_, index) => first + index);

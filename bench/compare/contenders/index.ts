@@ -3,7 +3,8 @@
  * All servers start under equal conditions (conditions.ts).
  */
 export { CLIENTS, type ClientName, clientsOf } from './clients.js';
-export { loadCommand } from './conditions.js';
+export { coresFor, loadCommand } from './conditions.js';
 export { type Access, openDriver, type ValueFormat } from './drivers.js';
-export { findProgram, HENGE, INSTALL, PEERS, type Product, type Program, TWIN } from './programs.js';
+export { type Conditions, describeConditions, differencesOf, inspect } from './inspection.js';
+export * from './programs.js';
 export { accessOf, canRun, contenderOf, type Servers, type Shape, startServers } from './servers.js';

@@ -1,7 +1,7 @@
 /** Finds the server programs: the newest of each product on PATH and in node_modules/.cache. */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { MAIN, ROOT } from '../../paths.js';
 import { hengeVersion } from '../../report/report.js';
 
@@ -26,6 +26,9 @@ export const HENGE: Program = { id: 'henge', product: 'henge', name: 'Henge', ve
 
 /** Henge as its own peer, to check the method. */
 export const TWIN: Program = { ...HENGE, id: 'twin', name: 'Henge again' };
+
+/** The newest releases that conda-forge is known to have. An older program makes the harness fetch one. */
+export const NEWEST: Readonly<Partial<Record<Peer, string>>> = { redis: '8.8', valkey: '9.1' };
 
 const conda = (name: Peer) => `micromamba create -y -p node_modules/.cache/${name} -c conda-forge ${name}-server`;
 
@@ -54,8 +57,31 @@ export function findProgram(product: Peer, folders = foldersOf(product)): Progra
     const program = { id: product, product, name: `${name} ${version}`, version, server: path };
     return [cli === undefined ? program : { ...program, cli: join(folder, cli) }];
   });
-  return found.sort((a, b) => b.version.localeCompare(a.version, 'en', { numeric: true }))[0];
+  return found.sort((a, b) => compareVersions(b.version, a.version))[0];
 }
+
+/** Like `findProgram`, but first tries to install a peer that is missing or outdated. */
+export function provideProgram(product: Peer, { isOffline }: { readonly isOffline: boolean }): Program | undefined {
+  const found = findProgram(product);
+  if (isOffline || (found !== undefined && !isOutdated(found))) return found;
+  const words = [join(ROOT, 'scripts/peers.mjs'), product, NEWEST[product] ?? []].flat();
+  // Standard output is for the report.
+  const { signal } = spawnSync(process.execPath, words, { stdio: ['ignore', 2, 2] });
+  if (signal === 'SIGINT') process.exit(130);
+  return findProgram(product);
+}
+
+export function isOutdated({ product, version }: Program): boolean {
+  return product !== 'henge' && compareVersions(version, NEWEST[product] ?? '0') < 0;
+}
+
+/** Makes the commands of these peers mean their newest programs, for suites that run them by name. */
+export function putOnPath(products: readonly Peer[], choice: { readonly isOffline: boolean }): void {
+  const folders = products.flatMap((product) => provideProgram(product, choice)?.server ?? []).map(dirname);
+  process.env.PATH = [...folders, process.env.PATH].join(delimiter);
+}
+
+const compareVersions = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true });
 
 function foldersOf(product: Peer): readonly string[] {
   const cached = [product, 'debian'].map((name) => join(ROOT, 'node_modules/.cache', name, 'bin'));

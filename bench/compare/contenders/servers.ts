@@ -3,15 +3,17 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Contender } from '../../../src/bench/report/index.js';
+import { Henge } from '../../../src/index.js';
 import type { Context } from '../../suite.js';
 import { BenchCluster } from '../../targets/cluster.js';
+import { wholeAgain } from '../../targets/copies.js';
 import { descendants, freePort, launch, memoryBytesOf, type Target } from '../../targets/process.js';
 import { RedisCluster } from '../../targets/redis-cluster.js';
 import { CLIENTS, type ClientName, clientsOf } from './clients.js';
 import { serverPrefix } from './conditions.js';
 import type { Access } from './drivers.js';
-import { cpuSecondsOfThreads } from './inspection.js';
 import type { Program } from './programs.js';
+import { cpuSecondsOfThreads } from './threads.js';
 
 export interface Shape {
   /** Henge's nodes, or the masters of a Redis Cluster. */
@@ -116,6 +118,9 @@ async function startHenge(context: Context, { shape, tuning }: Order): Promise<S
     command: serverPrefix(nodes, { needsSession: false }),
     words: [`--max-value=${valueBytesMax}`, ...(tuning.henge ?? [])],
   });
+  const client = await Henge.connect({ seeds: [...henge.seeds] });
+  const wholeAtMs = await wholeAgain(client, henge.nodes, copies).finally(() => client.close());
+  if (!Number.isFinite(wholeAtMs)) throw new Error(`Henge's slots did not get their ${copies} copies`);
   const roots = () => henge.nodes.filter(({ isRunning }) => isRunning).map(({ pid }) => pid);
   return { henge, seeds: henge.seeds, roots, stop: () => henge.stop() };
 }

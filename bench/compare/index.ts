@@ -1,0 +1,131 @@
+/** `npm run bench -- compare`: finds the peers, runs the parts one after the other, and gathers one report. */
+import { type Contender, describeMachine, FORMAT, type Report, type Skipped } from '../../src/bench/report/index.js';
+import { loadWorkload, PRESETS, type Workload } from '../../src/bench/workload/index.js';
+import { UsageError } from '../command-line.js';
+import type { Context } from '../suite.js';
+import { HENGE, INSTALL, isOutdated, NEWEST, PEERS, type Program, provideProgram, TWIN } from './contenders/index.js';
+import { type CompareContext, type Part, type PartResult, within } from './part.js';
+import { Progress } from './progress.js';
+import { SPEED_PARTS } from './speed/index.js';
+
+export const ALL_PARTS: readonly Part[] = [...SPEED_PARTS];
+/** `henge` is Henge's twin. */
+export const OPPONENTS = [...PEERS, 'henge'] as const;
+
+export interface Comparison {
+  readonly parts: readonly Part[];
+  readonly workloads: readonly Workload[];
+  readonly opponents: readonly (typeof OPPONENTS)[number][];
+}
+
+export interface Wishes {
+  readonly only?: string | undefined;
+  readonly against?: string | undefined;
+  readonly workload?: readonly string[] | undefined;
+}
+
+export interface Manner {
+  readonly command: string;
+  readonly isTiny: boolean;
+  readonly isOffline: boolean;
+}
+
+/** Checks the command line's wishes. @throws UsageError, WorkloadError */
+export async function planComparison({ only, against, workload = PRESETS }: Wishes): Promise<Comparison> {
+  const names = ALL_PARTS.map(({ name }) => name);
+  const chosen = only === undefined ? names : listOf('--only', only, names);
+  const opponents = against === undefined ? PEERS : listOf('--against', against, OPPONENTS);
+  const workloads: Workload[] = [];
+  for (const source of new Set(workload)) workloads.push(await loadWorkload(source));
+  const twice = workloads.find(({ name }, index) => workloads.findIndex((other) => other.name === name) < index);
+  if (twice !== undefined) throw new UsageError(`Two workloads are named ${JSON.stringify(twice.name)}.`);
+  return { parts: ALL_PARTS.filter(({ name }) => chosen.includes(name)), workloads, opponents };
+}
+
+function listOf<Name extends string>(flag: string, text: string, known: readonly Name[]): Name[] {
+  const names = text.split(',').map((name) => name.trim());
+  const unknown = names.find((name) => !known.includes(name as Name));
+  if (unknown !== undefined) throw new UsageError(`${flag} takes ${known.join(', ')}, not "${unknown}".`);
+  return known.filter((name) => names.includes(name));
+}
+
+/** A part that fails is named in the report's notes, and the others still run. */
+export async function compare(
+  outer: Context,
+  { parts, workloads, opponents }: Comparison,
+  { command, isTiny, isOffline }: Manner,
+): Promise<{ readonly report: Omit<Report, 'versions'>; readonly isComplete: boolean }> {
+  const at = new Date().toISOString();
+  const { programs, skipped, notes } = gather(outer, opponents, isOffline);
+  const silent: CompareContext = { ...outer, programs, workloads, isTiny, progress: () => undefined };
+  const progress = new Progress(parts.map((part) => part.seconds(silent)));
+  const context: CompareContext = {
+    ...silent,
+    note: (line) => progress.note(line),
+    progress: (label, share) => progress.show(label, share),
+  };
+  let isInterrupted = false;
+  for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+    process.on(name, () => {
+      isInterrupted = true;
+      progress.close();
+    });
+  }
+
+  const results: PartResult[] = [{ notes }];
+  let isComplete = true;
+  for (const part of parts) {
+    if (isInterrupted) break;
+    progress.beginPart(part.name);
+    try {
+      results.push(await within(context, (scope) => part.run(scope)));
+    } catch (error) {
+      const note = `The part "${part.name}" failed and is missing: ${(error as Error).message}`;
+      progress.note(note);
+      results.push({ notes: [note] });
+      isComplete = false;
+    }
+  }
+  progress.close();
+  const head = { format: FORMAT, kind: 'compare', at, command, isQuick: outer.isQuick } as const;
+  return { report: { ...head, machine: describeMachine(), skipped, ...merge(results) }, isComplete };
+}
+
+function gather(context: Context, opponents: Comparison['opponents'], isOffline: boolean) {
+  const [programs, skipped, notes]: [Program[], Skipped[], string[]] = [[HENGE], [], []];
+  for (const name of opponents) {
+    if (name === 'henge') {
+      programs.push(TWIN);
+      continue;
+    }
+    const program = provideProgram(name, { isOffline });
+    if (program === undefined) {
+      skipped.push({ name, reason: 'it is not installed', install: INSTALL[name] });
+      context.note(`${name} is not installed, and is skipped. To install it: ${INSTALL[name]}`);
+      continue;
+    }
+    programs.push(program);
+    context.version(name, program.version);
+    if (isOutdated(program)) {
+      notes.push(`${program.name} is older than ${NEWEST[name]}, which may favour Henge. To update: ${INSTALL[name]}`);
+    }
+  }
+  for (const note of notes) context.note(note);
+  return { programs, skipped, notes };
+}
+
+function merge(results: readonly PartResult[]): Required<PartResult> {
+  const contenders = new Map<string, Contender>();
+  for (const contender of results.flatMap((result) => result.contenders ?? [])) {
+    const settings = { ...contender.settings, ...contenders.get(contender.id)?.settings };
+    contenders.set(contender.id, { ...contender, settings });
+  }
+  return {
+    settings: Object.assign({}, ...results.map(({ settings }) => settings)),
+    contenders: [...contenders.values()],
+    cases: results.flatMap(({ cases }) => cases ?? []),
+    curves: results.flatMap(({ curves }) => curves ?? []),
+    timelines: results.flatMap(({ timelines }) => timelines ?? []),
+    notes: [...new Set(results.flatMap(({ notes }) => notes ?? []))],
+  };
+}

@@ -1,0 +1,142 @@
+/** Turns a match into its share of the report. */
+import { type Case, type Curve, formatNumber, median } from '../../../src/bench/report/index.js';
+import { describeConditions, differencesOf } from '../contenders/index.js';
+import type { PartResult } from '../part.js';
+import type { Match, Rounds } from './match.js';
+import { hitRatioOf, type Score, scoresOf } from './scores.js';
+import type { Round, Side } from './side.js';
+
+const METRICS = [
+  { metric: 'rate', loop: 'closed', words: 'calls per second', unit: 'calls/s', better: 'higher' },
+  { metric: 'cpuPerCall', loop: 'closed', words: 'CPU per call', unit: 'µs', better: 'lower' },
+  { metric: 'p50', loop: 'open', words: 'p50 latency', unit: 'ms', better: 'lower' },
+  { metric: 'p99', loop: 'open', words: 'p99 latency', unit: 'ms', better: 'lower' },
+] as const;
+
+/** Hit ratios below this are worth a note. */
+const HIT_RATIO_FULL = 0.995;
+
+export function labelOf({ workload, shape }: Pick<Match, 'workload' | 'shape'>): string {
+  return `${workload.name}, ${shape.copies} ${shape.copies === 1 ? 'copy' : 'copies'}`;
+}
+
+export function resultOf(match: Match): Required<Omit<PartResult, 'timelines'>> {
+  const { workload, keys, inFlight, rate, conditions } = match;
+  const label = labelOf(match);
+  const sides = new Set([...match.closed.keys(), ...match.open.keys()]);
+  return {
+    contenders: [...sides].map(({ contender, servers }) => {
+      const read = conditions.get(servers);
+      return { ...contender, settings: read === undefined ? {} : describeConditions(read) };
+    }),
+    cases: casesOf(match),
+    curves: curvesOf(match),
+    settings: {
+      [`Workload ${workload.name}`]: [workload.description, `${formatNumber(keys)} keys`].filter(Boolean).join('; '),
+      [`Load of ${label}`]: `${inFlight} calls in flight; latency at ${formatNumber(rate)} calls/s`,
+    },
+    notes: [
+      ...differencesOf(new Map([...conditions].map(([{ program }, read]) => [program.name, read]))),
+      ...match.dropouts.map((reason) => `A contender dropped out of "${label}". ${reason}`),
+      ...troublesOf(match).map((trouble) => `In "${label}", ${trouble}.`),
+    ],
+  };
+}
+
+const idOf = ({ workload, shape }: Match, name: string) => `${workload.name}/${shape.nodes}x${shape.copies}/${name}`;
+
+function casesOf(match: Match): Case[] {
+  return METRICS.map(({ metric, loop, words, unit, better }) => {
+    const bySide = <T>(entries: Iterable<[Side, T]>) =>
+      Object.fromEntries([...entries].map(([{ contender }, value]) => [contender.id, value]));
+    const scores = [...scored(match, match[loop])];
+    const failures = [...match[loop]].map(([side, rounds]): [Side, number] => [side, sum(rounds, 'failed')]);
+    return {
+      id: idOf(match, metric),
+      workload: match.workload.name,
+      title: `${labelOf(match)}: ${words}`,
+      metric,
+      unit,
+      better,
+      copies: match.shape.copies,
+      rounds: bySide(scores.map(([side, rounds]) => [side, rounds.map((score) => rounded(score[metric]))])),
+      ...((metric === 'rate' || metric === 'p50') && { failures: bySide(failures) }),
+    };
+  });
+}
+
+function scored({ workload: { mix } }: Match, results: Rounds): Map<Side, Score[]> {
+  const all = [...results.values()];
+  const areMissesCheap = Boolean(mix.get || mix.getMany);
+  const byRound = (all[0] ?? []).map((_, round) =>
+    scoresOf(
+      all.flatMap((rounds) => rounds[round] ?? []),
+      areMissesCheap,
+    ),
+  );
+  return new Map([...results.keys()].map((side, index) => [side, byRound.flatMap((scores) => scores[index] ?? [])]));
+}
+
+function curvesOf(match: Match): Curve[] {
+  const label = labelOf(match);
+  const seriesOf = (results: Rounds, pointsOf: (rounds: readonly Round[]) => [number, number][]) =>
+    [...results].map(([{ contender }, rounds]) => ({
+      contender: contender.id,
+      points: pointsOf(rounds.filter(({ calls, failed }) => calls > 0 && failed === 0)),
+    }));
+  const percentiles = (rounds: readonly Round[]) =>
+    (rounds[0]?.percentiles ?? [])
+      // A percentile needs a few calls beyond it.
+      .filter(([percentile]) => percentile <= 50 || (rounds[0]?.calls ?? 0) * (1 - percentile / 100) >= 2)
+      .map(([percentile], at): [number, number] => [
+        percentile,
+        rounded(median(rounds.map((round) => round.percentiles[at]?.[1] ?? 0))),
+      ]);
+  return [
+    {
+      id: idOf(match, 'percentiles'),
+      kind: 'percentiles',
+      title: `${label}: latency at ${formatNumber(match.rate)} calls/s`,
+      x: { label: 'Percentile', unit: '%' },
+      y: { label: 'Latency', unit: 'ms', scale: 'log' },
+      series: seriesOf(match.open, percentiles),
+    },
+    {
+      id: idOf(match, 'load'),
+      kind: 'load',
+      title: `${label}: p99 latency against rising load`,
+      x: { label: 'Load', unit: 'calls/s' },
+      y: { label: 'p99 latency', unit: 'ms', scale: 'log' },
+      series: seriesOf(match.rising, (rounds) =>
+        rounds.map(({ perSecond, latencyMs }) => [Math.round(perSecond), rounded(latencyMs.p99)]),
+      ),
+    },
+  ];
+}
+
+/** Failures, misses and evictions, as clauses. */
+function troublesOf(match: Match): string[] {
+  const loops = { 'closed loop': match.closed, 'open loop': match.open, 'rising load': match.rising };
+  const failures = Object.entries(loops).flatMap(([loop, results]) =>
+    [...results].flatMap(([{ contender }, rounds]) => {
+      const codes = [...new Set(rounds.flatMap((round) => Object.keys(round.failures)))].join(', ');
+      const counts = `${formatNumber(sum(rounds, 'failed'))} of ${formatNumber(sum(rounds, 'calls'))}`;
+      return codes === '' ? [] : [`${contender.name} failed ${counts} calls of the ${loop} (${codes})`];
+    }),
+  );
+  const misses = [...scored(match, match.closed)].flatMap(([side, scores]) => {
+    const rounds = match.closed.get(side) ?? [];
+    const ratio = hitRatioOf({ hits: sum(rounds, 'hits'), misses: sum(rounds, 'misses') });
+    const extra = scores.some(({ hasExtraMisses }) => hasExtraMisses) ? ', and its extra misses do not count' : '';
+    return ratio < HIT_RATIO_FULL ? [`${side.contender.name} found ${(ratio * 100).toFixed(1)} % of keys${extra}`] : [];
+  });
+  const evictions = [...match.conditions]
+    .filter(([, read]) => read.evictions > 0)
+    .map(([{ program }, read]) => `${program.name} evicted ${formatNumber(read.evictions)} items`);
+  return [...failures, ...misses, ...evictions];
+}
+
+const sum = (rounds: readonly Round[], figure: 'calls' | 'failed' | 'hits' | 'misses'): number =>
+  rounds.reduce((total, round) => total + round[figure], 0);
+
+const rounded = (value: number): number => Number(value.toPrecision(5));

@@ -1,0 +1,32 @@
+/** Runs a command of the harness with its context, and stops its servers however it ends. */
+import { constants } from 'node:os';
+import { CleanUps } from './clean-ups.js';
+import { hengeVersion } from './report/report.js';
+import type { Context } from './suite.js';
+
+export type Choices = Pick<Context, 'isQuick' | 'tracesFolder' | 'isKilling' | 'only'>;
+
+/** `versions` fills as the work names its programs. After an interrupt the process ends, and this never settles. */
+export async function withContext<T>(
+  choices: Choices,
+  work: (context: Context, versions: Readonly<Record<string, string>>) => Promise<T>,
+): Promise<T> {
+  const versions: Record<string, string> = { henge: hengeVersion(), node: process.version };
+  const { defer, undo } = new CleanUps();
+  let exiting: Promise<never> | undefined;
+  // npm passes on the Ctrl-C that the terminal has already sent, so a second signal must not cut the clean-up short.
+  for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+    process.on(name, () => {
+      exiting ??= undo().then(() => process.exit(128 + constants.signals[name]));
+    });
+  }
+  const version = (name: string, told: string) => {
+    versions[name] = told;
+  };
+  try {
+    return await work({ ...choices, note: (line) => console.error(`# ${line}`), version, defer }, versions);
+  } finally {
+    await undo();
+    await exiting;
+  }
+}
