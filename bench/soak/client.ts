@@ -1,0 +1,146 @@
+/** The client of a soak, in a process of its own, so that its memory holds nothing of the harness's logs and samples. */
+import { type ChildProcess, fork } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { runOperation, type Sample } from '../../src/bench/load/index.js';
+import { Henge } from '../../src/index.js';
+import { compiledScript } from '../paths.js';
+import type { Context } from '../suite.js';
+import { Mix } from './mix.js';
+
+export const RATE = 2_000;
+export const SAMPLE_MS = 1_000;
+/** Further failures are only counted. */
+const FAILURES_MAX = 30;
+
+export interface Failure {
+  /** By `Date.now()`. */
+  readonly at: number;
+  readonly text: string;
+}
+
+export interface Totals {
+  readonly calls: number;
+  readonly failed: number;
+  readonly failedWrites: number;
+  /** Keys that were wrong at the end. */
+  readonly wrongKeys: number;
+  /** Reads that replicas answered. */
+  readonly degraded: number;
+  /** Calls of getOrSet that gave their loaded value without storing it. */
+  readonly unstored: number;
+}
+
+type Wish = 'heap' | 'stop';
+type News = { readonly sample: Sample } | { readonly failure: Failure } | { readonly answer: unknown };
+
+export class SoakClient {
+  readonly samples: Sample[] = [];
+  readonly failures: Failure[] = [];
+  /** Start of the load, by `Date.now()`. */
+  beganAt = 0;
+  readonly #child: ChildProcess;
+  readonly #ended: Promise<never>;
+  #answered: (answer: unknown) => void = () => undefined;
+
+  private constructor(child: ChildProcess, onFailure: (failure: Failure) => void) {
+    this.#child = child;
+    this.#ended = new Promise((_, reject) => {
+      child.once('exit', (status, signal) => reject(new Error(`the client ended with ${status ?? signal}`)));
+      child.on('error', reject);
+    });
+    this.#ended.catch(() => undefined); // the next wish reports it
+    child.on('message', (news: News) => {
+      if ('sample' in news) this.samples.push(news.sample);
+      else if ('answer' in news) this.#answered(news.answer);
+      else {
+        this.failures.push(news.failure);
+        onFailure(news.failure);
+      }
+    });
+  }
+
+  /** Fills the keys and starts the load. The process ends with the suite at the latest. */
+  static async start(context: Context, seeds: readonly string[], onFailure: (failure: Failure) => void) {
+    // Linux divides the cores among sessions, and every node has one of its own.
+    const child = fork(compiledScript('soak/client'), [seeds.join()], { execArgv: ['--expose-gc'], detached: true });
+    context.defer(() => void child.kill('SIGKILL'));
+    const client = new SoakClient(child, onFailure);
+    client.beganAt = await client.#answer<number>();
+    return client;
+  }
+
+  get pid(): number {
+    return this.#child.pid ?? 0;
+  }
+
+  /** Bytes of the heap and of buffers after a full garbage collection. */
+  heapBytes(): Promise<number> {
+    return this.#answer('heap');
+  }
+
+  /** Ends the load and checks all keys. */
+  stop(): Promise<Totals> {
+    return this.#answer('stop');
+  }
+
+  #answer<T>(wish?: Wish): Promise<T> {
+    const answer = new Promise<T>((resolve) => {
+      this.#answered = resolve as (answer: unknown) => void;
+    });
+    if (wish !== undefined) this.#child.send(wish);
+    return Promise.race([answer, this.#ended]);
+  }
+}
+
+async function serve(seeds: string): Promise<void> {
+  const tell = (news: News) => process.send?.(news);
+  process.on('disconnect', () => process.exit());
+  const client = await Henge.connect({ seeds });
+  const counts = { told: 0, unstored: 0, degraded: 0 };
+  const report = (error: unknown): void => {
+    const { code, name, message } = error as Error & { readonly code?: string };
+    if (counts.told++ < FAILURES_MAX) tell({ failure: { at: Date.now(), text: `${code ?? name}: ${message}` } });
+  };
+  client.on('unstored', () => counts.unstored++);
+  client.on('degraded', (count) => {
+    counts.degraded += count;
+  });
+  const mix = new Mix(client);
+  await mix.fill();
+  const stop = new AbortController();
+  process.on('message', (wish: Wish) => {
+    if (wish === 'stop') return stop.abort();
+    globalThis.gc?.();
+    const { heapUsed, arrayBuffers } = process.memoryUsage();
+    tell({ answer: heapUsed + arrayBuffers });
+  });
+  const operation = () =>
+    mix.next().catch((error) => {
+      report(error);
+      throw error;
+    });
+  tell({ answer: Date.now() });
+  const { calls, failed } = await runOperation(operation, {
+    durationMs: Number.POSITIVE_INFINITY,
+    rate: RATE,
+    inFlight: 10 * RATE,
+    intervalMs: SAMPLE_MS,
+    signal: stop.signal,
+    onSample: (sample) => tell({ sample }),
+  });
+  const errors = await mix.judge();
+  errors.forEach(report);
+  const { unstored, degraded } = counts;
+  const totals: Totals = {
+    calls,
+    failed,
+    failedWrites: mix.failedWrites,
+    wrongKeys: errors.length,
+    degraded,
+    unstored,
+  };
+  tell({ answer: totals });
+  await client.close();
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) await serve(process.argv[2] ?? '');
