@@ -1,0 +1,170 @@
+/**
+ * Hit ratio against memory. The native generator replays a workload's keys or trace on each server at several sizes:
+ * a get, and a set after a miss. Servers interpret their memory limits differently, so a point's memory is what the
+ * server really used, and the verdict compares the curves at one such size.
+ */
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Case, Series } from '../../../src/bench/report/index.js';
+import { planOf, type Workload } from '../../../src/bench/workload/index.js';
+import { replay } from '../../load/native.js';
+import { contenderOf, type Program, startServers } from '../contenders/index.js';
+import { type CompareContext, type Part, type PartResult, within } from '../part.js';
+import { MIB, meanOf, OVERHEAD_BYTES, residentBytes, valueSizes } from './footprint.js';
+
+/** The size of all distinct items unless a trace fixes it, and the memory limits as shares of that. */
+const SIZES = {
+  full: { dataBytes: 128 * MIB, shares: [1 / 8, 1 / 4, 3 / 8, 1 / 2], requestsPerKey: 6, requestsMax: 2_000_000 },
+  quick: { dataBytes: 64 * MIB, shares: [1 / 8, 1 / 4, 3 / 8], requestsPerKey: 4, requestsMax: 600_000 },
+  tiny: { dataBytes: 64 * MIB, shares: [1 / 8], requestsPerKey: 1, requestsMax: 4_000 },
+};
+type Size = (typeof SIZES)['full'];
+/** The least that a node of Henge accepts, and the most that a laptop spares. */
+const LIMIT_MIB = { min: 8, max: 2_048 };
+const REQUESTS_MIN = 20_000;
+const TARGETS = { henge: 'henge', redis: 'redis-server', valkey: 'valkey-server', memcached: 'memcached' } as const;
+/** Redis's LRU has a clock of whole seconds, so it would evict at random in a replay that takes a few of them. */
+const TUNING = { redis: { 'maxmemory-policy': 'allkeys-lfu' } };
+
+const sizeOf = ({ isTiny, isQuick }: CompareContext) => (isTiny ? SIZES.tiny : isQuick ? SIZES.quick : SIZES.full);
+const contenderFor = (program: Program) => contenderOf({ program, shape: { nodes: 1, copies: 1, memoryBytes: 0 } });
+
+export const hitRatioPart: Part = {
+  name: 'hits',
+  seconds: (context) => context.programs.length * sizeOf(context).shares.length * (context.isQuick ? 1.5 : 4),
+  async run(context) {
+    const size = sizeOf(context);
+    const workload = context.workloads.find(({ values }) => values.kind !== 'counters');
+    if (workload === undefined) return { notes: ['The hit ratio was not measured: counters do not fill a cache.'] };
+    const { requests, keys, dataBytes } = traceOf(workload, size);
+    const limits = [...new Set(size.shares.map((share) => Math.round((dataBytes * share) / MIB)))].filter(
+      (mib) => mib >= LIMIT_MIB.min && mib <= LIMIT_MIB.max,
+    );
+    const data = `${keys} keys with ${Math.round(dataBytes / MIB)} MiB`;
+    if (limits.length === 0) {
+      const range = `${LIMIT_MIB.min} to ${LIMIT_MIB.max} MiB`;
+      return { notes: [`The hit ratio was not measured: ${data} do not suit caches of ${range}.`] };
+    }
+    const files = await writeHalves(context, requests);
+    const curves: Measured[][] = [];
+    for (const [index, program] of context.programs.entries()) {
+      const points: Measured[] = [];
+      for (const mib of limits) {
+        context.progress(`hit ratio: ${program.name} with ${mib} MiB`, index / context.programs.length);
+        points.push(await within(context, (scope) => measure(scope, program, mib, files)));
+      }
+      curves.push(points.sort((a, b) => a.mib - b.mib));
+    }
+    return resultOf(context.programs, workload, curves, `${requests.length / 2} reads of ${data}`);
+  },
+};
+
+/** The requests in the format of bench/native/replay.h. */
+function traceOf(workload: Workload, size: Size): { requests: Uint32Array; keys: number; dataBytes: number } {
+  const sizes = valueSizes(workload);
+  const itemBytes = meanOf(sizes) + OVERHEAD_BYTES;
+  const { distribution } = workload;
+  const isTrace = distribution.kind === 'trace';
+  const keys = isTrace ? workload.keys : Math.ceil(size.dataBytes / itemBytes);
+  const wanted = isTrace ? distribution.items.length : Math.max(REQUESTS_MIN, keys * size.requestsPerKey);
+  const plan = planOf({ ...workload, mix: { get: 1 } }, { seed: 1, prefix: ':', keys });
+  const requests = new Uint32Array(2 * Math.min(wanted, size.requestsMax));
+  for (let at = 0; at < requests.length; at += 2) {
+    const item = Number(plan.next().key.slice(1));
+    requests[at] = item;
+    requests[at + 1] = sizes[item % sizes.length] || 1;
+  }
+  return { requests, keys, dataBytes: keys * itemBytes };
+}
+
+type Halves = readonly [warmUp: string, measured: string];
+
+async function writeHalves(context: CompareContext, requests: Uint32Array): Promise<Halves> {
+  const folder = await mkdtemp(join(tmpdir(), 'henge-trace-'));
+  context.defer(() => rm(folder, { recursive: true, force: true }));
+  const files = [join(folder, 'warm-up'), join(folder, 'measured')] as const;
+  const middle = 2 * Math.floor(requests.length / 4);
+  await writeFile(files[0], requests.subarray(0, middle));
+  await writeFile(files[1], requests.subarray(middle));
+  return files;
+}
+
+export interface Point {
+  /** Memory that the server used for its cache. */
+  readonly mib: number;
+  readonly hitPercent: number;
+}
+
+interface Measured extends Point {
+  /** Memory of the empty server, Henge's reserved store aside. */
+  readonly idleMib: number;
+  readonly refused: number;
+}
+
+async function measure(context: CompareContext, program: Program, limitMib: number, files: Halves): Promise<Measured> {
+  const servers = await startServers(context, program, { nodes: 1, copies: 1, memoryBytes: limitMib * MIB }, TUNING);
+  const [host = '', port] = servers.seeds[0]?.split(':') ?? [];
+  const place = { name: TARGETS[program.product], host, port: Number(port) };
+  const idleMib = residentBytes(servers) / MIB - (program.product === 'henge' ? limitMib : 0);
+  await replay(place, files[0]);
+  const { hits, requests, refused } = await replay(place, files[1]);
+  // Node.js frees some memory after its start, which must not be set off against Henge's store.
+  const mib = Math.max(residentBytes(servers) / MIB - idleMib, program.product === 'henge' ? limitMib : 0);
+  return { mib, hitPercent: (100 * hits) / requests, idleMib, refused };
+}
+
+/** The hit ratios of all curves in the middle of the sizes that they share. Undefined if they share none. */
+export function atEqualMemory(curves: readonly (readonly Point[])[]): { mib: number; percents: number[] } | undefined {
+  const least = Math.max(...curves.map((points) => points[0]?.mib ?? Number.NaN));
+  const most = Math.min(...curves.map((points) => points.at(-1)?.mib ?? Number.NaN));
+  if (!(least < most)) return undefined;
+  const mib = (least + most) / 2;
+  const percents = curves.map((points) => {
+    const index = points.findIndex((point) => point.mib >= mib);
+    const [below, above] = [points[index - 1], points[index]] as [Point, Point];
+    return below.hitPercent + ((above.hitPercent - below.hitPercent) * (mib - below.mib)) / (above.mib - below.mib);
+  });
+  return { mib, percents };
+}
+
+function resultOf(
+  programs: readonly Program[],
+  { name }: Workload,
+  curves: Measured[][],
+  replayed: string,
+): PartResult {
+  const contenders = programs.map(contenderFor);
+  const series = contenders.map(({ id }, index): Series => {
+    return { contender: id, points: (curves[index] ?? []).map(({ mib, hitPercent }) => [mib, hitPercent]) };
+  });
+  const equal = atEqualMemory(curves);
+  const cases = (equal === undefined ? [] : [equal]).map(
+    ({ mib, percents }): Case => ({
+      id: `${name}/hits`,
+      workload: name,
+      title: `${name}: hit ratio with ${mib.toFixed(0)} MiB`,
+      metric: 'hitRatio',
+      unit: '%',
+      better: 'higher',
+      copies: 1,
+      rounds: Object.fromEntries(contenders.map(({ id }, index) => [id, [percents[index] ?? 0]])),
+      isExact: true,
+    }),
+  );
+  const idle = programs.map((program, index) => `${program.name} ${curves[index]?.[0]?.idleMib.toFixed(0)} MiB`);
+  const refusing = programs.filter((_, index) => curves[index]?.some(({ refused }) => refused > 0));
+  const x = { label: 'Memory used for the cache', unit: 'MiB' };
+  const y = { label: 'Hit ratio', unit: '%' };
+  return {
+    contenders,
+    cases,
+    curves: [{ id: `${name}/hits`, kind: 'hitRatio', title: `${name}: hit ratio against memory`, x, y, series }],
+    notes: [
+      `The hit ratio replays ${replayed}, the first half as warm-up, with values of the same size for all servers. ` +
+        'Redis and Valkey use allkeys-lfu, because the clock of their LRU is too coarse for a replay of seconds.',
+      `The hit ratio's memory is what each server really used, beyond that of the empty server: ${idle.join(', ')}.`,
+      ...refusing.map((program) => `${program.name} refused some values of the replay; they count as misses.`),
+    ],
+  };
+}

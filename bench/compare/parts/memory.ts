@@ -1,0 +1,100 @@
+/**
+ * Memory per item: how much a server grows when its usual client stores a workload's own values, with a TTL. Headers,
+ * index and half-empty pages all count. Henge reserves its memory at the start, so its free memory is subtracted.
+ */
+import { type Driver, fill } from '../../../src/bench/load/index.js';
+import type { Case } from '../../../src/bench/report/index.js';
+import { type Operation, planOf, type Workload } from '../../../src/bench/workload/index.js';
+import { freeBytes } from '../../memory.js';
+import { accessOf, contenderOf, openDriver, type Program, type Shape, startServers } from '../contenders/index.js';
+import { type CompareContext, type Part, within } from '../part.js';
+import { MIB, meanOf, OVERHEAD_BYTES, residentBytes, valueSizes } from './footprint.js';
+
+/** A run stores this many bytes or items, whichever is less. */
+const SIZES = {
+  full: { bytes: 128 * MIB, items: 400_000 },
+  quick: { bytes: 32 * MIB, items: 80_000 },
+  tiny: { bytes: 4 * MIB, items: 2_000 },
+};
+/** The share of the items that is stored before the first reading, so that buffers for a client do not count. */
+const WARM_UP_SHARE = 0.1;
+/** No item expires during the run. */
+const TTL_MS = 3_600_000;
+const FORMATS = { samples: 'json', counters: 'json', text: 'text', bytes: 'bytes', traced: 'bytes' } as const;
+
+const sizeOf = ({ isTiny, isQuick }: CompareContext) => (isTiny ? SIZES.tiny : isQuick ? SIZES.quick : SIZES.full);
+
+export const memoryPart: Part = {
+  name: 'memory',
+  seconds: ({ programs, workloads, isQuick }) => programs.length * workloads.length * (isQuick ? 1.3 : 3.5),
+  async run(context) {
+    const { programs, workloads } = context;
+    const size = sizeOf(context);
+    const shape = { nodes: 1, copies: 1, memoryBytes: Math.max(64 * MIB, 4 * size.bytes) };
+    const cases: Case[] = [];
+    for (const [index, workload] of workloads.entries()) {
+      const fitting = size.bytes / (meanOf(valueSizes(workload)) + OVERHEAD_BYTES);
+      const items = Math.ceil(Math.min(size.items, fitting));
+      const rounds: Record<string, number[]> = {};
+      for (const program of programs) {
+        context.progress(`memory per item: ${workload.name}, ${program.name}`, index / workloads.length);
+        const bytes = await within(context, (scope) => bytesPerItem(scope, { program, shape, workload, items }));
+        rounds[contenderOf({ program, shape }).id] = [bytes];
+      }
+      cases.push({
+        id: `${workload.name}/memory`,
+        workload: workload.name,
+        title: `${workload.name}: memory per item`,
+        metric: 'bytesPerItem',
+        unit: 'bytes',
+        better: 'lower',
+        copies: 1,
+        rounds,
+        // Some pages more or less decide a tiny run.
+        isExact: !context.isTiny,
+      });
+    }
+    return { contenders: programs.map((program) => contenderOf({ program, shape })), cases, notes: [NOTE] };
+  },
+};
+
+const NOTE =
+  "Memory per item is the growth of a server's resident memory, with one copy and a TTL. Henge stores objects as " +
+  'MessagePack and the peers as JSON; nobody compresses. Henge reserves its memory at the start, so the part that it ' +
+  'reports as free is subtracted.';
+
+interface Order {
+  readonly program: Program;
+  readonly shape: Shape;
+  readonly workload: Workload;
+  readonly items: number;
+}
+
+async function bytesPerItem(context: CompareContext, { program, shape, workload, items }: Order): Promise<number> {
+  const servers = await startServers(context, program, shape);
+  const driver = await openDriver(accessOf(servers), FORMATS[workload.values.kind]);
+  context.defer(() => driver.close());
+  const http = servers.henge?.nodes[0]?.http;
+  const usedBytes = async (): Promise<number> => {
+    const free = http === undefined ? 0 : await freeBytes(Number(http.split(':')[1]));
+    return residentBytes(servers) - free;
+  };
+  await store(driver, workload, 'w', Math.ceil(items * WARM_UP_SHARE));
+  // The first request for metrics makes a node grow.
+  await usedBytes();
+  const before = await usedBytes();
+  await store(driver, workload, 'm', items);
+  return Math.max(0, (await usedBytes()) - before) / items;
+}
+
+/** A workload with fewer keys is stored several times, under other prefixes. */
+function store(driver: Driver, workload: Workload, prefix: string, items: number): Promise<number> {
+  const lasting = { ...workload, distribution: { kind: 'uniform' }, ttlMs: { min: TTL_MS, max: TTL_MS } } as const;
+  function* operations(): Iterable<Operation> {
+    for (let done = 0; done < items; done += workload.keys) {
+      const keys = Math.min(workload.keys, items - done);
+      yield* planOf(lasting, { seed: 1, prefix: `${prefix}${String(done).padStart(6, '0')}`, keys }).fill();
+    }
+  }
+  return fill(driver, { fill: operations });
+}
