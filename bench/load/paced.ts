@@ -33,8 +33,6 @@ export interface PacedOptions {
   readonly slots?: string;
   /** The client's process keeps the priority of any application, instead of becoming a real-time one. */
   readonly isOrdinary?: boolean;
-  /** The client's process keeps the priority of any application, instead of becoming a real-time one. */
-  readonly isOrdinary?: boolean;
   /** Report with each phase which keys were written. */
   readonly tellsWrittenKeys?: boolean;
 }
