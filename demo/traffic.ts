@@ -6,9 +6,9 @@
  * not repeat it by itself. This application may repeat it, because the same signature twice is still one signature.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { weightedDraw } from '../src/cli/load/draw.js';
-import { Latencies } from '../src/cli/load/latencies.js';
+import { Latencies } from '../src/bench/load/latencies.js';
 import { type Henge, HengeError } from '../src/index.js';
+import { weightedDraw } from './draw.js';
 import { type CityRecord, type Origin, POPULATIONS } from './origin.js';
 
 /** Requests always under way: enough to keep the origin busy, few enough that hits stay quick. */

@@ -2,16 +2,21 @@
  * `henge bench`: puts load on a cluster, and prints rates and latencies.
  *
  * By default the loop is closed, which shows the most that a cluster can do for one client process. With --rate it is
- * open, which shows what callers feel at that rate, pauses included (load/generator.ts explains both). Every figure
- * includes the cost of the client, the same that apps use. `npm run bench` compares Henge with other caches.
+ * open, which shows what callers feel at that rate, pauses included (bench/load/generator.ts explains both). Every
+ * figure includes the cost of the client, the same that apps use. `npm run bench` compares Henge with other caches.
  */
-import { styleText } from 'node:util';
-import { type Command, InvalidArgumentError } from 'commander';
-import type { LatencySummary } from '../bench/load/index.js';
-import { generate, type Run, type Tally } from '../bench/load/index.js';
-import type { Henge } from '../client/index.js';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { renderHtml } from '../bench/html/index.js';
+import type { Report } from '../bench/report/index.js';
+import { PRESETS, type Preset, presetText } from '../bench/workload/index.js';
+import { reportOf } from './bench/cluster-report.js';
+import { IN_FLIGHT_CLOSED, IN_FLIGHT_OPEN, jobOf, KEYS, NAMESPACE, type Options } from './bench/job.js';
+import { Measurement } from './bench/measure.js';
+import { drawSummary, summaryOf } from './bench/summary.js';
 import {
-  type ClusterOptions,
   clusterCommand,
   Failure,
   Interruption,
@@ -21,27 +26,24 @@ import {
   parseDuration,
   parseNumber,
   printResult,
+  UsageError,
   valueOption,
 } from './command.js';
-import { Workload, type WorkloadOptions } from './load/workload.js';
 import { withCluster } from './session.js';
-import { bytes, count, duration, latency, numbers, ProgressLine, percent, table } from './terminal.js';
-
-interface Options extends ClusterOptions, WorkloadOptions {
-  readonly duration: number;
-  readonly warmup: number;
-  readonly inFlight?: number;
-  readonly rate?: number;
-  readonly fill: boolean;
-  readonly keep?: boolean;
-}
-
-const IN_FLIGHT_CLOSED = 64;
-/** Most operations under way in an open loop. It bounds memory, and is high because an open loop may fall behind. */
-const IN_FLIGHT_OPEN = 10_000;
+import { count } from './terminal.js';
 
 export function define(command: Command): void {
   command
+    .addOption(
+      new Option('-w, --workload <preset|file>', `${PRESETS.join(', ')}, or a file of your own`).conflicts([
+        'valueBytes',
+        'readRatio',
+        'skew',
+      ]),
+    )
+    .addOption(
+      new Option('--print-workload <preset>', 'print a preset as a file to start from, and exit').choices(PRESETS),
+    )
     .addOption(valueOption('-d, --duration <duration>', 'how long to measure', parseDuration, '10s'))
     .addOption(valueOption('--warmup <duration>', 'load before measuring', parseDuration, '1s'))
     .addOption(
@@ -59,7 +61,9 @@ export function define(command: Command): void {
         parseCount,
       ),
     )
-    .addOption(valueOption('-k, --keys <count>', 'number of different keys', parseCount, '100000'))
+    .addOption(
+      valueOption('-k, --keys <count>', `number of different keys (default: the workload's, or ${KEYS})`, parseCount),
+    )
     .addOption(valueOption('--value-bytes <size>', 'size of each value', parseBytes, '100'))
     .addOption(valueOption('--read-ratio <0..1>', 'share of the operations that are reads', parseUpTo(1), '0.9'))
     .addOption(
@@ -70,13 +74,18 @@ export function define(command: Command): void {
         '0',
       ),
     )
-    .addOption(valueOption('--seed <number>', 'seed of the random keys, operations and value', parseNumber, '1'))
-    .option('--no-fill', 'do not write every key before measuring')
-    .option('--keep', 'keep the keys after the run')
+    .addOption(valueOption('--seed <number>', 'seed of the random keys and operations', parseNumber, '1'))
+    .option('--prefix <text>', `put this before ${NAMESPACE} in every key, for a user who is limited to prefixes`)
+    .option('--no-fill', 'do not write every key before measuring; use the keys that --keep left')
+    .option('--keep', 'keep the keys after the run, until they expire')
+    .option('--html <file>', 'also measure under rising load, and write a report with charts')
+    .option('--report <file>', 'the same report as JSON, for comparing two runs')
     .addOption(jsonOption());
   clusterCommand(command, bench, [
     'henge bench # as fast as it goes, 64 in flight, 90 % reads',
     'henge bench --rate 20000 --duration 30s # latencies at 20,000 operations a second',
+    'henge bench --workload sessions --html report.html # a preset, and a report for the browser',
+    'henge bench --print-workload queries > mine.yaml # change it, then run it with --workload mine.yaml',
     'henge bench --skew 1 --keys 1_000_000 --value-bytes 1k --json > result.json',
   ]);
 }
@@ -88,117 +97,48 @@ const parseUpTo = (most: number) => (text: string) => {
 };
 
 async function bench(options: Options): Promise<void> {
+  if (options.printWorkload !== undefined) {
+    process.stdout.write(presetText(options.printWorkload as Preset));
+    return;
+  }
+  const files = filesOf(options);
+  const job = await jobOf(options);
   using interruption = new Interruption();
-  const run = await withCluster(options, (cluster) => measure(cluster, options, interruption.signal));
-  printResult(options, result(run, options), draw(run, options).join('\n'));
-  const failed = failures(run.tally);
-  if (failed > 0) throw new Failure(`${count(failed)} of ${count(run.tally.operations)} operations failed.`);
-}
-
-async function measure(cluster: Henge, options: Options, signal: AbortSignal): Promise<Run> {
-  const workload = new Workload(cluster, options);
-  const progress = new Progress();
-  const load = {
-    operation: workload.operation,
-    inFlight: options.inFlight ?? (options.rate === undefined ? IN_FLIGHT_CLOSED : IN_FLIGHT_OPEN),
-    ...(options.rate === undefined ? {} : { rate: options.rate }),
-    signal,
-  };
-  try {
-    if (options.fill) await workload.fill((written) => progress.fill(written, options.keys));
-    await generate({ ...load, durationMs: options.warmup, onProgress: () => progress.show('warming up') });
-    return await generate({
-      ...load,
-      durationMs: options.duration,
-      onProgress: (tally, elapsedMs) => progress.run(tally, elapsedMs, options.duration),
+  const { isClean, ...measured } = await withCluster(options, (cluster) =>
+    new Measurement(cluster, job, options, interruption.signal).run(),
+  );
+  const summary = summaryOf(measured.result, job, options);
+  printResult(options, summary, drawSummary(measured.result, job).join('\n'));
+  for (const { path, render } of files) {
+    await writeFile(path, render(reportOf(measured, job, options))).catch(({ message }: Error) => {
+      throw new Failure(`${path} cannot be written: ${message}`);
     });
-  } finally {
-    progress.show('cleaning up');
-    if (!options.keep) await workload.clear();
-    progress.close();
   }
-}
-
-class Progress extends ProgressLine {
-  private operationsBefore = 0;
-  private elapsedBefore = 0;
-  private drawnAt = 0;
-
-  fill(written: number, keys: number): void {
-    const now = performance.now();
-    if (now - this.drawnAt < 100) return;
-    this.drawnAt = now;
-    this.show(`writing ${count(keys)} keys: ${percent(written, keys)}`);
-  }
-
-  run(tally: Tally, elapsedMs: number, durationMs: number): void {
-    const rate = ((tally.operations - this.operationsBefore) * 1000) / Math.max(1, elapsedMs - this.elapsedBefore);
-    this.operationsBefore = tally.operations;
-    this.elapsedBefore = elapsedMs;
-    const { p50, p99 } = tally.latencies.summary();
-    const failed = failures(tally);
-    this.show(
-      `${duration(elapsedMs)} of ${duration(durationMs)}  ${count(rate)}/s  p50 ${latency(p50)}  p99 ${latency(p99)}` +
-        (failed > 0 ? `  ${count(failed)} failed` : ''),
-    );
-  }
-}
-
-function failures(tally: Tally): number {
-  return [...tally.failures.values()].reduce((sum, times) => sum + times, 0);
-}
-
-function result(run: Run, options: Options) {
-  const { tally, elapsedMs } = run;
-  const { inFlight = null, rate = null, keys, valueBytes, readRatio, skew, seed } = options;
-  const inMs = (summary: LatencySummary) =>
-    Object.fromEntries(Object.entries(summary).map(([name, microseconds]) => [name, microseconds / 1e3]));
-  return {
-    mode: rate === null ? 'closed' : 'open',
-    seconds: elapsedMs / 1000,
-    operations: tally.operations,
-    perSecond: Math.round((tally.operations * 1000) / elapsedMs),
-    hits: tally.hits,
-    misses: tally.misses,
-    writes: tally.writeLatencies.count,
-    failures: Object.fromEntries(tally.failures),
-    unstarted: tally.unstarted,
-    latencyMs: {
-      all: inMs(tally.latencies.summary()),
-      reads: inMs(tally.readLatencies.summary()),
-      writes: inMs(tally.writeLatencies.summary()),
-    },
-    options: { durationMs: options.duration, inFlight, rate, keys, valueBytes, readRatio, skew, seed },
-  };
-}
-
-const COLUMNS = [{ title: '' }, ...numbers('operations', 'per second', 'p50', 'p90', 'p99', 'p99.9', 'max')];
-
-function draw(run: Run, options: Options): string[] {
-  const { tally, elapsedMs } = run;
-  const row = (title: string, operations: number, summary: LatencySummary) => [
-    title,
-    count(operations),
-    count((operations * 1000) / elapsedMs),
-    ...[summary.p50, summary.p90, summary.p99, summary.p999, summary.max].map(latency),
+  const failed = measured.result.failed - summary.unstarted;
+  const problems = [
+    ...(failed > 0 ? [`${count(failed)} of ${count(summary.operations)} operations failed.`] : []),
+    ...(isClean ? [] : [`The keys that begin with ${job.prefix} could not be deleted. They expire by themselves.`]),
   ];
-  const loop = options.rate === undefined ? 'closed loop' : `open loop at ${count(options.rate)}/s`;
-  const failed = [...tally.failures].map(([code, times]) => `${count(times)} ${code}`).join(', ');
-  const reads = percent(options.readRatio, 1);
-  const load = `${count(options.keys)} keys, values of ${bytes(options.valueBytes)}, ${reads} reads`;
-  const hitRatio = percent(tally.hits, tally.hits + tally.misses);
-  return [
-    `${loop}, ${load}, ${duration(elapsedMs)}`,
-    '',
-    ...table(COLUMNS, [
-      row('reads', tally.readLatencies.count, tally.readLatencies.summary()),
-      row('writes', tally.writeLatencies.count, tally.writeLatencies.summary()),
-      row('all', tally.latencies.count, tally.latencies.summary()),
-    ]),
-    '',
-    `hit ratio ${hitRatio}, failures ${failed === '' ? styleText('green', '0') : styleText('red', failed)}` +
-      (tally.unstarted > 0
-        ? `, ${styleText('red', `${count(tally.unstarted)} due but never started`)}: the rate is too high`
-        : ''),
+  if (problems.length > 0) throw new Failure(problems.join(' '));
+}
+
+/** Checks the files before the run, so that a typing error does not cost its result. */
+function filesOf({ html, report, workload }: Options): { path: string; render: (report: Report) => string }[] {
+  const files = [
+    ...(report === undefined ? [] : [{ path: report, render: (all: Report) => `${JSON.stringify(all)}\n` }]),
+    ...(html === undefined ? [] : [{ path: html, render: renderHtml }]),
   ];
+  const taken = new Set(workload !== undefined && existsSync(workload) ? [resolve(workload)] : []);
+  for (const { path } of files) {
+    const file = resolve(path);
+    if (taken.has(file)) throw new UsageError(`${path} is named twice. Give each report a file of its own.`);
+    taken.add(file);
+    try {
+      if (statSync(file, { throwIfNoEntry: false })?.isDirectory()) throw new Error('it is a directory');
+      accessSync(existsSync(file) ? file : dirname(file), constants.W_OK);
+    } catch (error) {
+      throw new UsageError(`${path} cannot be written: ${(error as Error).message}`);
+    }
+  }
+  return files;
 }

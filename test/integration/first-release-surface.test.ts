@@ -1,6 +1,7 @@
 /** Flags, JSON fields and metrics of the release ddd0d02 keep their meaning. */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { Workload } from '../../src/cli/load/workload.js';
+import { hengeDriver, perform } from '../../src/bench/load/index.js';
+import { jobOf } from '../../src/cli/bench/job.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import { Henge } from '../../src/index.js';
 import type { NativeStats } from '../../src/store/index.js';
@@ -66,8 +67,9 @@ it('the seed decides the operations of bench', async () => {
   const readsOf = async (seed: number) => {
     await using cache = fakeHenge();
     const get = vi.spyOn(cache, 'get');
-    const workload = new Workload(cache, { keys: 100, valueBytes: 8, readRatio: 0.5, skew: 1, seed });
-    for (let done = 0; done < 50; done++) await workload.operation();
+    const load = { keys: 100, valueBytes: 8, readRatio: 0.5, skew: 1, seed };
+    const { plan } = await jobOf({ ...load, duration: 1, warmup: 1, fill: false });
+    for (let done = 0; done < 50; done++) await perform(hengeDriver(cache), plan.next());
     return get.mock.calls;
   };
   expect(await readsOf(7)).toEqual(await readsOf(7));

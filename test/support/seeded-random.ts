@@ -1,2 +1,2 @@
 /** Tests draw their random numbers from the generator of `henge bench`. */
-export { seededRandom } from '../../src/cli/load/seeded-random.js';
+export { seededRandom } from '../../src/bench/workload/seeded-random.js';

@@ -15,6 +15,9 @@ export interface LatencySummary {
   readonly mean: number;
 }
 
+/** Rounds to nanoseconds, so that reports do not carry the noise of binary fractions. */
+export const msOf = (microseconds: number): number => Math.round(microseconds * 1e3) / 1e6;
+
 export class Latencies {
   private readonly histogram: RecordableHistogram;
 

@@ -1,16 +1,9 @@
 /** Runs the operations of a plan through a driver, and gives the result as plain JSON. */
+import type { Operation, Plan } from '../workload/index.js';
 import type { Driver } from './driver.js';
 import { generate, inLanes, type Load, type Run } from './generator.js';
-import type { Latencies, LatencySummary } from './latencies.js';
+import { type Latencies, type LatencySummary, msOf } from './latencies.js';
 import type { Outcome, Sample, Tally } from './tally.js';
-
-interface Operation {
-  readonly kind: 'get' | 'set' | 'delete' | 'increment' | 'getMany' | 'touch' | 'getOrSet';
-  readonly key: string;
-  readonly keys: readonly string[];
-  readonly value: unknown;
-  readonly ttlMs: number;
-}
 
 export interface LoadOptions extends Omit<Load, 'operation' | 'onProgress'> {
   /** The same load before the measurement. Only its failures are reported. */
@@ -27,6 +20,8 @@ export interface LoadProgress {
   readonly failed: number;
   /** The latest whole sample. */
   readonly sample: Sample | undefined;
+  /** Latencies of the phase so far, in milliseconds. A call holds up the load for some tenths of a millisecond. */
+  readonly summarize: () => LatencySummary;
 }
 
 export interface LoadResult {
@@ -66,7 +61,7 @@ const PERCENTILES = [10, 25, 50, 75, 90, 95, 99, 99.5, 99.9, 99.99];
 /** Writes under way at once while keys are filled in. */
 const FILL_IN_FLIGHT = 128;
 
-export function runLoad(driver: Driver, plan: { next(): Operation }, options: LoadOptions): Promise<LoadResult> {
+export function runLoad(driver: Driver, plan: Pick<Plan, 'next'>, options: LoadOptions): Promise<LoadResult> {
   return runOperation(() => perform(driver, plan.next()), options);
 }
 
@@ -74,7 +69,14 @@ export function runLoad(driver: Driver, plan: { next(): Operation }, options: Lo
 export async function runOperation(operation: Load['operation'], options: LoadOptions): Promise<LoadResult> {
   const { warmupMs = 0, onProgress, ...load } = options;
   const reporter = (phase: LoadProgress['phase']) => (tally: Tally, elapsedMs: number) =>
-    onProgress?.({ phase, elapsedMs, calls: tally.operations, failed: tally.failed, sample: tally.samples.at(-1) });
+    onProgress?.({
+      phase,
+      elapsedMs,
+      calls: tally.operations,
+      failed: tally.failed,
+      sample: tally.samples.at(-1),
+      summarize: () => inMs(tally.latencies),
+    });
   const warmup = { durationMs: warmupMs, onSample: undefined, onProgress: reporter('warmup') };
   const { tally } = await generate({ ...load, operation, ...warmup });
   return resultOf(await generate({ ...load, operation, onProgress: reporter('measure') }), tally);
@@ -83,7 +85,7 @@ export async function runOperation(operation: Load['operation'], options: LoadOp
 /** Writes the plan's keys, until the signal aborts. Throws if a write fails. Resolves to the number of writes. */
 export async function fill(
   driver: Driver,
-  plan: { fill(): Iterable<Operation> },
+  plan: Pick<Plan, 'fill'>,
   { signal, onProgress }: { signal?: AbortSignal | undefined; onProgress?: (written: number) => void } = {},
 ): Promise<number> {
   let written = 0;
@@ -101,7 +103,7 @@ export async function fill(
   return written;
 }
 
-/** Hot path: one promise besides the client's. A plan may reuse the operation, so no field is read after a wait. */
+/** Hot path: one promise besides the client's. */
 export function perform(driver: Driver, operation: Operation): Promise<Outcome> {
   switch (operation.kind) {
     case 'get':
@@ -165,7 +167,7 @@ function resultOf({ tally, beganAtMs, elapsedMs, cpuMicroseconds }: Run, warmup:
     readMs: inMs(tally.readLatencies),
     writeMs: inMs(tally.writeLatencies),
     startDelayMs: inMs(tally.startDelays),
-    percentiles: PERCENTILES.map((percentile) => [percentile, latencies.percentile(percentile) / 1000]),
+    percentiles: PERCENTILES.map((percentile) => [percentile, msOf(latencies.percentile(percentile))]),
     cpuUsPerCall: cpuMicroseconds / Math.max(1, tally.operations),
     intervalMs: tally.intervalMs,
     samples: tally.samples,
@@ -174,5 +176,5 @@ function resultOf({ tally, beganAtMs, elapsedMs, cpuMicroseconds }: Run, warmup:
 
 function inMs(latencies: Latencies): LatencySummary {
   const { p50, p90, p99, p999, max, mean } = latencies.summary();
-  return { p50: p50 / 1e3, p90: p90 / 1e3, p99: p99 / 1e3, p999: p999 / 1e3, max: max / 1e3, mean: mean / 1e3 };
+  return { p50: msOf(p50), p90: msOf(p90), p99: msOf(p99), p999: msOf(p999), max: msOf(max), mean: msOf(mean) };
 }

@@ -2,7 +2,7 @@
  * Counts the operations of a load: in all, and in samples of equal length for timelines. An operation belongs to the
  * sample in which it ends, and latencies are those of successes. Memory does not grow with the length of a run.
  */
-import { Latencies } from './latencies.js';
+import { Latencies, msOf } from './latencies.js';
 
 /** How one operation ended. A read of several keys gives both counts, and a failure carries a short stable code. */
 export type Outcome =
@@ -22,6 +22,8 @@ export interface Sample {
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly maxMs: number;
+  /** CPU time of the whole process. */
+  readonly cpuMicroseconds: number;
 }
 
 interface Sampling {
@@ -57,6 +59,7 @@ export class Tally {
   private sampleFailed = 0;
   private sampleIndex = 0;
   private sampleEndMs: number;
+  private sampleCpu = process.cpuUsage();
   private isClosed = false;
   readonly beganAtMs = performance.now();
 
@@ -116,14 +119,17 @@ export class Tally {
 
   private endSample(): void {
     const latencies = this.sampleLatencies;
+    const { user, system } = process.cpuUsage(this.sampleCpu);
     const sample = {
       atMs: this.sampleIndex++ * this.intervalMs,
       calls: latencies.count + this.sampleFailed,
       failed: this.sampleFailed,
-      p50Ms: latencies.percentile(50) / 1000,
-      p99Ms: latencies.percentile(99) / 1000,
-      maxMs: latencies.percentile(100) / 1000,
+      p50Ms: msOf(latencies.percentile(50)),
+      p99Ms: msOf(latencies.percentile(99)),
+      maxMs: msOf(latencies.percentile(100)),
+      cpuMicroseconds: user + system,
     };
+    this.sampleCpu = process.cpuUsage();
     latencies.reset();
     this.sampleFailed = 0;
     this.sampleEndMs += this.intervalMs;

@@ -1,5 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
-import { generate, type Outcome } from '../../../src/bench/load/index.js';
+import { generate, hengeDriver, type Outcome, perform, runOperation } from '../../../src/bench/load/index.js';
+import { Tally } from '../../../src/bench/load/tally.js';
+import type { OperationKind } from '../../../src/bench/workload/index.js';
+import { fakeHenge } from '../../../src/client/testing/index.js';
 import { pass, useSteadyTime } from '../../support/steady-time.js';
 
 useSteadyTime();
@@ -76,4 +79,59 @@ describe('an open loop', () => {
     expect(tally.operations + tally.unstarted).toBe(100);
     expect(tally.unstarted).toBeGreaterThan(90);
   });
+});
+
+describe('any loop', () => {
+  it.each([undefined, 1_000])('counts a call that never ends as failed (rate %s)', async (rate) => {
+    const operation = () => new Promise<Outcome>(() => undefined);
+    const result = await runOperation(operation, { durationMs: 20, inFlight: 3, rate, drainMs: 10 });
+    expect(result.failures).toEqual({ NO_RESPONSE: 3, ...(rate && { NOT_STARTED: 17 }) });
+    expect(result.failed).toBe(result.calls);
+  });
+
+  it('counts errors by their code, and lets timers run although they need no I/O', async () => {
+    const abort = new AbortController();
+    const errors = [Object.assign(new Error('closed'), { code: 'CLOSED' }), new Error('CLUSTERDOWN no quorum')];
+    let calls = 0;
+    const operation = () => {
+      if (++calls === errors.length) setImmediate(() => abort.abort());
+      throw errors[calls % errors.length];
+    };
+    const { tally } = await generate({ operation, durationMs: Infinity, inFlight: 1, signal: abort.signal });
+    expect([...tally.failures.keys()].sort()).toEqual(['CLOSED', 'CLUSTERDOWN']);
+  });
+
+  it('ends at the first error if it is strict', async () => {
+    const operation = () => Promise.reject(new Error('broken'));
+    await expect(generate({ operation, durationMs: Infinity, inFlight: 2, isStrict: true })).rejects.toThrow('broken');
+  });
+});
+
+describe('samples', () => {
+  it('show a stall as intervals without calls', () => {
+    const tally = new Tally({ durationMs: 400, intervalMs: 100 });
+    const at = (ms: number) => tally.beganAtMs + ms;
+    tally.record('hit', at(0), at(1));
+    tally.record({ failure: 'TIMEOUT' }, at(1), at(350));
+    tally.close(at(401));
+    expect(tally.samples.map(({ calls }) => calls)).toEqual([1, 0, 0, 1]);
+    expect(tally.samples.at(-1)).toMatchObject({ atMs: 300, failed: 1, p99Ms: 0 });
+  });
+
+  it('grow longer instead of more in a long run', () => {
+    expect(new Tally({ durationMs: 86_400_000, intervalMs: 100 }).intervalMs).toBe(8_640);
+  });
+});
+
+it('a plan reaches the cache through a driver, with or without its own getOrSet', async () => {
+  for (const more of [{}, { getOrSet: undefined }]) {
+    await using cache = fakeHenge();
+    const driver = { ...hengeDriver(cache), ...more };
+    const call = (kind: OperationKind) =>
+      perform(driver, { kind, key: 'a', keys: ['a', 'b', 'c'], value: { n: 1 }, ttlMs: 3_600_000 });
+    expect([await call('getOrSet'), await call('getOrSet'), await call('get')]).toEqual(['miss', 'hit', 'hit']);
+    expect(await cache.ttl('a')).toBeLessThanOrEqual(3_600_000);
+    expect(await call('getMany')).toEqual({ hits: 1, misses: 2 });
+    expect([await call('delete'), await call('get')]).toEqual(['written', 'miss']);
+  }
 });

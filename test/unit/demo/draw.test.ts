@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { weightedDraw } from '../../../src/cli/load/draw.js';
+import { weightedDraw } from '../../../demo/draw.js';
 import { seededRandom } from '../../support/seeded-random.js';
 
 function frequencies(draw: () => number, outcomes: number, draws: number): number[] {
