@@ -109,6 +109,8 @@ async function bench(options: Options): Promise<void> {
   );
   const summary = summaryOf(measured.result, job, options);
   printResult(options, summary, drawSummary(measured.result, job).join('\n'));
+  if (files.length > 0 && measured.rounds.length === 0)
+    throw new Failure('No report was written, because the run ended before its first round did.');
   for (const { path, render } of files) {
     await writeFile(path, render(reportOf(measured, job, options))).catch(({ message }: Error) => {
       throw new Failure(`${path} cannot be written: ${message}`);

@@ -168,7 +168,7 @@ function resultOf({ tally, beganAtMs, elapsedMs, cpuMicroseconds }: Run, warmup:
     writeMs: inMs(tally.writeLatencies),
     startDelayMs: inMs(tally.startDelays),
     percentiles: PERCENTILES.map((percentile) => [percentile, msOf(latencies.percentile(percentile))]),
-    cpuUsPerCall: cpuMicroseconds / Math.max(1, tally.operations),
+    cpuUsPerCall: tally.operations === 0 ? 0 : cpuMicroseconds / tally.operations,
     intervalMs: tally.intervalMs,
     samples: tally.samples,
   };
