@@ -30,6 +30,7 @@ import { renderTable } from './report/table.js';
 import { ringSuite } from './ring.js';
 import { withContext } from './run.js';
 import { scaleSuite } from './scale.js';
+import { hasFailed, runSoak } from './soak.js';
 import { stampedeSuite } from './stampede.js';
 import type { Suite } from './suite.js';
 import { tagsSuite } from './tags.js';
@@ -68,9 +69,12 @@ const PEERS_OF = new Map<Suite, readonly Peer[]>([
   ...[valuesSuite, tlsSuite, expressSuite, outageSuite, rebalanceSuite].map((suite) => [suite, ['redis']] as const),
 ]);
 
+const SOAK_MINUTES = { usual: 30, quick: 1 };
+
 const USAGE = `npm run bench                                  lists the suites
 npm run bench -- compare [--quick] [--html FILE] [--json FILE] [--workload PRESET|FILE]... [--against NAME,...]
                          [--only PART,...] [--offline] [--tiny]
+npm run bench -- soak [--minutes N] [--quick] [--html FILE] [--json FILE]
 npm run bench -- diff BASE.json HEAD.json
 npm run bench -- SUITE [--quick] [--json FILE] [--traces DIR] [--kill] [--only CASE] [--offline]
 
@@ -80,6 +84,8 @@ compare runs the same workloads on Henge and its peers, in about 12 minutes, or 
   --only      ${ALL_PARTS.map(({ name }) => name).join(', ')}; all by default
   --offline   installs nothing; otherwise missing or outdated peers are fetched into node_modules/.cache
   --tiny      only checks that everything runs, offline; its figures mean nothing
+soak runs a mixed load through membership changes, and fails if a call does.
+  --minutes   ${SOAK_MINUTES.usual} by default, or ${SOAK_MINUTES.quick} with --quick
 
 The exit status is 0 when the run is complete, whatever its figures; 1 when it failed; 2 for wrong usage.`;
 
@@ -89,6 +95,7 @@ const OPTIONS = {
   html: { type: 'string' },
   workload: { type: 'string', multiple: true },
   against: { type: 'string' },
+  minutes: { type: 'string' },
   traces: { type: 'string' },
   kill: { type: 'boolean' },
   only: { type: 'string' },
@@ -106,6 +113,7 @@ interface Command {
 
 const COMMANDS = new Map<string, Command>([
   ['compare', { flags: ['quick', 'html', 'json', 'workload', 'against', 'only', 'offline', 'tiny'], run: runCompare }],
+  ['soak', { flags: ['minutes', 'quick', 'html', 'json'], run: soak }],
   ['diff', { flags: [], words: [2], run: ([base = '', head = '']) => print(diffFiles(base, head)) }],
   ...SUITES.map((suite): [string, Command] => [
     suite.name,
@@ -151,6 +159,17 @@ async function runCompare(): Promise<number> {
   });
   await writeReport(report, values);
   return isComplete ? 0 : 1;
+}
+
+async function soak(): Promise<number> {
+  const minutes = Number(values.minutes ?? SOAK_MINUTES[values.quick ? 'quick' : 'usual']);
+  if (!(minutes > 0 && Number.isFinite(minutes))) {
+    throw new UsageError(`--minutes takes a number above 0, not "${values.minutes}".`);
+  }
+  checkOutputs();
+  const report = await withContext(choices, (context) => runSoak(context, { minutes }));
+  await writeReport(report, values);
+  return hasFailed(report) ? 1 : 0;
 }
 
 async function runSuite(suite: Suite): Promise<number> {

@@ -6,6 +6,8 @@ import type { Context } from './suite.js';
 
 export type Choices = Pick<Context, 'isQuick' | 'tracesFolder' | 'isKilling' | 'only'>;
 
+const SERVERS_MAX = 256;
+
 /** `versions` fills as the work names its programs. After an interrupt the process ends, and this never settles. */
 export async function withContext<T>(
   choices: Choices,
@@ -13,6 +15,8 @@ export async function withContext<T>(
 ): Promise<T> {
   const versions: Record<string, string> = { henge: hengeVersion(), node: process.version };
   const { defer, undo } = new CleanUps();
+  // Every server has a listener that kills it at the exit.
+  process.setMaxListeners(SERVERS_MAX);
   let exiting: Promise<never> | undefined;
   // npm passes on the Ctrl-C that the terminal has already sent, so a second signal must not cut the clean-up short.
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {

@@ -5,10 +5,11 @@ import { UsageError } from '../command-line.js';
 import type { Context } from '../suite.js';
 import { HENGE, INSTALL, isOutdated, NEWEST, PEERS, type Program, provideProgram, TWIN } from './contenders/index.js';
 import { type CompareContext, type Part, type PartResult, within } from './part.js';
+import { PARTS } from './parts/index.js';
 import { Progress } from './progress.js';
 import { SPEED_PARTS } from './speed/index.js';
 
-export const ALL_PARTS: readonly Part[] = [...SPEED_PARTS];
+export const ALL_PARTS: readonly Part[] = [...SPEED_PARTS, ...PARTS];
 /** `henge` is Henge's twin. */
 export const OPPONENTS = [...PEERS, 'henge'] as const;
 

@@ -4,8 +4,8 @@ import { printable } from '../../src/bench/report/index.js';
 const REDRAW_MS = 500;
 /** A pipe gets a line at most this often, and one at the start of each part. */
 const LINE_MS_MIN = 5_000;
-/** The pace of a part is trusted once this share of it is done. */
-const SHARE_MIN = 0.1;
+/** The expected durations weigh as much as this many measured seconds, so that a slow start does not set the pace. */
+const TRUST_SECONDS = 60;
 const CLEAR_LINE = '\r\x1b[K';
 
 interface Screen {
@@ -19,9 +19,10 @@ export class Progress {
   readonly #now: () => number;
   /** The expected seconds of the parts that have not begun. */
   readonly #later: number[];
+  readonly #expected: number;
   readonly #timer: NodeJS.Timeout | undefined;
   readonly #beganMs: number;
-  #part = { seconds: 0, beganMs: 0, share: 0, sharedAtMs: 0 };
+  #part = { seconds: 0, share: 0, sharedAtMs: 0 };
   #label = '';
   #printedAtMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
@@ -30,13 +31,13 @@ export class Progress {
     this.#screen = screen;
     this.#now = now;
     this.#later = [...seconds];
+    this.#expected = seconds.reduce((sum, part) => sum + part, 0);
     this.#beganMs = now();
     if (screen.isTTY) this.#timer = setInterval(() => this.#draw(), REDRAW_MS).unref();
   }
 
   beginPart(label: string): void {
-    const beganMs = this.#now();
-    this.#part = { seconds: this.#later.shift() ?? 0, beganMs, share: 0, sharedAtMs: beganMs };
+    this.#part = { seconds: this.#later.shift() ?? 0, share: 0, sharedAtMs: this.#now() };
     this.#printedAtMs = Number.NEGATIVE_INFINITY;
     this.show(label);
   }
@@ -72,11 +73,13 @@ export class Progress {
     }
   }
 
+  /** The expected rest, at the pace of this machine so far. */
   #secondsLeft(): number {
-    const { seconds, beganMs, share, sharedAtMs } = this.#part;
-    const expected = share >= SHARE_MIN ? (sharedAtMs - beganMs) / 1000 / share : seconds;
-    const left = Math.max(0, expected - (this.#now() - beganMs) / 1000);
-    return this.#later.reduce((sum, later) => sum + later, left);
+    const { seconds, share, sharedAtMs } = this.#part;
+    const rest = this.#later.reduce((sum, later) => sum + later, seconds * (1 - share));
+    const pace = ((sharedAtMs - this.#beganMs) / 1000 + TRUST_SECONDS) / (this.#expected - rest + TRUST_SECONDS);
+    const sinceShare = Math.min((this.#now() - sharedAtMs) / 1000, (seconds * (1 - share) * pace) / 2);
+    return rest * pace - sinceShare;
   }
 }
 

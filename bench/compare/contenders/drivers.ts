@@ -1,11 +1,10 @@
 /**
  * Every client behind the load generator's `Driver`. The peers' drivers do what an application does with them: objects
  * travel as JSON, and a counter gets its TTL when it is created. Defaults that would slow a peer or fail its calls
- * under load are changed in its favour (`CLIENT_SETTINGS`). Each client is imported only by the process that uses it.
+ * under load are changed in its favour. Each client is imported only by the process that uses it.
  */
 import { once } from 'node:events';
 import { type Driver, hengeDriver } from '../../../src/bench/load/index.js';
-import { Henge } from '../../../src/index.js';
 import type { ClientName } from './clients.js';
 
 export interface Access {
@@ -36,8 +35,9 @@ const TIMEOUT_MS = 5_000;
 const IN_FLIGHT_MAX = 65_536;
 
 export async function openDriver(access: Access, format: ValueFormat = 'json'): Promise<Driver> {
-  if (access.client === 'henge') return hengeDriver(await Henge.connect({ seeds: [...access.seeds] }));
-  return driverOf(await STORES[access.client](access, format === 'bytes'), format);
+  if (access.client !== 'henge') return driverOf(await STORES[access.client](access, format === 'bytes'), format);
+  const { Henge } = await import('../../../src/index.js');
+  return hengeDriver(await Henge.connect({ seeds: [...access.seeds] }));
 }
 
 const STORES: Readonly<Record<Exclude<ClientName, 'henge'>, (access: Access, isBinary: boolean) => Promise<Store>>> = {
@@ -115,9 +115,7 @@ async function openNodeRedis(access: Access, isBinary: boolean): Promise<Store> 
   const rootNodes = addresses.map((socket) => ({ socket }));
   // The commands that are used here have the same form in a cluster.
   const redis = access.isCluster
-    ? (createCluster({ rootNodes, commandOptions, defaults: { commandOptions } }) as unknown as ReturnType<
-        typeof alone
-      >)
+    ? (createCluster({ rootNodes, commandOptions }) as unknown as ReturnType<typeof alone>)
     : alone();
   redis.on('error', ignore);
   await redis.connect();
@@ -148,8 +146,9 @@ async function openGlide(access: Access, isBinary: boolean): Promise<Store> {
     : GlideClient.createClient(options));
   const touch: Store['touch'] = (key, ttlMs) => (ttlMs > 0 ? valkey.pexpire(key, ttlMs) : valkey.persist(key));
   return {
-    get: (key) => valkey.get(key),
-    getMany: (keys) => valkey.mget(keys),
+    // GLIDE's declarations have a Buffer of their own.
+    get: (key) => valkey.get(key) as Promise<Stored | null>,
+    getMany: (keys) => valkey.mget(keys) as Promise<(Stored | null)[]>,
     set: (key, value, count) =>
       valkey.set(key, value, count > 0 ? { expiry: { type: TimeUnit.Milliseconds, count } } : undefined),
     delete: (key) => valkey.del([key]),

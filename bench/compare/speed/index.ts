@@ -18,8 +18,8 @@ export const SPEED_PARTS: readonly Part[] = [
 const METHOD = [
   'Each peer counts with its best client: the fastest of a qualifying round for rate and CPU time, and the one with ' +
     'the lowest p50 for latency. Every client has a process of its own, and all are warmed for the same time.',
-  'The peers store objects as JSON, and Henge in its own encoding. Both count as CPU time of the client. CPU per call ' +
-    'is that of the client and of all server processes, at the highest rate.',
+  'The peers store objects as JSON, and Henge in its own encoding. Both count as CPU time of the client. CPU per ' +
+    'call is that of the client and of all server processes, at the highest rate.',
   'Latency counts from the intended start of a call, and includes up to 1 ms of lateness of the timer on every side.',
   "Henge's engine raises its own priority if it may, so no server has that right here. It still asks Linux for short " +
     'time slices, which needs no right and gives it no larger share of a core.',
@@ -57,7 +57,7 @@ async function measure(context: CompareContext, shape: Shape): Promise<PartResul
   }
   for (const { client } of matches.flatMap(({ qualifying }) => [...qualifying.keys()])) {
     const name = CLIENTS[client].package;
-    if (name !== undefined) context.version(name, packageVersion(name) ?? 'unknown');
+    if (name !== undefined) context.version(name === 'redis' ? 'node-redis' : name, packageVersion(name) ?? 'unknown');
   }
   const results = matches.map(resultOf);
   const absent = context.programs.filter((program) => !canRun(program, shape));
@@ -77,9 +77,9 @@ async function measure(context: CompareContext, shape: Shape): Promise<PartResul
 }
 
 function settingsOf(context: CompareContext, { nodes }: Shape): Record<string, string> {
-  const { rounds, closedMs, openMs, warmupMs } = scheduleOf(context);
+  const { rounds, closedMs, openMs } = scheduleOf(context);
   return {
-    Rounds: `${rounds} in turns, of ${closedMs} ms for rate and ${openMs} ms for latency, after ${warmupMs} ms of warm-up`,
+    Rounds: `${rounds} in turns, of ${closedMs} ms for rate and ${openMs} ms for latency, after a warm-up`,
     'Cores of the load': coresFor(nodes).load.join(', '),
   };
 }

@@ -13,6 +13,7 @@ import {
   canRun,
   clientsOf,
   inspect,
+  type Program,
   type Servers,
   type Shape,
   startServers,
@@ -60,8 +61,10 @@ export async function playMatch(context: CompareContext, workload: Workload, sha
   const promptest = bestOfEach(qualifying, ([, open]) => (open?.failed === 0 ? 1 / open.latencyMs.p50 : 0));
   for (const side of sides) if (!fastest.includes(side) && !promptest.includes(side)) await side.close();
 
-  const idleShares = watchIdle(fastest.map(({ servers }) => servers));
   const { rounds, closedMs, openMs } = schedule;
+  // The clients that qualified first have been idle the longest, so a round that does not count comes first.
+  for (const side of fastest) await side.run({ durationMs: closedMs, inFlight });
+  const idleShares = watchIdle(fastest.map(({ servers }) => servers));
   const closed = await takeTurns(stage(context, 'closed loop', 0.4, 0.63), fastest, rounds, () => ({
     durationMs: closedMs,
     inFlight,
@@ -79,33 +82,31 @@ export async function playMatch(context: CompareContext, workload: Workload, sha
 
 /** Starts and fills the servers. A peer or client that cannot take the workload drops out; Henge must take it. */
 async function lineUp(context: CompareContext, shape: Shape, load: { source: string; keys: number }) {
-  const [sides, dropouts]: [Side[], string[]] = [[], []];
-  const dropOut = async (side: Side, error: Error) => {
-    if (side.contender.isHenge) throw error;
-    dropouts.push(error.message);
-    await side.close();
-  };
-  context.progress('starting the servers', 0);
-  const programs = context.programs.filter((program) => canRun(program, shape));
-  // All starts must have ended before a failure begins the clean-up.
-  const starts = programs.map((program) => startServers(context, program, shape));
-  await Promise.allSettled(starts);
-  for (const servers of await Promise.all(starts)) {
-    context.progress(`filling ${servers.program.name}`);
-    const opened: Side[] = [];
-    for (const client of clientsOf(servers.program.product).slice(0, scheduleOf(context).clientsMax)) {
-      const side = new Side(context, servers, client, load);
-      await side.open().then(
-        () => opened.push(side),
-        (error) => dropOut(side, error),
-      );
-    }
-    await opened[0]?.fill().then(
-      () => sides.push(...opened),
-      (error) => Promise.all(opened.map((side) => dropOut(side, error))),
+  const dropouts = new Set<string>();
+  const attempt = (sides: readonly Side[], step: Promise<unknown> | undefined) =>
+    Promise.resolve(step).then(
+      () => sides,
+      async (error: Error) => {
+        if (sides[0]?.contender.isHenge) throw error;
+        dropouts.add(error.message);
+        for (const side of sides) await side.close();
+        return [];
+      },
     );
-  }
-  return { sides, dropouts: [...new Set(dropouts)] };
+  const prepare = async (program: Program) => {
+    const servers = await startServers(context, program, shape);
+    const opened: Side[] = [];
+    for (const client of clientsOf(program.product).slice(0, scheduleOf(context).clientsMax)) {
+      const side = new Side(context, servers, client, load);
+      opened.push(...(await attempt([side], side.open())));
+    }
+    return attempt(opened, opened[0]?.fill());
+  };
+  context.progress('starting and filling the servers', 0);
+  const preparing = context.programs.filter((program) => canRun(program, shape)).map(prepare);
+  // All starts must have ended before a failure begins the clean-up.
+  await Promise.allSettled(preparing);
+  return { sides: (await Promise.all(preparing)).flat(), dropouts: [...dropouts] };
 }
 
 async function qualify(

@@ -58,13 +58,13 @@ export function scheduleOf({ isTiny, isQuick }: Pick<CompareContext, 'isTiny' | 
 }
 
 /** Starting a load process, and starting and filling a product's servers. */
-const START_MS = { client: 350, product: 1_300 };
+const START_MS = { client: 450, product: 1_200 };
 
 /** The expected time that a product with this many clients takes in a match. */
 export function secondsOf(schedule: Schedule, clients: number): number {
   const { clientsMax, warmupMs, qualifyingMs, rounds, closedMs, openMs, steps, stepMs } = schedule;
   const qualifying = Math.min(clients, clientsMax) * (START_MS.client + warmupMs + 2 * qualifyingMs);
-  return (START_MS.product + qualifying + rounds * (closedMs + openMs) + steps.length * stepMs) / 1000;
+  return (START_MS.product + qualifying + closedMs + rounds * (closedMs + openMs) + steps.length * stepMs) / 1000;
 }
 
 /** A third of the slowest product's rate leaves it room for bursts. Steps of 1, 2 and 5 keep runs comparable. */
