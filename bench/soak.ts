@@ -130,6 +130,8 @@ class Soak {
 
   async run(durationMs: number): Promise<void> {
     const { pauseMs, restMs } = this.context.isQuick ? TIMES_QUICK : TIMES;
+    // Like any application, the client is slow until its code is compiled.
+    await sleep(restMs);
     for (let cycle = 1; ; cycle++) {
       for (const { label, make } of cycleOf(this.cluster, this.observer, cycle)) {
         if (this.#elapsedMs >= durationMs) return;

@@ -72,6 +72,7 @@ export class Mix {
 
   async fill(): Promise<void> {
     await inLanes(new Array(VALUES).keys(), IN_FLIGHT, (key) => this.#write(key));
+    await inLanes(new Array(PAGES).keys(), IN_FLIGHT, (page) => this.#load(page));
   }
 
   next(): Promise<Outcome> {
