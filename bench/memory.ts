@@ -39,7 +39,7 @@ async function bytesPerItem(context: Context, name: TargetName): Promise<number>
   return bytes;
 }
 
-export async function freeBytes(httpPort: number): Promise<number> {
+async function freeBytes(httpPort: number): Promise<number> {
   const metrics = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
   const [, bytes] = /^henge_memory_bytes\{.*kind="free".*\} (.+)$/m.exec(metrics) ?? [];
   if (bytes === undefined) throw new Error('the node does not report its free memory');

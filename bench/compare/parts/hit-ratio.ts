@@ -97,8 +97,8 @@ export interface Point {
 }
 
 interface Measured extends Point {
-  /** Memory of the empty server, Henge's reserved store aside. */
-  readonly idleMib: number;
+  /** The other memory of the server's processes. */
+  readonly besideMib: number;
   readonly refused: number;
 }
 
@@ -106,12 +106,13 @@ async function measure(context: CompareContext, program: Program, limitMib: numb
   const servers = await startServers(context, program, { nodes: 1, copies: 1, memoryBytes: limitMib * MIB }, TUNING);
   const [host = '', port] = servers.seeds[0]?.split(':') ?? [];
   const place = { name: TARGETS[program.product], host, port: Number(port) };
-  const idleMib = residentBytes(servers) / MIB - (program.product === 'henge' ? limitMib : 0);
+  const emptyMib = residentBytes(servers) / MIB;
   await replay(place, files[0]);
   const { hits, requests, refused } = await replay(place, files[1]);
-  // Node.js frees some memory after its start, which must not be set off against Henge's store.
-  const mib = Math.max(residentBytes(servers) / MIB - idleMib, program.product === 'henge' ? limitMib : 0);
-  return { mib, hitPercent: (100 * hits) / requests, idleMib, refused };
+  const fullMib = residentBytes(servers) / MIB;
+  // Henge's store is one mapping of exactly its limit. The heaps of its processes hold no items.
+  const mib = program.product === 'henge' ? limitMib : fullMib - emptyMib;
+  return { mib, hitPercent: (100 * hits) / requests, besideMib: fullMib - mib, refused };
 }
 
 /** The hit ratios of all curves in the middle of the sizes that they share. Undefined if they share none. */
@@ -152,7 +153,7 @@ function resultOf(
       isExact: true,
     }),
   );
-  const idle = programs.map((program, index) => `${program.name} ${curves[index]?.[0]?.idleMib.toFixed(0)} MiB`);
+  const beside = programs.map((program, index) => `${program.name} ${curves[index]?.[0]?.besideMib.toFixed(0)} MiB`);
   const refusing = programs.filter((_, index) => curves[index]?.some(({ refused }) => refused > 0));
   const x = { label: 'Memory used for the cache', unit: 'MiB' };
   const y = { label: 'Hit ratio', unit: '%' };
@@ -163,7 +164,8 @@ function resultOf(
     notes: [
       `The hit ratio replays ${replayed}, the first half as warm-up, with values of the same size for all servers. ` +
         'Redis and Valkey use allkeys-lfu, because the clock of their LRU is too coarse for a replay of seconds.',
-      `The hit ratio's memory is what each server really used, beyond that of the empty server: ${idle.join(', ')}.`,
+      `The hit ratio's memory is what each server really used for its cache. The processes took this much besides: ` +
+        `${beside.join(', ')}. Henge's share grows in the first minutes, with the heaps of Node.js.`,
       ...refusing.map((program) => `${program.name} refused some values of the replay; they count as misses.`),
     ],
   };

@@ -1,11 +1,11 @@
 /**
  * Memory per item: how much a server grows when its usual client stores a workload's own values, with a TTL. Headers,
- * index and half-empty pages all count. Henge reserves its memory at the start, so its free memory is subtracted.
+ * index and half-empty pages all count. Henge reserves its memory at the start and does not grow, so its figure comes
+ * from its store's accounts.
  */
 import { type Driver, fill } from '../../../src/bench/load/index.js';
 import type { Case } from '../../../src/bench/report/index.js';
 import { type Operation, planOf, type Workload } from '../../../src/bench/workload/index.js';
-import { freeBytes } from '../../memory.js';
 import { accessOf, contenderOf, openDriver, type Program, type Shape, startServers } from '../contenders/index.js';
 import { type CompareContext, type Part, within } from '../part.js';
 import { MIB, meanOf, OVERHEAD_BYTES, residentBytes, valueSizes } from './footprint.js';
@@ -59,9 +59,9 @@ export const memoryPart: Part = {
 };
 
 const NOTE =
-  "Memory per item is the growth of a server's resident memory, with one copy and a TTL. Henge stores objects as " +
-  'MessagePack and the peers as JSON; nobody compresses. Henge reserves its memory at the start, so the part that it ' +
-  'reports as free is subtracted.';
+  "Memory per item is taken with one copy and a TTL. For a peer it is the growth of the server's resident memory. " +
+  'Henge reserves its memory at the start, so its figure is the part that its metrics give for records, page ends ' +
+  'and the whole index. Henge stores objects as MessagePack and the peers as JSON; nobody compresses.';
 
 interface Order {
   readonly program: Program;
@@ -74,17 +74,20 @@ async function bytesPerItem(context: CompareContext, { program, shape, workload,
   const servers = await startServers(context, program, shape);
   const driver = await openDriver(accessOf(servers), FORMATS[workload.values.kind]);
   context.defer(() => driver.close());
-  const http = servers.henge?.nodes[0]?.http;
-  const usedBytes = async (): Promise<number> => {
-    const free = http === undefined ? 0 : await freeBytes(Number(http.split(':')[1]));
-    return residentBytes(servers) - free;
-  };
-  await store(driver, workload, 'w', Math.ceil(items * WARM_UP_SHARE));
-  // The first request for metrics makes a node grow.
-  await usedBytes();
-  const before = await usedBytes();
+  const warmUpItems = await store(driver, workload, 'w', Math.ceil(items * WARM_UP_SHARE));
+  const before = residentBytes(servers);
   await store(driver, workload, 'm', items);
-  return Math.max(0, (await usedBytes()) - before) / items;
+  const http = servers.henge?.nodes[0]?.http;
+  if (http !== undefined) return (await storeBytes(http)) / (warmUpItems + items);
+  return Math.max(0, residentBytes(servers) - before) / items;
+}
+
+/** The records, the unusable ends of their regions, and the whole index, also the part that an empty store has. */
+async function storeBytes(http: string): Promise<number> {
+  const metrics = await (await fetch(`http://${http}/metrics`)).text();
+  const lines = [...metrics.matchAll(/^henge_memory_bytes\{.*kind="(?:items|dead|ends|index)".*\} (.+)$/gm)];
+  if (lines.length === 0) throw new Error('the node does not report its memory');
+  return lines.reduce((sum, [, bytes]) => sum + Number(bytes), 0);
 }
 
 /** A workload with fewer keys is stored several times, under other prefixes. */

@@ -75,8 +75,8 @@ export const killPart = partOf('kill', kill, ({ killMs }) => [
     'coordinator, with a third of the leaders and of the replicas; Redis Cluster loses one master and no replica.',
   'Henge also notices a killed process by its closed port, before the lease ends, which Redis Cluster does not. If a ' +
     "machine falls silent instead, Henge's writes wait for the whole lease too.",
-  "In a failover each client keeps its defaults. Henge's reads from replicas and gives up a call after 1 s; ioredis " +
-    'and iovalkey read from masters only and give up after 16 attempts.',
+  'In a failover each client keeps its defaults. The client of Henge reads from replicas and gives up a call after 1 s; ' +
+    'ioredis and iovalkey read from masters only and give up after 16 attempts.',
 ]);
 
 function partOf(event: 'join' | 'kill', change: Change, notesOf: (size: Size) => string[]): Part {
@@ -99,7 +99,7 @@ function partOf(event: 'join' | 'kill', change: Change, notesOf: (size: Size) =>
   };
 }
 
-/** A quick run has time for one peer. A tiny one has none unless it is alone: a Redis Cluster takes seconds to form. */
+/** A quick run has time for one peer. A tiny one has none: a Redis Cluster takes seconds to form. */
 function programsOf({ programs, isQuick, isTiny }: CompareContext): readonly Program[] {
   const clusters = programs.filter(({ id }) => ['henge', 'redis', 'valkey'].includes(id));
   return clusters.slice(0, isTiny ? 1 : isQuick ? 2 : undefined);
