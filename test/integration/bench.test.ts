@@ -1,12 +1,18 @@
-import { execFile } from 'node:child_process';
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { findProgram, PEERS } from '../../bench/compare/contenders/index.js';
 import { fill } from '../../bench/load/native.js';
+import { compiledScript } from '../../bench/paths.js';
 import type { Report } from '../../bench/report/report.js';
+import { descendants } from '../../bench/targets/process.js';
+import { readReport } from '../../src/bench/report/index.js';
 import { TestAuthority } from '../support/certificates.js';
 import { TestDaemon } from '../support/daemon.js';
 
@@ -83,3 +89,71 @@ test('without a suite the suites are listed', { timeout: RUN_MS_MAX }, async () 
 test('an unknown suite is wrong usage', { timeout: RUN_MS_MAX }, async () => {
   await expect(bench('nonsense')).rejects.toMatchObject({ code: 2 });
 });
+
+test('compare runs every part on the installed peers, and names the others', { timeout: 2 * RUN_MS_MAX }, async () => {
+  const [json, html] = [join(folder, 'compare.json'), join(folder, 'compare.html')];
+  const missing = PEERS.filter((peer) => findProgram(peer) === undefined);
+
+  const { stdout, stderr } = await bench('compare', '--tiny', '--workload=sessions', '--json', json, '--html', html);
+
+  const report = await readReport(json);
+  expect(report.skipped).toEqual(
+    missing.map((name) => ({ name, reason: 'it is not installed', install: expect.stringContaining(name) })),
+  );
+  for (const shape of ['1x1', '3x2']) {
+    const peers = PEERS.filter((peer) => !missing.includes(peer) && (shape === '1x1' || peer !== 'memcached'));
+    for (const metric of ['rate', 'cpuPerCall', 'p50', 'p99']) {
+      const rounds = Object.entries(report.cases.find(({ id }) => id === `sessions/${shape}/${metric}`)?.rounds ?? {});
+      const counts = rounds.map(([id, values]) => [id.split('/')[0], values.length]);
+      expect(counts).toEqual(['henge', ...peers].map((product) => [product, 3]));
+    }
+  }
+  expect(report.cases.map(({ metric }) => metric)).toContain('bytesPerItem');
+  expect(new Set(report.curves.map(({ kind }) => kind))).toEqual(new Set(['percentiles', 'load', 'hitRatio']));
+  expect(new Set(report.timelines.map(({ event }) => event))).toEqual(new Set(['join', 'kill']));
+  expect(report.notes?.join('\n')).not.toMatch(/NOT equal|dropped out/);
+  expect(await readFile(html, 'utf8')).toContain('sessions, 2 copies');
+  expect(stdout).toContain('sessions, 2 copies: calls per second');
+  expect(stderr).toMatch(/^# 0:\d\d, about \d+:\d\d left: single$/m);
+});
+
+describe('the compiled harness', () => {
+  const main = compiledScript('main');
+  beforeAll(() => bench(), RUN_MS_MAX);
+
+  test.each([
+    [['compare', '--html', 'no/such/report.html'], 'there is no folder no/such'],
+    [['soak', '--minutes', 'ten'], '--minutes takes a number'],
+    [['diff', 'one.json'], 'diff takes 2 arguments'],
+    [['ring', '--html', 'ring.html'], 'ring does not take --html'],
+  ])('refuses %j before it runs', async (words, problem) => {
+    const running = promisify(execFile)(process.execPath, [main, ...words], { cwd: folder });
+    await expect(running).rejects.toMatchObject({ code: 2, stderr: expect.stringContaining(problem) });
+  });
+
+  test('leaves no process and no file after a Ctrl-C', { timeout: RUN_MS_MAX }, async ({ onTestFinished }) => {
+    const temporary = await mkdtemp(join(folder, 'tmp-'));
+    const words = [main, 'compare', '--offline', '--against=redis,henge'];
+    const child = spawn(process.execPath, words, { env: { ...process.env, TMPDIR: temporary }, stdio: 'ignore' });
+    onTestFinished(() => void child.kill());
+    const ended = once(child, 'exit');
+    const started = () => descendants(child.pid ?? 0);
+    await expect.poll(() => started().map(commandOf).join(), { timeout: 60_000 }).toContain('load-process');
+    const pids = started();
+
+    child.kill('SIGINT');
+
+    expect(await ended).toEqual([130, null]);
+    await expect.poll(() => pids.map(commandOf).join(''), { timeout: 20_000 }).toBe('');
+    expect(await readdir(temporary)).toEqual([]);
+  });
+});
+
+/** Empty for a process that has ended. */
+function commandOf(pid: number): string {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, 'utf8');
+  } catch {
+    return '';
+  }
+}
