@@ -71,12 +71,14 @@ export function valueOn({ unit, ticks }: Scale, value: number): string {
 }
 
 /** Long units, such as `calls/s`, stand once in the title of an axis and not at every tick. */
-const hasUnitAtTicks = ({ unit }: Scale): boolean => unit === 'clock' || (unit !== '' && unit.length <= 3);
+const hasUnitAtTicks = ({ unit }: Scale): boolean => unit === 'clock' || /^[^/]{1,3}$/.test(unit);
 
-export const tickOn = (scale: Scale, value: number): string =>
-  hasUnitAtTicks(scale) || scale.ticks ? valueOn(scale, value) : COMPACT.format(value);
+export function tickOn(scale: Scale, value: number): string {
+  if (scale.unit === 'clock') return valueOn(scale, value).replace(/:00$/, '');
+  return hasUnitAtTicks(scale) || scale.ticks ? valueOn(scale, value) : COMPACT.format(value);
+}
 
 export const titleOf = (scale: Scale): string =>
-  hasUnitAtTicks(scale) || scale.ticks || !scale.unit
+  hasUnitAtTicks(scale) || scale.ticks || scale.unit === '/s'
     ? scale.label
     : [scale.label, scale.unit].filter(Boolean).join(', ');

@@ -21,9 +21,13 @@ export const OperatorCommand = z.discriminatedUnion('kind', [
 ]);
 export type OperatorCommand = Readonly<z.infer<typeof OperatorCommand>>;
 
-/** Asks a node what its clients do, or did in the last hour. It comes in the same way, but concerns only that node. */
+/**
+ * Asks a node what its clients do, what they did in the last hour, or which slots it leads. A question comes in the
+ * same way as a command, but concerns only that node.
+ */
 export const NodeQuestion = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('traffic') }),
   z.object({ kind: z.literal('history') }),
+  z.object({ kind: z.literal('slots') }),
 ]);
 export type NodeQuestion = Readonly<z.infer<typeof NodeQuestion>>;

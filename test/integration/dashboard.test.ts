@@ -1,36 +1,35 @@
 /** The dashboard as people see it, with a real cluster and a real browser. */
-import { spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { type Browser, chromium, type Page } from 'playwright-core';
+import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RebalanceStatus } from '../../src/cluster/index.js';
+import type { SlotMap } from '../../src/daemon/http/slot-map.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { Henge } from '../../src/index.js';
+import { slotOf } from '../../src/ring/index.js';
+import { complaintsOf, hasChromium, launchChromium, overflowOf, pixelsOf, valuesAt } from '../support/browser.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 
-const isInstalled = spawnSync('chromium', ['--version']).status === 0;
-if (!isInstalled && process.env.CI === 'true') throw new Error('CI needs chromium: apt-get install chromium');
-if (!isInstalled) console.warn('skipped: the dashboard in a browser, which is not installed (chromium)');
+const PATIENT = { timeout: 20_000 };
 
-describe.skipIf(!isInstalled)('the dashboard', () => {
+describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
   const folder = scratch();
   let daemon: TestDaemon;
   let client: Henge;
   let browser: Browser;
   let page: Page;
-  const complaints: string[] = [];
+  let complaints: string[];
 
   beforeAll(async () => {
     daemon = await TestDaemon.start(folder.path);
     client = await Henge.connect({ seeds: daemon.address });
     await client.setMany(Array.from({ length: 1_234 }, (_, i) => [`key-${i}`, i] as const));
-    // Chromium's sandbox does not work for root, and the page is our own.
-    browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args: ['--no-sandbox'] });
+    browser = await launchChromium();
     page = await browser.newPage();
-    page.on('pageerror', (error) => complaints.push(error.message));
-    page.on('requestfailed', (request) => complaints.push(request.url()));
+    complaints = complaintsOf(page, daemon.http);
     await page.goto(`${daemon.http}/`);
   });
 
@@ -50,12 +49,14 @@ describe.skipIf(!isInstalled)('the dashboard', () => {
     expect(complaints).toEqual([]);
   });
 
-  it('draws the current traffic', async () => {
+  it('draws the current traffic, with values under the pointer', async () => {
     await client.getMany(Array.from({ length: 1_000 }, (_, i) => `key-${i * 2}`));
     await expect.poll(() => page.locator('#ratio').textContent(), { timeout: 20_000 }).toMatch(/^6[12]\.\d %$/);
-    await expect
-      .poll(() => page.locator('#throughput path').last().getAttribute('d'), { timeout: 20_000 })
-      .toMatch(/^M[\d.,]+(L[\d.,]+)+$/);
+    const latest = async () => {
+      await client.get('key-0');
+      return (await valuesAt(page.locator('#throughput'), 1)).join(' ');
+    };
+    await expect.poll(latest, PATIENT).toMatch(/^\d\d:\d\d:\d\d operations(?!0 )[\d.,]+ \/s$/);
     expect(await page.locator('#times').textContent()).toMatch(/^[\d.]+ [µm]s, [\d.]+ [µm]s$/);
   });
 
@@ -65,7 +66,7 @@ describe.skipIf(!isInstalled)('the dashboard', () => {
     // A curve needs two samples. The page gets one, and the other is what the node has noted.
     await later.route('**/v1/cluster', (route) => (answers++ === 0 ? route.continue() : undefined));
     await later.goto(`${daemon.http}/`);
-    await later.locator('#throughput path').last().waitFor({ state: 'attached' });
+    expect((await valuesAt(later.locator('#throughput'), 1))[1]).toMatch(/^operations[\d.,]+ \/s$/);
     const [noted] = (await (await fetch(`${daemon.http}/v1/history`)).json()) as { agoMs: number; nodes: object }[];
     expect(noted?.nodes).toMatchObject({ a: { operations: expect.any(Number), refused: 0 } });
     await later.close();
@@ -121,6 +122,58 @@ describe.skipIf(!isInstalled)('the dashboard', () => {
     await expect.poll(() => field.inputValue()).toBe('');
   });
 
+  it('fits a narrow window', async () => {
+    await page.setViewportSize({ width: 340, height: 700 });
+    await expect.poll(() => overflowOf(page), PATIENT).toBe(0);
+    await page.setViewportSize({ width: 1_280, height: 720 });
+    expect(complaints).toEqual([]);
+  });
+
+  it('shows which slots move during a join, and where they have arrived', async () => {
+    using folder = scratch();
+    await using first = await TestDaemon.start(folder.path, '--workers=1');
+    await using client = await Henge.connect({ seeds: first.address });
+    // Slots move in order. The empty ones move at once, and the others take minutes at a low rate.
+    const keys = Array.from({ length: 4_000 }, (_, i) => `key-${i}`).filter((key) => slotOf(key) >= 8_192);
+    await client.setMany(keys.map((key) => [key, randomBytes(4_000)] as const));
+    const order = (path: string) =>
+      fetch(`${first.http}/v1/rebalance/${path}`, { method: 'POST', headers: { 'x-henge-operator': '1' } });
+    await using page = await browser.newPage();
+    const complaints = complaintsOf(page, first.http);
+    await page.goto(`${first.http}/`);
+    const [picture, moves, leaders] = [
+      page.locator('#map-picture'),
+      page.locator('#map-moves'),
+      page.locator('#map-leaders'),
+    ];
+    await leaders.getByText('a 16,384').waitFor();
+    const before = await pixelsOf(picture);
+
+    await order('pause');
+    await using _second = await TestDaemon.start(folder.path, '--name=b', '--workers=1');
+    await expect.poll(() => moves.textContent(), PATIENT).toMatch(/^a → b0 of [\d,]+ slots$/);
+    const waiting = await pixelsOf(picture);
+    const { groups } = (await (await fetch(`${first.http}/v1/slots`)).json()) as SlotMap;
+    const moving = groups.find(({ to }) => to === 'b')?.ranges ?? [];
+    const [slot = 0] = moving.find(([from, to]) => to - from > 4) ?? [];
+    const { width = 0, height = 0 } = (await picture.boundingBox()) ?? {};
+    const [column, row] = [(slot + 2) % 512, (slot + 2) >> 9];
+    await picture.hover({ position: { x: ((column + 0.5) * width) / 512, y: ((row + 0.5) * height) / 32 } });
+    const values = () => page.locator('#map .tip > div').allTextContents();
+    await expect.poll(values, PATIENT).toEqual(['leadera', 'moves tob']);
+
+    await order('rate?bytes-per-second=50000');
+    await order('resume');
+    await expect.poll(() => moves.textContent(), PATIENT).toMatch(/^a → b[1-9][\d,]* of/);
+    await order('rate?bytes-per-second=0');
+    await expect.poll(() => moves.textContent(), PATIENT).toBe('');
+    const moved = moving.reduce((sum, [from, to]) => sum + to - from + 1, 0);
+    expect(await leaders.textContent()).toContain(`b ${moved.toLocaleString('en-US')}`);
+    expect(await client.stats('b')).toMatchObject({ slots: moved });
+    expect(new Set([before, waiting, await pixelsOf(picture)]).size).toBe(3);
+    expect(complaints).toEqual([]);
+  });
+
   it('drains a node, and says why if that is impossible', async () => {
     page.on('dialog', (dialog) => void dialog.accept());
     const drain = async (name: string) => {
@@ -133,7 +186,7 @@ describe.skipIf(!isInstalled)('the dashboard', () => {
     await page.getByText('1 node ·').waitFor();
     await drain('a');
     await expect.poll(() => page.locator('#outcome').textContent()).toMatch(/^a cannot leave/);
-    expect(complaints).toEqual([]);
+    expect(complaints).toEqual([expect.stringContaining('409')]);
   });
 
   it('shows that the node does not answer, and recovers', async () => {
@@ -171,6 +224,7 @@ describe.skipIf(!isInstalled)('the dashboard', () => {
     const headers = { authorization: `Basic ${Buffer.from('boss:b').toString('base64')}` };
     const answer = await fetch(`${daemon.http}/v1/rebalance`, { headers });
     expect(await answer.json()).toMatchObject({ isPaused: false });
+    expect((await fetch(`${daemon.http}/v1/slots`)).status).toBe(401);
   });
 });
 

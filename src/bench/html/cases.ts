@@ -1,6 +1,6 @@
 /** The cases of a report as bars, one section for each metric. The bars are plain HTML and need no script. */
 import { colorOf, quantity } from '../../charts/chart.js';
-import { type Case, type Report, summarize, type Verdict } from '../report/index.js';
+import { type Case, formatFigure, formatSpread, type Report, summarize, type Verdict } from '../report/index.js';
 import { lookOf, named, type Section } from './figure.js';
 import { grouped, html, type Markup } from './markup.js';
 import { anchorOf, OUTCOMES } from './verdict.js';
@@ -40,16 +40,18 @@ function bars(report: Report, { rounds, unit, better, failures }: Case): Markup 
     .sort((a, b) => (better === 'higher' ? b.median - a.median : a.median - b.median));
   const top = Math.max(...rows.map(({ highest }) => highest));
   const share = (value: number) => `${(top > 0 ? (100 * Math.max(0, value)) / top : 0).toFixed(1)}%`;
-  const made = rows.map(({ id, values, median, lowest, highest, spread }) => {
+  const made = rows.map(({ id, values, ...summary }) => {
+    const { median, lowest, highest } = summary;
     const look = lookOf(report, id);
     const failed = failures?.[id] ?? 0;
-    const isRepeated = values.length > 1 && Number.isFinite(spread);
-    return html`<li title="Rounds: ${values.map((value) => quantity(value, unit)).join('; ')}">
+    const all = values.map((value) => formatFigure(value)).join('; ');
+    const isRepeated = values.length > 1;
+    return html`<li class="${look.isHenge && 'own'}" title="Rounds: ${all}">
       <span>${named(look)}${failed > 0 && html` <b class="loss">${quantity(failed, 'failed')}</b>`}</span>
-      <span class="value"><b>${quantity(median, unit)}</b>
-      ${isRepeated && html`<small>spread ${Math.round(100 * spread)} %</small>`}</span>
+      <b class="value">${formatFigure(median, unit)}</b>
       <span class="bar"><i style="width: ${share(median)}; background: ${colorOf(look.look)}"></i>
-      ${isRepeated && html`<u style="left: ${share(lowest)}; width: ${share(highest - lowest)}"></u>`}</span></li>`;
+      ${isRepeated && html`<u style="left: ${share(lowest)}; width: ${share(highest - lowest)}"></u>`}</span>
+      <small>${isRepeated ? `spread ${formatSpread(summary)}` : 'one round'}</small></li>`;
   });
   return html`<ol class="bars">${made}</ol>`;
 }

@@ -42,7 +42,8 @@ function chartOf(report: Report, { kind, x, y, series }: Curve): Chart {
   return kind === 'percentiles' ? withEvenSteps(chart) : chart;
 }
 
-const scaleOf = ({ label, unit, scale }: Axis): Scale => ({ label, unit, isLog: scale === 'log' });
+const scaleOf = ({ label, unit, scale }: Axis): Scale =>
+  scale === 'log' ? { label: `${label} (log scale)`, unit, isLog: true } : { label, unit };
 
 /** Gives each percentile the same room. On a linear axis p99 and p99.9 would fall on one pixel. */
 function withEvenSteps(chart: Chart): Chart {
@@ -52,5 +53,5 @@ function withEvenSteps(chart: Chart): Chart {
     ...line,
     points: line.points.map(([at, value]) => [steps.indexOf(at), value] as const),
   }));
-  return { ...chart, x: { label: chart.x.label, unit: '', ticks }, lines };
+  return { ...chart, x: { label: 'percentile', unit: '', ticks }, lines };
 }

@@ -13,13 +13,15 @@ export interface Section {
 export interface Look {
   readonly name: string;
   readonly look: number;
+  readonly isHenge: boolean;
 }
 
 /** A contender looks the same throughout a report. The first Henge gets the first color. */
 export function lookOf({ contenders }: Report, id: ContenderId): Look {
   const ordered = contenders.toSorted((a, b) => Number(b.isHenge) - Number(a.isHenge));
   const index = ordered.findIndex((contender) => contender.id === id);
-  return { name: ordered[index]?.name ?? id, look: index < 0 ? ordered.length : index };
+  const { name = id, isHenge = false } = ordered[index] ?? {};
+  return { name, look: index < 0 ? ordered.length : index, isHenge };
 }
 
 export const named = ({ name, look }: Look): Markup =>

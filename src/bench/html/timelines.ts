@@ -9,7 +9,8 @@ const TITLES = new Map([
   ['kill', 'A node is killed'],
 ]);
 
-const LEAD = 'A lost write was acknowledged and was gone afterwards. Charts beside each other have the same scales.';
+const LEAD =
+  'A lost write was acknowledged and was gone afterwards. All sides share their scales; latency is logarithmic.';
 
 interface Reading {
   readonly y: Scale;

@@ -14,8 +14,11 @@ export const anchorOf = ({ cases }: Report, { id }: Case): string =>
   `case-${cases.findIndex((other) => other.id === id)}`;
 
 export function verdictPart(report: Report, { headline, warnings, losses, wins, ties, unjudged }: Verdict): Markup {
-  const entry = (finding: Finding) =>
-    html`<li><a href="#${anchorOf(report, finding.case)}">${finding.case.title}</a><p>${finding.text}</p></li>`;
+  const entry = ({ case: shown, text, peer }: Finding) => {
+    // The sentence of a case with a peer begins with its result.
+    const [, result, figures = text] = (peer && /^(.+?): (.*)$/s.exec(text)) ?? [];
+    return html`<li><a href="#${anchorOf(report, shown)}">${shown.title}</a><b>${result}</b><p>${figures}</p></li>`;
+  };
   const list = (
     outcome: Finding['outcome'],
     findings: readonly Finding[],

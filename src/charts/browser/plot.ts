@@ -43,8 +43,8 @@ export class Plot {
         y: { distr: y.isLog ? 3 : 1, range: (_, min, max) => yRange(this.#chart.y, min, max) },
       },
       axes: [
-        { ...axisOf(x), size: 26, space: x.unit === 'clock' ? 76 : 56, grid: { show: false } },
-        { ...axisOf(y), size: widthOfTicks, space: 30, ticks: { show: false } },
+        { ...axisOf(x), size: 26, space: 56, grid: { show: false } },
+        { ...axisOf(y), size: (_, values) => widthOfTicks(y, values), space: 30, ticks: { show: false } },
       ],
       series: [{}, ...lines.map((line) => seriesOf(line, shape))],
       hooks: { setCursor: [(plot) => this.#showValues(plot)], draw: [(plot) => drawMarks(plot, this.#chart)] },
@@ -103,7 +103,7 @@ function xRange({ covers, isLog }: Scale, min: number | null, max: number | null
 /** A linear axis includes zero, so that a small difference looks small. */
 function yRange({ covers, isLog, unit }: Scale, min: number | null, max: number | null): uPlot.Range.MinMax {
   const top = Math.max(max ?? 0, covers?.[1] ?? 0) || 1;
-  if (isLog) return uPlot.rangeLog(Math.min(min ?? top, covers?.[0] ?? top), top, 10, true);
+  if (isLog) return uPlot.rangeLog(Math.min(min ?? top, covers?.[0] ?? top), top, 10, false);
   const bottom = Math.min(0, min ?? 0);
   const [, rounded] = uPlot.rangeNum(bottom, top, 0.1, true);
   return [bottom, unit === '%' && top <= 100 ? Math.min(100, rounded ?? 100) : rounded];
@@ -115,7 +115,7 @@ function axisOf(scale: Scale): uPlot.Axis {
   return {
     stroke: () => resolved('var(--faint)'),
     font: fontOf(FONT_PX),
-    gap: 4,
+    gap: 6,
     grid: line,
     ticks: { ...line, size: 4 },
     values: (_, splits) => splits.map((value) => (value === null ? '' : tickOn(scale, value))),
@@ -147,9 +147,9 @@ function logTicks(min: number, max: number): number[] {
   return ticks.filter((tick) => tick >= min * 0.999 && tick <= max * 1.001);
 }
 
-/** At least room for `100 ms`, so that charts above each other line up. */
-const widthOfTicks = (_: uPlot, values: string[] | null): number =>
-  8 + FONT_PX * 0.62 * Math.max(6, ...(values ?? []).map(({ length }) => length));
+/** An axis with a title has room for `100 ms` at least, so that a report's charts line up above each other. */
+const widthOfTicks = ({ label }: Scale, values: string[] | null): number =>
+  12 + FONT_PX * 0.62 * Math.max(label === '' ? 2 : 6, ...(values ?? []).map(({ length }) => length));
 
 function seriesOf(line: Line, shape: Chart['shape']): uPlot.Series {
   const { look } = line;

@@ -39,7 +39,7 @@ type ClusterTraffic = {
 };
 
 /** Asks all members. Those that do not answer are left out. */
-async function askAll<Answer>(node: NodeState, question: NodeQuestion) {
+export async function askAll<Answer>(node: NodeState, question: NodeQuestion) {
   const answers = node.topology.members.map(async ({ name }) => {
     const client = await node.client()?.catch(() => undefined);
     const answer = await client?.operate(name, question, ANSWER_MS_MAX).catch(() => undefined);

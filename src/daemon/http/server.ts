@@ -26,6 +26,7 @@ import type { NodeState } from './node-state.js';
 import { obey } from './operator.js';
 import { SingleRequest } from './request.js';
 import { HttpError, respond, respondJson } from './respond.js';
+import { readSlots } from './slot-map.js';
 import { serveTls } from './tls.js';
 
 /** Enough for probes, scrapes and dashboards. */
@@ -74,6 +75,7 @@ export class HttpServer {
   readonly #view = shared(() => readCluster(this.#started.node));
   readonly #history = shared(() => readHistory(this.#started.node));
   readonly #traffic = shared(() => readTraffic(this.#started.node));
+  readonly #slots = shared(() => readSlots(this.#started.node));
   #metrics: Promise<Metrics> | undefined;
 
   constructor(private readonly parts: HttpParts) {
@@ -190,6 +192,7 @@ export class HttpServer {
       respondJson(response, 200, { ...view, happened: this.parts.timeline.latest, roles });
     },
     '/v1/history': async (response) => respondJson(response, 200, await this.#history()),
+    '/v1/slots': async (response) => respondJson(response, 200, await this.#slots()),
     '/v1/traffic': async (response, caller) => {
       respondJson(response, 200, trafficFor(caller, await this.#traffic()));
     },

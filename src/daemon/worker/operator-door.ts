@@ -1,10 +1,11 @@
 /**
  * Takes operators' commands and questions from the data port. The worker checks them. The primary process runs them,
- * because only that process uses the registry and knows all workers. An orphaned worker refuses them.
+ * because only that process uses the registry and knows all workers. An orphaned worker refuses them. The worker
+ * itself answers the question for its slots.
  */
 import { NodeQuestion, OperatorCommand } from '../../cluster/index.js';
 import { responseFrame, Status, textFrame } from '../../protocol/index.js';
-import type { ControlFrame } from '../../store/index.js';
+import type { ControlFrame, SlotBits } from '../../store/index.js';
 import type { Asker, FromWorker, OperatorOutcome } from '../messages.js';
 import { contentOf } from '../system/body.js';
 
@@ -15,7 +16,10 @@ export class OperatorDoor {
   readonly #waiting = new Map<number, (outcome: OperatorOutcome) => void>();
   #lastId = 0;
 
-  constructor(private readonly tell: (message: FromWorker) => void) {}
+  constructor(
+    private readonly tell: (message: FromWorker) => void,
+    private readonly ledSlots: () => SlotBits,
+  ) {}
 
   /** Resolves to the frame that answers the request; never rejects. */
   async answer({ requestId: id, value }: ControlFrame, by: Asker, isAdmin: boolean): Promise<Buffer> {
@@ -23,6 +27,9 @@ export class OperatorDoor {
     if (command === undefined) return refusal(id, 'unknown command for operators');
     if (!isAdmin && command.kind !== 'progress')
       return refusal(id, 'this user has no right to do that: it needs admin');
+    if (command.kind === 'slots') {
+      return textFrame(Status.OK, id, JSON.stringify({ led: Buffer.from(this.ledSlots()).toString('base64') }));
+    }
     if (this.#waiting.size >= WAITING_MAX) return responseFrame({ status: Status.BUSY, id });
     if (!process.connected) return refusal(id, 'the primary process of this node is gone: ask another node');
     const outcome = await new Promise<OperatorOutcome>((resolve) => {

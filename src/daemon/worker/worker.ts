@@ -11,7 +11,7 @@
 import cluster from 'node:cluster';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { DROP_DELAY_MS, type TopologyMember, WorkerCore } from '../../cluster/index.js';
+import { DROP_DELAY_MS, SlotSets, type TopologyMember, WorkerCore } from '../../cluster/index.js';
 import { loadAddon, type NativeCertificates, type NativeWorker } from '../../store/index.js';
 import { dialPeer } from '../auth/peer-dial.js';
 import { UserDoor } from '../auth/users.js';
@@ -69,7 +69,7 @@ class NodeWorker {
   readonly #core: WorkerCore;
   readonly #control: Control;
   readonly #plane: DataPlane;
-  readonly #operators = new OperatorDoor(tell);
+  readonly #operators = new OperatorDoor(tell, () => SlotSets.read(this.#native).led);
   readonly #certificates: NativeCertificates | undefined;
   #isDraining = false;
 

@@ -17,8 +17,11 @@ import {
   percent,
   whatChanges,
 } from '../../wording.ts';
+import { drawCurves } from './curves.js';
 import { growth, only, ownItems, percentile, rate } from './figures.js';
+import { assignLooks, nodeColor, swatch } from './looks.js';
 import { drawOperate } from './operate.js';
+import { drawSlotMap } from './slot-map.js';
 import { drawTraffic } from './traffic.js';
 import { $, element, short } from './write.js';
 
@@ -28,7 +31,6 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 /** Samples are this far apart if they are older than two minutes. */
 const COARSE_MS = 30_000;
-const COLOURS = ['#2f7d6d', '#b4632d', '#4a6fa5', '#8a5a9e', '#9a7d1f', '#a8475a', '#54793a', '#5c6470'];
 
 const operations = (stats) => stats.operations;
 const refused = (stats) => stats.refused;
@@ -39,8 +41,7 @@ const samples = (await ask('/v1/history').catch(() => [])).map(({ agoMs, nodes }
   nodes: new Map(Object.entries(nodes)),
 }));
 
-function take(nodes) {
-  const at = performance.now();
+function take(at, nodes) {
   samples.push({ at, nodes });
   const recent = samples.findIndex((sample) => sample.at > at - 2 * MINUTE_MS);
   if (recent > 1 && samples[recent - 1].at - samples[recent - 2].at < COARSE_MS) samples.splice(recent - 1, 1);
@@ -102,7 +103,8 @@ function drawCards(latest, before, minuteAgo) {
   // With copies the number is an estimate.
   const format = total((stats) => stats.copySlots) > 0 ? short : count;
   $('ops').textContent = before ? short(rate(before, latest, operations)) : '–';
-  $('times').textContent = most ? `${latency(half)}, ${latency(most)}` : '–';
+  const time = (microseconds) => element('span', { textContent: latency(microseconds) });
+  $('times').replaceChildren(...(most ? [time(half), ', ', time(most)] : ['–']));
   $('refused').textContent = count(growth(minuteAgo, latest, refused));
   $('ratio').textContent = percent(hits, hits + misses);
   $('items').textContent = format(Math.round(total(ownItems)));
@@ -124,53 +126,24 @@ function drawMoving(status) {
   $('progress').textContent = isMoving ? figuresOf(status) + limit : '';
 }
 
-/** Draws `reading` between neighbouring samples. The axes are labelled with the highest value and the time. */
-function drawCurve(id, shown, reading, format) {
-  const values = shown.slice(1).map((sample, index) => reading(shown[index], sample) ?? 0);
-  const top = Math.max(1, ...values);
-  const minutes = Math.min(60, Math.max(2, Math.ceil((shown.at(-1).at - shown[0].at) / MINUTE_MS)));
-  const x = ({ at }) => (100 - (100 * (shown.at(-1).at - at)) / (minutes * MINUTE_MS)).toFixed(2);
-  const points = values.map((value, index) => {
-    const y = (40 - (36 * value) / top).toFixed(2);
-    return `${x(shown[index])},${y}L${x(shown[index + 1])},${y}`;
-  });
-  const svg = drawing('svg', { viewBox: '0 0 100 40', preserveAspectRatio: 'none' });
-  const line = { fill: 'none', stroke: COLOURS[0], 'stroke-width': 1.5, 'vector-effect': 'non-scaling-stroke' };
-  if (points.length > 0) {
-    svg.append(
-      drawing('path', { d: `M${x(shown[0])},40L${points.join('L')}L100,40Z`, fill: COLOURS[0], opacity: 0.18 }),
-      drawing('path', { d: `M${points.join('L')}`, ...line }),
-    );
-  }
-  const label = (textContent, style) => element('span', { textContent, style });
-  $(id).replaceChildren(
-    svg,
-    label(format(top), 'top: 0; left: 0'),
-    label(`${minutes} min ago`, 'bottom: -1.2rem; left: 0'),
-    label('now', 'bottom: -1.2rem; right: 0'),
-  );
-}
-
-function drawing(tag, properties) {
-  const made = document.createElementNS('http://www.w3.org/2000/svg', tag);
-  for (const [name, value] of Object.entries(properties)) made.setAttribute(name, value);
-  return made;
-}
-
 function drawNodes({ nodes }, latest, before) {
-  const rows = nodes.map((node, index) => {
+  const rows = nodes.map((node) => {
     const ops = before && rate(only(before, node.name), only(latest, node.name), operations);
-    return rowOf(node, COLOURS[index % COLOURS.length], ops);
+    return rowOf(node, ops);
   });
   $('nodes').replaceChildren(...rows);
 }
 
-function rowOf({ name, address, zone, state, stats }, colour, ops) {
+function rowOf({ name, address, zone, state, stats }, ops) {
   const cell = (content, className = '') => element('td', { className }, [content]);
-  const swatch = element('span', { textContent: '■ ', style: `color: ${colour}` });
   const link = element('a', { href: `#${encodeURIComponent(name)}`, textContent: name });
   const condition = stats?.reasons.length ? `${state}, not serving` : stats || state !== 'in' ? state : 'no answer';
-  const cells = [cell(element('span', {}, [swatch, link])), cell(address, 'wide'), cell(zone, 'wide'), cell(condition)];
+  const cells = [
+    cell(element('span', {}, [swatch(name), link])),
+    cell(address, 'wide'),
+    cell(zone, 'wide'),
+    cell(condition),
+  ];
   if (stats) {
     const { memoryUsed: value, memoryLimit: max } = stats;
     cells.push(
@@ -178,7 +151,7 @@ function rowOf({ name, address, zone, state, stats }, colour, ops) {
       cell(count(stats.items), 'number'),
       cell(ops === undefined ? '–' : short(ops), 'number'),
       cell(percent(stats.hits, stats.hits + stats.misses), 'number wide'),
-      cell(element('progress', { max, value, style: `accent-color: ${colour}` })),
+      cell(element('progress', { max, value, style: `color: ${nodeColor(name)}` })),
       cell(`${bytes(value)} of ${bytes(max)}`, 'wide'),
       cell(duration(stats.uptimeMs), 'number wide'),
     );
@@ -204,18 +177,19 @@ function drawHappened(happened) {
 
 let view;
 let traffic;
+let slotMap;
 
 function draw() {
   const chosen = chosenIn(view);
   const shown = chosen ? samples.map((sample) => only(sample, chosen.name)) : samples;
   const [latest, before] = [shown.at(-1), shown.at(-2)];
+  assignLooks(view.nodes);
   drawHeader(view);
   drawNode(chosen);
   drawCards(latest, before, shown.findLast(({ at }) => at <= latest.at - MINUTE_MS) ?? shown[0]);
   drawMoving(view.rebalance);
-  drawCurve('throughput', shown, (from, to) => rate(from, to, operations), short);
-  drawCurve('refusals', shown, (from, to) => rate(from, to, refused), short);
-  drawCurve('slowness', shown, (from, to) => percentile(from, to, 0.99), latency);
+  drawCurves(shown);
+  if (slotMap) drawSlotMap(slotMap, view, chosen);
   drawNodes(view, samples.at(-1), samples.at(-2));
   if (traffic) drawTraffic(traffic, chosen);
   drawOperate(view, chosen);
@@ -232,6 +206,11 @@ async function refresh() {
   const [answer, newTraffic] = await Promise.all(
     ['/v1/cluster', '/v1/traffic'].map((path) => ask(path).catch(() => undefined)),
   );
+  const at = performance.now();
+  // Slots get other leaders only with an epoch, or during a rebalance.
+  if (answer && (answer.epoch !== slotMap?.epoch || answer.rebalance.state !== 'idle')) {
+    slotMap = await ask('/v1/slots').catch(() => slotMap);
+  }
   setTimeout(refresh, REFRESH_MS);
   if (answer === undefined) {
     $('trouble').textContent = 'this node does not answer';
@@ -240,7 +219,7 @@ async function refresh() {
   view = answer;
   traffic = newTraffic ?? traffic;
   const known = view.nodes.filter(({ stats }) => stats);
-  take(new Map(known.map(({ name, stats }) => [name, { ...stats, ...summaryOf(stats) }])));
+  take(at, new Map(known.map(({ name, stats }) => [name, { ...stats, ...summaryOf(stats) }])));
   draw();
 }
 
