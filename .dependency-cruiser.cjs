@@ -4,7 +4,7 @@
  */
 
 /** From the ground up; folders of one layer do not know each other. */
-const LAYERS = [['protocol', 'ring'], ['store'], ['cluster'], ['client'], ['daemon'], ['bench'], ['cli']];
+const LAYERS = [['protocol', 'ring', 'charts'], ['store'], ['cluster'], ['client'], ['daemon'], ['bench'], ['cli']];
 
 /** The files of a folder that other folders may import. */
 const FACES = {

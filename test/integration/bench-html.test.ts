@@ -107,6 +107,15 @@ describe.skipIf(!hasChromium('the HTML report'))('the HTML report', () => {
     }
   });
 
+  it('gives a product one color, with one copy and with two', () => {
+    const contenders = ['redis/1', 'henge/1', 'redis/2', 'henge/2'].map((id) =>
+      contender(id, { server: id.slice(0, 5) }),
+    );
+    const rounds = Object.fromEntries(contenders.map(({ id }, index) => [id, around(9 - index)]));
+    const bars = renderHtml(reportOf([rateCase(rounds)], { contenders })).matchAll(/%; background: var\(--look-(\d)/g);
+    expect(Array.from(bars, ([, look]) => look)).toEqual(['1', '0', '1', '0']);
+  });
+
   it('keeps names from files as text, in the page and in the charts', async () => {
     const name = `</script><!--"'><em>&amp;${'long'.repeat(40)}</em>`;
     const axis = { label: name, unit: name };

@@ -30,10 +30,11 @@ export function curveSections(report: Report): Map<string, Section> {
 const MARKED_POINTS_MAX = 24;
 
 function chartOf(report: Report, { kind, x, y, series }: Curve): Chart {
+  // Lines of one color still differ in their dashes.
+  const isRepeated = new Set(series.map(({ contender }) => lookOf(report, contender).look)).size < series.length;
   const lines = series.map(({ contender, label, points }, index): Line => {
     const { name, look } = lookOf(report, contender);
     const isOnlySide = series.every((other) => other.contender === contender);
-    const isRepeated = series.filter((other) => other.contender === contender).length > 1;
     const full = label === undefined ? name : isOnlySide ? label : `${name}, ${label}`;
     return { name: full, look, points, ...(isRepeated && { dashes: index }) };
   });

@@ -1,6 +1,6 @@
 /** The parts that all sections share: a contender's name and color, a chart with its legend, and its numbers. */
 import { type Chart, colorOf, dashesOf, type Line, valueOn } from '../../charts/chart.js';
-import type { ContenderId, Report } from '../report/index.js';
+import type { Contender, ContenderId, Report } from '../report/index.js';
 import { type Content, html, type Markup } from './markup.js';
 
 export interface Section {
@@ -16,12 +16,13 @@ export interface Look {
   readonly isHenge: boolean;
 }
 
-/** A contender looks the same throughout a report. The first Henge gets the first color. */
+/** A product has one color throughout a report, whatever its client and its number of nodes. Henge has the first. */
 export function lookOf({ contenders }: Report, id: ContenderId): Look {
-  const ordered = contenders.toSorted((a, b) => Number(b.isHenge) - Number(a.isHenge));
-  const index = ordered.findIndex((contender) => contender.id === id);
-  const { name = id, isHenge = false } = ordered[index] ?? {};
-  return { name, look: index < 0 ? ordered.length : index, isHenge };
+  const productOf = ({ isHenge, server }: Contender) => (isHenge ? undefined : server.split(' ')[0]);
+  const products = [...new Set([undefined, ...contenders.map(productOf)])];
+  const contender = contenders.find((other) => other.id === id);
+  if (contender === undefined) return { name: id, look: products.length, isHenge: false };
+  return { name: contender.name, look: products.indexOf(productOf(contender)), isHenge: contender.isHenge };
 }
 
 export const named = ({ name, look }: Look): Markup =>

@@ -14,10 +14,11 @@ export const anchorOf = ({ cases }: Report, { id }: Case): string =>
   `case-${cases.findIndex((other) => other.id === id)}`;
 
 export function verdictPart(report: Report, { headline, warnings, losses, wins, ties, unjudged }: Verdict): Markup {
-  const entry = ({ case: shown, text, peer }: Finding) => {
+  const entry = ({ case: shown, text, peer, outcome }: Finding) => {
     // The sentence of a case with a peer begins with its result.
     const [, result, figures = text] = (peer && /^(.+?): (.*)$/s.exec(text)) ?? [];
-    return html`<li><a href="#${anchorOf(report, shown)}">${shown.title}</a><b>${result}</b><p>${figures}</p></li>`;
+    const label = outcome !== 'tie' && result;
+    return html`<li><a href="#${anchorOf(report, shown)}">${shown.title}</a><b>${label}</b><p>${figures}</p></li>`;
   };
   const list = (
     outcome: Finding['outcome'],
