@@ -14,7 +14,8 @@ export async function buildPages(rolldown, source, target) {
   const uplot = dirname(createRequire(import.meta.url).resolve('uplot/package.json'));
   const read = (...path) => readFile(join(...path), 'utf8');
   // A report is passed on without dist/LICENSES, so the script itself carries the notice.
-  const notice = `/*! Contains uPlot, https://github.com/leeoniya/uPlot\n\n${(await read(uplot, 'LICENSE')).trim()}\n*/\n`;
+  const license = (await read(uplot, 'LICENSE')).trim();
+  const notice = `/*! Contains uPlot, https://github.com/leeoniya/uPlot\n\n${license}\n*/\n`;
   const common = [await read(uplot, 'dist/uPlot.min.css'), await read(source, 'charts/charts.css')];
   const pages = [
     { folder: DASHBOARD, entry: `${DASHBOARD}/main.js`, script: 'main.js', style: 'style.css', format: 'esm' },

@@ -45,7 +45,8 @@ export function renderHtml(report: Report): string {
     <style>${new Markup(readBuilt('report.css'))}</style>
     <main>
     <header><h1>${TITLES[kind]}</h1>
-    <p>${when} · ${machine.cores} cores of ${machine.cpu}${isQuick && ' · quick run'}</p><code>${command}</code></header>
+    <p>${when} · ${machine.cores} cores of ${machine.cpu}${isQuick && ' · quick run'}</p>
+    <code>${command}</code></header>
     ${verdictPart(report, verdict)}
     <nav>${sections.map(({ title }, index) => html`<a href="#section-${index}">${title}</a>`)}</nav>
     ${sections.map(sectionOf)}

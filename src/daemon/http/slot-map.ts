@@ -30,7 +30,7 @@ export async function readSlots(node: NodeState): Promise<SlotMap> {
   return slotMapOf(topology, new Map(answers.map(({ name, answer }) => [name, Buffer.from(answer.led, 'base64')])));
 }
 
-/** `led` has the slots that each node leads, as bits. Nodes that are silent, or too old for the question, are missing. */
+/** `led` has the slots that each node leads, as bits. Silent nodes and those of older versions are missing. */
 function slotMapOf(topology: TopologyView, led: ReadonlyMap<string, Uint8Array>): SlotMap {
   const made = epochRows(topology);
   const names = new Map(topology.members.map(({ number, name }) => [number, name]));
