@@ -22,6 +22,7 @@ import { nearSuite } from './near.js';
 import { nodeSuite } from './node.js';
 import { outageSuite } from './outage.js';
 import { problemOf, writeReport } from './outputs.js';
+import { publish } from './publish.js';
 import { rebalanceSuite } from './rebalance.js';
 import { replicationSuite } from './replication.js';
 import { toFigure } from './report/figure.js';
@@ -76,6 +77,7 @@ npm run bench -- compare [--quick] [--html FILE] [--json FILE] [--workload PRESE
                          [--only PART,...] [--offline] [--tiny]
 npm run bench -- soak [--minutes N] [--quick] [--html FILE] [--json FILE]
 npm run bench -- diff BASE.json HEAD.json
+npm run bench -- publish [RESULT.json]         generates docs/performance.md and the README's figures
 npm run bench -- SUITE [--quick] [--json FILE] [--traces DIR] [--kill] [--only CASE] [--offline]
 
 compare runs the same workloads on Henge and its peers, in about 12 minutes, or 4 with --quick.
@@ -115,6 +117,7 @@ const COMMANDS = new Map<string, Command>([
   ['compare', { flags: ['quick', 'html', 'json', 'workload', 'against', 'only', 'offline', 'tiny'], run: runCompare }],
   ['soak', { flags: ['minutes', 'quick', 'html', 'json'], run: soak }],
   ['diff', { flags: [], words: [2], run: ([base = '', head = '']) => print(diffFiles(base, head)) }],
+  ['publish', { flags: [], words: [0, 1], run: ([result]) => print(publish(result)) }],
   ...SUITES.map((suite): [string, Command] => [
     suite.name,
     { flags: ['quick', 'json', 'traces', 'kill', 'only', 'offline'], run: () => runSuite(suite) },

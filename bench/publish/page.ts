@@ -9,6 +9,7 @@ import {
   formatRatio,
   formatSpread,
   nameOf,
+  printable,
   type Report,
   RULE,
   timelineName,
@@ -49,7 +50,8 @@ export function renderSummary(report: Report): string {
     findingTable([...losses, ...[...ties, ...wins, ...unjudged].filter(isMain)]),
     introduced(CHANGES, changeTable(report)),
     bullets(report.skipped.map(({ name }) => `${name} was not measured.`)),
-    `All figures come from one run of \`npm run bench -- compare\` on ${plain(formatMachine(report.machine))}.\n` +
+    `All figures come from one run on ${plain(formatMachine(report.machine))}:\n` +
+      `\`${printable(report.command).replaceAll('`', "'")}\`.\n` +
       '[docs/performance.md](docs/performance.md) has all cases and the method.',
   );
 }
