@@ -18,6 +18,7 @@ export const SPEED_PARTS: readonly Part[] = [
 const METHOD = [
   'Each peer counts with its best client: the fastest of a qualifying round for rate and CPU time, and the one with ' +
     'the lowest p50 for latency. Every client has a process of its own, and all are warmed for the same time.',
+  'The qualifying round is short, so noise may pick the second-best of two close clients. That can only favour Henge.',
   'The peers store objects as JSON, and Henge in its own encoding. Both count as CPU time of the client. CPU per ' +
     'call is that of the client and of all server processes, at the highest rate.',
   'Latency counts from the intended start of a call, and includes up to 1 ms of lateness of the timer on every side.',

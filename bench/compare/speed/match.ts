@@ -121,6 +121,11 @@ async function qualify(
     await side.run({ durationMs: warmupMs, inFlight });
     qualifying.set(side, [await side.run({ durationMs: qualifyingMs, inFlight })]);
   }
+  // The better of two tries counts, so that one disturbance cannot cost a peer its best client.
+  for (const [side, [first]] of qualifying) {
+    const second = await side.run({ durationMs: qualifyingMs, inFlight });
+    if (second.perSecond > (first?.perSecond ?? 0)) qualifying.set(side, [second]);
+  }
   const speedOf = (rounds: readonly Round[] | undefined) => rounds?.[0]?.perSecond ?? 0;
   const rate =
     wanted ?? equalRate(Math.min(...bestOfEach(qualifying, speedOf).map((one) => speedOf(qualifying.get(one)))));

@@ -6,7 +6,7 @@ export interface Schedule {
   /** Clients of each product that enter the qualifying round. */
   readonly clientsMax: number;
   readonly warmupMs: number;
-  /** Each of the qualifying round's two loops. */
+  /** Each loop of the qualifying round: two closed ones and an open one. */
   readonly qualifyingMs: number;
   readonly rounds: number;
   readonly closedMs: number;
@@ -19,19 +19,19 @@ export interface Schedule {
 const FULL: Schedule = {
   keysMax: Number.POSITIVE_INFINITY,
   clientsMax: 3,
-  warmupMs: 1_000,
-  qualifyingMs: 350,
+  warmupMs: 750,
+  qualifyingMs: 300,
   rounds: 5,
-  closedMs: 600,
-  openMs: 550,
+  closedMs: 550,
+  openMs: 500,
   steps: [0.1, 0.3, 0.5, 0.7, 0.9],
-  stepMs: 300,
+  stepMs: 250,
 };
 
 const QUICK: Schedule = {
   keysMax: 5_000,
   clientsMax: 2,
-  warmupMs: 500,
+  warmupMs: 380,
   qualifyingMs: 120,
   rounds: 4,
   closedMs: 170,
@@ -63,7 +63,7 @@ const START_MS = { client: 450, product: 1_200 };
 /** The expected time that a product with this many clients takes in a match. */
 export function secondsOf(schedule: Schedule, clients: number): number {
   const { clientsMax, warmupMs, qualifyingMs, rounds, closedMs, openMs, steps, stepMs } = schedule;
-  const qualifying = Math.min(clients, clientsMax) * (START_MS.client + warmupMs + 2 * qualifyingMs);
+  const qualifying = Math.min(clients, clientsMax) * (START_MS.client + warmupMs + 3 * qualifyingMs);
   return (START_MS.product + qualifying + closedMs + rounds * (closedMs + openMs) + steps.length * stepMs) / 1000;
 }
 
