@@ -77,7 +77,8 @@ export async function runSoak(context: Context, { minutes }: { readonly minutes:
     curves: driftCurves(soak.readings, ID),
     timelines: [soak.timeline(totals)],
     notes: [
-      `${totals.failed} of ${totals.calls} calls failed during ${changes} membership changes, and ${totals.wrongKeys} keys were wrong at the end.`,
+      `${totals.failed} of ${totals.calls} calls failed during ${changes} membership changes.`,
+      `${totals.wrongKeys} keys were wrong at the end.`,
       `The slowest call took ${soak.slowestMs.toFixed(0)} ms.`,
       `Replicas answered ${totals.degraded} reads, and getOrSet gave ${totals.unstored} values without storing them.`,
       ...[...problems, ...client.failures].map((failure) => soak.describe(failure)),
@@ -161,7 +162,8 @@ class Soak {
     const read =
       last &&
       `; a and b ${last.nodes.toFixed(1)} MiB, client ${last.client.toFixed(1)} MiB, p99 ${last.p99.toFixed(2)} ms`;
-    const counts = `${this.marks.length} changes, ${calls} calls, ${failed} failed, slowest ${this.slowestMs.toFixed(0)} ms`;
+    const slowest = `slowest ${this.slowestMs.toFixed(0)} ms`;
+    const counts = `${this.marks.length} changes, ${calls} calls, ${failed} failed, ${slowest}`;
     return `minute ${Math.round(this.#elapsedMs / MINUTE_MS)} of ${minutes}: ${counts}${read ?? ''}`;
   }
 

@@ -1,4 +1,4 @@
-/** The client of a soak, in a process of its own, so that its memory holds nothing of the harness's logs and samples. */
+/** The client of a soak, in a process of its own, so that its memory holds none of the harness's logs. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { runOperation, type Sample } from '../../src/bench/load/index.js';

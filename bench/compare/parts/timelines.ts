@@ -30,6 +30,9 @@ type Size = (typeof SIZES)['full'];
 
 const sizeOf = ({ isTiny, isQuick }: CompareContext) => (isTiny ? SIZES.tiny : isQuick ? SIZES.quick : SIZES.full);
 
+/** With auto-pipelining, ioredis fails calls while slots move. */
+const clientOf = ({ product }: Program) => (product === 'henge' ? 'henge' : 'ioredis');
+
 interface Scene {
   readonly servers: Servers;
   readonly size: Size;
@@ -75,8 +78,8 @@ export const killPart = partOf('kill', kill, ({ killMs }) => [
     'coordinator, with a third of the leaders and of the replicas; Redis Cluster loses one master and no replica.',
   'Henge also notices a killed process by its closed port, before the lease ends, which Redis Cluster does not. If a ' +
     "machine falls silent instead, Henge's writes wait for the whole lease too.",
-  'In a failover each client keeps its defaults. The client of Henge reads from replicas and gives up a call after 1 s; ' +
-    'ioredis and iovalkey read from masters only and give up after 16 attempts.',
+  'In a failover each client keeps its defaults. The client of Henge reads from replicas and gives up a call after ' +
+    '1 s; ioredis reads from masters only and gives up after 16 attempts.',
 ]);
 
 function partOf(event: 'join' | 'kill', change: Change, notesOf: (size: Size) => string[]): Part {
@@ -89,11 +92,11 @@ function partOf(event: 'join' | 'kill', change: Change, notesOf: (size: Size) =>
       const timelines: Timeline[] = [];
       for (const [index, program] of programs.entries()) {
         context.progress(`${event}: ${program.name}`, index / programs.length);
-        const contender = contenderOf({ program, shape: SHAPE }).id;
+        const contender = contenderOf({ program, shape: SHAPE }, clientOf(program)).id;
         const seen = await within(context, (scope) => watch(scope, program, change, notes));
         timelines.push({ id: `${event}/${contender}`, event, contender, ...seen });
       }
-      const contenders = programs.map((program) => contenderOf({ program, shape: SHAPE }));
+      const contenders = programs.map((program) => contenderOf({ program, shape: SHAPE }, clientOf(program)));
       return { contenders, timelines, notes, settings: settingsOf(size) };
     },
   };
@@ -109,7 +112,7 @@ async function watch(context: CompareContext, program: Program, change: Change, 
   const size = sizeOf(context);
   const servers = await startServers(context, program, SHAPE, TUNING);
   if (servers.henge !== undefined) await whole(servers.henge);
-  const witness = await Witness.start(context, { access: accessOf(servers), ...size });
+  const witness = await Witness.start(context, { access: accessOf(servers, clientOf(program)), ...size });
   await sleep(size.quietMs);
   const quiet = [0, witness.elapsedMs] as const;
   const marks: { atMs: number; label: string }[] = [];
