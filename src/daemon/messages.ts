@@ -66,7 +66,7 @@ export type FromWorker =
   | {
       readonly kind: 'operate';
       readonly id: number;
-      readonly command: OperatorCommand | NodeQuestion;
+      readonly command: OperatorCommand | Exclude<NodeQuestion, { kind: 'slots' }>;
       readonly by: Asker;
     }
   | { readonly kind: 'ready'; readonly port: number; readonly io: Io }

@@ -5,6 +5,8 @@ import { onThemeChange, resolved } from './theme.js';
 import { Tip } from './tip.js';
 
 const FONT_PX = 11;
+/** Whole minutes, whose labels are short. */
+const CLOCK_STEPS_S = [60, 120, 300, 600, 1_800, 3_600, 21_600, 86_400];
 const fontOf = (pixels: number): string => `${pixels}px system-ui, sans-serif`;
 
 export class Plot {
@@ -119,6 +121,7 @@ function axisOf(scale: Scale): uPlot.Axis {
     grid: line,
     ticks: { ...line, size: 4 },
     values: (_, splits) => splits.map((value) => (value === null ? '' : tickOn(scale, value))),
+    ...(scale.unit === 'clock' && { incrs: CLOCK_STEPS_S }),
     ...(title !== '' && { label: title, labelFont: fontOf(FONT_PX), labelSize: 18 }),
     ...(scale.isLog && { splits: (_, __, min, max) => logTicks(min, max), filter: thinned }),
     ...(ticks && { splits: () => ticks.map(([value]) => value), filter: thinned }),
