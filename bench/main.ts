@@ -33,6 +33,7 @@ import { withContext } from './run.js';
 import { scaleSuite } from './scale.js';
 import { hasFailed, runSoak } from './soak.js';
 import { stampedeSuite } from './stampede.js';
+import { strainSuite } from './strain.js';
 import type { Suite } from './suite.js';
 import { tagsSuite } from './tags.js';
 import { tlsSuite } from './tls.js';
@@ -59,6 +60,7 @@ const SUITES: readonly Suite[] = [
   tagsSuite,
   hotKeysSuite,
   replicationSuite,
+  strainSuite,
   rebalanceSuite,
   scaleSuite,
 ];

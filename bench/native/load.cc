@@ -24,6 +24,7 @@ namespace {
 
 constexpr size_t KEY_BYTES = 20;
 constexpr size_t FILL_DEPTH = 64;
+constexpr size_t FEW_CONNECTIONS = 1'000;
 // The run fails if no answer arrives for this long.
 constexpr int SILENCE_MS_MAX = 5'000;
 constexpr size_t EVENTS_MAX = 256;
@@ -73,7 +74,8 @@ struct Place {
 
 struct Connection {
   Connection(const LoadOptions& options, const Dialect& dialect)
-      : socket(options.host, options.port, dialect, false, options.certificates), places(options.depth) {}
+      : socket(options.host, options.port, dialect, false, options.certificates, options.connections > FEW_CONNECTIONS),
+        places(options.depth) {}
 
   Socket socket;
   std::vector<Place> places;

@@ -15,9 +15,10 @@ namespace henge::bench {
 
 namespace {
 
-constexpr size_t BUFFER_BYTES_START = 256 * 1024;
 // If less room is left before a read, the buffer's content moves to the front, or the buffer grows.
 constexpr size_t ROOM_BYTES_MIN = 64 * 1024;
+// For thousands of connections, whose buffers would otherwise take gigabytes. TLS needs room for whole records.
+constexpr size_t SMALL_ROOM_BYTES_MIN = 2 * 1024;
 
 int connectTo(const std::string& host, int port) {
   sockaddr_in address{};
@@ -42,8 +43,10 @@ void fail(const std::string& sentence) {
 }
 
 Socket::Socket(const std::string& host, int port, const Dialect& dialect, bool isBlocking,
-               const Certificates* certificates)
-    : descriptor_(connectTo(host, port)), buffer_(BUFFER_BYTES_START) {
+               const Certificates* certificates, bool isOneOfMany)
+    : descriptor_(connectTo(host, port)),
+      roomBytesMin_(isOneOfMany && certificates == nullptr ? SMALL_ROOM_BYTES_MIN : ROOM_BYTES_MIN),
+      buffer_(4 * roomBytesMin_) {
   if (certificates != nullptr) {
     tls_ = certificates->open(TlsStream::Side::DIALLER);
     shakeHands();
@@ -114,11 +117,11 @@ bool Socket::receive() {
 
 void Socket::makeRoom() {
   if (begin_ == end_) begin_ = end_ = 0;
-  if (buffer_.size() - end_ >= ROOM_BYTES_MIN) return;
+  if (buffer_.size() - end_ >= roomBytesMin_) return;
   std::memmove(buffer_.data(), buffer_.data() + begin_, end_ - begin_);
   end_ -= begin_;
   begin_ = 0;
-  if (buffer_.size() - end_ < ROOM_BYTES_MIN) buffer_.resize(2 * buffer_.size());
+  if (buffer_.size() - end_ < roomBytesMin_) buffer_.resize(2 * buffer_.size());
 }
 
 }  // namespace henge::bench

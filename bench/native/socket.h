@@ -20,9 +20,9 @@ namespace henge::bench {
 class Socket {
  public:
   // Connects, and sends the dialect's greeting if it has one. If `isBlocking` is false, send and receive never wait
-  // afterwards. Without `certificates` the connection has no TLS.
+  // afterwards. Without `certificates` the connection has no TLS. `isOneOfMany`: the buffer starts small.
   Socket(const std::string& host, int port, const Dialect& dialect, bool isBlocking,
-         const Certificates* certificates = nullptr);
+         const Certificates* certificates = nullptr, bool isOneOfMany = false);
   Socket(const Socket&) = delete;
   Socket& operator=(const Socket&) = delete;
   ~Socket();
@@ -49,6 +49,7 @@ class Socket {
   std::unique_ptr<TlsStream> tls_;
   std::string encrypted_;
   std::vector<char> arrived_;
+  size_t roomBytesMin_;
   std::vector<char> buffer_;
   size_t begin_ = 0;
   size_t end_ = 0;

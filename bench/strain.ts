@@ -1,0 +1,19 @@
+/**
+ * Loads that are hard for Henge, each against the best that its peers offer: reads of many keys, writes with a copy,
+ * and very many connections. All servers of a side share one core, and the load has the other.
+ */
+import { copiesFigures, manyFigures } from './strain/clusters.js';
+import { connectionsFigures } from './strain/connections.js';
+import { type Case, measureCases, type Suite } from './suite.js';
+
+const CASES: readonly Case[] = [
+  { name: 'many', measure: manyFigures },
+  { name: 'copies', measure: copiesFigures },
+  { name: 'connections', measure: connectionsFigures },
+];
+
+export const strainSuite: Suite = {
+  name: 'strain',
+  summary: 'getMany over three nodes, replicated writes and 10,000 connections, against Redis and memcached',
+  run: (context) => measureCases(context, CASES),
+};

@@ -1,0 +1,75 @@
+/**
+ * One node with 10,000 connections, each with one request in flight, under the native load generator: 90 % gets and
+ * 10 % sets of 100-byte values. Every server has one worker thread.
+ */
+import { readFileSync } from 'node:fs';
+import { fill, type LoadResult, load } from '../load/native.js';
+import type { Measurement } from '../report/figure.js';
+import { formatNumber } from '../report/table.js';
+import { alternate, type Context } from '../suite.js';
+import { freePort, launch, type Target } from '../targets/process.js';
+import { CORES, installed, start, type TargetName } from '../targets/targets.js';
+
+const CONNECTIONS = 10_000;
+const KEYS = 100_000;
+/** With room for a server's own connections and files. */
+const LIMIT = CONNECTIONS + 1_000;
+const REDIS = ['--bind', '127.0.0.1', '--save', '', '--maxclients', `${LIMIT}`, '--tcp-backlog', '4096', '--port'];
+/** memcached refuses to run as root unless it is told which user to become. */
+const USER = process.getuid?.() === 0 ? ['-u', 'nobody'] : [];
+/** The peers' options, up to the number of the port. */
+const PEERS: Readonly<Record<Exclude<TargetName, 'henge'>, readonly string[]>> = {
+  'redis-server': REDIS,
+  'valkey-server': REDIS,
+  memcached: [...USER, '-l', '127.0.0.1', '-t', '1', '-m', '1024', '-c', `${LIMIT}`, '-b', '4096', '-p'],
+};
+
+interface Side {
+  readonly target: Target;
+  readonly results: LoadResult[];
+}
+
+export async function connectionsFigures(context: Context): Promise<Measurement[]> {
+  const filesMax = Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1]);
+  if (filesMax < 2 * CONNECTIONS) {
+    context.note(`connections: skipped, since a process may open ${filesMax} files; use ulimit -n ${2 * CONNECTIONS}`);
+    return [];
+  }
+  const sides: Side[] = [];
+  for (const name of await installed(context, ['henge', ...Object.keys(PEERS)] as TargetName[])) {
+    const target = await startRoomy(context, name);
+    await fill(target, KEYS);
+    sides.push({ target, results: [] });
+  }
+  const [rounds, seconds] = context.isQuick ? [3, 1] : [7, 4];
+  await alternate(sides, rounds, async ({ target, results }, round) => {
+    const options = { connections: CONNECTIONS, keys: KEYS, depth: 1, seconds, 'warm-up': 0.5, seed: round + 1 };
+    const result = await load(target, options);
+    results.push(result);
+    context.note(`round ${round + 1} ${target.name}: ${formatNumber(Math.round(rateOf(result)))} ops/s`);
+  });
+  const [ours, ...others] = sides;
+  return ours?.target.name === 'henge' ? others.flatMap((theirs) => figures(ours, theirs)) : [];
+}
+
+async function startRoomy(context: Context, name: TargetName): Promise<Target> {
+  const core = CORES.server;
+  if (name === 'henge') return start(context, name, { core, more: ['--max-connections', `${LIMIT}`] });
+  const port = await freePort();
+  const target = await launch({ name, command: name, words: [...PEERS[name], `${port}`], port, core });
+  context.defer(() => target.stop());
+  return target;
+}
+
+const rateOf = ({ operations, seconds }: LoadResult): number => operations / seconds;
+const p99Of = ({ p99 }: LoadResult): number => p99 / 1_000;
+
+function figures(ours: Side, { target: { name }, results }: Side): Measurement[] {
+  const versus = (id: string, unit: string, pick: (result: LoadResult) => number): Measurement => ({
+    id: `strain.${id}.${name}`,
+    unit,
+    values: ours.results.map(pick),
+    against: { name, values: results.map(pick) },
+  });
+  return [versus('connections', 'ops/s', rateOf), versus('connections.p99', 'ms', p99Of)];
+}
