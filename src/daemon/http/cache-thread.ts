@@ -2,18 +2,20 @@
  * The thread that reads and writes single keys for `/v1/cache`. A value may inflate to 64 MiB before it becomes JSON.
  * On a thread this neither blocks the primary process nor fills its memory.
  */
-import { parentPort, workerData } from 'node:worker_threads';
+import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { type Henge, HengeError, type HengeErrorCode, type Version } from '../../client/index.js';
 import { toJson } from '../json.js';
+import { Outbox } from './outbox.js';
 import { OwnClient, type OwnSide } from './own-client.js';
 import { etagOf, failedOf, type Preconditions } from './preconditions.js';
 
 export interface CacheQuestion {
   readonly method: 'GET' | 'PUT' | 'DELETE';
-  readonly key: Uint8Array;
+  /** One character for each byte: a small Buffer would be copied to the thread with the whole pool behind it. */
+  readonly key: string;
   readonly preconditions: Preconditions;
-  readonly ttl?: string;
-  readonly body?: Uint8Array;
+  readonly ttl: string | undefined;
+  readonly body: Uint8Array | undefined;
 }
 
 /** Without `type` there is no body, or the body is the text of an error. */
@@ -26,7 +28,7 @@ export interface CacheAnswer {
 }
 
 /** A question, or the answer with the same `id`. */
-export type Numbered<T> = T & { readonly id: number };
+export type Numbered<T> = readonly [id: number, content: T];
 
 /** Long enough for several large values, which are inflated one after the other. */
 const DEADLINE_MS = 10_000;
@@ -52,20 +54,29 @@ const TRIES_MAX = 16;
 
 const client = new OwnClient(workerData as OwnSide, { deadlineMs: DEADLINE_MS, largeValues: LARGE_VALUES });
 
-parentPort?.on('message', async ({ id, ...question }: Numbered<CacheQuestion>) => {
+const port = parentPort as MessagePort;
+const outbox = new Outbox<Numbered<CacheAnswer>>(port);
+
+port.on('message', (questions: readonly Numbered<CacheQuestion>[]) => {
+  for (const question of questions) void serve(question);
+});
+
+async function serve([id, question]: Numbered<CacheQuestion>): Promise<void> {
   const answer = await answerTo(question).catch((error: unknown): CacheAnswer => {
     if (!(error instanceof HengeError)) throw error;
     return { status: STATUSES[error.code] ?? 503, body: error.message, code: error.code };
   });
-  parentPort?.postMessage({ id, ...answer } satisfies Numbered<CacheAnswer>);
-});
+  outbox.add([id, answer], answer.body?.length ?? 0);
+}
 
 async function answerTo(question: CacheQuestion): Promise<CacheAnswer> {
   const { method, preconditions, ttl, body } = question;
   const cache = await client.get();
-  const key = Buffer.from(question.key);
+  const key = Buffer.from(question.key, 'latin1');
   if (method === 'GET') return read(cache, key, preconditions);
-  if (preconditions.ifMatch !== undefined || preconditions.ifNoneMatch !== undefined) return writeIf(cache, question);
+  if (preconditions.ifMatch !== undefined || preconditions.ifNoneMatch !== undefined) {
+    return writeIf(cache, key, question);
+  }
   if (method === 'DELETE') return (await cache.delete(key)) ? DONE : MISSING;
   await cache.set(key, body, { ttl });
   return DONE;
@@ -76,13 +87,13 @@ async function read(cache: Henge, key: Buffer, preconditions: Preconditions): Pr
   if (entry === undefined) return MISSING;
   const failed = failedOf(preconditions, entry.version);
   if (failed === 'ifMatch') return NOT_MET;
-  return { ...(failed === undefined ? shown(entry.value) : { status: 304 }), etag: etagOf(entry.version) };
+  const etag = etagOf(entry.version);
+  return failed === undefined ? shown(entry.value, etag) : { status: 304, etag };
 }
 
 /** Judges the present version, and writes only if the key still has it. */
-async function writeIf(cache: Henge, question: CacheQuestion): Promise<CacheAnswer> {
+async function writeIf(cache: Henge, key: Buffer, question: CacheQuestion): Promise<CacheAnswer> {
   const { method, preconditions, ttl, body } = question;
-  const key = Buffer.from(question.key);
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     const version = (await cache.getEntry(key))?.version;
     if (version === undefined && method === 'DELETE') return MISSING;
@@ -108,9 +119,9 @@ async function create(cache: Henge, key: Buffer, { body, ttl }: CacheQuestion): 
   return stamped && ((await cache.set(key, body, { ttl, ifVersion: stamped })) ?? stamped);
 }
 
-function shown(value: unknown): CacheAnswer {
-  if (value instanceof Uint8Array) return { status: 200, type: 'application/octet-stream', body: value };
+function shown(value: unknown, etag: string): CacheAnswer {
+  if (value instanceof Uint8Array) return { status: 200, type: 'application/octet-stream', body: value, etag };
   if (['string', 'number', 'bigint'].includes(typeof value))
-    return { status: 200, type: 'text/plain; charset=utf-8', body: String(value) };
-  return { status: 200, type: 'application/json; charset=utf-8', body: toJson(value) };
+    return { status: 200, type: 'text/plain; charset=utf-8', body: String(value), etag };
+  return { status: 200, type: 'application/json; charset=utf-8', body: toJson(value), etag };
 }

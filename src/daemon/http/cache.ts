@@ -13,6 +13,7 @@ import { Worker } from 'node:worker_threads';
 import { readBody } from '../system/body.js';
 import type { CacheAnswer, CacheQuestion, Numbered } from './cache-thread.js';
 import { checkRight, type HttpCall } from './gate.js';
+import { Outbox } from './outbox.js';
 import type { OwnSide } from './own-client.js';
 import { preconditionsOf } from './preconditions.js';
 import { HttpError, respond } from './respond.js';
@@ -31,13 +32,16 @@ const HEAP_MB_MAX = 512;
 /** The size of eight of the largest values. */
 const UNREAD_BYTES_MAX = 128 * 2 ** 20;
 
-type Waiting = Map<number, (answer: CacheAnswer) => void>;
+/** A thread with its questions. An earlier thread that is about to end has its own. */
+interface Thread {
+  readonly worker: Worker;
+  readonly outbox: Outbox<Numbered<CacheQuestion>>;
+  readonly waiting: Map<number, (answer: CacheAnswer) => void>;
+  readonly idle: NodeJS.Timeout;
+}
 
 export class CacheDoor {
-  #thread: Worker | undefined;
-  /** Questions to this thread. An earlier thread that is about to end has its own. */
-  #waiting: Waiting = new Map();
-  #idle: NodeJS.Timeout | undefined;
+  #thread: Thread | undefined;
   readonly #bodies = new Turns(LIMITS.body);
   readonly #questions = new Turns(LIMITS.question);
   readonly #unread = new Unread(UNREAD_BYTES_MAX);
@@ -66,8 +70,8 @@ export class CacheDoor {
     const ttl = query.get('ttl') ?? undefined;
     const bytesMax = this.valueBytesMax;
     const tooLarge = () => new HttpError(413, `a value has at most ${bytesMax} bytes`, 'VALUE_TOO_LARGE');
-    const question = { method, key, preconditions, ...(ttl !== undefined && { ttl }) } as const;
-    const ask = (body?: Buffer) => this.#questions.run(() => this.#ask({ ...question, ...(body && { body }) }));
+    const ask = (body?: Buffer) =>
+      this.#questions.run(() => this.#ask({ method, key: key.toString('latin1'), preconditions, ttl, body }));
     // A body keeps its turn until it is stored, or the waiting bodies could fill the memory.
     const put = async () => ask(await readBody(request, bytesMax, tooLarge));
     const answer = await (method === 'PUT' ? this.#bodies.run(put) : ask());
@@ -76,42 +80,45 @@ export class CacheDoor {
   }
 
   async close(): Promise<void> {
-    clearTimeout(this.#idle);
     const thread = this.#thread;
     // The next request must not be sent to a thread that ends.
     this.#thread = undefined;
-    await thread?.terminate();
+    await thread?.worker.terminate();
   }
 
   #ask(question: CacheQuestion): Promise<CacheAnswer> {
-    clearTimeout(this.#idle);
-    this.#idle = setTimeout(() => void this.close(), IDLE_MS_MAX).unref();
     this.#thread ??= this.#begin();
+    const { outbox, waiting, idle } = this.#thread;
+    idle.refresh();
     const id = ++this.#lastId;
-    const answered = new Promise<CacheAnswer>((resolve) => this.#waiting.set(id, resolve));
-    this.#thread.postMessage({ id, ...question } satisfies Numbered<CacheQuestion>);
+    const answered = new Promise<CacheAnswer>((resolve) => waiting.set(id, resolve));
+    outbox.add([id, question], question.body?.length ?? 0);
     return answered;
   }
 
-  #begin(): Worker {
+  #begin(): Thread {
     const resourceLimits = { maxOldGenerationSizeMb: HEAP_MB_MAX };
-    const thread = new Worker(new URL('./cache-thread.js', import.meta.url), {
+    const worker = new Worker(new URL('./cache-thread.js', import.meta.url), {
       workerData: this.data,
       resourceLimits,
     });
-    thread.unref();
-    const waiting: Waiting = new Map();
-    this.#waiting = waiting;
-    thread.on('message', ({ id, ...answer }: Numbered<CacheAnswer>) => {
-      waiting.get(id)?.(answer);
-      waiting.delete(id);
+    worker.unref();
+    const waiting: Thread['waiting'] = new Map();
+    const idle = setTimeout(() => this.#thread === thread && void this.close(), IDLE_MS_MAX).unref();
+    const thread: Thread = { worker, outbox: new Outbox(worker), waiting, idle };
+    worker.on('message', (answers: readonly Numbered<CacheAnswer>[]) => {
+      for (const [id, answer] of answers) {
+        waiting.get(id)?.(answer);
+        waiting.delete(id);
+      }
     });
     // `error` comes first and has the reason, for instance that a value needed too much memory.
     let why = 'the request was given up';
-    thread.on('error', (error) => {
+    worker.on('error', (error) => {
       why = error.message;
     });
-    thread.on('exit', () => {
+    worker.on('exit', () => {
+      clearTimeout(idle);
       if (this.#thread === thread) this.#thread = undefined;
       for (const answer of waiting.values()) answer({ status: 503, body: why });
     });

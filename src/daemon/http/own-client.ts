@@ -45,8 +45,7 @@ export class OwnClient {
 
   /** @throws HengeError UNREACHABLE */
   get(): Promise<Henge> {
-    clearTimeout(this.#idle);
-    this.#idle = setTimeout(() => void this.close(), IDLE_MS_MAX).unref();
+    this.#idle = this.#idle?.refresh() ?? setTimeout(() => void this.close(), IDLE_MS_MAX).unref();
     this.#connecting ??= connectTo(this.side, this.options).catch((error: unknown) => {
       this.#connecting = undefined;
       throw error;
@@ -56,6 +55,7 @@ export class OwnClient {
 
   async close(): Promise<void> {
     clearTimeout(this.#idle);
+    this.#idle = undefined;
     const connecting = this.#connecting;
     this.#connecting = undefined;
     // A client that could not connect needs no closing, and its user got the error.
