@@ -8,12 +8,16 @@
 // Each connection has at most one receive in flight. When the engine pauses a connection, that receive still brings one
 // buffer, and further bytes stay in the kernel. A multishot receive would save nothing at one request in flight, and
 // would go on until it is cancelled.
+//
+// When buffers run out, connections queue for their next receive, and each round starts as many as there are buffers.
+// With thousands of busy connections, all other receives would fail again, round after round.
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <deque>
 #include <string>
 #include <utility>
 
@@ -26,6 +30,9 @@ namespace {
 
 // Larger answers are sent at once: to copy them would cost more than a system call.
 constexpr size_t COLLECTED_BYTES_MAX = 16 * 1024;
+
+// Queued receives that a round starts: as many as there are buffers (uring.cc).
+constexpr size_t RECEIVES_MAX = 256;
 
 constexpr int PROBE_MS_MAX = 1'000;
 constexpr size_t FETCHED_MAX = 16;  // at once; Worker::prepare() takes no more
@@ -95,6 +102,7 @@ class UringSockets final : public Sockets {
   const std::vector<int>& wait(int ms) override {
     ready_.clear();
     const uint32_t immediate = prepare();
+    if (!queued_.empty()) ms = 0;
     uring_.submit(ms > 0 ? immediate + 1 : 0, ms);
     fetchAhead();
     uring_.take([this](const io_uring_cqe& done) { use(done); });
@@ -147,6 +155,7 @@ class UringSockets final : public Sockets {
     bool isReadable = true;    // the engine wants its bytes
     bool isWritable = false;   // the engine has bytes that the socket did not take
     bool isReceiving = false;  // a receive is in flight
+    bool isQueued = false;     // in queued_
     bool isPolled = false;     // a poll for writability is in flight
     bool isChanged = false;    // in changed_
     std::string output;        // bytes to be sent at the end of this round
@@ -169,12 +178,16 @@ class UringSockets final : public Sockets {
       Socket* socket = sockets_.find(connection);
       if (socket == nullptr) continue;
       socket->isChanged = false;
-      if (socket->isReadable && !socket->isReceiving) receive(*socket);
+      if (socket->isReadable && !socket->isReceiving && !socket->isQueued) {
+        if (queued_.empty()) receive(*socket);
+        else enqueue(*socket);
+      }
       if (socket->isWritable && !socket->isPolled) {
         poll(socket->descriptor, POLLOUT, labelOf(Kind::WRITABLE, connection));
         socket->isPolled = true;
       }
     }
+    receiveQueued();
     const std::vector<uint64_t> cancelled = std::exchange(cancelled_, {});
     for (const uint64_t label : cancelled) {
       uring_.add(IORING_OP_ASYNC_CANCEL, -1, labelOf(Kind::CANCEL, 0)).addr = label;
@@ -182,6 +195,21 @@ class UringSockets final : public Sockets {
     for (const int descriptor : std::exchange(attended_, {}))
       poll(descriptor, POLLIN, labelOf(Kind::READY, descriptor));
     return sending_ + static_cast<uint32_t>(cancelled.size());
+  }
+
+  void enqueue(Socket& socket) {
+    queued_.push_back(socket.connection);
+    socket.isQueued = true;
+  }
+
+  // A connection that was paused meanwhile leaves the queue, and joins it again when it is resumed.
+  void receiveQueued() {
+    for (size_t count = 0; count < RECEIVES_MAX && !queued_.empty(); count++) {
+      Socket* socket = sockets_.find(queued_.front());
+      queued_.pop_front();
+      if (socket == nullptr || !std::exchange(socket->isQueued, false)) continue;
+      if (socket->isReadable) receive(*socket);
+    }
   }
 
   void send(const Socket& socket) {
@@ -251,8 +279,8 @@ class UringSockets final : public Sockets {
     const int32_t connection = socket.connection;
     socket.isReceiving = false;
     change(socket);
-    // ENOBUFS: all buffers were in use. They are free again when the next round tries once more.
-    if (done.res == -ENOBUFS || done.res == -EINTR) return;
+    if (done.res == -ENOBUFS) return enqueue(socket);
+    if (done.res == -EINTR) return;
     const Turn turn(engine_, lock_);
     if (done.res > 0) return inlet_->receive(connection, uring_.bytesOf(done));
     if (done.res == 0) return inlet_->finished(connection);
@@ -283,6 +311,7 @@ class UringSockets final : public Sockets {
   Uring uring_;
   ByConnection<Socket> sockets_;
   std::vector<int32_t> changed_;
+  std::deque<int32_t> queued_;       // connections that wait for a receive to be started
   std::vector<uint64_t> cancelled_;  // labels of operations to be cancelled
   uint32_t sending_ = 0;             // sends in flight
   std::vector<int> attended_;        // descriptors to be polled

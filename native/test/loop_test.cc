@@ -186,34 +186,94 @@ class Echo final : public henge::Inlet {
   const std::string answer_;
 };
 
+// Notes the connections in the order in which their bytes arrive.
+class Arrivals final : public henge::Inlet {
+ public:
+  void receive(int32_t connection, std::string_view) override { order.push_back(connection); }
+  void writable(int32_t) override {}
+  void takeBack(int32_t, std::string_view) override {}
+  void finished(int32_t) override {}
+  void lost(int32_t) override {}
+
+  std::vector<int32_t> order;
+};
+
+// Sockets by io_uring without a loop, and the other ends of their connections.
+class Pairs {
+ public:
+  explicit Pairs(int32_t count) {
+    if (!hasUring()) check::skip(NO_URING);
+    rlimit files = {};
+    getrlimit(RLIMIT_NOFILE, &files);
+    files.rlim_cur = files.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &files);
+    opened_ = henge::openUringSockets(engine_, lock_);
+    CHECK(opened_ != nullptr);
+    for (int32_t i = 0; i < count; i++) {
+      int pair[2];
+      CHECK(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0);
+      opened_->place(i, pair[0]);
+      clients_.push_back(pair[1]);
+    }
+  }
+  ~Pairs() {
+    for (const int client : clients_) close(client);
+  }
+  Pairs(const Pairs&) = delete;
+  Pairs& operator=(const Pairs&) = delete;
+
+  henge::Sockets& sockets() { return *opened_; }
+  int client(int32_t connection) const { return clients_[static_cast<size_t>(connection)]; }
+
+ private:
+  Node node_;
+  henge::Tape tape_;
+  henge::EngineLock lock_;
+  henge::Engine engine_{node_.worker(), VALUE_BYTES_MAX, [] { return uint64_t{0}; }, tape_};
+  std::unique_ptr<henge::Sockets> opened_;
+  std::vector<int> clients_;
+};
+
 }  // namespace
 
+TEST("more busy connections than buffers take turns, and those that are paused or closed meanwhile are not read") {
+  constexpr int32_t CONNECTIONS = 1'000;
+  constexpr int32_t PAUSED = CONNECTIONS - 1;
+  constexpr int32_t CLOSED = CONNECTIONS - 2;
+  Arrivals arrivals;
+  Pairs pairs(CONNECTIONS);
+  henge::Sockets& sockets = pairs.sockets();
+  sockets.useInlet(arrivals);
+  const auto heard = [&](int32_t from) { return std::count(arrivals.order.begin(), arrivals.order.end(), from); };
+  for (int32_t i = 0; i < CONNECTIONS; i++) CHECK(send(pairs.client(i), "?", 1, 0) == 1);
+  sockets.wait(0);
+  CHECK(heard(PAUSED) == 0 && heard(CLOSED) == 0);
+  sockets.watch(PAUSED, false, false);
+  sockets.close(CLOSED);
+  // Every connection that was read sends again at once.
+  size_t answered = 0;
+  for (int round = 0; round < 20; round++) {
+    for (; answered < arrivals.order.size(); answered++) {
+      CHECK(send(pairs.client(arrivals.order[answered]), "?", 1, 0) == 1);
+    }
+    sockets.wait(0);
+  }
+  for (int32_t i = 0; i < CLOSED; i++) CHECK(heard(i) >= 4);
+  CHECK(heard(PAUSED) == 0 && heard(CLOSED) == 0);
+  sockets.watch(PAUSED, true, false);
+  for (int round = 0; round < 20; round++) sockets.wait(0);
+  CHECK(heard(PAUSED) == 1);
+}
+
 TEST("a request that arrives while answers go to more connections than one system call serves gets its answer once") {
-  if (!hasUring()) check::skip(NO_URING);
   constexpr int32_t CONNECTIONS = 1'100;
-  rlimit files = {};
-  getrlimit(RLIMIT_NOFILE, &files);
-  files.rlim_cur = files.rlim_max;
-  setrlimit(RLIMIT_NOFILE, &files);
-  Node node;
-  henge::Tape tape;
-  henge::EngineLock lock;
-  henge::Engine engine(node.worker(), VALUE_BYTES_MAX, [] { return uint64_t{0}; }, tape);
-  const std::unique_ptr<henge::Sockets> opened = henge::openUringSockets(engine, lock);
-  CHECK(opened != nullptr);
-  henge::Sockets& sockets = *opened;
+  Pairs pairs(CONNECTIONS);
+  henge::Sockets& sockets = pairs.sockets();
   const std::string answer(20'000, 'a');
   Echo echo(sockets, answer);
   sockets.useInlet(echo);
-  int clients[CONNECTIONS];
-  for (int32_t i = 0; i < CONNECTIONS; i++) {
-    int pair[2];
-    CHECK(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0);
-    sockets.place(i, pair[0]);
-    clients[i] = pair[1];
-  }
   sockets.wait(0);
-  const int last = clients[CONNECTIONS - 1];
+  const int last = pairs.client(CONNECTIONS - 1);
   CHECK(send(last, "?", 1, 0) == 1);
   for (int32_t i = 0; i < CONNECTIONS; i++) sockets.write(i, "event");
   sockets.wait(0);
@@ -221,7 +281,6 @@ TEST("a request that arrives while answers go to more connections than one syste
   std::string heard(2 * answer.size(), 0);
   heard.resize(static_cast<size_t>(recv(last, heard.data(), heard.size(), MSG_DONTWAIT)));
   CHECK(heard == "event" + answer);
-  for (const int client : clients) close(client);
 }
 
 TEST_EACH_IO("clients that do not read delay no others, and get every answer once they read") {
