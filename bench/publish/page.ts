@@ -100,16 +100,13 @@ function changeTable(report: Report): string {
   );
 }
 
+/** Each series has its own x values, since the load rises to what its contender can do. */
 function curveTable(report: Report, { x, y, series }: Curve): string {
-  const places = [...new Set(series.flatMap(({ points }) => points.map(([at]) => at)))].sort((a, b) => a - b);
   const rows = series.map(({ contender, label, points }) => [
     label === undefined ? nameOf(report, contender) : `${nameOf(report, contender)} (${label})`,
-    ...places.map((place) => {
-      const value = points.find(([at]) => at === place)?.[1];
-      return value === undefined ? '' : formatFigure(value, y.unit);
-    }),
+    points.map(([at, value]) => `${formatFigure(value, y.unit)} at ${formatFigure(at, x.unit)}`).join('; '),
   ]);
-  return table([`${y.label} at`, ...places.map((place) => formatFigure(place, x.unit))], rows);
+  return table(['contender', y.label], rows);
 }
 
 function method(report: Report): string {
@@ -120,7 +117,7 @@ function method(report: Report): string {
     'The contenders of a case take turns, round by round, so that a slow minute of the machine slows them all.\n' +
       'A figure is the median of its rounds. Henge is compared with the best peer of each case, and loses if any\n' +
       'peer beats it.',
-    RULE,
+    RULE.replace('. ', '.\n'),
     bullets([
       `Command: ${report.command}`,
       `Date: ${report.at.slice(0, 10)}`,

@@ -8,6 +8,8 @@ import type { Case, Contender, ContenderId, Report, Timeline } from './model.js'
 import { differs, ROUNDS_MIN, type Summary, summarize } from './statistics.js';
 import { counted, formatFigure, formatRatio } from './wording.js';
 
+const WIDE_TIE_RATIO = 1.5;
+
 export interface Verdict {
   readonly headline: string;
   /** Reasons to distrust or to qualify the figures: a quick run, failed calls, lost writes, skipped peers. */
@@ -50,7 +52,11 @@ export function verdictOf(report: Report): Verdict {
     wins: those('win'),
     unjudged: those('unjudged'),
   };
-  return { headline: headlineOf(report, groups), warnings: warningsOf(report), ...groups };
+  return {
+    headline: headlineOf(report, groups),
+    warnings: [...warningsOf(report), ...noiseWarnings(groups.ties)],
+    ...groups,
+  };
 }
 
 /** One finding for each case in which Henge has rounds, in the order of the report. */
@@ -132,6 +138,16 @@ function headlineOf(report: Report, { losses, ties, wins, unjudged }: Omit<Verdi
     `Against the best peer of each case, Henge loses ${losses.length} of ${counted(judged, 'case')}, ` +
     `shows no difference in ${ties.length} and wins ${wins.length}.${rest}`
   );
+}
+
+/** A tie between medians that are far apart says more about the machine than about the contenders. */
+function noiseWarnings(ties: readonly Finding[]): string[] {
+  const wide = ties.filter(({ advantage = 1 }) => Math.max(advantage, 1 / advantage) >= WIDE_TIE_RATIO);
+  if (wide.length === 0) return [];
+  return [
+    `In ${counted(wide.length, 'case')} with no difference, the medians are ${WIDE_TIE_RATIO} × or more apart. ` +
+      'The rounds vary too much to tell; a quieter machine may show a difference.',
+  ];
 }
 
 function warningsOf(report: Report): string[] {

@@ -36,6 +36,11 @@ describe('a verdict', () => {
     expect([...verdictOn({ henge: a, peer: b }).ties, ...verdictOn({ henge: b, peer: a }).ties]).toHaveLength(2);
   });
 
+  test('warns if noise may hide a large difference', () => {
+    const { warnings } = verdictOn({ henge: [50, 50, 200], peer: around(100) });
+    expect(warnings).toEqual([expect.stringContaining('In 1 case with no difference')]);
+  });
+
   test('needs three rounds, unless the figure is exact', () => {
     const rounds = { henge: [200, 200], peer: [100, 100] };
     expect(verdictOn(rounds).headline).toMatch(/^No verdict/);
