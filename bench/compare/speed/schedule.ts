@@ -1,4 +1,4 @@
-/** The sizes and durations of a match. Those of a full run fill about seven minutes with the four presets. */
+/** The sizes and durations of a match. Those of a full run fill about eight minutes with the four presets. */
 import type { CompareContext } from '../part.js';
 
 export interface Schedule {
@@ -22,7 +22,7 @@ const FULL: Schedule = {
   warmupMs: 750,
   qualifyingMs: 300,
   rounds: 5,
-  closedMs: 550,
+  closedMs: 1_000,
   openMs: 500,
   steps: [0.1, 0.3, 0.5, 0.7, 0.9],
   stepMs: 250,
