@@ -20,7 +20,7 @@ export function compiledScript(name: string): string {
 }
 
 function findRoot(from: string): string {
-  let folder = from;
-  while (!existsSync(join(folder, 'package-lock.json'))) folder = dirname(folder);
-  return folder;
+  if (existsSync(join(from, 'package-lock.json'))) return from;
+  if (dirname(from) === from) throw new Error('the harness runs only inside a clone of the repository');
+  return findRoot(dirname(from));
 }
