@@ -26,6 +26,7 @@ export function renderPage(report: Report): string {
       'ratios more than on the speeds. [benchmarks.md](benchmarks.md) shows how to run it with your own workload.',
     `**${headline}**`,
     bullets(warnings),
+    NOT_COVERED,
     '![The ratio of Henge to the best peer in each case; the tables below have the figures](performance.svg)',
     introduced('## Where Henge loses', findingTable(losses)),
     introduced('## No difference', findingTable(ties)),
@@ -43,18 +44,23 @@ export function renderPage(report: Report): string {
 
 /** The README has every loss, and the throughput and memory of the other cases. */
 export function renderSummary(report: Report): string {
-  const { headline, losses, ties, wins, unjudged } = verdictOf(report);
+  const { headline, warnings, losses, ties, wins, unjudged } = verdictOf(report);
   const isMain = (finding: Finding) => ['rate', 'bytesPerItem'].includes(finding.case.metric);
   return blocks(
     `${headline}\nThe table has every loss, and the throughput and memory of the other cases.`,
     findingTable([...losses, ...[...ties, ...wins, ...unjudged].filter(isMain)]),
     introduced(CHANGES, changeTable(report)),
-    bullets(report.skipped.map(({ name }) => `${name} was not measured.`)),
+    bullets(warnings),
+    NOT_COVERED,
     `All figures come from one run on ${plain(formatMachine(report.machine))}:\n` +
       `\`${printable(report.command).replaceAll('`', "'")}\`.\n` +
       '[docs/performance.md](docs/performance.md) has all cases and the method.',
   );
 }
+
+const NOT_COVERED =
+  'The run leaves out two cases in which Henge has been behind: thousands of busy connections to one node\n' +
+  '(`npm run bench -- strain`), and `/v1/cache` against a bare HTTP server (`npm run bench -- http`).';
 
 const CHANGES =
   'A client keeps calling while a node joins or is killed. A lost write is one that was acknowledged and is gone\n' +
@@ -69,7 +75,7 @@ function findingTable(findings: readonly Finding[]): string {
       peer?.contender.name ?? '',
       peer === undefined ? '' : formatFigure(peer.median, unit),
       result,
-      [henge, ...(peer === undefined ? [] : [peer])].map(formatSpread).join(', '),
+      henge.rounds < 2 ? 'one round' : [henge, ...(peer === undefined ? [] : [peer])].map(formatSpread).join(', '),
     ]),
   );
 }

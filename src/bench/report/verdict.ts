@@ -150,11 +150,31 @@ function noiseWarnings(ties: readonly Finding[]): string[] {
   ];
 }
 
+/** A join is a single event and gets no verdict, but a much slower one is a loss that readers must see. */
+function slowJoinWarnings(report: Report, isHenge: (id: ContenderId) => boolean): string[] {
+  const joins = report.timelines
+    .filter(({ event }) => event === 'join')
+    .map(({ contender, marks }) => {
+      const atMs = (label: string) => marks.find((mark) => mark.label === label)?.atMs ?? Number.NaN;
+      return { contender, seconds: (atMs('done') - atMs('slots move')) / 1000 };
+    })
+    .filter(({ seconds }) => seconds > 0)
+    .sort((a, b) => a.seconds - b.seconds);
+  const ours = joins.find(({ contender }) => isHenge(contender));
+  const best = joins.find(({ contender }) => !isHenge(contender));
+  if (ours === undefined || best === undefined || ours.seconds < WIDE_TIE_RATIO * best.seconds) return [];
+  return [
+    `Henge is slower in the join: its slots moved for ${formatFigure(ours.seconds, 's')}, against ` +
+      `${formatFigure(best.seconds, 's')} for ${nameOf(report, best.contender)}.`,
+  ];
+}
+
 function warningsOf(report: Report): string[] {
   const isHenge = (id: ContenderId) => report.contenders.some((other) => other.id === id && other.isHenge);
   const withoutHenge = report.cases.filter((measured) => findingOf(report, measured) === undefined);
   return [
     ...(report.isQuick ? ['This is a quick run: its rounds are too short and too few for a claim.'] : []),
+    ...slowJoinWarnings(report, isHenge),
     ...report.cases.flatMap(({ title, failures = {} }) =>
       Object.entries(failures)
         .filter(([, failed]) => failed > 0)

@@ -72,6 +72,25 @@ describe('a verdict', () => {
       'Valkey was skipped: not installed. To install it: get valkey',
     ]);
   });
+
+  test('warns of a join that takes much longer than that of the best peer', () => {
+    const join = (contender: string, ms: number) =>
+      timeline({
+        event: 'join',
+        contender,
+        marks: [
+          { atMs: 500, label: 'slots move' },
+          { atMs: 500 + ms, label: 'done' },
+        ],
+      });
+    const warningsAt = (ms: number) => {
+      const timelines = [join('henge', ms), join('slow', 9_000), join('fast', 2_000)];
+      const cases = [rateCase({ henge: around(1), slow: around(1), fast: around(1) })];
+      return verdictOf(reportOf(cases, { timelines })).warnings;
+    };
+    expect(warningsAt(6_000)).toEqual(['Henge is slower in the join: its slots moved for 6 s, against 2 s for fast.']);
+    expect(warningsAt(2_500)).toEqual([]);
+  });
 });
 
 describe('under seeded noise', () => {
