@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
 import { scratch } from '../support/daemon.js';
 
-const INSTALL_TIMEOUT_MS = 400_000;
+const INSTALL_TIMEOUT_MS = 900_000;
 const README = readFileSync(join(ROOT, 'README.md'), 'utf8');
 
 const folder = scratch();
@@ -100,7 +100,8 @@ beforeAll(async () => {
   await shell(repository, `git init --quiet; git add .; ${git} commit --quiet --message=sources`);
 });
 
-afterAll(() => folder[Symbol.dispose]());
+// The clone has all development packages, and Node needs more than a minute to delete them on a busy disk.
+afterAll(() => promisify(execFile)('rm', ['-rf', folder.path]).then(() => undefined), INSTALL_TIMEOUT_MS);
 
 describe('a project that installed from a git URL', () => {
   let project: string;
