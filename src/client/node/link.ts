@@ -311,20 +311,23 @@ export class Link {
     this.#connection = undefined;
     this.pipeline.lostBy = error;
     const isNews = this.isUp || (this.nodeName === '' && this.#attempts === 0);
+    const wasUp = this.isUp;
     this.isUp = false;
     this.#isFresh = false;
     this.#judge();
     this.events.down(this.pipeline.detach(), error, isNews);
     if (this.#isClosed) return;
     const spare = this.#spare.take();
-    if (spare === undefined) this.#connectLater(error);
+    if (spare === undefined) this.#connectLater(error, wasUp);
     else this.#promote(spare);
   }
 
-  #connectLater(error: HengeError): void {
-    const isRefused = error.code === 'PROTOCOL';
+  #connectLater(error: HengeError, wasUp: boolean): void {
+    const isRefused = error.code === 'PROTOCOL' && !wasUp;
+    // A node that breaks the protocol after every hello must not be dialled in a tight loop.
+    const attempts = error.code === 'PROTOCOL' && wasUp ? 1 : this.#attempts;
     const isOtherNext = !isRefused && this.#attempts % this.#addresses.count !== 0;
-    const delayMs = isOtherNext ? 0 : reconnectDelayMs(this.#attempts, this.options.random, isRefused);
+    const delayMs = isOtherNext ? 0 : reconnectDelayMs(attempts, this.options.random, isRefused);
     this.#attempts++;
     // Unref: a node that is away must not keep the process alive. While calls are pending, the sweep's timer does.
     this.#retryTimer = setTimeout(() => this.#connect(), delayMs).unref();

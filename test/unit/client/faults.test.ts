@@ -1,7 +1,7 @@
 /**
  * The client against a server that misbehaves: no call hangs, no write runs twice, and every error tells what is known.
  */
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseTopology, Routes } from '../../../src/client/routes/router.js';
 import { type ConnectOptions, Henge, type HengeError } from '../../../src/index.js';
 import { Opcode, responseFrame, Status } from '../../../src/protocol/index.js';
@@ -211,6 +211,16 @@ describe('a peer that breaks the protocol', () => {
     expect(await errorOf(client.increment('n'))).toMatchObject({ code: 'CONNECTION_LOST', maybeApplied: true });
     expect(await client.get('k')).toBe('value');
     expect(server.count(Opcode.HELLO)).toBe(2);
+  });
+
+  it('after its hello is dialled again soon, unlike a node that refuses the client', async () => {
+    await client.close();
+    const random = vi.spyOn(Math, 'random').mockReturnValue(0.999);
+    onTestFinished(() => random.mockRestore());
+    client = await connect();
+    first(Opcode.INCREMENT, 1, () => Buffer.alloc(12));
+    await errorOf(client.increment('n'));
+    expect(await client.get('k', { deadlineMs: 450 })).toBeUndefined();
   });
 
   it('by extras longer than the frame causes an error of that call', async () => {
