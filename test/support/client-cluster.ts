@@ -64,8 +64,8 @@ export class ReferenceCluster {
   }
 
   /** Publishes a new epoch in which these members are away. All servers learn of it and push it to clients. */
-  publish(away: readonly string[]): void {
-    this.#routes = this.#routesAt(this.#routes.topology.epoch + 1, { ...this.overlay, away });
+  publish(away: readonly string[], resting: readonly string[] = []): void {
+    this.#routes = this.#routesAt(this.#routes.topology.epoch + 1, { ...this.overlay, away, resting });
     for (const server of this.servers) {
       server.topology = this.#routes.topology;
       server.epoch = this.#routes.topology.epoch;

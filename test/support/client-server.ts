@@ -184,7 +184,7 @@ export class ReferenceServer {
 
 /** The topology that nodes would report for a cluster of these servers. */
 export function topologyOf(servers: readonly ReferenceServer[], epoch = 1, overlay: TopologyOverlay = {}): object {
-  const { rf = 1, away = [], zones = {} } = overlay;
+  const { rf = 1, away = [], resting = [], zones = {} } = overlay;
   const members = servers.map(({ name, address }, index) => ({
     name,
     number: index + 1,
@@ -192,6 +192,7 @@ export function topologyOf(servers: readonly ReferenceServer[], epoch = 1, overl
     zone: zones[name] ?? '',
     weight: 1,
     state: away.includes(name) ? ('away' as const) : ('in' as const),
+    ...(resting.includes(name) && { isResting: true }),
   }));
   return withTables({ epoch, rf, members });
 }
@@ -199,6 +200,8 @@ export function topologyOf(servers: readonly ReferenceServer[], epoch = 1, overl
 export interface TopologyOverlay {
   readonly rf?: number;
   readonly away?: readonly string[];
+  /** Members among `away` that stop gracefully. */
+  readonly resting?: readonly string[];
   readonly zones?: Readonly<Record<string, string>>;
 }
 

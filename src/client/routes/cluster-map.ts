@@ -195,6 +195,14 @@ export class ClusterMap {
     return quotas?.map((quota) => ({ ...quota, copies: quota.copies.flatMap((member) => this.#links[member] ?? []) }));
   }
 
+  /** A member of the slot's row stops gracefully and still answers, so the slot's leader will get all its writes. */
+  hasStoppingCopy(slot: Slot): boolean {
+    const members = this.routes?.topology.members ?? [];
+    const isStopping = (member: number): boolean =>
+      members[member]?.isResting === true && this.#links[member]?.isDoubtful === false;
+    return this.routes?.rowOf(slot).some(isStopping) === true;
+  }
+
   /** A node refused the slot in this epoch. True: another node leads it now, or will in a moment. */
   turn(slot: Slot, link: Link, epoch: number): boolean {
     if (epoch !== this.routes?.topology.epoch) return false;

@@ -13,7 +13,7 @@ import { type Slot, slotOf } from '../../ring/index.js';
 import { answerWith, copyAnswerOf, epochOf } from '../calls/answer.js';
 import { type Call, ReadFlag } from '../calls/call.js';
 import { CopyRead, type Quota } from '../calls/copy-read.js';
-import { Budget } from '../calls/retry.js';
+import { Budget, type MishapKind } from '../calls/retry.js';
 import type { Link } from '../node/link.js';
 import type { ClusterMap } from './cluster-map.js';
 
@@ -27,6 +27,9 @@ export interface DetourEvents {
   short(call: Call, newer?: { readonly link: Link; readonly epoch: number }): void;
 }
 
+/** Time that a waiting read keeps for one more pause (retry.ts) and for a degraded read. */
+const DETOUR_RESERVE_MS = 200;
+
 export class Detours {
   constructor(
     private readonly map: ClusterMap,
@@ -36,6 +39,17 @@ export class Detours {
   /** The copies that can answer the call instead of its leader; undefined if there are too few. */
   copiesFor(call: Call): readonly Quota<Link>[] | undefined {
     return call.isOrdinaryRead ? this.map.detourOf(slotOf(call.key)) : undefined;
+  }
+
+  /**
+   * The copies for a call that its leader refused or lost. During a graceful stop the call waits for the next leader
+   * while it has time, because the other copies may lack the last writes of the stopping one.
+   */
+  copiesAfter(call: Call, kind: MishapKind, msLeft: number): readonly Quota<Link>[] | undefined {
+    const mayDetour = msLeft > 0 && (kind === 'notReady' || (kind === 'lost' && call.level !== ReadFlag.NEAREST));
+    if (!mayDetour || !call.isOrdinaryRead) return undefined;
+    const waits = kind === 'notReady' && msLeft > DETOUR_RESERVE_MS && this.map.hasStoppingCopy(slotOf(call.key));
+    return waits ? undefined : this.copiesFor(call);
   }
 
   /** Asks these copies and answers the call, or hands it back through `short`. No pipeline may have the call. */

@@ -384,8 +384,7 @@ export class Fleet {
     const { isWrite, attempts } = call;
     const msLeft = call.deadlineAt - this.#clock.now();
     call.attempts++;
-    const mayDetour = msLeft > 0 && (kind === 'notReady' || (kind === 'lost' && call.level !== ReadFlag.NEAREST));
-    const copies = mayDetour ? this.#detours.copiesFor(call) : undefined;
+    const copies = this.#detours.copiesAfter(call, kind, msLeft);
     if (copies !== undefined) {
       this.#detours.begin(call, copies);
       return;

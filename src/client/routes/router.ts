@@ -36,6 +36,8 @@ export interface RouteMember {
   readonly state: string;
   /** The member is only in `next`, and has no slots yet. */
   readonly isJoining?: boolean;
+  /** The member is away because it stops gracefully. It runs until others have taken over its slots. */
+  readonly isResting?: boolean;
   /** Path of the node's Unix socket, for clients on its machine. */
   readonly unix?: string;
   /** HOST:PORT of the node's HTTP server. */
