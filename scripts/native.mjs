@@ -1,9 +1,10 @@
 /**
  * Builds and tests the native part with only a C++ compiler: no node-gyp, no make, no downloaded headers.
  *
- * Each object file has a hash of its source, of all headers and of the flags, and is rebuilt if the hash has changed.
- * Files are written under a temporary name and then renamed, so that parallel builds and running daemons never see half
- * a file.
+ * Every .cc file below native/ is a source. Its object has a hash of the flags, the source and the headers that it
+ * includes, directly or through others, and is rebuilt if the hash has changed. Files are written under a temporary
+ * name and then renamed, so that parallel builds and running daemons never see half a file. Both commands also write
+ * compile_commands.json, for clangd and other tools.
  *
  *   node scripts/native.mjs build           native/build/henge.node, if missing or out of date
  *   node scripts/native.mjs test [NAME...]  native/test/NAME_test.cc (default: all), under AddressSanitizer and UBSan
@@ -12,8 +13,8 @@
  */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
-import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -86,6 +87,12 @@ const STARTS_THREADS = /std::(thread|async)\b|henge::Loop\b/;
 /** Older ThreadSanitizers fail where the kernel randomizes addresses widely. Containers may forbid turning that off. */
 const THREADED_LAUNCHERS = [['setarch', '--addr-no-randomize'], []];
 
+/** For tools built on Clang. Its -Wconversion includes -Wsign-conversion, which GCC's does not. */
+const CLANG_FLAGS = ['-Wno-error', '-Wno-sign-conversion'];
+
+/** Our own headers are included in quotes, by their path from the including file. */
+const QUOTED_INCLUDE = /^[ \t]*#[ \t]*include[ \t]*"([^"]+)"/gm;
+
 export class BuildError extends Error {}
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
@@ -104,6 +111,7 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
 /** Builds native/build/henge.node where it is missing or stale. Says what it does only when it does something. */
 export async function buildAddon() {
   const release = releaseFor(process.arch);
+  await writeCompileCommands();
   await link(await compileAddon(release), join(BUILD, 'henge.node'), release);
 }
 
@@ -124,15 +132,16 @@ function releaseFor(arch) {
   };
 }
 
-async function compileAddon(release) {
-  return compileAll([join(NATIVE, 'addon.cc'), ...(await sourcesIn('addon')), ...(await coreSources())], release);
+function compileAddon(release) {
+  return compileAll([...sourcesOf('addon'), ...sourcesOf('core')], release);
 }
 
 /** Builds and runs the native tests; returns the exit status. */
 export async function testNative(names) {
-  const tests = (await sourcesIn('test')).filter((path) => path.endsWith('_test.cc'));
+  const tests = sourcesOf('test').filter((path) => path.endsWith('_test.cc'));
   const chosen = tests.filter((path) => names.length === 0 || names.includes(basename(path, '_test.cc')));
   if (chosen.length === 0) throw new BuildError(`No native test is called ${names.join(' or ')}`);
+  await writeCompileCommands();
 
   // Not imported above: the server's package has this file alone, to build the addon.
   const { describeTotals, sumOf } = await import('./totals.mjs');
@@ -145,7 +154,7 @@ export async function testNative(names) {
 
 /** Returns the totals of each program. `launcher` is a command that starts them. */
 async function runTests(sources, variant, launcher = []) {
-  const core = await compileAll(await coreSources(), variant);
+  const core = await compileAll(sourcesOf('core'), variant);
   const objects = await compileAll(sources, { ...variant, compile: [...variant.compile, ...TEST_FLAGS] });
   const results = [];
   await forEach(objects, async (object) => {
@@ -186,17 +195,46 @@ async function runTest(program, launcher) {
   return { passed: Number(counts[1]), failed: status !== 0 && failed === 0 ? 1 : failed, skipped };
 }
 
-async function coreSources() {
-  const folders = await Promise.all(['store', 'wire', 'tls', 'engine', 'store/migrations'].map(sourcesIn));
-  return folders.flat();
+/** The sources of one part: the addon, the tests, or the core that both are linked with. */
+function sourcesOf(part) {
+  const partOf = (path) => /^(addon|test)(\/|\.cc$)/.exec(relative(NATIVE, path))?.[1] ?? 'core';
+  return codeFilesIn(NATIVE).filter((path) => path.endsWith('.cc') && partOf(path) === part);
 }
 
-async function sourcesIn(folder) {
-  const names = await readdir(join(NATIVE, folder)).catch(() => []);
-  return names
-    .filter((name) => name.endsWith('.cc'))
-    .sort()
-    .map((name) => join(NATIVE, folder, name));
+/** All sources and headers below a folder, sorted. */
+export function codeFilesIn(folder) {
+  const below = (entry) => {
+    const path = join(folder, entry.name);
+    if (path === BUILD || entry.name.startsWith('.')) return [];
+    if (entry.isDirectory()) return codeFilesIn(path);
+    return /\.(cc|h)$/.test(path) ? [path] : [];
+  };
+  return readdirSync(folder, { withFileTypes: true }).flatMap(below).sort();
+}
+
+/** The paths of the headers that a file includes in quotes, whatever `#if` may stand around them. */
+export function includesOf(path, text) {
+  return Array.from(text.matchAll(QUOTED_INCLUDE), ([, name]) => join(dirname(path), name));
+}
+
+/** Leaves an unchanged file alone, because editors index everything again when it is written. */
+async function writeCompileCommands() {
+  const { compiler, compile } = releaseFor(process.arch);
+  const entry = (flags) => (file) => ({
+    directory: ROOT,
+    file,
+    arguments: [compiler, ...flags, ...CLANG_FLAGS, '-c', file],
+  });
+  const entries = [
+    ...[...sourcesOf('addon'), ...sourcesOf('core')].map(entry(compile)),
+    ...sourcesOf('test').map(entry([...SANITIZED.compile, ...TEST_FLAGS])),
+  ];
+  const text = `${JSON.stringify(entries, null, 2)}\n`;
+  const path = join(ROOT, 'compile_commands.json');
+  if ((await readFile(path, 'utf8').catch(() => '')) === text) return;
+  const unfinished = `${path}.${process.pid}`;
+  await writeFile(unfinished, text);
+  await rename(unfinished, path);
 }
 
 /** Does the work for each item, JOBS at a time. */
@@ -210,8 +248,8 @@ async function forEach(items, work) {
 
 /** Compiles what is stale. Returns an object per source, with the hash of what it was made from. */
 async function compileAll(sources, variant) {
-  const shared = await sharedHash(variant);
-  const objects = await Promise.all(sources.map((source) => describeObject(source, variant, shared)));
+  const files = describeFiles();
+  const objects = await Promise.all(sources.map((source) => describeObject(source, variant, files)));
   const stale = objects.filter((object) => !object.isFresh);
   if (stale.length === 0) return objects;
   await run(variant.compiler, ['--version']); // throws one sentence when there is none, before anything else is said
@@ -220,9 +258,22 @@ async function compileAll(sources, variant) {
   return objects;
 }
 
-async function describeObject(source, variant, shared) {
+/** The hash and the includes of each source and header, by its path. */
+function describeFiles() {
+  const describe = (path) => {
+    const text = readFileSync(path, 'utf8');
+    return [path, { hash: sha256(relative(NATIVE, path), text), includes: includesOf(path, text) }];
+  };
+  return new Map(codeFilesIn(NATIVE).map(describe));
+}
+
+async function describeObject(source, variant, files) {
   const path = join(variant.folder, relative(NATIVE, source).replace(/\.cc$/, '.o'));
-  const hash = sha256(shared, await readFile(source));
+  const inputs = new Set([source]);
+  // The loop also visits what it adds. A missing header is left for the compiler to report.
+  for (const input of inputs) for (const header of files.get(input)?.includes ?? []) inputs.add(header);
+  const hashes = Array.from(inputs, (input) => files.get(input)?.hash ?? 'missing');
+  const hash = sha256(variant.compiler, ...variant.compile, ...hashes);
   return { source, path, hash, isFresh: await isFresh(path, hash) };
 }
 
@@ -252,19 +303,11 @@ async function produce(path, hash, compiler, compilerArguments) {
 
 async function isFresh(path, hash) {
   const recorded = await readFile(hashPath(path), 'utf8').catch(() => '');
-  return recorded === hash && (await readdir(dirname(path))).includes(basename(path));
+  return recorded === hash && existsSync(path);
 }
 
 function hashPath(path) {
   return `${path}.sha256`;
-}
-
-/** What every object depends on: flags and all headers. A changed header rebuilds all; there are few files. */
-async function sharedHash(variant) {
-  const names = await readdir(NATIVE, { recursive: true });
-  const headers = names.filter((name) => name.endsWith('.h')).sort();
-  const contents = await Promise.all(headers.map((name) => readFile(join(NATIVE, name))));
-  return sha256(variant.compiler, ...variant.compile, ...headers, ...contents);
 }
 
 function sha256(...parts) {

@@ -10,6 +10,7 @@
  * NAME is the published name, such as @scope/henge (default: henge). ARCH is x64 or arm64 (default: this machine's).
  */
 import { spawnSync } from 'node:child_process';
+import { readdirSync } from 'node:fs';
 import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -26,7 +27,9 @@ const SERVER_DEPENDENCIES = ['node-api-headers'];
 /** Tests and objects are no part of the server's package. */
 const SERVER_FILES = [
   ...['README.md', 'CHANGELOG.md', 'dist', 'docs', 'scripts/native.mjs'],
-  ...['addon.cc', 'addon', 'engine', 'store', 'tls', 'wire'].map((name) => `native/${name}`),
+  ...readdirSync(join(ROOT, 'native'))
+    .filter((name) => name !== 'test' && name !== 'build')
+    .map((name) => `native/${name}`),
 ];
 
 const { name: NAME, archs } = readArguments();
