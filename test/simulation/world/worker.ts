@@ -10,21 +10,17 @@ import { slotsWhere } from '../../../src/cluster/worker/slot-bits.js';
 import type { WorkerBoot } from '../../../src/daemon/messages.js';
 import { Control } from '../../../src/daemon/worker/control.js';
 import {
-  frameBytes,
   helloAnswerExtras,
-  helloExtras,
   negotiate,
   Opcode,
   Role,
   readHello,
-  readHelloAnswer,
-  readResponse,
-  requestFrame,
   responseFrame,
   Status,
 } from '../../../src/protocol/index.js';
 import { type ControlFrame, type NativeWorker, SlotFlag, SlotState } from '../../../src/store/index.js';
 import { flagsOf, statesOf } from '../../support/slot-words.js';
+import { dial } from './dial.js';
 import {
   forgetMissed,
   type Mutations,
@@ -377,60 +373,19 @@ export class SimWorker {
     }
   }
 
-  #dial(member: TopologyMember): void {
-    const { world, name, identity } = this.#node;
-    const timeout = world.schedule.after(500, () => {
-      attempt.cancel();
-      if (!this.isDead) this.core.dialFailed(member.number, 'timeout');
-    });
-    const attempt = world.network.connect(name, member.address, {
-      failed: () => {
-        if (timeout.isCancelled) return;
-        timeout.isCancelled = true;
-        this.#later(0, () => this.core.dialFailed(member.number, 'refused'));
-      },
-      opened: (end) => {
-        end.write(
-          requestFrame({
-            opcode: Opcode.HELLO,
-            id: 1,
-            extras: helloExtras(Role.PEER, this.#node.offer),
-            key: Buffer.from(String(identity.number)),
-          }),
-        );
-        return this.#handshake(end, member, timeout);
-      },
-    });
-  }
-
-  /** The native code learns of the connection only after the answer to the hello. */
-  #handshake(end: End, member: TopologyMember, timeout: Event): EndEvents {
-    let received = Buffer.alloc(0);
-    let events: EndEvents | undefined;
-    const fail = (why: string): void => {
-      if (timeout.isCancelled || this.isDead) return;
-      timeout.isCancelled = true;
-      end.close();
-      this.core.dialFailed(member.number, why);
-    };
-    return {
-      received: (bytes) => {
-        if (events !== undefined) return events.received(bytes);
-        if (this.isDead || timeout.isCancelled) return end.close();
-        received = Buffer.concat([received, bytes]);
-        const length = frameBytes(received, 0);
-        if (length === undefined || received.length < length) return;
-        const welcome = readHelloAnswer(readResponse(received, 0).extras);
-        if (welcome === undefined) return fail('refused hello');
-        timeout.isCancelled = true;
+  #dial({ address, number }: TopologyMember): void {
+    dial(this.#node, address, Role.PEER, {
+      isDead: () => this.isDead,
+      soon: (run) => this.#later(0, run),
+      failed: (why) => this.core.dialFailed(number, why),
+      welcomed: (end, features) => {
         const connection = this.native.connect(true);
-        events = this.#attach(connection, end, member.number);
-        this.core.dialed(member.number, connection, welcome.features);
-        if (received.length > length) events.received(received.subarray(length));
+        const events = this.#attach(connection, end, number);
+        this.core.dialed(number, connection, features);
         this.#settle();
+        return events;
       },
-      lost: () => (events === undefined ? fail('lost') : events.lost()),
-    };
+    });
   }
 
   #learned(view: TopologyView): void {
