@@ -33,6 +33,12 @@ export const TEST_PACKAGES = [
     programs: { promtool: '--version' },
     uses: "Prometheus's own checks of metrics and rules",
   },
+  {
+    name: 'prometheus-redis-exporter',
+    command: 'prometheus-redis-exporter',
+    programs: { 'prometheus-redis-exporter': '--version' },
+    uses: 'redis_exporter on the Redis port',
+  },
 ];
 
 /** The same for `npm run check`. */
@@ -114,6 +120,11 @@ export function programOf(runtime) {
 /** Installs helm, kubectl and an API server of Kubernetes below node_modules/. */
 export function installKubernetes() {
   installFromConda('kubernetes', 'bin/kube-apiserver', ['kubernetes-server', 'kubernetes-client', 'kubernetes-helm']);
+}
+
+/** Installs Python with Django and redis-py below node_modules/. Debian 12's Django has no Redis backend. */
+export function installDjango() {
+  installFromConda('django', 'bin/django-admin', ['django>=5', 'redis-py']);
 }
 
 /** Installs the headers of an old Linux below node_modules/. The native part must compile with them. */

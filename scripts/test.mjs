@@ -15,6 +15,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import {
   installDebianPackages,
+  installDjango,
   installKernelHeaders,
   installKubernetes,
   installNodes,
@@ -49,6 +50,7 @@ async function testAll() {
   installNodes();
   installRuntimes();
   installKubernetes();
+  installDjango();
   installKernelHeaders();
   if ((await run(['scripts/build.mjs'])).status !== 0) return FAILED_WHOLE;
   // Several test files need the packaged client, and must not build it at the same time.
