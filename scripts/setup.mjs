@@ -98,6 +98,11 @@ export function installNodes() {
   for (const major of NODE_MAJORS) installFromConda(`node-${major}`, 'bin/node', [`nodejs=${major}`]);
 }
 
+/** Installs the release of Redis whose replies the Redis port is compared with. Debian's is too old. */
+export function installRedis() {
+  installFromConda('redis', 'bin/redis-server', ['redis-server=8.8']);
+}
+
 /** Installs Bun and Deno below node_modules/. Without them the tests that use them are skipped. */
 export function installRuntimes() {
   for (const [runtime, { name, version }] of Object.entries(RUNTIMES)) {

@@ -20,6 +20,7 @@ import {
   installKubernetes,
   installNodes,
   installNpmPackages,
+  installRedis,
   installRuntimes,
   TEST_PACKAGES,
 } from './setup.mjs';
@@ -48,6 +49,7 @@ async function testAll() {
   if (!installNpmPackages()) return FAILED_WHOLE;
   installDebianPackages(TEST_PACKAGES);
   installNodes();
+  installRedis();
   installRuntimes();
   installKubernetes();
   installDjango();
