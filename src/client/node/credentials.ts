@@ -73,7 +73,7 @@ export function* introduce(self: Introduction): Generator<Buffer, Welcome | stri
     if (!isServerProof(answer.value.subarray(0, proofBytes), salted, conversation)) {
       return 'it claims to know the password, but cannot prove it';
     }
-  } else if (challenge !== undefined || role === Role.PEER) {
+  } else if (challenge !== undefined || role !== Role.CLIENT) {
     return 'its answer to the hello is not the expected one';
   }
   const welcome = readHelloAnswer(answer.extras);
