@@ -49,6 +49,15 @@ export class Daemon implements AsyncDisposable {
     return `http://${this.#whenReady?.http}`;
   }
 
+  /** HOST:PORT of the Redis port, once a daemon with `--redis` is ready. */
+  get redis(): string {
+    return String(this.#whenReady?.redis);
+  }
+
+  get redisUrl(): string {
+    return `redis://${this.redis}`;
+  }
+
   /** Resolves when the daemon serves. */
   async ready(): Promise<void> {
     const untilMs = performance.now() + START_MS_MAX;

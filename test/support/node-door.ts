@@ -3,14 +3,15 @@
  * all.
  */
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
+import { type Credentials, introduce } from '../../src/client/node/credentials.js';
 import {
   frameBytes,
-  helloExtras,
   Opcode,
   RequestFlag,
   type RequestFrame,
   type ResponseFrame,
   Role,
+  readRequest,
   readResponse,
   requestFrame,
   Status,
@@ -31,10 +32,12 @@ export class NodeDoor implements Disposable {
   }
 
   /** @param address HOST:PORT, or the path of a Unix socket */
-  static async open(address: string): Promise<NodeDoor> {
+  static async open(address: string, credentials?: Credentials): Promise<NodeDoor> {
     const [, host, port] = /^([^/]+):(\d+)$/.exec(address) ?? [];
     const door = new NodeDoor(host === undefined ? { path: address } : { host, port: Number(port) });
-    await door.#request({ opcode: Opcode.HELLO, extras: helloExtras(Role.CLIENT) });
+    const binding = () => ({ kind: 'exporter', bytes: Buffer.alloc(0) }) as const;
+    const steps = introduce({ role: Role.CLIENT, name: '', credentials, binding });
+    for (let step = steps.next(); !step.done; ) step = steps.next(await door.request(readRequest(step.value, 0)));
     return door;
   }
 
@@ -44,7 +47,7 @@ export class NodeDoor implements Disposable {
 
   /** Sets a key at an acknowledgement level, and returns the name of the answer's status. */
   async set(key: string, value: string, level: 'one' | 'quorum', deadlineMs: number): Promise<string> {
-    const { status } = await this.#request({
+    const { status } = await this.request({
       opcode: Opcode.SET,
       flags: level === 'one' ? 0 : 1,
       deadlineMs,
@@ -58,11 +61,24 @@ export class NodeDoor implements Disposable {
   /** The node's own copy with its version, if that copy is in sync; otherwise the name of the answer's status. */
   async copyOf(key: string): Promise<string> {
     const flags = NEAREST | RequestFlag.WANT_META;
-    const { status, extras, value } = await this.#request({ opcode: Opcode.GET, flags, key: Buffer.from(key) });
+    const { status, extras, value } = await this.request({ opcode: Opcode.GET, flags, key: Buffer.from(key) });
     return status === Status.OK ? `${extras.toString('hex')} ${value.toString('hex')}` : nameOf(status);
   }
 
-  #request(frame: Partial<RequestFrame> & Pick<RequestFrame, 'opcode'>): Promise<ResponseFrame> {
+  /** Sends a request with a key and a value in UTF-8. Returns the name of the answer's status, and its text if any. */
+  async ask(opcode: number, key = '', value = ''): Promise<string> {
+    const answer = await this.request({ opcode, key: Buffer.from(key), value: Buffer.from(value) });
+    return `${nameOf(answer.status)} ${answer.value}`.trim();
+  }
+
+  /** A key with this prefix that the node leads. */
+  async ledKey(prefix: string): Promise<string> {
+    for (let index = 0; ; index++) {
+      if ((await this.ask(Opcode.GET, prefix + index)) === 'NOT_FOUND') return prefix + index;
+    }
+  }
+
+  request(frame: Partial<RequestFrame> & Pick<RequestFrame, 'opcode'>): Promise<ResponseFrame> {
     const id = ++this.#id;
     return new Promise((resolve) => {
       this.#waiting.set(id, resolve);
