@@ -1,6 +1,6 @@
 // The addon's door: what `require('henge.node')` gives, as src/store/addon.ts describes it.
 //
-// Node-API is known to this file and to addon/ only; store/ and wire/ can be built and tested without Node.
+// Node-API is known to this file and to addon/ only; the other folders can be built and tested without Node.
 // Every argument is checked here, so that what lies behind may trust what it gets. Plain C interface: the binary works
 // with every Node from 20 on.
 #include <node_api.h>

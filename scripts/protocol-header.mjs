@@ -1,5 +1,5 @@
 /**
- * Generates native/wire/protocol.h from src/protocol/spec.ts, so that the protocol's numbers have one source.
+ * Generates native/store/spec.h from src/protocol/spec.ts, so that the protocol's numbers have one source.
  *
  * The script transpiles and imports spec.ts instead of parsing it, so C++ gets the values that TypeScript sees. The
  * header is committed, so building the addon needs no TypeScript.
@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 
 const SPEC = new URL('../src/protocol/spec.ts', import.meta.url);
-const HEADER = new URL('../native/wire/protocol.h', import.meta.url);
+const HEADER = new URL('../native/store/spec.h', import.meta.url);
 
 /** Closed sets of numbers: the compiler is to notice when a switch forgets one. */
 const ENUM_CLASSES = new Set(['Opcode', 'Status']);

@@ -3,7 +3,7 @@
 #include <charconv>
 #include <cstring>
 
-#include "../../native/wire/protocol.h"
+#include "../../native/store/spec.h"
 
 namespace henge::bench {
 

@@ -2,7 +2,8 @@
 #include <memory>
 #include <utility>
 
-#include "../store/migrations/migrate.h"
+#include "../migrations/migrate.h"
+#include "../replication/installer.h"
 #include "classes.h"
 #include "invoke.h"
 
@@ -58,10 +59,14 @@ napi_value memory(const Call& call, ArenaBox& box) {
 
 napi_value worker(const Call& call, ArenaBox& box) { return makeWorker(call.env(), box.memory()); }
 
+napi_value resumeSlots(const Call& call, ArenaBox& box) {
+  return invoke<bool>(call, [&](bool isWhole) { resume(*box.memory(), isWhole); });
+}
+
 napi_value install(const Call& call, ArenaBox& box) {
   Installation installation;
   if (!readInstallation(call.env(), call.argument(0), box.memory()->view(), &installation)) return nullptr;
-  return makeValue(call.env(), box.memory()->install(installation));
+  return makeValue(call.env(), henge::install(*box.memory(), installation));
 }
 
 napi_value stats(const Call& call, ArenaBox& box) {
@@ -211,7 +216,7 @@ void defineArena(napi_env env, napi_value exports) {
               {{"worker", open<worker>},
                {"reap", open<memory<&Memory::reap>>},
                {"install", open<install>},
-               {"resume", open<memory<&Memory::resume>>},
+               {"resume", open<resumeSlots>},
                {"setFence", open<memory<&Memory::setFence>>},
                {"limitProtected", open<memory<&Memory::limitProtected>>},
                {"isFenced", open<memory<&Memory::isFenced>>},

@@ -9,7 +9,7 @@ namespace henge {
 namespace {
 
 // The session's clock. If the store's clocks are set by hand, this one follows them.
-Session::Clock clockOf(const View& view) {
+Clock clockOf(const View& view) {
   if (!view.manualClock) return monotonicNs;
   return [&view] { return steadyMs(view) * 1'000'000; };
 }
@@ -68,7 +68,7 @@ napi_value close(const Call&, WorkerBox& box) {
 }
 
 napi_value abandon(const Call&, WorkerBox& box) {
-  box.worker().abandon();
+  box.worker().store().abandon();
   box.close();
   return nullptr;
 }

@@ -6,10 +6,10 @@
 #include <memory>
 #include <mutex>
 
-#include "../engine/engine.h"
-#include "../engine/lock.h"
-#include "../engine/loop.h"
-#include "../engine/tape.h"
+#include "../server/engine.h"
+#include "../server/lock.h"
+#include "../server/loop.h"
+#include "../server/tape.h"
 #include "call.h"
 
 namespace henge {

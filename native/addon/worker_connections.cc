@@ -208,7 +208,7 @@ napi_value request(const Call& call, WorkerBox& box) {
     return nullptr;
   }
   box.wake();
-  return makeNumber(call.env(), session.leader().request(connection, std::string(frame)));
+  return makeNumber(call.env(), session.request(connection, std::string(frame)));
 }
 
 // ---- news -----------------------------------------------------------------------------------------------------------

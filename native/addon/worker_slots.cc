@@ -1,4 +1,4 @@
-// A worker's methods for slots and peers, most of which are methods of the store's Copies (store/copies.h).
+// A worker's methods for slots and peers, most of which are methods of Copies (replication/copies.h).
 #include <cstring>
 
 #include "classes.h"
@@ -63,6 +63,15 @@ napi_value worker(const Call& call, WorkerBox& box) {
   return invoke(call, box.worker(), Method);
 }
 
+template <auto Method>
+napi_value wholeSlots(const Call& call, WorkerBox& box) {
+  return invoke(call, box.worker().wholeSlots(), Method);
+}
+
+napi_value recordsIn(const Call& call, WorkerBox& box) {
+  return invoke(call, box.worker().collector(), &Collector::recordsIn);
+}
+
 napi_value install(const Call& call, WorkerBox& box) {
   Installation installation;
   if (!readInstallation(call.env(), call.argument(0), box.memory().view(), &installation)) return nullptr;
@@ -83,7 +92,7 @@ napi_value slotSets(const Call& call, WorkerBox& box) {
 napi_value collect(const Call& call, WorkerBox& box) {
   return invoke<uint32_t, uint32_t, uint64_t, uint64_t, size_t, bool>(
       call, [&](uint32_t segment, uint32_t mask, uint64_t cursor, uint64_t sinceMs, size_t bytesMax, bool isHotOnly) {
-        return box.worker().collect({segment, mask, sinceMs, bytesMax, isHotOnly}, cursor);
+        return box.worker().collector().collect({segment, mask, sinceMs, bytesMax, isHotOnly}, cursor);
       });
 }
 
@@ -108,7 +117,7 @@ std::vector<Method> slotMethods() {
       {"noteProven", locked<copies<&Copies::noteProven>>},
       {"detach", locked<copies<&Copies::detach>>},
       {"collect", locked<collect>},
-      {"recordsIn", locked<worker<&Worker::recordsIn>>},
+      {"recordsIn", locked<recordsIn>},
       {"beginCatchUp", locked<copies<&Copies::beginCatchUp>>},
       {"failCatchUp", locked<copies<&Copies::failCatchUp>>},
       {"declareSynced", locked<copies<&Copies::declareSynced>>},
@@ -119,10 +128,10 @@ std::vector<Method> slotMethods() {
       {"settle", locked<copies<&Copies::settle>>},
       {"yield", locked<copies<&Copies::yield>>},
       {"clearFlags", locked<copies<&Copies::clearFlags>>},
-      {"drop", locked<worker<&Worker::drop>>},
-      {"digest", locked<worker<&Worker::digest>>},
-      {"digestStep", locked<worker<&Worker::digestStep>>},
-      {"forgotten", locked<worker<&Worker::forgotten>>},
+      {"drop", locked<wholeSlots<&WholeSlots::drop>>},
+      {"digest", locked<wholeSlots<&WholeSlots::digest>>},
+      {"digestStep", locked<wholeSlots<&WholeSlots::digestStep>>},
+      {"forgotten", locked<wholeSlots<&WholeSlots::forgotten>>},
   };
 }
 

@@ -12,8 +12,8 @@
 
 #include <optional>
 
-#include "lock.h"
 #include "index.h"
+#include "lock.h"
 #include "log.h"
 #include "retention.h"
 

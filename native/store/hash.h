@@ -12,7 +12,7 @@
 #include <cstring>
 #include <string_view>
 
-#include "../wire/bytes.h"
+#include "bytes.h"
 
 namespace henge {
 

@@ -41,7 +41,7 @@ inline uint32_t matchesOf(const Bucket* bucket, uint16_t tag) {
   return mask;
 }
 
-// The low byte counts the changes, so that a cursor can tell its order from the next 255 (worker_visit.h). The high bit
+// The low byte counts the changes, so that a cursor can tell its order from the next 255 (visit.h). The high bit
 // makes the multiplier large enough to scatter neighbouring hashes.
 uint32_t orderAfter(uint32_t order, uint64_t seed) {
   seed ^= order;

@@ -194,7 +194,7 @@ constexpr uint8_t OWN_STAMP = 255;
 // What few records have: those that expire or are being loaded.
 struct Times {
   uint64_t expiresAt = 0;  // ms since 1970, in 47 bits; 0: never
-  uint16_t lease = 0;      // worker_lease.cc
+  uint16_t lease = 0;      // commands/fill_leases.h
   bool isProtected = false;  // retention.h; the highest bit
 };
 constexpr uint64_t EXPIRES_AT_MAX = (1ULL << 47) - 1;

@@ -15,7 +15,6 @@
 
 #include "format.h"
 #include "index.h"
-#include "installer.h"
 #include "pool.h"
 #include "retention.h"
 
@@ -325,10 +324,6 @@ void Memory::setClocks(uint64_t wallMs, uint64_t steadyMs) {
   view_.header->manualSteadyMs.store(steadyMs);
   if (isFirst) startClock();
 }
-
-bool Memory::install(const Installation& installation) { return Installer(view_, 0).install(installation); }
-
-void Memory::resume(bool isWhole) { Installer(view_, 0).resume(isWhole); }
 
 bool Memory::isFenced() const {
   const uint64_t deadlineMs = view_.header->fenceAtMs.load(std::memory_order_acquire);

@@ -1,5 +1,5 @@
 // One store's memory, shared by all processes of a node: made, found again, looked at, and closed here. What happens to
-// items happens in Worker.
+// items happens in Store.
 #pragma once
 
 #include <memory>
@@ -92,10 +92,6 @@ class Memory {
   // Takes the place of the process that made the memory, which is dead, and the locks that it held.
   void inherit();
 
-  // Puts an epoch in place, segment by segment under the locks. False: this one, or a newer one, stands already.
-  bool install(const Installation& installation);
-  // A process took up what an earlier one left. `isWhole`: nothing can have been lost, so what it led it leads again.
-  void resume(bool isWhole);
   // No write from this moment of the steady clock on; 0: never.
   void setFence(uint64_t deadlineMs) { view_.header->fenceAtMs.store(deadlineMs, std::memory_order_release); }
   // The most bytes that clients may protect from eviction. A quarter of the memory until this is called.

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "../wire/protocol.h"
+#include "spec.h"
 
 namespace henge {
 
@@ -59,7 +59,7 @@ inline bool isCompared(const Operation& operation) {
   return operation.opcode == protocol::Opcode::GET && (operation.flags & WANTED) == WANTED;
 }
 
-// A read by the slot's leader that asks for a fill lease (worker_lease.cc).
+// A read by the slot's leader that asks for a fill lease (commands/fill_leases.h).
 inline bool wantsLease(const Operation& operation) {
   namespace Flag = protocol::RequestFlag;
   const int asked = operation.flags & (Flag::LEASE | Flag::LEVEL_MASK);

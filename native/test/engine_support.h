@@ -1,7 +1,7 @@
 // Connections of an engine without sockets.
 #pragma once
 
-#include "../engine/engine.h"
+#include "../server/engine.h"
 #include "wire_support.h"
 
 namespace wire {

@@ -7,8 +7,8 @@
 #include <map>
 #include <set>
 
-#include "../engine/loop.h"
-#include "../wire/requests.h"
+#include "../protocol/peer/requests.h"
+#include "../server/loop.h"
 #include "engine_support.h"
 #include "replicate_support.h"
 
@@ -250,7 +250,7 @@ TEST("a link ends as soon as its other end stops sending, even if bytes for it a
   Server server;
   const int32_t link = server.link(2);
   server.network.rooms[link] = 0;
-  server.engine.session().leader().request(link, encode({PROBE}));
+  server.engine.session().request(link, encode({PROBE}));
   server.engine.settle();
   server.engine.finished(link);
   const std::vector<henge::Ended> ended = server.engine.takeNews().ended;
@@ -360,11 +360,11 @@ TEST("a worker gets no passed connections if another process owns its mailbox") 
   Server server;
   henge::Worker& worker = server.node.worker();
   const std::string memory = "test/" + std::to_string(getpid());
-  const henge::Neighbours squatter(memory, worker.id());
+  const henge::Neighbours squatter(memory, worker.store().place());
   henge::EngineLock lock;
   henge::Loop loop(server.engine, lock, memory, nullptr, [] {});
   loop.listen(dup(0));
-  CHECK(worker.view().places[worker.id()].connections.load() == henge::NOT_SERVING);
+  CHECK(worker.view().places[worker.store().place()].connections.load() == henge::NOT_SERVING);
 }
 
 TEST("a worker accepts passed connections only from processes of its own user") {

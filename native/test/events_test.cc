@@ -1,5 +1,5 @@
 // Watched keys: the events that a connection of one worker gets when any worker of the node writes.
-#include "../engine/tape.h"
+#include "../server/tape.h"
 #include "engine_support.h"
 
 namespace {
@@ -87,7 +87,7 @@ TEST("a watcher gets the events of its keys from all workers in one frame, and n
                                           encode({INCREMENT, 1, std::string(24, '\0'), "b:1"}) +
                                           encode({DELETE, 1, "", "a:1"}) + encode({DELETE, 1, "", "a:missing"}) +
                                           get(1, "a:1"));
-    CHECK(pair.writing.worker().events().takeSleepers() == 1u << pair.watching.worker().id());
+    CHECK(pair.writing.worker().store().events().takeSleepers() == 1u << pair.watching.worker().store().place());
     const auto told = pair.watching.settled(pair.watcher);
     CHECK(told.size() == 1 && told[0].id == 0 && numberOf(told[0]) == 0);
     CHECK(told[0].value == event(WRITTEN, "a:1") + event(WRITTEN, "a:1") + event(WRITTEN, "b:1") +
@@ -187,7 +187,7 @@ TEST("a watcher is told that it lost events which a worker had begun to overwrit
   const auto write = [&](char letter) { pair.writing.receive(pair.writer, set(std::string(eventBytes - 3, letter))); };
   for (const char letter : {'a', 'b', 'c', 'd', 'e', 'f', 'g'}) write(letter);
   // The killed worker had overwritten the first two events with a part of a long one.
-  henge::EventRing& ring = view.eventRings[pair.writing.worker().id()];
+  henge::EventRing& ring = view.eventRings[pair.writing.worker().store().place()];
   ring.begun.store(ring.ended.load() + 3 * eventBytes);
   char* bytes = view.at(ring.events.load());
   memset(bytes + 7 * eventBytes, 'x', eventBytes);
@@ -211,7 +211,7 @@ TEST("a clear is reported as a gap to those who watch such keys, because evicted
 
 TEST("writes note no events once the last watcher has gone or watches nothing") {
   Pair pair;
-  const auto areWatched = [&pair] { return pair.writing.worker().events().areWatched(); };
+  const auto areWatched = [&pair] { return pair.writing.worker().store().events().areWatched(); };
   pair.watching.receive(pair.watcher, watch({""}));
   CHECK(areWatched());
   pair.watching.receive(pair.watcher, watch({}));

@@ -9,9 +9,9 @@
 #include <deque>
 #include <set>
 
+#include "../protocol/peer/requests.h"
+#include "../replication/item_record.h"
 #include "../store/hash.h"
-#include "../store/item_record.h"
-#include "../wire/requests.h"
 #include "wire_support.h"
 
 using check::Random;
@@ -108,7 +108,7 @@ class Fuzzer {
         node_.session().tick();
         return;
       default:
-        node_.session().leader().request(peer.link, encode({0x43, 1, std::string(24, 0)}));
+        node_.session().request(peer.link, encode({0x43, 1, std::string(24, 0)}));
         return;
     }
   }

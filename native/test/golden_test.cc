@@ -3,9 +3,9 @@
 // get the given status. test/unit/wire/vectors.test.ts reads the same files.
 #include <map>
 
+#include "../protocol/peer/requests.h"
+#include "../replication/item_record.h"
 #include "../store/hash.h"
-#include "../store/item_record.h"
-#include "../wire/requests.h"
 #include "wire_support.h"
 
 using namespace wire;

@@ -26,7 +26,7 @@ struct Trio {
     catchUp(one, one.worker(), two);
     CHECK(wrote(one.set("old", "before")).status == Status::OK);
     deliverAll();
-    for (Node* node : all()) CHECK(node->memory->install(changing(2).installation()));
+    for (Node* node : all()) CHECK(henge::install(*node->memory, changing(2).installation()));
   }
   std::vector<Node*> all() { return {&one, &two, &three}; }
   Answer wrote(const Answer& answer) {
@@ -73,7 +73,7 @@ TEST("a slot is handed over only when a stand-in is in sync that will keep its c
   rows::Epoch next = changing(3);
   for (uint32_t slot = 0; slot < SLOTS; slot++)
     next.roles[slot * ROW_MAX + 1] = static_cast<uint8_t>(static_cast<uint8_t>(RowRole::STAND_IN) | RowMark::NEXT);
-  for (Node* node : nodes.all()) CHECK(node->memory->install(next.installation()));
+  for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, next.installation()));
   nodes.sync();
   nodes.toTwo.lose();
   CHECK(isEmpty(nodes.one.copies().seal(3, ALL)));
@@ -208,7 +208,7 @@ TEST("new epochs during a change and at its end leave a slot with the node that 
   nodes.sync();
   CHECK(nodes.handOver() == ALL);
   CHECK(nodes.three.set("new", "after").status == Status::OK);
-  for (Node* node : nodes.all()) CHECK(node->memory->install(changing(3).installation()));
+  for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, changing(3).installation()));
   CHECK(nodes.three.state(0) == SlotState::PRIMARY && nodes.one.state(0) == SlotState::REPLICA);
   for (Node* node : nodes.all()) CHECK(node->install(4, 2, "3 2"));
   CHECK(nodes.three.state(0) == SlotState::PRIMARY && nodes.one.state(0) == SlotState::NONE);
@@ -232,7 +232,7 @@ TEST("a cancelled change hands the slots back") {
   Trio nodes;
   nodes.sync();
   CHECK(nodes.handOver() == ALL);
-  for (Node* node : nodes.all()) CHECK(node->memory->install(changing(3, true).installation()));
+  for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, changing(3, true).installation()));
   CHECK(nodes.three.state(0) == SlotState::PRIMARY);
   Link toOne(nodes.three, nodes.three.worker(), nodes.one);
   Link toTwo(nodes.three, nodes.three.worker(), nodes.two);
@@ -250,7 +250,7 @@ TEST("a node that asks who leads a slot learns it from the hand-over that gives 
   nodes.sync();
   const std::string offered = nodes.one.copies().give(nodes.one.copies().seal(3, ALL));
   CHECK(nodes.three.copies().acceptLead(1, 2, offered) == ALL);  // the answer is lost
-  for (Node* node : nodes.all()) CHECK(node->memory->install(changing(3, true).installation()));
+  for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, changing(3, true).installation()));
   CHECK(nodes.one.state(0) == SlotState::TAKING_OVER && nodes.three.state(0) == SlotState::PRIMARY);
   Link toOne(nodes.three, nodes.three.worker(), nodes.one);
   Link toTwo(nodes.three, nodes.three.worker(), nodes.two);
@@ -265,7 +265,7 @@ TEST("a replica that missed the hand-over follows the leader of a cancelled chan
   Trio nodes;
   nodes.sync();
   CHECK(nodes.handOver() == ALL);
-  for (Node* node : nodes.all()) CHECK(node->memory->install(changing(3, true).installation()));
+  for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, changing(3, true).installation()));
   Link fromThree(nodes.three, nodes.three.worker(), nodes.two);
   CHECK(nodes.three.set("old", "of three").status == Status::OK);
   const Written late = nodes.three.worker().written();
@@ -286,7 +286,7 @@ TEST("the first node of a row takes over if it only guesses who led before") {
   Trio nodes;
   nodes.sync();
   CHECK(nodes.handOver() == ALL);
-  for (Node* node : nodes.all()) CHECK(node->memory->install(changing(3, true).installation()));
+  for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, changing(3, true).installation()));
   // Node 2 has heard of no hand-over, and node 1, which the slots go back to, is away.
   rows::Epoch next = changing(4, true);
   for (uint32_t slot = 0; slot < SLOTS; slot++) {
@@ -298,7 +298,7 @@ TEST("the first node of a row takes over if it only guesses who led before") {
   CHECK(nodes.three.set("old", "of three").status == Status::OK);
   pump(nodes.three.worker().written(), {&fromThree});
   CHECK(fromThree.deliver() == Applied::APPLIED);
-  CHECK(nodes.two.memory->install(next.installation()));
+  CHECK(henge::install(*nodes.two.memory, next.installation()));
   CHECK(nodes.two.state(0) == SlotState::TAKING_OVER);
 }
 
@@ -312,7 +312,7 @@ TEST("a slot that keeps its leader is settled when no write is in flight, and th
     roles[2] = static_cast<uint8_t>(static_cast<uint8_t>(RowRole::RECEIVER) | RowMark::NEXT);
   }
   staying.epoch = 3;
-  for (Node* node : nodes.all()) CHECK(node->memory->install(staying.installation()));
+  for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, staying.installation()));
   nodes.sync();
   const auto voter = [&] {
     const Written& written = nodes.one.worker().written();

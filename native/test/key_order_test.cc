@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "../store/item_record.h"
+#include "../replication/item_record.h"
 #include "support/audit.h"
 #include "support/check.h"
 #include "support/world.h"
@@ -39,7 +39,7 @@ void expectAll(World& world, const Keys& keys) {
 uint64_t scanStep(World& world, uint64_t cursor, Keys* keys) {
   std::string buffer(70'000, 0);
   KeyList list{buffer.data(), buffer.size(), 1000};
-  const uint64_t next = world.worker->scan(cursor, "", &list);
+  const uint64_t next = world.worker->walks().scan(cursor, "", &list);
   for (size_t at = 0; at < list.bytes; at += 2 + keys->back().size())
     keys->push_back(buffer.substr(at + 2, load<uint16_t>(buffer.data() + at)));
   return next;
@@ -61,11 +61,11 @@ void makeOther(World& world) {
 void stream(World& source, World& target, uint32_t segment) {
   uint64_t cursor = 0;
   do {
-    const Collected collected = source.worker->collect({segment, 0xffff, 0, 64 * 1024, false}, cursor);
+    const Collected collected = source.worker->collector().collect({segment, 0xffff, 0, 64 * 1024, false}, cursor);
     Item item;
     for (std::string_view left = collected.bytes; !left.empty();) {
       CHECK(decodeItemRecord(&left, &item));
-      CHECK(target.worker->merge(item, 0, 1) == Applied::APPLIED);
+      CHECK(target.worker->intake().merge(item, 0, 1) == Applied::APPLIED);
     }
     cursor = collected.next;
   } while (cursor != 0);

@@ -1,5 +1,5 @@
 // What the sample of keys promises: all keys of a quiet node, and of a busy one each key by its share.
-#include "../wire/key_sample.h"
+#include "../commands/key_sample.h"
 
 #include <algorithm>
 

@@ -51,7 +51,7 @@ struct World {
   bool open() {
     Failure failure;
     if ((memory = Memory::create(options, &failure)) == nullptr) return false;
-    memory->install(rows::epochOf(protocol::SLOTS, 1, 1, "1").installation());
+    henge::install(*memory, rows::epochOf(protocol::SLOTS, 1, 1, "1").installation());
     return true;
   }
   void start(uint32_t writer) {

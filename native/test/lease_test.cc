@@ -158,7 +158,7 @@ TEST("a lease does not count as an item, and expires") {
   CHECK(world.memory->stats().tombstones == 1);
   char keys[64];
   KeyList list{keys, sizeof keys, 10};
-  world.worker->scan(0, "", &list);
+  world.worker->walks().scan(0, "", &list);
   CHECK(list.keys == 0);
   CHECK(world.set("other", "value", 0, Flag::IF_ABSENT).status == Status::OK);
   world.advance(LEASE_LIFE_MS);
@@ -183,7 +183,7 @@ TEST("copies are equal after a lease, and the next leader refuses the former lea
   CHECK(isGranted(first));
   pair.link.deliverAll();
   const auto slot = static_cast<uint16_t>(pair.leader.slotOf("key"));
-  CHECK(pair.leader.worker().digest(slot).sum == pair.copy.worker().digest(slot).sum);
+  CHECK(pair.leader.worker().wholeSlots().digest(slot).sum == pair.copy.worker().wholeSlots().digest(slot).sum);
 
   pair.link.lose();
   CHECK(pair.copy.install(2, 2, "2 1"));

@@ -11,10 +11,10 @@
 #include <memory>
 #include <mutex>
 
-#include "../engine/engine.h"
-#include "../engine/loop.h"
-#include "../engine/tape.h"
-#include "../wire/requests.h"
+#include "../protocol/peer/requests.h"
+#include "../server/engine.h"
+#include "../server/loop.h"
+#include "../server/tape.h"
 #include "support/uring_probe.h"
 #include "wire_support.h"
 

@@ -4,7 +4,7 @@
 
 #include <future>
 
-#include "../engine/precedence.h"
+#include "../server/precedence.h"
 #include "support/check.h"
 
 namespace {

@@ -118,7 +118,7 @@ TEST("living items fill most of a memory though they were written in a thousand 
     item.key = key;
     item.value = std::string_view(store.source).substr(0, 100);
     item.version = Version{1 + store.random.below(1'000), store.ms << 16, 7};
-    CHECK(store.workers[0]->merge(item, 0, 1) == Applied::APPLIED);
+    CHECK(store.workers[0]->intake().merge(item, 0, 1) == Applied::APPLIED);
     const Operation get = operation(Opcode::GET, key, {}, protocol::RequestFlag::WANT_META);
     const Answer found = store.run(*store.workers[0], get);
     CHECK(found.status == Status::OK && found.version == item.version);

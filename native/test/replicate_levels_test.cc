@@ -122,7 +122,7 @@ void beginMove(Cluster& cluster, uint16_t number, Move move) {
 // Gives slots of node 1 to node 2.
 void handOver(Cluster& cluster, const std::string& slots) {
   const std::string frame = encode({HANDOVER, 1, bytesOf(cluster.node(1).copies().installedEpoch()), "", slots});
-  cluster.node(1).session().leader().request(cluster.linkOf(1, 2), frame);
+  cluster.node(1).session().request(cluster.linkOf(1, 2), frame);
   cluster.answer(1, 2, cluster.deliver(1, 2, cluster.take(1, 2)));
 }
 
@@ -292,7 +292,7 @@ TEST("a quorum read adopts a newer value from a copy") {
   item.value = "new";
   item.slot = 0;
   item.version = {1, uint64_t{1'700'000'000'100} << 16, 2};
-  CHECK(cluster.node(2).worker().apply(item, 0, 1, nullptr) == henge::Applied::APPLIED);
+  CHECK(cluster.node(2).worker().intake().apply(item, 0, 1, nullptr) == henge::Applied::APPLIED);
   CHECK(onlyOf(cluster.ask(get(2, "k", QUORUM)), Status::OK, 2) == "new");
   CHECK(onlyOf(cluster.ask(get(3, "k")), Status::OK, 3) == "new");
 }
@@ -305,7 +305,7 @@ TEST("a quorum read that finds a newer value while too many requests wait is ref
   item.key = "k";
   item.value = "new";
   item.version = {1, uint64_t{1'700'000'000'100} << 16, 2};
-  CHECK(cluster.node(2).worker().apply(item, 0, 1, nullptr) == henge::Applied::APPLIED);
+  CHECK(cluster.node(2).worker().intake().apply(item, 0, 1, nullptr) == henge::Applied::APPLIED);
   cluster.say(get(3, "k", QUORUM));
   std::string reads;
   const size_t count = henge::PendingTable::BYTES_MAX / large.size();
@@ -379,7 +379,7 @@ TEST("a degraded miss of an unknown key has the version of the slot's floor") {
   floor.kind = henge::protocol::ItemKind::FLOOR;
   floor.slot = henge::slotOf("k");
   floor.version = {1, uint64_t{1'700'000'000'100} << 16, 1};
-  CHECK(cluster.node(2).worker().merge(floor, 1, 1) == henge::Applied::APPLIED);
+  CHECK(cluster.node(2).worker().intake().merge(floor, 1, 1) == henge::Applied::APPLIED);
   const std::vector<Response> missed = cluster.ask(2, get(1, "k", DEGRADED_META));
   CHECK(missed.size() == 1 && is(missed[0], Status::NOT_FOUND, 1));
   CHECK(versionIn(missed[0]) == floor.version);

@@ -1,5 +1,6 @@
 // What replication promises on the wire, with two or three real stores: acknowledgements, writes whose link breaks or
 // whose copy refuses them, epochs, and bounds.
+#include "../protocol/peer/requests.h"
 #include "replicate_support.h"
 
 using namespace replicate;
@@ -39,9 +40,9 @@ TEST("answers to JavaScript's requests on a link may come in any order, and ackn
   Cluster cluster(2);
   const int32_t link = cluster.link(1, 2);
   henge::Session& session = cluster.node(1).session();
-  const uint32_t first = session.leader().request(link, encode({PROBE, 1}));
+  const uint32_t first = session.request(link, encode({PROBE, 1}));
   cluster.say(set(1, "k", "v", QUORUM));
-  const uint32_t second = session.leader().request(link, encode({PROBE, 1}));
+  const uint32_t second = session.request(link, encode({PROBE, 1}));
   CHECK(second == first + 2);
   CHECK(idsOf(cluster.take(1, 2)) == std::vector<uint32_t>({first, first + 1, second}));
   CHECK(cluster.answer(1, 2, acknowledgement(second)) == 0 && session.hasNews());
@@ -79,7 +80,7 @@ TEST("writes in flight count as missed when their link ends, and wait until thei
   Cluster cluster(2);
   const int32_t link = cluster.link(1, 2);
   cluster.sync();
-  const uint32_t probe = cluster.node(1).session().leader().request(link, encode({PROBE, 1}));
+  const uint32_t probe = cluster.node(1).session().request(link, encode({PROBE, 1}));
   cluster.say(set(1, "k", "v", QUORUM, 0, 500));
   CHECK(!isAnyMissed(cluster, 2));
   cluster.cut(1, 2);
@@ -240,9 +241,9 @@ TEST("a request of JavaScript beyond the limit is refused, and the link goes on"
   henge::Session& session = cluster.node(1).session();
   const int32_t link = cluster.link(1, 2);
   const std::string probe = encode({PROBE, 1});
-  for (size_t i = 0; i < henge::Link::OWN_REQUESTS_MAX; i++) CHECK(session.leader().request(link, probe) != 0);
+  for (size_t i = 0; i < henge::Link::OWN_REQUESTS_MAX; i++) CHECK(session.request(link, probe) != 0);
   CHECK(idsOf(cluster.take(1, 2)).size() == henge::Link::OWN_REQUESTS_MAX);
-  CHECK(session.leader().request(link, encode({PROBE, 1})) == 0);
+  CHECK(session.request(link, encode({PROBE, 1})) == 0);
   CHECK(cluster.take(1, 2).empty());
 }
 

@@ -154,9 +154,9 @@ TEST("a floor removes older items from a copy, and the catch-up sends the remain
   floor.kind = protocol::ItemKind::FLOOR;
   floor.slot = key.slot;
   floor.version = Version{1, (pair.leader.ms << 16) + 60'000, 1};
-  CHECK(pair.copy.worker().merge(floor, 3, 1) == Applied::STALE);
+  CHECK(pair.copy.worker().intake().merge(floor, 3, 1) == Applied::STALE);
   CHECK(pair.copy.get("stays", ReadLevel::NEAREST) == "v");
-  CHECK(pair.copy.worker().merge(floor, 1, 1) == Applied::APPLIED);
+  CHECK(pair.copy.worker().intake().merge(floor, 1, 1) == Applied::APPLIED);
   // Without the item this copy must not lead if the leader dies now.
   CHECK(pair.copy.state(key.slot) == SlotState::JOINING);
   pair.leader.copies().failCatchUp(2, ALL, 0);
@@ -177,7 +177,7 @@ TEST("an item that finds no room in a copy counts as evicted there") {
     const std::string name = "filler" + std::to_string(i);
     item.key = name;
     item.version = Version{1, (pair.leader.ms << 16) + static_cast<uint64_t>(i), 1};
-    pair.copy.worker().apply(item, 1, 1, nullptr);
+    pair.copy.worker().intake().apply(item, 1, 1, nullptr);
   }
   pair.link.lose();
   const std::string value(100'000, 'n');
@@ -190,7 +190,7 @@ TEST("an item that finds no room in a copy counts as evicted there") {
   Applied applied = Applied::APPLIED;
   for (int i = 0; i < 200 && applied != Applied::NO_MEMORY; i++) {
     item.version.time++;
-    applied = pair.copy.worker().merge(item, 1, 1);
+    applied = pair.copy.worker().intake().merge(item, 1, 1);
   }
   CHECK(applied == Applied::NO_MEMORY);
   CHECK(pair.copy.worker().view().versionGhostsOf(pair.copy.worker().view().segmentOf(key.slot)).find(key.hash) ==
@@ -211,7 +211,7 @@ TEST("a walk for another node keeps its limits, and skips no item while others a
   for (uint32_t segment = 0; segment < SEGMENTS; segment++) {
     uint64_t cursor = 0;
     do {
-      const Collected collected = node.worker().collect({segment, 0xf, 0, 2000}, cursor);
+      const Collected collected = node.worker().collector().collect({segment, 0xf, 0, 2000}, cursor);
       std::string_view records = collected.bytes;
       uint32_t items = 0;
       Item item;
@@ -241,7 +241,7 @@ TEST("a walk returns only items of the wanted slots and time") {
   node.setClock(node.ms + 5);
   for (int i = 0; i < 200; i++) node.set("new" + std::to_string(i), "v");
   const uint32_t slot = node.slotOf("new7");
-  const Collected collected = node.worker().collect({slot / 4u, 1u << (slot % 4), node.ms, 1 << 20}, 0);
+  const Collected collected = node.worker().collector().collect({slot / 4u, 1u << (slot % 4), node.ms, 1 << 20}, 0);
   std::string_view records = collected.bytes;
   Item item;
   bool isFound = false;

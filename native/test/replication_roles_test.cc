@@ -111,30 +111,30 @@ TEST("copies are compared by version") {
   const Operation key = pair.leader.located("key");
   std::string newer;
   const Version none;
-  CHECK(pair.copy.worker().query(key, none, 1, 1, &newer) == protocol::Status::OK);
+  CHECK(pair.copy.worker().intake().query(key, none, 1, 1, &newer) == protocol::Status::OK);
   const Version first = pair.set("key", "one").version;
-  CHECK(pair.copy.worker().query(key, first, 1, 1, &newer) == protocol::Status::VERSION_MISMATCH);
+  CHECK(pair.copy.worker().intake().query(key, first, 1, 1, &newer) == protocol::Status::VERSION_MISMATCH);
   Written written;
-  CHECK(pair.leader.worker().describe({key.hash, key.slot}, pair.link.handle(), &written));
+  CHECK(pair.leader.worker().collector().describe({key.hash, key.slot}, pair.link.handle(), &written));
   pair.link.send(written);
   CHECK(pair.link.deliver() == Applied::APPLIED);
   CHECK(pair.link.deliver() == Applied::SUPERSEDED);
-  CHECK(pair.copy.worker().query(key, first, 1, 1, &newer) == protocol::Status::OK);
+  CHECK(pair.copy.worker().intake().query(key, first, 1, 1, &newer) == protocol::Status::OK);
   pair.set("key", "two");
   pair.link.deliverAll();
-  CHECK(pair.copy.worker().query(key, first, 1, 1, &newer) == protocol::Status::EXISTS);
+  CHECK(pair.copy.worker().intake().query(key, first, 1, 1, &newer) == protocol::Status::EXISTS);
   std::string_view record = newer;
   Item item;
   CHECK(decodeItemRecord(&record, &item) && item.value == "two" && item.key == "key");
-  CHECK(pair.copy.worker().query(key, first, 3, 1, &newer) == protocol::Status::STALE);
+  CHECK(pair.copy.worker().intake().query(key, first, 3, 1, &newer) == protocol::Status::STALE);
   pair.act(Opcode::DELETE, "key");
   pair.link.deliverAll();
-  CHECK(pair.copy.worker().query(key, first, 1, 1, &newer) == protocol::Status::EXISTS);
+  CHECK(pair.copy.worker().intake().query(key, first, 1, 1, &newer) == protocol::Status::EXISTS);
   record = newer;
   CHECK(decodeItemRecord(&record, &item) && item.kind == protocol::ItemKind::TOMBSTONE);
-  CHECK(pair.copy.worker().query(key, none, 1, 1, &newer) == protocol::Status::OK);
+  CHECK(pair.copy.worker().intake().query(key, none, 1, 1, &newer) == protocol::Status::OK);
   const Operation never = pair.leader.located("never");
-  CHECK(!pair.leader.worker().describe({never.hash, never.slot}, pair.link.handle(), &written));
+  CHECK(!pair.leader.worker().collector().describe({never.hash, never.slot}, pair.link.handle(), &written));
 }
 
 TEST("a copy applies only the leader's frames, and only those sent since it leads") {
@@ -145,19 +145,19 @@ TEST("a copy applies only the leader's frames, and only those sent since it lead
   item.key = "key";
   item.value = "other";
   item.version = Version{1, written.version.time + 1, 3};
-  CHECK(pair.copy.worker().apply(item, 3, 1, nullptr) == Applied::STALE);
-  CHECK(pair.copy.worker().merge(item, 3, 1) == Applied::STALE);
+  CHECK(pair.copy.worker().intake().apply(item, 3, 1, nullptr) == Applied::STALE);
+  CHECK(pair.copy.worker().intake().merge(item, 3, 1) == Applied::STALE);
   pair.copy.install(2, 2, "3 2 1-");
   CHECK(pair.link.deliver() == Applied::STALE);
   CHECK(pair.isMissed("key"));
   CHECK(pair.leader.flags(pair.leader.slotOf("key")) == SlotFlag::DEPOSED);
   CHECK(pair.set("key", "w").status == Status::NOT_READY);
-  CHECK(pair.copy.worker().apply(item, 3, 2, nullptr) == Applied::APPLIED);
+  CHECK(pair.copy.worker().intake().apply(item, 3, 2, nullptr) == Applied::APPLIED);
   // Node 1 leads again. Frames from before the other node led are still stale.
   pair.copy.install(3, 2, "1 2");
   item.version.time++;
-  CHECK(pair.copy.worker().apply(item, 1, 1, nullptr) == Applied::STALE);
-  CHECK(pair.copy.worker().apply(item, 1, 3, nullptr) == Applied::APPLIED);
+  CHECK(pair.copy.worker().intake().apply(item, 1, 1, nullptr) == Applied::STALE);
+  CHECK(pair.copy.worker().intake().apply(item, 1, 3, nullptr) == Applied::APPLIED);
 }
 
 TEST("a deposed leader leads again if the next epoch says so") {
@@ -231,12 +231,12 @@ TEST("a new leader merges the items of the other copies, and passes them on") {
   CHECK(!hasSlot(second.copies().peerBits(1).missed, slot) && hasSlot(second.copies().peerBits(3).whole, slot));
   for (uint32_t segment = 0; segment < SEGMENTS; segment++) {
     std::string_view records;
-    const Collected collected = third.worker().collect({segment, 0xf, 0, 1 << 20}, 0);
+    const Collected collected = third.worker().collector().collect({segment, 0xf, 0, 1 << 20}, 0);
     records = collected.bytes;
     Item item;
     while (!records.empty()) {
       CHECK(decodeItemRecord(&records, &item));
-      second.worker().merge(item, 3, 2);
+      second.worker().intake().merge(item, 3, 2);
     }
   }
   CHECK(hasSlot(second.copies().peerBits(1).missed, slot));
@@ -296,7 +296,7 @@ TEST("a node that dropped a slot's items does not claim to have been in sync whe
   const uint32_t slot = node.slotOf("key");
   node.install(2, 2, "2 3");
   CHECK(node.state(slot) == SlotState::NONE && node.flags(slot) == SlotFlag::DETACHED);
-  CHECK(node.worker().drop(onlySlot(slot), 0) == 0);
+  CHECK(node.worker().wholeSlots().drop(onlySlot(slot), 0) == 0);
   CHECK(node.flags(slot) == 0);
   node.install(3, 2, "2 1");
   CHECK(node.state(slot) == SlotState::JOINING && node.flags(slot) == 0);
@@ -342,7 +342,7 @@ TEST("a full memory makes room to keep account of a large cluster, also after a 
       for (uint32_t i = 0; i < 5; i++) row += " " + std::to_string(nodeOf(slot, i));
       epoch.set(slot, row);
     }
-    CHECK(node.memory->install(epoch.installation()));
+    CHECK(henge::install(*node.memory, epoch.installation()));
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
       for (uint32_t i = 0; i < 5; i++)
         CHECK(node.copies().peerBits(static_cast<uint16_t>(nodeOf(slot, i))).whole == onlySlot(slot));

@@ -53,8 +53,8 @@ TEST("every kind of write makes the same item on the copy") {
     CHECK(pair.leader.out.substr(0, here.valueBytes) == pair.copy.out.substr(0, here.valueBytes));
   }
   for (uint32_t slot = 0; slot < SLOTS; slot++) {
-    CHECK(pair.leader.worker().digest(static_cast<uint16_t>(slot)).sum ==
-          pair.copy.worker().digest(static_cast<uint16_t>(slot)).sum);
+    CHECK(pair.leader.worker().wholeSlots().digest(static_cast<uint16_t>(slot)).sum ==
+          pair.copy.worker().wholeSlots().digest(static_cast<uint16_t>(slot)).sum);
   }
   CHECK(isEmpty(pair.leader.copies().peerBits(2).missed));
   CHECK(isEmpty(Rings(pair.leader.worker().view()).slotsInFlight()));
@@ -103,7 +103,7 @@ TEST("clearing by prefix sends a tombstone for every key") {
   uint64_t horizon = 0;
   uint32_t deleted = 0;
   do {
-    deleted += pair.leader.worker().clear(cursor, "a:", &horizon, &cursor,
+    deleted += pair.leader.worker().walks().clear(cursor, "a:", &horizon, &cursor,
                                           [&](const Written& written) { pump(written, {&pair.link}); }).deleted;
     pair.link.deliverAll();
   } while (cursor != 0);
@@ -119,13 +119,13 @@ TEST("a clear removes the keys from replicas too, because their leader may have 
   pair.link.deliverAll();
   uint64_t horizon = 0;
   uint64_t next = 0;
-  CHECK(pair.copy.worker().clear(0, "a:", &horizon, &next, [](const Written&) { CHECK(false); }).deleted == 0);
+  CHECK(pair.copy.worker().walks().clear(0, "a:", &horizon, &next, [](const Written&) { CHECK(false); }).deleted == 0);
   CHECK(next == 0 && pair.copy.memory->stats().items == 1);
   // A key that was written after the clear began stays.
   pair.advance(5);
   pair.set("a:2", "v");
   pair.link.deliverAll();
-  pair.copy.worker().clear(0, "a:", &horizon, &next, [](const Written&) { CHECK(false); });
+  pair.copy.worker().walks().clear(0, "a:", &horizon, &next, [](const Written&) { CHECK(false); });
   CHECK(pair.copy.memory->stats().items == 2);
 }
 
@@ -142,7 +142,7 @@ TEST("writes that a full or broken link does not carry count as missed, and catc
   CHECK(bits.sinceMs == pair.leader.ms && isEmpty(bits.whole));
   pair.leader.copies().setLinkFull(pair.link.handle(), false);
   const uint32_t slot = pair.leader.slotOf("key");
-  const Collected collected = pair.leader.worker().collect({slot / 4u, 0xf, bits.sinceMs, 1 << 20}, 0);
+  const Collected collected = pair.leader.worker().collector().collect({slot / 4u, 0xf, bits.sinceMs, 1 << 20}, 0);
   CHECK(collected.items == 1);
   catchUp(pair.leader, pair.leader.worker(), pair.copy);
   CHECK(pair.copy.get("key", ReadLevel::NEAREST) == "value");
@@ -303,7 +303,7 @@ TEST("a node that restarts assumes that the others lack everything") {
       leader.memory.reset();
       leader.open();
       CHECK(leader.memory->origin() == (isClean ? Origin::WARM : Origin::SCRUBBED));
-      leader.memory->resume(isClean);
+      henge::resume(*leader.memory, isClean);
       const PeerBits bits = leader.copies().peerBits(2);
       CHECK(isEmpty(bits.synced));
       CHECK(leader.memory->epoch() == 1 && leader.state(0) == (isClean ? SlotState::PRIMARY : SlotState::TAKING_OVER));

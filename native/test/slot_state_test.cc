@@ -1,5 +1,5 @@
 // The transitions of a slot's state, case by case.
-#include "../store/slot_state.h"
+#include "../replication/slot_state.h"
 
 #include "support/check.h"
 

@@ -2,7 +2,7 @@
 #include <map>
 #include <string>
 
-#include "../store/item_record.h"
+#include "../replication/item_record.h"
 #include "support/check.h"
 #include "support/world.h"
 
@@ -186,7 +186,7 @@ TEST("appending works for every size of a value") {
 
 TEST("requests for a slot of another node are answered with MOVED") {
   World world;
-  CHECK(world.memory->install(rows::epochOf(protocol::SLOTS, 7, 1, "2").installation()));
+  CHECK(henge::install(*world.memory, rows::epochOf(protocol::SLOTS, 7, 1, "2").installation()));
   const Answer answer = world.set("key", "value");
   CHECK(answer.status == Status::MOVED && answer.epoch == 7);
   CHECK(world.act(Opcode::GET, "key").status == Status::MOVED);
@@ -252,35 +252,35 @@ TEST("a tombstone hides older copies, and so does the version ghost of an evicte
   World world(16 << 20);
   const Version version = world.set("key", "value").version;
   const Item old = copyOf(world, "key", "older", version);
-  CHECK(world.worker->apply(old, 0, 1, nullptr) == Applied::SUPERSEDED);
+  CHECK(world.worker->intake().apply(old, 0, 1, nullptr) == Applied::SUPERSEDED);
   CHECK(world.act(Opcode::DELETE, "key").status == Status::OK);
   CHECK(world.memory->stats().tombstones == 1);
-  CHECK(world.worker->apply(old, 0, 1, nullptr) == Applied::SUPERSEDED);
+  CHECK(world.worker->intake().apply(old, 0, 1, nullptr) == Applied::SUPERSEDED);
   CHECK(world.get("key") == "(none)");
   const Version later = world.set("key", "again").version;
   CHECK(version < later);
   CHECK(world.memory->stats().tombstones == 0);
   world.act(Opcode::DELETE, "key");
   Item newer = copyOf(world, "key", "from elsewhere", Version{2, 1, 3});
-  CHECK(world.worker->merge(newer, 0, 1) == Applied::APPLIED);
+  CHECK(world.worker->intake().merge(newer, 0, 1) == Applied::APPLIED);
   CHECK(world.get("key") == "from elsewhere");
   newer.kind = protocol::ItemKind::TOMBSTONE;
   newer.key = "";
   newer.version = Version{2, 2, 3};
   newer.expiresAt = world.ms + 1000;
-  CHECK(world.worker->merge(newer, 0, 1) == Applied::APPLIED);
+  CHECK(world.worker->intake().merge(newer, 0, 1) == Applied::APPLIED);
   CHECK(world.get("key") == "(none)");
   // An expired item leaves a version ghost, because the copy on another node is older than the expired version.
   const Version expiring = world.set("brief", "value", 10).version;
   world.advance(10);
   CHECK(world.get("brief") == "(none)");
   Item copy = copyOf(world, "brief", "value", expiring);
-  CHECK(world.worker->merge(copy, 0, 1) == Applied::REFUSED_GHOST);
+  CHECK(world.worker->intake().merge(copy, 0, 1) == Applied::REFUSED_GHOST);
   copy.version.time--;
-  CHECK(world.worker->apply(copy, 0, 1, nullptr) == Applied::REFUSED_GHOST);
+  CHECK(world.worker->intake().apply(copy, 0, 1, nullptr) == Applied::REFUSED_GHOST);
   // The leader sends an item again that this node has evicted too early.
   copy.version = expiring;
-  CHECK(world.worker->apply(copy, 0, 1, nullptr) == Applied::APPLIED);
+  CHECK(world.worker->intake().apply(copy, 0, 1, nullptr) == Applied::APPLIED);
 }
 
 TEST("collecting, digests and drops cover the same items") {
@@ -294,30 +294,31 @@ TEST("collecting, digests and drops cover the same items") {
   uint32_t collected = 0;
   uint64_t cursor = 0;
   do {
-    const Collected part = a.worker->collect({segment, 0xffff, 0, 64 * 1024, false}, cursor);
+    const Collected part = a.worker->collector().collect({segment, 0xffff, 0, 64 * 1024, false}, cursor);
     for (std::string_view records = part.bytes; !records.empty();) {
       Item item;
       CHECK(decodeItemRecord(&records, &item));
-      CHECK(b.worker->apply(item, 0, 1, nullptr) == Applied::APPLIED);
-      CHECK(b.worker->apply(item, 0, 1, nullptr) == Applied::SUPERSEDED);
+      CHECK(b.worker->intake().apply(item, 0, 1, nullptr) == Applied::APPLIED);
+      CHECK(b.worker->intake().apply(item, 0, 1, nullptr) == Applied::SUPERSEDED);
     }
     collected += part.items;
     cursor = part.next;
   } while (cursor != 0);
   CHECK(collected == 500);
-  CHECK(a.worker->digest(slot).sum == b.worker->digest(slot).sum);
-  CHECK(b.worker->digest(slot).items == 500);
+  CHECK(a.worker->wholeSlots().digest(slot).sum == b.worker->wholeSlots().digest(slot).sum);
+  CHECK(b.worker->wholeSlots().digest(slot).items == 500);
   CHECK(b.get("{s}499") == valueOf(499, 10 + 499 * 40));
   std::string slots = noSlots(b.worker->view());
   addSlot(&slots, slot);
   const auto drop = [&] {
-    for (uint64_t next = b.worker->drop(slots, 0); next != 0;) next = b.worker->drop(slots, next);
+    for (uint64_t next = b.worker->wholeSlots().drop(slots, 0); next != 0;)
+      next = b.worker->wholeSlots().drop(slots, next);
   };
   drop();
-  CHECK(b.worker->digest(slot).items == 500);
-  b.memory->install(rows::epochOf(protocol::SLOTS, 2, 1, "2").installation());
+  CHECK(b.worker->wholeSlots().digest(slot).items == 500);
+  henge::install(*b.memory, rows::epochOf(protocol::SLOTS, 2, 1, "2").installation());
   drop();
-  CHECK(b.worker->digest(slot).items == 0);
+  CHECK(b.worker->wholeSlots().digest(slot).items == 0);
   CHECK(b.memory->stats().items == 0);
 }
 

@@ -36,7 +36,7 @@ struct Halves {
   Halves() : one(1, NODE_BYTES), two(2, NODE_BYTES), toTwo(one, one.worker(), two), toOne(two, two.worker(), one) {
     rows::Epoch epoch = rows::epochOf(SLOTS, 1, 2, "1 2");
     for (uint32_t slot = 1; slot < SLOTS; slot += 2) epoch.set(slot, "2 1");
-    for (Node* node : {&one, &two}) CHECK(node->memory->install(epoch.installation()));
+    for (Node* node : {&one, &two}) CHECK(henge::install(*node->memory, epoch.installation()));
     catchUp(one, one.worker(), two);
     catchUp(two, two.worker(), one);
   }
@@ -52,12 +52,12 @@ struct Halves {
     tell(toOne);
   }
   void tell(Link& link) {
-    for (const Use& use : link.worker().uses()) {
+    for (const Use& use : link.worker().store().uses()) {
       Written written;
-      if (!link.to().worker().noteUse(use)) continue;
-      if (link.worker().describe({use.hash, use.slot}, link.handle(), &written)) link.send(written);
+      if (!link.to().worker().intake().noteUse(use)) continue;
+      if (link.worker().collector().describe({use.hash, use.slot}, link.handle(), &written)) link.send(written);
     }
-    link.worker().uses().clear();
+    link.worker().store().uses().clear();
     link.deliverAll();
   }
 

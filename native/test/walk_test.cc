@@ -2,7 +2,7 @@
 #include <map>
 #include <string>
 
-#include "../store/installer.h"
+#include "../replication/installer.h"
 #include "support/check.h"
 #include "support/world.h"
 
@@ -26,7 +26,7 @@ Scanned scanAll(World& world, std::string_view prefix, Between between) {
   uint64_t cursor = 0;
   do {
     KeyList list{buffer.data(), buffer.size(), 1000};
-    cursor = world.worker->scan(cursor, prefix, &list);
+    cursor = world.worker->walks().scan(cursor, prefix, &list);
     for (size_t at = 0; at < list.bytes;) {
       uint16_t length;
       memcpy(&length, buffer.data() + at, sizeof length);
@@ -82,13 +82,14 @@ TEST("a scan that finds its first segment locked does not end") {
   const std::unique_ptr<Worker> other = check::openWorker(*world.memory);
   world.set("key", "v");
   View& view = world.worker->view();
-  view.segments[0].lock.store(lockWord(other->id(), view.places[other->id()].incarnation));
+  const uint32_t place = other->store().place();
+  view.segments[0].lock.store(lockWord(place, view.places[place].incarnation));
   char keys[64];
   KeyList list{keys, sizeof keys, 10};
-  const uint64_t cursor = world.worker->scan(0, "", &list);
+  const uint64_t cursor = world.worker->walks().scan(0, "", &list);
   CHECK(cursor != 0 && list.keys == 0);
   view.segments[0].lock.store(0);
-  CHECK(world.worker->scan(cursor, "", &list) == 0 && list.keys == 1);
+  CHECK(world.worker->walks().scan(cursor, "", &list) == 0 && list.keys == 1);
 }
 
 TEST("the number of steps of a scan and of a clear depends on the number of items") {
@@ -138,7 +139,7 @@ TEST("a clear stops before a key that cannot be deleted while its slot is sealed
   const auto clear = [&] {
     Cleared step;
     do {
-      step = world.worker->clear(cursor, "", &horizon, &cursor, [](const Written&) {});
+      step = world.worker->walks().clear(cursor, "", &horizon, &cursor, [](const Written&) {});
       deleted += step.deleted;
     } while (cursor != 0 && step.status == protocol::Status::OK);
     return step.status;

@@ -12,10 +12,10 @@
 #include <utility>
 #include <vector>
 
+#include "../commands/worker.h"
+#include "../server/session.h"
+#include "../store/bytes.h"
 #include "../store/memory.h"
-#include "../store/worker.h"
-#include "../wire/bytes.h"
-#include "../wire/session.h"
 #include "support/world.h"
 
 namespace wire {

@@ -141,7 +141,7 @@ TEST("control frames beyond a connection's share are answered with BUSY") {
   Node node;
   const int32_t connection = node.open();
   const int32_t other = node.open();
-  constexpr uint32_t SHARE = henge::Session::CONTROL_FRAMES_OF_ONE_MAX;
+  constexpr uint32_t SHARE = henge::ControlQueue::FRAMES_OF_ONE_MAX;
   std::string input;
   for (uint32_t id = 1; id <= SHARE + 1; id++) input += encode({STATS, id});
   const std::vector<Response> answers = node.ask(connection, input);
@@ -167,10 +167,10 @@ TEST("an append to a large value uses as much of a chunk's budget as reading tha
 
 TEST("clients that send many control frames do not keep out new clients or other nodes") {
   Node node(1, "1 2");
-  constexpr size_t SHARE = henge::Session::CONTROL_FRAMES_OF_ONE_MAX;
+  constexpr size_t SHARE = henge::ControlQueue::FRAMES_OF_ONE_MAX;
   const int32_t peer = node.openPeer(2);
   std::vector<int32_t> clients;
-  for (size_t i = 0; i < henge::Session::CONTROL_FRAMES_MAX / SHARE; i++) clients.push_back(node.open());
+  for (size_t i = 0; i < henge::ControlQueue::FRAMES_MAX / SHARE; i++) clients.push_back(node.open());
   std::string input;
   for (uint32_t id = 1; id <= SHARE; id++) input += encode({STATS, id});
   for (const int32_t client : clients) node.execute(client, input);
@@ -182,9 +182,9 @@ TEST("a chunk runs a limited number of walks, and the others run in the next rou
   Node node;
   const int32_t connection = node.open();
   std::string input;
-  for (uint32_t id = 1; id <= henge::Session::WALKS_MAX + 1; id++)
+  for (uint32_t id = 1; id <= henge::HengeRequests::WALKS_MAX + 1; id++)
     input += encode({SCAN, id, bytesOf(uint64_t{0}) + bytesOf(uint16_t{10})});
-  CHECK(node.ask(connection, input).size() == henge::Session::WALKS_MAX);
+  CHECK(node.ask(connection, input).size() == henge::HengeRequests::WALKS_MAX);
   CHECK(node.flags == MORE);
   CHECK(node.ask(connection, {}).size() == 1);
   CHECK(node.flags == 0);

@@ -2,7 +2,7 @@
  * The wire protocol's numbers: opcodes, statuses, flags, limits and sizes, and nothing else. docs/protocol.md explains
  * all that clients use; what only nodes use among themselves is explained here.
  *
- * This file is the one source: `native/wire/protocol.h` is generated from it (scripts/protocol-header.mjs). A number
+ * This file is the one source: `native/store/spec.h` is generated from it (scripts/protocol-header.mjs). A number
  * that was released is never given a new meaning; bits not named here are sent as 0 and ignored when received.
  */
 
@@ -21,6 +21,8 @@ export const Feature = {
   CLUSTER_ID: 0x04,
   /** A user's proof over TLS may cover the node's certificate instead of exported keying material. */
   CERTIFICATE_BINDING: 0x08,
+  /** The opcode FORWARD and the status IN_DOUBT; between nodes, the role FORWARDER and the opcode TASKS. */
+  FORWARD: 0x10,
 } as const;
 /** First four bytes of a hello's extras: 'HNGE'. A peer that is not Henge is recognised by the first frame. */
 export const PROTOCOL_MAGIC = 0x45474e48;
@@ -50,6 +52,9 @@ export const Opcode = {
   OPERATE: 0x25,
   WATCH: 0x26,
   AUTHENTICATE: 0x24,
+  FORWARD: 0x27,
+  /** Never on the wire: a Redis client's AUTH, as native code hands it to JavaScript. Key: user. Value: password. */
+  LOGIN: 0x28,
 
   /**
    * A write, from the node that leads the slot. Extras: ReplicateExtras. Key and value; of a tombstone the key is
@@ -115,6 +120,8 @@ export const Opcode = {
    * full, u8 x 3 zero. STALE.
    */
   CENSUS: 0x4b,
+  /** Commands of Redis clients for the leader of their slot, from a FORWARDER: native/protocol/peer/tasks.h. */
+  TASKS: 0x4c,
 } as const;
 export type Opcode = (typeof Opcode)[keyof typeof Opcode];
 
@@ -161,6 +168,7 @@ export const Status = {
   NEED_FULL: 0x11,
   NOT_TEXT: 0x12,
   PROTECTED_FULL: 0x13,
+  IN_DOUBT: 0x14,
 } as const;
 export type Status = (typeof Status)[keyof typeof Status];
 
@@ -186,6 +194,7 @@ export const Encoding = {
   FRESH_UNTIL: 0x06,
   TAGGED: 0x07,
   CHUNKED: 0x08,
+  HASH: 0x09,
   KIND_MASK: 0x0f,
   DEFLATE: 0x10,
   BROTLI: 0x20,
@@ -197,7 +206,7 @@ export const META_BYTES = 24;
 export const VERSION_BYTES = 16;
 export const HELLO_BYTES = 12;
 export const HELLO_ANSWER_BYTES = 16;
-export const Role = { CLIENT: 0, PEER: 1 } as const;
+export const Role = { CLIENT: 0, PEER: 1, FORWARDER: 2 } as const;
 /** What a user may do, one bit each: see keys and values, change them, and give operators' commands. */
 export const UserRole = { READ: 0x01, WRITE: 0x02, ADMIN: 0x04 } as const;
 

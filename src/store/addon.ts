@@ -144,7 +144,7 @@ export interface NativeStats {
   readonly indexBytes: number;
 }
 
-/** Sums over keys and versions (native/store/worker_whole_slots.cc). */
+/** Sums over keys and versions (native/replication/whole_slots.cc). */
 interface Digest {
   /** Items, tombstones and version ghosts above the floor, and their number. */
   readonly sum: bigint;
@@ -307,7 +307,7 @@ export interface NativeWorker {
   /** TAKING_OVER becomes PRIMARY with these flags, in the slots that are still in `epoch`. */
   finishTakeOver(epoch: number, slots: SlotBits, flags: number): void;
 
-  // A slot changes hands in the middle of an epoch (native/store/copies_handover.cc).
+  // A slot changes hands in the middle of an epoch (native/replication/copies_handover.cc).
 
   /**
    * Seals at most `slotsMax` of these slots: they take no writes until they are handed to `goal`. Only slots that this

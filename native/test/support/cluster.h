@@ -7,8 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "../../store/item_record.h"
-#include "../../store/worker.h"
+#include "../../commands/worker.h"
+#include "../../replication/installer.h"
+#include "../../replication/item_record.h"
 #include "check.h"
 #include "rows.h"
 #include "world.h"
@@ -70,7 +71,7 @@ class Node {
   // Simulates SIGKILL: the worker frees nothing, and another one reaps its place.
   void kill(size_t worker) {
     static auto* const abandoned = new std::vector<Worker*>;
-    const uint32_t place = workers[worker]->id();
+    const uint32_t place = workers[worker]->store().place();
     abandoned->push_back(workers[worker].release());
     workers.erase(workers.begin() + static_cast<long>(worker));
     memory->reapPlace(place);
@@ -125,7 +126,7 @@ class Node {
     return true;
   }
   bool install(uint32_t epoch, uint32_t rf, const std::string& row, bool isFounding = false) {
-    return memory->install(rows::epochOf(SLOTS, epoch, rf, row, isFounding).installation());
+    return henge::install(*memory, rows::epochOf(SLOTS, epoch, rf, row, isFounding).installation());
   }
 
   MemoryOptions options;
@@ -165,7 +166,7 @@ class Link {
     written.encoding = frame.encoding;
     CHECK(decodeReplicateExtras(frame.extras, &written));
     const Version* base = written.kind == protocol::ItemKind::EXPIRY ? &written.base : nullptr;
-    const Applied applied = to_.worker().apply(written, from_.number, written.epoch, base);
+    const Applied applied = to_.worker().intake().apply(written, from_.number, written.epoch, base);
     const bool took =
         applied == Applied::APPLIED || applied == Applied::SUPERSEDED || applied == Applied::REFUSED_GHOST;
     if (handle_ < 0) return applied;
@@ -206,12 +207,13 @@ inline std::string catchUp(Node& leader, Worker& steward, Node& copy, size_t byt
       }
       uint64_t cursor = 0;
       do {
-        const Collected collected = steward.collect({segment, mask, isWhole ? 0 : bits.sinceMs, bytesMax}, cursor);
+        const Collected collected =
+            steward.collector().collect({segment, mask, isWhole ? 0 : bits.sinceMs, bytesMax}, cursor);
         std::string_view records = collected.bytes;
         Item item;
         while (!records.empty()) {
           CHECK(decodeItemRecord(&records, &item));
-          copy.worker().merge(item, leader.number, steward.copies().installedEpoch());
+          copy.worker().intake().merge(item, leader.number, steward.copies().installedEpoch());
         }
         cursor = collected.next;
       } while (cursor != 0 && mask != 0);

@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "../../store/item_record.h"
+#include "../../replication/item_record.h"
 #include "world.h"
 
 namespace check {
@@ -62,7 +62,7 @@ inline void replicate(World& from, World& to) {
   received.encoding = sent.encoding;
   CHECK(decodeReplicateExtras({extras, encodeReplicateExtras(extras, sent)}, &received));
   const Version* base = received.kind == protocol::ItemKind::EXPIRY ? &received.base : nullptr;
-  CHECK(to.worker->apply(received, 0, 1, base) == Applied::APPLIED);
+  CHECK(to.worker->intake().apply(received, 0, 1, base) == Applied::APPLIED);
 }
 
 // All items of `from` arrive at `to` as in a catch-up.
@@ -70,11 +70,11 @@ inline void stream(World& from, World& to) {
   for (uint32_t segment = 0; segment < from.memory->view().geometry.segments; segment++) {
     uint64_t cursor = 0;
     do {
-      const Collected batch = from.worker->collect({segment, 0xffff, 0, 1 << 20, false}, cursor);
+      const Collected batch = from.worker->collector().collect({segment, 0xffff, 0, 1 << 20, false}, cursor);
       Item item;
       for (std::string_view records = batch.bytes; !records.empty();) {
         CHECK(decodeItemRecord(&records, &item));
-        if (item.kind == protocol::ItemKind::ITEM) to.worker->merge(item, 0, 1);
+        if (item.kind == protocol::ItemKind::ITEM) to.worker->intake().merge(item, 0, 1);
       }
       cursor = batch.next;
     } while (cursor != 0);

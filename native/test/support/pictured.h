@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "../../store/worker.h"
+#include "../../commands/worker.h"
 #include "audit.h"
 #include "world.h"
 

@@ -4,7 +4,8 @@
 #include <memory>
 #include <string>
 
-#include "../../store/worker.h"
+#include "../../commands/worker.h"
+#include "../../replication/installer.h"
 #include "check.h"
 #include "rows.h"
 
@@ -45,7 +46,7 @@ inline std::unique_ptr<Memory> openMemory(const MemoryOptions& options, const st
   CHECK(memory != nullptr);
   if (options.manualClock) memory->setClock(ms);
   const auto rf = static_cast<uint32_t>(row.size() + 1) / 2;
-  memory->install(rows::epochOf(protocol::SLOTS, 1, rf, row).installation());
+  henge::install(*memory, rows::epochOf(protocol::SLOTS, 1, rf, row).installation());
   return memory;
 }
 
@@ -100,7 +101,7 @@ struct World {
   Answer append(std::string_view key, std::string_view value) { return run(operation(Opcode::APPEND, key, value)); }
   // Runs one step of a clear, or all of them; returns how many keys were deleted.
   uint32_t clearStep(std::string_view prefix, uint64_t* cursor, uint64_t* horizon) {
-    return worker->clear(*cursor, prefix, horizon, cursor, [](const Written&) {}).deleted;
+    return worker->walks().clear(*cursor, prefix, horizon, cursor, [](const Written&) {}).deleted;
   }
   uint32_t clear(std::string_view prefix = "") {
     uint64_t cursor = 0;

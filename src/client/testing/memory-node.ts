@@ -35,8 +35,8 @@ export interface Item {
 }
 
 /**
- * As in native/store/worker.h: lifetime of a lease's token, and how long other callers wait for a loader that is
- * silent.
+ * As in native/commands/fill_leases.h: lifetime of a lease's token, and how long other callers wait for a loader
+ * that is silent.
  */
 const LEASE_LIFE_MS = 10_000;
 const LEASE_HELD_MS = 2_048;
@@ -137,7 +137,7 @@ export class MemoryNode {
     return { status: Status.NOT_FOUND, hints, ...this.#metaOf(RequestFlag.WANT_META, token) };
   }
 
-  /** Gives the lease to this caller, or says by a hint that another one has it (native/store/worker_lease.cc). */
+  /** Gives the lease to this caller, or says by a hint that another one has it (native/commands/fill_leases.cc). */
   #lease(item: Item, flags: number): number {
     const isHolders = (flags & HOLDERS_FLAGS) !== 0;
     const { leasedAt = 0, isOpen = false } = item;

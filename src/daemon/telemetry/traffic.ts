@@ -2,8 +2,8 @@
  * Measures which clients send the most requests to a node, and which keys and slots get the most. Every worker has a
  * TrafficMeter, and the primary process adds up what they report.
  *
- * Clients are counted. Keys and slots are estimated from a sample of the requests (native/wire/key_sample.h), so only
- * those with a hundredth of all requests are reported: the others are noise.
+ * Clients are counted. Keys and slots are estimated from a sample of the requests (native/commands/key_sample.h),
+ * so only those with a hundredth of all requests are reported: the others are noise.
  */
 import type { NativeWorker } from '../../store/index.js';
 

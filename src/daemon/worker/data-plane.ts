@@ -1,5 +1,5 @@
 /**
- * JavaScript's part of a worker's connections. Native code serves the sockets on its own thread (native/engine/), so
+ * JavaScript's part of a worker's connections. Native code serves the sockets on its own thread (native/server/), so
  * requests never wait for this code:
  *
  *   sockets ◀──▶ engine ──▶ news ──▶ Dispatcher ─┬▶ the worker's core (cluster/worker/): frames of other nodes, links

@@ -1,0 +1,54 @@
+#include "admission.h"
+
+namespace henge {
+
+bool Admission::mayReadOther(const Operation& operation, Answer* answer) const {
+  const Slot& word = view_.slots[operation.slot];
+  const auto state = static_cast<SlotState>(word.state);
+  const uint32_t level = operation.flags & protocol::RequestFlag::LEVEL_MASK;
+  const bool isDeposed = (word.flags & SlotFlag::DEPOSED) != 0;
+  const bool isDetached = (word.flags & SlotFlag::DETACHED) != 0;
+  const bool isLeader = state == SlotState::PRIMARY && !isDeposed;
+  const bool isGiven = state == SlotState::PRIMARY && (word.flags & SlotFlag::GIVEN) != 0;
+  if (state == SlotState::NONE || isGiven) return refuse(answer, protocol::Status::MOVED);
+  if (level == ReadLevel::NEAREST || level == ReadLevel::DEGRADED) {
+    if (isLeader || (state == SlotState::REPLICA && !isDetached)) return true;
+    const bool wasInSync = isDetached && (state == SlotState::REPLICA || state == SlotState::TAKING_OVER);
+    if (!wasInSync && !isCompared(operation)) return refuse(answer, protocol::Status::NOT_IN_SYNC);
+    if (level == ReadLevel::NEAREST) return refuse(answer, protocol::Status::NOT_IN_SYNC);
+    answer->hints |= wasInSync ? protocol::Hint::DEGRADED : protocol::Hint::DEGRADED | protocol::Hint::LACKING;
+    return true;
+  }
+  if (isCopy(state)) return refuse(answer, protocol::Status::MOVED);
+  if (!isLeader) return refuse(answer, protocol::Status::NOT_READY);
+  if (level != ReadLevel::QUORUM) return true;
+  answer->rowLinkCount = static_cast<uint8_t>(copies_.linksUp(operation.slot, answer->rowLinks));
+  const bool isMerging = (word.flags & SlotFlag::MERGING) != 0;
+  return !isMerging && answer->rowLinkCount >= copies_.acksFor(WriteLevel::QUORUM)
+             ? true
+             : refuse(answer, protocol::Status::NOT_READY);
+}
+
+bool Admission::mayWriteOther(const Operation& operation, Answer* answer) const {
+  const Slot& word = view_.slots[operation.slot];
+  const auto state = static_cast<SlotState>(word.state);
+  if (!isLed(state) || (word.flags & SlotFlag::GIVEN) != 0) return refuse(answer, protocol::Status::MOVED);
+  constexpr uint8_t SHUT = SlotFlag::DEPOSED | SlotFlag::SEALED;
+  const bool isReady = state == SlotState::PRIMARY && (word.flags & SHUT) == 0 && !store_.memory().isFenced();
+  if (!isReady) return refuse(answer, protocol::Status::NOT_READY);
+  if (operation.acksNeeded == 0) return true;
+  uint8_t links[ROW_MAX - 1];
+  const bool isMerging = (word.flags & SlotFlag::MERGING) != 0;
+  const bool canSucceed = !isMerging && copies_.linksUp(operation.slot, links) >= operation.acksNeeded;
+  return canSucceed ? true : refuse(answer, protocol::Status::NOT_READY);
+}
+
+bool Admission::refuse(Answer* answer, protocol::Status status) const {
+  answer->status = status;
+  if (status != protocol::Status::MOVED) return false;
+  answer->epoch = view_.header->epoch.load(std::memory_order_relaxed);
+  store_.counters().moved++;
+  return false;
+}
+
+}  // namespace henge

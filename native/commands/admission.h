@@ -1,0 +1,40 @@
+// Decides whether this node may read or write a slot now, at a request's level. The table is at the end of
+// docs/replication.md. The caller holds the lock of the slot's segment.
+#pragma once
+
+#include "../replication/copies.h"
+#include "../store/store.h"
+
+namespace henge {
+
+class Admission {
+ public:
+  Admission(Store& store, Copies& copies) : store_(store), view_(store.view()), copies_(copies) {}
+
+  // False: *answer has the refusal. Hot path: a read of a slot that this node leads needs one comparison.
+  bool mayRead(const Operation& operation, Answer* answer) const {
+    const Slot& word = view_.slots[operation.slot];
+    const uint32_t level = operation.flags & protocol::RequestFlag::LEVEL_MASK;
+    if (word.state == static_cast<uint8_t>(SlotState::PRIMARY) && (word.flags | level) == 0) return true;
+    return mayReadOther(operation, answer);
+  }
+  // Hot path: an ordinary write needs two loads.
+  bool mayWrite(const Operation& operation, Answer* answer) const {
+    const Slot& word = view_.slots[operation.slot];
+    const bool isPlain =
+        word.state == static_cast<uint8_t>(SlotState::PRIMARY) && (word.flags | operation.acksNeeded) == 0;
+    if (__builtin_expect(isPlain && view_.header->fenceAtMs.load(std::memory_order_relaxed) == 0, 1)) return true;
+    return mayWriteOther(operation, answer);
+  }
+
+ private:
+  bool mayReadOther(const Operation& operation, Answer* answer) const;
+  bool mayWriteOther(const Operation& operation, Answer* answer) const;
+  bool refuse(Answer* answer, protocol::Status status) const;
+
+  Store& store_;
+  View& view_;
+  Copies& copies_;
+};
+
+}  // namespace henge

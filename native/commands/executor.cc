@@ -1,0 +1,68 @@
+#include "executor.h"
+
+#include <utility>
+
+namespace henge {
+
+namespace {
+
+using protocol::Status;
+
+bool wasRead(const Answer& answer) { return answer.status == Status::OK || answer.status == Status::NOT_FOUND; }
+
+}  // namespace
+
+Executor::Executor(Worker& worker, LinkOutlet& links, Askers& askers)
+    : worker_(worker),
+      askers_(askers),
+      leader_(worker.store(), worker.copies(), worker.intake(), worker.collector(), links, *this) {}
+
+bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char* out, Answer* answer) {
+  *answer = leader_.isFull() ? answerOf(Status::BUSY) : worker_.execute(operation, out);
+  const bool isRead = operation.opcode == protocol::Opcode::GET;
+  if (answer->status == Status::BUSY || (isRead ? !wasRead(*answer) : worker_.written().linkCount == 0)) return true;
+  Pending pending;
+  pending.needed = operation.acksNeeded;
+  pending.slot = operation.slot;
+  pending.asker = asker;
+  pending.opcode = operation.opcode;
+  pending.flags = operation.flags;
+  pending.key = operation.key;
+  pending.answer = *answer;
+  if (answer->valueBytes > 0) pending.value.assign(out, answer->valueBytes);
+  if (isRead) leader_.read(std::move(pending));
+  else leader_.write(std::move(pending), worker_.written());
+  return false;
+}
+
+void Executor::confirmed(const Pending& pending) { tell(pending, pending.answer, pending.value); }
+
+// A read may be repeated. A write may have been applied.
+void Executor::failed(const Pending& pending) {
+  const bool isRead = pending.kind == Pending::Kind::READ;
+  tell(pending, answerOf(isRead ? Status::NOT_READY : Status::NOT_ENOUGH_REPLICAS), {});
+}
+
+void Executor::outdated(Pending pending) {
+  if (scratch_ == nullptr) scratch_ = std::make_unique<char[]>(worker_.view().valueBytesMax);
+  Operation operation;
+  operation.opcode = pending.opcode;
+  operation.flags = pending.flags;
+  operation.key = pending.key;
+  operation.acksNeeded = pending.needed = leader_.votesFor(operation);
+  worker_.prepare(&operation, 1);
+  pending.answer = worker_.execute(operation, scratch_.get());
+  pending.value.assign(scratch_.get(), pending.answer.valueBytes);
+  if (wasRead(pending.answer)) leader_.read(std::move(pending));
+  else confirmed(pending);
+}
+
+void Executor::tell(const Pending& pending, const Answer& answer, std::string_view value) {
+  worker_.counters().durations[static_cast<size_t>(pending.asker.timed)].add(nowNs_ - pending.asker.beganNs);
+  Operation operation;
+  operation.opcode = pending.opcode;
+  operation.flags = pending.flags;
+  askers_.answer(pending.asker, operation, answer, value);
+}
+
+}  // namespace henge

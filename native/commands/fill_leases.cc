@@ -1,0 +1,76 @@
+#include "fill_leases.h"
+
+#include <algorithm>
+
+namespace henge {
+
+namespace {
+
+constexpr uint64_t LEASE_TICK_MS = 64;  // 15 bits of ticks are 35 minutes; an older lease may seem to hold once more
+
+}  // namespace
+
+// The present time in the format of Times::lease; never 0.
+uint16_t FillLeases::leaseNow() const { return static_cast<uint16_t>((store_.chunkMs() / LEASE_TICK_MS | 1) << 1); }
+
+// Gives the lease of a record to this caller, unless another one holds it: then `met` gets the hint LOADING.
+void FillLeases::lease(const Operation& operation, const Entry& entry, Answer* met) {
+  const uint32_t lease = Record(view_, entry.offset()).times().lease;
+  const uint32_t given = lease & LEASE_GIVEN;
+  const uint32_t ageMs = static_cast<uint16_t>(leaseNow() - given) / 2 * LEASE_TICK_MS;
+  const bool isHeld = given != 0 && ageMs < LEASE_HELD_MS;
+  if (given == 0 && isHolders(operation)) return;  // the key was written since, so the caller's lease is void
+  if (isHeld && !isHolders(operation)) {
+    if ((lease & LEASE_OPEN) == 0) met->hints |= protocol::Hint::LOADING;
+    return;
+  }
+  // OPEN: the loader gave the lease back without a value. All waiting callers may then load at once, instead of one
+  // after the other.
+  const bool isOpen = (operation.flags & protocol::RequestFlag::GIVE_BACK) != 0;
+  setLease(operation, entry, static_cast<uint16_t>(leaseNow() | (isOpen ? LEASE_OPEN : 0)));
+}
+
+// An item that never expires has no place for its lease, so it is copied. If there is no room, the lease is lost.
+void FillLeases::setLease(const Operation& operation, const Entry& entry, uint16_t lease) {
+  const Record record(view_, entry.offset());
+  if (record.hasTimes()) return record.setTimes({record.expiresAt(), lease, record.isProtected()});
+  Draft draft = record.draft();
+  draft.lease = lease;
+  Log* log = writer_.logFor(draft);
+  if (log == nullptr) return;
+  store_.indexOf(operation.slot).replace(entry, log->commit(log->write(draft)), false);
+}
+
+// Gives the lease of a missing key, as lease() does. False: no tombstone's version can be its token.
+bool FillLeases::leaseDeleted(const Operation& operation, Answer* met) {
+  const Entry entry = findToken(operation);
+  if (!entry.exists()) return false;
+  lease(operation, entry, met);
+  const Record tombstone(view_, entry.offset());
+  const uint64_t expiresAt = std::max(tombstone.expiresAt(), store_.chunkMs() + LEASE_LIFE_MS);
+  tombstone.setTimes({expiresAt, tombstone.times().lease});
+  met->version = tombstone.version();
+  met->ttlMs = tombstone.expiresAt() - store_.chunkMs();
+  return true;
+}
+
+// Finds the tombstone whose version is a missing key's token. Two kinds are too old for that. One from before a clear()
+// would miss the clear, which leaves no tombstone for an absent key. One from before this node led the slot may be
+// older than a delete that died with the leader in between.
+Entry FillLeases::findToken(const Operation& operation) const {
+  const Index index = store_.indexOf(operation.slot);
+  const Entry entry = index.findTombstone(operation.hash, operation.slot);
+  if (!entry.exists() || Record(view_, entry.offset()).isExpired(store_.chunkMs())) return {};
+  const Version version = Record(view_, entry.offset()).version();
+  const uint32_t leaderEpoch = view_.slots[operation.slot].leaderEpoch;
+  const uint64_t clearedAt = view_.header->clearedAt[clearGroupOf(operation.key)].load();
+  const bool isGood = version.epoch >= leaderEpoch && version.time > clearedAt;
+  return isGood ? entry : Entry();
+}
+
+bool FillLeases::isToken(const Operation& operation) const {
+  const Entry entry = findToken(operation);
+  return entry.exists() && Record(view_, entry.offset()).version() == operation.ifVersion;
+}
+
+}  // namespace henge

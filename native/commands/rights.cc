@@ -1,0 +1,66 @@
+#include "rights.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "../store/bytes.h"
+
+namespace henge {
+
+bool readPrefixes(std::string_view list, std::vector<std::string>* prefixes) {
+  while (!list.empty()) {
+    if (list.size() < sizeof(uint16_t)) return false;
+    const size_t length = load<uint16_t>(list.data());
+    list.remove_prefix(sizeof(uint16_t));
+    if (length > list.size()) return false;
+    prefixes->emplace_back(list.substr(0, length));
+    list.remove_prefix(length);
+  }
+  return true;
+}
+
+bool Rights::coverKey(std::string_view key) const {
+  return std::any_of(prefixes.begin(), prefixes.end(),
+                     [key](const std::string& prefix) { return beginsWith(key, prefix); });
+}
+
+bool Rights::admit(Operation* operation) const {
+  namespace Flag = protocol::RequestFlag;
+  if (operation->opcode == protocol::Opcode::GET && !has(protocol::UserRole::WRITE))
+    operation->flags &= static_cast<uint8_t>(~(Flag::LEASE | Flag::RENEW));
+  return cover(operation->opcode, operation->key, operation->value);
+}
+
+// Opcodes that are not named here are refused, so whoever adds one must decide which right it needs.
+bool Rights::cover(protocol::Opcode opcode, std::string_view key, std::string_view value) const {
+  using protocol::Opcode;
+  namespace Role = protocol::UserRole;
+  switch (opcode) {
+    case Opcode::NOOP:
+    case Opcode::TOPOLOGY:
+    case Opcode::SUBSCRIBE:
+    case Opcode::STATS:
+    // Some commands of OPERATE need no right, such as asking for a change's progress. JavaScript checks the others.
+    case Opcode::OPERATE:
+      return true;
+    case Opcode::GET:
+    case Opcode::SCAN:
+      return has(Role::READ) && coverKey(key);
+    case Opcode::SET:
+    case Opcode::DELETE:
+    case Opcode::TOUCH:
+    case Opcode::INCREMENT:
+    case Opcode::APPEND:
+    case Opcode::CLEAR:
+      return has(Role::WRITE) && coverKey(key);
+    case Opcode::WATCH: {
+      std::vector<std::string> wanted;
+      return has(Role::READ) && readPrefixes(value, &wanted) &&
+             std::all_of(wanted.begin(), wanted.end(), [this](const std::string& prefix) { return coverKey(prefix); });
+    }
+    default:
+      return false;
+  }
+}
+
+}  // namespace henge

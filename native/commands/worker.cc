@@ -1,0 +1,44 @@
+#include "worker.h"
+
+namespace henge {
+
+std::unique_ptr<Worker> Worker::open(Memory& memory, Failure* failure) {
+  const int place = memory.takePlace();
+  if (place < 0) {
+    *failure = Failure{"WORKERS_EXHAUSTED", "All 16 places for workers are taken."};
+    return nullptr;
+  }
+  return std::unique_ptr<Worker>(new Worker(memory, static_cast<uint32_t>(place)));
+}
+
+Answer Worker::execute(const Operation& operation, char* out) {
+  writes_.forgetWritten();
+  switch (operation.opcode) {
+    case protocol::Opcode::GET: {
+      const Answer answer = reads_.get(operation, out);
+      if (answer.status != protocol::Status::NOT_FOUND || !wantsLease(operation)) return answer;
+      const Answer leased = writes_.leaseMissing(operation, answer);
+      // EXISTS: the key was written between the two locks.
+      return leased.status == protocol::Status::EXISTS ? execute(operation, out) : leased;
+    }
+    case protocol::Opcode::SET:
+      return writes_.set(operation);
+    case protocol::Opcode::DELETE:
+      return writes_.remove(operation);
+    case protocol::Opcode::TOUCH:
+      return writes_.touch(operation);
+    case protocol::Opcode::INCREMENT:
+      return writes_.increment(operation);
+    case protocol::Opcode::APPEND:
+      return writes_.append(operation);
+    default:
+      return answerOf(protocol::Status::REFUSED);
+  }
+}
+
+void Worker::tick() {
+  copies_.openForgotten();
+  store_.tick();
+}
+
+}  // namespace henge

@@ -1,0 +1,55 @@
+// One worker's parts that work on the store, put together. Each part has one job, and names in its constructor what it
+// needs of the others.
+#pragma once
+
+#include <memory>
+
+#include "../replication/collector.h"
+#include "../replication/intake.h"
+#include "reads.h"
+#include "walks.h"
+
+namespace henge {
+
+class Worker {
+ public:
+  static std::unique_ptr<Worker> open(Memory& memory, Failure* failure);
+
+  // Runs one prepared operation. `out` has room for the largest value, and receives that of a GET.
+  Answer execute(const Operation& operation, char* out);
+  // The last execute()'s write, to be sent on its links. No links: there is nothing to send.
+  const Written& written() const { return writes_.written(); }
+  // Background work of about a millisecond.
+  void tick();
+
+  Store& store() { return store_; }
+  Copies& copies() { return copies_; }
+  const Copies& copies() const { return copies_; }
+  Intake& intake() { return intake_; }
+  Collector& collector() { return collector_; }
+  WholeSlots& wholeSlots() { return wholeSlots_; }
+  Walks& walks() { return walks_; }
+
+  // Shorthands for the store's.
+  void beginChunk() { store_.beginChunk(); }
+  void prepare(Operation* operations, size_t count) { store_.prepare(operations, count); }
+  uint64_t clockMs() { return nowMs(view()); }
+  Counters& counters() { return store_.counters(); }
+  View& view() { return store_.view(); }
+
+ private:
+  Worker(Memory& memory, uint32_t place) : store_(memory, place) {}
+
+  Store store_;
+  Copies copies_{store_.view(), store_.locker()};
+  WholeSlots wholeSlots_{store_, copies_};
+  Intake intake_{store_, copies_, wholeSlots_};
+  Collector collector_{store_, copies_};
+  Admission admission_{store_, copies_};
+  FillLeases leases_{store_};
+  Reads reads_{store_, admission_, leases_};
+  Writes writes_{store_, copies_, admission_, leases_};
+  Walks walks_{store_, writes_};
+};
+
+}  // namespace henge

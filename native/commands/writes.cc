@@ -1,0 +1,292 @@
+#include "writes.h"
+
+namespace henge {
+
+namespace {
+
+constexpr uint32_t ROOM_TRIES_MAX = 6;
+
+bool asksProtection(const Operation& operation) { return (operation.flags & protocol::RequestFlag::PROTECT) != 0; }
+
+// The draft gets the record's expiry and protection; without a record, those that the request asks for.
+void keepOrSetExpiry(const Operation& operation, const Record* record, uint64_t nowMs, Draft* draft) {
+  draft->expiresAt = record != nullptr ? record->expiresAt() : operation.ttlMs == 0 ? 0 : nowMs + operation.ttlMs;
+  draft->isProtected = record != nullptr ? record->isProtected() : asksProtection(operation);
+}
+
+}  // namespace
+
+Writes::Writes(Store& store, Copies& copies, const Admission& admission, FillLeases& leases)
+    : store_(store),
+      view_(store.view()),
+      writer_(store.writer()),
+      copies_(copies),
+      admission_(admission),
+      leases_(leases),
+      scratch_(new char[view_.valueBytesMax]) {}
+
+void Writes::fillItem(Draft* draft, std::string_view key, std::string_view value, const Chain& chain) {
+  fill(draft, key, value, chain);
+  written_.value = value;
+}
+
+// Notes the write for the replicas; fillItem() has noted its value. Called before the write is published.
+void Writes::noteCopies(const Operation& operation, const Draft& draft, const Version& base) {
+  copies_.noteWrite(operation.slot, draft.version.time >> 16, &written_);
+  namespace Kind = protocol::ItemKind;
+  const bool isTombstone = draft.kind == RecordKind::TOMBSTONE;
+  const bool isTouch = operation.opcode == protocol::Opcode::TOUCH;
+  written_.kind = isTombstone ? Kind::TOMBSTONE : isTouch ? Kind::EXPIRY : Kind::ITEM;
+  written_.key = isTombstone ? std::string_view() : operation.key;
+  if (isTouch || isTombstone) written_.value = {};
+  written_.slot = operation.slot;
+  written_.epoch = draft.version.epoch;
+  written_.hash = operation.hash;
+  written_.encoding = draft.encoding;
+  written_.heat = view_.learner->carried(draft.heat);
+  written_.expiresAt = draft.expiresAt;
+  written_.isProtected = draft.isProtected;
+  written_.version = draft.version;
+  written_.base = base;
+}
+
+template <typename Decide>
+Answer Writes::write(const Operation& operation, uint32_t bytesGuess, bool sharesFragments, Decide decide) {
+  const uint32_t number = view_.segmentOf(operation.slot);
+  Segment* segment = &view_.segments[number];
+  const KeyPlace place{operation.hash, operation.slot};
+  for (uint32_t tries = 0; tries < ROOM_TRIES_MAX; tries++) {
+    if (!writer_.makeRoom(bytesGuess)) break;
+    Answer answer;
+    Draft draft;
+    {
+      const Guard guard(store_.locker(), segment);
+      if (!guard.holds()) {
+        store_.counters().busy++;
+        return answerOf(protocol::Status::BUSY);
+      }
+      if (!admission_.mayWrite(operation, &answer)) return answer;
+      Index index(view_, number, store_.place());
+      Entry entry = store_.findLiving(&index, operation);
+      const Record record = entry.exists() ? Record(view_, entry.offset()) : Record();
+      if (entry.exists() && needsItem(operation)) store_.countUse(operation, record);
+      if (!decide(entry.exists() ? &record : nullptr, &draft, &answer)) return answer;
+      if (!entry.exists()) entry = index.findTombstone(operation.hash, operation.slot);
+      draft.isProtected = draft.isProtected && draft.expiresAt != 0;
+      const uint64_t growth = Retention(view_).growthOf(entry, draft);
+      if (growth > 0 && !Retention(view_).admitsWrite(growth, store_.place())) {
+        view_.header->protectionsRefused.fetch_add(1, std::memory_order_relaxed);
+        return answerOf(protocol::Status::PROTECTED_FULL);
+      }
+      draft.isYoung = true;
+      const Version before = entry.exists() ? Record(view_, entry.offset()).version() : Version();
+      draft.version = store_.stamp(segment, operation.slot, operation.hash, before);
+      // A tombstone keeps the heat too: a key that is deleted and then loaded again is used as often as before.
+      draft.heat = entry.exists() ? view_.learner->renewed(Record(view_, entry.offset()).head()->heat)
+                                  : store_.heatOfNew(number, operation.hash);
+      if (Log* log = writer_.logFor(draft); log != nullptr) {
+        noteCopies(operation, draft, before);
+        // The tombstone of a fill lease is no event: the key was missing before.
+        if (store_.events().areWatched() && draft.lease == 0) {
+          const bool isItem = draft.kind == RecordKind::ITEM;
+          store_.events().note(isItem ? protocol::EventKind::WRITTEN : protocol::EventKind::DELETED, operation.key);
+        }
+        writer_.store(log, &index, entry, place, draft, sharesFragments);
+        answer.version = draft.version;
+        answer.ttlMs = draft.expiresAt == 0 ? 0 : draft.expiresAt - store_.chunkMs();
+        return answer;
+      }
+      bytesGuess = Record::sizeOf(view_, draft);
+    }
+  }
+  store_.counters().outOfMemory++;
+  return answerOf(protocol::Status::OUT_OF_MEMORY);
+}
+
+Answer Writes::set(const Operation& operation) {
+  store_.counters().sets++;
+  if (operation.value.size() > view_.valueBytesMax) return answerOf(protocol::Status::TOO_LARGE);
+  const KeyPlace place{operation.hash, operation.slot};
+  Chain chain;
+  if (!writer_.stage(place, operation.key, operation.value, true, &chain)) {
+    store_.counters().outOfMemory++;
+    return answerOf(protocol::Status::OUT_OF_MEMORY);
+  }
+  const uint8_t flags = operation.flags;
+  const uint32_t bytes = chain.inlineBytes + HEAD_BYTES_MAX;
+  const Answer answer = write(operation, bytes, false, [&](const Record* record, Draft* draft, Answer* met) {
+    if ((flags & protocol::RequestFlag::IF_ABSENT) != 0 && record != nullptr) {
+      met->status = protocol::Status::EXISTS;
+      met->version = record->version();
+      return false;
+    }
+    if ((flags & protocol::RequestFlag::IF_VERSION) != 0) {
+      met->status = record == nullptr ? protocol::Status::NOT_FOUND : protocol::Status::VERSION_MISMATCH;
+      if (record != nullptr) met->version = record->version();
+      const bool isMet = record == nullptr ? leases_.isToken(operation) : met->version == operation.ifVersion;
+      if (!isMet) return false;
+      met->status = protocol::Status::OK;
+    }
+    fillItem(draft, operation.key, operation.value, chain);
+    draft->encoding = operation.encoding;
+    const bool keepsTtl = (flags & protocol::RequestFlag::KEEP_TTL) != 0;
+    keepOrSetExpiry(operation, keepsTtl ? record : nullptr, store_.chunkMs(), draft);
+    if (!asksProtection(operation)) return true;
+    draft->isProtected = true;
+    if (draft->expiresAt == 0) draft->expiresAt = store_.chunkMs() + operation.ttlMs;
+    return true;
+  });
+  writer_.endStaging(chain, answer.status == protocol::Status::OK);
+  writer_.pace();
+  return answer;
+}
+
+Answer Writes::remove(const Operation& operation) {
+  store_.counters().deletes++;
+  const KeyPlace place{operation.hash, operation.slot};
+  return write(operation, 128, false, [&](const Record* record, Draft* draft, Answer* met) {
+    if (record != nullptr && (operation.flags & protocol::RequestFlag::IF_VERSION) != 0 &&
+        record->version() != operation.ifVersion) {
+      met->status = protocol::Status::VERSION_MISMATCH;
+      met->version = record->version();
+      return false;
+    }
+    // An absent key gets a tombstone too: another node may have an older copy of it.
+    if (record == nullptr) met->status = protocol::Status::NOT_FOUND;
+    fillTombstone(draft, place, store_.chunkMs() + TOMBSTONE_LIFE_MS);
+    return true;
+  });
+}
+
+// Gives a fill lease for a key that was missing a moment ago (fill_leases.h). `miss` is the answer without a lease.
+Answer Writes::leaseMissing(const Operation& operation, const Answer& miss) {
+  const KeyPlace place{operation.hash, operation.slot};
+  const Answer answer = write(operation, 128, false, [&](const Record* record, Draft* draft, Answer* met) {
+    met->status = record == nullptr ? protocol::Status::NOT_FOUND : protocol::Status::EXISTS;
+    if (record != nullptr || leases_.leaseDeleted(operation, met) || isHolders(operation)) return false;
+    fillTombstone(draft, place, store_.chunkMs() + LEASE_LIFE_MS);
+    draft->lease = leases_.leaseNow();
+    return true;
+  });
+  if (answer.status == protocol::Status::EXISTS) return answer;  // written between the two locks
+  const bool isWaiting = (answer.hints & protocol::Hint::LOADING) != 0;
+  if (!isWaiting && !isHolders(operation)) store_.counters().misses++;
+  if (answer.status != protocol::Status::NOT_READY && answer.status != protocol::Status::OUT_OF_MEMORY) return answer;
+  // No tombstone can be written now. The caller gets its miss with a token that no SET will match.
+  Answer unleased = miss;
+  unleased.ttlMs = 1;
+  return unleased;
+}
+
+Answer Writes::touch(const Operation& operation) {
+  store_.counters().touches++;
+  return write(operation, HEAD_BYTES_MAX, true, [&](const Record* record, Draft* draft, Answer* met) {
+    if (record == nullptr) {
+      met->status = protocol::Status::NOT_FOUND;
+      return false;
+    }
+    *draft = record->draft();
+    draft->expiresAt = operation.ttlMs == 0 ? 0 : store_.chunkMs() + operation.ttlMs;
+    return true;
+  });
+}
+
+Answer Writes::increment(const Operation& operation) {
+  store_.counters().increments++;
+  int64_t& number = writtenNumber_;
+  const Answer answer = write(
+      operation, static_cast<uint32_t>(operation.key.size()) + 128, false,
+      [&](const Record* record, Draft* draft, Answer* met) {
+        if (record == nullptr) {
+          if ((operation.flags & protocol::RequestFlag::NO_CREATE) != 0) {
+            met->status = protocol::Status::NOT_FOUND;
+            return false;
+          }
+          number = operation.initial;
+          draft->encoding = operation.encoding == protocol::Encoding::BIGINT ? protocol::Encoding::BIGINT
+                                                                             : protocol::Encoding::INTEGER;
+        } else {
+          const uint8_t encoding = record->encoding();
+          const bool isNumber = encoding == protocol::Encoding::INTEGER || encoding == protocol::Encoding::BIGINT;
+          if (!isNumber || record->valueBytes() != sizeof number) {
+            met->status = protocol::Status::NOT_A_NUMBER;
+            return false;
+          }
+          record->copy(record->keyBytes(), sizeof number, reinterpret_cast<char*>(&number));
+          draft->encoding = encoding;
+          if (__builtin_add_overflow(number, operation.delta, &number)) {
+            met->status = protocol::Status::OVERFLOW;
+            return false;
+          }
+        }
+        met->number = number;
+        keepOrSetExpiry(operation, record, store_.chunkMs(), draft);
+        fillItem(draft, operation.key, {reinterpret_cast<const char*>(&number), sizeof number}, Chain());
+        return true;
+      });
+  writer_.pace();
+  return answer;
+}
+
+// A value that outgrows one record is cut into fragments under the segment's lock, where nothing can be evicted. So
+// free regions are secured before, and if they turn out to be too few, the append is tried again with more.
+Answer Writes::append(const Operation& operation) {
+  store_.counters().appends++;
+  uint32_t regionsWanted = 0;
+  Answer answer;
+  for (uint32_t tries = 0; tries < ROOM_TRIES_MAX; tries++) {
+    const uint32_t regionsSecured = regionsWanted;
+    if (regionsSecured > 0 && !writer_.makeFree(regionsSecured)) break;
+    answer = appendOnce(operation, &regionsWanted);
+    if (regionsWanted == regionsSecured) break;
+  }
+  if (answer.status == protocol::Status::OUT_OF_MEMORY) store_.counters().outOfMemory++;
+  writer_.pace();
+  return answer;
+}
+
+Answer Writes::appendOnce(const Operation& operation, uint32_t* regionsWanted) {
+  const KeyPlace place{operation.hash, operation.slot};
+  const uint32_t regionsSecured = *regionsWanted;
+  Chain chain;
+  const auto decide = [&](const Record* record, Draft* draft, Answer* met) {
+    writer_.unstage(chain);  // of the last try, which found no room for the record itself
+    chain = Chain();
+    const uint32_t before = record == nullptr ? 0 : record->valueBytes();
+    const size_t total = before + operation.value.size();
+    if (record == nullptr && (operation.flags & protocol::RequestFlag::NO_CREATE) != 0) {
+      met->status = protocol::Status::NOT_FOUND;
+      return false;
+    }
+    if (record != nullptr && record->encoding() > protocol::Encoding::UTF8) {
+      met->status = protocol::Status::NOT_TEXT;
+      return false;
+    }
+    if (total > view_.valueBytesMax) {
+      met->status = protocol::Status::TOO_LARGE;
+      return false;
+    }
+    if (record != nullptr) record->copy(record->keyBytes(), before, scratch_.get());
+    memcpy(scratch_.get() + before, operation.value.data(), operation.value.size());
+    const std::string_view value(scratch_.get(), total);
+    if (writer_.isLarge(operation.key.size(), total)) {
+      *regionsWanted = writer_.regionsFor(operation.key.size() + total);
+      met->status = protocol::Status::OUT_OF_MEMORY;
+      if (*regionsWanted > regionsSecured || !writer_.stageSecured(place, operation.key, value, &chain))
+        return false;
+      met->status = protocol::Status::OK;
+    }
+    met->number = static_cast<int64_t>(total);
+    fillItem(draft, operation.key, value, chain);
+    draft->encoding = record == nullptr ? operation.encoding : record->encoding();
+    keepOrSetExpiry(operation, record, store_.chunkMs(), draft);
+    return true;
+  };
+  const auto guess = static_cast<uint32_t>(operation.key.size() + operation.value.size()) + 64;
+  const Answer answer =
+      write(operation, guess < view_.payloadBytesMax() ? guess : view_.payloadBytesMax(), false, decide);
+  writer_.endStaging(chain, answer.status == protocol::Status::OK);
+  return answer;
+}
+
+}  // namespace henge

@@ -1,0 +1,53 @@
+// Clients' writes to single keys. Everything is decided under the segment's lock: whether this node may write the slot,
+// whether the request's condition holds, the version, and which replicas are sent the write.
+//
+// A write takes these steps: secure room, lock the segment, check the slot's state and the request's condition, stamp
+// the version, note the write for the replicas, append the record to the log, publish it, unlock. No step between
+// locking and unlocking waits.
+#pragma once
+
+#include <memory>
+
+#include "admission.h"
+#include "fill_leases.h"
+
+namespace henge {
+
+constexpr uint64_t TOMBSTONE_LIFE_MS = 3'600'000;
+
+class Writes {
+ public:
+  Writes(Store& store, Copies& copies, const Admission& admission, FillLeases& leases);
+
+  Answer set(const Operation& operation);
+  Answer remove(const Operation& operation);
+  Answer touch(const Operation& operation);
+  Answer increment(const Operation& operation);
+  Answer append(const Operation& operation);
+  Answer leaseMissing(const Operation& operation, const Answer& miss);
+
+  // The last write, to be sent on its links. No links: there is nothing to send.
+  const Written& written() const { return written_; }
+  void forgetWritten() { written_.linkCount = 0; }
+
+ private:
+  // Secures room, locks the segment, finds the key's record, lets `decide` fill the draft, and stores it.
+  // `decide(record or null, &draft, &answer)` returns false when nothing is to be written.
+  template <typename Decide>
+  Answer write(const Operation& operation, uint32_t bytesGuess, bool sharesFragments, Decide decide);
+  Answer appendOnce(const Operation& operation, uint32_t* regionsWanted);
+  void noteCopies(const Operation& operation, const Draft& draft, const Version& base);
+  void fillItem(Draft* draft, std::string_view key, std::string_view value, const Chain& chain);
+
+  Store& store_;
+  View& view_;
+  Writer& writer_;
+  Copies& copies_;
+  const Admission& admission_;
+  FillLeases& leases_;
+  Written written_;
+  int64_t writtenNumber_ = 0;        // the last INCREMENT's result: `written_` points to it
+  std::unique_ptr<char[]> scratch_;  // room for a value: append joins old and new here
+};
+
+}  // namespace henge

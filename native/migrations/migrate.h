@@ -1,0 +1,18 @@
+// Copies a node's arena file into a new one if it has an older layout, or was made for other sizes.
+#pragma once
+
+#include "../store/memory.h"
+
+namespace henge {
+
+struct Migration {
+  uint32_t layout = 0;   // of the file that was found; 0: nothing was copied
+  uint64_t items = 0;    // in the new file
+  uint64_t dropped = 0;  // too large, without room, or damaged
+};
+
+// Prepares `options.file` for Memory::create(). The new file is written beside the old one and then takes its name, so
+// an interruption loses nothing. False and *failure: the file cannot be used, and its items are untouched.
+bool migrateArena(const MemoryOptions& options, Migration* migration, Failure* failure);
+
+}  // namespace henge

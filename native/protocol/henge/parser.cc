@@ -1,0 +1,273 @@
+#include "parser.h"
+
+#include <array>
+#include <cstdarg>
+#include <cstdio>
+
+#include "../../store/bytes.h"
+
+namespace henge {
+
+namespace {
+
+using protocol::Opcode;
+using Kind = Request::Kind;
+namespace Flag = protocol::RequestFlag;
+
+constexpr size_t TTL_BYTES = 8;
+constexpr size_t LENGTH_MIN = protocol::REQUEST_HEADER_BYTES - LENGTH_BYTES;
+
+enum class Part : uint8_t { NEVER, MAYBE, ALWAYS };
+
+// What a frame with this opcode must look like.
+struct Shape {
+  Kind kind = Kind::BROKEN;  // there is no such opcode
+  uint8_t extrasBytes = 0;   // VERSION_BYTES more with IF_VERSION, if `flags` has it
+  Part key = Part::NEVER;
+  Part value = Part::NEVER;
+  uint8_t flags = 0;         // flags with a meaning; all others are ignored
+};
+
+using Shapes = std::array<Shape, 256>;  // by opcode
+
+constexpr Shapes makeShapes() {
+  Shapes shapes{};
+  const auto set = [&shapes](Opcode opcode, Shape shape) { shapes[static_cast<size_t>(opcode)] = shape; };
+  constexpr uint8_t WRITE = Flag::LEVEL_MASK | Flag::WANT_META;
+  constexpr uint8_t READ =
+      Flag::LEVEL_MASK | Flag::WANT_META | Flag::NO_VALUE | Flag::COMPARED | Flag::LEASE | Flag::RENEW;
+  constexpr uint8_t SET = WRITE | Flag::IF_ABSENT | Flag::IF_VERSION | Flag::KEEP_TTL | Flag::PROTECT;
+  constexpr uint8_t CREATE = WRITE | Flag::NO_CREATE | Flag::PROTECT;
+  //                           kind          extras  key           value
+  set(Opcode::NOOP,      {Kind::NOOP,       0, Part::NEVER,  Part::NEVER, 0});
+  set(Opcode::GET,       {Kind::OPERATION,  0, Part::ALWAYS, Part::NEVER, READ});
+  set(Opcode::SET,       {Kind::OPERATION,  8, Part::ALWAYS, Part::MAYBE, SET});
+  set(Opcode::DELETE,    {Kind::OPERATION,  0, Part::ALWAYS, Part::NEVER, WRITE | Flag::IF_VERSION});
+  set(Opcode::TOUCH,     {Kind::OPERATION,  8, Part::ALWAYS, Part::NEVER, WRITE});
+  set(Opcode::INCREMENT, {Kind::OPERATION, 24, Part::ALWAYS, Part::NEVER, CREATE});
+  set(Opcode::APPEND,    {Kind::OPERATION,  8, Part::ALWAYS, Part::MAYBE, CREATE});
+  set(Opcode::SCAN,      {Kind::WALK,      10, Part::MAYBE,  Part::NEVER, Flag::FOR_VALUES});
+  set(Opcode::CLEAR,     {Kind::WALK,      16, Part::MAYBE,  Part::NEVER, 0});
+  set(Opcode::HELLO,     {Kind::CONTROL, protocol::HELLO_BYTES, Part::MAYBE, Part::MAYBE, 0});
+  set(Opcode::TOPOLOGY,  {Kind::CONTROL,    0, Part::NEVER,  Part::NEVER, 0});
+  set(Opcode::SUBSCRIBE, {Kind::CONTROL,    0, Part::NEVER,  Part::NEVER, 0});
+  set(Opcode::STATS,     {Kind::CONTROL,    0, Part::NEVER,  Part::NEVER, 0});
+  set(Opcode::OPERATE,   {Kind::CONTROL,    0, Part::NEVER,  Part::MAYBE, 0});
+  set(Opcode::WATCH,     {Kind::WATCH,      0, Part::NEVER,  Part::MAYBE, 0});
+  set(Opcode::AUTHENTICATE, {Kind::CONTROL, 0, Part::NEVER,  Part::MAYBE, 0});
+  set(Opcode::REPLICATE, {Kind::REPLICATE, protocol::REPLICATE_BYTES, Part::MAYBE, Part::MAYBE, 0});
+  set(Opcode::ITEMS,     {Kind::NODES,      4, Part::NEVER,  Part::MAYBE, 0});
+  set(Opcode::QUERY,     {Kind::NODES,     24, Part::ALWAYS, Part::NEVER, 0});
+  set(Opcode::USED,      {Kind::NODES,      0, Part::NEVER,  Part::MAYBE, 0});
+  set(Opcode::HEARTBEAT, {Kind::CONTROL,   32, Part::MAYBE,  Part::NEVER, 0});
+  set(Opcode::SYNCED,    {Kind::NODES,      4, Part::NEVER,  Part::MAYBE, 0});
+  set(Opcode::HANDOVER,  {Kind::NODES,      4, Part::NEVER,  Part::MAYBE, 0});
+  set(Opcode::PULL,      {Kind::CONTROL,   16, Part::NEVER,  Part::MAYBE, 0});
+  set(Opcode::PROBE,     {Kind::CONTROL,    0, Part::NEVER,  Part::NEVER, 0});
+  set(Opcode::DIGESTS,   {Kind::CONTROL,    4, Part::NEVER,  Part::MAYBE, 0});
+  set(Opcode::CENSUS,    {Kind::CONTROL,    4, Part::NEVER,  Part::MAYBE, 0});
+  set(Opcode::INHERITED, {Kind::NODES,      4, Part::NEVER,  Part::MAYBE, 0});
+  return shapes;
+}
+
+constexpr Shapes SHAPES = makeShapes();
+
+// The fields of a request's header, unchecked.
+struct Header {
+  explicit Header(const char* at)
+      : length(load<uint32_t>(at)), opcode(load<uint8_t>(at + 4)), flags(load<uint8_t>(at + 5)),
+        deadlineMs(load<uint16_t>(at + 6)), id(load<uint32_t>(at + 8)), keyBytes(load<uint16_t>(at + 12)),
+        extrasBytes(load<uint8_t>(at + 14)), encoding(load<uint8_t>(at + 15)) {}
+
+  size_t frameBytes() const { return LENGTH_BYTES + length; }
+  size_t partsBytes() const { return protocol::REQUEST_HEADER_BYTES + size_t{extrasBytes} + keyBytes; }
+
+  uint32_t length;
+  uint8_t opcode;
+  uint8_t flags;
+  uint16_t deadlineMs;
+  uint32_t id;
+  uint16_t keyBytes;
+  uint8_t extrasBytes;
+  uint8_t encoding;
+};
+
+// Writes a sentence. Returns false, so that a check can end with it.
+__attribute__((format(printf, 2, 3))) bool refuse(Sentence* sentence, const char* format, ...) {
+  va_list values;
+  va_start(values, format);
+  vsnprintf(sentence->text, sizeof sentence->text, format, values);
+  va_end(values);
+  return false;
+}
+
+// Whether this header may come now. This and the next functions write a sentence if they return false.
+bool isInTurn(const Header& header, const Gate& gate, Sentence* sentence) {
+  const bool isHello = header.opcode == static_cast<uint8_t>(Opcode::HELLO);
+  const bool isProof = header.opcode == static_cast<uint8_t>(Opcode::AUTHENTICATE);
+  if (header.id == 0) return refuse(sentence, "Request id 0 belongs to the server; count from 1");
+  switch (gate.expects) {
+    case Gate::Expects::HELLO:
+      return isHello || refuse(sentence, "A connection begins with HELLO, not with opcode 0x%02x", header.opcode);
+    case Gate::Expects::PROOF:
+      return isProof ||
+             refuse(sentence, "A node's HELLO is followed by AUTHENTICATE, not by opcode 0x%02x", header.opcode);
+    case Gate::Expects::REQUESTS:
+      break;
+  }
+  if (isHello) return refuse(sentence, "HELLO was sent before");
+  return !isProof || refuse(sentence, "AUTHENTICATE must follow HELLO directly");
+}
+
+// Whether there is such an opcode, and the header's lengths are valid for it.
+bool fits(const Header& header, const Shape& shape, Sentence* sentence) {
+  if (shape.kind == Kind::BROKEN) {
+    return refuse(sentence, "Opcode 0x%02x is not in version %u of the protocol", header.opcode,
+                  protocol::PROTOCOL_VERSION);
+  }
+  bool hasVersion = (header.flags & shape.flags & Flag::IF_VERSION) != 0;
+  // Whether a REPLICATE has a version depends on its kind, which is in the extras (item_record.h).
+  if (shape.kind == Kind::REPLICATE) hasVersion = header.extrasBytes > shape.extrasBytes;
+  const size_t extrasBytes = shape.extrasBytes + (hasVersion ? protocol::VERSION_BYTES : 0);
+  if (header.extrasBytes != extrasBytes) {
+    return refuse(sentence, "Opcode 0x%02x with flags 0x%02x has %zu bytes of extras, not %u", header.opcode,
+                  header.flags, extrasBytes, header.extrasBytes);
+  }
+  if (header.frameBytes() < header.partsBytes()) {
+    return refuse(sentence, "Extras and key need %zu bytes, but the frame has %zu", header.partsBytes(),
+                  header.frameBytes());
+  }
+  if (shape.key == Part::ALWAYS && header.keyBytes == 0) {
+    return refuse(sentence, "Opcode 0x%02x needs a key of 1 to %u bytes", header.opcode,
+                  protocol::Limit::KEY_BYTES_MAX);
+  }
+  if (shape.key == Part::NEVER && header.keyBytes != 0) {
+    return refuse(sentence, "Opcode 0x%02x takes no key, but %u bytes of one were sent", header.opcode,
+                  header.keyBytes);
+  }
+  const size_t valueBytes = header.frameBytes() - header.partsBytes();
+  return shape.value != Part::NEVER || valueBytes == 0 ||
+         refuse(sentence, "Opcode 0x%02x takes no value, but %zu bytes of one were sent", header.opcode, valueBytes);
+}
+
+bool fitsHello(const Header& header, Sentence* sentence) {
+  constexpr uint32_t NAME_BYTES_MAX = protocol::Limit::HELLO_NAME_BYTES_MAX;
+  constexpr uint32_t AUTH_BYTES_MAX = protocol::Limit::HELLO_AUTH_BYTES_MAX;
+  const size_t authBytes = header.frameBytes() - header.partsBytes();
+  return (header.keyBytes <= NAME_BYTES_MAX && authBytes <= AUTH_BYTES_MAX) ||
+         refuse(sentence,
+                "HELLO carries a name of at most %u and an authentication of at most %u bytes, not %u and %zu",
+                NAME_BYTES_MAX, AUTH_BYTES_MAX, header.keyBytes, authBytes);
+}
+
+// Reads an operation's extras.
+bool readExtras(const char* extras, Operation* operation, Sentence* sentence) {
+  switch (operation->opcode) {
+    case Opcode::SET:
+    case Opcode::TOUCH:
+    case Opcode::APPEND:
+      operation->ttlMs = load<uint64_t>(extras);
+      break;
+    case Opcode::INCREMENT:
+      operation->delta = load<int64_t>(extras);
+      operation->initial = load<int64_t>(extras + 8);
+      operation->ttlMs = load<uint64_t>(extras + 16);
+      break;
+    default:
+      break;
+  }
+  if ((operation->flags & Flag::IF_VERSION) != 0) {
+    operation->ifVersion = loadVersion(extras + (operation->opcode == Opcode::SET ? TTL_BYTES : 0));
+    if ((operation->flags & Flag::IF_ABSENT) != 0)
+      return refuse(sentence, "IF_ABSENT and IF_VERSION exclude each other");
+  }
+  const bool isProtected = operation->opcode != Opcode::GET && (operation->flags & Flag::PROTECT) != 0;
+  if (isProtected && operation->ttlMs == 0) return refuse(sentence, "PROTECT needs a time to live");
+  const bool isDegraded = (operation->flags & Flag::LEVEL_MASK) == Flag::LEVEL_MASK;
+  if (isDegraded && operation->opcode != Opcode::GET) return refuse(sentence, "Level 3 is for GET only");
+  return operation->ttlMs <= protocol::Limit::TTL_MS_MAX ||
+         refuse(sentence, "A time to live of %llu ms is more than 100 years",
+                static_cast<unsigned long long>(operation->ttlMs));
+}
+
+bool readWalk(const char* extras, Opcode opcode, Request* request, Sentence* sentence) {
+  request->cursor = load<uint64_t>(extras);
+  if (opcode == Opcode::CLEAR) {
+    request->horizon = load<uint64_t>(extras + 8);
+    return true;
+  }
+  request->keysWanted = load<uint16_t>(extras + 8);
+  constexpr uint32_t KEYS_MAX = protocol::Limit::SCAN_KEYS_MAX;
+  return (request->keysWanted >= 1 && request->keysWanted <= KEYS_MAX) ||
+         refuse(sentence, "A step of SCAN is for 1 to %u keys, not %u", KEYS_MAX, request->keysWanted);
+}
+
+bool breakOff(std::string_view bytes, Request* request) {
+  request->kind = Kind::BROKEN;
+  request->frameBytes = bytes.size();
+  return true;
+}
+
+}  // namespace
+
+bool parse(std::string_view bytes, const Gate& gate, Request* request, Operation* operation, Sentence* sentence) {
+  request->id = 0;
+  if (bytes.size() < LENGTH_BYTES) return false;
+  const uint32_t length = load<uint32_t>(bytes.data());
+  const size_t lengthMax = gate.frameBytesMax - LENGTH_BYTES;
+  if (length < LENGTH_MIN || length > lengthMax) {
+    refuse(sentence, "A frame's length is %zu to %zu here, not %u", LENGTH_MIN, lengthMax, length);
+    return breakOff(bytes, request);
+  }
+
+  if (bytes.size() < protocol::REQUEST_HEADER_BYTES) return false;
+  const Header header(bytes.data());
+  const Shape& shape = SHAPES[header.opcode];
+  const bool isForNodes = header.opcode >= protocol::FIRST_PEER_OPCODE && !gate.isPeer;
+  request->id = header.id;
+  if (!isInTurn(header, gate, sentence)) return breakOff(bytes, request);
+  if (!isForNodes && !fits(header, shape, sentence)) return breakOff(bytes, request);
+  if (gate.expects != Gate::Expects::REQUESTS && !fitsHello(header, sentence)) return breakOff(bytes, request);
+
+  if (bytes.size() < header.frameBytes()) return false;
+  request->frameBytes = header.frameBytes();
+  request->deadlineMs = header.deadlineMs;
+  request->kind = isForNodes ? Kind::REFUSED : shape.kind;
+  if (isForNodes) {
+    refuse(sentence, "Opcode 0x%02x is for the nodes of the cluster only", header.opcode);
+    return true;
+  }
+
+  const char* extras = bytes.data() + protocol::REQUEST_HEADER_BYTES;
+  request->extras = {extras, header.extrasBytes};
+  operation->opcode = static_cast<Opcode>(header.opcode);
+  operation->flags = header.flags & shape.flags;
+  operation->encoding = header.encoding;
+  operation->ttlMs = 0;
+  operation->key = {extras + header.extrasBytes, header.keyBytes};
+  operation->value = bytes.substr(header.partsBytes(), header.frameBytes() - header.partsBytes());
+
+  bool isValid = true;
+  if (shape.kind == Kind::OPERATION) isValid = readExtras(extras, operation, sentence);
+  if (shape.kind == Kind::WALK) isValid = readWalk(extras, operation->opcode, request, sentence);
+  if (!isValid) request->kind = Kind::REFUSED;
+  return true;
+}
+
+size_t missingBytes(std::string_view bytes) {
+  constexpr size_t LEAST_BYTES = protocol::RESPONSE_HEADER_BYTES;
+  if (bytes.size() < LEAST_BYTES) return LEAST_BYTES - bytes.size();
+  return LENGTH_BYTES + load<uint32_t>(bytes.data()) - bytes.size();
+}
+
+size_t frameBytesMax(uint32_t valueBytesMax) {
+  return protocol::REQUEST_HEADER_BYTES + protocol::Limit::EXTRAS_BYTES_MAX + protocol::Limit::KEY_BYTES_MAX +
+         size_t{valueBytesMax};
+}
+
+size_t helloFrameBytesMax() {
+  return protocol::REQUEST_HEADER_BYTES + protocol::HELLO_BYTES + protocol::Limit::HELLO_NAME_BYTES_MAX +
+         protocol::Limit::HELLO_AUTH_BYTES_MAX;
+}
+
+}  // namespace henge

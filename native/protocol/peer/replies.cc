@@ -1,0 +1,25 @@
+#include "replies.h"
+
+#include "../../store/bytes.h"
+
+namespace henge {
+
+bool parseReply(std::string_view bytes, size_t frameBytesMax, Reply* reply) {
+  reply->frameBytes = 0;
+  if (bytes.size() < LENGTH_BYTES) return true;
+  const size_t frameBytes = LENGTH_BYTES + size_t{load<uint32_t>(bytes.data())};
+  if (frameBytes < protocol::RESPONSE_HEADER_BYTES || frameBytes > frameBytesMax) return false;
+  if (bytes.size() < frameBytes) return true;
+  const size_t extrasBytes = load<uint8_t>(bytes.data() + 7);
+  if (protocol::RESPONSE_HEADER_BYTES + extrasBytes > frameBytes) return false;
+  reply->status = load<uint8_t>(bytes.data() + 4);
+  reply->id = load<uint32_t>(bytes.data() + 8);
+  reply->extras = bytes.substr(protocol::RESPONSE_HEADER_BYTES, extrasBytes);
+  reply->value = bytes.substr(0, frameBytes).substr(protocol::RESPONSE_HEADER_BYTES + extrasBytes);
+  const bool isStale = reply->status == static_cast<uint8_t>(protocol::Status::STALE);
+  reply->epoch = isStale && extrasBytes >= sizeof(uint32_t) ? load<uint32_t>(reply->extras.data()) : 0;
+  reply->frameBytes = frameBytes;
+  return true;
+}
+
+}  // namespace henge

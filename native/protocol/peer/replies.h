@@ -1,0 +1,13 @@
+// Parses the answers of other nodes, on connections that this worker opened.
+#pragma once
+
+#include <string_view>
+
+#include "../../replication/link.h"
+
+namespace henge {
+
+// Reads the answer at the beginning of `bytes`. False: it is invalid.
+bool parseReply(std::string_view bytes, size_t frameBytesMax, Reply* reply);
+
+}  // namespace henge

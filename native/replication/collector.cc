@@ -1,0 +1,135 @@
+#include "collector.h"
+
+#include "../store/visit.h"
+#include "item_record.h"
+
+namespace henge {
+
+namespace {
+
+constexpr uint64_t ITEMS_FROM = SEGMENT_END;
+constexpr uint32_t LOCKS_PER_COLLECT = 32;
+constexpr uint32_t GHOSTS_PER_LOCK = 256;
+
+void addRecord(Collected* out, const Item& item) {
+  const size_t before = out->bytes.size();
+  out->bytes.resize(before + itemRecordBytes(item));
+  encodeItemRecord(out->bytes.data() + before, item);
+  out->items++;
+  if (item.kind == protocol::ItemKind::ITEM || item.kind == protocol::ItemKind::TOMBSTONE) out->records++;
+}
+
+}  // namespace
+
+Collected Collector::collect(const Extract& wanted, uint64_t cursor) {
+  Collected out;
+  if (wanted.segment >= view_.geometry.segments) return out;
+  if (cursor < ITEMS_FROM) {
+    const uint64_t ghost = wanted.isHotOnly ? 0 : collectGone(wanted, cursor, &out);
+    const bool isDone = wanted.isHotOnly || ghost >= view_.versionGhostsOf(wanted.segment).size();
+    out.next = isDone ? ITEMS_FROM : ghost;
+    if (!isDone || out.bytes.size() >= wanted.bytesMax) return out;
+    cursor = ITEMS_FROM;
+  }
+  const uint64_t next = collectItems(wanted, cursor - ITEMS_FROM, &out);
+  out.next = next >= SEGMENT_END ? 0 : ITEMS_FROM + next;
+  return out;
+}
+
+uint32_t Collector::recordsIn(uint32_t segment, uint32_t mask) {
+  if (segment >= view_.geometry.segments) return 0;
+  const Hold hold(store_.locker(), &view_.segments[segment]);
+  return Index(view_, segment, store_.place()).entriesIn(mask);
+}
+
+// Returns the number of the next ghost. Floors are sent only where the whole slot is sent: the receiver drops
+// everything that is not above them.
+uint64_t Collector::collectGone(const Extract& wanted, uint64_t from, Collected* out) {
+  const uint32_t perSegment = view_.geometry.slotsPerSegment;
+  const VersionGhosts ghosts = view_.versionGhostsOf(wanted.segment);
+  const auto isWanted = [&](uint32_t slot) { return (wanted.mask >> (slot & (perSegment - 1)) & 1) != 0; };
+  if (from == 0 && wanted.sinceMs == 0) {
+    const Hold hold(store_.locker(), &view_.segments[wanted.segment]);
+    for (uint32_t slot = wanted.segment * perSegment; slot < (wanted.segment + 1) * perSegment; slot++) {
+      if (!isWanted(slot) || view_.slots[slot].floorTime == 0) continue;
+      Item item;
+      item.kind = protocol::ItemKind::FLOOR;
+      item.slot = static_cast<uint16_t>(slot);
+      item.version = view_.slots[slot].floor();
+      addRecord(out, item);
+    }
+  }
+  uint64_t at = from;
+  while (at < ghosts.size() && out->bytes.size() < wanted.bytesMax) {
+    const Hold hold(store_.locker(), &view_.segments[wanted.segment]);
+    for (uint32_t i = 0; i < GHOSTS_PER_LOCK && at < ghosts.size() && out->bytes.size() < wanted.bytesMax; i++, at++) {
+      const VersionGhosts::Entry& ghost = ghosts.at(static_cast<uint32_t>(at));
+      if (ghost.hash == 0 || !isWanted(ghost.slot) || ghost.time >> 16 < wanted.sinceMs) continue;
+      Item item;
+      item.kind = protocol::ItemKind::GHOST;
+      item.hash = ghost.hash;
+      item.slot = ghost.slot;
+      item.version = ghost.version();
+      addRecord(out, item);
+    }
+  }
+  return at;
+}
+
+// Returns the cursor to go on at. HOT while a node joins or returns: every item passes here, and is written straight
+// into its frame.
+uint64_t Collector::collectItems(const Extract& wanted, uint64_t from, Collected* out) {
+  // No record of a segment is younger than its clock.
+  const uint64_t clock = __atomic_load_n(&view_.segments[wanted.segment].clock, __ATOMIC_RELAXED);
+  if (clock >> 16 < wanted.sinceMs) return SEGMENT_END;
+  uint64_t last = SEGMENT_END;
+  const auto add = [&](Index& index, const Entry& entry, const KeyPlace& place) {
+    const Record record(view_, entry.offset());
+    if (record.version().time >> 16 < wanted.sinceMs) return true;
+    if (wanted.isHotOnly && Learner::isNew(record.head()->heat)) return true;
+    Item item;
+    store_.readItem(record, place, &item);
+    if (record.isExpired(store_.chunkMs())) {
+      item.kind = protocol::ItemKind::GHOST;
+      item.key = item.value = {};
+    }
+    // Items of the same rank belong together, since the cursor cannot tell them apart.
+    const uint32_t rank = index.rankOf(place.hash);
+    const bool isSame = rank == last;
+    const bool fits = out->bytes.empty() || out->bytes.size() + itemRecordBytes(item) <= wanted.bytesMax;
+    if (!fits && !isSame) return false;
+    last = rank;
+    addRecord(out, item);
+    return true;
+  };
+  uint64_t at = from;
+  for (uint32_t i = 0; i < LOCKS_PER_COLLECT && at < SEGMENT_END && out->bytes.size() < wanted.bytesMax; i++) {
+    const uint64_t next = store_.visitHomes(wanted.segment, at, HOMES_PER_LOCK, wanted.mask, add);
+    if (next == at) break;  // the frame is full, or another worker holds the lock for long
+    at = next;
+  }
+  return at;
+}
+
+bool Collector::describe(const KeyPlace& place, int link, Written* out) {
+  const Guard guard(store_.locker(), store_.segmentOf(place.slot));
+  if (!guard.holds() || !copies_.leads(place.slot) || !copies_.canSend(static_cast<uint32_t>(link))) return false;
+  const Index index = store_.indexOf(place.slot);
+  Entry entry = index.findLiveHash(place.hash, place.slot);
+  if (!entry.exists()) entry = index.findTombstone(place.hash, place.slot);
+  if (!entry.exists()) return false;
+  const Record record(view_, entry.offset());
+  if (record.isExpired(store_.chunkMs())) return false;
+  *out = Written{};
+  store_.readItem(record, place, out);
+  // The record may be gone when the caller sends this.
+  described_.assign(out->key).append(out->value);
+  out->key = std::string_view(described_).substr(0, out->key.size());
+  out->value = std::string_view(described_).substr(out->key.size());
+  out->epoch = view_.slots[place.slot].epoch;
+  out->links[out->linkCount++] = static_cast<uint8_t>(link);
+  copies_.noteSent(link, place.slot, out->version.time >> 16);
+  return true;
+}
+
+}  // namespace henge

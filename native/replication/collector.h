@@ -1,0 +1,39 @@
+// Collects a segment's items as records for another node, and the versions of items that are gone. A replica that was
+// away may still have an item that was deleted or evicted here meanwhile, and must drop it (docs/replication.md, rule
+// 11).
+//
+//   cursor   0 .. number of version ghosts     the segment's floors, then its version ghosts
+//            ITEMS_FROM + a walk's cursor      its items and tombstones (store/visit.h)
+#pragma once
+
+#include <string>
+
+#include "../store/store.h"
+#include "copies.h"
+
+namespace henge {
+
+class Collector {
+ public:
+  Collector(Store& store, Copies& copies) : store_(store), view_(store.view()), copies_(copies) {}
+
+  // Collects items as records for another node, together with tombstones, ghosts and floors, from `cursor` on (0 to
+  // begin). An item that is present throughout the walk is returned at least once.
+  Collected collect(const Extract& wanted, uint64_t cursor);
+  // The number of items and tombstones that a segment has of the slots in `mask` (bit i: its i-th slot).
+  uint32_t recordsIn(uint32_t segment, uint32_t mask);
+  // Describes the key's item or tombstone as a write to one replica that lacks it, and notes it as in flight on that
+  // link. False: there is neither, or the link has no room.
+  bool describe(const KeyPlace& place, int link, Written* out);
+
+ private:
+  uint64_t collectGone(const Extract& wanted, uint64_t from, Collected* out);
+  uint64_t collectItems(const Extract& wanted, uint64_t from, Collected* out);
+
+  Store& store_;
+  View& view_;
+  Copies& copies_;
+  std::string described_;  // key and value of the last describe()
+};
+
+}  // namespace henge

@@ -1,0 +1,339 @@
+#include "installer.h"
+
+#include <time.h>
+
+#include <algorithm>
+
+#include "../store/evictor.h"
+
+namespace henge {
+
+namespace {
+
+// The row's leader: its first entry. 0: all nodes of the row are away.
+uint16_t leaderOf(const View& view, const Row& row) {
+  return row.length == 0 || roleOf(row.entries[0].role) == RowRole::AWAY ? 0 : view.nodeOf(row.entries[0]);
+}
+
+// Keeps a slot's leader in a new epoch while the list of members changes. If the former leader or the goal led the
+// slot, that node leads on, even if the epoch's row names the other one first (docs/replication.md, rule 34).
+//
+// After a gap this node only knows whether it led the slot itself. And if the row names this node first, it does not
+// rely on having seen the former leader lead: it may have missed the hand-over. It then takes over, and learns from the
+// other nodes if one of them leads.
+void keepLeader(const View& view, Row* row, const Row& old, const SlotMoment& before, bool isGapless) {
+  const bool isSelf = before.leader == view.nodeNumber;
+  if (before.leader == 0 || !(isGapless || (isSelf && isLed(before.state)))) return;
+  const int rank = view.rankOfNode(*row, before.leader);
+  const bool isGuess = !isSelf && old.length > 0 && (old.entries[0].role & RowMark::FORMER) != 0;
+  if (isGuess && row->entries[0].peer == THIS_NODE) return;
+  if (rank <= 0 || (row->entries[rank].role & (RowMark::FORMER | RowMark::GOAL)) == 0) return;
+  const RowRole role = roleOf(row->entries[rank].role);
+  if (role == RowRole::MEMBER || role == RowRole::RECEIVER) putFirst(row, static_cast<uint32_t>(rank));
+}
+
+// Whether this replica's slot was handed over before the epoch, though no frame of the new leader has come yet: the
+// epoch that ends the change then names the goal as the leader.
+bool wasHandedUnnoticed(const View& view, const Row& old, const SlotMoment& before, const SlotArrival& arrival) {
+  const int rank = view.rankOfNode(old, arrival.leader);
+  return isCopy(before.state) && arrival.isCopy && isContiguous(before, arrival.epoch) && rank > 0 &&
+         (old.entries[rank].role & RowMark::GOAL) != 0;
+}
+
+// Whether a node that may have acknowledged writes is missing from the next row (docs/replication.md, rule 36). The end
+// of a change of members does not count: every member that stays has been sent everything before.
+bool losesCopy(const Row& old, const Row& next) {
+  const auto isOfChange = [](const Row& row) { return (row.entries[0].role & ~RowMark::ROLE) != 0; };
+  if (isOfChange(old) && !isOfChange(next)) return false;
+  for (uint32_t i = 0; i < old.length && i < ROW_MAX; i++) {
+    const int rank = next.rankOf(old.entries[i].peer);
+    const bool isHere = rank >= 0 && roleOf(next.entries[rank].role) != RowRole::AWAY;
+    if (roleOf(old.entries[i].role) != RowRole::AWAY && !isHere) return true;
+  }
+  return false;
+}
+
+// One store: if the process dies, the state is the old one or the new one.
+void setState(const View& view, uint16_t slot, const SlotMoment& moment) {
+  Slot fresh = view.slots[slot];
+  fresh.epoch = moment.epoch;
+  fresh.state = static_cast<uint8_t>(moment.state);
+  fresh.flags = moment.flags;
+  uint64_t words = 0;
+  memcpy(&words, &fresh, sizeof words);
+  __atomic_store_n(reinterpret_cast<uint64_t*>(&view.slots[slot]), words, __ATOMIC_RELEASE);
+  view.header->slotChanges.fetch_add(1, std::memory_order_release);
+}
+
+}  // namespace
+
+InstallLock::InstallLock(View& view, uint32_t place) : lock_(view.header->installLock) {
+  const uint32_t mine = lockWord(place, view.places[place].incarnation.load());
+  for (;;) {
+    uint32_t word = 0;
+    if (lock_.compare_exchange_strong(word, mine)) return;
+    if (isHolderDead(view, word) && lock_.compare_exchange_strong(word, mine)) return;
+    const timespec nap{0, static_cast<long>(SLEEP_NS)};
+    nanosleep(&nap, nullptr);
+  }
+}
+
+void putFirst(Row* row, uint32_t rank) {
+  std::rotate(row->entries, row->entries + rank, row->entries + rank + 1);
+}
+
+SlotMoment momentOf(const View& view, uint16_t slot) {
+  const Slot& word = view.slots[slot];
+  const Row& row = view.row(slot);
+  return {static_cast<SlotState>(word.state), word.flags, word.epoch, leaderOf(view, row), word.leaderEpoch};
+}
+
+void setMoment(const View& view, uint16_t slot, const SlotMoment& moment) {
+  view.slots[slot].leaderEpoch = moment.leaderEpoch;  // changes only after beginRow()
+  setState(view, slot, moment);
+}
+
+void changeFlags(const View& view, uint16_t slot, uint8_t cleared, uint8_t set) {
+  SlotMoment moment = momentOf(view, slot);
+  moment.flags = static_cast<uint8_t>((moment.flags & ~cleared) | set);
+  setMoment(view, slot, moment);
+}
+
+void beginRow(const View& view, uint16_t slot, const Row& row) {
+  setState(view, slot, SlotMoment{});
+  __atomic_thread_fence(__ATOMIC_RELEASE);
+  view.setRow(slot, row);
+}
+
+bool Installer::install(const Installation& installation) {
+  const InstallLock lock(view_, place_);
+  Header* header = view_.header;
+  if (header->epoch.load(std::memory_order_acquire) >= installation.epoch) return false;
+  uint64_t clock = 0;
+  enlist(installation);
+  header->rf.store(installation.rf, std::memory_order_release);
+  for (uint32_t i = 0; i < view_.geometry.segments; i++) {
+    const Hold hold(locker_, &view_.segments[i]);
+    for (uint32_t j = 0; j < view_.geometry.slotsPerSegment; j++) {
+      const auto slot = static_cast<uint16_t>(i * view_.geometry.slotsPerSegment + j);
+      installSlot(installation, slot);
+      const uint32_t leader = view_.row(slot).entries[0].peer;
+      if (leader < PEERS_MAX) leading_.set(leader);
+    }
+    for (uint32_t peer = 0; peer < PEERS_MAX; peer++) {
+      if (leaving_.test(peer)) *view_.peerSlotsOf(i, peer) = PeerSlots{};
+    }
+    clock = std::max(clock, view_.segments[i].clock);
+  }
+  header->epochClockMs.store(clock >> 16);
+  reviewPeers();
+  header->epoch.store(installation.epoch, std::memory_order_release);
+  return true;
+}
+
+// Adds every node of the new rows to the table of peers. Marks those that no row names any more as leaving, unless
+// there is a link to them.
+void Installer::enlist(const Installation& installation) {
+  std::vector<bool> isNamed(UINT16_MAX + 1, false);
+  const size_t entries = installation.rowCount * ROW_MAX;
+  for (size_t i = 0; i < entries; i++) isNamed[installation.rows[i]] = true;
+  for (uint32_t i = 0; i < PEERS_MAX; i++) {
+    const uint32_t node = view_.peers[i].node.load();
+    leaving_[i] = node != 0 && !isNamed[node & UINT16_MAX] && !Rings(view_).hasRing(i);
+  }
+  peerOf_.assign(UINT16_MAX + 1, NO_PEER);
+  peerOf_[view_.nodeNumber] = THIS_NODE;
+  for (uint32_t node = 1; node <= UINT16_MAX; node++) {
+    if (!isNamed[node] || node == view_.nodeNumber) continue;
+    uint32_t peer = addPeer(static_cast<uint16_t>(node));
+    if (peer == NO_PEER && freeUnused()) peer = addPeer(static_cast<uint16_t>(node));
+    peerOf_[node] = static_cast<uint8_t>(peer);
+  }
+}
+
+// Frees the places of leaving peers that the installed rows do not name either. A node that left an epoch ago keeps its
+// place if it had a link or sent a heartbeat then, and a full table needs that place now. False: there is none.
+bool Installer::freeUnused() {
+  std::bitset<PEERS_MAX> unused = leaving_;
+  for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
+    const auto local = static_cast<uint16_t>(slot);
+    const Hold hold(locker_, &view_.segments[view_.segmentOf(local)]);
+    eachPeer(view_.row(local), [&](uint32_t peer, const RowEntry&) { unused.reset(peer); });
+  }
+  for (uint32_t peer = 0; peer < PEERS_MAX; peer++) {
+    if (!unused.test(peer)) continue;
+    for (uint32_t i = 0; i < view_.geometry.segments; i++) {
+      const Hold hold(locker_, &view_.segments[i]);
+      *view_.peerSlotsOf(i, peer) = PeerSlots{};
+    }
+    view_.peers[peer].node.store(0, std::memory_order_release);
+    leaving_.reset(peer);
+  }
+  return unused.any();
+}
+
+// Adds a node to the table of peers, for which items may have to go. NO_PEER: there is no place for it.
+uint32_t Installer::addPeer(uint16_t node) {
+  Peers peers(view_);
+  Log fresh(view_, place_, LOG_NEW);
+  Log kept(view_, place_, LOG_KEPT);
+  Evictor evictor(view_, locker_, fresh, kept, view_.seed.first);
+  uint32_t peer = peers.add(node, place_);
+  while (peer == NO_PEER && Pool(view_).countFree() == 0 && evictor.run(nowMs(view_))) peer = peers.add(node, place_);
+  fresh.close();
+  kept.close();
+  return peer;
+}
+
+// Frees the places of peers that leave. A peer that leads no slot any more may write its watermark again: noteReign()
+// has kept the old one with each slot that it led.
+void Installer::reviewPeers() {
+  for (uint32_t i = 0; i < PEERS_MAX; i++) {
+    Peer& peer = view_.peers[i];
+    if (leaving_.test(i)) peer.node.store(0, std::memory_order_release);
+    else if (peer.node.load() != 0) Peers(view_).settle(i);
+    if (!leading_.test(i)) peer.watermark.fetch_and(~WATERMARK_STANDS);
+  }
+}
+
+Row Installer::rowOf(const Installation& installation, uint16_t slot) const {
+  Row row = {};
+  const size_t first = static_cast<size_t>(installation.rowOf[slot]) * ROW_MAX;
+  while (row.length < ROW_MAX && installation.rows[first + row.length] != 0) {
+    row.entries[row.length] = {peerOf_[installation.rows[first + row.length]], installation.roles[first + row.length]};
+    row.length++;
+  }
+  return row;
+}
+
+// What a slot's new row means for this node.
+SlotArrival Installer::arrivalOf(const Installation& installation, const Row& old, const Row& row) const {
+  const int rank = row.rankOf(THIS_NODE);
+  SlotArrival arrival;
+  arrival.epoch = installation.epoch;
+  arrival.leader = leaderOf(view_, row);
+  arrival.isLeader = arrival.leader == view_.nodeNumber;
+  arrival.isCopy = !arrival.isLeader && rank >= 0 && roleOf(row.entries[rank].role) != RowRole::AWAY;
+  arrival.isFounding = installation.isFounding;
+  arrival.isAlone = installation.rf == 1 && row.length == 1;
+  arrival.hasLostCopy = losesCopy(old, row);
+  return arrival;
+}
+
+void Installer::installSlot(const Installation& installation, uint16_t slot) {
+  SlotMoment before = momentOf(view_, slot);
+  if (before.epoch >= installation.epoch) return;  // installed already by a process that died before it had finished
+  const Row old = view_.rowCopy(slot);
+  const uint32_t leader = old.entries[0].peer;
+  const bool isProven = leader < PEERS_MAX && view_.peers[leader].provenEpoch.load() == before.epoch;
+  if (isCopy(before.state) && isProven) before.flags = static_cast<uint8_t>(before.flags & ~SlotFlag::UNPROVEN);
+  Row row = rowOf(installation, slot);
+  keepLeader(view_, &row, old, before, isContiguous(before, installation.epoch));
+  const SlotArrival arrival = arrivalOf(installation, old, row);
+  const bool isHanded = wasHandedUnnoticed(view_, old, before, arrival);
+  const SlotMoment after = afterInstall(isHanded ? afterYield(before, arrival.leader, 0) : before, arrival);
+  noteReign(&row, before, after, old);
+  if (isLed(after.state)) goOnAbove(slot, row.heldUntilMs);
+  beginRow(view_, slot, row);
+  noteCopies(slot, before, after, old, row);
+  setMoment(view_, slot, after);
+}
+
+// Notes who led the slot before, and up to which moment this node has that leader's writes. That is the leader's last
+// watermark: later ones say nothing about slots that it no longer leads.
+void Installer::noteReign(Row* row, const SlotMoment& before, const SlotMoment& after, const Row& old) const {
+  if (!isContiguous(before, after.epoch)) return;
+  if (before.leader == after.leader) {
+    row->leaderBefore = old.leaderBefore;
+    row->heldUntilMs = old.heldUntilMs;
+    return;
+  }
+  row->leaderBefore = before.leader;
+  const uint32_t leader = Peers(view_).find(before.leader);
+  if (before.state == SlotState::PRIMARY) row->heldUntilMs = SINCE_NOTHING;
+  if (before.state == SlotState::REPLICA && leader != NO_PEER)
+    row->heldUntilMs = view_.peers[leader].watermark.load() & SINCE_NOTHING;
+}
+
+// A replica that has everything up to `heldUntilMs` is sent only what is younger. So new versions must be above that
+// moment, even if this node's clock is behind the former leader's.
+void Installer::goOnAbove(uint16_t slot, uint64_t heldUntilMs) const {
+  if (heldUntilMs == SINCE_NOTHING) return;
+  uint64_t& clock = view_.segments[view_.segmentOf(slot)].clock;
+  clock = std::max(clock, heldUntilMs << 16);
+}
+
+// Updates the bits of a slot's replicas (peers.h) for the new epoch. A leader that stays keeps them. A new leader that
+// was in sync with the old one knows that the old one lacks nothing, unless the old one has a new memory by now. It
+// marks every other replica as lacking everything. A node that does not lead keeps the bits of its leader, in which
+// meet() notes a new memory, and after a hand-over those of the copies that were in sync then.
+void Installer::noteCopies(uint16_t slot, const SlotMoment& before, const SlotMoment& after, const Row& old,
+                           const Row& row) {
+  Peers peers(view_);
+  const bool isGapless = isContiguous(before, after.epoch);
+  const bool keepsBooks = isGapless && isLed(before.state) && isLed(after.state);
+  const bool isFounded = after.state == SlotState::PRIMARY && before.epoch == 0;
+  const bool mayStay = isLed(after.state) || (after.flags & SlotFlag::HANDED) != 0;
+  eachPeer(old, [&](uint32_t peer, const RowEntry& entry) {
+    const uint16_t node = view_.nodeOf(entry);
+    const bool isLeaderStill = isGapless && node == before.leader && node == after.leader;
+    const bool stays = (mayStay && row.rankOf(peer) >= 0) || isLeaderStill;
+    if (!stays) peers.forget(slot, peer);
+  });
+  if (!isLed(after.state)) return;
+  eachPeer(row, [&](uint32_t peer, const RowEntry& entry) {
+    PeerSlots& slots = peers.slotsOf(slot, peer);
+    const uint32_t bit = peers.bitOf(slot);
+    if (keepsBooks && old.rankOf(peer) >= 0) {
+      if (roleOf(entry.role) != RowRole::AWAY) return;
+      clearBits(&slots.synced, bit);
+      clearBits(&slots.told, bit);
+      return;
+    }
+    const bool hasLost = (slots.whole & bit) != 0;
+    peers.forget(slot, peer);
+    const bool wasReplica = isGapless && before.state == SlotState::REPLICA;
+    const bool isOldLeader = wasReplica && view_.nodeOf(entry) == before.leader;
+    const bool lacksNothing = isFounded || (isOldLeader && !hasLost);
+    if (!lacksNothing) peers.beginWhole(slot, peer);
+    // This node may have led in the epochs that it missed, and may have declared this replica in sync then.
+    if (!isFounded && !isGapless) setBits(&slots.told, bit);
+  });
+}
+
+void Installer::resume(bool isWhole) {
+  const InstallLock lock(view_, place_);
+  for (uint32_t i = 0; i < view_.geometry.segments; i++) {
+    const Hold hold(locker_, &view_.segments[i]);
+    for (uint32_t j = 0; j < view_.geometry.slotsPerSegment; j++) {
+      resumeSlot(static_cast<uint16_t>(i * view_.geometry.slotsPerSegment + j), isWhole);
+    }
+  }
+  Peers peers(view_);
+  for (uint32_t i = 0; i < PEERS_MAX; i++) {
+    if (view_.peers[i].node.load() == 0) continue;
+    view_.peers[i].sendingOwner.store(0);
+    view_.peers[i].heardAtMs.store(0);
+    peers.settle(i);
+  }
+}
+
+// The links of the earlier process are gone, so no replica counts as in sync. Each may still believe that it is, and
+// stays `told`.
+void Installer::resumeSlot(uint16_t slot, bool isWhole) {
+  const SlotMoment after = afterResume(momentOf(view_, slot), isWhole, view_.isOnlyCopy(slot));
+  setMoment(view_, slot, after);
+  Peers peers(view_);
+  Row& row = view_.row(slot);
+  if (!isWhole) row.heldUntilMs = 0;
+  eachPeer(row, [&](uint32_t peer, const RowEntry& entry) {
+    peers.unsend(view_.segmentOf(slot), peer);
+    if (!isLed(after.state)) return peers.forget(slot, peer);
+    if (!isWhole) peers.missWhole(slot, peer);
+    PeerSlots& slots = peers.slotsOf(slot, peer);
+    clearBits(&slots.synced, peers.bitOf(slot));
+    if (roleOf(entry.role) != RowRole::AWAY) setBits(&slots.told, peers.bitOf(slot));
+  });
+}
+
+}  // namespace henge

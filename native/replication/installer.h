@@ -1,0 +1,78 @@
+// Installs an epoch in a node's store. Each slot's state, its row and the bits of its replicas (peers.h) change
+// together, under the segment's lock (docs/replication.md, rules 14 and 25). The primary process installs, or any
+// worker that learns of an epoch first.
+//
+// One process installs at a time, under a lock that names it. If that process dies half way, some slots are in the new
+// epoch and the header is in the old one; the next process to install does the rest. Until then, the slot that was
+// being changed is not served.
+#pragma once
+
+#include <bitset>
+#include <vector>
+
+#include "../store/memory.h"
+#include "../store/rings.h"
+#include "slot_state.h"
+
+namespace henge {
+
+// The lock for installing epochs, and for adding and removing peers in their table.
+class InstallLock {
+ public:
+  InstallLock(View& view, uint32_t place);
+  ~InstallLock() { lock_.store(0, std::memory_order_release); }
+  InstallLock(const InstallLock&) = delete;
+  InstallLock& operator=(const InstallLock&) = delete;
+
+ private:
+  std::atomic<uint32_t>& lock_;
+};
+
+class Installer {
+ public:
+  Installer(View& view, uint32_t place) : view_(view), locker_(view, place), place_(place) {}
+
+  // False: this epoch or a newer one is installed already.
+  bool install(const Installation& installation);
+  // Adjusts all slots after this process adopted the memory of an earlier one. `isWhole`: nothing can have been lost.
+  void resume(bool isWhole);
+
+ private:
+  void enlist(const Installation& installation);
+  uint32_t addPeer(uint16_t node);
+  bool freeUnused();
+  Row rowOf(const Installation& installation, uint16_t slot) const;
+  SlotArrival arrivalOf(const Installation& installation, const Row& old, const Row& row) const;
+  void reviewPeers();
+  void installSlot(const Installation& installation, uint16_t slot);
+  void noteReign(Row* row, const SlotMoment& before, const SlotMoment& after, const Row& old) const;
+  void goOnAbove(uint16_t slot, uint64_t heldUntilMs) const;
+  void noteCopies(uint16_t slot, const SlotMoment& before, const SlotMoment& after, const Row& old, const Row& row);
+  void resumeSlot(uint16_t slot, bool isWhole);
+
+  View& view_;
+  Locker locker_;
+  uint32_t place_;
+  std::vector<uint8_t> peerOf_;    // by node number
+  std::bitset<PEERS_MAX> leaving_;  // peers that no row names any more
+  std::bitset<PEERS_MAX> leading_;  // peers that lead a slot
+};
+
+// The same for the primary process, which has place 0.
+inline bool install(Memory& memory, const Installation& installation) {
+  return Installer(memory.view(), 0).install(installation);
+}
+inline void resume(Memory& memory, bool isWhole) { Installer(memory.view(), 0).resume(isWhole); }
+
+// Moves the entry of this rank to the leader's place; the others keep their order.
+void putFirst(Row* row, uint32_t rank);
+// Read and change a slot's state as one. The caller holds the segment's lock.
+SlotMoment momentOf(const View& view, uint16_t slot);
+void setMoment(const View& view, uint16_t slot, const SlotMoment& moment);
+void changeFlags(const View& view, uint16_t slot, uint8_t cleared, uint8_t set);
+// Changes a slot's row; the caller then sets its state. If the process dies in between, a new row must not stand beside
+// an old state. So the slot has state NONE and epoch 0 meanwhile: the next process to install finds a gap, and trusts
+// nothing of it.
+void beginRow(const View& view, uint16_t slot, const Row& row);
+
+}  // namespace henge

@@ -1,0 +1,52 @@
+// Takes items from other nodes: apply() takes writes of the slot's leader, merge() takes items that a walk sends
+// (catch-up, take-over) or a quorum read found. The newest version wins, so items may come twice, late or in any order.
+//
+// An item is taken from the slot's leader, in every epoch since it began to lead. While this node leads, merge() takes
+// items from any node. Both are checked under the segment's lock (docs/replication.md, rule 4).
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "../store/store.h"
+#include "copies.h"
+#include "whole_slots.h"
+
+namespace henge {
+
+class Intake {
+ public:
+  Intake(Store& store, Copies& copies, WholeSlots& wholeSlots)
+      : store_(store), view_(store.view()), writer_(store.writer()), copies_(copies), wholeSlots_(wholeSlots) {}
+
+  // Applies a write of the slot's leader (REPLICATE). With `base` the write changes only the expiry, of exactly that
+  // version. Sender 0 is trusted without a check.
+  Applied apply(const Item& item, uint16_t sender, uint32_t epoch, const Version* base);
+  // Takes an item from a walk (ITEMS), or a newer one that a quorum read found. The sender is the slot's leader, or any
+  // node while this one leads. Only an item in use may evict others.
+  Applied merge(const Item& item, uint16_t sender, uint32_t epoch);
+  // The slot's leader says that clients used an item. True: this node lacks it, and it would be worth its room.
+  bool noteUse(const Use& use);
+  // Compares with the version that another node has. OK: this node has the same one. VERSION_MISMATCH: it has an older
+  // one. EXISTS: it has a newer one, and *newer is the item's record.
+  protocol::Status query(const Operation& key, const Version& theirs, uint16_t sender, uint32_t epoch,
+                         std::string* newer);
+
+ private:
+  Applied accept(Item item, const Arrival& arrival);
+  Applied acceptRecord(const Item& item, const KeyPlace& place, const Arrival& arrival);
+  Applied acceptGhost(const Item& item, const KeyPlace& place, const Arrival& arrival);
+  Applied acceptFloor(const Item& item, const Arrival& arrival);
+  Draft draftOf(const Item& item, const KeyPlace& place, const Entry& entry, const Chain& chain);
+  Applied judge(const Entry& entry, const KeyPlace& place, const Version& version, bool isLeaders) const;
+  void noteArrival(const Item& item, const Entry& entry, uint16_t slot);
+  void forgetOlder(Index* index, const Entry& entry, const KeyPlace& place, const Version& version);
+
+  Store& store_;
+  View& view_;
+  Writer& writer_;
+  Copies& copies_;
+  WholeSlots& wholeSlots_;
+};
+
+}  // namespace henge

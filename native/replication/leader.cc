@@ -1,0 +1,364 @@
+#include "leader.h"
+
+#include <algorithm>
+#include <cassert>
+#include <utility>
+
+#include "item_record.h"
+
+namespace henge {
+
+namespace {
+
+using protocol::Opcode;
+using protocol::Status;
+namespace Flag = protocol::RequestFlag;
+
+Status statusOf(const Reply& reply) { return static_cast<Status>(reply.status); }
+
+}  // namespace
+
+Leader::Leader(Store& store, Copies& copies, Intake& intake, Collector& collector, LinkOutlet& outlet,
+               Verdicts& verdicts)
+    : store_(store),
+      copies_(copies),
+      intake_(intake),
+      collector_(collector),
+      outlet_(outlet),
+      verdicts_(verdicts),
+      epoch_(copies.installedEpoch()) {}
+
+bool Leader::linkUp(int32_t connection, uint16_t node) {
+  const auto isThere = [node](const std::unique_ptr<Link>& link) { return link != nullptr && link->node() == node; };
+  if (std::any_of(links_.begin(), links_.end(), isThere)) return false;
+  const int handle = copies_.openLink(node);
+  if (handle < 0) return false;
+  links_[static_cast<size_t>(handle)] = std::make_unique<Link>(connection, node, handle);
+  mustAskOthers_ = true;
+  askAgainAtMs_ = 0;
+  return true;
+}
+
+void Leader::linkDown(int32_t connection) {
+  Link* found = linkOf(connection);
+  if (found == nullptr) return;
+  const std::unique_ptr<Link> link = std::move(links_[static_cast<size_t>(found->handle())]);
+  copies_.closeLink(link->handle());
+  for (const OwnRequest& own : link->own()) answers_.push_back({connection, own.id, LinkAnswer::LOST, "", ""});
+  for (const UnderWay& request : link->queue()) vote(link->handle(), request.ticket, false);
+}
+
+uint32_t Leader::beginOwn(int32_t connection, size_t bytes, uint32_t handOverEpoch) {
+  Link* link = linkOf(connection);
+  if (link == nullptr || !link->mayBeginOwn()) return 0;
+  const uint32_t id = link->takeId();
+  link->beganOwn({id, static_cast<uint32_t>(bytes), handOverEpoch});
+  weigh(*link);
+  return id;
+}
+
+uint32_t Leader::takeEpochAhead() {
+  const uint32_t heard = std::exchange(epochHeard_, 0);
+  return heard > copies_.installedEpoch() ? heard : 0;
+}
+
+// A linear search will do: there are as many links as other nodes, and one answer stands for many frames.
+Link* Leader::linkOf(int32_t connection) {
+  for (const std::unique_ptr<Link>& link : links_) {
+    if (link != nullptr && link->connection() == connection) return link.get();
+  }
+  return nullptr;
+}
+
+// Tells the store whether the link is full. All unanswered requests count, not only writes.
+void Leader::weigh(Link& link) {
+  copies_.setLinkFull(link.handle(), link.isFull(copies_.isLinkFull(link.handle())));
+}
+
+bool Leader::hear(int32_t connection, const Reply& reply) {
+  Link* link = linkOf(connection);
+  if (link == nullptr || reply.id == 0 || !copies_.isPossible(reply.epoch)) return false;
+  epochHeard_ = std::max(epochHeard_, reply.epoch);
+  if (const std::optional<OwnRequest> request = link->endOwn(reply.id)) {
+    // At once, because writes to these slots wait until this node knows that the other one leads them.
+    if (request->handOverEpoch != 0 && statusOf(reply) == Status::OK) {
+      copies_.yield(link->node(), request->handOverEpoch, reply.value);
+    }
+    answers_.push_back({connection, reply.id, reply.status, std::string(reply.extras), std::string(reply.value)});
+    weigh(*link);
+    return true;
+  }
+  // One OK answers all writes up to the one it names. Any other answer is for the oldest request alone.
+  uint32_t tookEffect = 0;
+  std::optional<UnderWay> request = link->end(reply.id);
+  while (request && request->id != reply.id) {
+    if (statusOf(reply) != Status::OK || request->kind != UnderWay::Kind::REPLICATE) break;
+    tookEffect++;
+    vote(link->handle(), request->ticket, true);
+    request = link->end(reply.id);
+  }
+  const bool isMeant =
+      request && request->id == reply.id && (tookEffect == 0 || request->kind == UnderWay::Kind::REPLICATE);
+  if (tookEffect > 0) copies_.acknowledge(link->handle(), tookEffect);
+  if (!isMeant) {
+    if (request) vote(link->handle(), request->ticket, false);
+    return false;
+  }
+  switch (request->kind) {
+    case UnderWay::Kind::REPLICATE:
+      hearWrite(*link, *request, reply);
+      break;
+    case UnderWay::Kind::QUERY:
+      hearQuery(*link, *request, reply);
+      break;
+    case UnderWay::Kind::USED:
+      sendMissing(*link, reply.value);
+      break;
+  }
+  weigh(*link);
+  return true;
+}
+
+void Leader::hearWrite(Link& link, const UnderWay& request, const Reply& reply) {
+  const bool isOk = statusOf(reply) == Status::OK;
+  if (isOk) {
+    copies_.acknowledge(link.handle(), 1);
+  } else {
+    copies_.refuseOldest(link.handle(), statusOf(reply) == Status::STALE, reply.epoch);
+  }
+  vote(link.handle(), request.ticket, isOk);
+}
+
+void Leader::hearQuery(Link& link, const UnderWay& request, const Reply& reply) {
+  switch (statusOf(reply)) {
+    case Status::OK:
+      vote(link.handle(), request.ticket, true);
+      return;
+    case Status::VERSION_MISMATCH:
+      sendAgain(link, request.ticket);
+      return;
+    case Status::EXISTS:
+      mergeNewer(link, request.ticket, reply.value);
+      return;
+    default:
+      vote(link.handle(), request.ticket, false);
+      return;
+  }
+}
+
+// The replica lacks the version that was read or written: sends it the key's present item. Its OK to that is its vote.
+void Leader::sendAgain(Link& link, uint64_t ticket) {
+  Pending* pending = pendings_.find(ticket);
+  if (pending == nullptr) return;
+  Operation operation;
+  operation.key = pending->key;
+  store_.prepare(&operation, 1);
+  Written written;
+  if (collector_.describe({operation.hash, operation.slot}, link.handle(), &written)) {
+    pending->asked.set(static_cast<size_t>(link.handle()));
+    sendTo(link, written, ticket);
+  } else if (pending->kind == Pending::Kind::READ) {
+    // The item is gone. The replica votes for the answer if that is a miss.
+    vote(link.handle(), ticket, pending->isMiss());
+  }
+}
+
+void Leader::mergeNewer(Link& link, uint64_t ticket, std::string_view record) {
+  if (pendings_.find(ticket) == nullptr) return;
+  Item item;
+  if (!decodeItemRecord(&record, &item)) {
+    vote(link.handle(), ticket, false);
+    return;
+  }
+  switch (intake_.merge(item, link.node(), copies_.installedEpoch())) {
+    case Applied::APPLIED:
+    case Applied::SUPERSEDED:
+      readAgain(ticket);
+      return;
+    case Applied::REFUSED_GHOST:  // this node had a version as new, and evicted it: the replica's counts as a miss
+      vote(link.handle(), ticket, true);
+      return;
+    default:
+      vote(link.handle(), ticket, false);
+      return;
+  }
+}
+
+uint8_t Leader::votesFor(const Operation& operation) const {
+  const auto level = static_cast<uint8_t>(operation.flags & Flag::LEVEL_MASK);
+  if (level == WriteLevel::ONE || (operation.opcode == Opcode::GET && level != ReadLevel::QUORUM)) return 0;
+  return static_cast<uint8_t>(copies_.acksFor(level));
+}
+
+void Leader::write(Pending pending, const Written& written) {
+  for (uint8_t i = 0; i < written.linkCount; i++) {
+    if ((written.voters >> i & 1) != 0) pending.asked.set(written.links[i]);
+  }
+  pending.leaderEpoch = copies_.leaderEpochOf(pending.slot);
+  pending.ledInEpoch = copies_.installedEpoch();
+  send(written, pendings_.open(std::move(pending)));
+}
+
+void Leader::send(const Written& written, uint64_t ticket) {
+  for (uint8_t i = 0; i < written.linkCount; i++) {
+    const bool isVoter = (written.voters >> i & 1) != 0;
+    sendTo(*links_[written.links[i]], written, isVoter ? ticket : NO_TICKET);
+  }
+}
+
+void Leader::sendTo(Link& link, const Written& written, uint64_t ticket) {
+  begin(link, ticket, UnderWay::Kind::REPLICATE,
+        [&](uint32_t id) { return outlet_.sendWrite(link.connection(), id, written); });
+}
+
+// Begins a request on a link. `send` sends its frame, and returns its bytes.
+template <typename Send>
+void Leader::begin(Link& link, uint64_t ticket, UnderWay::Kind kind, Send send) {
+  const uint32_t id = link.takeId();
+  link.began({id, static_cast<uint32_t>(send(id)), ticket, kind});
+  weigh(link);
+}
+
+// Tells replicas which items clients read, so that they keep them when memory is full (docs/replication.md, rule 39).
+void Leader::sendUses() {
+  for (const Use& use : store_.uses()) {
+    uint8_t links[ROW_MAX];
+    const uint32_t count = copies_.leads(use.slot) ? copies_.linksUp(use.slot, links) : 0;
+    for (uint32_t i = 0; i < count; i++) appendUse(&links_[links[i]]->uses(), use);
+  }
+  store_.uses().clear();
+  for (const std::unique_ptr<Link>& link : links_) {
+    if (link == nullptr || link->uses().empty()) continue;
+    begin(*link, NO_TICKET, UnderWay::Kind::USED,
+          [&](uint32_t id) { return outlet_.sendUses(link->connection(), id, link->uses()); });
+    link->uses().clear();
+  }
+}
+
+// The replica lacks items that clients use: it had too little room, or judged them too early.
+void Leader::sendMissing(Link& link, std::string_view uses) {
+  Use use;
+  Written written;
+  while (decodeUse(&uses, &use)) {
+    if (collector_.describe({use.hash, use.slot}, link.handle(), &written)) sendTo(link, written, NO_TICKET);
+  }
+}
+
+void Leader::read(Pending pending) {
+  pending.kind = Pending::Kind::READ;
+  pending.outstanding = pending.answer.rowLinkCount;
+  pending.rounds++;
+  const uint64_t ticket = pendings_.open(std::move(pending));
+  const Pending* opened = pendings_.find(ticket);
+  const Question question{copies_.installedEpoch(), opened->slot, opened->answer.version, opened->key};
+  for (uint8_t i = 0; i < opened->answer.rowLinkCount; i++) {
+    Link& link = *links_[opened->answer.rowLinks[i]];
+    begin(link, ticket, UnderWay::Kind::QUERY,
+          [&](uint32_t id) { return outlet_.sendQuery(link.connection(), id, question); });
+  }
+  if (opened->outstanding < opened->needed) fail(*opened);
+}
+
+// Runs a quorum read again, after a newer version was taken from a replica. Votes for the old version are void. The
+// read fails if the table has become full: its new answer may be much larger than the old one.
+void Leader::readAgain(uint64_t ticket) {
+  Pending pending = *pendings_.find(ticket);
+  pendings_.close(ticket);
+  if (pending.rounds == ROUNDS_MAX || pendings_.isFull()) verdicts_.failed(pending);
+  else verdicts_.outdated(std::move(pending));
+}
+
+void Leader::vote(int link, uint64_t ticket, bool isFor) {
+  Pending* pending = pendings_.find(ticket);
+  if (pending == nullptr) return;
+  if (pending->kind == Pending::Kind::WRITE) return voteOnWrite(pending, static_cast<size_t>(link), isFor);
+  pending->outstanding--;
+  if (isFor) pending->needed--;
+  if (pending->needed == 0) confirm(*pending);
+  else if (pending->outstanding < pending->needed) fail(*pending);
+}
+
+// Each node's acknowledgement counts once, however often the node was sent the write.
+void Leader::voteOnWrite(Pending* pending, size_t link, bool isFor) {
+  pending->asked.reset(link);
+  if (isFor && !pending->acknowledged.test(link)) {
+    pending->acknowledged.set(link);
+    pending->needed--;
+  }
+  if (pending->needed == 0) confirm(*pending);
+  mustAskOthers_ = mustAskOthers_ || !isFor;
+}
+
+void Leader::askOthers(uint64_t nowMs) {
+  askAgainAtMs_ = nowMs + ASK_AGAIN_MS;
+  mustAskOthers_ = false;
+  for (const uint64_t ticket : pendings_.tickets()) {
+    if (pendings_.find(ticket)->kind == Pending::Kind::WRITE && !askOthersFor(ticket)) mustAskOthers_ = true;
+  }
+}
+
+// Sends a pending write to replicas that were not asked yet. False: too few are asked even now.
+//
+// Acknowledgements count as long as this node leads without a gap. When another node leads, the next leader counts as
+// one acknowledgement; if this node handed the slot over, every partner does. Later leaders do not count: the one in
+// between may have changed the key without having seen the write (docs/replication.md, rule 35).
+bool Leader::askOthersFor(uint64_t ticket) {
+  Pending* pending = pendings_.find(ticket);
+  const uint32_t leaderEpoch = copies_.leaderEpochOf(pending->slot);
+  uint8_t links[ROW_MAX];
+  if (!copies_.leads(pending->slot)) {
+    const uint32_t count = leaderEpoch <= pending->ledInEpoch + 1 ? copies_.heirsOf(pending->slot, links) : 0;
+    for (uint32_t i = 0; i < count; i++) vote(links[i], ticket, true);
+    return count > 0;
+  }
+  if (leaderEpoch != pending->leaderEpoch) return true;  // another node led in between: the write waits to its deadline
+  // A replica in a newer epoch refuses the write until this node has that epoch too.
+  if (copies_.isDeposed(pending->slot)) return false;
+  dropVotes(pending);
+  const uint32_t count = copies_.linksUp(pending->slot, links);
+  for (uint32_t i = 0; i < count; i++) {
+    if (!pending->asked.test(links[i]) && !pending->acknowledged.test(links[i])) sendAgain(*links_[links[i]], ticket);
+  }
+  return pending->asked.count() >= pending->needed;
+}
+
+// Takes back the acknowledgements of replicas that have no vote any more, because the slot's row has changed. Otherwise
+// some of the old row and some of the new one could add up to a majority of neither (docs/replication.md, rule 28).
+void Leader::dropVotes(Pending* pending) {
+  for (uint32_t link = 0; pending->acknowledged.any() && link < PEERS_MAX; link++) {
+    if (!pending->acknowledged.test(link) || copies_.hasVote(pending->slot, link)) continue;
+    pending->acknowledged.reset(link);
+    pending->needed++;
+  }
+}
+
+void Leader::confirm(const Pending& pending) {
+  verdicts_.confirmed(pending);
+  pendings_.close(pending.ticket);
+}
+
+void Leader::fail(const Pending& pending) {
+  verdicts_.failed(pending);
+  pendings_.close(pending.ticket);
+}
+
+void Leader::look(uint64_t nowNs) {
+  if (!store_.uses().empty()) sendUses();
+  const uint64_t nowMs = nowNs / 1'000'000;
+  if (epoch_ != copies_.installedEpoch()) {
+    epoch_ = copies_.installedEpoch();
+    askAgainAtMs_ = nowMs;
+    mustAskOthers_ = true;
+    for (const uint64_t ticket : pendings_.tickets()) {
+      Pending* pending = pendings_.find(ticket);
+      const bool isLed = copies_.leads(pending->slot);
+      if (isLed && copies_.leaderEpochOf(pending->slot) == pending->leaderEpoch) pending->ledInEpoch = epoch_;
+      if (pending->kind == Pending::Kind::READ && !isLed) fail(*pending);
+    }
+  }
+  if (mustAskOthers_ && nowMs >= askAgainAtMs_) askOthers(nowMs);
+  if (nowMs < pendings_.soonestMs()) return;
+  for (const uint64_t ticket : pendings_.expired(nowMs)) fail(*pendings_.find(ticket));
+}
+
+}  // namespace henge

@@ -1,0 +1,129 @@
+// The leader's half of replication: this worker's links to other nodes, the frames it sends on them, and the clients'
+// requests that wait for answers.
+//
+//   write ─▶ Writes notes it in the rings of the row's links, under the segment's lock
+//         ─▶ a REPLICATE on each of these links, in the same order ─▶ OK removes it from the ring, any other answer
+//            marks it as missed
+//   `quorum`, `all`: the client's answer waits in the pending table until enough replicas said OK
+//      a replica refused, or its link ended ─▶ other replicas of the row are asked, also those of a newer epoch
+//      another node leads the slot now and has taken everything over ─▶ that node has the write
+//   quorum read: QUERY asks the replicas for the version that was read; the client's answer waits until enough have it.
+//      a replica has a newer version ─▶ this node takes it, and reads again
+//
+// The rings in shared memory and the queues of the links have the same writes in the same order. So after this
+// process's death, another one knows which writes may not have arrived. The leader knows no socket
+// and no frame: requests go to a LinkOutlet, and the ends of pending requests to Verdicts.
+#pragma once
+
+#include <array>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "collector.h"
+#include "intake.h"
+#include "link.h"
+#include "pending.h"
+
+namespace henge {
+
+// The receiver of requests that have waited for other nodes.
+class Verdicts {
+ public:
+  virtual void confirmed(const Pending& pending) = 0;
+  // Too few votes came.
+  virtual void failed(const Pending& pending) = 0;
+  // This node took a newer version from a replica, so the quorum read must run again.
+  virtual void outdated(Pending pending) = 0;
+
+ protected:
+  ~Verdicts() = default;
+};
+
+class Leader {
+ public:
+  // How long a request without a deadline waits for other nodes.
+  static constexpr uint64_t WAIT_MS = 5'000;
+  // Pause between attempts to find more replicas for writes that were sent to too few. A worker's restart or a new
+  // epoch takes some tens of milliseconds.
+  static constexpr uint64_t ASK_AGAIN_MS = 20;
+
+  Leader(Store& store, Copies& copies, Intake& intake, Collector& collector, LinkOutlet& outlet, Verdicts& verdicts);
+
+  // ---- links ----
+
+  // Makes the connection the link to a node. False: the node has a link already, or all links are taken.
+  bool linkUp(int32_t connection, uint16_t node);
+  // The connection ended: all its requests under way count as not answered.
+  void linkDown(int32_t connection);
+  // Notes a request of JavaScript, which the caller sends with the returned id. 0: there is no link, or it has too many
+  // under way.
+  uint32_t beginOwn(int32_t connection, size_t bytes, uint32_t handOverEpoch);
+  std::vector<LinkAnswer> takeAnswers() { return std::exchange(answers_, {}); }
+  bool hasAnswers() const { return !answers_.empty(); }
+  // Takes an answer that came on a link. False: it answers no request under way. HOT: once for each chunk of writes.
+  bool hear(int32_t connection, const Reply& reply);
+  // The newest epoch that answers have named since the last call, if it is not installed here; else 0.
+  uint32_t takeEpochAhead();
+
+  // ---- requests ----
+
+  // Acknowledgements of other nodes that an operation needs before it is answered.
+  uint8_t votesFor(const Operation& operation) const;
+  bool isFull() const { return pendings_.isFull(); }
+  // The number of requests that were run and wait for other nodes.
+  size_t waiting() const { return pendings_.size(); }
+  // Sends a write to the replicas, and keeps the request until enough of them have it.
+  void write(Pending pending, const Written& written);
+  // Sends a write to the replicas. `ticket` names the request that waits for it, if any. HOT: once for each write.
+  void send(const Written& written, uint64_t ticket = 0);
+  // Keeps a quorum read that has just run, until enough replicas have the version it read.
+  void read(Pending pending);
+
+  // Tells replicas which items were used. Ends requests whose deadline has passed, and reads of slots that another node
+  // leads now. Sends writes to more replicas if too few were asked. Called once for each chunk; cheap when nothing
+  // waits.
+  void look(uint64_t nowNs);
+
+ private:
+  // How often a quorum read may run, each time after a replica turned out to have a newer version.
+  static constexpr uint8_t ROUNDS_MAX = 4;
+
+  Link* linkOf(int32_t connection);
+  void hearWrite(Link& link, const UnderWay& request, const Reply& reply);
+  void hearQuery(Link& link, const UnderWay& request, const Reply& reply);
+  void sendMissing(Link& link, std::string_view uses);
+  void sendAgain(Link& link, uint64_t ticket);
+  void mergeNewer(Link& link, uint64_t ticket, std::string_view record);
+  void readAgain(uint64_t ticket);
+  void sendTo(Link& link, const Written& written, uint64_t ticket);
+  template <typename Send>
+  void begin(Link& link, uint64_t ticket, UnderWay::Kind kind, Send send);
+  void vote(int link, uint64_t ticket, bool isFor);
+  void voteOnWrite(Pending* pending, size_t link, bool isFor);
+  void askOthers(uint64_t nowMs);
+  bool askOthersFor(uint64_t ticket);
+  void dropVotes(Pending* pending);
+  void confirm(const Pending& pending);
+  void fail(const Pending& pending);
+  void weigh(Link& link);
+  void sendUses();
+
+  Store& store_;
+  Copies& copies_;
+  Intake& intake_;
+  Collector& collector_;
+  LinkOutlet& outlet_;
+  Verdicts& verdicts_;
+  std::array<std::unique_ptr<Link>, PEERS_MAX> links_;  // by the link's handle
+  std::vector<LinkAnswer> answers_;
+  PendingTable pendings_;
+  bool mustAskOthers_ = false;  // a pending write may have been sent to too few replicas
+  uint64_t askAgainAtMs_ = 0;
+  uint32_t epoch_ = 0;       // installed epoch at the last look()
+  uint32_t epochHeard_ = 0;  // the newest epoch that a STALE has named since takeEpochAhead()
+};
+
+}  // namespace henge

@@ -1,0 +1,143 @@
+// A worker's link to another node: a connection that the worker opened, the requests under way on it, and their bytes.
+//
+// All requests of a link are numbered together. Writes and queries wait in a queue: the other node's native code
+// answers them in order, and an OK to a write answers all writes before it. Requests of JavaScript wait in a short
+// list, since JavaScript answers them in any order.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "../store/replication.h"
+
+namespace henge {
+
+// The content of a QUERY: does the replica have this version of the key, which the leader has in this epoch?
+struct Question {
+  uint32_t epoch = 0;
+  uint16_t slot = 0;
+  Version version;
+  std::string_view key;
+};
+
+// An answer on a connection that this worker opened.
+struct Reply {
+  uint8_t status = 0;
+  uint32_t id = 0;
+  uint32_t epoch = 0;  // that a STALE names; 0 in other answers
+  std::string_view extras;
+  std::string_view value;
+  size_t frameBytes = 0;  // the whole frame; 0: it is incomplete
+};
+
+// Sends a link's requests. Each method returns the bytes of its frame.
+class LinkOutlet {
+ public:
+  virtual size_t sendWrite(int32_t connection, uint32_t id, const Written& written) = 0;
+  virtual size_t sendQuery(int32_t connection, uint32_t id, const Question& question) = 0;
+  virtual size_t sendUses(int32_t connection, uint32_t id, std::string_view uses) = 0;
+
+ protected:
+  ~LinkOutlet() = default;
+};
+
+// An answer to a request of JavaScript. Owns its bytes.
+struct LinkAnswer {
+  static constexpr uint8_t LOST = 0xff;  // a status: the link ended before the answer came
+
+  int32_t connection;
+  uint32_t requestId;
+  uint8_t status;
+  std::string extras;
+  std::string value;
+};
+
+// A request of JavaScript that was not answered yet.
+struct OwnRequest {
+  uint32_t id;
+  uint32_t bytes;
+  uint32_t handOverEpoch;  // of a HANDOVER: the epoch in which it gives slots away; 0: another request
+};
+
+struct UnderWay {
+  enum class Kind : uint8_t { REPLICATE, QUERY, USED };
+  uint32_t id;
+  uint32_t bytes;
+  uint64_t ticket;  // of the client's request that waits for the answer (pending.h); 0: none
+  Kind kind;
+};
+
+class Link {
+ public:
+  // With this many unanswered bytes a link is full, and writes are marked as missed instead of sent.
+  static constexpr size_t UNANSWERED_BYTES_MAX = 16 * 1024 * 1024;
+  // Limit of JavaScript's requests under way. Ordinary traffic has some dozens.
+  static constexpr size_t OWN_REQUESTS_MAX = 1024;
+
+  Link(int32_t connection, uint16_t node, int handle) : connection_(connection), node_(node), handle_(handle) {}
+
+  int32_t connection() const { return connection_; }
+  uint16_t node() const { return node_; }
+  int handle() const { return handle_; }
+
+  // The next request's id: 1 or more.
+  uint32_t takeId() {
+    if (++lastId_ == 0) lastId_ = 1;
+    return lastId_;
+  }
+  void began(const UnderWay& request) {
+    queue_.push_back(request);
+    unansweredBytes_ += request.bytes;
+  }
+  void beganOwn(const OwnRequest& request) {
+    own_.push_back(request);
+    unansweredBytes_ += request.bytes;
+  }
+  bool mayBeginOwn() const { return own_.size() < OWN_REQUESTS_MAX; }
+
+  // Takes JavaScript's request with this id off the list, if there is one.
+  std::optional<OwnRequest> endOwn(uint32_t id) {
+    const auto found = std::find_if(own_.begin(), own_.end(), [id](const OwnRequest& one) { return one.id == id; });
+    if (found == own_.end()) return std::nullopt;
+    const OwnRequest request = *found;
+    unansweredBytes_ -= request.bytes;
+    own_.erase(found);
+    return request;
+  }
+  // Takes the oldest write or query off the queue, if its id is at most `id`.
+  std::optional<UnderWay> end(uint32_t id) {
+    // Ids wrap around; what is under way spans far less than half of them.
+    if (queue_.empty() || static_cast<int32_t>(queue_.front().id - id) > 0) return std::nullopt;
+    const UnderWay oldest = queue_.front();
+    queue_.pop_front();
+    unansweredBytes_ -= oldest.bytes;
+    return oldest;
+  }
+
+  // The writes and queries under way, and JavaScript's requests.
+  const std::deque<UnderWay>& queue() const { return queue_; }
+  const std::vector<OwnRequest>& own() const { return own_; }
+
+  // Uses of items that the next frame tells the node.
+  std::string& uses() { return uses_; }
+
+  // Whether the link is full. One that `wasFull` stays full until half of its budget is free, so that it does not flap.
+  bool isFull(bool wasFull) const { return unansweredBytes_ >= UNANSWERED_BYTES_MAX / (wasFull ? 2 : 1); }
+
+ private:
+  const int32_t connection_;
+  const uint16_t node_;
+  const int handle_;
+  uint32_t lastId_ = 0;
+  size_t unansweredBytes_ = 0;
+  std::deque<UnderWay> queue_;
+  std::vector<OwnRequest> own_;
+  std::string uses_;
+};
+
+}  // namespace henge

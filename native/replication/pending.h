@@ -1,0 +1,89 @@
+// Clients' requests that wait for other nodes. A `quorum` or `all` write waits for acknowledgements, a quorum read
+// until a majority has the version that it read. Each answer of a replica is a vote, and each request needs some of
+// them. A read fails as soon as too few votes can still come. A write may have been applied, so it waits until its
+// deadline, and is sent to other replicas meanwhile (leader.h).
+//
+// The table has a limit of requests and of bytes. When it is full, further requests are refused before they run. Each
+// request has a ticket, a number that is never used again, so a late vote finds nothing.
+#pragma once
+
+#include <bitset>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "../store/layout.h"
+#include "../store/replication.h"
+
+namespace henge {
+
+// The client's request that waits for other nodes.
+struct Asker {
+  int32_t connection = -1;
+  uint32_t requestId = 0;
+  uint64_t deadlineMs = 0;
+  uint64_t beganNs = 0;
+  Timed timed = Timed::GET;
+};
+
+struct Pending {
+  enum class Kind : uint8_t { WRITE, READ };
+
+  uint64_t ticket = 0;
+  Kind kind = Kind::WRITE;
+  uint8_t needed = 0;       // votes that are still missing
+  uint8_t outstanding = 0;  // READ: votes that may still come
+  uint8_t rounds = 0;       // READ: how often it has run
+  uint16_t slot = 0;
+  Asker asker;
+  protocol::Opcode opcode = protocol::Opcode::NOOP;  // the request
+  uint8_t flags = 0;
+  std::string key;
+  Answer answer;  // its result, which the asker gets when the request has its votes
+  std::string value;
+
+  // WRITE: the first epoch in which this node led the slot without a gap, and the last one that was checked.
+  uint32_t leaderEpoch = 0;
+  uint32_t ledInEpoch = 0;
+  // WRITE, by link: the write is in flight; the replica has acknowledged it.
+  std::bitset<PEERS_MAX> asked;
+  std::bitset<PEERS_MAX> acknowledged;
+
+  bool isMiss() const { return answer.status == protocol::Status::NOT_FOUND; }
+};
+
+constexpr uint64_t NO_TICKET = 0;  // no request waits for this frame
+
+class PendingTable {
+ public:
+  // Some 1,000 requests wait in ordinary traffic: a worker runs 200,000 a second, and a round trip takes milliseconds.
+  static constexpr size_t REQUESTS_MAX = 8192;
+  // Limit of the bytes of their values and keys.
+  static constexpr size_t BYTES_MAX = 64 * 1024 * 1024;
+
+  size_t size() const { return pendings_.size(); }
+  bool isFull() const { return size() == REQUESTS_MAX || bytes_ >= BYTES_MAX; }
+  // Adds a request, and returns its ticket. The table must not be full.
+  uint64_t open(Pending pending);
+  // nullptr: the request was closed.
+  Pending* find(uint64_t ticket);
+  void close(uint64_t ticket);
+
+  // No request's deadline is before this.
+  uint64_t soonestMs() const { return soonestMs_; }
+  // Tickets of all requests whose deadline has passed.
+  std::vector<uint64_t> expired(uint64_t nowMs);
+  std::vector<uint64_t> tickets() const;
+
+ private:
+  static size_t bytesOf(const Pending& pending) { return pending.value.size() + pending.key.size(); }
+
+  std::unordered_map<uint64_t, Pending> pendings_;  // by ticket
+  uint64_t lastTicket_ = 0;
+  size_t bytes_ = 0;
+  uint64_t soonestMs_ = UINT64_MAX;
+};
+
+}  // namespace henge

@@ -1,0 +1,62 @@
+// The states of a slot on one node, and every change from one to the next (docs/replication.md, rules 7, 14 and 15).
+// Pure functions; the callers hold the segment's lock. The table shows the next state when an epoch is installed, and
+// when a process resumes a memory that may have lost something:
+//
+//   state        epoch: this node leads      epoch: it has a replica      epoch: no copy       resumed, in doubt
+//   NONE         TAKING_OVER, first PRIMARY  JOINING                      NONE                 NONE
+//   PRIMARY      PRIMARY, gap TAKING_OVER    JOINING                      NONE                 TAKING_OVER
+//   REPLICA      TAKING_OVER                 REPLICA, gap or other JOINING  NONE               JOINING
+//   JOINING      TAKING_OVER                 JOINING                      NONE                 JOINING
+//   TAKING_OVER  TAKING_OVER                 JOINING                      NONE                 TAKING_OVER
+//
+// "gap": the epoch before this one was never installed here, so another node may have led meanwhile. "other": the
+// leader has changed. copies_handover.cc has the hand-overs within an epoch. In a cluster with one copy (rf 1) the
+// slot's node is PRIMARY at once, unless it knows that another node led: there is nobody to take over from.
+#pragma once
+
+#include "../store/replication.h"
+
+namespace henge {
+
+struct SlotMoment {
+  SlotState state = SlotState::NONE;
+  uint8_t flags = 0;
+  uint32_t epoch = 0;
+  uint16_t leader = 0;       // 0: nobody
+  uint32_t leaderEpoch = 0;  // since which epoch it leads without a gap, as far as this node knows
+};
+
+// This node led the slot and offered it to the next leader, and does not know whether that one took it.
+inline bool isGiven(const SlotMoment& moment) {
+  return moment.state == SlotState::PRIMARY && (moment.flags & SlotFlag::GIVEN) != 0;
+}
+
+// A slot's part of a new epoch, seen from this node.
+struct SlotArrival {
+  uint32_t epoch = 0;
+  uint16_t leader = 0;
+  bool isLeader = false;
+  bool isCopy = false;
+  bool isFounding = false;
+  bool isAlone = false;  // the cluster keeps one copy, and no other node has one
+  bool hasLostCopy = false;  // a node that may have acknowledged writes has left the row
+};
+
+// Whether this epoch follows the slot's present one. Otherwise another node may have led in between.
+bool isContiguous(const SlotMoment& before, uint32_t epoch);
+SlotMoment afterInstall(const SlotMoment& before, const SlotArrival& arrival);
+// A process has adopted the memory of an earlier one. `isWhole`: nothing can have been lost.
+SlotMoment afterResume(const SlotMoment& before, bool isWhole, bool isAlone);
+// Items are gone: the memory is in doubt, or the leader made this replica drop everything below a floor.
+SlotMoment afterLoss(const SlotMoment& before, bool isAlone);
+// The slot's leader has declared this replica in sync.
+SlotMoment afterSynced(const SlotMoment& before);
+SlotMoment afterTakeOver(const SlotMoment& before, uint8_t flags);
+// This node, a replica in sync, was given the slot in the middle of an epoch.
+SlotMoment afterAccepted(const SlotMoment& before, uint16_t self);
+// Another node was given the slot, or turned out to lead it. This node is then in sync if it gave the slot away or was
+// in sync before, since a slot is handed over only when all partners are in sync.
+// `heirs`: HANDED or INHERITED, if this node gave the slot away and writes that still wait here are safe without it.
+SlotMoment afterYield(const SlotMoment& before, uint16_t leader, uint8_t heirs);
+
+}  // namespace henge

@@ -1,0 +1,54 @@
+// One turn of a connection: the bytes of one read are run, and their answers are written to one buffer.
+#pragma once
+
+#include <array>
+#include <functional>
+
+#include "../store/layout.h"
+#include "connection.h"
+
+namespace henge {
+
+// Nanoseconds of a clock that never goes back.
+using Clock = std::function<uint64_t()>;
+
+namespace OutputFlag {
+constexpr uint32_t MORE = 1;    // frames wait: send the output, then call execute() for this connection without bytes
+constexpr uint32_t CLOSE = 2;   // send the output, then close the connection
+constexpr uint32_t BEHIND = 4;  // the other node has a newer epoch; its frames wait until that is installed
+}  // namespace OutputFlag
+
+// Under which name the time of an operation is counted.
+constexpr Timed timedOf(protocol::Opcode opcode) {
+  if (opcode == protocol::Opcode::REPLICATE) return Timed::REPLICATE;
+  return static_cast<Timed>(static_cast<uint8_t>(opcode) - static_cast<uint8_t>(protocol::Opcode::GET));
+}
+static_assert(timedOf(protocol::Opcode::CLEAR) == Timed::CLEAR, "opcodes on keys and Timed have the same order");
+
+struct Chunk {
+  // Operations prepared together. Prefetching pays most with 8 to 16, and less with 64.
+  static constexpr size_t BATCH = 16;
+  // The longest that a chunk runs before other connections get their turn. Some hundred ordinary requests take as long.
+  static constexpr uint64_t SLICE_NS = 100'000;
+
+  Chunk(Clock itsClock, size_t itsFrameBytesMax) : clock(std::move(itsClock)), frameBytesMax(itsFrameBytesMax) {}
+
+  // Whether the output has room for the largest answer.
+  bool hasRoom() const { return static_cast<size_t>(end - out) >= frameBytesMax + hiddenBytes; }
+  bool isSliceOver() const { return clock() - beganNs > SLICE_NS; }
+  bool mayGoOn() const { return flags == 0 && connection->mayRun(); }
+
+  const Clock clock;
+  const size_t frameBytesMax;  // of requests and of answers, as the answer to HELLO says
+  Connection* connection = nullptr;
+  char* out = nullptr;
+  char* end = nullptr;
+  uint32_t flags = 0;      // OutputFlag
+  uint32_t walks = 0;      // steps of walks so far
+  size_t hiddenBytes = 0;  // copied values that are not in the output; they count against its room, as work done
+  uint64_t beganNs = 0;
+  uint64_t nowMs = 0;
+  std::array<uint32_t, TIMED> ran = {};  // requests that were answered, by kind
+};
+
+}  // namespace henge

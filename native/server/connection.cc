@@ -1,0 +1,52 @@
+#include "connection.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace henge {
+
+void Waiting::consume(size_t count) {
+  begin_ += count;
+  if (isEmpty()) return clear();
+  if (begin_ < bytes_.size() / 2) return;
+  bytes_.erase(0, begin_);
+  begin_ = 0;
+}
+
+void Waiting::clear() {
+  begin_ = 0;
+  if (bytes_.capacity() > keptBytesMax_) std::string().swap(bytes_);
+  else bytes_.clear();
+}
+
+int32_t ConnectionTable::add() {
+  if (free_.empty()) {
+    if (places_ == CONNECTIONS_MAX) return -1;
+    free_.push_back(places_++);
+  }
+  const auto number = static_cast<int32_t>(free_.back());
+  free_.pop_back();
+  connections_.add(number);
+  return number;
+}
+
+void ConnectionTable::remove(int32_t number) {
+  if (find(number) == nullptr) return;
+  connections_.remove(number);
+  free_.push_back((static_cast<uint32_t>(number) + CONNECTIONS_MAX) & INT32_MAX);
+}
+
+std::vector<Busy> ConnectionTable::takeBusiest(size_t count) {
+  std::vector<Busy> busy;
+  for (Connection& connection : connections_) {
+    const uint64_t requests = std::exchange(connection.requests, 0);
+    if (requests != 0 && connection.node == 0) busy.push_back({connection.number, requests});
+  }
+  const size_t kept = std::min(count, busy.size());
+  const auto isBusier = [](const Busy& a, const Busy& b) { return a.requests > b.requests; };
+  std::partial_sort(busy.begin(), busy.begin() + static_cast<std::ptrdiff_t>(kept), busy.end(), isBusier);
+  busy.resize(kept);
+  return busy;
+}
+
+}  // namespace henge

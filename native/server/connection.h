@@ -1,0 +1,174 @@
+// Everything that a worker knows of one connection: its state, the received bytes that wait to be run (backlog), the
+// frames that wait to be sent besides the answers of its own chunks (outbox), and the bytes that its socket has not
+// taken yet.
+//
+//   GREETING ──HELLO──▶ WAITING ──greet()──▶ OPEN        any state ──invalid bytes──▶ BROKEN
+//      │  └──HELLO of a node or user──▶ CHALLENGED ──AUTHENTICATE──▶ WAITING
+//      └──linkUp()──▶ LINK: this worker opened the connection, and receives answers
+//
+// In WAITING frames may arrive, but none is run before JavaScript has answered the HELLO. In BROKEN all bytes are
+// dropped: the socket is about to be closed.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "../commands/rights.h"
+#include "../protocol/henge/parser.h"
+#include "../store/replication.h"
+#include "unsent.h"
+
+namespace henge {
+
+// The buffer for bytes that are to be sent.
+struct Output {
+  char* at;
+  size_t bytes;
+};
+
+// Bytes that wait. They grow only as bytes arrive, whatever length a header announces, and free large memory when they
+// are empty.
+class Waiting {
+ public:
+  // `keptBytesMax`: memory that they may keep while they are empty.
+  explicit Waiting(size_t keptBytesMax) : keptBytesMax_(keptBytesMax) {}
+
+  bool isEmpty() const { return begin_ == bytes_.size(); }
+  size_t size() const { return bytes_.size() - begin_; }
+  std::string_view view() const { return std::string_view(bytes_).substr(begin_); }
+  // To be appended to.
+  std::string* bytes() { return &bytes_; }
+  void consume(size_t count);
+  void clear();
+
+ private:
+  size_t keptBytesMax_;
+  std::string bytes_;
+  size_t begin_ = 0;
+};
+
+// How far an ITEMS frame has run. A floor makes a replica drop a slot's older items, which may be millions.
+struct ItemsProgress {
+  size_t doneBytes = 0;
+  uint64_t floorCursor = 0;
+  Applied worst = Applied::APPLIED;
+};
+
+constexpr uint32_t NEVER = UINT32_MAX;  // a tick
+
+struct Connection {
+  enum class State : uint8_t { GREETING, CHALLENGED, WAITING, OPEN, LINK, BROKEN };
+  int32_t number = -1;
+  State state = State::GREETING;
+  Gate gate;
+  std::shared_ptr<const Rights> rights;  // a user's; nullptr: everything is allowed
+  uint16_t node = 0;  // number of the node at the other end; 0: a client, or not known yet
+  uint16_t controlFrames = 0;  // frames that wait for JavaScript
+  uint64_t controlTurn = 0;    // the last takeControl() that took a frame of this connection
+  bool isOwed = false;         // it is in the queue of Outboxes
+  uint64_t requests = 0;       // run since the last takeBusiest()
+  // Received bytes: an incomplete frame, or frames that are held back. An idle connection keeps enough memory for cut
+  // frames of ordinary traffic, and little for 10,000 connections.
+  Waiting backlog{4096};
+  // Whole frames to be sent besides the answers of the connection's own chunks: requests on a link, and answers that
+  // waited for other nodes. Link::UNANSWERED_BYTES_MAX and the limits of PendingTable bound them. A link fills this
+  // once or twice a chunk; a client only while its writes wait for copies.
+  Waiting outbox{256 * 1024};
+  // The first `heldBytes` of the backlog are frames that wait since `heldSinceMs`. Their deadlines count from then.
+  size_t heldBytes = 0;
+  uint64_t heldSinceMs = 0;
+  ItemsProgress itemsProgress;  // of the first frame of the backlog
+
+  // --- its socket, and its turns ---
+  bool isLink = false;      // this worker opened it
+  bool isStranger = false;  // accepted, and has not completed its HELLO
+  bool isGreeted = false;
+  bool isClient = false;
+  bool isSubscribed = false;
+  bool isDismissed = false;
+  bool isHeld = false;      // further frames wait until the answers so far have been sent
+  bool isDue = false;       // in the engine's list of connections to run
+  bool isSlow = false;      // its last chunk took long
+  bool isEnding = false;    // to be closed when all was sent and the other end has closed
+  bool isFinished = false;  // the other end has closed its side; requests that came before still run
+  bool isReadable = true;   // the last isReadable that the outlet was given
+  bool isWatched = false;   // the last isWritable that the outlet was given
+  uint32_t epochAwaited = 0;
+  uint32_t heardAtTick = 0;
+  uint32_t sentAtTick = 0;
+  uint32_t endsAtTick = NEVER;  // closed then at the latest: when it has not been greeted, or is ending
+  // Received bytes, and sent ones that had to wait: since the last dropOverdue(), and between the two before.
+  size_t movedBytes = 0;
+  size_t movedBytesBefore = 0;
+  uint64_t slowInRound = 0;  // the last round in which it ran as a slow connection
+  Unsent unsent;
+
+  bool isWaiting() const { return isHeld || epochAwaited != 0; }
+  bool mayRun() const { return state != State::WAITING && state != State::BROKEN; }
+};
+
+// A client's connection, and the requests that it has sent lately.
+struct Busy {
+  int32_t connection;
+  uint64_t requests;
+};
+
+// More than a worker's file descriptors. A power of two, which keeps a connection's number within 31 bits.
+constexpr uint32_t CONNECTIONS_MAX = 65'536;
+
+// Things by the number of their connection, which they have in `Number`; -1: the place is free. The low 16 bits of
+// a number are its place. The others change with each connection there, so the number of a closed connection never
+// finds the connection that took its place.
+template <typename Thing, int32_t Thing::*Number = &Thing::connection>
+class ByConnection {
+ public:
+  Thing& add(int32_t connection) {
+    const size_t at = placeOf(connection);
+    if (at >= things_.size()) things_.resize(at + 1);
+    things_[at] = Thing();
+    things_[at].*Number = connection;
+    return things_[at];
+  }
+  // nullptr: there is no such connection.
+  Thing* find(int32_t connection) {
+    const size_t at = placeOf(connection);
+    return connection >= 0 && at < things_.size() && things_[at].*Number == connection ? &things_[at] : nullptr;
+  }
+  void remove(int32_t connection) {
+    // An assignment alone would keep the memory of strings.
+    if (Thing* thing = find(connection)) std::exchange(*thing, Thing());
+  }
+  auto begin() { return things_.begin(); }
+  auto end() { return things_.end(); }
+
+ private:
+  static size_t placeOf(int32_t connection) { return static_cast<uint32_t>(connection) & (CONNECTIONS_MAX - 1); }
+
+  std::vector<Thing> things_;
+};
+
+// The connections of one worker. It gives them their numbers.
+class ConnectionTable {
+ public:
+  // The new connection's number; -1 when CONNECTIONS_MAX are open.
+  int32_t add();
+  void remove(int32_t number);
+  // nullptr if there is no such connection.
+  Connection* find(int32_t number) { return connections_.find(number); }
+  // Free places are among them, with the number -1.
+  auto begin() { return connections_.begin(); }
+  auto end() { return connections_.end(); }
+  // The clients that have sent most requests since the last call, at most `count` of them.
+  std::vector<Busy> takeBusiest(size_t count);
+
+ private:
+  ByConnection<Connection, &Connection::number> connections_;
+  uint32_t places_ = 0;
+  std::vector<uint32_t> free_;  // the next number of each free place
+};
+
+}  // namespace henge

@@ -1,0 +1,413 @@
+#include "engine.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace henge {
+
+namespace {
+
+// How often dropOverdue() runs: once a second is enough for limits of seconds.
+constexpr uint32_t LOOK_TICKS = ticks(1'000);
+// Bytes that wait to be sent, or to be run, above which nothing more is read from a connection. A few answers, or one
+// large one, are normal.
+constexpr size_t WAITING_BYTES_PAUSE = 64 * 1024;
+// How often one connection runs in a row, as long as its socket takes all answers, before others get their turn.
+constexpr int TURNS_MAX = 16;
+// Connections that have not completed their HELLO. If there are more, and also more than clients are allowed, the
+// oldest are closed. Many are normal after a node's restart, when all clients come at once.
+constexpr uint32_t STRANGERS_MAX = 2'048;
+// Unsent bytes above which a connection loses events: about a second's events of a busy node.
+constexpr size_t UNSENT_EVENTS_BYTES_MAX = 1024 * 1024;
+
+}  // namespace
+
+Engine::Engine(Worker& worker, uint32_t valueBytesMax, Clock clock, Outlet& outlet)
+    : worker_(worker),
+      clock_(std::move(clock)),
+      session_(worker, valueBytesMax, clock_),
+      connections_(session_.connections()),
+      outlet_(&outlet),
+      output_(new char[session_.outputBytesMin()]),
+      epoch_(worker.copies().installedEpoch()) {}
+
+int32_t Engine::open() {
+  const int32_t number = session_.connect();
+  if (number < 0) return -1;
+  Connection& connection = *connections_.find(number);
+  connection.heardAtTick = connection.sentAtTick = tick_;
+  counts_.open++;
+  showConnections(isShown_);
+  return number;
+}
+
+void Engine::showConnections(bool isServing) {
+  isShown_ = isServing;
+  worker_.copies().showConnections(isServing ? counts_.open : NOT_SERVING);
+}
+
+int32_t Engine::accept() {
+  const int32_t number = areClientsDismissed_ ? -1 : open();
+  if (number < 0) {
+    counts_.refused++;
+    return -1;
+  }
+  counts_.accepted++;
+  Connection& connection = *connections_.find(number);
+  connection.isStranger = true;
+  connection.endsAtTick = tick_ + HELLO_TICKS_MAX;
+  strangers_.push_back(number);
+  return number;
+}
+
+int32_t Engine::dialled() {
+  const int32_t number = open();
+  if (number >= 0) connections_.find(number)->isLink = true;
+  return number;
+}
+
+bool Engine::linkUp(int32_t number, uint16_t node) {
+  return connections_.find(number) != nullptr && session_.linkUp(number, node);
+}
+
+void Engine::finished(int32_t number) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  connection->isFinished = true;
+  if (connection->isDue || connection->isHeld) return watch(*connection);
+  // Requests that wait for answers on this link must fail at once.
+  if (connection->isLink || connection->unsent.isEmpty()) return drop(number);
+  end(*connection, tick_ + BLOCKED_TICKS_MAX);
+}
+
+void Engine::lost(int32_t number) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  news_.ended.push_back({number, connection->node, connection->isLink});
+  counts_.open--;
+  showConnections(isShown_);
+  counts_.unsentBytes -= connection->unsent.bytes();
+  if (connection->isClient) counts_.clients--;
+  makeKnown(*connection);
+  session_.disconnect(number);
+}
+
+void Engine::drop(int32_t number) {
+  if (connections_.find(number) == nullptr) return;
+  outlet_->close(number);
+  lost(number);
+}
+
+void Engine::dropGreediest() {
+  size_t held = 0;
+  for (const Connection& connection : connections_) held += heldBytes(connection);
+  while (held > limits_.heldBytesMax) {
+    const Connection* greediest = nullptr;
+    double most = 0;
+    for (const Connection& connection : connections_) {
+      const double greed = greedOf(connection, tick_);
+      if (greed > most) greediest = &connection;
+      most = std::max(most, greed);
+    }
+    held -= heldBytes(*greediest);
+    counts_.refused++;
+    drop(greediest->number);
+  }
+}
+
+// The connection has completed its HELLO, or has ended.
+void Engine::makeKnown(Connection& connection) {
+  if (!connection.isStranger) return;
+  connection.isStranger = false;
+  strangers_.erase(std::find(strangers_.begin(), strangers_.end(), connection.number));
+}
+
+void Engine::dropOldestStrangers() {
+  while (strangers_.size() > std::max(STRANGERS_MAX, limits_.clientsMax)) {
+    counts_.refused++;
+    drop(strangers_.front());
+  }
+}
+
+void Engine::receive(int32_t number, std::string_view bytes) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  connection->heardAtTick = tick_;
+  connection->movedBytes += bytes.size();
+  if (connection->isDismissed || connection->isEnding) return;
+  if (!connection->isDue && hasTurn(*connection)) return run(*connection, bytes);
+  session_.hold(number, bytes);
+  runLater(*connection);
+  watch(*connection);
+}
+
+bool Engine::hasTurn(const Connection& connection) {
+  if (!connection.isSlow) return true;
+  if (!hasRunSlow_ && (slowOfRound_ < 0 || slowOfRound_ == connection.number)) return true;
+  const Connection* next = connections_.find(slowOfNextRound_);
+  if (next == nullptr || connection.slowInRound < next->slowInRound) slowOfNextRound_ = connection.number;
+  return false;
+}
+
+void Engine::run(Connection& connection, std::string_view bytes) {
+  if (connection.isSlow) {
+    hasRunSlow_ = true;
+    connection.slowInRound = round_;
+    connection.isSlow = false;
+  }
+  for (int turn = 0; turn < TURNS_MAX && !connection.isSlow; turn++) {
+    const Outcome outcome = session_.execute(connection.number, bytes, {output_.get(), session_.outputBytesMin()});
+    bytes = {};
+    if (connection.isStranger && session_.awaitsGreeting(connection.number)) makeKnown(connection);
+    if (outcome.bytes > 0) write(connection, std::string_view(output_.get(), outcome.bytes));
+    connection.isSlow = session_.sent() > Chunk::SLICE_NS;
+    if (outcome.flags == 0) return;
+    if ((outcome.flags & OutputFlag::CLOSE) != 0) {
+      // Requests that wait for answers on a link must fail at once.
+      return connection.isLink ? hangUp(connection.number) : end(connection, tick_ + LAST_WORDS_TICKS);
+    }
+    if ((outcome.flags & OutputFlag::BEHIND) != 0) {
+      hearOfEpoch(outcome.epochAhead, connection.node);
+      // On a link only answers name the epoch, and answers need not wait for it.
+      if (!connection.isLink) connection.epochAwaited = outcome.epochAhead;
+      return watch(connection);
+    }
+    if ((outcome.flags & OutputFlag::MORE) == 0) return;
+    if (!connection.unsent.isEmpty()) {
+      connection.isHeld = true;
+      return watch(connection);
+    }
+  }
+  runLater(connection);
+}
+
+// Notes each epoch once: until JavaScript has installed it, every answer on a link names it again.
+void Engine::hearOfEpoch(uint32_t epoch, uint16_t node) {
+  const auto isSame = [&](const Ahead& ahead) { return ahead.epoch == epoch && ahead.node == node; };
+  if (std::none_of(news_.ahead.begin(), news_.ahead.end(), isSame)) news_.ahead.push_back({epoch, node});
+}
+
+void Engine::runLater(Connection& connection) {
+  if (!connection.isDue) due_.push_back(connection.number);
+  connection.isDue = true;
+}
+
+void Engine::writable(int32_t number) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  Unsent& unsent = connection->unsent;
+  while (!unsent.isEmpty()) {
+    const std::string_view first = unsent.first();
+    const size_t sent = outlet_->write(number, first);
+    if (sent > 0) connection->sentAtTick = tick_;
+    unsent.consume(sent);
+    connection->movedBytes += sent;
+    counts_.unsentBytes -= sent;
+    if (sent < first.size()) break;
+  }
+  if (unsent.isEmpty() && connection->isHeld) {
+    connection->isHeld = false;
+    runLater(*connection);
+  }
+  if (unsent.isEmpty() && connection->isFinished && !connection->isDue) return drop(number);
+  if (unsent.isEmpty() && connection->isEnding) outlet_->finish(number);
+  watch(*connection);
+}
+
+void Engine::takeBack(int32_t number, std::string_view bytes) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  if (connection->unsent.isEmpty()) connection->sentAtTick = tick_;
+  counts_.unsentBytes += bytes.size();
+  connection->unsent.putBack(std::make_shared<const std::string>(bytes));
+  watch(*connection);
+}
+
+// HOT: once for each chunk. While nothing is queued, answers go straight from the engine's output to the socket.
+void Engine::write(Connection& connection, std::string_view bytes) {
+  const size_t sent = connection.unsent.isEmpty() ? outlet_->write(connection.number, bytes) : 0;
+  if (sent < bytes.size()) keep(connection, std::make_shared<const std::string>(bytes.substr(sent)));
+}
+
+void Engine::write(Connection& connection, Piece piece) {
+  const bool isFirst = connection.unsent.isEmpty();
+  keep(connection, std::move(piece));
+  if (isFirst) writable(connection.number);
+}
+
+// Sends the frames that requests of other connections, or answers of other nodes, have caused.
+void Engine::sendOwed() {
+  session_.sendOwed([this](int32_t number, std::string_view frames) {
+    Connection* connection = connections_.find(number);
+    if (connection != nullptr && !connection->isEnding) write(*connection, frames);
+  });
+}
+
+void Engine::tellWatchers() {
+  session_.watchers().tell(clock_(), [this](int32_t number, std::string frames) {
+    Connection* connection = connections_.find(number);
+    if (connection == nullptr || connection->isEnding) return false;
+    if (connection->unsent.bytes() > UNSENT_EVENTS_BYTES_MAX) return false;
+    write(*connection, std::make_shared<const std::string>(std::move(frames)));
+    return true;
+  });
+}
+
+void Engine::keep(Connection& connection, Piece piece) {
+  if (connection.unsent.isEmpty()) connection.sentAtTick = tick_;
+  counts_.unsentBytes += piece->size();
+  connection.unsent.append(std::move(piece));
+  watch(connection);
+}
+
+// Tells the outlet whether to read from the connection, and whether it has bytes to send. A link is always read: if
+// both ends stopped reading until the other one reads, neither would go on. Its answers are few and small.
+void Engine::watch(Connection& connection) {
+  const bool mayRun = !connection.isWaiting() && connection.unsent.bytes() <= WAITING_BYTES_PAUSE;
+  const bool isBehind = connection.isDue && connection.backlog.size() > WAITING_BYTES_PAUSE;
+  const bool isAlwaysRead = connection.isLink || connection.isEnding || connection.isDismissed;
+  const bool isReadable = !connection.isFinished && !isBehind && (isAlwaysRead || mayRun);
+  const bool isWatched = !connection.unsent.isEmpty();
+  if (isReadable == connection.isReadable && isWatched == connection.isWatched) return;
+  connection.isReadable = isReadable;
+  connection.isWatched = isWatched;
+  outlet_->watch(connection.number, isReadable, isWatched);
+}
+
+void Engine::end(Connection& connection, uint32_t atTick) {
+  if (connection.isEnding) return;
+  connection.isEnding = true;
+  connection.endsAtTick = std::min(connection.endsAtTick, atTick);
+  if (connection.unsent.isEmpty()) outlet_->finish(connection.number);
+  watch(connection);
+}
+
+bool Engine::settle() {
+  if (worker_.copies().installedEpoch() != epoch_) releaseAwaiting();
+  // Before JavaScript's frames: no answer may follow a farewell.
+  sendOwed();
+  for (const Said& said : std::exchange(said_, {})) {
+    Connection* connection = connections_.find(said.connection);
+    if (connection == nullptr || connection->isEnding) continue;
+    if (said.frame != nullptr) write(*connection, said.frame);
+    else end(*connection, connection->isDismissed ? NEVER : tick_ + LAST_WORDS_TICKS);
+  }
+  for (const int32_t number : std::exchange(due_, {})) {
+    Connection* connection = connections_.find(number);
+    if (connection == nullptr) continue;
+    connection->isDue = false;
+    if (!hasTurn(*connection)) {
+      runLater(*connection);
+      continue;
+    }
+    if (!connection->isDismissed && !connection->isEnding && !connection->isWaiting()) run(*connection, {});
+    if (connection->isFinished) finished(number);
+    else watch(*connection);
+  }
+  for (const int32_t number : std::exchange(hungUp_, {})) drop(number);
+  dropOldestStrangers();
+  // The end of a link may have answered requests that waited for it.
+  sendOwed();
+  tellWatchers();
+  hasRunSlow_ = false;
+  slowOfRound_ = std::exchange(slowOfNextRound_, -1);
+  round_++;
+  return !due_.empty();
+}
+
+void Engine::releaseAwaiting() {
+  epoch_ = worker_.copies().installedEpoch();
+  for (Connection& connection : connections_) {
+    if (connection.epochAwaited == 0 || connection.epochAwaited > epoch_) continue;
+    connection.epochAwaited = 0;
+    runLater(connection);
+  }
+}
+
+void Engine::tick() {
+  tick_++;
+  requestsAtTick_ = worker_.counters().requests;
+  session_.tick();
+  if (counts_.unsentBytes + session_.backlogBytes() > limits_.heldBytesMax) dropGreediest();
+  if (tick_ % LOOK_TICKS == 0) dropOverdue();
+}
+
+void Engine::dropOverdue() {
+  for (Connection& connection : connections_) {
+    connection.movedBytesBefore = std::exchange(connection.movedBytes, 0);
+    if (connection.number < 0 || !isOverdue(connection, limits_, tick_)) continue;
+    if (!connection.isEnding) counts_.timedOut++;
+    drop(connection.number);
+  }
+}
+
+bool Engine::greet(int32_t number, uint8_t role, uint16_t node, std::string frame,
+                   std::shared_ptr<const Rights> rights) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr || connection->isGreeted || connection->isEnding) return true;
+  const bool isClient = role == protocol::Role::CLIENT;
+  if (isClient && counts_.clients >= limits_.clientsMax) {
+    counts_.refused++;
+    return false;
+  }
+  session_.greet(number, role, node, std::move(rights));
+  connection->isGreeted = true;
+  connection->endsAtTick = NEVER;
+  connection->isClient = isClient;
+  makeKnown(*connection);
+  if (isClient) counts_.clients++;
+  answer(number, std::move(frame));
+  runLater(*connection);
+  return true;
+}
+
+void Engine::answer(int32_t number, std::string frame) {
+  said_.push_back({number, std::make_shared<const std::string>(std::move(frame))});
+}
+
+void Engine::subscribe(int32_t number) {
+  if (Connection* connection = connections_.find(number)) connection->isSubscribed = true;
+}
+
+void Engine::publish(std::string frame) {
+  const auto piece = std::make_shared<const std::string>(std::move(frame));
+  for (const Connection& connection : connections_) {
+    if (connection.isSubscribed) said_.push_back({connection.number, piece});
+  }
+}
+
+void Engine::dismissClients() {
+  areClientsDismissed_ = true;
+  for (Connection& connection : connections_)
+    connection.isDismissed = connection.number >= 0 && !connection.isLink && connection.node == 0;
+}
+
+void Engine::sayFarewell(std::string frame) {
+  const auto piece = frame.empty() ? nullptr : std::make_shared<const std::string>(std::move(frame));
+  for (const Connection& connection : connections_) {
+    if (!connection.isDismissed) continue;
+    if (connection.isSubscribed && piece != nullptr) said_.push_back({connection.number, piece});
+    finish(connection.number);
+  }
+}
+
+bool Engine::tellsNews() {
+  if (news_.ended.empty() && news_.ahead.empty() && !session_.hasNews()) return false;
+  if (toldAtNs_ == 0) toldAtNs_ = clock_();
+  return true;
+}
+
+ConnectionCounts Engine::counts() const {
+  ConnectionCounts counts = counts_;
+  counts.watchers = static_cast<uint32_t>(session_.watchers().count());
+  return counts;
+}
+
+News Engine::takeNews() {
+  if (toldAtNs_ != 0) worker_.counters().durations[static_cast<size_t>(Timed::JAVASCRIPT)].add(clock_() - toldAtNs_);
+  toldAtNs_ = 0;
+  news_.frames = session_.takeControl();
+  return std::exchange(news_, {});
+}
+
+}  // namespace henge

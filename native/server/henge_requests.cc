@@ -1,0 +1,210 @@
+#include "henge_requests.h"
+
+#include <cstdio>
+
+namespace henge {
+
+namespace {
+
+using protocol::Opcode;
+using protocol::Status;
+using State = Connection::State;
+
+constexpr size_t ROLE_AT = 6;  // offset of the role in HELLO's extras
+
+}  // namespace
+
+size_t HengeRequests::run(std::string_view bytes) {
+  size_t used = 0;
+  while (chunk_.mayGoOn()) {
+    Sentence sentence;
+    size_t count = 0;
+    bool isOther = false;
+    for (size_t at = used; count < Chunk::BATCH && !isOther; at = frameEnds_[count++]) {
+      if (!parseNext(bytes.substr(at), count, &sentence)) break;
+      frameEnds_[count] = at + requests_[count].frameBytes;
+      const Request::Kind kind = requests_[count].kind;
+      isOther = kind != Request::Kind::OPERATION && kind != Request::Kind::REPLICATE;
+    }
+    if (count == 0) break;
+    if (used > 0 && chunk_.isSliceOver()) {
+      chunk_.flags |= OutputFlag::MORE;
+      break;
+    }
+
+    const size_t operations = isOther ? count - 1 : count;
+    size_t done = runOperations(operations);
+    if (chunk_.connection->node == 0) {
+      chunk_.connection->requests += done;
+      keySample_.add(operations_.data(), done);
+    }
+    if (done == operations && isOther && runOther(done, sentence)) done++;
+    if (done > 0) used = frameEnds_[done - 1];
+  }
+  return used;
+}
+
+// Parses a frame, and checks the user's rights to it. False: it is incomplete.
+bool HengeRequests::parseNext(std::string_view bytes, size_t index, Sentence* sentence) {
+  Request& request = requests_[index];
+  if (!parse(bytes, chunk_.connection->gate, &request, &operations_[index], sentence)) return false;
+  const Rights* rights = chunk_.connection->rights.get();
+  if (rights == nullptr || request.kind == Request::Kind::BROKEN || request.kind == Request::Kind::REFUSED) return true;
+  if (rights->admit(&operations_[index])) return true;
+  request.kind = Request::Kind::REFUSED;
+  snprintf(sentence->text, sizeof sentence->text,
+           "This user may not do that: it lacks the role, or the key begins with none of its prefixes");
+  return true;
+}
+
+// Runs the first `count` of the parsed operations while the output has room; returns how many were run.
+size_t HengeRequests::runOperations(size_t count) {
+  if (count > 0) worker_.prepare(operations_.data(), count);
+  for (size_t i = 0; i < count; i++) {
+    if (!chunk_.hasRoom()) {
+      chunk_.flags |= OutputFlag::MORE;
+      return i;
+    }
+    const bool isPeers = requests_[i].kind == Request::Kind::REPLICATE;
+    if (isPeers && !runPeers(i)) return i;
+    countRequest(operations_[i].opcode);
+    if (!isPeers) runOperation(i);
+  }
+  return count;
+}
+
+void HengeRequests::runOperation(size_t index) {
+  const Request& request = requests_[index];
+  Operation& operation = operations_[index];
+  if (hasExpired(index)) return answer(request, Status::EXPIRED);
+  const uint64_t waitMs = request.deadlineMs > 0 ? request.deadlineMs : Leader::WAIT_MS;
+  const Timed timed = timedOf(operation.opcode);
+  const Asker asker{chunk_.connection->number, request.id, chunk_.nowMs + waitMs, chunk_.beganNs, timed};
+  Answer met;
+  const bool isAnswered = executor_.run(&operation, asker, valuePlace(chunk_.out, operation), &met);
+  if (operation.opcode == Opcode::APPEND) chunk_.hiddenBytes += static_cast<size_t>(met.number);
+  if (isAnswered) {
+    chunk_.out += encodeAnswer(chunk_.out, request.id, operation, met);
+    return;
+  }
+  chunk_.ran[static_cast<size_t>(timed)]--;
+  chunk_.hiddenBytes += protocol::RESPONSE_HEADER_BYTES + met.valueBytes;
+}
+
+// Runs a parsed frame of another node. False: it must wait for its epoch (BEHIND), or for the next turn (MORE).
+bool HengeRequests::runPeers(size_t index) {
+  const Request& request = requests_[index];
+  Operation& operation = operations_[index];
+  const uint16_t node = chunk_.connection->node;
+  if (node == 0) {
+    refuse(request, "Only numbered nodes may send this");
+    return true;
+  }
+  // Only items may exceed this node's own limit. The answers to other frames grow with them, and must fit the output.
+  const bool hasItems = operation.opcode == Opcode::REPLICATE || operation.opcode == Opcode::ITEMS;
+  if (!hasItems && request.frameBytes > chunk_.frameBytesMax) {
+    breakOff(request.id, Status::PROTOCOL_ERROR, "Only a frame with items may be this long");
+    return true;
+  }
+  Follower::Ran ran = Follower::Ran::BROKEN;
+  if (operation.opcode == Opcode::REPLICATE) ran = follower_.replicate(request, operation, node, &chunk_.out);
+  else if (operation.opcode == Opcode::ITEMS)
+    ran = follower_.items(request, operation.value, node, &chunk_.connection->itemsProgress, &chunk_.out);
+  else if (operation.opcode == Opcode::QUERY) ran = follower_.query(request, &operation, node, &chunk_.out);
+  else if (operation.opcode == Opcode::USED) ran = follower_.used(request, operation.value, &chunk_.out);
+  else ran = follower_.slots(request, operation, node, &chunk_.out);
+  if (ran == Follower::Ran::BROKEN) breakOff(request.id, Status::PROTOCOL_ERROR, "This frame has an invalid record");
+  if (ran == Follower::Ran::BEHIND) chunk_.flags |= OutputFlag::BEHIND;
+  if (ran == Follower::Ran::UNFINISHED) chunk_.flags |= OutputFlag::MORE;
+  return ran != Follower::Ran::BEHIND && ran != Follower::Ran::UNFINISHED;
+}
+
+// Runs a parsed request that is not an operation on one key. False: it must wait for the next chunk, or for its epoch.
+bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
+  const Request& request = requests_[index];
+  const Operation& operation = operations_[index];
+  const bool isWalk = request.kind == Request::Kind::WALK;
+  if (!chunk_.hasRoom() || (isWalk && chunk_.walks == WALKS_MAX)) {
+    chunk_.flags |= OutputFlag::MORE;
+    return false;
+  }
+  if (request.kind == Request::Kind::NODES) return runPeers(index);
+  if (request.kind == Request::Kind::BROKEN) {
+    breakOff(request.id, Status::PROTOCOL_ERROR, sentence.text);
+  } else if (request.kind == Request::Kind::REFUSED) {
+    refuse(request, sentence.text);
+  } else if (hasExpired(index)) {
+    answer(request, Status::EXPIRED);
+  } else if (isWalk) {
+    chunk_.walks++;
+    countRequest(operation.opcode);
+    runWalk(request, operation);
+  } else if (request.kind == Request::Kind::CONTROL) {
+    queueControl(request, operation);
+  } else if (request.kind == Request::Kind::WATCH) {
+    runWatch(request, operation.value);
+  } else {
+    answer(request, Status::OK);
+  }
+  return true;
+}
+
+void HengeRequests::runWatch(const Request& request, std::string_view prefixes) {
+  uint64_t next = 0;
+  if (watchers_.set(chunk_.connection->number, prefixes, &next))
+    chunk_.out += encodeScan(chunk_.out, request.id, next, 0);
+  else refuse(request, "Watch fewer or shorter prefixes, or the empty one");
+}
+
+void HengeRequests::runWalk(const Request& request, const Operation& operation) {
+  const std::string_view prefix = operation.key;
+  if (operation.opcode == Opcode::SCAN) {
+    KeyList list{keysPlace(chunk_.out), chunk_.frameBytesMax - SCAN_OVERHEAD_BYTES, request.keysWanted};
+    const bool isForValues = (operation.flags & protocol::RequestFlag::FOR_VALUES) != 0;
+    if (isForValues) list.valueBytesWanted = protocol::Limit::SCAN_VALUE_BYTES;
+    const uint64_t next = worker_.walks().scan(request.cursor, prefix, &list);
+    chunk_.out += encodeScan(chunk_.out, request.id, next, list.bytes);
+    return;
+  }
+  ClearStep step{0, request.horizon, 0};
+  const auto send = [this](const Written& written) { executor_.leader().send(written); };
+  const Cleared cleared = worker_.walks().clear(request.cursor, prefix, &step.horizon, &step.next, send);
+  if (cleared.status != Status::OK && cleared.deleted == 0) {
+    // Not MOVED for a slot that was given away, or the client would ask another node: this node soon drops the key.
+    return answer(request, cleared.status == Status::MOVED ? Status::NOT_READY : cleared.status);
+  }
+  step.deleted = cleared.deleted;
+  chunk_.out += encodeClear(chunk_.out, request.id, step);
+}
+
+void HengeRequests::queueControl(const Request& request, const Operation& operation) {
+  Connection& connection = *chunk_.connection;
+  if (!control_.hasRoomFor(connection)) return answer(request, Status::BUSY);
+  if (connection.node == 0 && operation.value.size() > ControlQueue::VALUE_BYTES_MAX)
+    return answer(request, Status::TOO_LARGE);
+  if (operation.opcode == Opcode::HELLO) {
+    // Nodes must authenticate, and so must clients that name a user.
+    const bool mustAuthenticate = request.extras[ROLE_AT] == protocol::Role::PEER || !operation.value.empty();
+    connection.state = mustAuthenticate ? State::CHALLENGED : State::WAITING;
+    if (mustAuthenticate) connection.gate.expects = Gate::Expects::PROOF;
+  } else if (operation.opcode == Opcode::AUTHENTICATE) {
+    connection.state = State::WAITING;
+  }
+  control_.add(connection, {connection.number, connection.node, request.id, operation.opcode,
+                            std::string(request.extras), std::string(operation.key), std::string(operation.value)});
+}
+
+void HengeRequests::breakOff(uint32_t requestId, Status status, std::string_view sentence) {
+  follower_.acknowledge(&chunk_.out);
+  chunk_.out += encodeSentence(chunk_.out, requestId, status, sentence);
+  chunk_.connection->state = State::BROKEN;
+  if (status == Status::PROTOCOL_ERROR) worker_.counters().protocolErrors++;
+}
+
+bool HengeRequests::hasExpired(size_t index) const {
+  const uint16_t deadlineMs = requests_[index].deadlineMs;
+  if (deadlineMs == 0 || frameEnds_[index] > chunk_.connection->heldBytes) return false;
+  return chunk_.nowMs - chunk_.connection->heldSinceMs >= deadlineMs;
+}
+
+}  // namespace henge

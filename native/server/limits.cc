@@ -1,0 +1,28 @@
+#include "limits.h"
+
+#include <algorithm>
+
+namespace henge {
+
+size_t heldBytes(const Connection& connection) {
+  const bool isNeeded = connection.node != 0 && connection.epochAwaited == 0;
+  return connection.number < 0 || isNeeded ? 0 : connection.unsent.bytes() + connection.backlog.size();
+}
+
+// Estimates how long the connection's bytes will stay in memory, at its present pace. By bytes alone, ordinary readers
+// of large values would be closed first; by silence alone, a client that sends a byte now and then never would be.
+double greedOf(const Connection& connection, uint32_t tick) {
+  const uint32_t silentTicks = tick - std::max(connection.sentAtTick, connection.heardAtTick);
+  const size_t movedBytes = connection.movedBytes + connection.movedBytesBefore;
+  return static_cast<double>(heldBytes(connection)) * (silentTicks + 1) / static_cast<double>(movedBytes + 1);
+}
+
+bool isOverdue(const Connection& connection, const EngineLimits& limits, uint32_t tick) {
+  if (connection.endsAtTick <= tick) return true;
+  if (!connection.unsent.isEmpty()) return tick - connection.sentAtTick > BLOCKED_TICKS_MAX;
+  const uint32_t silentTicks = tick - connection.heardAtTick;
+  if (silentTicks > BLOCKED_TICKS_MAX && connection.backlog.size() > 0) return true;
+  return connection.isClient && limits.idleTicksMax != 0 && silentTicks > limits.idleTicksMax;
+}
+
+}  // namespace henge

@@ -1,0 +1,33 @@
+// The limits of memory and time that connections have, and the measures by which the engine chooses one to close.
+#pragma once
+
+#include "connection.h"
+
+namespace henge {
+
+constexpr uint64_t TICK_MS = 100;
+constexpr uint32_t ticks(uint64_t ms) { return static_cast<uint32_t>(ms / TICK_MS); }
+
+// A client says hello at once; five seconds cover a lost packet's retransmissions.
+constexpr uint32_t HELLO_TICKS_MAX = ticks(5'000);
+// A connection that takes none of its bytes for this long is closed: the other end is gone or stuck.
+constexpr uint32_t BLOCKED_TICKS_MAX = ticks(30'000);
+// Time for the other end to read its last answer: closing a socket with unread bytes resets the connection.
+constexpr uint32_t LAST_WORDS_TICKS = ticks(1'000);
+
+struct EngineLimits {
+  // Links to and from other nodes do not count: without them no write is replicated.
+  uint32_t clientsMax = UINT32_MAX;
+  // A client that is silent for longer is closed; 0: never.
+  uint32_t idleTicksMax = 0;
+  // Memory of all clients together, for answers that they have not read and for incomplete requests, and of other
+  // nodes' frames that wait for an epoch. A thousand ordinary clients need less, and the process can spare as much.
+  size_t heldBytesMax = 256 * 1024 * 1024;
+};
+
+// The bytes of a connection that count against EngineLimits::heldBytesMax.
+size_t heldBytes(const Connection& connection);
+double greedOf(const Connection& connection, uint32_t tick);
+bool isOverdue(const Connection& connection, const EngineLimits& limits, uint32_t tick);
+
+}  // namespace henge

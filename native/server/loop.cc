@@ -1,0 +1,267 @@
+#include "loop.h"
+
+#include <arpa/inet.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <signal.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "precedence.h"
+
+namespace henge {
+
+namespace {
+
+// Connections accepted in a row, before older ones have their turn.
+constexpr int ACCEPTS_MAX = 64;
+// Silence after which TCP probes the other end, which finds half-open connections.
+constexpr int KEEPALIVE_SECONDS = 60;
+constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
+// The loop waits so long at rest, and then makes up the missed ticks together: waking up costs an idle node more than
+// its ticks.
+constexpr uint64_t REST_MS = 5 * Engine::TICK_MS;
+
+constexpr uint64_t nextMultiple(uint64_t of, uint64_t from) { return (from + of - 1) / of * of; }
+
+void prepare(int descriptor) {
+  const int on = 1;
+  // A Unix socket refuses these options, and needs none of them.
+  setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  setsockopt(descriptor, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+  setsockopt(descriptor, IPPROTO_TCP, TCP_KEEPIDLE, &KEEPALIVE_SECONDS, sizeof KEEPALIVE_SECONDS);
+}
+
+int openSpare() { return open("/dev/null", O_RDONLY | O_CLOEXEC); }
+
+}  // namespace
+
+Loop::Loop(Engine& engine, EngineLock& lock, const std::string& memory,
+           std::shared_ptr<const Certificates> certificates, std::function<void()> onNews)
+    : engine_(engine),
+      lock_(lock),
+      certificates_(std::move(certificates)),
+      onNews_(std::move(onNews)),
+      neighbours_(memory, engine.worker().store().place()) {}
+
+Loop::~Loop() {
+  if (thread_.joinable()) {
+    isEnding_ = true;
+    wake();
+    thread_.join();
+  }
+  for (const int listener : newListeners_) ::close(listener);
+  for (const int listener : listeners_) ::close(listener);
+  for (const Newcomer& newcomer : newcomers_) ::close(newcomer.descriptor);
+  for (const int descriptor : {wakeUp_, spare_}) {
+    if (descriptor >= 0) ::close(descriptor);
+  }
+}
+
+bool Loop::start(Io io) {
+  wakeUp_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  spare_ = openSpare();
+  if (wakeUp_ < 0) return false;
+  nextTickMs_ = nextMultiple(Engine::TICK_MS, monotonicMs());
+  // Signals are for the JavaScript thread. A new thread inherits the mask of the one that starts it, so all signals are
+  // blocked meanwhile.
+  sigset_t all;
+  sigset_t before;
+  sigfillset(&all);
+  pthread_sigmask(SIG_SETMASK, &all, &before);
+  // An io_uring belongs to the thread that opens it.
+  sem_t isTried;
+  sem_init(&isTried, 0, 0);
+  bool isOpen = false;
+  thread_ = std::thread([&] {
+    const bool isGood = open(io);
+    isOpen = isGood;
+    sem_post(&isTried);
+    if (isGood) run();
+    encryption_.reset();
+    sockets_.reset();
+  });
+  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  pthread_setname_np(thread_.native_handle(), "henge-io");
+  while (sem_wait(&isTried) != 0) continue;  // interrupted by a signal
+  sem_destroy(&isTried);
+  return isOpen;
+}
+
+void Loop::listen(int descriptor) {
+  newListeners_.push_back(descriptor);
+  // A worker without a mailbox must get no connections passed: another process may have taken the mailbox's name.
+  engine_.showConnections(neighbours_.mailbox() >= 0);
+}
+
+void Loop::stopListening() {
+  isDeaf_ = true;
+  engine_.showConnections(false);
+}
+
+void Loop::adopt(int32_t connection, int descriptor, std::unique_ptr<TlsStream> stream) {
+  newcomers_.push_back({connection, descriptor, std::move(stream)});
+}
+
+std::string Loop::addressOf(int32_t connection) {
+  sockaddr_storage address = {};
+  socklen_t bytes = sizeof address;
+  char text[INET6_ADDRSTRLEN] = "";
+  const int descriptor = sockets_->descriptorOf(connection);
+  if (descriptor < 0 || getpeername(descriptor, reinterpret_cast<sockaddr*>(&address), &bytes) != 0) return text;
+  const void* at = nullptr;
+  if (address.ss_family == AF_INET) at = &reinterpret_cast<const sockaddr_in*>(&address)->sin_addr;
+  if (address.ss_family == AF_INET6) at = &reinterpret_cast<const sockaddr_in6*>(&address)->sin6_addr;
+  if (at != nullptr) inet_ntop(address.ss_family, at, text, sizeof text);
+  return text;
+}
+
+uint64_t Loop::busyNs() const {
+  timespec used = {};
+  clock_gettime(processorClock_, &used);
+  const uint64_t waitedNs = engine_.worker().counters().durations[static_cast<size_t>(Timed::LOCK)].nanoseconds;
+  return static_cast<uint64_t>(used.tv_sec * 1'000'000'000 + used.tv_nsec) + waitedNs;
+}
+
+void Loop::wake() {
+  if (isWoken_.exchange(true)) return;
+  const uint64_t one = 1;
+  // This fails only when the counter is full, and then the loop wakes up anyway.
+  [[maybe_unused]] const ssize_t written = ::write(wakeUp_, &one, sizeof one);
+}
+
+bool Loop::open(Io io) {
+  if (io != Io::EPOLL) sockets_ = openUringSockets(engine_, lock_);
+  io_ = sockets_ == nullptr ? Io::EPOLL : Io::IO_URING;
+  if (sockets_ == nullptr) sockets_ = openEpollSockets(engine_, lock_);
+  if (sockets_ == nullptr) return false;
+  engine_.useOutlet(*sockets_);
+  pthread_getcpuclockid(pthread_self(), &processorClock_);
+  engine_.session().follower().useBusyClock([this] { return busyNs(); });
+  if (certificates_ != nullptr) {
+    encryption_ = std::make_unique<Encryption>(engine_, *sockets_, [this] { wake(); });
+    sockets_->useInlet(*encryption_);
+    engine_.useOutlet(*encryption_);
+  }
+  sockets_->attend(wakeUp_);
+  if (neighbours_.mailbox() >= 0) sockets_->attend(neighbours_.mailbox());
+  return true;
+}
+
+void Loop::run() {
+  Precedence precedence;
+  int waitMs = 0;
+  while (!isEnding_) {
+    for (const int descriptor : sockets_->wait(waitMs)) {
+      if (descriptor == wakeUp_) {
+        uint64_t wakes = 0;
+        [[maybe_unused]] const ssize_t taken = ::read(wakeUp_, &wakes, sizeof wakes);
+        isWoken_ = false;
+      } else if (descriptor == neighbours_.mailbox()) {
+        takePassed();
+      } else {
+        acceptAll(descriptor);
+      }
+    }
+    waitMs = endRound();
+    precedence.look(monotonicNs());
+  }
+}
+
+// Returns for how long the next round may wait for sockets.
+int Loop::endRound() {
+  int waitMs = 0;
+  bool hasNews = false;
+  uint32_t sleepers = 0;
+  {
+    const Turn turn(engine_, lock_);
+    const uint64_t nowMs = monotonicMs();
+    takeIn();
+    runTicks(nowMs);
+    if (encryption_ != nullptr) encryption_->goOn();
+    if (!engine_.settle()) waitMs = idleMs(nowMs);
+    hasNews = engine_.tellsNews();
+    sleepers = engine_.worker().store().events().takeSleepers();
+  }
+  neighbours_.wake(sleepers);
+  if (hasNews) onNews_();
+  return waitMs;
+}
+
+// How long the engine has nothing to do, if no bytes come.
+int Loop::idleMs(uint64_t nowMs) const {
+  const uint64_t dueMs = engine_.isAtRest() ? nextMultiple(REST_MS, nextTickMs_) : nextTickMs_;
+  return static_cast<int>(std::min(dueMs - nowMs, engine_.eventsIdleNs() / NANOSECONDS_PER_MS + 1));
+}
+
+void Loop::runTicks(uint64_t nowMs) {
+  // After a longer pause the process stood still, and its connections could not do anything either.
+  if (nowMs > nextTickMs_ + REST_MS) nextTickMs_ = nextMultiple(Engine::TICK_MS, nowMs - REST_MS);
+  for (; nextTickMs_ <= nowMs; nextTickMs_ += Engine::TICK_MS) engine_.tick();
+}
+
+void Loop::takeIn() {
+  for (const int listener : std::exchange(newListeners_, {})) {
+    listeners_.push_back(listener);
+    sockets_->attend(listener);
+  }
+  if (isDeaf_) {
+    for (const int listener : std::exchange(listeners_, {})) {
+      sockets_->ignore(listener);
+      ::close(listener);
+    }
+  }
+  for (Newcomer& newcomer : std::exchange(newcomers_, {})) place(std::move(newcomer));
+}
+
+void Loop::place(Newcomer newcomer) {
+  prepare(newcomer.descriptor);
+  if (newcomer.stream != nullptr) encryption_->begin(newcomer.connection, std::move(newcomer.stream));
+  sockets_->place(newcomer.connection, newcomer.descriptor);
+}
+
+void Loop::acceptAll(int listener) {
+  for (int i = 0; i < ACCEPTS_MAX; i++) {
+    const int descriptor = accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    if (descriptor < 0) {
+      if (errno == EMFILE || errno == ENFILE) refuseOne(listener);
+      return;
+    }
+    const uint32_t next = engine_.copies().idlest();
+    if (next != engine_.worker().store().place() && neighbours_.pass(descriptor, next)) ::close(descriptor);
+    else serve(descriptor);
+  }
+}
+
+void Loop::takePassed() {
+  for (int descriptor = neighbours_.take(); descriptor >= 0; descriptor = neighbours_.take()) serve(descriptor);
+}
+
+void Loop::serve(int descriptor) {
+  const Turn turn(engine_, lock_);
+  std::unique_ptr<TlsStream> stream;
+  if (certificates_ != nullptr) stream = certificates_->open(TlsStream::Side::LISTENER);
+  const bool isPossible = certificates_ == nullptr || stream != nullptr;
+  const int32_t connection = isPossible ? engine_.accept() : -1;
+  if (connection < 0) ::close(descriptor);
+  else place({connection, descriptor, std::move(stream)});
+}
+
+// Accepts a connection and closes it, when the process has no descriptor left. If it stayed in the kernel's queue, it
+// would wake this thread again and again.
+void Loop::refuseOne(int listener) {
+  if (spare_ >= 0) ::close(spare_);
+  const int descriptor = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
+  if (descriptor >= 0) ::close(descriptor);
+  spare_ = openSpare();
+}
+
+}  // namespace henge

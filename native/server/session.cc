@@ -1,0 +1,190 @@
+#include "session.h"
+
+#include <algorithm>
+#include <cassert>
+#include <utility>
+
+#include "../protocol/peer/replies.h"
+#include "../protocol/peer/requests.h"
+#include "../store/bytes.h"
+
+namespace henge {
+
+namespace {
+
+using protocol::Status;
+using State = Connection::State;
+
+constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
+
+// Another node may have a higher --max-value. Its frames must not break the link; the store drops what is too large.
+size_t peerFrameBytesMax() {
+  return frameBytesMax(protocol::Limit::VALUE_BYTES_MAX);
+}
+
+}  // namespace
+
+Session::Session(Worker& worker, uint32_t valueBytesMax, Clock clock)
+    : worker_(worker), chunk_(std::move(clock), frameBytesMax(valueBytesMax)) {}
+
+void Session::greet(int32_t number, uint8_t role, uint16_t node, std::shared_ptr<const Rights> rights) {
+  Connection* connection = connections_.find(number);
+  assert(connection != nullptr);
+  if (connection->state != State::WAITING && connection->state != State::CHALLENGED) return;
+  connection->state = State::OPEN;
+  connection->gate.expects = Gate::Expects::REQUESTS;
+  connection->gate.isPeer = role == protocol::Role::PEER;
+  connection->gate.frameBytesMax = connection->gate.isPeer ? peerFrameBytesMax() : chunk_.frameBytesMax;
+  connection->rights = std::move(rights);
+  connection->node = connection->gate.isPeer ? node : uint16_t{0};
+}
+
+void Session::disconnect(int32_t number) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  leader().linkDown(number);
+  watchers_.remove(number);
+  backlogBytes_ -= connection->backlog.size();
+  control_.forget(*connection);
+  connections_.remove(number);
+}
+
+bool Session::linkUp(int32_t number, uint16_t node) {
+  Connection* connection = connections_.find(number);
+  assert(connection != nullptr);
+  if (connection->state != State::GREETING || !connection->backlog.isEmpty()) return false;
+  if (!leader().linkUp(number, node)) return false;
+  connection->state = State::LINK;
+  connection->node = node;
+  return true;
+}
+
+uint32_t Session::request(int32_t connection, std::string frame) {
+  assert(frame.size() >= protocol::REQUEST_HEADER_BYTES && frame.size() <= requestBytesMax());
+  const uint32_t id = leader().beginOwn(connection, frame.size(), handOverEpochOf(frame));
+  if (id == 0) return 0;
+  store(frame.data() + ID_AT, id);
+  outboxes_.of(connection)->append(frame);
+  return id;
+}
+
+void Session::sendOwed(const std::function<void(int32_t, std::string_view)>& send) {
+  outboxes_.take([&](int32_t number, std::string_view frames) {
+    worker_.counters().bytesOut += frames.size();
+    send(number, frames);
+  });
+}
+
+void Session::tick() {
+  worker_.tick();
+  executor_.look(chunk_.clock());
+  watchers_.tick();
+}
+
+Outcome Session::execute(int32_t number, std::string_view input, Output output) {
+  assert(output.bytes >= outputBytesMin());
+  chunk_.connection = connections_.find(number);
+  assert(chunk_.connection != nullptr);
+  chunk_.beganNs = chunk_.clock();
+  chunk_.ran.fill(0);
+  worker_.counters().bytesIn += input.size();
+  chunk_.out = output.at;
+  chunk_.end = output.at + output.bytes - LAST_WORDS_BYTES;
+  chunk_.flags = 0;
+  chunk_.walks = 0;
+  chunk_.hiddenBytes = 0;
+  chunk_.nowMs = chunk_.beganNs / NANOSECONDS_PER_MS;
+  if (chunk_.connection->state == State::GREETING) chunk_.connection->gate.frameBytesMax = helloFrameBytesMax();
+
+  worker_.beginChunk();
+  executor_.look(chunk_.beganNs);
+  if (!chunk_.connection->backlog.isEmpty()) input = runBacklog(input);
+  if (chunk_.connection->backlog.isEmpty() && chunk_.mayGoOn()) input.remove_prefix(run(input));
+  follower().acknowledge(&chunk_.out);
+  keep(input);
+
+  uint32_t epochAhead = (chunk_.flags & OutputFlag::BEHIND) != 0 ? follower().epochAhead() : 0;
+  if (chunk_.connection->state == State::LINK) epochAhead = leader().takeEpochAhead();
+  if (epochAhead != 0) chunk_.flags |= OutputFlag::BEHIND;
+  if (chunk_.connection->state == State::BROKEN) chunk_.flags |= OutputFlag::CLOSE;
+  const auto outputBytes = static_cast<size_t>(chunk_.out - output.at);
+  worker_.counters().bytesOut += outputBytes;
+  return {outputBytes, chunk_.flags, epochAhead};
+}
+
+// Runs the connection's backlog. An incomplete frame gets only the bytes that it lacks, so that the rest of the input
+// is run without being copied. Returns the rest.
+std::string_view Session::runBacklog(std::string_view input) {
+  Waiting& backlog = chunk_.connection->backlog;
+  while (chunk_.mayGoOn()) {
+    const size_t used = run(backlog.view());
+    backlog.consume(used);
+    backlogBytes_ -= used;
+    chunk_.connection->heldBytes -= std::min(used, chunk_.connection->heldBytes);
+    if (!chunk_.mayGoOn() || backlog.isEmpty() || input.empty()) break;
+    const size_t taken = std::min(missingBytes(backlog.view()), input.size());
+    backlog.bytes()->append(input.substr(0, taken));
+    backlogBytes_ += taken;
+    input.remove_prefix(taken);
+  }
+  return input;
+}
+
+// Takes in the answers at the beginning of `bytes`, which came on a link; returns their length.
+size_t Session::runReplies(std::string_view bytes) {
+  size_t used = 0;
+  Reply reply;
+  while (chunk_.mayGoOn()) {
+    const bool isPossible = parseReply(bytes.substr(used), peerFrameBytesMax(), &reply);
+    if (isPossible && reply.frameBytes == 0) break;
+    used += reply.frameBytes;
+    if (isPossible && leader().hear(chunk_.connection->number, reply)) continue;
+    chunk_.connection->state = State::BROKEN;
+    worker_.counters().protocolErrors++;
+  }
+  return used;
+}
+
+// Keeps the rest of a chunk in the backlog: an incomplete frame, or frames that must wait.
+void Session::keep(std::string_view rest) {
+  Waiting& backlog = chunk_.connection->backlog;
+  if (chunk_.connection->state != State::BROKEN) refuseExcess(backlog.size() + rest.size());
+  if (chunk_.connection->state == State::BROKEN) {
+    backlogBytes_ -= backlog.size();
+    backlog.clear();
+    chunk_.connection->heldBytes = 0;
+    return;
+  }
+  backlog.bytes()->append(rest);
+  backlogBytes_ += rest.size();
+  if (!chunk_.mayGoOn() && chunk_.connection->heldBytes == 0) {
+    chunk_.connection->heldBytes = backlog.size();
+    chunk_.connection->heldSinceMs = chunk_.nowMs;
+  }
+}
+
+void Session::hold(int32_t number, std::string_view input) {
+  connections_.find(number)->backlog.bytes()->append(input);
+  backlogBytes_ += input.size();
+  worker_.counters().bytesIn += input.size();
+}
+
+// Ends the connection if its backlog would exceed its limit.
+void Session::refuseExcess(size_t bytes) {
+  const bool isPeer = chunk_.connection->gate.isPeer || chunk_.connection->state == State::LINK;
+  if (chunk_.connection->state == State::WAITING && bytes > WAITING_BYTES_MAX) {
+    henge_.breakOff(0, Status::PROTOCOL_ERROR, "Wait for the answer to HELLO before sending this much");
+  } else if (bytes > (isPeer ? peerFrameBytesMax() : chunk_.frameBytesMax) + HELD_BYTES_MAX) {
+    henge_.breakOff(0, Status::BUSY, "Answers are not being read");
+  }
+}
+
+uint64_t Session::sent() {
+  const uint64_t tookNs = chunk_.clock() - chunk_.beganNs;
+  for (uint32_t i = 0; i < TIMED; i++) {
+    if (chunk_.ran[i] != 0) worker_.counters().durations[i].add(tookNs, chunk_.ran[i]);
+  }
+  return tookNs;
+}
+
+}  // namespace henge

@@ -1,0 +1,121 @@
+// Runs the received bytes of a worker's connections, by the protocol that each one speaks. A chunk of bytes goes in,
+// and answers come out, in the order of the requests.
+//
+//   bytes ─┬─▶ HengeRequests ─▶ Executor ─▶ output
+//          │                        └─▶ Leader ─▶ outboxes of links
+//          └─▶ a link's answers ─▶ Leader ─▶ Executor ─▶ outboxes of the clients that wait for them
+//
+// It has no socket, no event loop and no clock of its own: the same code runs in the addon, in tests and in the fuzzer.
+// A chunk ends early, with MORE, when the output has no room for the largest answer, or when the chunk has taken its
+// share of time.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "henge_requests.h"
+#include "outboxes.h"
+
+namespace henge {
+
+struct Outcome {
+  size_t bytes;         // written to the output
+  uint32_t flags;       // OutputFlag
+  uint32_t epochAhead;  // with BEHIND: the other node's epoch
+};
+
+class Session {
+ public:
+  // Room in the output for small answers, besides the largest one.
+  static constexpr size_t ANSWERS_BYTES = 256 * 1024;
+  // Room in the output for a chunk's last acknowledgement, and for the sentence with which a connection is closed.
+  static constexpr size_t LAST_WORDS_BYTES = 2 * protocol::RESPONSE_HEADER_BYTES + sizeof(Sentence::text);
+  // Bytes that a connection may send after its HELLO and before the answer to it: some chunks of a socket.
+  static constexpr size_t WAITING_BYTES_MAX = 256 * 1024;
+  // Bytes that may arrive while a connection's frames wait. A paused socket delivers only what was under way.
+  static constexpr size_t HELD_BYTES_MAX = 4 * 1024 * 1024;
+
+  Session(Worker& worker, uint32_t valueBytesMax, Clock clock);
+  Session(const Session&) = delete;
+  Session& operator=(const Session&) = delete;
+
+  // The number of a new connection; -1: the table is full.
+  int32_t connect() { return connections_.add(); }
+  // Whether the connection has sent HELLO, and AUTHENTICATE if need be, and waits for greet().
+  bool awaitsGreeting(int32_t connection) {
+    const Connection* found = connections_.find(connection);
+    return found != nullptr && found->state == Connection::State::WAITING;
+  }
+  // Accepts the connection's HELLO. `node` is a peer's number, if it gave one. `rights` are a user's; nullptr:
+  // everything is allowed. To run frames that came after the HELLO, call execute() without bytes.
+  void greet(int32_t connection, uint8_t role, uint16_t node = 0, std::shared_ptr<const Rights> rights = nullptr);
+  // Forgets the connection, its backlog and its control frames. If it was a link, clients that waited for its answers
+  // may have to be answered: see sendOwed().
+  void disconnect(int32_t connection);
+
+  // Makes a connection that this worker opened, and that the other node has accepted, the link to that node. False:
+  // the node has a link already, there is no room for one, or the connection has received bytes before.
+  bool linkUp(int32_t connection, uint16_t node);
+  // Sends a request of JavaScript on a link; fills in and returns its id. 0: there is no link, or it has too many under
+  // way.
+  uint32_t request(int32_t connection, std::string frame);
+  size_t requestBytesMax() const { return chunk_.frameBytesMax; }
+
+  ConnectionTable& connections() { return connections_; }
+  Leader& leader() { return executor_.leader(); }
+  const Leader& leader() const { return executor_.leader(); }
+  Follower& follower() { return henge_.follower(); }
+  Watchers& watchers() { return watchers_; }
+  const Watchers& watchers() const { return watchers_; }
+  std::vector<Busy> takeBusiest(size_t count) { return connections_.takeBusiest(count); }
+  KeySample& keySample() { return keySample_; }
+  // Received bytes of all connections that wait to be run.
+  size_t backlogBytes() const { return backlogBytes_; }
+
+  // The least size of the output for execute().
+  size_t outputBytesMin() const { return ANSWERS_BYTES + chunk_.frameBytesMax + LAST_WORDS_BYTES; }
+
+  // Takes `input` as the connection's next bytes, and runs every complete frame. The connection must exist.
+  // HOT: 16 operations at a time; allocates only to keep an incomplete frame at the end of the chunk.
+  Outcome execute(int32_t connection, std::string_view input, Output output);
+  // Keeps bytes of a connection whose turn it is not. The next execute() runs them.
+  void hold(int32_t connection, std::string_view input);
+  // Notes that the answers of the last execute() were sent. Returns the nanoseconds since execute() began.
+  uint64_t sent();
+
+  std::vector<ControlFrame> takeControl() { return control_.take(); }
+  bool hasControl() const { return !control_.isEmpty(); }
+  // Whether JavaScript has control frames or answers of other nodes to take.
+  bool hasNews() const { return hasControl() || leader().hasAnswers(); }
+
+  // Calls send(connection, frames) for every connection that is sent frames besides the answers of its own chunks.
+  void sendOwed(const std::function<void(int32_t, std::string_view)>& send);
+
+  // Called about every 100 ms: does the store's background work, and ends requests that have waited too long.
+  void tick();
+
+ private:
+  std::string_view runBacklog(std::string_view input);
+  size_t run(std::string_view bytes) {
+    return chunk_.connection->state == Connection::State::LINK ? runReplies(bytes) : henge_.run(bytes);
+  }
+  size_t runReplies(std::string_view bytes);
+  void keep(std::string_view rest);
+  void refuseExcess(size_t bytes);
+
+  Worker& worker_;
+  Chunk chunk_;  // that execute() is running
+  ConnectionTable connections_;
+  Outboxes outboxes_{connections_};
+  ControlQueue control_{connections_};
+  Executor executor_{worker_, outboxes_, outboxes_};
+  Watchers watchers_{worker_};
+  KeySample keySample_;
+  HengeRequests henge_{chunk_, executor_, control_, watchers_, keySample_};
+  size_t backlogBytes_ = 0;
+};
+
+}  // namespace henge

@@ -1,0 +1,63 @@
+// Connections that watch keys: the prefixes that each one watches, and the frames with its events.
+//
+// Events are sent in batches, some hundred a second at most, and fewer if there are many watchers: otherwise a busy
+// node would wake every watcher for every write. The keys of a batch are sorted, so that watchers of other keys cost
+// little. A watcher that does not read loses events. It notices by the numbers: each event has a number, and a loss
+// takes one too.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "../commands/worker.h"
+
+namespace henge {
+
+class Watchers {
+ public:
+  // Sends whole frames. False: the connection has too much to read already.
+  using Send = std::function<bool(int32_t connection, std::string frames)>;
+
+  explicit Watchers(Worker& worker) : worker_(worker) {}
+
+  // Replaces the prefixes that a connection watches; *next is then the number of its next event. An empty list ends its
+  // watching. False: the list is too long, or not valid.
+  bool set(int32_t connection, std::string_view prefixes, uint64_t* next);
+  void remove(int32_t connection);
+  size_t count() const { return watches_.size(); }
+
+  // Sends all new events, unless the pause since the last batch is not over.
+  void tell(uint64_t nowNs, const Send& send);
+  // How long tell() has nothing to do; UINT64_MAX: until there are events.
+  uint64_t idleNs(uint64_t nowNs) const;
+  // Called about every 100 ms: the next tell() also tells watchers that lost events, if they read again.
+  void tick() { isTicked_ = true; }
+
+ private:
+  struct Watch {
+    int32_t connection;
+    std::vector<std::string> prefixes;  // sorted; none begins with another one
+    uint64_t next = 0;
+    bool hasLost = false;
+  };
+
+  std::vector<Watch>::iterator find(int32_t connection);
+  void takeEvents();
+  void tellOne(Watch* watch, const Send& send);
+  std::vector<std::string_view> eventsFor(const Watch& watch);
+  std::string framesFor(Watch* watch);
+
+  Worker& worker_;
+  std::vector<Watch> watches_;
+  std::string bytes_;                     // the events of the present batch, as in a frame
+  std::vector<std::string_view> events_;  // each of them
+  std::vector<std::string_view> byKey_;   // the same in the order of their keys; empty until somebody needs it
+  uint64_t toldAtNs_ = 0;
+  uint64_t pauseNs_ = 0;  // the pause after `toldAtNs_`
+  bool isTicked_ = false;
+};
+
+}  // namespace henge

@@ -1,0 +1,194 @@
+#include "store.h"
+
+#include "visit.h"
+
+namespace henge {
+
+namespace {
+
+constexpr uint32_t HOMES_PER_SWEEP = 256;
+constexpr uint32_t SWEEPS_MAX = 8;
+
+}  // namespace
+
+Store::Store(Memory& memory, uint32_t place)
+    : memory_(memory),
+      view_(memory.view()),
+      place_(place),
+      locker_(view_, place),
+      writer_(view_, locker_, nowMs_),
+      events_(view_, place),
+      random_(view_.seed.second ^ place) {
+  beginChunk();
+}
+
+Store::~Store() {
+  if (isAbandoned_) {
+    memory_.reapPlace(place_);
+    return;
+  }
+  writer_.close();
+  memory_.leavePlace(place_);
+}
+
+void Store::beginChunk() {
+  const uint64_t mono = monotonicMs();
+  nowMs_ = nowMs(view_);
+  view_.places[place_].stampMs.store(nowMs_, std::memory_order_release);
+  view_.places[place_].heartbeatMs.store(mono, std::memory_order_relaxed);
+  writer_.report();
+}
+
+// Hot path. Three passes over the batch; each prefetches what the next one reads: segment, bucket, record. If a key is
+// not in its home bucket, the last pass prefetches the others where it may be. Nothing is locked here, so every number
+// is checked before it is used, and none is kept.
+void Store::prepare(Operation* operations, size_t count) {
+  for (size_t i = 0; i < count; i++) {
+    Operation& operation = operations[i];
+    operation.slot = view_.localSlot(slotOf(operation.key));
+    operation.hash = view_.hash(operation.key);
+    view_.prefetchSegment(operation.slot);
+    if (operation.opcode != protocol::Opcode::GET) __builtin_prefetch(&view_.row(operation.slot));
+  }
+  const Bucket* buckets[16];
+  for (size_t i = 0; i < count; i++) {
+    const uint32_t number = view_.segmentOf(operations[i].slot);
+    buckets[i] = Index(view_, number, place_).homeBucket(operations[i].hash);
+    if (buckets[i] == nullptr) continue;
+    __builtin_prefetch(buckets[i]);
+    const bool mayHaveGhost = operations[i].opcode == protocol::Opcode::SET && view_.segments[number].hasGhosts != 0;
+    if (mayHaveGhost) __builtin_prefetch(view_.ghostsOf(number).bucketOf(operations[i].hash));
+  }
+  for (size_t i = 0; i < count; i++) {
+    if (buckets[i] == nullptr) continue;
+    const uint16_t tag = Index::tagOf(operations[i].slot, operations[i].hash);
+    bool isHome = false;
+    for (uint32_t at = 0; at < ENTRIES; at++) {
+      if (buckets[i]->tag[at] != tag) continue;
+      const uint32_t offset = buckets[i]->offset[at];
+      if (!view_.inRegions(offset)) continue;
+      __builtin_prefetch(view_.at(offset));
+      __builtin_prefetch(view_.at(offset) + CACHE_LINE);
+      __builtin_prefetch(view_.at(offset) + 2 * CACHE_LINE);
+      isHome = true;
+    }
+    if (isHome || buckets[i]->strides == 0) continue;
+    Index(view_, view_.segmentOf(operations[i].slot), place_).prefetchOverflow(operations[i].hash, tag);
+  }
+}
+
+Entry Store::findLiving(Index* index, const Operation& operation) {
+  const Entry entry = index->find(operation.hash, operation.slot, operation.key);
+  if (!entry.exists() || !Record(view_, entry.offset()).isExpired(nowMs_)) return entry;
+  expire(index, entry, KeyPlace{operation.hash, operation.slot});
+  return {};
+}
+
+// The last known version of a key that is not here, for callers that compare it with other copies.
+Version Store::versionOfGone(const Index& index, const Operation& operation) const {
+  const Entry tombstone = index.findTombstone(operation.hash, operation.slot);
+  if (tombstone.exists()) return Record(view_, tombstone.offset()).version();
+  return view_.versionGhostsOf(view_.segmentOf(operation.slot)).find(operation.hash);
+}
+
+void Store::expire(Index* index, const Entry& entry, const KeyPlace& place) {
+  const Record record(view_, entry.offset());
+  view_.rememberVersion(place.hash, place.slot, record.version());
+  if (events_.areWatched() && leads(place.slot)) noteEvent(protocol::EventKind::EXPIRED, record);
+  index->remove(entry);
+  counters().expirations++;
+}
+
+// Tells watchers of a key that only its record names.
+void Store::noteEvent(uint8_t kind, const Record& record) {
+  if (record.kind() != RecordKind::ITEM) return;
+  std::string key(record.keyBytes(), 0);
+  record.copy(0, record.keyBytes(), key.data());
+  events_.note(kind, key);
+}
+
+// Stamps a version above everything stamped or applied in this segment, and above everything remembered of the key
+// (docs/replication.md, rules 1 and 11).
+Version Store::stamp(Segment* segment, uint16_t slot, uint64_t hash, const Version& before) {
+  const Slot& word = view_.slots[slot];
+  uint64_t time = nowMs_ << 16;
+  if (time <= segment->clock) time = segment->clock + 1;
+  if (time <= before.time) time = before.time + 1;
+  const Version ghost = view_.versionGhostsOf(view_.segmentOf(slot)).find(hash);
+  if (time <= ghost.time) time = ghost.time + 1;
+  if (time <= word.floorTime) time = word.floorTime + 1;
+  segment->clock = time;
+  return Version{word.epoch, time, view_.nodeNumber};
+}
+
+// Replicas hear of it too, so that they keep the same items.
+void Store::countUse(const Operation& operation, const Record& record) {
+  const Heat before = record.head()->heat;
+  const Heat heat = view_.learner->touched(before, place_, static_cast<uint32_t>(splitmix(&random_)));
+  if (heat == before) return;
+  Retention(view_).noteRead(record, heat);
+  if (Learner::isNews(before, heat) && record.head()->heat != before)
+    uses_.push_back({operation.hash, operation.slot, view_.learner->carried(heat), record.size()});
+}
+
+Heat Store::heatOfNew(uint32_t segment, uint64_t hash) {
+  Heat heat = 0;
+  if (view_.segments[segment].hasGhosts == 0 || !view_.ghostsOf(segment).take(hash, &heat))
+    return view_.learner->fresh();
+  return view_.learner->touched(heat, place_, static_cast<uint32_t>(splitmix(&random_)));
+}
+
+// Reads an item or tombstone. Key and value are valid while the segment is locked; those of a large item are joined in
+// whole_.
+void Store::readItem(const Record& record, const KeyPlace& place, Item* item) {
+  item->kind = record.kind() == RecordKind::TOMBSTONE ? protocol::ItemKind::TOMBSTONE : protocol::ItemKind::ITEM;
+  item->hash = place.hash;
+  item->slot = place.slot;
+  item->version = record.version();
+  item->encoding = record.encoding();
+  item->expiresAt = record.expiresAt();
+  item->isProtected = record.isProtected();
+  item->isYoung = Retention(view_).isYoung(record);
+  item->heat = view_.learner->carried(record.head()->heat);
+  if (item->kind == protocol::ItemKind::TOMBSTONE) return;
+  if (!record.isBig()) {
+    item->key = record.key();
+    item->value = record.value();
+    return;
+  }
+  whole_.resize(static_cast<size_t>(record.keyBytes()) + record.valueBytes());
+  record.copy(0, static_cast<uint32_t>(whole_.size()), whole_.data());
+  item->key = std::string_view(whole_).substr(0, record.keyBytes());
+  item->value = std::string_view(whole_).substr(record.keyBytes());
+}
+
+void Store::tick() {
+  beginChunk();
+  Memory::slewClock(view_);
+  sweep();
+  writer_.tick();
+}
+
+// Removes expired items from the next part of the store. Goes on at once where at least an eighth of the entries had
+// expired.
+void Store::sweep() {
+  for (uint32_t i = 0; i < SWEEPS_MAX; i++) {
+    uint32_t seen = 0;
+    uint32_t expired = 0;
+    sweepCursor_ = visitHomes(sweepSegment_, sweepCursor_, HOMES_PER_SWEEP, ALL_SLOTS,
+                            [&](Index& index, const Entry& entry, const KeyPlace& place) {
+                              seen++;
+                              if (!Record(view_, entry.offset()).isExpired(nowMs_)) return true;
+                              expire(&index, entry, place);
+                              expired++;
+                              return true;
+                            });
+    if (sweepCursor_ >= SEGMENT_END) {
+      sweepCursor_ = 0;
+      sweepSegment_ = (sweepSegment_ + 1) % view_.geometry.segments;
+    }
+    if (expired * 8 < seen || seen == 0) return;
+  }
+}
+
+}  // namespace henge

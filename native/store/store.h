@@ -1,0 +1,82 @@
+// One worker's access to the records of a memory. Each worker has a place, a writer and a ring of events of its own,
+// and shares only the segment locks with the others. Workers run in one process each, or all in one (tests, the
+// simulator).
+//
+// The store finds, stamps and expires records. The layers above decide who may read or write them.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "events.h"
+#include "memory.h"
+#include "writer.h"
+
+namespace henge {
+
+class Store {
+ public:
+  // Takes over a place of the memory (Memory::takePlace).
+  Store(Memory& memory, uint32_t place);
+  ~Store();
+  Store(const Store&) = delete;
+  Store& operator=(const Store&) = delete;
+  // The destructor then leaves the place as a killed process would, and reaps it. For the simulator.
+  void abandon() { isAbandoned_ = true; }
+
+  Memory& memory() { return memory_; }
+  View& view() { return view_; }
+  uint32_t place() const { return place_; }
+  Locker& locker() { return locker_; }
+  Writer& writer() { return writer_; }
+  Events& events() { return events_; }
+  Counters& counters() { return view_.counters[place_]; }
+  // The uses that replicas have yet to hear of. The caller sends and clears them.
+  std::vector<Use>& uses() { return uses_; }
+
+  // Reads the clock. Called once for each chunk of requests.
+  void beginChunk();
+  void readClock() { nowMs_ = nowMs(view_); }
+  // The store's clock when it was last read.
+  uint64_t chunkMs() const { return nowMs_; }
+  // Computes slot and hash of up to 16 operations, and prefetches the memory they will touch.
+  void prepare(Operation* operations, size_t count);
+  // Background work of about a millisecond: expiry, eviction ahead of need, the clock.
+  void tick();
+
+  Segment* segmentOf(uint16_t slot) { return &view_.segments[view_.segmentOf(slot)]; }
+  Index indexOf(uint16_t slot) { return Index(view_, view_.segmentOf(slot), place_); }
+  bool leads(uint16_t slot) const { return view_.slots[slot].state == static_cast<uint8_t>(SlotState::PRIMARY); }
+  // The walk through a segment (visit.h).
+  template <typename Visit>
+  uint64_t visitHomes(uint32_t segment, uint64_t from, uint32_t homes, uint32_t mask, Visit visit);
+
+  // --- under the lock of the key's segment ---
+  Entry findLiving(Index* index, const Operation& operation);
+  Version versionOfGone(const Index& index, const Operation& operation) const;
+  Version stamp(Segment* segment, uint16_t slot, uint64_t hash, const Version& before);
+  void countUse(const Operation& operation, const Record& record);
+  Heat heatOfNew(uint32_t segment, uint64_t hash);
+  void noteEvent(uint8_t kind, const Record& record);
+  void readItem(const Record& record, const KeyPlace& place, Item* item);
+
+ private:
+  void expire(Index* index, const Entry& entry, const KeyPlace& place);
+  void sweep();
+
+  Memory& memory_;
+  View& view_;
+  const uint32_t place_;
+  uint64_t nowMs_ = 0;
+  Locker locker_;
+  Writer writer_;
+  Events events_;
+  uint64_t random_;
+  std::vector<Use> uses_;
+  uint32_t sweepSegment_ = 0;
+  uint64_t sweepCursor_ = 0;
+  bool isAbandoned_ = false;
+  std::string whole_;  // key and value of a large item, joined for a walk
+};
+
+}  // namespace henge

@@ -1,0 +1,216 @@
+#include "writer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "scrub.h"
+
+namespace henge {
+
+namespace {
+
+// Regions that only survivors of eviction may take, besides each evictor's spare one.
+constexpr uint32_t RESERVE = 2;
+// Free regions below which a write pays for a little eviction ahead of need. More of them would hold no items.
+constexpr uint32_t HIGH_WATER = RESERVE + 2;
+// Enough for so many free regions. An eviction frees a part of a region at least; half of that may be lost again at
+// the ends of regions that large survivors are copied to, and another worker may take what was freed.
+uint32_t evictionsFor(uint32_t regions) { return 3 * Learner::FREED_PART * regions; }
+constexpr uint32_t STAGE_TRIES_MAX = 4;
+// A worker moves the learner's clock when it has written this part of the regions, at the latest. All workers together
+// then hold back a quarter of a tick.
+constexpr uint64_t UNREPORTED_PART = 4096;
+
+// Dead records are free memory too: the evictor takes the region with the most of them, and then drops no item.
+bool canCompact(View& view) {
+  return Pool(view).mostDead(view.geometry.regionBytes / Learner::FREED_PART) != NO_REGION;
+}
+
+}  // namespace
+
+void fill(Draft* draft, std::string_view key, std::string_view value, const Chain& chain) {
+  draft->keyBytes = static_cast<uint32_t>(key.size());
+  draft->valueBytes = static_cast<uint32_t>(value.size());
+  draft->first = key;
+  draft->second = value;
+  draft->firstFragment = chain.first;
+  if (chain.first == 0) return;
+  draft->first = key.substr(0, chain.inlineBytes);
+  draft->second = value.substr(0, chain.inlineBytes - draft->first.size());
+}
+
+void fillTombstone(Draft* draft, const KeyPlace& place, uint64_t expiresAt) {
+  fill(draft, place.bytes(), {}, Chain());
+  draft->kind = RecordKind::TOMBSTONE;
+  draft->expiresAt = expiresAt;
+}
+
+Writer::Writer(View& view, Locker& locker, const uint64_t& nowMs)
+    : view_(view),
+      place_(locker.place()),
+      nowMs_(nowMs),
+      new_(view, place_, LOG_NEW),
+      kept_(view, place_, LOG_KEPT),
+      evictor_(view, locker, new_, kept_, view.seed.first ^ place_ ^ view.places[place_].incarnation.load()) {}
+
+void Writer::close() {
+  new_.close();
+  kept_.close();
+}
+
+void Writer::report() {
+  if (bytesAdded_ > 0) view_.learner->advance(std::exchange(bytesAdded_, 0), view_.regionArea());
+}
+
+void Writer::tick() {
+  if (Pool(view_).countFree() < 3 + (view_.regionCount >= 512 ? 6u : 0u)) evictor_.step(256, nowMs_);
+}
+
+// The log that this draft may be appended to now, or null when room must be made first.
+Log* Writer::logFor(const Draft& draft) {
+  const uint32_t bytesMost = Record::sizeOf(view_, draft);
+  Log* log = Learner::isNew(draft.heat) ? &new_ : &kept_;
+  if (log->hasRoom(bytesMost)) return log;
+  return new_.hasRoom(bytesMost) ? &new_ : nullptr;
+}
+
+// Under the lock, into a log that has room: nothing here can fail.
+void Writer::store(Log* log, Index* index, const Entry& entry, const KeyPlace& place, const Draft& draft,
+                   bool sharesFragments) {
+  const uint32_t staged = view_.offsetOf(log->headAt());
+  const uint32_t bytes = log->write(draft);
+  const Record before = entry.exists() ? Record(view_, entry.offset()) : Record();
+  const bool wasJustWritten = entry.exists() && before.hasYoungBit() && view_.learner->ageOf(before.head()->heat) == 0;
+  if (entry.exists() && overwrite(entry, staged, sharesFragments)) {
+    // Counted once a tick. Otherwise overwrites could make all items young, or one counter make all others old.
+    if (!wasJustWritten) countWritten(before, bytes + draft.fragmentBytes());
+    return;
+  }
+  log->commit(bytes);
+  countWritten(Record(view_, staged), bytes + draft.fragmentBytes());
+  if (entry.exists()) {
+    index->replace(entry, staged, !sharesFragments);
+  } else {
+    index->insert(place.hash, place.slot, staged);
+  }
+  view_.versionGhostsOf(view_.segmentOf(place.slot)).forget(place.hash);
+  index->growStep();
+}
+
+// Moves the learner's clock by a record that was just written. A large one does not age by its own bytes.
+void Writer::countWritten(const Record& record, uint32_t bytes) {
+  bytesAdded_ += bytes;
+  if (bytesAdded_ < view_.regionArea() / UNREPORTED_PART) return;
+  Heat& heat = record.head()->heat;
+  const Heat age = view_.learner->carried(heat);
+  view_.learner->advance(std::exchange(bytesAdded_, 0), view_.regionArea());
+  heat = view_.learner->carried(age);
+}
+
+// A record of the same size and shape takes the new content where it stands: counters and refreshed values do not turn
+// the log over. The staged copy and the intent let a scrub finish what a death interrupts.
+bool Writer::overwrite(const Entry& entry, uint32_t staged, bool sharesFragments) {
+  const Record from(view_, staged);
+  const Record to(view_, entry.offset());
+  constexpr uint32_t SHAPE = Word::TIMES | Word::BIG | 3u << 19;
+  const bool isSameShape = from.size() == to.size() && (from.word() & SHAPE) == (to.word() & SHAPE) &&
+                           from.head()->keyLength == to.head()->keyLength && !from.hasOwnStamp() && !to.hasOwnStamp();
+  if (!isSameShape || (to.isBig() && !(sharesFragments && to.keyBytes() == from.keyBytes()))) return false;
+  if (from.isProtected() != to.isProtected()) return false;  // the index counts protected bytes
+  const uint32_t region = view_.regionOf(to.offset());
+  // The eviction would judge the new content by the old, and might drop what was written a moment ago.
+  if (Pool(view_).isEvicting(region)) return false;
+  if (findStamp(view_, region, from.version()) == OWN_STAMP) return false;
+  Place& place = view_.places[place_];
+  place.intentStaged.store(staged, std::memory_order_relaxed);
+  place.intentTarget.store(entry.offset(), std::memory_order_release);
+  overwriteInPlace(view_, entry.offset(), staged);
+  place.intentTarget.store(0, std::memory_order_release);
+  return true;
+}
+
+bool Writer::makeRoom(uint32_t bytes, bool mayEvict) {
+  for (uint32_t tries = 0; !new_.hasRoom(bytes); tries++) {
+    if (new_.turn(RESERVE)) continue;
+    if (!mayEvict && !canCompact(view_)) return false;
+    if (tries >= evictionsFor(1 + RESERVE) || !evictor_.run(nowMs_)) return false;
+  }
+  return true;
+}
+
+bool Writer::makeFree(uint32_t regions, bool mayEvict) {
+  const Pool pool(view_);
+  for (uint32_t tries = 0; pool.countFree() < regions + RESERVE; tries++) {
+    if (!mayEvict && !canCompact(view_)) return false;
+    if (tries >= evictionsFor(regions + RESERVE) || !evictor_.run(nowMs_)) return false;
+  }
+  return true;
+}
+
+// Hot path: a little eviction with each write once free regions run short, so that no single write pays for a region.
+void Writer::pace() {
+  if (Pool(view_).freeHint() < HIGH_WATER) evictor_.step(8, nowMs_);
+}
+
+uint32_t Writer::regionsFor(size_t payloadBytes) const {
+  return static_cast<uint32_t>(payloadBytes / view_.payloadBytesMax() / 3) + 1;  // three pieces fill a region
+}
+
+// How much of key and value is to stand in the record itself: all, unless that is too much for one record, or the end
+// of the value fills up the open region. Without a cut the key stands in the record, or as much of it as fits.
+uint32_t Writer::inlineBytesOf(std::string_view key, std::string_view value) const {
+  const uint32_t payloadMax = view_.payloadBytesMax();
+  if (isLarge(key.size(), value.size())) return std::min(static_cast<uint32_t>(key.size()), payloadMax);
+  const auto bytes = static_cast<uint32_t>(key.size() + value.size());
+  if (new_.hasRoom(bytes + HEAD_BYTES_MAX) || value.size() < view_.pieceBytesMin()) return bytes;
+  return bytes - new_.pieceOf(static_cast<uint32_t>(value.size()));
+}
+
+// Writes what is not to stand in the record itself as a chain of fragments. Regions that it fills stay open until
+// endStaging(), since nothing points to the pieces yet. False: there is no room.
+bool Writer::stage(const KeyPlace& place, std::string_view key, std::string_view value, bool mayEvict, Chain* chain) {
+  if (!isLarge(key.size(), value.size())) return stageSecured(place, key, value, chain);
+  const uint32_t regions = regionsFor(key.size() + value.size());
+  // Another worker may take what was secured.
+  for (uint32_t tries = 0; tries < STAGE_TRIES_MAX; tries++) {
+    if (!makeFree(regions, mayEvict)) return false;
+    if (stageSecured(place, key, value, chain)) return true;
+  }
+  return false;
+}
+
+// Back to front, so that each piece knows the next.
+bool Writer::stageSecured(const KeyPlace& place, std::string_view key, std::string_view value, Chain* chain) {
+  *chain = Chain{0, inlineBytesOf(key, value)};
+  size_t end = key.size() + value.size();
+  if (end == chain->inlineBytes) return true;
+  new_.hold();
+  while (end > chain->inlineBytes) {
+    const size_t left = end - chain->inlineBytes;
+    const uint32_t bytes =
+        new_.pieceOf(left < view_.payloadBytesMax() ? static_cast<uint32_t>(left) : view_.payloadBytesMax());
+    if (bytes == 0 && !new_.turn(0)) {
+      endStaging(*chain, false);
+      *chain = Chain();
+      return false;
+    }
+    if (bytes == 0) continue;
+    end -= bytes;
+    const std::string_view ofKey = end < key.size() ? key.substr(end, bytes) : std::string_view();
+    const size_t from = end < key.size() ? 0 : end - key.size();
+    chain->first = new_.appendFragment(place, chain->first, ofKey, value.substr(from, bytes - ofKey.size()));
+  }
+  return true;
+}
+
+// Either an item has the pieces now, or nobody ever will.
+void Writer::endStaging(const Chain& chain, bool isPublished) {
+  if (!isPublished) unstage(chain);
+  new_.unhold();
+}
+
+void Writer::unstage(const Chain& chain) {
+  for (uint32_t at = chain.first; at != 0;) at = disownFragment(view_, at);
+}
+
+}  // namespace henge
