@@ -23,6 +23,7 @@ const CHECKS = {
   'browser-types': () => npx('tsc', '--noEmit', '-p', 'src/charts/browser'),
   style: () => npx('biome', 'check', '--error-on-warnings', '--colors=off'),
   layers: () => npx('depcruise', '--config', '.dependency-cruiser.cjs', 'src', 'bench', 'demo', 'test'),
+  'native-layers': () => run(process.execPath, 'scripts/native-layers.mjs'),
   dead: () => npx('knip', '--no-progress'),
   header: () => run(process.execPath, 'scripts/protocol-header.mjs', '--check'),
   package: checkPackage,
