@@ -6,6 +6,7 @@
  * sentence goes to standard error), and quietly with status 1 by throwing `NOTHING`.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { FORWARD_MODES, type ForwardMode } from '../client/forward-mode.js';
 import { locationOf } from '../client/seeds.js';
 import { parseSize, parseDuration as parseTime } from '../daemon/config/units.js';
 
@@ -62,6 +63,7 @@ export interface ClusterOptions extends OutputOptions {
   readonly seeds: string;
   /** FROM=TO,... */
   readonly addressMap?: string;
+  readonly forward?: ForwardMode;
   readonly deadline: number;
   /** TLS is used if any of these is set. `tlsCa`, `tlsCert` and `tlsKey` are paths. */
   readonly tls?: boolean;
@@ -80,12 +82,14 @@ export function clusterCommand(
   run: Parameters<Command['action']>[0],
   lines: readonly string[],
 ): void {
+  const forward = new Option('--forward <when>', 'go through a seed; auto: to nodes that are out of reach');
   command
     .addOption(
       orVariable(new Option('-s, --seeds <host:port,...>', 'nodes to ask for the topology').default('127.0.0.1:7411')),
     )
     .addOption(orVariable(new Option('--url <url>', 'henge://user:password@host:port,... or henges://... for TLS')))
     .addOption(orVariable(new Option('--address-map <node=host:port,...>', 'where nodes are reached from here')))
+    .addOption(orVariable(forward.choices(FORWARD_MODES).default('auto')))
     .addOption(orVariable(new Option('--user <name>', 'user name; the password is read from HENGE_PASSWORD')))
     .option('--tls', "use TLS, if this machine trusts the nodes' certificates")
     .addOption(orVariable(new Option('--tls-ca <file>', "use TLS; authority that signed the nodes' certificates")))
@@ -98,7 +102,7 @@ export function clusterCommand(
   examples(command, lines);
 }
 
-/** Turns a URL, given as --url or as --seeds, into the options for seeds, user and TLS. */
+/** Turns a URL, given as --url or as --seeds, into the options for seeds, user, TLS and forwarding. */
 function resolveLocation(command: Command): void {
   const { url, seeds, user } = command.opts<ClusterOptions & { url?: string }>();
   const [urlSource, seedsSource] = [command.getOptionValueSource('url'), command.getOptionValueSource('seeds')];
@@ -106,6 +110,9 @@ function resolveLocation(command: Command): void {
   const location = usageOf(() => locationOf(urlSource === 'cli' || seedsSource === 'default' ? (url ?? seeds) : seeds));
   command.setOptionValue('seeds', location.seeds.join(','));
   if (location.isSecure) command.setOptionValue('tls', true);
+  if (location.forward !== undefined && command.getOptionValueSource('forward') !== 'cli') {
+    command.setOptionValue('forward', location.forward);
+  }
   // A flag wins over a URL, and the URL's password belongs to the URL's user.
   if (command.getOptionValueSource('user') === 'cli' && location.user !== undefined && user !== location.user) return;
   command.setOptionValue('user', location.user ?? user).setOptionValue('password', location.password);

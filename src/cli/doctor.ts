@@ -164,10 +164,19 @@ const CLUSTER: readonly ((report: ClusterReport) => readonly Finding[])[] = [
   },
 ];
 
+const forwardedFinding = (name: string, seed: string): Finding => ({
+  level: 'warning',
+  text: `${name} answers only through ${seed}`,
+  remedy: 'If clients here should reach it directly, correct its --advertise or open its data port.',
+});
+
 async function examineCluster(options: ClusterOptions): Promise<Finding[]> {
   try {
-    const report = await withCluster(options, readCluster);
-    return CLUSTER.flatMap((check) => check(report));
+    const forwarded: Finding[] = [];
+    const report = await withCluster({ ...options, quiet: true }, (cluster) =>
+      readCluster(cluster.on('forwarding', (name, seed) => forwarded.push(forwardedFinding(name, seed)))),
+    );
+    return [...CLUSTER.flatMap((check) => check(report)), ...forwarded];
   } catch (error) {
     return [{ level: 'warning', text: (error as Error).message, remedy: 'The cluster could not be checked.' }];
   }

@@ -20,6 +20,7 @@ export async function withCluster<T>(
     cluster = await Henge.connect({
       seeds: options.seeds,
       addressMap: addressMapOf(options),
+      forward: options.forward,
       tls: tlsOf(options),
       ...credentialsOf(options),
       name: 'henge-cli',
@@ -27,6 +28,7 @@ export async function withCluster<T>(
       deadlineMs: options.deadline,
       ...more,
     });
+    if (!options.quiet && !options.json) cluster.on('forwarding', noteForwarding);
     return await work(cluster);
   } catch (error) {
     if (!(error instanceof HengeError)) throw error;
@@ -34,6 +36,10 @@ export async function withCluster<T>(
   } finally {
     await cluster?.close();
   }
+}
+
+function noteForwarding(nodeName: string, seed: string): void {
+  process.stderr.write(`Note: node ${nodeName} is out of reach from here, so ${seed} forwards to it.\n`);
 }
 
 /** The password has no flag of its own, because everybody on the machine can read command lines. */

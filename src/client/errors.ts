@@ -8,6 +8,7 @@ const IS_RETRYABLE = {
   NOT_A_NUMBER: false,
   OVERFLOW: false,
   NOT_TEXT: false,
+  WRONG_TYPE: false,
   UNSAFE_INTEGER: false,
   CORRUPT_VALUE: false,
   VALUE_LOST: true,
@@ -39,6 +40,7 @@ const IS_RETRYABLE = {
  *   range.
  * - `NOT_TEXT`: the value to append to is neither a string nor bytes, or is compressed or large; the value of
  *   getStream is neither a string nor bytes.
+ * - `WRONG_TYPE`: the key holds a Redis hash, which only Redis clients can read.
  * - `UNSAFE_INTEGER`: increment by a number ran, and its result is not a safe integer: use bigints. `maybeApplied` is
  *   true.
  * - `CORRUPT_VALUE`: the stored value cannot be decoded.
@@ -47,13 +49,14 @@ const IS_RETRYABLE = {
  * - `ABORTED`: the caller's signal fired; `cause` is its reason.
  * - `CLOSED`: the client was closed.
  * - `UNREACHABLE`: no node could be reached in time, or not the one that the call needs.
- * - `CONNECTION_LOST`: the connection broke before the answer came.
+ * - `CONNECTION_LOST`: the connection broke before the answer came: the client's, or that of a node which forwards.
  * - `QUEUE_FULL`: this client has too many requests in flight or too many unsent bytes.
  * - `BUSY`: the node is overloaded, and retries were used up.
  * - `MOVED`: the key's leader was still unknown at the deadline.
  * - `OUT_OF_MEMORY`: the node found no memory for the write.
  * - `PROTECTED_FULL`: the write would take the node beyond its limit of protected bytes, and did not run.
- * - `UNSUPPORTED`: the node's release lacks an option of the call, which was not sent.
+ * - `UNSUPPORTED`: the node's release lacks an option of the call, which was not sent; or a watch cannot begin,
+ *   because a seed forwards to some node.
  * - `NOT_READY`: at the deadline the key's leader was still taking over, fenced, or gone, and no replicas could answer.
  *   A write did not run.
  * - `NOT_ENOUGH_REPLICAS`: too few copies acknowledged the write by the deadline; or, if `maybeApplied` is false, too

@@ -36,6 +36,10 @@ export interface HengeEvents {
   up: [address: string];
   /** A node's connection was lost, or could not be made. The client keeps trying until it is closed. */
   down: [address: string, error: HengeError];
+  /** A node is out of reach, and this seed forwards to it. `cause`: why the last direct attempt failed, if it has. */
+  forwarding: [nodeName: string, seed: string, cause: HengeError | undefined];
+  /** A node that a seed forwarded to is reached directly again. */
+  direct: [nodeName: string];
   /** Number of reads that replicas answered because the leader could not, since the last such event. */
   degraded: [count: number];
   /** getOrSet returned a loaded value that the cache did not store: it was too large, or no node was reachable. */
@@ -49,6 +53,8 @@ const EVENTS: Readonly<Record<keyof HengeEvents, true>> = {
   replaced: true,
   up: true,
   down: true,
+  forwarding: true,
+  direct: true,
   degraded: true,
   unstored: true,
   unconfirmed: true,
@@ -111,6 +117,8 @@ export class Henge extends Keyspace implements AsyncDisposable {
       replaced: (topology) => process.nextTick(() => events.emit('replaced', topology)),
       up: (address) => process.nextTick(() => events.emit('up', address)),
       down: (address, error) => process.nextTick(() => events.emit('down', address, error)),
+      forwarding: (...values) => process.nextTick(() => events.emit('forwarding', ...values)),
+      direct: (nodeName) => process.nextTick(() => events.emit('direct', nodeName)),
       degraded: (count) => process.nextTick(() => events.emit('degraded', count)),
     });
     const near = settings.near && new Near(settings.near, () => performance.now(), settings.classes);

@@ -2,6 +2,7 @@
 export type { Version } from '../protocol/index.js';
 export type { Count, Entry } from './calls/answer.js';
 export { HengeError, type HengeErrorCode } from './errors.js';
+export type { ForwardMode } from './forward-mode.js';
 export { Henge, type HengeEvents, type HengeMetrics } from './henge.js';
 export type { Keyspace } from './keyspace.js';
 export type { ByteSource } from './large/write-stream.js';

@@ -55,7 +55,7 @@ import { setTagged } from './tags/tagged-set.js';
 import { encodeValue, kindOf } from './values/codec.js';
 import type { Flights, Loader } from './values/flight.js';
 import { isForNear, type Near } from './values/near.js';
-import { clearWithChunks, type FoundKey, nodesOf, pairsOf, scanAll } from './walk.js';
+import { clearWithChunks, type FoundKey, nodesOf, pairsOf, scanAll, skipHash } from './walk.js';
 import { type KeyEvent, KeyWatch } from './watch.js';
 
 export class Keyspace {
@@ -359,7 +359,7 @@ export class Keyspace {
 
   /**
    * All keys; those that are not UTF-8 come as Buffers. A key may come again if nodes join, leave or fail meanwhile,
-   * and be missed if it is created or deleted meanwhile. With `values`, yields pairs.
+   * and be missed if it is created or deleted meanwhile. With `values`, yields pairs, and no Redis hashes.
    */
   scan(options?: ScanOptions & { values?: false | undefined }): AsyncGenerator<FoundKey, void, undefined>;
   scan<T = unknown>(options: ScanOptions & { values: true }): AsyncGenerator<[FoundKey, T], void, undefined>;
@@ -369,8 +369,9 @@ export class Keyspace {
     const { signal, values = false } = options;
     const prefix = this.#prefixOf(options.prefix);
     const walk = { prefix, skipped: Buffer.byteLength(this.#prefix), deadlineMs, signal, values };
+    const read = (key: Key): Promise<unknown> => this.get(key, { deadlineMs, signal }).catch(skipHash);
     for await (const keys of scanAll(this.#fleet, walk))
-      yield* values ? pairsOf(keys, await this.#fleet.goOn(() => this.getMany(keys, { deadlineMs, signal }))) : keys;
+      yield* values ? pairsOf(keys, await this.#fleet.goOn(() => inBatches(this.#fleet, keys, read))) : keys;
   }
 
   /** Deletes every key (of the namespace) except those written meanwhile; resolves to how many there were. */

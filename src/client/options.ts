@@ -5,10 +5,11 @@ import { parseAddressMap } from './address-map.js';
 import { checkOptions, shown, warnOfSurplus } from './arguments.js';
 import { millisecondsOf } from './duration.js';
 import { wrongArgument } from './errors.js';
+import { type ForwardMode, parseForward } from './forward-mode.js';
 import { largeSettingsOf } from './large/settings.js';
 import { Credentials } from './node/credentials.js';
 import { dialOf, type TlsOptions } from './node/secure.js';
-import { type ClusterLocation, isUrl, locationOf } from './seeds.js';
+import { type ClusterLocation, isUrl, locationIn, SEEDS_DEFAULT } from './seeds.js';
 import type { StampOptions, TagOptions } from './tags/options.js';
 import type { Compression } from './values/compression.js';
 import { type ValueOptions, valueSettingsOf } from './values/settings.js';
@@ -124,6 +125,11 @@ export interface ConnectOptions extends ValueOptions {
   readonly seeds?: string | readonly string[] | undefined;
   /** Where this process reaches nodes, by advertised address or node name: `{ '10.0.0.1:7411': '127.0.0.1:9001' }`. */
   readonly addressMap?: Readonly<Record<string, string>> | ReadonlyMap<string, string> | undefined;
+  /**
+   * When a seed forwards requests to other nodes. 'auto' (the default): for nodes that this process cannot reach.
+   * 'always': the client connects only to its seeds. 'never'. Forwarded nodes send no events to `watch` and `near`.
+   */
+  readonly forward?: ForwardMode | undefined;
   /** User name, for nodes that require one (`henge serve --users`). */
   readonly user?: string | undefined;
   /** The user's password. The client proves that it knows the password without sending it. */
@@ -217,8 +223,9 @@ const NUMBER_PATTERN = /^\s*(\d+|Infinity)\s*$/;
 /** Every option with its default. Others are ignored with a warning. */
 const DEFAULTS = {
   url: undefined,
-  seeds: '127.0.0.1:7411',
+  seeds: SEEDS_DEFAULT,
   addressMap: undefined,
+  forward: 'auto',
   user: undefined,
   password: undefined,
   tls: false,
@@ -280,6 +287,7 @@ export function settingsOf(options: ConnectOptions) {
   return {
     seeds: location.seeds,
     addressMap: parseAddressMap(options.addressMap),
+    forward: parseForward(options.forward, location.forward),
     dial: dialOf(options.tls || location.isSecure),
     /** Undefined: the client connects without a user. */
     credentials: credentialsOf(options, location),
@@ -314,13 +322,6 @@ export function optionsOf(
   checkOptions(more ?? {}, DEFAULTS, 'the client', "{ ttl: '1h' }", warnOfSurplus);
   if (more?.url !== undefined) throw wrongArgument('the URL was given twice');
   return { ...more, url };
-}
-
-function locationIn({ url, seeds, tls }: ConnectOptions): ClusterLocation {
-  if (url !== undefined && seeds !== undefined) throw wrongArgument('give url or seeds, not both');
-  const location = locationOf(url ?? seeds ?? DEFAULTS.seeds);
-  if (location.isSecure && tls === false) throw wrongArgument('henges:// asks for TLS, but tls is false');
-  return location;
 }
 
 function credentialsOf(options: ConnectOptions, location: ClusterLocation): Credentials | undefined {

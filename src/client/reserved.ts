@@ -5,11 +5,16 @@
  * write the reserved key, no other user may, and clearing a namespace deletes its reserved keys too.
  */
 
+import { crc16 } from '../ring/index.js';
 import { joinKeys } from './node/frame-writer.js';
 import type { Key } from './options.js';
 
 const MARK = '\0henge:';
 const MARK_BYTES = Buffer.from(MARK);
+const DATABASE_MARK = 0xff;
+const DATABASE_BASE = 'a'.charCodeAt(0);
+const DATABASE_PREFIX_BYTES = 4;
+const DATABASES = 16;
 
 /** `name` begins with its kind, such as `tag:` or `chunk:`. */
 export function reservedKey(owner: string, name: string): string;
@@ -18,5 +23,15 @@ export function reservedKey(owner: Key, name: string): Key {
   return joinKeys(owner, MARK + name);
 }
 
-/** Whether `scan` and `watch` hide the key. */
 export const isReserved = (key: Buffer): boolean => key.includes(0) && key.includes(MARK_BYTES);
+
+/** Whether `scan` and `watch` hide the key. A prefix that begins like a Redis database's asks for its keys. */
+export const isHidden = (key: Buffer, prefix: Key): boolean =>
+  isReserved(key) || (prefix.length === 0 && isOfRedisDatabase(key));
+
+/** The Redis port begins the keys of databases 1 to 15 with 0xFF, 'a' + n, and the big-endian CRC16 of these two. */
+function isOfRedisDatabase(key: Buffer): boolean {
+  if (key[0] !== DATABASE_MARK || key.length < DATABASE_PREFIX_BYTES) return false;
+  const database = key.readUInt8(1) - DATABASE_BASE;
+  return database >= 1 && database < DATABASES && key.readUInt16BE(2) === crc16(key.subarray(0, 2));
+}

@@ -8,7 +8,9 @@ import { isIPv6 } from 'node:net';
 import { endpointOf } from './address.js';
 import { shown } from './arguments.js';
 import { wrongArgument } from './errors.js';
+import { FORWARD_MODES, type ForwardMode } from './forward-mode.js';
 
+export const SEEDS_DEFAULT = '127.0.0.1:7411';
 const PORT_DEFAULT = 7411;
 const SCHEME = /^\s*([a-z][a-z0-9+.-]*):\/\//i;
 const EXAMPLE = 'henge://user:password@10.0.0.1:7411,10.0.0.2:7411';
@@ -20,6 +22,22 @@ export interface ClusterLocation {
   readonly isSecure: boolean;
   readonly user?: string | undefined;
   readonly password?: string | undefined;
+  /** From the URL's query, `?forward=always`. */
+  readonly forward?: ForwardMode | undefined;
+}
+
+interface LocationOptions {
+  readonly url?: string | undefined;
+  readonly seeds?: string | readonly string[] | undefined;
+  readonly tls?: unknown;
+}
+
+/** The location in a client's options. @throws HengeError INVALID_ARGUMENT */
+export function locationIn({ url, seeds, tls }: LocationOptions): ClusterLocation {
+  if (url !== undefined && seeds !== undefined) throw wrongArgument('give url or seeds, not both');
+  const location = locationOf(url ?? seeds ?? SEEDS_DEFAULT);
+  if (location.isSecure && tls === false) throw wrongArgument('henges:// asks for TLS, but tls is false');
+  return location;
 }
 
 export const isUrl = (value: unknown): value is `${string}://${string}` =>
@@ -49,9 +67,11 @@ function locationOfUrl(url: string): ClusterLocation {
   if (/henges?:\/\//i.test(rest)) throw wrongArgument(`give one URL for all seeds, like ${EXAMPLE}`);
   // The last @ ends the password, so other special characters need no escape.
   const at = rest.lastIndexOf('@');
-  const hosts = rest.slice(at + 1).replace(/\/$/, '');
+  const forward = FORWARD_MODES.find((mode) => rest.endsWith(`?forward=${mode}`));
+  const hosts = rest.slice(at + 1, forward && rest.lastIndexOf('?')).replace(/\/$/, '');
   if (!/^[\w.,\s:%[\]-]*$/.test(hosts)) {
-    throw wrongArgument(`a URL has no path, query or fragment; pass settings as options, not as in ${shown(url)}`);
+    const rule = 'a URL has no path, query or fragment, except ?forward=auto, always or never';
+    throw wrongArgument(`${rule}; pass other settings as options, not as in ${shown(url)}`);
   }
   const userInfo = rest.slice(0, Math.max(0, at));
   const colon = userInfo.indexOf(':');
@@ -60,6 +80,7 @@ function locationOfUrl(url: string): ClusterLocation {
     isSecure: scheme.toLowerCase() === 'henges',
     user: decoded('user', colon < 0 ? userInfo : userInfo.slice(0, colon)) || undefined,
     password: colon < 0 ? undefined : decoded('password', userInfo.slice(colon + 1)),
+    ...(forward && { forward }),
   };
 }
 

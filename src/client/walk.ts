@@ -7,7 +7,7 @@ import { type Draft, rawDraft } from './calls/call.js';
 import { HengeError } from './errors.js';
 import { spreadOf } from './large/keys.js';
 import type { Key } from './options.js';
-import { isReserved } from './reserved.js';
+import { isHidden } from './reserved.js';
 import type { Fleet } from './routes/fleet.js';
 
 const CURSOR_AT = 0;
@@ -72,12 +72,17 @@ async function* scanNode(
     draft.extrasBytes = 10;
     draft.extrasView.setUint16(WANTED_AT, Limit.SCAN_KEYS_MAX, true);
   });
-  for await (const { value } of steps) yield [...keysOf(value, walk.skipped, isWanted)];
+  for await (const { value } of steps) yield [...keysOf(value, walk, isWanted)];
 }
 
 /** Pairs each key with its value, and leaves out keys that are gone meanwhile. */
 export function* pairsOf(keys: readonly FoundKey[], values: readonly unknown[]): Generator<[FoundKey, unknown]> {
   for (const [at, key] of keys.entries()) if (values[at] !== undefined) yield [key, values[at]];
+}
+
+/** A Redis hash has no value for this client, and must not end a scan of values. */
+export function skipHash(error: unknown): undefined {
+  if (!(error instanceof HengeError) || error.code !== 'WRONG_TYPE') throw error;
 }
 
 /** Like `clearNode`, and also deletes the chunks that ignore a hash tag in the prefix. */
@@ -128,12 +133,12 @@ async function* stepsOf(
   } while (cursor !== 0n);
 }
 
-function* keysOf(list: Buffer, skipped: number, isWanted: (key: Buffer) => boolean): Generator<FoundKey> {
+function* keysOf(list: Buffer, { prefix, skipped }: Walk, isWanted: (key: Buffer) => boolean): Generator<FoundKey> {
   let end = 0;
   for (let at = 0; at < list.length; at = end) {
     end = at + 2 + list.readUInt16LE(at);
     const whole = list.subarray(at + 2, end);
-    if (isReserved(whole) || !isWanted(whole)) continue;
+    if (isHidden(whole, prefix) || !isWanted(whole)) continue;
     const key = whole.subarray(skipped);
     yield isUtf8(key) ? key.toString() : Buffer.from(key);
   }

@@ -3,8 +3,8 @@
 import { isUtf8 } from 'node:buffer';
 import { EventKind } from '../protocol/index.js';
 import type { HengeError } from './errors.js';
-import { isReserved } from './reserved.js';
-import type { Watchable, Watcher } from './routes/watches.js';
+import { isHidden } from './reserved.js';
+import { type Watchable, type Watcher, warnOfBlocked } from './routes/watches.js';
 
 /**
  * A change of a key, or a `gap`: events may be missing, so whatever the caller remembers may be outdated. `sequence`
@@ -81,7 +81,7 @@ export class KeyWatch implements AsyncIterable<KeyEvent>, Watcher {
 
   happened(kind: number, key: Buffer): void {
     // The watch begins with its first gap.
-    if (this.#sequence === 0 || isReserved(key)) return;
+    if (this.#sequence === 0 || isHidden(key, this.prefixes[0] as Buffer)) return;
     const rest = key.subarray(this.skipped);
     this.#give({
       kind: KINDS[kind as keyof typeof KINDS],
@@ -94,6 +94,12 @@ export class KeyWatch implements AsyncIterable<KeyEvent>, Watcher {
     // The first gap tells the caller that the watch has begun.
     const isKnown = this.#waiting.at(-1)?.kind === 'gap' || (this.#sequence === 0 && !isWhole);
     if (!isKnown) this.#give({ kind: 'gap', sequence: ++this.#sequence });
+  }
+
+  /** A watch that has begun got a gap, and gets another when nothing is missed any more. */
+  blocked(error: HengeError): void {
+    if (this.#sequence === 0) this.ended(error);
+    else warnOfBlocked('a watch misses events', error);
   }
 
   ended(error: HengeError | undefined): void {

@@ -5,6 +5,7 @@
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
+import { isWrite } from '../../src/client/calls/call.js';
 import { type Item, MemoryNode, type Reply } from '../../src/client/testing/memory-node.js';
 import { HengeError } from '../../src/index.js';
 import {
@@ -29,11 +30,17 @@ export type Interception = 'serve' | 'ignore' | 'reset' | { readonly delayMs: nu
  */
 export const PORT = 17_100 + (process.pid % 1_500) * 10;
 
+/** Requests that an entry answers itself. */
+const NOT_FORWARDED: readonly number[] = [Opcode.TOPOLOGY, Opcode.SUBSCRIBE, Opcode.OPERATE, Opcode.WATCH];
+
 export class ReferenceServer {
   readonly seen: RequestFrame[] = [];
   intercept: (frame: RequestFrame) => Interception = () => 'serve';
   topology: object;
   epoch = 1;
+  /** The servers that this one forwards to. Undefined: it lacks Feature.FORWARD. */
+  peers: readonly ReferenceServer[] | undefined;
+  readonly #targets = new WeakMap<Socket, ReferenceServer>();
   readonly #node = new MemoryNode(() => Date.now());
   readonly #sockets = new Set<Socket>();
   readonly #subscribers = new Map<Socket, true>();
@@ -142,6 +149,8 @@ export class ReferenceServer {
   }
 
   #answer(socket: Socket, frame: RequestFrame): Buffer | 'ignore' | 'reset' {
+    const target = NOT_FORWARDED.includes(frame.opcode) ? undefined : this.#targets.get(socket);
+    if (target !== undefined) return this.#forward(socket, frame, target);
     this.seen.push(frame);
     const interception = this.intercept(frame);
     if (interception === 'ignore' || interception === 'reset' || Buffer.isBuffer(interception)) return interception;
@@ -151,8 +160,23 @@ export class ReferenceServer {
       return 'ignore';
     }
     if (frame.opcode === Opcode.SUBSCRIBE) this.#subscribers.set(socket, true);
+    if (frame.opcode === Opcode.FORWARD && interception === 'serve') return this.#beginForwarding(socket, frame);
     const reply = interception === 'serve' ? this.#run(frame) : interception;
     return responseFrame({ ...reply, id: frame.id });
+  }
+
+  #beginForwarding(socket: Socket, { key, id }: RequestFrame): Buffer {
+    const target = this.peers?.find((peer) => peer.name === key.toString() && peer.#server.listening);
+    if (target !== undefined) this.#targets.set(socket, target);
+    return responseFrame({ status: target === undefined ? Status.NOT_READY : Status.OK, id });
+  }
+
+  #forward(socket: Socket, frame: RequestFrame, target: ReferenceServer): Buffer | 'ignore' {
+    const { id, opcode } = frame;
+    if (!target.#server.listening) return responseFrame({ status: Status.NOT_READY, id });
+    const answer = target.#answer(socket, frame);
+    if (answer !== 'reset') return answer;
+    return responseFrame({ status: isWrite(opcode) ? Status.IN_DOUBT : Status.NOT_READY, id });
   }
 
   #run(frame: RequestFrame): Reply {
@@ -172,7 +196,7 @@ export class ReferenceServer {
 
   #hello(): Reply {
     const extras = Buffer.alloc(20 + CLUSTER_ID_BYTES, 0);
-    extras.writeUInt32LE(Feature.CLUSTER_ID, 16);
+    extras.writeUInt32LE(Feature.CLUSTER_ID | (this.peers === undefined ? 0 : Feature.FORWARD), 16);
     extras[0] = 1;
     extras.writeUInt16LE(1, 2);
     extras.writeUInt32LE(this.epoch, 4);

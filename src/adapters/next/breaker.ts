@@ -17,6 +17,7 @@ const ENTRY_ERRORS: readonly HengeErrorCode[] = [
   'INVALID_ARGUMENT',
   'VALUE_TOO_LARGE',
   'CORRUPT_VALUE',
+  'WRONG_TYPE',
   'OUT_OF_MEMORY',
   'PROTECTED_FULL',
 ];

@@ -75,13 +75,14 @@ export interface Kept {
 
 const ENCODING_AT = 6;
 
-/** Statuses of requests that did not run, and may be sent again. */
+/** Statuses after which retry.ts decides whether a request is sent again. It did not run, unless it is IN_DOUBT. */
 export const REFUSALS: ReadonlySet<number> = new Set([
   Status.MOVED,
   Status.BUSY,
   Status.NOT_READY,
   Status.NOT_IN_SYNC,
   Status.EXPIRED,
+  Status.IN_DOUBT,
 ]);
 
 /**
@@ -296,6 +297,7 @@ const MESSAGES: Readonly<Record<number, readonly [HengeErrorCode, string]>> = {
     'the leader of this key was not ready within the deadline; the request did not run',
   ],
   [Status.NOT_IN_SYNC]: ['NOT_READY', 'the replica that was asked may be missing writes'],
+  [Status.IN_DOUBT]: ['CONNECTION_LOST', 'the node that forwarded the request lost its connection to the leader'],
   [Status.PROTOCOL_ERROR]: ['PROTOCOL', 'the node reported a protocol error'],
 };
 
@@ -308,7 +310,7 @@ export function errorOf(status: number, sentence: string, call: Call): HengeErro
     );
   }
   const [code, message] = MESSAGES[status] ?? ['PROTOCOL', `the node answered with the unknown status ${status}`];
-  const maybeApplied = call.isWrite && status === Status.NOT_ENOUGH_REPLICAS;
+  const maybeApplied = call.isWrite && (status === Status.NOT_ENOUGH_REPLICAS || status === Status.IN_DOUBT);
   if (sentence !== '' && status !== Status.MOVED) return new HengeError(code, sentence, { maybeApplied });
   return new HengeError(
     code,

@@ -9,6 +9,8 @@
  * overloaded cluster add a tenth to its load instead of multiplying it.
  */
 
+import { Status } from '../../protocol/index.js';
+
 /** Retries are at most a tenth of all requests, and hedges at most a tenth of the reads. */
 const BUDGET_RATIO = 0.1;
 /** Most tokens that a client saves up, so that clients with few requests can retry too. */
@@ -41,7 +43,7 @@ export class Budget {
  * - `behind`: the node says that it does not lead the slot, but node and client know different epochs. In a moment the
  *   node leads the slot, or the client knows which node does. Or the request was sent in an older epoch.
  * - `busy`: the node is overloaded.
- * - `lost`: the connection broke with the request on it.
+ * - `lost`: the connection broke with the request on it: the client's own, or that of a node which forwarded it.
  * - `notReady`: the node leads the slot and cannot run this yet.
  * - `sealed`: like `notReady`, but the list of members is changing: most likely the slot is being handed over.
  * - `notInSync`: the replica that was asked may be missing writes; the leader is asked next.
@@ -59,6 +61,13 @@ export type MishapKind =
   | 'notInSync'
   | 'short'
   | 'late';
+
+/** The kind of a refusal whose status says it all. */
+export function mishapOf(status: number): MishapKind {
+  if (status === Status.IN_DOUBT) return 'lost';
+  if (status === Status.NOT_IN_SYNC) return 'notInSync';
+  return status === Status.EXPIRED ? 'late' : 'busy';
+}
 
 export interface Mishap {
   readonly kind: MishapKind;

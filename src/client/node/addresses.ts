@@ -29,6 +29,10 @@ export class Addresses {
     return this.current === this.#advertised;
   }
 
+  get all(): string[] {
+    return [this.#advertised, this.#found].filter((address) => address !== undefined);
+  }
+
   has(address: string): boolean {
     return address === this.#advertised || address === this.#found;
   }
@@ -64,6 +68,6 @@ export class Addresses {
   }
 
   get #other(): string | undefined {
-    return [this.#advertised, this.#found].find((address) => address !== undefined && address !== this.current);
+    return this.all.find((address) => address !== this.current);
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import type { Socket } from 'node:net';
-import { type ResponseFrame, Role, readResponse, reasonOf, Status } from '../../protocol/index.js';
+import { Opcode, type ResponseFrame, Role, readResponse, reasonOf, Status } from '../../protocol/index.js';
 import { endpointOf } from '../address.js';
 import { steadyTimeout } from '../clock.js';
 import { HengeError, type HengeErrorCode } from '../errors.js';
@@ -36,6 +36,9 @@ const HELLO_ANSWER_BYTES_MAX = 4_096;
 const GREETING_MS_MAX = 2_000;
 /** After this long without traffic, the kernel checks whether the peer still exists. */
 const KEEP_ALIVE_MS = 15_000;
+/** An entry refuses these requests of a handshake because of their target, not because of this client. */
+const FOR_TARGET: readonly number[] = [Opcode.FORWARD, Opcode.NOOP];
+const OPCODE_AT = 4;
 
 export class Connection implements FrameSink {
   readonly #socket: Socket;
@@ -46,6 +49,8 @@ export class Connection implements FrameSink {
   /** A node has answered, and refused this client. */
   isRefused = false;
   #isLost = false;
+  /** The opcode of the handshake's latest request. */
+  #asked = 0;
 
   constructor(
     readonly address: string,
@@ -108,7 +113,7 @@ export class Connection implements FrameSink {
   takeFrame(bytes: Buffer, _view: DataView, at: number): boolean {
     const answer = readResponse(bytes, at);
     if (answer.id !== HELLO_ID) return false;
-    if (answer.status !== Status.OK) {
+    if (answer.status !== Status.OK && !FOR_TARGET.includes(this.#asked)) {
       const sentence = answer.value.toString() || `status ${answer.status}`;
       const code = answer.status === Status.BUSY ? 'BUSY' : 'PROTOCOL';
       this.isRefused = true;
@@ -122,6 +127,7 @@ export class Connection implements FrameSink {
   #introduce(...answer: [] | [ResponseFrame]): void {
     const { value, done } = this.#introduction.next(...answer);
     if (!done) {
+      this.#asked = value.readUInt8(OPCODE_AT);
       this.#socket.write(value);
     } else if (value !== undefined) {
       clearTimeout(this.#greetingTimer);

@@ -44,8 +44,8 @@ export class Spare {
     return this.#welcome !== undefined && this.clock() - this.#greetedAt >= GRACE_MS;
   }
 
-  /** Connects, unless there is a spare or there were too many of late. Only the node `nodeName` is accepted. */
-  dial(nodeName: string): void {
+  /** Connects, unless there is a spare or there were too many of late. A `nodeName` excludes other nodes. */
+  dial(nodeName: string | undefined): void {
     const nowMs = this.clock();
     if (this.#connection !== undefined || nowMs < this.#nextAt) return;
     this.#nextAt = Math.max(this.#nextAt, nowMs - (BURST_MAX - 1) * PAUSE_MS) + PAUSE_MS;
@@ -53,7 +53,7 @@ export class Spare {
       greeted: (welcome) => {
         this.#welcome = welcome;
         this.#greetedAt = this.clock();
-        if (welcome.nodeName !== nodeName) this.drop();
+        if (nodeName !== undefined && welcome.nodeName !== nodeName) this.drop();
         // Nothing was asked on this connection, so any frame ends it.
         return { takeFrame: () => false };
       },

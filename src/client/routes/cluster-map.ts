@@ -13,17 +13,19 @@ import { NO_NODE, type Slot, slotOf } from '../../ring/index.js';
 import { unreachableError } from '../calls/answer.js';
 import { type Call, rawDraft } from '../calls/call.js';
 import type { Quota } from '../calls/copy-read.js';
-import { steadyTimeout } from '../clock.js';
 import { closedError, HengeError } from '../errors.js';
-import { Link, type LinkOptions } from '../node/link.js';
+import { Entries } from '../node/entries.js';
+import { Link } from '../node/link.js';
+import type { LinkEvents, LinkOptions } from '../node/link-events.js';
 import type { ClientSettings } from '../options.js';
 import { Identity } from './identity.js';
 import { LeavingLinks } from './leaving.js';
 import { parsePushed, parseTopology, type RouteMember, Routes, type Topology } from './router.js';
 import { SeedLinks } from './seed-links.js';
+import { Waiters } from './waiters.js';
 import { Watches } from './watches.js';
 
-export interface ClusterEvents {
+export interface ClusterEvents extends Pick<LinkEvents, 'forwarding' | 'direct'> {
   topology(topology: Topology): void;
   /** The first topology of a cluster that has replaced the one before. */
   replaced(topology: Topology): void;
@@ -71,7 +73,7 @@ export class ClusterMap {
   #former: Identity | undefined;
 
   #fetching: Promise<void> | undefined;
-  readonly #waiting = new Set<(isLate: boolean) => void>();
+  readonly #waiters = new Waiters();
   readonly #linkOptions: LinkOptions;
   readonly #prefersUnix: boolean;
   #isFailoverLikely = true;
@@ -84,7 +86,7 @@ export class ClusterMap {
     random: () => number,
   ) {
     this.#prefersUnix = settings.seeds.every((seed) => seed.startsWith('unix:'));
-    this.#linkOptions = { ...settings, clock, random };
+    this.#linkOptions = { ...settings, clock, random, entries: new Entries(settings.seeds, random) };
     this.#seeds = new SeedLinks(settings.seeds, (address) => this.#makeLink(address, undefined));
   }
 
@@ -125,18 +127,7 @@ export class ClusterMap {
   async isKnownWithin(deadlineMs: number, name?: string): Promise<boolean> {
     const isUnheard = (member: RouteMember): boolean => member.name === name && member.address === '';
     const isKnown = (): boolean => this.isClosed || this.routes?.topology.members.some(isUnheard) === false;
-    if (!isKnown()) {
-      await new Promise<void>((resolve) => {
-        const end = (isLate: boolean): void => {
-          if (!isLate && !isKnown()) return;
-          clearTimeout(timer);
-          this.#waiting.delete(end);
-          resolve();
-        };
-        const timer = steadyTimeout(() => end(true), deadlineMs);
-        this.#waiting.add(end);
-      });
-    }
+    if (!isKnown()) await this.#waiters.until(isKnown, deadlineMs);
     return this.routes !== undefined;
   }
 
@@ -242,7 +233,7 @@ export class ClusterMap {
     this.#leaving.links = [];
     this.only = undefined;
     this.routes = undefined;
-    for (const end of this.#waiting) end(false);
+    this.#waiters.look();
   }
 
   /** Connects to the seeds, unless there are links to them. */
@@ -261,6 +252,8 @@ export class ClusterMap {
       down: (calls, error, isNews) => this.#down(link, calls, error, isNews),
       returned: (calls) => this.events.returned(link, calls),
       doubtChanged: () => this.#doubtChanged(link),
+      forwarding: this.events.forwarding,
+      direct: this.events.direct,
     });
     return link;
   }
@@ -272,7 +265,7 @@ export class ClusterMap {
     if (isFirst) for (const other of others) other?.expect();
     this.#look();
     this.events.up(link.address);
-    this.#seeds.answered(link.address);
+    if (!link.forwarding.isThroughSeeds) this.#seeds.answered(link.address);
     const isSeed = link.memberName === undefined;
     if (isSeed) this.linkNamed(link.nodeName)?.offer(link.address);
     if (isSeed || (isFirst && this.#seeds.links.length > 0) || epoch > this.epoch) void this.#refresh(link);
@@ -421,15 +414,17 @@ export class ClusterMap {
       const isAway = topology.members.find((member) => member.name === name)?.state === 'away';
       if (state === 'away' && !isAway) this.linkNamed(name)?.expect();
     }
-    for (const end of this.#waiting) end(false);
+    this.#waiters.look();
   }
 
   #use({ members }: Topology, known: readonly Link[]): void {
     this.#isFar = members.map(({ zone }) => this.settings.zone !== undefined && zone !== this.settings.zone);
-    this.#links = members.map(({ name, address, unix }) => {
+    this.#links = members.map(({ name, address, unix, state }) => {
       const advertised = this.#prefersUnix && unix !== undefined ? `unix:${unix}` : address;
       const wanted = this.settings.addressMap.get(name) ?? this.settings.addressMap.get(advertised) ?? advertised;
-      return wanted === '' ? undefined : this.#linkFor(name, wanted, known);
+      const link = wanted === '' ? undefined : this.#linkFor(name, wanted, known);
+      if (link !== undefined) link.forwarding.isAway = state === 'away' || state === 'gone';
+      return link;
     });
     this.only = members.length === 1 ? this.#links[0] : undefined;
     this.#look();

@@ -12,7 +12,7 @@ import { SLOTS, slotOf } from '../../ring/index.js';
 import { deadlineError, errorOf, unsentError } from '../calls/answer.js';
 import { Call, Chunk, type Draft, ReadFlag, type Reject, type Resolve } from '../calls/call.js';
 import { HeldCalls } from '../calls/held.js';
-import { Budget, isBehind, type MishapKind, retryAfter, whyNotReady } from '../calls/retry.js';
+import { Budget, isBehind, type MishapKind, mishapOf, retryAfter, whyNotReady } from '../calls/retry.js';
 import { SharedReads } from '../calls/shared-reads.js';
 import { rejectLater, SteadyClock, turns } from '../clock.js';
 import { closedError, HengeError } from '../errors.js';
@@ -26,7 +26,7 @@ import { Detours, Hedges } from './detours.js';
 import type { Topology } from './router.js';
 import type { Watchable } from './watches.js';
 
-export interface FleetEvents extends Pick<ClusterEvents, 'topology' | 'replaced' | 'up' | 'down'> {
+export interface FleetEvents extends Omit<ClusterEvents, 'refused' | 'lost' | 'returned' | 'waits'> {
   /** Number of reads that other copies answered instead of the leader, since the last such event. */
   degraded(count: number): void;
 }
@@ -343,12 +343,8 @@ export class Fleet {
         return this.#whyMoved(link, call, epoch);
       case Status.NOT_READY:
         return whyNotReady(this.#map.routes?.isChanging === true, call.attempts);
-      case Status.NOT_IN_SYNC:
-        return 'notInSync';
-      case Status.EXPIRED:
-        return 'late';
       default:
-        return 'busy';
+        return mishapOf(status);
     }
   }
 

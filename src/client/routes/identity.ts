@@ -9,7 +9,7 @@
 
 import { Opcode, type ResponseFrame, requestFrame, Status } from '../../protocol/index.js';
 import { HELLO_ID, type Welcome } from '../node/credentials.js';
-import type { Kinship } from '../node/link.js';
+import type { Kinship } from '../node/link-events.js';
 import { parseTopology, type RouteMember, type Topology } from './router.js';
 
 /** How often a node is asked for its topology while the client's first one is still on its way. */

@@ -39,7 +39,7 @@ export class SeedLinks {
   /** Removes and returns the links that are of no more use, given the links to the members. */
   prune(members: readonly (Link | undefined)[]): Link[] {
     const isCutOff = !members.some((link) => link?.isUp);
-    const isSearching = members.some((link) => link?.greetings === 0);
+    const isSearching = members.some((link) => link?.greetings === 0 || link?.forwarding.isMakeshift);
     // A node that waits to be admitted may be the only one that runs, and tells when a member is back.
     const isUseful = (link: Link): boolean => (link.isUp ? isCutOff : isSearching && link.greetings === 0);
     const free = this.links.filter((link) => !members.includes(link));

@@ -7,11 +7,13 @@
  * when this begins or ends, when a node reports lost events, and with every epoch, because keys may have new leaders.
  * Nodes are asked again twice a second, so that a connection that died silently is noticed. A confirmation follows the
  * node's earlier events. It counts from when it was asked for, because it may have waited while this process slept.
+ *
+ * A node that is reached through another one sends no events, so it counts as lost. If that lasts, watchers are told.
  */
 
 import { byteList, Limit, Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { rawDraft } from '../calls/call.js';
-import { closedError, type HengeError } from '../errors.js';
+import { closedError, HengeError } from '../errors.js';
 import { type Moment, momentAt } from '../moment.js';
 import type { Link } from '../node/link.js';
 
@@ -26,6 +28,8 @@ export interface Watcher {
   heard?(at: Moment): void;
   /** Events may have been missed. `isWhole`: from now on none are, until the next gap. */
   gap(isWhole: boolean): void;
+  /** A node's events do not come, because a seed forwards to it. Called once for each time that this begins. */
+  blocked(error: HengeError): void;
   /** No more events come: the client was closed, or there was an error. */
   ended(error: HengeError | undefined): void;
 }
@@ -58,7 +62,7 @@ const HEAD_BYTES = 3;
 
 export class Watches implements Watchable {
   /** For each watcher: the first list that contains its prefix, and whether every node has confirmed that list. */
-  readonly #watchers = new Map<Watcher, { readonly list: number; isWhole: boolean }>();
+  readonly #watchers = new Map<Watcher, { readonly list: number; isWhole: boolean; isBlocked?: boolean }>();
   /** Watchers without prefixes, which only hear of the end. */
   readonly #idle = new Set<Watcher>();
   readonly #standings = new WeakMap<Link, Standing>();
@@ -141,9 +145,16 @@ export class Watches implements Watchable {
 
   #askAll(): void {
     for (const link of this.#links) if (link?.isUp) this.#ask(link);
+    const forwarded = this.#links.find((link) => link?.isForwarded && link.forwarding.isLasting);
+    for (const [watcher, state] of this.#watchers) {
+      const isNews = forwarded !== undefined && !state.isBlocked;
+      state.isBlocked = forwarded !== undefined;
+      if (isNews) watcher.blocked(blockedError(forwarded));
+    }
   }
 
   #ask(link: Link): void {
+    if (link.isForwarded) return;
     let standing = this.#standings.get(link);
     if (standing?.greeting !== link.greetings) {
       standing = { greeting: link.greetings, list: 0, next: undefined, isAsked: false, heardAt: undefined };
@@ -195,6 +206,16 @@ export class Watches implements Watchable {
     }
     return oldest;
   }
+}
+
+function blockedError({ nodeName }: Link): HengeError {
+  const remedy = "the client must reach every node itself: see the options 'forward' and 'addressMap'";
+  return new HengeError('UNSUPPORTED', `node '${nodeName}' sends no events, because a seed forwards to it; ${remedy}`);
+}
+
+/** Tells the app's operator that a watcher goes on without events. */
+export function warnOfBlocked(consequence: string, { message }: HengeError): void {
+  process.emitWarning(`Henge: ${consequence}: ${message}`, { code: 'HENGE_NO_EVENTS' });
 }
 
 export const isFor = (watcher: Watcher, key: Buffer): boolean =>

@@ -155,7 +155,7 @@ export const valueIfFresh = ({ value, freshUntil }: Freshness): unknown =>
  * Decodes the bytes [from, to). The result shares no memory with them. A value that is no longer fresh is undefined.
  *
  * Hot path: for the raw kinds it allocates one string, Buffer or number and nothing else.
- * @throws HengeError CORRUPT_VALUE, VALUE_TOO_LARGE
+ * @throws HengeError CORRUPT_VALUE, VALUE_TOO_LARGE, WRONG_TYPE
  */
 export function decodeValue(encoding: number, bytes: Buffer, from: number, to: number, classes?: Classes): unknown {
   switch (encoding) {
@@ -185,6 +185,8 @@ function decodeOther(encoding: number, bytes: Buffer, from: number, to: number, 
         return decodeBigint(bytes, from, to);
       case Encoding.FRESH_UNTIL:
         return valueIfFresh(decodeWithFreshness(encoding, bytes.subarray(from, to), classes));
+      case Encoding.HASH:
+        throw new HengeError('WRONG_TYPE', 'the key holds a Redis hash: read it with a Redis client (HGETALL)');
     }
   } catch (cause) {
     refuse(encoding, cause);

@@ -16,9 +16,10 @@
 
 import { Encoding } from '../../protocol/index.js';
 import type { Kept, Lease } from '../calls/answer.js';
+import type { HengeError } from '../errors.js';
 import { type Moment, momentAt, msSince } from '../moment.js';
 import type { Key, NearSettings, ReadOptions } from '../options.js';
-import { SILENCE_MS_MAX, type Watcher } from '../routes/watches.js';
+import { SILENCE_MS_MAX, type Watcher, warnOfBlocked } from '../routes/watches.js';
 import type { Classes } from './classes.js';
 import { decodeValue, decodeValueSoon, decodeWithFreshness, isWrapped } from './codec.js';
 import { HotKeys } from './hot-keys.js';
@@ -59,6 +60,7 @@ export class Near implements Watcher {
    */
   readonly #readings = new Map<string, Moment>();
   #isWhole = false;
+  #hasWarned = false;
   /** Undefined if events cannot be late, as in a fake client. */
   #heardAt: Moment | undefined;
 
@@ -187,6 +189,11 @@ export class Near implements Watcher {
   gap(isWhole: boolean): void {
     this.#isWhole = isWhole;
     this.clear();
+  }
+
+  blocked(error: HengeError): void {
+    if (!this.#hasWarned) warnOfBlocked('the near cache is off', error);
+    this.#hasWarned = true;
   }
 
   ended(): void {

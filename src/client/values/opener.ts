@@ -48,7 +48,9 @@ export class Opener implements Unwrapper {
   open(found: Found | Lease, reading: Opening): unknown {
     if (!('bytes' in found)) return reading.answer === AnswerKind.FRESHNESS ? found : missOf(reading);
     if (found.encoding !== Encoding.TAGGED) {
-      return reading.given === undefined ? this.#finish(found, reading) : missOf(reading);
+      // As a miss, a Redis hash would be replaced by getOrSet.
+      const isHash = found.encoding === Encoding.HASH && DECODED.has(reading.answer);
+      return reading.given === undefined || isHash ? this.#finish(found, reading) : missOf(reading);
     }
     if ((reading.flags & RequestFlag.NO_VALUE) !== 0) return this.read(reading);
     const { scopeBytes, moment, tags, encoding } = readEnvelope(found.bytes);

@@ -40,6 +40,7 @@ const LARGE_VALUES = { readBytesMax: 64 * 2 ** 20 };
 const STATUSES: Partial<Record<HengeErrorCode, number>> = {
   INVALID_ARGUMENT: 400,
   INVALID_KEY: 400,
+  WRONG_TYPE: 409,
   VALUE_TOO_LARGE: 413,
   CORRUPT_VALUE: 500,
   DEADLINE: 504,

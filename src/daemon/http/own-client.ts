@@ -31,7 +31,8 @@ async function connectTo(
     key: readText(files.key),
     checkServerIdentity: () => undefined,
   };
-  return Henge.connect({ seeds: [seed], name, tls, ...credentials, ...more });
+  // The seed is this node, which reaches no more members than this client does.
+  return Henge.connect({ seeds: [seed], forward: 'never', name, tls, ...credentials, ...more });
 }
 
 export class OwnClient {

@@ -160,7 +160,9 @@ describe('values', () => {
     fc.assert(
       fc.property(fc.nat({ max: 255 }), fc.uint8Array({ maxLength: 40 }), (encoding, bytes) => {
         const code = codeOf(() => decodeValue(encoding, Buffer.from(bytes), 0, bytes.length));
-        expect(['none', 'CORRUPT_VALUE', 'VALUE_TOO_LARGE']).toContain(code);
+        const kind = encoding & Encoding.KIND_MASK;
+        const mayBeHash = kind === Encoding.HASH || kind === Encoding.FRESH_UNTIL;
+        expect(['none', 'CORRUPT_VALUE', 'VALUE_TOO_LARGE', ...(mayBeHash ? ['WRONG_TYPE'] : [])]).toContain(code);
       }),
       { numRuns: 2_000 },
     );

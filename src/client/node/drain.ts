@@ -1,0 +1,52 @@
+/**
+ * Lets a link give up a working connection without failing a call. Unsent requests are held back until all sent ones
+ * are answered, so none is in doubt and none overtakes another. If that takes too long, the connection stays.
+ */
+
+import type { Pipeline } from './pipeline.js';
+
+/** Time that a held call keeps for its round trip. */
+const RESERVE_MS = 50;
+
+export class Drain {
+  #ended: ((isDrained: boolean) => void) | undefined;
+  #untilMs = 0;
+
+  constructor(
+    private readonly pipeline: Pipeline,
+    private readonly clock: () => number,
+    private readonly msMax: number,
+  ) {}
+
+  get isUnderWay(): boolean {
+    return this.#ended !== undefined;
+  }
+
+  /** Replaces a drain under way. `ended` is called once, and never from within this call. */
+  begin(ended: (isDrained: boolean) => void): void {
+    this.cancel();
+    this.#ended = ended;
+    this.#untilMs = this.clock() + this.msMax;
+    this.pipeline.holdBack(true);
+    queueMicrotask(this.look);
+  }
+
+  /** Ends the drain if it is done or overdue. The link's next sweep releases calls that are still held back. */
+  readonly look = (): void => {
+    if (!this.isUnderWay) return;
+    const nowMs = this.clock();
+    const isUrgent = this.pipeline.waiting(false).some((call) => call.deadlineAt - nowMs < RESERVE_MS);
+    if (this.pipeline.waiting(true).length === 0) this.#end(true);
+    else if (isUrgent || nowMs >= this.#untilMs) this.#end(false);
+  };
+
+  cancel(): void {
+    this.#end(false);
+  }
+
+  #end(isDrained: boolean): void {
+    const ended = this.#ended;
+    this.#ended = undefined;
+    ended?.(isDrained);
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * What a client knows of its seeds as entries: nodes that forward requests to other members. All links share it. A
+ * seed may be a load balancer, so it says nothing about which node answers there next.
+ */
+
+import { Feature, Opcode, type ResponseFrame, requestFrame, Status } from '../../protocol/index.js';
+import { HELLO_ID, type Welcome } from './credentials.js';
+
+/** Added to a seed's random cost from 0 to 1. Each outweighs all smaller ones together. */
+const TRIED_COST = 4;
+const SILENT_COST = 2;
+const SHUNNED_COST = 1;
+
+export class Entries {
+  /** Some node of the cluster can forward. */
+  isOffered = false;
+  /** Some member has answered at the address that it advertises, so this client is not shut out from all of them. */
+  isInside = false;
+  /** Seeds at which the latest attempt met a node of the cluster. */
+  readonly #answering = new Set<string>();
+  readonly #firstNames = new Map<string, string>();
+  readonly #shared = new Set<string>();
+
+  constructor(
+    readonly seeds: readonly string[],
+    private readonly random: () => number,
+  ) {}
+
+  /** A node of the cluster has answered at this address. */
+  met(address: string, { nodeName, features }: Welcome): void {
+    this.isOffered ||= (features & Feature.FORWARD) !== 0;
+    if (!this.seeds.includes(address)) return;
+    this.#answering.add(address);
+    if (!this.#firstNames.has(address)) this.#firstNames.set(address, nodeName);
+    if (this.#firstNames.get(address) !== nodeName) this.#shared.add(address);
+  }
+
+  missed(address: string): void {
+    this.#answering.delete(address);
+  }
+
+  /** Whether the seed has led to several nodes, like a load balancer. */
+  isShared(address: string): boolean {
+    return this.#shared.has(address);
+  }
+
+  /**
+   * Chooses a seed that is not in `tried`, and adds it. Seeds that answer come first, and `shunned` last among its
+   * equals. Otherwise chance decides, so that clients spread over the entries.
+   */
+  pick(tried: Set<string>, shunned?: string): string {
+    if (this.seeds.every((seed) => tried.has(seed))) tried.clear();
+    const costOf = (seed: string): number =>
+      (tried.has(seed) ? TRIED_COST : 0) +
+      (this.#answering.has(seed) ? 0 : SILENT_COST) +
+      (seed === shunned ? SHUNNED_COST : 0) +
+      this.random();
+    const costs = this.seeds.map(costOf);
+    const seed = this.seeds[costs.indexOf(Math.min(...costs))] as string;
+    tried.add(seed);
+    return seed;
+  }
+}
+
+export const NOOP_FRAME = requestFrame({ opcode: Opcode.NOOP, id: HELLO_ID });
+export const SUBSCRIBE_FRAME = requestFrame({ opcode: Opcode.SUBSCRIBE, id: HELLO_ID });
+
+/**
+ * The step of a handshake that makes the connection stand for one to the member `target`. Returns why that failed, or
+ * undefined. The entry passes the NOOP on, so its answer proves that the target runs.
+ */
+export function* askToForward(entry: Welcome, target: string): Generator<Buffer, string | undefined, ResponseFrame> {
+  const who = `is node '${entry.nodeName}'`;
+  if ((entry.features & Feature.FORWARD) === 0) return `${who}, whose release cannot forward to '${target}'`;
+  const key = Buffer.from(target);
+  for (const request of [requestFrame({ opcode: Opcode.FORWARD, id: HELLO_ID, key }), NOOP_FRAME]) {
+    const { status, value } = yield request;
+    if (status !== Status.OK) return `${who}, and cannot forward to '${target}': ${value.toString() || 'it is down'}`;
+  }
+  return undefined;
+}
