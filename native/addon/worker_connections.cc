@@ -37,9 +37,12 @@ static napi_value makeValue(napi_env env, const Ahead& ahead) {
 }
 
 static napi_value makeValue(napi_env env, const ConnectionCounts& counts) {
-  return makeRecord(env, "open, clients, watchers, accepted, refused, timedOut, unsentBytes", counts.open,
-                    counts.clients, counts.watchers, counts.accepted, counts.refused, counts.timedOut,
-                    counts.unsentBytes);
+  return makeRecord(env,
+                    "open, clients, watchers, accepted, refused, timedOut, unsentBytes, redisClients, forwarders, "
+                    "redisCommands, forwarded, forwardsInDoubt",
+                    counts.open, counts.clients, counts.watchers, counts.accepted, counts.refused, counts.timedOut,
+                    counts.unsentBytes, counts.redisClients, counts.forwarders, counts.redisCommands, counts.forwarded,
+                    counts.forwardsInDoubt);
 }
 
 static napi_value makeValue(napi_env env, const Busy& busy) {
@@ -54,6 +57,20 @@ namespace {
 
 bool readConnection(const Call& call, int32_t* connection) {
   return call.at(0, "connection").integer(0, INT32_MAX, connection);
+}
+
+bool readList(const Call& call, const Given& given, const char* name, std::vector<std::string>* list) {
+  std::string_view bytes;
+  if (!given.bytes(&bytes)) return false;
+  if (readPrefixes(bytes, list)) return true;
+  napi_throw_range_error(call.env(), nullptr, (std::string(name) + " must be a list of lengths and bytes").c_str());
+  return false;
+}
+
+template <auto Method>
+napi_value session(const Call& call, WorkerBox& box) {
+  box.wake();
+  return invoke(call, box.engine().session(), Method);
 }
 
 template <auto Method>
@@ -87,6 +104,22 @@ napi_value serve(const Call& call, WorkerBox& box) {
   const Io way = io == "epoll" ? Io::EPOLL : Io::IO_URING;
   if (!box.serve(limits, way, std::move(certificates), call.argument(1))) return nullptr;
   return makeText(env, box.loop()->io() == Io::EPOLL ? "epoll" : "io_uring");
+}
+
+napi_value serveRedis(const Call& call, WorkerBox& box) {
+  const Fields fields(call.env(), call.argument(0));
+  redis::Settings settings;
+  const auto readPairs = [&](const char* name, redis::Settings::Pairs* pairs) {
+    std::vector<std::string> list;
+    if (!readList(call, fields.at(name), name, &list)) return false;
+    for (size_t i = 0; i + 1 < list.size(); i += 2) pairs->emplace_back(list[i], list[i + 1]);
+    return true;
+  };
+  const bool isRead = fields.isObject() && fields.at("needsUser").boolean(&settings.needsUser) &&
+                      fields.at("level").integer(WriteLevel::ONE, WriteLevel::ALL, &settings.level) &&
+                      readPairs("facts", &settings.facts) && readPairs("config", &settings.config);
+  if (isRead) box.engine().session().redis().node().settings = std::move(settings);
+  return nullptr;
 }
 
 bool isServing(const Call& call, WorkerBox& box) {
@@ -149,6 +182,10 @@ napi_value connect(const Call& call, WorkerBox& box) {
   return makeNumber(call.env(), isDialled ? box.engine().dialled() : box.engine().accept());
 }
 
+napi_value connectRedis(const Call& call, WorkerBox& box) {
+  return isByHand(call, box) ? makeNumber(call.env(), box.engine().accept(Speaks::REDIS)) : nullptr;
+}
+
 template <auto Method>
 napi_value byHand(const Call& call, WorkerBox& box) {
   return isByHand(call, box) ? invoke(call, box.engine(), Method) : nullptr;
@@ -162,25 +199,35 @@ napi_value deliver(const Call& call, WorkerBox& box) {
 
 // ---- JavaScript's calls to the engine -------------------------------------------------------------------------------
 
+// Reads roles and prefixes from argument `first` on, if they are given.
+bool readRights(const Call& call, size_t first, std::shared_ptr<Rights>* rights) {
+  if (!call.has(first)) return true;
+  *rights = std::make_shared<Rights>();
+  return call.at(first, "roles").integer(0, UINT8_MAX, &(*rights)->roles) &&
+         readList(call, call.at(first + 1, "prefixes"), "prefixes", &(*rights)->prefixes);
+}
+
+napi_value login(const Call& call, WorkerBox& box) {
+  int32_t connection = -1;
+  std::string_view refusal;
+  std::shared_ptr<Rights> rights;
+  if (!readConnection(call, &connection) || !call.at(1, "refusal").bytes(&refusal)) return nullptr;
+  if (!readRights(call, 2, &rights)) return nullptr;
+  box.wake();
+  box.engine().login(connection, refusal, std::move(rights));
+  return nullptr;
+}
+
 napi_value greet(const Call& call, WorkerBox& box) {
   int32_t connection = -1;
   uint8_t role = 0;
   uint16_t node = 0;
   std::string_view answer;
   if (!readConnection(call, &connection)) return nullptr;
-  if (!call.at(1, "role").integer(protocol::Role::CLIENT, protocol::Role::PEER, &role)) return nullptr;
+  if (!call.at(1, "role").integer(protocol::Role::CLIENT, protocol::Role::FORWARDER, &role)) return nullptr;
   if (!call.at(2, "nodeNumber").integer(0, UINT16_MAX, &node) || !call.at(3, "answer").bytes(&answer)) return nullptr;
   std::shared_ptr<Rights> rights;
-  if (call.has(4)) {
-    rights = std::make_shared<Rights>();
-    std::string_view prefixes;
-    if (!call.at(4, "roles").integer(0, UINT8_MAX, &rights->roles)) return nullptr;
-    if (!call.at(5, "prefixes").bytes(&prefixes)) return nullptr;
-    if (!readPrefixes(prefixes, &rights->prefixes)) {
-      napi_throw_range_error(call.env(), nullptr, "prefixes must be a list of lengths and bytes");
-      return nullptr;
-    }
-  }
+  if (!readRights(call, 4, &rights)) return nullptr;
   box.wake();
   return makeValue(call.env(),
                    box.engine().greet(connection, role, node, std::string(answer), std::move(rights)));
@@ -222,6 +269,10 @@ napi_value takeNews(const Call& call, WorkerBox& box) {
   return makeRecord(call.env(), "ended, frames, ahead", news.ended, news.frames, news.ahead);
 }
 
+napi_value waiting(const Call& call, WorkerBox& box) {
+  return makeValue(call.env(), box.engine().session().waiting());
+}
+
 napi_value busyMs(const Call& call, WorkerBox& box) {
   return makeValue(call.env(), box.loop() == nullptr ? 0.0 : static_cast<double>(box.loop()->busyNs()) / 1e6);
 }
@@ -244,16 +295,20 @@ std::vector<Method> connectionMethods() {
   return {
       {"serve", unlocked<serve>},
       {"listen", locked<loop<&Loop::listen>>},
+      {"serveRedis", locked<serveRedis>},
+      {"listenRedis", locked<loop<&Loop::listenRedis>>},
       {"stopListening", locked<loop<&Loop::stopListening>>},
       {"adopt", locked<adopt>},
       {"address", locked<address>},
       {"tls", locked<tls>},
       {"connect", locked<connect>},
+      {"connectRedis", locked<connectRedis>},
       {"receive", locked<byHand<&Engine::receive>>},
       {"lost", locked<byHand<&Engine::lost>>},
       {"tick", locked<byHand<&Engine::tick>>},
       {"deliver", locked<deliver>},
       {"greet", locked<greet>},
+      {"login", locked<login>},
       {"answer", locked<tell<&Engine::answer>>},
       {"publish", locked<tell<&Engine::publish>>},
       {"subscribe", locked<tell<&Engine::subscribe>>},
@@ -262,9 +317,12 @@ std::vector<Method> connectionMethods() {
       {"dismissClients", locked<tell<&Engine::dismissClients>>},
       {"sayFarewell", locked<tell<&Engine::sayFarewell>>},
       {"linkUp", locked<tell<&Engine::linkUp>>},
+      {"forwardUp", locked<session<&Session::forwardUp>>},
+      {"forward", locked<session<&Session::forward>>},
+      {"relay", locked<session<&Session::relay>>},
       {"request", locked<request>},
       {"takeAnswers", locked<leader<&Leader::takeAnswers>>},
-      {"waiting", locked<leader<&Leader::waiting>>},
+      {"waiting", locked<waiting>},
       {"takeNews", locked<takeNews>},
       {"connections", locked<engine<&Engine::counts>>},
       {"busyMs", locked<busyMs>},

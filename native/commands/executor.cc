@@ -10,17 +10,7 @@ using protocol::Status;
 
 bool wasRead(const Answer& answer) { return answer.status == Status::OK || answer.status == Status::NOT_FOUND; }
 
-}  // namespace
-
-Executor::Executor(Worker& worker, LinkOutlet& links, Askers& askers)
-    : worker_(worker),
-      askers_(askers),
-      leader_(worker.store(), worker.copies(), worker.intake(), worker.collector(), links, *this) {}
-
-bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char* out, Answer* answer) {
-  *answer = leader_.isFull() ? answerOf(Status::BUSY) : worker_.execute(operation, out);
-  const bool isRead = operation.opcode == protocol::Opcode::GET;
-  if (answer->status == Status::BUSY || (isRead ? !wasRead(*answer) : worker_.written().linkCount == 0)) return true;
+Pending pendingOf(const Operation& operation, const Asker& asker) {
   Pending pending;
   pending.needed = operation.acksNeeded;
   pending.slot = operation.slot;
@@ -28,11 +18,44 @@ bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char
   pending.opcode = operation.opcode;
   pending.flags = operation.flags;
   pending.key = operation.key;
+  return pending;
+}
+
+}  // namespace
+
+Executor::Executor(Worker& worker, LinkOutlet& links)
+    : worker_(worker),
+      leader_(worker.store(), worker.copies(), worker.intake(), worker.collector(), links, *this) {}
+
+bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char* out, Answer* answer) {
+  *answer = leader_.isFull() ? answerOf(Status::BUSY) : worker_.execute(operation, out);
+  const bool isRead = operation.opcode == protocol::Opcode::GET;
+  if (answer->status == Status::BUSY || (isRead ? !wasRead(*answer) : worker_.written().linkCount == 0)) return true;
+  Pending pending = pendingOf(operation, asker);
   pending.answer = *answer;
   if (answer->valueBytes > 0) pending.value.assign(out, answer->valueBytes);
   if (isRead) leader_.read(std::move(pending));
   else leader_.write(std::move(pending), worker_.written());
   return false;
+}
+
+Status Executor::commit(std::vector<Change>* changes, uint8_t level, const Asker& asker, size_t* waiting) {
+  const auto acksNeeded = static_cast<uint8_t>(worker_.copies().acksFor(level));
+  size_t keyBytes = 0;
+  for (const Change& change : *changes) keyBytes += change.operation.key.size();
+  if (acksNeeded > 0 && !leader_.hasRoomFor(changes->size(), keyBytes)) return Status::BUSY;
+  const Status status = worker_.commits().commit(changes, acksNeeded);
+  if (status != Status::OK) return status;
+  for (Change& change : *changes) {
+    change.operation.acksNeeded = acksNeeded;
+    if (acksNeeded == 0) {
+      leader_.send(change.written);
+    } else if (change.operation.opcode != protocol::Opcode::NOOP) {
+      leader_.write(pendingOf(change.operation, asker), change.written);
+      ++*waiting;
+    }
+  }
+  return status;
 }
 
 void Executor::confirmed(const Pending& pending) { tell(pending, pending.answer, pending.value); }
@@ -62,7 +85,7 @@ void Executor::tell(const Pending& pending, const Answer& answer, std::string_vi
   Operation operation;
   operation.opcode = pending.opcode;
   operation.flags = pending.flags;
-  askers_.answer(pending.asker, operation, answer, value);
+  pending.asker.askers->answer(pending.asker, operation, answer, value);
 }
 
 }  // namespace henge

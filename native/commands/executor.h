@@ -10,19 +10,16 @@
 
 namespace henge {
 
-// The receiver of results that had to wait.
-class Askers {
- public:
-  // `operation` has the request's opcode and flags only.
-  virtual void answer(const Asker& asker, const Operation& operation, const Answer& answer, std::string_view value) = 0;
-
- protected:
-  ~Askers() = default;
-};
+// Under which name the time of an operation is counted.
+constexpr Timed timedOf(protocol::Opcode opcode) {
+  if (opcode == protocol::Opcode::REPLICATE) return Timed::REPLICATE;
+  return static_cast<Timed>(static_cast<uint8_t>(opcode) - static_cast<uint8_t>(protocol::Opcode::GET));
+}
+static_assert(timedOf(protocol::Opcode::CLEAR) == Timed::CLEAR, "opcodes on keys and Timed have the same order");
 
 class Executor final : private Verdicts {
  public:
-  Executor(Worker& worker, LinkOutlet& links, Askers& askers);
+  Executor(Worker& worker, LinkOutlet& links);
 
   Worker& worker() { return worker_; }
   Leader& leader() { return leader_; }
@@ -32,6 +29,7 @@ class Executor final : private Verdicts {
     nowNs_ = nowNs;
     leader_.look(nowNs);
   }
+  uint64_t nowNs() const { return nowNs_; }
 
   // Runs a prepared operation. `out` receives the value of a GET. False: the asker gets the result later.
   // HOT: once for each operation; allocates only for one that waits.
@@ -43,6 +41,8 @@ class Executor final : private Verdicts {
     if (worker_.written().linkCount > 0) leader_.send(worker_.written());
     return true;
   }
+  // Commits changes of one slot at this level. Adds to *waiting the writes whose results the asker gets later.
+  protocol::Status commit(std::vector<Change>* changes, uint8_t level, const Asker& asker, size_t* waiting);
 
  private:
   bool runWithVotes(const Operation& operation, const Asker& asker, char* out, Answer* answer);
@@ -52,7 +52,6 @@ class Executor final : private Verdicts {
   void tell(const Pending& pending, const Answer& answer, std::string_view value);
 
   Worker& worker_;
-  Askers& askers_;
   Leader leader_;
   uint64_t nowNs_ = 0;
   std::unique_ptr<char[]> scratch_;  // room for one value; allocated when a quorum read is first repeated

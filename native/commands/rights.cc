@@ -40,6 +40,7 @@ bool Rights::cover(protocol::Opcode opcode, std::string_view key, std::string_vi
     case Opcode::TOPOLOGY:
     case Opcode::SUBSCRIBE:
     case Opcode::STATS:
+    case Opcode::FORWARD:
     // Some commands of OPERATE need no right, such as asking for a change's progress. JavaScript checks the others.
     case Opcode::OPERATE:
       return true;

@@ -95,7 +95,8 @@ uint64_t Walks::latestStamp() const {
 }
 
 Cleared Walks::clear(uint64_t cursor, std::string_view prefix, uint64_t* horizon, uint64_t* next,
-                      const std::function<void(const Written&)>& sent) {
+                      const std::function<void(const Written&)>& sent,
+                     const std::function<bool(std::string_view key)>& isMeant) {
   if (*horizon == 0) {
     // Ends the fill leases of these keys: a value that is being loaded may be as old as those that this clear deletes,
     // and would be stored with a version above the horizon.
@@ -118,6 +119,7 @@ Cleared Walks::clear(uint64_t cursor, std::string_view prefix, uint64_t* horizon
       *leftNs -= RECORD_NS;
       const Record record(view_, entry.offset());
       if (!begins(record, prefix, &key) || record.version().time > *horizon) return true;
+      if (isMeant && !isMeant(key)) return true;
       if (view_.slots[place.slot].state == static_cast<uint8_t>(SlotState::PRIMARY)) {
         keys.push_back(key);  // deleted below: a tombstone is a write, which takes the lock itself
       } else {

@@ -44,9 +44,10 @@ class Walks {
   // Adds keys with this prefix to the list until it has enough. Returns the next cursor, 0 at the end.
   uint64_t scan(uint64_t cursor, std::string_view prefix, KeyList* list);
   // Deletes keys with this prefix that were written before the clear's first step. `sent` is called for every write
-  // that goes to replicas.
+  // that goes to replicas. `isMeant`, if given, may spare keys.
   Cleared clear(uint64_t cursor, std::string_view prefix, uint64_t* horizon, uint64_t* next,
-                const std::function<void(const Written&)>& sent);
+                const std::function<void(const Written&)>& sent,
+                const std::function<bool(std::string_view key)>& isMeant = nullptr);
 
  private:
   template <typename Visit>

@@ -6,6 +6,7 @@
 
 #include "../replication/collector.h"
 #include "../replication/intake.h"
+#include "commits.h"
 #include "reads.h"
 #include "walks.h"
 
@@ -29,6 +30,7 @@ class Worker {
   Collector& collector() { return collector_; }
   WholeSlots& wholeSlots() { return wholeSlots_; }
   Walks& walks() { return walks_; }
+  Commits& commits() { return commits_; }
 
   // Shorthands for the store's.
   void beginChunk() { store_.beginChunk(); }
@@ -50,6 +52,7 @@ class Worker {
   Reads reads_{store_, admission_, leases_};
   Writes writes_{store_, copies_, admission_, leases_};
   Walks walks_{store_, writes_};
+  Commits commits_{store_, copies_, admission_};
 };
 
 }  // namespace henge

@@ -4,8 +4,6 @@ namespace henge {
 
 namespace {
 
-constexpr uint32_t ROOM_TRIES_MAX = 6;
-
 bool asksProtection(const Operation& operation) { return (operation.flags & protocol::RequestFlag::PROTECT) != 0; }
 
 // The draft gets the record's expiry and protection; without a record, those that the request asks for.
@@ -30,24 +28,27 @@ void Writes::fillItem(Draft* draft, std::string_view key, std::string_view value
   written_.value = value;
 }
 
-// Notes the write for the replicas; fillItem() has noted its value. Called before the write is published.
-void Writes::noteCopies(const Operation& operation, const Draft& draft, const Version& base) {
-  copies_.noteWrite(operation.slot, draft.version.time >> 16, &written_);
+void noteWrite(Store& store, Copies& copies, const Operation& operation, const Draft& draft, const Version& base,
+               Written* written) {
+  copies.noteWrite(operation.slot, draft.version.time >> 16, written);
   namespace Kind = protocol::ItemKind;
   const bool isTombstone = draft.kind == RecordKind::TOMBSTONE;
   const bool isTouch = operation.opcode == protocol::Opcode::TOUCH;
-  written_.kind = isTombstone ? Kind::TOMBSTONE : isTouch ? Kind::EXPIRY : Kind::ITEM;
-  written_.key = isTombstone ? std::string_view() : operation.key;
-  if (isTouch || isTombstone) written_.value = {};
-  written_.slot = operation.slot;
-  written_.epoch = draft.version.epoch;
-  written_.hash = operation.hash;
-  written_.encoding = draft.encoding;
-  written_.heat = view_.learner->carried(draft.heat);
-  written_.expiresAt = draft.expiresAt;
-  written_.isProtected = draft.isProtected;
-  written_.version = draft.version;
-  written_.base = base;
+  written->kind = isTombstone ? Kind::TOMBSTONE : isTouch ? Kind::EXPIRY : Kind::ITEM;
+  written->key = isTombstone ? std::string_view() : operation.key;
+  if (isTouch || isTombstone) written->value = {};
+  written->slot = operation.slot;
+  written->epoch = draft.version.epoch;
+  written->hash = operation.hash;
+  written->encoding = draft.encoding;
+  written->heat = store.view().learner->carried(draft.heat);
+  written->expiresAt = draft.expiresAt;
+  written->isProtected = draft.isProtected;
+  written->version = draft.version;
+  written->base = base;
+  // The tombstone of a fill lease is no event: the key was missing before.
+  if (store.events().areWatched() && draft.lease == 0)
+    store.events().note(isTombstone ? protocol::EventKind::DELETED : protocol::EventKind::WRITTEN, operation.key);
 }
 
 template <typename Decide>
@@ -78,19 +79,9 @@ Answer Writes::write(const Operation& operation, uint32_t bytesGuess, bool share
         view_.header->protectionsRefused.fetch_add(1, std::memory_order_relaxed);
         return answerOf(protocol::Status::PROTECTED_FULL);
       }
-      draft.isYoung = true;
-      const Version before = entry.exists() ? Record(view_, entry.offset()).version() : Version();
-      draft.version = store_.stamp(segment, operation.slot, operation.hash, before);
-      // A tombstone keeps the heat too: a key that is deleted and then loaded again is used as often as before.
-      draft.heat = entry.exists() ? view_.learner->renewed(Record(view_, entry.offset()).head()->heat)
-                                  : store_.heatOfNew(number, operation.hash);
+      const Version before = store_.stampDraft(entry, place, &draft);
       if (Log* log = writer_.logFor(draft); log != nullptr) {
-        noteCopies(operation, draft, before);
-        // The tombstone of a fill lease is no event: the key was missing before.
-        if (store_.events().areWatched() && draft.lease == 0) {
-          const bool isItem = draft.kind == RecordKind::ITEM;
-          store_.events().note(isItem ? protocol::EventKind::WRITTEN : protocol::EventKind::DELETED, operation.key);
-        }
+        noteWrite(store_, copies_, operation, draft, before, &written_);
         writer_.store(log, &index, entry, place, draft, sharesFragments);
         answer.version = draft.version;
         answer.ttlMs = draft.expiresAt == 0 ? 0 : draft.expiresAt - store_.chunkMs();

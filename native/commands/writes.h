@@ -14,6 +14,11 @@
 namespace henge {
 
 constexpr uint64_t TOMBSTONE_LIFE_MS = 3'600'000;
+constexpr uint32_t ROOM_TRIES_MAX = 6;
+
+// Notes a write for replicas and watchers, before it is published. *written has its value already.
+void noteWrite(Store& store, Copies& copies, const Operation& operation, const Draft& draft, const Version& base,
+               Written* written);
 
 class Writes {
  public:
@@ -36,7 +41,6 @@ class Writes {
   template <typename Decide>
   Answer write(const Operation& operation, uint32_t bytesGuess, bool sharesFragments, Decide decide);
   Answer appendOnce(const Operation& operation, uint32_t* regionsWanted);
-  void noteCopies(const Operation& operation, const Draft& draft, const Version& base);
   void fillItem(Draft* draft, std::string_view key, std::string_view value, const Chain& chain);
 
   Store& store_;

@@ -9,7 +9,7 @@ namespace henge {
 
 namespace {
 
-constexpr uint32_t ROOM_TRIES_MAX = 4;
+constexpr uint32_t TRIES_MAX = 4;
 
 }  // namespace
 
@@ -110,7 +110,7 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
   // A change of expiry learns the size of its record under the lock, and then tries again.
   uint32_t bytes = (isTombstone ? TOMBSTONE_KEY_BYTES : chain.inlineBytes) + HEAD_BYTES_MAX;
   Applied result = Applied::NO_MEMORY;
-  for (uint32_t tries = 0; tries < ROOM_TRIES_MAX; tries++) {
+  for (uint32_t tries = 0; tries < TRIES_MAX; tries++) {
     hasRoom = hasRoom && writer_.makeRoom(bytes, mayEvict);
     const Guard guard(store_.locker(), store_.segmentOf(place.slot));
     if (!guard.holds()) {

@@ -73,6 +73,7 @@ class Leader {
   // Acknowledgements of other nodes that an operation needs before it is answered.
   uint8_t votesFor(const Operation& operation) const;
   bool isFull() const { return pendings_.isFull(); }
+  bool hasRoomFor(size_t requests, size_t bytes) const { return pendings_.hasRoomFor(requests, bytes); }
   // The number of requests that were run and wait for other nodes.
   size_t waiting() const { return pendings_.size(); }
   // Sends a write to the replicas, and keeps the request until enough of them have it.

@@ -28,6 +28,7 @@ struct Question {
 // An answer on a connection that this worker opened.
 struct Reply {
   uint8_t status = 0;
+  uint8_t hints = 0;
   uint32_t id = 0;
   uint32_t epoch = 0;  // that a STALE names; 0 in other answers
   std::string_view extras;

@@ -19,8 +19,22 @@
 
 namespace henge {
 
+struct Asker;
+
+// The receiver of results that had to wait.
+class Askers {
+ public:
+  // `operation` has the request's opcode and flags only.
+  virtual void answer(const Asker& asker, const Operation& operation, const Answer& answer, std::string_view value) = 0;
+
+ protected:
+  ~Askers() = default;
+};
+
 // The client's request that waits for other nodes.
 struct Asker {
+  Askers* askers = nullptr;
+  uint64_t ticket = 0;  // for their own use
   int32_t connection = -1;
   uint32_t requestId = 0;
   uint64_t deadlineMs = 0;
@@ -65,6 +79,9 @@ class PendingTable {
 
   size_t size() const { return pendings_.size(); }
   bool isFull() const { return size() == REQUESTS_MAX || bytes_ >= BYTES_MAX; }
+  bool hasRoomFor(size_t requests, size_t bytes) const {
+    return size() + requests <= REQUESTS_MAX && bytes_ + bytes < BYTES_MAX;
+  }
   // Adds a request, and returns its ticket. The table must not be full.
   uint64_t open(Pending pending);
   // nullptr: the request was closed.

@@ -16,14 +16,8 @@ namespace OutputFlag {
 constexpr uint32_t MORE = 1;    // frames wait: send the output, then call execute() for this connection without bytes
 constexpr uint32_t CLOSE = 2;   // send the output, then close the connection
 constexpr uint32_t BEHIND = 4;  // the other node has a newer epoch; its frames wait until that is installed
+constexpr uint32_t WAIT = 8;    // requests wait for answers of other nodes or of JavaScript, which resume it
 }  // namespace OutputFlag
-
-// Under which name the time of an operation is counted.
-constexpr Timed timedOf(protocol::Opcode opcode) {
-  if (opcode == protocol::Opcode::REPLICATE) return Timed::REPLICATE;
-  return static_cast<Timed>(static_cast<uint8_t>(opcode) - static_cast<uint8_t>(protocol::Opcode::GET));
-}
-static_assert(timedOf(protocol::Opcode::CLEAR) == Timed::CLEAR, "opcodes on keys and Timed have the same order");
 
 struct Chunk {
   // Operations prepared together. Prefetching pays most with 8 to 16, and less with 64.

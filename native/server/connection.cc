@@ -5,20 +5,6 @@
 
 namespace henge {
 
-void Waiting::consume(size_t count) {
-  begin_ += count;
-  if (isEmpty()) return clear();
-  if (begin_ < bytes_.size() / 2) return;
-  bytes_.erase(0, begin_);
-  begin_ = 0;
-}
-
-void Waiting::clear() {
-  begin_ = 0;
-  if (bytes_.capacity() > keptBytesMax_) std::string().swap(bytes_);
-  else bytes_.clear();
-}
-
 int32_t ConnectionTable::add() {
   if (free_.empty()) {
     if (places_ == CONNECTIONS_MAX) return -1;

@@ -4,10 +4,11 @@
 //
 //   GREETING ──HELLO──▶ WAITING ──greet()──▶ OPEN        any state ──invalid bytes──▶ BROKEN
 //      │  └──HELLO of a node or user──▶ CHALLENGED ──AUTHENTICATE──▶ WAITING
-//      └──linkUp()──▶ LINK: this worker opened the connection, and receives answers
+//      ├──linkUp()──▶ LINK: this worker opened the connection, and receives answers
+//      └──forwardUp()──▶ FORWARDING: likewise, for the requests that it forwards
 //
 // In WAITING frames may arrive, but none is run before JavaScript has answered the HELLO. In BROKEN all bytes are
-// dropped: the socket is about to be closed.
+// dropped: the socket is about to be closed. A Redis client is OPEN from the start.
 #pragma once
 
 #include <cstdint>
@@ -18,9 +19,12 @@
 #include <vector>
 
 #include "../commands/rights.h"
+#include "../commands/window.h"
 #include "../protocol/henge/parser.h"
 #include "../store/replication.h"
+#include "conversation.h"
 #include "unsent.h"
+#include "waiting.h"
 
 namespace henge {
 
@@ -30,27 +34,6 @@ struct Output {
   size_t bytes;
 };
 
-// Bytes that wait. They grow only as bytes arrive, whatever length a header announces, and free large memory when they
-// are empty.
-class Waiting {
- public:
-  // `keptBytesMax`: memory that they may keep while they are empty.
-  explicit Waiting(size_t keptBytesMax) : keptBytesMax_(keptBytesMax) {}
-
-  bool isEmpty() const { return begin_ == bytes_.size(); }
-  size_t size() const { return bytes_.size() - begin_; }
-  std::string_view view() const { return std::string_view(bytes_).substr(begin_); }
-  // To be appended to.
-  std::string* bytes() { return &bytes_; }
-  void consume(size_t count);
-  void clear();
-
- private:
-  size_t keptBytesMax_;
-  std::string bytes_;
-  size_t begin_ = 0;
-};
-
 // How far an ITEMS frame has run. A floor makes a replica drop a slot's older items, which may be millions.
 struct ItemsProgress {
   size_t doneBytes = 0;
@@ -58,10 +41,21 @@ struct ItemsProgress {
   Applied worst = Applied::APPLIED;
 };
 
+// A client of Henge's protocol whose requests go to other nodes.
+struct Forwarding {
+  bool isOn = false;
+  uint16_t target = 0;  // the node that gets them all; 0: each key's leader
+  size_t requests = 0;  // under way
+  size_t bytes = 0;
+  Window window;
+
+  bool hasRoom() const { return requests < window.requestsMax() && bytes < Window::BYTES_MAX; }
+};
+
 constexpr uint32_t NEVER = UINT32_MAX;  // a tick
 
 struct Connection {
-  enum class State : uint8_t { GREETING, CHALLENGED, WAITING, OPEN, LINK, BROKEN };
+  enum class State : uint8_t { GREETING, CHALLENGED, WAITING, OPEN, LINK, FORWARDING, BROKEN };
   int32_t number = -1;
   State state = State::GREETING;
   Gate gate;
@@ -82,6 +76,9 @@ struct Connection {
   size_t heldBytes = 0;
   uint64_t heldSinceMs = 0;
   ItemsProgress itemsProgress;  // of the first frame of the backlog
+  Forwarding forwarding;
+  bool isRefusing = false;              // a forwarder at a node that stops: its requests are answered with NOT_READY
+  std::unique_ptr<Conversation> redis;  // nullptr: it speaks Henge's protocol
 
   // --- its socket, and its turns ---
   bool isLink = false;      // this worker opened it
@@ -92,6 +89,8 @@ struct Connection {
   bool isDismissed = false;
   bool isHeld = false;      // further frames wait until the answers so far have been sent
   bool isDue = false;       // in the engine's list of connections to run
+  bool isPaused = false;    // its last chunk ended with WAIT
+  bool isResumed = false;   // in the table's list
   bool isSlow = false;      // its last chunk took long
   bool isEnding = false;    // to be closed when all was sent and the other end has closed
   bool isFinished = false;  // the other end has closed its side; requests that came before still run
@@ -108,6 +107,11 @@ struct Connection {
   Unsent unsent;
 
   bool isWaiting() const { return isHeld || epochAwaited != 0; }
+  // Whether requests that it has sent are still to be run or answered.
+  bool isOwedAnswers() const {
+    const bool isForwarded = forwarding.isOn && (forwarding.requests > 0 || !outbox.isEmpty());
+    return isDue || isHeld || isPaused || isForwarded || (redis != nullptr && !redis->isIdle());
+  }
   bool mayRun() const { return state != State::WAITING && state != State::BROKEN; }
 };
 
@@ -162,11 +166,27 @@ class ConnectionTable {
   // Free places are among them, with the number -1.
   auto begin() { return connections_.begin(); }
   auto end() { return connections_.end(); }
+  // Notes that the connection can go on without new bytes.
+  void resume(Connection& connection) {
+    if (!std::exchange(connection.isResumed, true)) resumed_.push_back(connection.number);
+  }
+  bool hasResumed() const { return !resumed_.empty(); }
+  template <typename Take>
+  void takeResumed(Take take) {
+    for (const int32_t number : resumed_) {
+      Connection* connection = find(number);
+      if (connection == nullptr) continue;
+      connection->isResumed = false;
+      take(*connection);
+    }
+    resumed_.clear();
+  }
   // The clients that have sent most requests since the last call, at most `count` of them.
   std::vector<Busy> takeBusiest(size_t count);
 
  private:
   ByConnection<Connection, &Connection::number> connections_;
+  std::vector<int32_t> resumed_;
   uint32_t places_ = 0;
   std::vector<uint32_t> free_;  // the next number of each free place
 };

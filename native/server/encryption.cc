@@ -87,6 +87,10 @@ void Encryption::goOn() {
 
 // Refuses a client that does not use TLS: answers its HELLO with a sentence, unencrypted.
 void Encryption::refuse(Line& line, std::string_view hello) {
+  if (engine_.session().connections().find(line.connection)->redis != nullptr) {
+    sockets_.write(line.connection, "-ERR This port speaks TLS only: use rediss://, or the client's option tls\r\n");
+    return breakOff(line);
+  }
   uint32_t id = 0;
   if (hello.size() >= ID_AT + sizeof id) memcpy(&id, hello.data() + ID_AT, sizeof id);
   char frame[protocol::RESPONSE_HEADER_BYTES + sizeof(Sentence::text)];

@@ -7,6 +7,7 @@ namespace henge {
 
 namespace {
 
+constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
 // How often dropOverdue() runs: once a second is enough for limits of seconds.
 constexpr uint32_t LOOK_TICKS = ticks(1'000);
 // Bytes that wait to be sent, or to be run, above which nothing more is read from a connection. A few answers, or one
@@ -46,7 +47,7 @@ void Engine::showConnections(bool isServing) {
   worker_.copies().showConnections(isServing ? counts_.open : NOT_SERVING);
 }
 
-int32_t Engine::accept() {
+int32_t Engine::accept(Speaks speaks) {
   const int32_t number = areClientsDismissed_ ? -1 : open();
   if (number < 0) {
     counts_.refused++;
@@ -55,7 +56,10 @@ int32_t Engine::accept() {
   counts_.accepted++;
   Connection& connection = *connections_.find(number);
   connection.isStranger = true;
-  connection.endsAtTick = tick_ + HELLO_TICKS_MAX;
+  if (speaks == Speaks::REDIS) session_.redis().open(connection);
+  // Redis clients need not greet.
+  const bool mustGreet = speaks == Speaks::HENGE || !connection.redis->client.isAuthenticated;
+  if (mustGreet) connection.endsAtTick = tick_ + HELLO_TICKS_MAX;
   strangers_.push_back(number);
   return number;
 }
@@ -74,7 +78,7 @@ void Engine::finished(int32_t number) {
   Connection* connection = connections_.find(number);
   if (connection == nullptr) return;
   connection->isFinished = true;
-  if (connection->isDue || connection->isHeld) return watch(*connection);
+  if (connection->isOwedAnswers()) return watch(*connection);
   // Requests that wait for answers on this link must fail at once.
   if (connection->isLink || connection->unsent.isEmpty()) return drop(number);
   end(*connection, tick_ + BLOCKED_TICKS_MAX);
@@ -88,6 +92,8 @@ void Engine::lost(int32_t number) {
   showConnections(isShown_);
   counts_.unsentBytes -= connection->unsent.bytes();
   if (connection->isClient) counts_.clients--;
+  if (connection->isClient && connection->redis != nullptr) session_.redis().node().clients--;
+  if (connection->gate.isForwarder) counts_.forwarders--;
   makeKnown(*connection);
   session_.disconnect(number);
 }
@@ -135,6 +141,7 @@ void Engine::receive(int32_t number, std::string_view bytes) {
   connection->heardAtTick = tick_;
   connection->movedBytes += bytes.size();
   if (connection->isDismissed || connection->isEnding) return;
+  if (connection->isStranger && connection->redis && connection->redis->client.isAuthenticated) admitRedis(*connection);
   if (!connection->isDue && hasTurn(*connection)) return run(*connection, bytes);
   session_.hold(number, bytes);
   runLater(*connection);
@@ -161,10 +168,15 @@ void Engine::run(Connection& connection, std::string_view bytes) {
     if (connection.isStranger && session_.awaitsGreeting(connection.number)) makeKnown(connection);
     if (outcome.bytes > 0) write(connection, std::string_view(output_.get(), outcome.bytes));
     connection.isSlow = session_.sent() > Chunk::SLICE_NS;
+    const bool wasPaused = std::exchange(connection.isPaused, (outcome.flags & OutputFlag::WAIT) != 0);
+    if (wasPaused || connection.isPaused) watch(connection);
     if (outcome.flags == 0) return;
     if ((outcome.flags & OutputFlag::CLOSE) != 0) {
       // Requests that wait for answers on a link must fail at once.
-      return connection.isLink ? hangUp(connection.number) : end(connection, tick_ + LAST_WORDS_TICKS);
+      if (connection.isLink) return hangUp(connection.number);
+      // Many replies may stand before that to a QUIT.
+      const bool isBehind = connection.redis != nullptr && !connection.unsent.isEmpty();
+      return end(connection, tick_ + (isBehind ? BLOCKED_TICKS_MAX : LAST_WORDS_TICKS));
     }
     if ((outcome.flags & OutputFlag::BEHIND) != 0) {
       hearOfEpoch(outcome.epochAhead, connection.node);
@@ -209,7 +221,7 @@ void Engine::writable(int32_t number) {
     connection->isHeld = false;
     runLater(*connection);
   }
-  if (unsent.isEmpty() && connection->isFinished && !connection->isDue) return drop(number);
+  if (unsent.isEmpty() && connection->isFinished && !connection->isOwedAnswers()) return drop(number);
   if (unsent.isEmpty() && connection->isEnding) outlet_->finish(number);
   watch(*connection);
 }
@@ -264,7 +276,7 @@ void Engine::keep(Connection& connection, Piece piece) {
 // both ends stopped reading until the other one reads, neither would go on. Its answers are few and small.
 void Engine::watch(Connection& connection) {
   const bool mayRun = !connection.isWaiting() && connection.unsent.bytes() <= WAITING_BYTES_PAUSE;
-  const bool isBehind = connection.isDue && connection.backlog.size() > WAITING_BYTES_PAUSE;
+  const bool isBehind = (connection.isDue || connection.isPaused) && connection.backlog.size() > WAITING_BYTES_PAUSE;
   const bool isAlwaysRead = connection.isLink || connection.isEnding || connection.isDismissed;
   const bool isReadable = !connection.isFinished && !isBehind && (isAlwaysRead || mayRun);
   const bool isWatched = !connection.unsent.isEmpty();
@@ -292,17 +304,13 @@ bool Engine::settle() {
     if (said.frame != nullptr) write(*connection, said.frame);
     else end(*connection, connection->isDismissed ? NEVER : tick_ + LAST_WORDS_TICKS);
   }
+  if (session_.redis().dueMs() != redis::Pipeline::NEVER_MS) session_.redis().resumeDue(clock_() / NANOSECONDS_PER_MS);
+  connections_.takeResumed([this](Connection& connection) {
+    connection.heardAtTick = tick_;  // it was not silent, but waiting
+    runLater(connection);
+  });
   for (const int32_t number : std::exchange(due_, {})) {
-    Connection* connection = connections_.find(number);
-    if (connection == nullptr) continue;
-    connection->isDue = false;
-    if (!hasTurn(*connection)) {
-      runLater(*connection);
-      continue;
-    }
-    if (!connection->isDismissed && !connection->isEnding && !connection->isWaiting()) run(*connection, {});
-    if (connection->isFinished) finished(number);
-    else watch(*connection);
+    if (Connection* connection = connections_.find(number)) runDue(*connection);
   }
   for (const int32_t number : std::exchange(hungUp_, {})) drop(number);
   dropOldestStrangers();
@@ -312,7 +320,27 @@ bool Engine::settle() {
   hasRunSlow_ = false;
   slowOfRound_ = std::exchange(slowOfNextRound_, -1);
   round_++;
-  return !due_.empty();
+  return !due_.empty() || connections_.hasResumed();
+}
+
+void Engine::runDue(Connection& connection) {
+  connection.isDue = false;
+  if (!hasTurn(connection)) return runLater(connection);
+  const bool isRedis = connection.redis != nullptr;
+  if ((isRedis || !connection.isDismissed) && !connection.isEnding && !connection.isWaiting()) run(connection, {});
+  else if (connection.isDismissed || connection.isEnding) connection.isPaused = false;
+  if (isRedis && connection.isDismissed && !connection.isOwedAnswers())
+    end(connection, connection.unsent.isEmpty() ? connection.heardAtTick + REDIS_LEAVE_TICKS : NEVER);
+  if (connection.isFinished) finished(connection.number);
+  else watch(connection);
+}
+
+uint64_t Engine::idleNs() const {
+  const uint64_t nowNs = clock_();
+  const uint64_t eventsNs = session_.watchers().idleNs(nowNs);
+  const uint64_t dueMs = session_.redis().dueMs();
+  if (dueMs == redis::Pipeline::NEVER_MS) return eventsNs;
+  return std::min(eventsNs, std::max(dueMs * NANOSECONDS_PER_MS, nowNs) - nowNs);
 }
 
 void Engine::releaseAwaiting() {
@@ -339,75 +367,6 @@ void Engine::dropOverdue() {
     if (!connection.isEnding) counts_.timedOut++;
     drop(connection.number);
   }
-}
-
-bool Engine::greet(int32_t number, uint8_t role, uint16_t node, std::string frame,
-                   std::shared_ptr<const Rights> rights) {
-  Connection* connection = connections_.find(number);
-  if (connection == nullptr || connection->isGreeted || connection->isEnding) return true;
-  const bool isClient = role == protocol::Role::CLIENT;
-  if (isClient && counts_.clients >= limits_.clientsMax) {
-    counts_.refused++;
-    return false;
-  }
-  session_.greet(number, role, node, std::move(rights));
-  connection->isGreeted = true;
-  connection->endsAtTick = NEVER;
-  connection->isClient = isClient;
-  makeKnown(*connection);
-  if (isClient) counts_.clients++;
-  answer(number, std::move(frame));
-  runLater(*connection);
-  return true;
-}
-
-void Engine::answer(int32_t number, std::string frame) {
-  said_.push_back({number, std::make_shared<const std::string>(std::move(frame))});
-}
-
-void Engine::subscribe(int32_t number) {
-  if (Connection* connection = connections_.find(number)) connection->isSubscribed = true;
-}
-
-void Engine::publish(std::string frame) {
-  const auto piece = std::make_shared<const std::string>(std::move(frame));
-  for (const Connection& connection : connections_) {
-    if (connection.isSubscribed) said_.push_back({connection.number, piece});
-  }
-}
-
-void Engine::dismissClients() {
-  areClientsDismissed_ = true;
-  for (Connection& connection : connections_)
-    connection.isDismissed = connection.number >= 0 && !connection.isLink && connection.node == 0;
-}
-
-void Engine::sayFarewell(std::string frame) {
-  const auto piece = frame.empty() ? nullptr : std::make_shared<const std::string>(std::move(frame));
-  for (const Connection& connection : connections_) {
-    if (!connection.isDismissed) continue;
-    if (connection.isSubscribed && piece != nullptr) said_.push_back({connection.number, piece});
-    finish(connection.number);
-  }
-}
-
-bool Engine::tellsNews() {
-  if (news_.ended.empty() && news_.ahead.empty() && !session_.hasNews()) return false;
-  if (toldAtNs_ == 0) toldAtNs_ = clock_();
-  return true;
-}
-
-ConnectionCounts Engine::counts() const {
-  ConnectionCounts counts = counts_;
-  counts.watchers = static_cast<uint32_t>(session_.watchers().count());
-  return counts;
-}
-
-News Engine::takeNews() {
-  if (toldAtNs_ != 0) worker_.counters().durations[static_cast<size_t>(Timed::JAVASCRIPT)].add(clock_() - toldAtNs_);
-  toldAtNs_ = 0;
-  news_.frames = session_.takeControl();
-  return std::exchange(news_, {});
 }
 
 }  // namespace henge

@@ -55,6 +55,11 @@ struct ConnectionCounts {
   uint32_t open = 0;
   uint32_t clients = 0;
   uint32_t watchers = 0;
+  uint32_t redisClients = 0;  // part of `clients`
+  uint32_t forwarders = 0;    // connections on which other nodes forward requests
+  uint64_t redisCommands = 0;
+  uint64_t forwarded = 0;     // requests and batches sent to other nodes
+  uint64_t forwardsInDoubt = 0;
   size_t unsentBytes = 0;
 };
 
@@ -73,7 +78,7 @@ class Engine final : public Inlet {
   // ---- for the thread that has the sockets ----
 
   // Adds a connection that another process opened. -1: there is no place for it, or clients were dismissed.
-  int32_t accept();
+  int32_t accept(Speaks speaks = Speaks::HENGE);
   void receive(int32_t connection, std::string_view bytes) override;
   void writable(int32_t connection) override;
   void takeBack(int32_t connection, std::string_view bytes) override;
@@ -84,12 +89,12 @@ class Engine final : public Inlet {
   // No request has come since the last tick, and nobody waits for an answer.
   bool isAtRest() const {
     const bool hasServed = worker_.counters().requests != requestsAtTick_;
-    return !hasServed && session_.leader().waiting() == 0 && counts_.unsentBytes == 0;
+    return !hasServed && session_.waiting() == 0 && counts_.unsentBytes == 0;
   }
   // Ends a round. True: there is more to do, so the driver must not wait.
   bool settle();
-  // After settle(): how long there is nothing to tell watchers; UINT64_MAX: until there are new events.
-  uint64_t eventsIdleNs() const { return session_.watchers().idleNs(clock_()); }
+  // After settle(): how long there is nothing to tell watchers, and no task to repeat; UINT64_MAX: until bytes come.
+  uint64_t idleNs() const;
   // Whether other workers of this node may pass connections on to this one.
   void showConnections(bool isServing);
 
@@ -102,6 +107,8 @@ class Engine final : public Inlet {
   // clients as allowed.
   bool greet(int32_t connection, uint8_t role, uint16_t node, std::string answer,
              std::shared_ptr<const Rights> rights = nullptr);
+  // Answers a Redis client's LOGIN. An empty `refusal`: the password is right.
+  void login(int32_t connection, std::string_view refusal, std::shared_ptr<const Rights> rights);
   void answer(int32_t connection, std::string frame);
   void subscribe(int32_t connection);
   // Sends a frame to all subscribers.
@@ -109,7 +116,8 @@ class Engine final : public Inlet {
   // Closes the connection after all its frames were sent.
   void finish(int32_t connection) { said_.push_back({connection, nullptr}); }
   void hangUp(int32_t connection) { hungUp_.push_back(connection); }
-  // Runs no further requests of clients.
+  // Runs no further requests of clients. Redis clients know no farewell: the commands that were read from them are run
+  // and answered, and then their connections end.
   void dismissClients();
   // Sends a frame to clients that subscribed. All dismissed clients are closed when they have closed their ends.
   void sayFarewell(std::string frame);
@@ -126,6 +134,9 @@ class Engine final : public Inlet {
 
   int32_t open();
   bool hasTurn(const Connection& connection);
+  bool admit(Connection& connection);
+  void admitRedis(Connection& connection);
+  void runDue(Connection& connection);
   void makeKnown(Connection& connection);
   void run(Connection& connection, std::string_view bytes);
   void runLater(Connection& connection);

@@ -7,6 +7,9 @@
 
 namespace henge {
 
+// The protocol of a listening socket, and of its connections.
+enum class Speaks : uint8_t { HENGE, REDIS };
+
 // The receiver of bytes from sockets: an engine, or the layer that decrypts them first (encryption.h). The caller holds
 // the engine's lock.
 class Inlet {

@@ -1,6 +1,9 @@
 #include "henge_requests.h"
 
+#include <algorithm>
 #include <cstdio>
+
+#include "../protocol/peer/tasks.h"
 
 namespace henge {
 
@@ -15,6 +18,7 @@ constexpr size_t ROLE_AT = 6;  // offset of the role in HELLO's extras
 }  // namespace
 
 size_t HengeRequests::run(std::string_view bytes) {
+  bytes_ = bytes;
   size_t used = 0;
   while (chunk_.mayGoOn()) {
     Sentence sentence;
@@ -65,6 +69,10 @@ size_t HengeRequests::runOperations(size_t count) {
       chunk_.flags |= OutputFlag::MORE;
       return i;
     }
+    if (chunk_.connection->forwarding.isOn) {
+      if (!mayForward()) return i;
+      if (forward(i)) continue;
+    }
     const bool isPeers = requests_[i].kind == Request::Kind::REPLICATE;
     if (isPeers && !runPeers(i)) return i;
     countRequest(operations_[i].opcode);
@@ -77,18 +85,64 @@ void HengeRequests::runOperation(size_t index) {
   const Request& request = requests_[index];
   Operation& operation = operations_[index];
   if (hasExpired(index)) return answer(request, Status::EXPIRED);
+  if (chunk_.connection->isRefusing) return answer(request, Status::NOT_READY);
   const uint64_t waitMs = request.deadlineMs > 0 ? request.deadlineMs : Leader::WAIT_MS;
   const Timed timed = timedOf(operation.opcode);
-  const Asker asker{chunk_.connection->number, request.id, chunk_.nowMs + waitMs, chunk_.beganNs, timed};
+  const Asker asker{&outboxes_, 0, chunk_.connection->number, request.id, chunk_.nowMs + waitMs, chunk_.beganNs, timed};
   Answer met;
   const bool isAnswered = executor_.run(&operation, asker, valuePlace(chunk_.out, operation), &met);
   if (operation.opcode == Opcode::APPEND) chunk_.hiddenBytes += static_cast<size_t>(met.number);
+  if (met.status == Status::MOVED && chunk_.connection->forwarding.isOn) {
+    routes_.turn(operation.slot, routes_.self());
+    met.status = Status::NOT_READY;
+  }
   if (isAnswered) {
     chunk_.out += encodeAnswer(chunk_.out, request.id, operation, met);
     return;
   }
   chunk_.ran[static_cast<size_t>(timed)]--;
   chunk_.hiddenBytes += protocol::RESPONSE_HEADER_BYTES + met.valueBytes;
+}
+
+// False: the client has too much under way, or too much to read.
+bool HengeRequests::mayForward() {
+  if (chunk_.connection->unsent.bytes() > Window::BYTES_MAX) chunk_.flags |= OutputFlag::MORE;
+  else if (!chunk_.connection->forwarding.hasRoom()) chunk_.flags |= OutputFlag::WAIT;
+  return chunk_.flags == 0;
+}
+
+// Sends a client's request to its target, or to the leader of its key. False: it is for this node.
+bool HengeRequests::forward(size_t index) {
+  const Request& request = requests_[index];
+  const Operation& operation = operations_[index];
+  Connection& connection = *chunk_.connection;
+  const bool isKeyed = request.kind == Request::Kind::OPERATION;
+  uint16_t node = connection.forwarding.target;
+  if (node == 0) node = isKeyed ? routes_.leaderOf(operation.slot) : routes_.self();
+  if (node == routes_.self() || hasExpired(index)) return false;
+  const uint64_t waitedMs = frameEnds_[index] <= connection.heldBytes ? chunk_.nowMs - connection.heldSinceMs : 0;
+  Relayed relayed;
+  relayed.frame = bytes_.substr(frameEnds_[index] - request.frameBytes, request.frameBytes);
+  relayed.flags = operation.flags;
+  relayed.deadlineMs = request.deadlineMs == 0 ? uint16_t{0} : static_cast<uint16_t>(request.deadlineMs - waitedMs);
+  relayed.isWrite = operation.opcode == Opcode::CLEAR || (isKeyed && operation.opcode != Opcode::GET);
+  relayed.node = node;
+  relayed.slot = isKeyed ? operation.slot : uint16_t{0};
+  const Status status = forwarder_.relay(connection, relayed, chunk_.nowMs);
+  if (status != Status::OK) answer(request, status);
+  return true;
+}
+
+void HengeRequests::runTasks(const Request& request, std::string_view batch) {
+  const int32_t connection = chunk_.connection->number;
+  const uint8_t level = std::min(static_cast<uint8_t>(request.extras[0]), WriteLevel::ALL);
+  if (!runner_.run(batch, level, {connection, request.id}, &outcomes_)) return;
+  if (protocol::RESPONSE_HEADER_BYTES + outcomes_.size() <= chunk_.frameBytesMax) {
+    chunk_.out += encodeRecords(chunk_.out, request.id, Status::OK, outcomes_);
+    return;
+  }
+  appendOutcomes(outboxes_.of(connection), request.id, std::exchange(outcomes_, {}));
+  chunk_.hiddenBytes += chunk_.frameBytesMax;
 }
 
 // Runs a parsed frame of another node. False: it must wait for its epoch (BEHIND), or for the next turn (MORE).
@@ -129,12 +183,23 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
     return false;
   }
   if (request.kind == Request::Kind::NODES) return runPeers(index);
+  const bool isForwarding = chunk_.connection->forwarding.isOn;
+  if (isForwarding && (isWalk || request.kind == Request::Kind::NOOP)) {
+    if (!mayForward()) return false;
+    if (forward(index)) return true;
+  }
   if (request.kind == Request::Kind::BROKEN) {
     breakOff(request.id, Status::PROTOCOL_ERROR, sentence.text);
   } else if (request.kind == Request::Kind::REFUSED) {
     refuse(request, sentence.text);
   } else if (hasExpired(index)) {
     answer(request, Status::EXPIRED);
+  } else if (chunk_.connection->isRefusing) {
+    answer(request, Status::NOT_READY);
+  } else if (request.kind == Request::Kind::TASKS) {
+    runTasks(request, operation.value);
+  } else if (isForwarding && request.kind == Request::Kind::WATCH) {
+    refuse(request, "A connection that forwards gets no events: they come from leaders only");
   } else if (isWalk) {
     chunk_.walks++;
     countRequest(operation.opcode);

@@ -2,7 +2,8 @@
 //
 //   bytes ─▶ parser ─▶ Operation ×16 ─▶ Worker::prepare ─▶ Executor ─▶ encoder ─▶ output
 //                  ├─▶ control frames, queued for JavaScript
-//                  └─▶ frames of other nodes ─▶ Follower
+//                  ├─▶ requests for other nodes ─▶ Forwarder
+//                  └─▶ frames of other nodes ─▶ Follower, TaskRunner
 //
 // Sixteen operations are parsed before the first one runs, so that the store can prefetch the memory of all of them at
 // once.
@@ -12,9 +13,11 @@
 
 #include "../commands/executor.h"
 #include "../commands/key_sample.h"
+#include "../commands/redis/task_runner.h"
 #include "chunk.h"
 #include "control_queue.h"
 #include "follower.h"
+#include "forwarder.h"
 #include "watchers.h"
 
 namespace henge {
@@ -24,9 +27,22 @@ class HengeRequests {
   // Steps of SCAN and CLEAR in one chunk: each may take as long as hundreds of reads.
   static constexpr uint32_t WALKS_MAX = 1;
 
-  HengeRequests(Chunk& chunk, Executor& executor, ControlQueue& control, Watchers& watchers, KeySample& keySample)
-      : chunk_(chunk), worker_(executor.worker()), executor_(executor), control_(control), watchers_(watchers),
-        keySample_(keySample), follower_(worker_) {}
+  struct Parts {
+    Chunk& chunk;
+    Executor& executor;
+    ControlQueue& control;
+    Watchers& watchers;
+    KeySample& keySample;
+    Routes& routes;
+    Forwarder& forwarder;
+    redis::TaskRunner& runner;
+    Outboxes& outboxes;
+  };
+
+  explicit HengeRequests(const Parts& parts)
+      : chunk_(parts.chunk), worker_(parts.executor.worker()), executor_(parts.executor), control_(parts.control),
+        watchers_(parts.watchers), keySample_(parts.keySample), routes_(parts.routes), forwarder_(parts.forwarder),
+        runner_(parts.runner), outboxes_(parts.outboxes), follower_(worker_) {}
 
   Follower& follower() { return follower_; }
   // Runs the complete frames at the beginning of `bytes` while the chunk may go on; returns their length.
@@ -40,6 +56,9 @@ class HengeRequests {
   void runOperation(size_t index);
   bool runPeers(size_t index);
   bool runOther(size_t index, const Sentence& sentence);
+  bool mayForward();
+  bool forward(size_t index);
+  void runTasks(const Request& request, std::string_view batch);
   void runWatch(const Request& request, std::string_view prefixes);
   void runWalk(const Request& request, const Operation& operation);
   void queueControl(const Request& request, const Operation& operation);
@@ -61,7 +80,13 @@ class HengeRequests {
   ControlQueue& control_;
   Watchers& watchers_;
   KeySample& keySample_;
+  Routes& routes_;
+  Forwarder& forwarder_;
+  redis::TaskRunner& runner_;
+  Outboxes& outboxes_;
   Follower follower_;
+  std::string_view bytes_;  // given to run()
+  std::string outcomes_;
   std::array<Request, Chunk::BATCH> requests_;
   std::array<Operation, Chunk::BATCH> operations_;
   std::array<size_t, Chunk::BATCH> frameEnds_;  // the end of each frame in the bytes given to run()

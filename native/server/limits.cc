@@ -5,8 +5,10 @@
 namespace henge {
 
 size_t heldBytes(const Connection& connection) {
-  const bool isNeeded = connection.node != 0 && connection.epochAwaited == 0;
-  return connection.number < 0 || isNeeded ? 0 : connection.unsent.bytes() + connection.backlog.size();
+  const bool isOfNode = connection.node != 0 || connection.isLink || connection.gate.isForwarder;
+  const bool isNeeded = isOfNode && connection.epochAwaited == 0;
+  if (connection.number < 0 || isNeeded) return 0;
+  return connection.unsent.bytes() + connection.backlog.size() + (connection.redis ? connection.redis->bytes() : 0);
 }
 
 // Estimates how long the connection's bytes will stay in memory, at its present pace. By bytes alone, ordinary readers
@@ -21,6 +23,7 @@ bool isOverdue(const Connection& connection, const EngineLimits& limits, uint32_
   if (connection.endsAtTick <= tick) return true;
   if (!connection.unsent.isEmpty()) return tick - connection.sentAtTick > BLOCKED_TICKS_MAX;
   const uint32_t silentTicks = tick - connection.heardAtTick;
+  if (connection.isPaused || (connection.redis != nullptr && !connection.redis->isIdle())) return false;
   if (silentTicks > BLOCKED_TICKS_MAX && connection.backlog.size() > 0) return true;
   return connection.isClient && limits.idleTicksMax != 0 && silentTicks > limits.idleTicksMax;
 }

@@ -58,8 +58,8 @@ Loop::~Loop() {
     wake();
     thread_.join();
   }
-  for (const int listener : newListeners_) ::close(listener);
-  for (const int listener : listeners_) ::close(listener);
+  for (const Listener& listener : newListeners_) ::close(listener.descriptor);
+  for (const Listener& listener : listeners_) ::close(listener.descriptor);
   for (const Newcomer& newcomer : newcomers_) ::close(newcomer.descriptor);
   for (const int descriptor : {wakeUp_, spare_}) {
     if (descriptor >= 0) ::close(descriptor);
@@ -96,8 +96,8 @@ bool Loop::start(Io io) {
   return isOpen;
 }
 
-void Loop::listen(int descriptor) {
-  newListeners_.push_back(descriptor);
+void Loop::listenFor(int descriptor, Speaks speaks) {
+  newListeners_.push_back({descriptor, speaks});
   // A worker without a mailbox must get no connections passed: another process may have taken the mailbox's name.
   engine_.showConnections(neighbours_.mailbox() >= 0);
 }
@@ -168,7 +168,9 @@ void Loop::run() {
       } else if (descriptor == neighbours_.mailbox()) {
         takePassed();
       } else {
-        acceptAll(descriptor);
+        for (const Listener& listener : listeners_) {
+          if (listener.descriptor == descriptor) acceptAll(listener);
+        }
       }
     }
     waitMs = endRound();
@@ -199,7 +201,7 @@ int Loop::endRound() {
 // How long the engine has nothing to do, if no bytes come.
 int Loop::idleMs(uint64_t nowMs) const {
   const uint64_t dueMs = engine_.isAtRest() ? nextMultiple(REST_MS, nextTickMs_) : nextTickMs_;
-  return static_cast<int>(std::min(dueMs - nowMs, engine_.eventsIdleNs() / NANOSECONDS_PER_MS + 1));
+  return static_cast<int>(std::min(dueMs - nowMs, engine_.idleNs() / NANOSECONDS_PER_MS + 1));
 }
 
 void Loop::runTicks(uint64_t nowMs) {
@@ -209,14 +211,14 @@ void Loop::runTicks(uint64_t nowMs) {
 }
 
 void Loop::takeIn() {
-  for (const int listener : std::exchange(newListeners_, {})) {
+  for (const Listener& listener : std::exchange(newListeners_, {})) {
     listeners_.push_back(listener);
-    sockets_->attend(listener);
+    sockets_->attend(listener.descriptor);
   }
   if (isDeaf_) {
-    for (const int listener : std::exchange(listeners_, {})) {
-      sockets_->ignore(listener);
-      ::close(listener);
+    for (const Listener& listener : std::exchange(listeners_, {})) {
+      sockets_->ignore(listener.descriptor);
+      ::close(listener.descriptor);
     }
   }
   for (Newcomer& newcomer : std::exchange(newcomers_, {})) place(std::move(newcomer));
@@ -228,29 +230,31 @@ void Loop::place(Newcomer newcomer) {
   sockets_->place(newcomer.connection, newcomer.descriptor);
 }
 
-void Loop::acceptAll(int listener) {
+void Loop::acceptAll(const Listener& listener) {
   for (int i = 0; i < ACCEPTS_MAX; i++) {
-    const int descriptor = accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    const int descriptor = accept4(listener.descriptor, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (descriptor < 0) {
-      if (errno == EMFILE || errno == ENFILE) refuseOne(listener);
+      if (errno == EMFILE || errno == ENFILE) refuseOne(listener.descriptor);
       return;
     }
     const uint32_t next = engine_.copies().idlest();
-    if (next != engine_.worker().store().place() && neighbours_.pass(descriptor, next)) ::close(descriptor);
-    else serve(descriptor);
+    if (next != engine_.worker().store().place() && neighbours_.pass(descriptor, next, listener.speaks))
+      ::close(descriptor);
+    else serve(descriptor, listener.speaks);
   }
 }
 
 void Loop::takePassed() {
-  for (int descriptor = neighbours_.take(); descriptor >= 0; descriptor = neighbours_.take()) serve(descriptor);
+  Speaks speaks = Speaks::HENGE;
+  for (int descriptor = -1; (descriptor = neighbours_.take(&speaks)) >= 0;) serve(descriptor, speaks);
 }
 
-void Loop::serve(int descriptor) {
+void Loop::serve(int descriptor, Speaks speaks) {
   const Turn turn(engine_, lock_);
   std::unique_ptr<TlsStream> stream;
   if (certificates_ != nullptr) stream = certificates_->open(TlsStream::Side::LISTENER);
   const bool isPossible = certificates_ == nullptr || stream != nullptr;
-  const int32_t connection = isPossible ? engine_.accept() : -1;
+  const int32_t connection = isPossible ? engine_.accept(speaks) : -1;
   if (connection < 0) ::close(descriptor);
   else place({connection, descriptor, std::move(stream)});
 }

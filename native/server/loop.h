@@ -44,7 +44,8 @@ class Loop {
   Io io() const { return io_; }
 
   // The caller of these holds the lock. listen() and adopt() take the descriptor over.
-  void listen(int descriptor);
+  void listen(int descriptor) { listenFor(descriptor, Speaks::HENGE); }
+  void listenRedis(int descriptor) { listenFor(descriptor, Speaks::REDIS); }
   void stopListening();
   // Serves a connection of the engine by this socket. `stream`, if any, encrypts it.
   void adopt(int32_t connection, int descriptor, std::unique_ptr<TlsStream> stream);
@@ -62,12 +63,17 @@ class Loop {
     int descriptor;
     std::unique_ptr<TlsStream> stream;
   };
+  struct Listener {
+    int descriptor;
+    Speaks speaks;
+  };
 
+  void listenFor(int descriptor, Speaks speaks);
   bool open(Io io);
   void run();
-  void acceptAll(int listener);
+  void acceptAll(const Listener& listener);
   void takePassed();
-  void serve(int descriptor);
+  void serve(int descriptor, Speaks speaks);
   void refuseOne(int listener);
   void place(Newcomer newcomer);
   void takeIn();
@@ -85,7 +91,7 @@ class Loop {
   std::unique_ptr<Sockets> sockets_;
   std::unique_ptr<Encryption> encryption_;  // if there are certificates
   Io io_ = Io::EPOLL;
-  std::vector<int> listeners_;
+  std::vector<Listener> listeners_;
   uint64_t nextTickMs_ = 0;  // a multiple of TICK_MS, so that ticks fire together with JavaScript's timers
   std::thread thread_;
   clockid_t processorClock_ = CLOCK_THREAD_CPUTIME_ID;  // of the thread, for all threads to read
@@ -94,7 +100,7 @@ class Loop {
 
   // Under the lock.
   std::vector<Newcomer> newcomers_;
-  std::vector<int> newListeners_;
+  std::vector<Listener> newListeners_;
   bool isDeaf_ = false;
 };
 

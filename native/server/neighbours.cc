@@ -30,7 +30,7 @@ constexpr size_t SENT_BYTES = CMSG_SPACE(sizeof(int));
 // Room for the sender's credentials, which come first, and for one descriptor only.
 constexpr size_t RECEIVED_BYTES = CMSG_SPACE(sizeof(ucred)) + CMSG_LEN(sizeof(int));
 
-// A message of one byte and one descriptor.
+// A message of one descriptor, and one byte that names its protocol.
 struct Letter {
   char byte = 0;
   iovec part = {&byte, sizeof byte};
@@ -68,9 +68,10 @@ void Neighbours::wake(uint32_t places) const {
   for (uint32_t left = places; left != 0; left &= left - 1) pass(-1, static_cast<uint32_t>(__builtin_ctz(left)));
 }
 
-bool Neighbours::pass(int descriptor, uint32_t place) const {
+bool Neighbours::pass(int descriptor, uint32_t place, Speaks speaks) const {
   if (mailbox_ < 0) return false;
   Letter letter(descriptor < 0 ? 0 : SENT_BYTES);
+  letter.byte = static_cast<char>(speaks);
   if (cmsghdr* header = CMSG_FIRSTHDR(&letter.message)) {
     header->cmsg_level = SOL_SOCKET;
     header->cmsg_type = SCM_RIGHTS;
@@ -83,7 +84,7 @@ bool Neighbours::pass(int descriptor, uint32_t place) const {
   return sendmsg(mailbox_, &letter.message, MSG_DONTWAIT | MSG_NOSIGNAL) > 0;
 }
 
-int Neighbours::take() const {
+int Neighbours::take(Speaks* speaks) const {
   for (;;) {
     Letter letter(RECEIVED_BYTES);
     if (recvmsg(mailbox_, &letter.message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC) <= 0) return -1;
@@ -94,6 +95,7 @@ int Neighbours::take() const {
       if (part->cmsg_type == SCM_RIGHTS) memcpy(&descriptor, CMSG_DATA(part), sizeof descriptor);
     }
     if (descriptor < 0) continue;  // a message of wake(), which has done its work
+    *speaks = letter.byte == static_cast<char>(Speaks::REDIS) ? Speaks::REDIS : Speaks::HENGE;
     if (sender.uid == geteuid()) return descriptor;
     ::close(descriptor);
   }

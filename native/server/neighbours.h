@@ -12,6 +12,8 @@
 #include <cstdint>
 #include <string>
 
+#include "flow.h"
+
 namespace henge {
 
 class Neighbours {
@@ -26,11 +28,11 @@ class Neighbours {
   int mailbox() const { return mailbox_; }
   // Passes a connection to the worker at `place`. False: that worker did not get it, and the caller must serve it. A
   // descriptor of -1 only wakes the worker.
-  bool pass(int descriptor, uint32_t place) const;
+  bool pass(int descriptor, uint32_t place, Speaks speaks = Speaks::HENGE) const;
   // Wakes workers, a bit for each place, so that they read events.
   void wake(uint32_t places) const;
   // Takes the next connection that was passed to this worker; -1: there is none.
-  int take() const;
+  int take(Speaks* speaks) const;
 
  private:
   const std::string name_;

@@ -6,6 +6,7 @@
 
 #include "../protocol/peer/replies.h"
 #include "../protocol/peer/requests.h"
+#include "../protocol/peer/tasks.h"
 #include "../store/bytes.h"
 
 namespace henge {
@@ -35,6 +36,8 @@ void Session::greet(int32_t number, uint8_t role, uint16_t node, std::shared_ptr
   connection->gate.expects = Gate::Expects::REQUESTS;
   connection->gate.isPeer = role == protocol::Role::PEER;
   connection->gate.frameBytesMax = connection->gate.isPeer ? peerFrameBytesMax() : chunk_.frameBytesMax;
+  connection->gate.isForwarder = role == protocol::Role::FORWARDER;
+  if (connection->gate.isForwarder) connection->gate.frameBytesMax = FORWARDED_BYTES_MAX;
   connection->rights = std::move(rights);
   connection->node = connection->gate.isPeer ? node : uint16_t{0};
 }
@@ -43,6 +46,11 @@ void Session::disconnect(int32_t number) {
   Connection* connection = connections_.find(number);
   if (connection == nullptr) return;
   leader().linkDown(number);
+  if (connection->isLink) {
+    chunk_.nowMs = chunk_.clock() / NANOSECONDS_PER_MS;
+    forwarder_.down(number);
+  }
+  if (connection->redis != nullptr) redis_.close(*connection);
   watchers_.remove(number);
   backlogBytes_ -= connection->backlog.size();
   control_.forget(*connection);
@@ -57,6 +65,42 @@ bool Session::linkUp(int32_t number, uint16_t node) {
   connection->state = State::LINK;
   connection->node = node;
   return true;
+}
+
+bool Session::forwardUp(int32_t number, uint16_t node) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr || connection->state != State::GREETING || !connection->backlog.isEmpty()) return false;
+  if (!forwarder_.up(number, node)) return false;
+  connection->state = State::FORWARDING;
+  connection->isLink = true;
+  return true;
+}
+
+// Requests of other nodes are never passed on, so none can go round in circles.
+void Session::forward(int32_t number, uint16_t node) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr || connection->gate.isPeer || connection->gate.isForwarder) return;
+  connection->forwarding.isOn = node != routes_.self();
+  connection->forwarding.target = node;
+  if (connection->forwarding.isOn) watchers_.remove(number);
+}
+
+void Session::relay(int32_t number, std::string_view frame) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr || frame.size() < protocol::REQUEST_HEADER_BYTES) return;
+  const Relayed request{frame, 0, 0, false, connection->forwarding.target, 0};
+  const Status status = connection->forwarding.hasRoom()
+                            ? forwarder_.relay(*connection, request, chunk_.clock() / NANOSECONDS_PER_MS)
+                            : Status::BUSY;
+  if (status != Status::OK)
+    appendAnswer(outboxes_.of(number), load<uint32_t>(frame.data() + ID_AT), {}, answerOf(status), {});
+}
+
+void Session::endBatch(const redis::TaskRunner::Origin& origin, std::string_view outcomes) {
+  const Connection* connection = connections_.find(origin.connection);
+  if (connection == nullptr) return;
+  if (connection->redis != nullptr) redis_.hear(origin.connection, origin.ticket, Status::OK, outcomes);
+  else appendOutcomes(outboxes_.of(origin.connection), static_cast<uint32_t>(origin.ticket), outcomes);
 }
 
 uint32_t Session::request(int32_t connection, std::string frame) {
@@ -77,8 +121,15 @@ void Session::sendOwed(const std::function<void(int32_t, std::string_view)>& sen
 
 void Session::tick() {
   worker_.tick();
-  executor_.look(chunk_.clock());
+  const uint64_t nowNs = chunk_.clock();
+  chunk_.nowMs = nowNs / NANOSECONDS_PER_MS;
+  executor_.look(nowNs);
   watchers_.tick();
+  for (const int32_t number : forwarder_.silent(chunk_.nowMs)) {
+    Connection& connection = *connections_.find(number);
+    connection.state = State::BROKEN;
+    connections_.resume(connection);
+  }
 }
 
 Outcome Session::execute(int32_t number, std::string_view input, Output output) {
@@ -112,6 +163,12 @@ Outcome Session::execute(int32_t number, std::string_view input, Output output) 
   return {outputBytes, chunk_.flags, epochAhead};
 }
 
+size_t Session::run(std::string_view bytes) {
+  const Connection& connection = *chunk_.connection;
+  if (connection.state == State::LINK || connection.state == State::FORWARDING) return runReplies(bytes);
+  return connection.redis == nullptr ? henge_.run(bytes) : redis_.run(bytes);
+}
+
 // Runs the connection's backlog. An incomplete frame gets only the bytes that it lacks, so that the rest of the input
 // is run without being copied. Returns the rest.
 std::string_view Session::runBacklog(std::string_view input) {
@@ -122,7 +179,8 @@ std::string_view Session::runBacklog(std::string_view input) {
     backlogBytes_ -= used;
     chunk_.connection->heldBytes -= std::min(used, chunk_.connection->heldBytes);
     if (!chunk_.mayGoOn() || backlog.isEmpty() || input.empty()) break;
-    const size_t taken = std::min(missingBytes(backlog.view()), input.size());
+    const bool isFramed = chunk_.connection->redis == nullptr;
+    const size_t taken = isFramed ? std::min(missingBytes(backlog.view()), input.size()) : input.size();
     backlog.bytes()->append(input.substr(0, taken));
     backlogBytes_ += taken;
     input.remove_prefix(taken);
@@ -130,17 +188,24 @@ std::string_view Session::runBacklog(std::string_view input) {
   return input;
 }
 
-// Takes in the answers at the beginning of `bytes`, which came on a link; returns their length.
+// Takes in the answers at the beginning of `bytes`, which came on a link or a forwarding connection; returns their
+// length.
 size_t Session::runReplies(std::string_view bytes) {
+  Connection& connection = *chunk_.connection;
+  const bool isLink = connection.state == State::LINK;
   size_t used = 0;
   Reply reply;
   while (chunk_.mayGoOn()) {
-    const bool isPossible = parseReply(bytes.substr(used), peerFrameBytesMax(), &reply);
+    const bool isPossible = parseReply(bytes.substr(used), isLink ? peerFrameBytesMax() : FORWARDED_BYTES_MAX, &reply);
     if (isPossible && reply.frameBytes == 0) break;
+    const std::string_view frame = bytes.substr(used, reply.frameBytes);
     used += reply.frameBytes;
-    if (isPossible && leader().hear(chunk_.connection->number, reply)) continue;
-    chunk_.connection->state = State::BROKEN;
-    worker_.counters().protocolErrors++;
+    const int32_t number = connection.number;
+    if (isPossible && (isLink ? leader().hear(number, reply) : forwarder_.hear(number, reply, frame, chunk_.nowMs)))
+      continue;
+    connection.state = State::BROKEN;
+    const bool isFarewell = isPossible && !isLink && (reply.hints & protocol::Hint::FAREWELL) != 0;
+    if (!isFarewell) worker_.counters().protocolErrors++;
   }
   return used;
 }
@@ -171,10 +236,15 @@ void Session::hold(int32_t number, std::string_view input) {
 
 // Ends the connection if its backlog would exceed its limit.
 void Session::refuseExcess(size_t bytes) {
-  const bool isPeer = chunk_.connection->gate.isPeer || chunk_.connection->state == State::LINK;
-  if (chunk_.connection->state == State::WAITING && bytes > WAITING_BYTES_MAX) {
+  Connection& connection = *chunk_.connection;
+  size_t frameBytes = std::max(connection.gate.frameBytesMax, chunk_.frameBytesMax);
+  if (connection.state == State::LINK) frameBytes = peerFrameBytesMax();
+  if (connection.state == State::FORWARDING) frameBytes = FORWARDED_BYTES_MAX;
+  if (connection.redis != nullptr) {
+    if (bytes > redis::COMMAND_BYTES_MAX + HELD_BYTES_MAX) connection.state = State::BROKEN;
+  } else if (connection.state == State::WAITING && bytes > WAITING_BYTES_MAX) {
     henge_.breakOff(0, Status::PROTOCOL_ERROR, "Wait for the answer to HELLO before sending this much");
-  } else if (bytes > (isPeer ? peerFrameBytesMax() : chunk_.frameBytesMax) + HELD_BYTES_MAX) {
+  } else if (bytes > frameBytes + HELD_BYTES_MAX) {
     henge_.breakOff(0, Status::BUSY, "Answers are not being read");
   }
 }

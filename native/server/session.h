@@ -3,6 +3,8 @@
 //
 //   bytes ─┬─▶ HengeRequests ─▶ Executor ─▶ output
 //          │                        └─▶ Leader ─▶ outboxes of links
+//          ├─▶ RedisRequests ─▶ Executor, TaskRunner or Forwarder ─▶ output
+//          ├─▶ a forwarding connection's answers ─▶ Forwarder ─▶ outboxes of clients, or RedisRequests
 //          └─▶ a link's answers ─▶ Leader ─▶ Executor ─▶ outboxes of the clients that wait for them
 //
 // It has no socket, no event loop and no clock of its own: the same code runs in the addon, in tests and in the fuzzer.
@@ -18,6 +20,7 @@
 
 #include "henge_requests.h"
 #include "outboxes.h"
+#include "redis_requests.h"
 
 namespace henge {
 
@@ -62,18 +65,29 @@ class Session {
   // Sends a request of JavaScript on a link; fills in and returns its id. 0: there is no link, or it has too many under
   // way.
   uint32_t request(int32_t connection, std::string frame);
+  // Makes such a connection the one on which requests are forwarded to that node. False: as for linkUp().
+  bool forwardUp(int32_t connection, uint16_t node);
+  // From now on a client's requests go to this node; 0: to their keys' leaders.
+  void forward(int32_t connection, uint16_t node);
+  // Sends a client's control frame to the node that its requests go to.
+  void relay(int32_t connection, std::string_view frame);
+  // Requests of Henge's protocol that have run or were forwarded, and wait for other nodes.
+  size_t waiting() const { return leader().waiting() + forwarder_.relayed(); }
   size_t requestBytesMax() const { return chunk_.frameBytesMax; }
 
   ConnectionTable& connections() { return connections_; }
   Leader& leader() { return executor_.leader(); }
   const Leader& leader() const { return executor_.leader(); }
   Follower& follower() { return henge_.follower(); }
+  const Forwarder& forwarder() const { return forwarder_; }
+  RedisRequests& redis() { return redis_; }
+  const RedisRequests& redis() const { return redis_; }
   Watchers& watchers() { return watchers_; }
   const Watchers& watchers() const { return watchers_; }
   std::vector<Busy> takeBusiest(size_t count) { return connections_.takeBusiest(count); }
   KeySample& keySample() { return keySample_; }
-  // Received bytes of all connections that wait to be run.
-  size_t backlogBytes() const { return backlogBytes_; }
+  // Received bytes of all connections that wait to be run, and the memory of Redis commands under way.
+  size_t backlogBytes() const { return backlogBytes_ + redis_.bytes(); }
 
   // The least size of the output for execute().
   size_t outputBytesMin() const { return ANSWERS_BYTES + chunk_.frameBytesMax + LAST_WORDS_BYTES; }
@@ -99,10 +113,9 @@ class Session {
 
  private:
   std::string_view runBacklog(std::string_view input);
-  size_t run(std::string_view bytes) {
-    return chunk_.connection->state == Connection::State::LINK ? runReplies(bytes) : henge_.run(bytes);
-  }
+  size_t run(std::string_view bytes);
   size_t runReplies(std::string_view bytes);
+  void endBatch(const redis::TaskRunner::Origin& origin, std::string_view outcomes);
   void keep(std::string_view rest);
   void refuseExcess(size_t bytes);
 
@@ -111,10 +124,15 @@ class Session {
   ConnectionTable connections_;
   Outboxes outboxes_{connections_};
   ControlQueue control_{connections_};
-  Executor executor_{worker_, outboxes_, outboxes_};
+  Executor executor_{worker_, outboxes_};
   Watchers watchers_{worker_};
   KeySample keySample_;
-  HengeRequests henge_{chunk_, executor_, control_, watchers_, keySample_};
+  Routes routes_{worker_.view()};
+  redis::TaskRunner runner_{executor_, keySample_, chunk_.ran, [this](auto&&... done) { endBatch(done...); }};
+  Forwarder forwarder_{connections_, outboxes_, routes_, chunk_.frameBytesMax,
+                       [this](auto&&... ended) { redis_.hear(ended...); }};
+  HengeRequests henge_{{chunk_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_}};
+  RedisRequests redis_{{chunk_, connections_, executor_, routes_, runner_, forwarder_, control_, keySample_}};
   size_t backlogBytes_ = 0;
 };
 

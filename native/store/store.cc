@@ -121,6 +121,16 @@ Version Store::stamp(Segment* segment, uint16_t slot, uint64_t hash, const Versi
   return Version{word.epoch, time, view_.nodeNumber};
 }
 
+Version Store::stampDraft(const Entry& entry, const KeyPlace& place, Draft* draft) {
+  const Version before = entry.exists() ? Record(view_, entry.offset()).version() : Version();
+  draft->isYoung = true;
+  draft->version = stamp(segmentOf(place.slot), place.slot, place.hash, before);
+  // A tombstone keeps the heat too: a key that is deleted and then loaded again is used as often as before.
+  draft->heat = entry.exists() ? view_.learner->renewed(Record(view_, entry.offset()).head()->heat)
+                               : heatOfNew(view_.segmentOf(place.slot), place.hash);
+  return before;
+}
+
 // Replicas hear of it too, so that they keep the same items.
 void Store::countUse(const Operation& operation, const Record& record) {
   const Heat before = record.head()->heat;

@@ -54,14 +54,16 @@ class Store {
   // --- under the lock of the key's segment ---
   Entry findLiving(Index* index, const Operation& operation);
   Version versionOfGone(const Index& index, const Operation& operation) const;
-  Version stamp(Segment* segment, uint16_t slot, uint64_t hash, const Version& before);
+  // Gives a client's write its version and heat. `entry` is the key's record, if any. Returns that one's version.
+  Version stampDraft(const Entry& entry, const KeyPlace& place, Draft* draft);
   void countUse(const Operation& operation, const Record& record);
-  Heat heatOfNew(uint32_t segment, uint64_t hash);
   void noteEvent(uint8_t kind, const Record& record);
   void readItem(const Record& record, const KeyPlace& place, Item* item);
 
  private:
   void expire(Index* index, const Entry& entry, const KeyPlace& place);
+  Version stamp(Segment* segment, uint16_t slot, uint64_t hash, const Version& before);
+  Heat heatOfNew(uint32_t segment, uint64_t hash);
   void sweep();
 
   Memory& memory_;

@@ -86,12 +86,23 @@ void Writer::store(Log* log, Index* index, const Entry& entry, const KeyPlace& p
     if (!wasJustWritten) countWritten(before, bytes + draft.fragmentBytes());
     return;
   }
-  log->commit(bytes);
-  countWritten(Record(view_, staged), bytes + draft.fragmentBytes());
+  publish(index, entry, place, log->commit(bytes), draft, sharesFragments);
+}
+
+uint32_t Writer::append(const Draft& draft) {
+  new_.hold();
+  if (!new_.hasRoom(Record::sizeOf(view_, draft)) && !new_.turn(RESERVE)) return 0;
+  return new_.commit(new_.write(draft));
+}
+
+void Writer::publish(Index* index, const Entry& entry, const KeyPlace& place, uint32_t offset, const Draft& draft,
+                     bool sharesFragments) {
+  const Record record(view_, offset);
+  countWritten(record, record.size() + draft.fragmentBytes());
   if (entry.exists()) {
-    index->replace(entry, staged, !sharesFragments);
+    index->replace(entry, offset, !sharesFragments);
   } else {
-    index->insert(place.hash, place.slot, staged);
+    index->insert(place.hash, place.slot, offset);
   }
   view_.versionGhostsOf(view_.segmentOf(place.slot)).forget(place.hash);
   index->growStep();
@@ -136,6 +147,10 @@ bool Writer::makeRoom(uint32_t bytes, bool mayEvict) {
     if (tries >= evictionsFor(1 + RESERVE) || !evictor_.run(nowMs_)) return false;
   }
   return true;
+}
+
+bool Writer::makeRoomForMany(size_t bytes) {
+  return bytes <= view_.payloadBytesMax() ? makeRoom(static_cast<uint32_t>(bytes)) : makeFree(regionsFor(bytes));
 }
 
 bool Writer::makeFree(uint32_t regions, bool mayEvict) {

@@ -28,6 +28,7 @@ class Writer {
 
   // --- without a segment's lock: these may evict ---
   bool makeRoom(uint32_t bytes, bool mayEvict = true);
+  bool makeRoomForMany(size_t bytes);
   bool makeFree(uint32_t regions, bool mayEvict = true);
   bool stage(const KeyPlace& place, std::string_view key, std::string_view value, bool mayEvict, Chain* chain);
   void pace();
@@ -45,6 +46,11 @@ class Writer {
   Log* logFor(const Draft& draft);
   void store(Log* log, Index* index, const Entry& entry, const KeyPlace& place, const Draft& draft,
              bool sharesFragments);
+  // store() in two steps, for records that must all find room before any is published. append() returns the record's
+  // offset, or 0 if there is no room. Regions that it fills stay open until endStaging().
+  uint32_t append(const Draft& draft);
+  void publish(Index* index, const Entry& entry, const KeyPlace& place, uint32_t offset, const Draft& draft,
+               bool sharesFragments);
 
  private:
   void countWritten(const Record& record, uint32_t bytes);

@@ -120,10 +120,10 @@ TEST("events are sent in batches: two milliseconds must pass between two of them
   CHECK(pair.watching.settled(pair.watcher).size() == 1);
   pair.writing.receive(pair.writer, set("second") + set("third"));
   CHECK(pair.watching.settled(pair.watcher).empty());
-  CHECK(pair.watching.engine().eventsIdleNs() == 2'000'000);
+  CHECK(pair.watching.engine().idleNs() == 2'000'000);
   pair.pass(2);
   CHECK(pair.watching.settled(pair.watcher)[0].value == event(WRITTEN, "second") + event(WRITTEN, "third"));
-  CHECK(pair.watching.engine().eventsIdleNs() == UINT64_MAX);
+  CHECK(pair.watching.engine().idleNs() == UINT64_MAX);
 }
 
 TEST("many watchers get their events less often, so that they do not take all of a worker's time") {
@@ -134,7 +134,7 @@ TEST("many watchers get their events less often, so that they do not take all of
     pair.writing.receive(pair.writer, set(key));
     pair.watching.settle();
   }
-  CHECK(pair.watching.engine().eventsIdleNs() == 5'100'000);
+  CHECK(pair.watching.engine().idleNs() == 5'100'000);
 }
 
 TEST("watchers that get no events take no more of a worker's time than others") {
@@ -147,7 +147,7 @@ TEST("watchers that get no events take no more of a worker's time than others") 
     pair.writing.receive(pair.writer, set(key));
     pair.watching.settle();
   }
-  CHECK(pair.watching.engine().eventsIdleNs() == 6'400'000);
+  CHECK(pair.watching.engine().idleNs() == 6'400'000);
 }
 
 TEST("a watcher gets each event once and in order, whatever the order of its prefixes") {

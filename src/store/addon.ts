@@ -5,6 +5,7 @@
  * operation (no memory, a foreign file) throws an Error with a `code` of its own, such as NO_MEMORY.
  */
 import type { Carried, ConnectionCounts, EngineOptions, Io, WorkerNews, WorkerTraffic } from './connections.js';
+import type { NativeForwarding } from './forwarding.js';
 import type { Installation, PeerBits, PeerNews, Reigns, SlotBits } from './slots.js';
 import type { CertificateFiles, NativeCertificates, NativeTlsStream, TlsState } from './tls.js';
 
@@ -165,7 +166,7 @@ interface Digest {
  * A connection may end at any time, and takeNews() reports it later. Calls about a connection that has ended are
  * ignored.
  */
-export interface NativeWorker {
+export interface NativeWorker extends NativeForwarding {
   /**
    * Begins to serve. Returns the system interface in use: epoll if io_uring was chosen and the kernel refuses it.
    * `onNews` is called when takeNews() or takeAnswers() have something.
@@ -235,7 +236,7 @@ export interface NativeWorker {
   request(connection: number, frame: Uint8Array): number;
   /** Answers to request(). `status` is 0xff when the link was lost. */
   takeAnswers(): LinkAnswer[];
-  /** Number of requests that have run and are answered once other nodes have answered. */
+  /** Number of requests that have run or were forwarded, and wait for other nodes. Redis commands do not count. */
   waiting(): number;
   /** Undefined: there is no news, and takeAnswers() has nothing either. */
   takeNews(): WorkerNews | undefined;

@@ -44,6 +44,14 @@ export interface ConnectionCounts {
   readonly clients: number;
   /** Clients that watch keys. */
   readonly watchers: number;
+  /** Part of `clients`. */
+  readonly redisClients: number;
+  /** Connections on which other nodes forward requests to this one. */
+  readonly forwarders: number;
+  readonly redisCommands: number;
+  /** Requests, and batches of Redis commands, that were sent to other nodes; and those whose end is not known. */
+  readonly forwarded: number;
+  readonly forwardsInDoubt: number;
   readonly accepted: number;
   /** Closed because there were too many, or because they did not read. */
   readonly refused: number;

@@ -55,6 +55,8 @@ constexpr Shapes makeShapes() {
   set(Opcode::OPERATE,   {Kind::CONTROL,    0, Part::NEVER,  Part::MAYBE, 0});
   set(Opcode::WATCH,     {Kind::WATCH,      0, Part::NEVER,  Part::MAYBE, 0});
   set(Opcode::AUTHENTICATE, {Kind::CONTROL, 0, Part::NEVER,  Part::MAYBE, 0});
+  set(Opcode::FORWARD,   {Kind::CONTROL,    0, Part::MAYBE,  Part::NEVER, 0});
+  set(Opcode::TASKS,     {Kind::TASKS,      1, Part::NEVER,  Part::MAYBE, 0});
   set(Opcode::REPLICATE, {Kind::REPLICATE, protocol::REPLICATE_BYTES, Part::MAYBE, Part::MAYBE, 0});
   set(Opcode::ITEMS,     {Kind::NODES,      4, Part::NEVER,  Part::MAYBE, 0});
   set(Opcode::QUERY,     {Kind::NODES,     24, Part::ALWAYS, Part::NEVER, 0});
@@ -223,7 +225,8 @@ bool parse(std::string_view bytes, const Gate& gate, Request* request, Operation
   if (bytes.size() < protocol::REQUEST_HEADER_BYTES) return false;
   const Header header(bytes.data());
   const Shape& shape = SHAPES[header.opcode];
-  const bool isForNodes = header.opcode >= protocol::FIRST_PEER_OPCODE && !gate.isPeer;
+  const bool isEntitled = shape.kind == Kind::TASKS ? gate.isForwarder : gate.isPeer;
+  const bool isForNodes = header.opcode >= protocol::FIRST_PEER_OPCODE && !isEntitled;
   request->id = header.id;
   if (!isInTurn(header, gate, sentence)) return breakOff(bytes, request);
   if (!isForNodes && !fits(header, shape, sentence)) return breakOff(bytes, request);

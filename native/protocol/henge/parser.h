@@ -1,7 +1,7 @@
 // Parses the requests of the binary protocol.
 //
 // parse() is a pure function of the bytes and of the connection's Gate. For requests on keys it yields the store's
-// Operation, so another protocol needs only another parser and encoder. Each part of a frame is checked as soon as it
+// Operation, and it knows nothing of what becomes of that. Each part of a frame is checked as soon as it
 // has arrived: the length with the first four bytes, the header with the first sixteen. So bytes of an invalid frame
 // are never kept.
 #pragma once
@@ -25,6 +25,7 @@ struct Gate {
   Expects expects = Expects::HELLO;
   bool isPeer = false;  // it may use opcodes from FIRST_PEER_OPCODE up
   size_t frameBytesMax = 0;
+  bool isForwarder = false;  // it may send TASKS
 };
 
 struct Request {
@@ -32,6 +33,7 @@ struct Request {
     OPERATION,  // a client's operation on one key
     REPLICATE,  // a write of one key, from the node that leads its slot
     NODES,    // another frame of a node, which native code runs
+    TASKS,    // commands of another node's Redis clients
     NOOP,
     WALK,     // SCAN and CLEAR
     WATCH,
@@ -43,7 +45,7 @@ struct Request {
   uint16_t deadlineMs = 0;  // 0: none
   uint32_t id = 0;
   size_t frameBytes = 0;    // the whole frame with its header; BROKEN: all bytes given to parse()
-  std::string_view extras;  // CONTROL, REPLICATE, NODES
+  std::string_view extras;  // CONTROL, REPLICATE, NODES, TASKS
   uint64_t cursor = 0;      // WALK
   uint64_t horizon = 0;     // WALK, of CLEAR
   uint32_t keysWanted = 0;  // WALK, of SCAN

@@ -13,6 +13,7 @@ bool parseReply(std::string_view bytes, size_t frameBytesMax, Reply* reply) {
   const size_t extrasBytes = load<uint8_t>(bytes.data() + 7);
   if (protocol::RESPONSE_HEADER_BYTES + extrasBytes > frameBytes) return false;
   reply->status = load<uint8_t>(bytes.data() + 4);
+  reply->hints = load<uint8_t>(bytes.data() + FLAGS_AT);
   reply->id = load<uint32_t>(bytes.data() + 8);
   reply->extras = bytes.substr(protocol::RESPONSE_HEADER_BYTES, extrasBytes);
   reply->value = bytes.substr(0, frameBytes).substr(protocol::RESPONSE_HEADER_BYTES + extrasBytes);

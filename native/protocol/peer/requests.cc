@@ -11,8 +11,10 @@ using protocol::Opcode;
 
 constexpr size_t QUERY_BYTES = 8 + protocol::VERSION_BYTES;
 
-void append(std::string* to, uint32_t id, Opcode opcode, uint8_t encoding, std::string_view extras,
-            std::string_view key, std::string_view value) {
+}  // namespace
+
+void appendRequest(std::string* to, uint32_t id, Opcode opcode, uint8_t encoding, std::string_view extras,
+                   std::string_view key, std::string_view value) {
   char header[protocol::REQUEST_HEADER_BYTES];
   char* at = store(header, static_cast<uint32_t>(sizeof header - LENGTH_BYTES + extras.size() + key.size() +
                                                  value.size()));
@@ -26,12 +28,10 @@ void append(std::string* to, uint32_t id, Opcode opcode, uint8_t encoding, std::
   to->append(header, sizeof header).append(extras).append(key).append(value);
 }
 
-}  // namespace
-
 void appendReplicate(std::string* to, uint32_t id, const Written& written) {
   char extras[REPLICATE_EXTRAS_MAX];
   const size_t bytes = encodeReplicateExtras(extras, written);
-  append(to, id, Opcode::REPLICATE, written.encoding, {extras, bytes}, written.key, written.value);
+  appendRequest(to, id, Opcode::REPLICATE, written.encoding, {extras, bytes}, written.key, written.value);
 }
 
 void appendQuery(std::string* to, uint32_t id, const Question& question) {
@@ -40,11 +40,11 @@ void appendQuery(std::string* to, uint32_t id, const Question& question) {
   at = store(at, question.slot);
   at = store(at, uint16_t{0});
   storeVersion(at, question.version);
-  append(to, id, Opcode::QUERY, protocol::Encoding::BYTES, {extras, sizeof extras}, question.key, {});
+  appendRequest(to, id, Opcode::QUERY, protocol::Encoding::BYTES, {extras, sizeof extras}, question.key, {});
 }
 
 void appendUsed(std::string* to, uint32_t id, std::string_view uses) {
-  append(to, id, Opcode::USED, protocol::Encoding::BYTES, {}, {}, uses);
+  appendRequest(to, id, Opcode::USED, protocol::Encoding::BYTES, {}, {}, uses);
 }
 
 uint32_t handOverEpochOf(std::string_view frame) {

@@ -9,6 +9,8 @@
 
 namespace henge {
 
+void appendRequest(std::string* to, uint32_t id, protocol::Opcode opcode, uint8_t encoding, std::string_view extras,
+                   std::string_view key, std::string_view value);
 // HOT: once for each write and replica. Key and value are copied twice on their way: here, and out of the outbox.
 void appendReplicate(std::string* to, uint32_t id, const Written& written);
 void appendQuery(std::string* to, uint32_t id, const Question& question);

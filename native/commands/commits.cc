@@ -1,0 +1,151 @@
+#include "commits.h"
+
+#include <algorithm>
+
+namespace henge {
+
+namespace {
+
+using protocol::Opcode;
+using protocol::Status;
+
+bool isWrite(const Change& change) { return change.operation.opcode != Opcode::NOOP; }
+bool isTouch(const Change& change) { return change.operation.opcode == Opcode::TOUCH; }
+
+bool isAsExpected(const Change& change, const Seen& seen) {
+  if (!change.expected) return seen.exists || !isTouch(change);
+  return *change.expected == seen || (!seen.exists && !change.expected->exists && !change.isWatched);
+}
+
+}  // namespace
+
+Seen Commits::seenOf(const Index& index, const Entry& living, const Operation& operation) const {
+  if (living.exists()) return {true, Record(view_, living.offset()).version()};
+  const Version gone = store_.versionOfGone(index, operation);
+  return {false, gone.isZero() ? view_.slots[operation.slot].floor() : gone};
+}
+
+Status Commits::read(const Operation& operation, size_t valueBytesMax, ItemCopy* copy) {
+  // The second round has room for the value, unless it has grown: nothing is allocated under the lock.
+  for (size_t bytes = 0;; copy->value.reserve(bytes)) {
+    const Guard guard(store_.locker(), store_.segmentOf(operation.slot));
+    Answer answer = answerOf(Status::BUSY);
+    if (!guard.holds() || !admission_.mayRead(operation, &answer)) return answer.status;
+    Index index = store_.indexOf(operation.slot);
+    const Entry entry = store_.findLiving(&index, operation);
+    copy->seen = seenOf(index, entry, operation);
+    if (!entry.exists()) return Status::OK;
+    const Record record(view_, entry.offset());
+    bytes = std::min<size_t>(record.valueBytes(), valueBytesMax);
+    if (bytes > copy->value.capacity()) continue;
+    store_.countUse(operation, record);
+    copy->encoding = record.encoding();
+    copy->expiresAt = record.expiresAt();
+    copy->isProtected = record.isProtected();
+    copy->value.resize(bytes);
+    record.copy(record.keyBytes(), static_cast<uint32_t>(bytes), copy->value.data());
+    return Status::OK;
+  }
+}
+
+Status Commits::commit(std::vector<Change>* changes, uint8_t acksNeeded) {
+  const auto isTooLarge = [&](const Change& change) { return change.operation.value.size() > view_.valueBytesMax; };
+  if (std::any_of(changes->begin(), changes->end(), isTooLarge)) return Status::TOO_LARGE;
+  // A new expiry shares the fragments of the present record. It goes first, since an insertion may evict that record.
+  std::partition(changes->begin(), changes->end(), isTouch);
+  Status status = Status::OUT_OF_MEMORY;
+  size_t bytes = 0;
+  const bool isStaged = stage(changes, &bytes);
+  for (uint32_t tries = 0; isStaged && tries < ROOM_TRIES_MAX && status == Status::OUT_OF_MEMORY; tries++) {
+    if (bytes > 0 && !writer_.makeRoomForMany(bytes)) break;
+    status = tryCommit(changes, acksNeeded, &bytes);
+  }
+  for (const Change& change : *changes) writer_.endStaging(change.chain, status == Status::OK);
+  if (status == Status::OUT_OF_MEMORY) store_.counters().outOfMemory++;
+  if (status == Status::BUSY) store_.counters().busy++;
+  writer_.pace();
+  return status;
+}
+
+// Cuts large values into fragments. *bytes is then a guess of the room that the records need.
+bool Commits::stage(std::vector<Change>* changes, size_t* bytes) {
+  for (Change& change : *changes) {
+    const Operation& operation = change.operation;
+    change.place = {operation.hash, operation.slot};
+    if (!isWrite(change)) continue;
+    const bool isSet = operation.opcode == Opcode::SET;
+    const bool isLarge = isSet && writer_.isLarge(operation.key.size(), operation.value.size());
+    if (isLarge && !writer_.stage(change.place, operation.key, operation.value, true, &change.chain)) return false;
+    *bytes += HEAD_BYTES_MAX + (isLarge ? change.chain.inlineBytes : operation.key.size() + operation.value.size());
+  }
+  return true;
+}
+
+// OUT_OF_MEMORY: *bytes is the room that the records need.
+Status Commits::tryCommit(std::vector<Change>* changes, uint8_t acksNeeded, size_t* bytes) {
+  Operation slot = changes->front().operation;
+  slot.acksNeeded = acksNeeded;
+  const bool writes = std::any_of(changes->begin(), changes->end(), isWrite);
+  const Guard guard(store_.locker(), store_.segmentOf(slot.slot));
+  Answer answer = answerOf(Status::BUSY);
+  if (!guard.holds()) return answer.status;
+  if (!(writes ? admission_.mayWrite(slot, &answer) : admission_.mayRead(slot, &answer))) return answer.status;
+  Index index = store_.indexOf(slot.slot);
+  uint64_t growth = 0;
+  *bytes = 0;
+  for (Change& change : *changes) {
+    Entry entry = store_.findLiving(&index, change.operation);
+    if (!isAsExpected(change, seenOf(index, entry, change.operation))) return Status::VERSION_MISMATCH;
+    if (!isWrite(change)) continue;
+    if (!entry.exists()) entry = index.findTombstone(change.place.hash, change.place.slot);
+    draft(entry, &change);
+    growth += Retention(view_).growthOf(entry, change.draft);
+    *bytes += Record::sizeOf(view_, change.draft) + HEAD_BYTES_MAX;
+  }
+  if (growth > 0 && !Retention(view_).admitsWrite(growth, store_.place())) {
+    view_.header->protectionsRefused.fetch_add(1, std::memory_order_relaxed);
+    return Status::PROTECTED_FULL;
+  }
+  for (auto change = changes->begin(); change != changes->end(); ++change) {
+    if (!isWrite(*change)) continue;
+    change->offset = writer_.append(change->draft);
+    if (change->offset != 0) continue;
+    for (auto earlier = changes->begin(); earlier != change; ++earlier) {
+      if (isWrite(*earlier)) markDead(view_, Record(view_, earlier->offset));
+    }
+    return Status::OUT_OF_MEMORY;
+  }
+  for (Change& change : *changes) {
+    if (isWrite(change)) publish(&index, &change);
+  }
+  return Status::OK;
+}
+
+// `entry` is the key's item or tombstone, if it has one.
+void Commits::draft(const Entry& entry, Change* change) {
+  const Operation& operation = change->operation;
+  const Record record = entry.exists() ? Record(view_, entry.offset()) : Record();
+  Draft& draft = change->draft = isTouch(*change) ? record.draft() : Draft();
+  draft.expiresAt = change->expiresAt;
+  if (operation.opcode == Opcode::DELETE) fillTombstone(&draft, change->place, store_.chunkMs() + TOMBSTONE_LIFE_MS);
+  if (operation.opcode == Opcode::SET) {
+    fill(&draft, operation.key, operation.value, change->chain);
+    draft.encoding = operation.encoding;
+    draft.isProtected = change->isProtected;
+  }
+  draft.isProtected = draft.isProtected && draft.expiresAt != 0;
+  change->before = store_.stampDraft(entry, change->place, &draft);
+}
+
+void Commits::publish(Index* index, Change* change) {
+  const Operation& operation = change->operation;
+  change->written.value = operation.value;
+  noteWrite(store_, copies_, operation, change->draft, change->before, &change->written);
+  Entry entry = index->find(operation.hash, operation.slot, operation.key);
+  if (!entry.exists()) entry = index->findTombstone(operation.hash, operation.slot);
+  writer_.publish(index, entry, change->place, change->offset, change->draft, isTouch(*change));
+  Counters& counters = store_.counters();
+  (isTouch(*change) ? counters.touches : operation.opcode == Opcode::SET ? counters.sets : counters.deletes)++;
+}
+
+}  // namespace henge

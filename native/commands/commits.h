@@ -1,0 +1,77 @@
+// Changes several keys of one slot at once, if what was read of them still holds.
+//
+// No command may run under a segment's lock: its holder must not allocate, and others give up after milliseconds. So a
+// caller reads copies, decides without the lock, and commits. A commit secures room, locks, compares the versions,
+// appends all records to the log, and only then publishes them. If room runs out on the way, nothing was published.
+//
+// Replication and the repair after a death work by record, so a failure may keep only some keys of a commit.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "writes.h"
+
+namespace henge {
+
+// Which write of a key was read. An absent key has the version of its tombstone or ghost, or else its slot's floor.
+struct Seen {
+  bool exists = false;
+  Version version;
+
+  bool operator==(const Seen& other) const { return exists == other.exists && version == other.version; }
+};
+
+struct ItemCopy {
+  Seen seen;
+  uint8_t encoding = 0;
+  uint64_t expiresAt = 0;
+  bool isProtected = false;
+  std::string value;
+};
+
+struct Change {
+  Operation operation;  // prepared: SET, TOUCH or DELETE; NOOP only checks
+  uint64_t expiresAt = 0;
+  bool isProtected = false;  // of a SET
+  std::optional<Seen> expected;
+  bool isWatched = false;  // an absent key must not even have been written and deleted in between
+  Written written;         // filled by the commit
+
+  // For the commit's own use.
+  KeyPlace place;
+  Chain chain;
+  Draft draft;
+  Version before;
+  uint32_t offset = 0;
+};
+
+class Commits {
+ public:
+  // About half a millisecond under the lock.
+  static constexpr size_t KEYS_MAX = 1024;
+
+  Commits(Store& store, Copies& copies, const Admission& admission)
+      : store_(store), view_(store.view()), writer_(store.writer()), copies_(copies), admission_(admission) {}
+
+  // Copies an item, with at most so many bytes of its value. OK also if the key is absent.
+  protocol::Status read(const Operation& operation, size_t valueBytesMax, ItemCopy* copy);
+  // VERSION_MISMATCH: a key is not as expected. After OK the caller sends the writes in the order of the list.
+  protocol::Status commit(std::vector<Change>* changes, uint8_t acksNeeded);
+
+ private:
+  Seen seenOf(const Index& index, const Entry& living, const Operation& operation) const;
+  bool stage(std::vector<Change>* changes, size_t* bytes);
+  protocol::Status tryCommit(std::vector<Change>* changes, uint8_t acksNeeded, size_t* bytes);
+  void draft(const Entry& entry, Change* change);
+  void publish(Index* index, Change* change);
+
+  Store& store_;
+  View& view_;
+  Writer& writer_;
+  Copies& copies_;
+  const Admission& admission_;
+};
+
+}  // namespace henge

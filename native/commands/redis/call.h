@@ -1,0 +1,87 @@
+// A command of a Redis client at its entry: who sent it, on which node, and what is to happen.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "../rights.h"
+#include "../routes.h"
+#include "job.h"
+#include "table.h"
+
+namespace henge::redis {
+
+// The largest command, and the largest transaction. Each is in memory as a whole before it runs.
+constexpr size_t COMMAND_BYTES_MAX = 32 * 1024 * 1024;
+
+struct Settings {
+  using Pairs = std::vector<std::pair<std::string, std::string>>;
+  bool needsUser = false;
+  uint8_t level = WriteLevel::ONE;
+  Pairs facts;   // for INFO
+  Pairs config;  // for CONFIG GET
+};
+
+// What the Redis clients of a worker have in common.
+struct Node {
+  Worker& worker;
+  Routes& routes;
+  Settings settings = {};
+  uint32_t clients = 0;
+  uint64_t commands = 0;
+  uint64_t random = 0;
+};
+
+struct Watched {
+  std::string key;  // as stored
+  std::string version;
+};
+
+// An AUTH or HELLO whose password JavaScript has to check.
+struct Login {
+  std::string user;
+  std::string password;
+  uint8_t version = 0;  // of HELLO; 0: AUTH
+  std::optional<std::string> name;
+};
+
+struct Client {
+  int64_t id = 0;
+  uint8_t version = 2;  // of RESP
+  int database = 0;
+  std::string name;
+  std::string libraryName;
+  std::string libraryVersion;
+  std::string user = "default";
+  bool isAuthenticated = false;
+  std::shared_ptr<const Rights> rights;  // nullptr: everything is allowed
+  std::optional<Login> login;
+  bool isClosing = false;
+
+  bool isInMulti = false;
+  bool isMultiSpoilt = false;  // a command could not be queued
+  std::string queued;          // commands (words.h)
+  size_t queuedCount = 0;
+  std::vector<Watched> watched;
+  bool isWatchSpoilt = false;  // a WATCH failed
+};
+
+// A command ends with a result at once, or needs a task or a job, or waits for the client's `login`.
+struct Plan {
+  std::string result;
+  std::optional<Task> task;
+  std::unique_ptr<Job> job;
+};
+
+struct Call {
+  Client& client;
+  Node& node;
+  const Words& words;
+  Plan plan = {};
+
+  Results results() { return Results(&plan.result); }
+  void error(std::string_view text) { results().error(text); }
+};
+
+}  // namespace henge::redis

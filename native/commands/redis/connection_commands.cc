@@ -1,0 +1,177 @@
+#include "connection_commands.h"
+
+#include <algorithm>
+
+#include "databases.h"
+
+namespace henge::redis {
+
+namespace {
+
+constexpr std::string_view WRONG_PASSWORD = "WRONGPASS invalid username-password pair or user is disabled.";
+constexpr std::string_view NOT_PLAIN = " cannot contain spaces, newlines or special characters.";
+constexpr size_t NAME_BYTES_MAX = 1024;
+
+bool isPlain(std::string_view name) {
+  const auto isPrinted = [](char one) { return one >= '!' && one <= '~'; };
+  return name.size() <= NAME_BYTES_MAX && std::all_of(name.begin(), name.end(), isPrinted);
+}
+
+std::string badName() { return "ERR Client names" + std::string(NOT_PLAIN); }
+
+void describeServer(const Client& client, Results results) {
+  results.map(7);
+  for (const std::string_view word : {std::string_view("server"), {"redis"}, {"version"}, REDIS_VERSION, {"proto"}})
+    results.bytes(word);
+  results.integer(client.version);
+  results.bytes("id");
+  results.integer(client.id);
+  for (const std::string_view word : {"mode", "standalone", "role", "master", "modules"}) results.bytes(word);
+  results.array(0);
+}
+
+void accept(Client& client, const Login& login, Results results) {
+  if (login.version == 0) return results.ok();
+  client.version = login.version;
+  if (login.name) client.name = *login.name;
+  describeServer(client, results);
+}
+
+// Without users, there is only `default`, with any password.
+void logIn(Call& call, Login login) {
+  const bool isShort = login.user.size() + login.password.size() <= protocol::Limit::HELLO_AUTH_BYTES_MAX;
+  if (call.node.settings.needsUser && isShort) call.client.login = std::move(login);
+  else if (!call.node.settings.needsUser && login.user == "default") accept(call.client, login, call.results());
+  else call.error(WRONG_PASSWORD);
+}
+
+std::string describeClient(const Client& client) {
+  return "id=" + std::to_string(client.id) + " name=" + client.name + " flags=N db=" + std::to_string(client.database) +
+         " sub=0 psub=0 multi=-1 watch=" + std::to_string(client.watched.size()) + " user=" + client.user +
+         " resp=" + std::to_string(client.version) + " lib-name=" + client.libraryName +
+         " lib-ver=" + client.libraryVersion + "\n";
+}
+
+void setInfo(Call& call) {
+  const Words& words = call.words;
+  const bool isName = isWord(words[2], "lib-name");
+  if (!isName && !isWord(words[2], "lib-ver")) return call.error("ERR Unrecognized option '" + shown(words[2]) + "'");
+  if (!isPlain(words[3])) return call.error("ERR " + shown(words[2]) + std::string(NOT_PLAIN));
+  (isName ? call.client.libraryName : call.client.libraryVersion) = words[3];
+  call.results().ok();
+}
+
+}  // namespace
+
+std::string unknownSubcommand(const Words& words) {
+  std::string command = lowercaseOf(words[0]);
+  for (char& one : command) one = static_cast<char>(one - ('a' - 'A'));
+  return "ERR unknown subcommand '" + shown(words[1]) + "'. Try " + command + " HELP.";
+}
+
+void planPing(Call& call) {
+  if (call.words.size() > 2) call.error(Error::arity("ping"));
+  else if (call.words.size() == 2) planEcho(call);
+  else call.results().status("PONG");
+}
+
+void planEcho(Call& call) { call.results().bytes(call.words[1]); }
+
+void planQuit(Call& call) {
+  call.client.isClosing = true;
+  call.results().ok();
+}
+
+void planReset(Call& call) {
+  Client fresh;
+  fresh.id = call.client.id;
+  fresh.isAuthenticated = !call.node.settings.needsUser;
+  call.client = std::move(fresh);
+  call.results().status("RESET");
+}
+
+void planSelect(Call& call) {
+  if (readDatabase(call.words[1], &call.client.database, call.results())) call.results().ok();
+}
+
+void planHello(Call& call) {
+  const Words& words = call.words;
+  int64_t version = call.client.version;
+  if (words.size() > 1 && !readInteger(words[1], &version))
+    return call.error("ERR Protocol version is not an integer or out of range");
+  if (version != 2 && version != 3) return call.error("NOPROTO unsupported protocol version");
+  Login login;
+  login.version = static_cast<uint8_t>(version);
+  bool hasPassword = false;
+  for (size_t i = 2; i < words.size(); i++) {
+    if (isWord(words[i], "auth") && i + 2 < words.size()) {
+      login.user = words[++i];
+      login.password = words[++i];
+      hasPassword = true;
+    } else if (isWord(words[i], "setname") && i + 1 < words.size()) {
+      if (!isPlain(words[++i])) return call.error(badName());
+      login.name = words[i];
+    } else {
+      return call.error("ERR Syntax error in HELLO option '" + shown(words[i]) + "'");
+    }
+  }
+  if (hasPassword) return logIn(call, std::move(login));
+  if (call.client.isAuthenticated) return accept(call.client, login, call.results());
+  call.error(
+      "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> "
+      "<pass> option can be used to authenticate the client and select the RESP protocol version at the same time");
+}
+
+void planAuth(Call& call) {
+  const Words& words = call.words;
+  if (words.size() > 3) return call.error(Error::SYNTAX);
+  if (words.size() == 2 && !call.node.settings.needsUser) {
+    return call.error(
+        "ERR AUTH <password> called without any password configured for the default user. Are you sure your "
+        "configuration is correct?");
+  }
+  logIn(call, {std::string(words.size() == 3 ? words[1] : "default"), std::string(words.back()), 0, std::nullopt});
+}
+
+std::string endLogin(Client& client, std::string_view refusal, std::shared_ptr<const Rights> rights) {
+  const Login login = *std::exchange(client.login, std::nullopt);
+  if (!refusal.empty()) return errorOf(refusal);
+  client.isAuthenticated = true;
+  client.user = login.user;
+  client.rights = std::move(rights);
+  std::string result;
+  accept(client, login, Results(&result));
+  return result;
+}
+
+void planClient(Call& call) {
+  constexpr std::pair<std::string_view, size_t> ARITIES[] = {{"id", 2},      {"getname", 2},  {"setname", 3},
+                                                             {"setinfo", 4}, {"info", 2},     {"list", 0},
+                                                             {"no-evict", 3}, {"no-touch", 3}};
+  const Words& words = call.words;
+  Client& client = call.client;
+  const std::string name = lowercaseOf(shown(words[1]));
+  const auto* known = std::find_if(std::begin(ARITIES), std::end(ARITIES), [&](auto one) { return one.first == name; });
+  if (name == "tracking" || name == "caching") return call.error("ERR Henge does not offer client tracking: 'client'");
+  if (known == std::end(ARITIES)) return call.error(unknownSubcommand(words));
+  if (known->second != 0 && known->second != words.size()) return call.error(Error::arity("client|" + name));
+  if (name == "id") return call.results().integer(client.id);
+  if (name == "getname") return client.name.empty() ? call.results().nil() : call.results().bytes(client.name);
+  if (name == "info" || name == "list") return call.results().text(describeClient(client));
+  if (name == "setinfo") return setInfo(call);
+  if (name == "setname") {
+    if (!isPlain(words[2])) return call.error(badName());
+    client.name = words[2];
+  } else if (!isWord(words[2], "on") && !isWord(words[2], "off")) {
+    return call.error(Error::SYNTAX);
+  }
+  call.results().ok();
+}
+
+void planAcl(Call& call) {
+  if (!isWord(call.words[1], "whoami")) call.error("ERR Henge does not offer ACL commands: use `henge user`");
+  else if (call.words.size() > 2) call.error(Error::arity("acl|whoami"));
+  else call.results().bytes(call.client.user);
+}
+
+}  // namespace henge::redis

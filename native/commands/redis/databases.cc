@@ -1,0 +1,48 @@
+#include "databases.h"
+
+#include "../../store/hash.h"
+#include "words.h"
+
+namespace henge::redis {
+
+namespace {
+
+constexpr std::string_view RESERVED{"\0henge:", 7};
+
+bool hasPrefix(std::string_view key) {
+  return key.size() >= PREFIX_BYTES && key[0] == '\xff' && key[1] >= 'a' && key[1] < 'a' + DATABASES &&
+         crc16::of(key.data(), PREFIX_BYTES) == 0;
+}
+
+}  // namespace
+
+bool readDatabase(std::string_view word, int* database, Results results) {
+  int64_t number = 0;
+  const bool isInteger = readInteger(word, &number);
+  const bool isValid = isInteger && number >= 0 && number < DATABASES;
+  if (isValid) *database = static_cast<int>(number);
+  else results.error(isInteger ? Error::NO_DATABASE : Error::NOT_INTEGER);
+  return isValid;
+}
+
+std::string prefixOf(int database) {
+  std::string prefix{'\xff', static_cast<char>('a' + database)};
+  const uint16_t crc = crc16::of(prefix.data(), prefix.size());
+  return prefix + static_cast<char>(crc >> 8) + static_cast<char>(crc & 0xff);
+}
+
+int databaseOf(std::string_view stored) { return hasPrefix(stored) ? stored[1] - 'a' : 0; }
+
+std::string_view storedKey(int database, std::string_view key, std::string* scratch) {
+  if (database == 0 && !key.empty() && !hasPrefix(key)) return key;
+  return scratch->assign(prefixOf(database)).append(key);
+}
+
+bool visibleKey(std::string_view stored, std::string_view* key) {
+  const bool isPrefixed = hasPrefix(stored);
+  *key = stored.substr(isPrefixed ? PREFIX_BYTES : 0);
+  const bool isNeedless = isPrefixed && stored[1] == 'a' && !key->empty() && !hasPrefix(*key);
+  return !isNeedless && key->find(RESERVED) == std::string_view::npos;
+}
+
+}  // namespace henge::redis

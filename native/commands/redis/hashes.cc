@@ -1,0 +1,200 @@
+#include "hashes.h"
+
+#include <cmath>
+
+#include "scan_options.h"
+
+namespace henge::redis {
+
+namespace {
+
+struct Field {
+  std::string_view name;
+  std::string_view value;
+};
+
+bool takeField(std::string_view* from, Field* field) {
+  return takeWord(from, &field->name) && takeWord(from, &field->value);
+}
+
+size_t bytesOf(const Field& field) { return 2 * sizeof(uint32_t) + field.name.size() + field.value.size(); }
+
+// The key's hash, which is empty if the key is absent. nullptr: it has another type, and the error was given.
+const Held* loadHash(Transaction& keys, std::string_view key, Results results) {
+  const Held& held = keys.load(key);
+  if (!held.exists() || held.type == Type::HASH) return &held;
+  results.error(Error::WRONG_TYPE);
+  return nullptr;
+}
+
+std::optional<Field> find(Transaction& keys, const Held& hash, std::string_view name) {
+  if (!keys.spend(hash.fields)) return std::nullopt;
+  Field field;
+  for (std::string_view rest = hash.bytes; takeField(&rest, &field);) {
+    if (field.name == name) return field;
+  }
+  return std::nullopt;
+}
+
+// Replaces a field of the hash by these bytes.
+void replace(Transaction& keys, Held* hash, const Field& field, std::string_view bytes) {
+  const size_t at = static_cast<size_t>(field.name.data() - hash->bytes.data()) - sizeof(uint32_t);
+  keys.spendBytes(hash->bytes.size() - at);
+  hash->bytes.replace(at, bytesOf(field), bytes);
+}
+
+// Sets the fields and values in `pairs`, all or none. Returns the number of new fields. None: it gave an error.
+std::optional<size_t> put(Transaction& keys, std::string_view key, const Words& pairs, Results results) {
+  Held hash = keys.load(key);
+  const size_t fieldsBefore = hash.fields;
+  keys.spendBytes(hash.bytes.size());
+  std::string bytes;
+  for (size_t i = 0; i < pairs.size(); i += 2) {
+    bytes.clear();
+    appendWord(&bytes, pairs[i]);
+    appendWord(&bytes, pairs[i + 1]);
+    if (const std::optional<Field> field = find(keys, hash, pairs[i])) {
+      replace(keys, &hash, *field, bytes);
+    } else if (++hash.fields <= FIELDS_MAX) {
+      hash.bytes += bytes;
+    } else {
+      break;
+    }
+  }
+  if (hash.fields > FIELDS_MAX || hash.bytes.size() > keys.valueBytesMax()) {
+    results.error("ERR a hash has at most 8192 fields, and at most --max-value bytes");
+    return std::nullopt;
+  }
+  hash.type = Type::HASH;
+  hash.encoding = protocol::Encoding::HASH;
+  return (keys.edit(key) = std::move(hash)).fields - fieldsBefore;
+}
+
+void giveValue(const std::optional<Field>& field, Results results) {
+  if (field) results.bytes(field->value);
+  else results.nil();
+}
+
+}  // namespace
+
+// HSET and HMSET.
+void hset(Transaction& keys, const Words& words, Results results) {
+  if (words.size() % 2 != 0) return results.error(Error::arity(lowercaseOf(words[0])));
+  if (loadHash(keys, words[1], results) == nullptr) return;
+  const std::optional<size_t> added = put(keys, words[1], Words(words.begin() + 2, words.end()), results);
+  if (added && isWord(words[0], "hset")) results.count(*added);
+  else if (added) results.ok();
+}
+
+void hsetNx(Transaction& keys, const Words& words, Results results) {
+  const Held* hash = loadHash(keys, words[1], results);
+  if (hash == nullptr) return;
+  if (find(keys, *hash, words[2])) return results.integer(0);
+  if (put(keys, words[1], {words[2], words[3]}, results)) results.integer(1);
+}
+
+void hget(Transaction& keys, const Words& words, Results results) {
+  if (const Held* hash = loadHash(keys, words[1], results)) giveValue(find(keys, *hash, words[2]), results);
+}
+
+void hmget(Transaction& keys, const Words& words, Results results) {
+  const Held* hash = loadHash(keys, words[1], results);
+  if (hash == nullptr) return;
+  results.array(words.size() - 2);
+  for (size_t i = 2; i < words.size() && !results.isTooLarge(); i++) giveValue(find(keys, *hash, words[i]), results);
+}
+
+// HGETALL, HKEYS and HVALS.
+void hgetAll(Transaction& keys, const Words& words, Results results) {
+  const Held* hash = loadHash(keys, words[1], results);
+  if (hash == nullptr) return;
+  const bool hasNames = !isWord(words[0], "hvals");
+  const bool hasValues = !isWord(words[0], "hkeys");
+  if (hasNames && hasValues) results.map(hash->fields);
+  else results.array(hash->fields);
+  keys.spend(hash->fields);
+  Field field;
+  for (std::string_view rest = hash->bytes; takeField(&rest, &field);) {
+    if (hasNames) results.bytes(field.name);
+    if (hasValues) results.bytes(field.value);
+  }
+}
+
+void hdel(Transaction& keys, const Words& words, Results results) {
+  const Held* hash = loadHash(keys, words[1], results);
+  if (hash == nullptr) return;
+  const size_t fieldsBefore = hash->fields;
+  for (size_t i = 2; i < words.size(); i++) {
+    const std::optional<Field> field = find(keys, *hash, words[i]);
+    if (!field) continue;
+    Held& edited = keys.edit(words[1]);
+    replace(keys, &edited, *field, "");
+    edited.fields--;
+  }
+  results.count(fieldsBefore - hash->fields);
+  if (hash->exists() && hash->fields == 0) keys.remove(words[1]);
+}
+
+void hexists(Transaction& keys, const Words& words, Results results) {
+  if (const Held* hash = loadHash(keys, words[1], results)) results.integer(find(keys, *hash, words[2]) ? 1 : 0);
+}
+
+void hlen(Transaction& keys, const Words& words, Results results) {
+  if (const Held* hash = loadHash(keys, words[1], results)) results.count(hash->fields);
+}
+
+void hstrLen(Transaction& keys, const Words& words, Results results) {
+  const Held* hash = loadHash(keys, words[1], results);
+  if (hash != nullptr) results.count(find(keys, *hash, words[2]).value_or(Field()).value.size());
+}
+
+void hincrBy(Transaction& keys, const Words& words, Results results) {
+  int64_t delta = 0;
+  if (!readInteger(words[3], &delta)) return results.error(Error::NOT_INTEGER);
+  const Held* hash = loadHash(keys, words[1], results);
+  if (hash == nullptr) return;
+  int64_t number = 0;
+  const std::optional<Field> field = find(keys, *hash, words[2]);
+  if (field && !readInteger(field->value, &number)) return results.error("ERR hash value is not an integer");
+  if (__builtin_add_overflow(number, delta, &number)) return results.error(Error::OVERFLOW);
+  const std::string text = std::to_string(number);
+  if (put(keys, words[1], {words[2], text}, results)) results.integer(number);
+}
+
+void hincrByFloat(Transaction& keys, const Words& words, Results results) {
+  long double delta = 0;
+  if (!readFloat(words[3], &delta)) return results.error(Error::NOT_FLOAT);
+  if (!std::isfinite(delta)) return results.error("ERR value is NaN or Infinity");
+  const Held* hash = loadHash(keys, words[1], results);
+  if (hash == nullptr) return;
+  long double number = 0;
+  const std::optional<Field> field = find(keys, *hash, words[2]);
+  if (field && !readFloat(field->value, &number)) return results.error("ERR hash value is not a float");
+  if (!std::isfinite(number + delta)) return results.error(Error::NOT_FINITE);
+  const std::string text = textOfFloat(number + delta);
+  if (put(keys, words[1], {words[2], text}, results)) results.bytes(text);
+}
+
+// One step gives all fields.
+void hscan(Transaction& keys, const Words& words, Results results) {
+  uint64_t cursor = 0;
+  if (!readCursor(words[2], &cursor)) return results.error("ERR invalid cursor");
+  const Held* hash = loadHash(keys, words[1], results);
+  if (hash == nullptr) return;
+  const std::optional<ScanOptions> options = hash->exists() ? readScanOptions(words, true, results) : ScanOptions();
+  if (!options) return;
+  Words found;
+  Field field;
+  for (std::string_view rest = hash->bytes; takeField(&rest, &field);) {
+    if (!keys.spend(1 + field.name.size() * options->pattern.size() / 4)) break;
+    if (!matches(options->pattern, field.name)) continue;
+    found.push_back(field.name);
+    if (options->hasValues) found.push_back(field.value);
+  }
+  results.array(2);
+  results.bytes("0");
+  results.array(found.size());
+  for (const std::string_view word : found) results.bytes(word);
+}
+
+}  // namespace henge::redis

@@ -1,0 +1,58 @@
+// The work that a client's command causes on leaders.
+//
+// A task is a list of commands that the leader of one slot runs as one transaction, or a step of a walk for one node.
+// Most commands are one task. Others are a job, which makes tasks step by step and joins their results.
+//
+// Tasks travel in batches, and so do their outcomes (words.h explains words):
+//
+//   batch     for each task: u16 slot, a word with its commands
+//   outcomes  for each task that was tried: u8 status, a word with its results
+//
+// The leader ends a batch at its first refusal, or when it has worked long enough. Tasks without an outcome did not
+// run.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "../../store/spec.h"
+#include "results.h"
+
+namespace henge::redis {
+
+struct Task {
+  uint16_t slot = 0;
+  uint16_t node = 0;  // 0: the slot's leader
+  bool isWrite = false;
+  bool isOptional = false;  // it is tried once, and ends without results if its node cannot run it
+  uint16_t delayMs = 0;
+  std::string commands;
+};
+
+// Whether a task with this status may be sent again.
+inline bool isPassing(protocol::Status status) {
+  using protocol::Status;
+  return status == Status::MOVED || status == Status::NOT_READY || status == Status::BUSY;
+}
+
+class Job {
+ public:
+  // The most tasks of a step.
+  static constexpr size_t TASKS_MAX = 128;
+
+  virtual ~Job() = default;
+  // Whether the job must begin after the connection's earlier commands, and end before its later ones. Every job of
+  // several steps must.
+  virtual bool isBarrier() const { return true; }
+  // Adds the tasks of the next step. None: the job is done, and `result` is ready.
+  virtual void next(std::vector<Task>* tasks) = 0;
+  // Takes the end of a task of this step. If it has run, `results` has one for each command. Otherwise it is an error,
+  // NIL_ARRAY because a watched key changed, or empty because the task's node could not run it.
+  virtual void take(size_t index, bool hasRun, std::string_view results) = 0;
+  // About the memory that it holds.
+  virtual size_t bytes() const { return result.size(); }
+
+  std::string result;
+};
+
+}  // namespace henge::redis

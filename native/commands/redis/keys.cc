@@ -1,0 +1,92 @@
+#include "keys.h"
+
+#include <algorithm>
+
+namespace henge::redis {
+
+namespace {
+
+// An item between nodes: u8 encoding, u8 protected, u64 milliseconds to live (0: for ever), and the value.
+constexpr size_t DUMP_HEAD_BYTES = 10;
+
+char modeOf(std::string_view word) { return word.empty() ? char{0} : word[0]; }
+
+}  // namespace
+
+void del(Transaction& keys, const Words& words, Results results) {
+  size_t count = 0;
+  for (size_t i = 1; i < words.size(); i++) {
+    if (keys.peek(words[i]).exists()) count++;
+    keys.remove(words[i]);
+  }
+  results.count(count);
+}
+
+void exists(Transaction& keys, const Words& words, Results results) {
+  size_t count = 0;
+  for (size_t i = 1; i < words.size(); i++) {
+    if (keys.peek(words[i]).exists()) count++;
+  }
+  results.count(count);
+}
+
+void type(Transaction& keys, const Words& words, Results results) { results.status(nameOf(keys.peek(words[1]).type)); }
+
+void watchKey(Transaction& keys, const Words& words, Results results) { results.bytes(keys.watch(words[1])); }
+
+void isWatchedKey(Transaction& keys, const Words& words, Results results) {
+  if (keys.watch(words[1]) != words[2]) keys.abort();
+  results.integer(1);
+}
+
+void giveCopied(char mode, bool hasSource, bool isCopied, Results results) {
+  const bool renames = (mode & CopyMode::RENAMES) != 0;
+  if (renames && !hasSource) results.error(Error::NO_SUCH_KEY);
+  else if (renames && (mode & CopyMode::REPLACES) != 0) results.ok();
+  else results.integer(isCopied ? 1 : 0);
+}
+
+// A tagged or large value names its own key, and would be broken under another one.
+void copyKey(Transaction& keys, const Words& words, Results results) {
+  const char mode = modeOf(words[3]);
+  const Held& held = keys.load(words[1]);
+  if (held.type == Type::FOREIGN) return results.error(Error::WRONG_TYPE);
+  const bool hasSource = held.exists();
+  const bool isFree = (mode & CopyMode::REPLACES) != 0 || !keys.peek(words[2]).exists();
+  const bool isCopied = hasSource && isFree && words[1] != words[2];
+  if (isCopied) keys.put(words[2], held);
+  if (isCopied && (mode & CopyMode::MOVES) != 0) keys.remove(words[1]);
+  giveCopied(mode, hasSource, isCopied, results);
+}
+
+void dumpKey(Transaction& keys, const Words& words, Results results) {
+  const Held& held = keys.load(words[1]);
+  if (held.type == Type::FOREIGN) return results.error(Error::WRONG_TYPE);
+  if (!held.exists()) return results.nil();
+  char head[DUMP_HEAD_BYTES];
+  char* at = store(store(head, held.encoding), static_cast<uint8_t>(held.isProtected));
+  store(at, uint64_t{held.expiresAt == 0 ? 0 : held.expiresAt - keys.nowMs()});
+  results.bytes(keys.watch(words[1]).append(head, sizeof head).append(held.bytes));
+}
+
+void restoreKey(Transaction& keys, const Words& words, Results results) {
+  const std::string_view item = words[2];
+  if (item.size() < DUMP_HEAD_BYTES) return results.error(Error::SYNTAX);
+  if ((modeOf(words[3]) & CopyMode::REPLACES) == 0 && keys.peek(words[1]).exists()) return results.integer(0);
+  Held held;
+  held.encoding = load<uint8_t>(item.data());
+  held.type = held.encoding == protocol::Encoding::HASH ? Type::HASH : Type::STRING;
+  held.isProtected = item[1] != 0;
+  const uint64_t ttlMs = std::min(load<uint64_t>(item.data() + 2), EXPIRES_AT_MAX);
+  held.expiresAt = ttlMs == 0 ? 0 : std::min(keys.nowMs() + ttlMs, EXPIRES_AT_MAX);
+  held.bytes = item.substr(DUMP_HEAD_BYTES);
+  keys.put(words[1], std::move(held));
+  results.integer(1);
+}
+
+void unlinkKey(Transaction& keys, const Words& words, Results results) {
+  if (keys.watch(words[1]) == words[2]) keys.remove(words[1]);
+  results.integer(1);
+}
+
+}  // namespace henge::redis

@@ -1,0 +1,23 @@
+// MULTI, EXEC and WATCH. EXEC makes a group (group.h) of the queued commands. A command that is a job itself, such as
+// KEYS, runs between the group of the commands before it and that of those after it.
+//
+// WATCH fetches the versions of its keys, and EXEC makes them conditions of its task. A condition cannot hold across
+// slots, so a transaction after WATCH must be one task.
+#pragma once
+
+#include "call.h"
+
+namespace henge::redis {
+
+void planMulti(Call& call);
+void planExec(Call& call);
+void planDiscard(Call& call);
+void planWatch(Call& call);
+void planUnwatch(Call& call);
+
+// Forgets the client's transaction and its watched keys.
+void endMulti(Client& client);
+// The answer to an EXEC that is refused itself.
+void discardBecause(Call& call, std::string_view refusal);
+
+}  // namespace henge::redis

@@ -1,0 +1,198 @@
+#include "pipeline.h"
+
+#include <algorithm>
+#include <bitset>
+
+namespace henge::redis {
+
+namespace {
+
+using protocol::Status;
+
+constexpr uint64_t PAUSE_MS_MAX = 50;
+constexpr std::string_view LOST = "ERR The connection to the key's leader was lost; the command may have been applied";
+constexpr std::string_view UNCONFIRMED = "ERR Too few replicas confirmed the write; the command may have been applied";
+
+}  // namespace
+
+void Pipeline::add(Plan plan, uint8_t version) {
+  const uint64_t number = firstPlace_ + places_.size();
+  Place& place = places_.emplace_back();
+  place.version = version;
+  place.result = std::move(plan.result);
+  bytes_ += place.result.size();
+  resultBytes_ += place.result.size();
+  if (plan.task) addErrand(std::move(*plan.task), number, 0);
+  if (plan.job == nullptr) return;
+  place.job = std::move(plan.job);
+  hasBarrier_ = place.isBarrier = place.job->isBarrier();
+  if (place.isBarrier) weigh(place);
+  else step(number);
+}
+
+void Pipeline::addErrand(Task task, uint64_t place, size_t index) {
+  bytes_ += task.commands.size();
+  places_[place - firstPlace_].openTasks++;
+  Errand& errand = errands_.emplace_back();
+  errand.task = std::move(task);
+  errand.place = place;
+  errand.index = index;
+}
+
+void Pipeline::weigh(Place& place) {
+  const size_t bytes = place.job == nullptr ? 0 : place.job->bytes();
+  bytes_ = bytes_ - std::exchange(place.jobBytes, bytes) + bytes;
+}
+
+// Begins the next step of a job, or takes its result.
+void Pipeline::step(uint64_t number) {
+  Place& place = places_[number - firstPlace_];
+  std::vector<Task> tasks;
+  place.job->next(&tasks);
+  for (size_t i = 0; i < tasks.size(); i++) addErrand(std::move(tasks[i]), number, i);
+  if (tasks.empty()) {
+    place.result = std::move(std::exchange(place.job, nullptr)->result);
+    bytes_ += place.result.size();
+    resultBytes_ += place.result.size();
+    if (place.isBarrier) hasBarrier_ = false;
+  }
+  weigh(place);
+}
+
+bool Pipeline::takeResult(std::string* result, uint8_t* version) {
+  if (places_.empty() || places_.front().result.empty()) return false;
+  *result = std::move(places_.front().result);
+  *version = places_.front().version;
+  bytes_ -= result->size();
+  resultBytes_ -= result->size();
+  places_.pop_front();
+  firstPlace_++;
+  return true;
+}
+
+bool Pipeline::pump(Carrier& carrier, uint64_t nowMs) {
+  dueMs_ = NEVER_MS;
+  for (; !errands_.empty() && errands_.front().state == Errand::State::DONE; firstErrand_++) errands_.pop_front();
+  bool hasEnded = false;
+  if (hasBarrier_ && errands_.empty()) {
+    step(firstPlace_ + places_.size() - 1);
+    hasEnded = !hasBarrier_;
+  }
+  if (errands_.empty()) return hasEnded;
+  std::bitset<protocol::SLOTS> isTaken;
+  const uint64_t heardBefore = heardBytes_;
+  for (uint64_t number = firstErrand_; number < firstErrand_ + errands_.size(); number++) {
+    Errand& errand = errandAt(number);
+    if (errand.state == Errand::State::DONE) continue;
+    if (errand.task.node == 0 && isTaken.test(errand.task.slot)) continue;
+    if (errand.task.node == 0) isTaken.set(errand.task.slot);
+    if (errand.state == Errand::State::SENT) continue;
+    if (errand.dueMs == 0) errand.dueMs = nowMs + errand.task.delayMs;
+    if (errand.dueMs <= nowMs) {
+      // The first command always goes on, since its reply makes room.
+      if (errand.place != firstPlace_ && resultBytes_ >= Window::BYTES_MAX) break;
+      if (underWay_ >= window_.requestsMax() || heardBytes_ - heardBefore >= Window::BYTES_MAX) break;
+      hasEnded = send(carrier, number, nowMs) || hasEnded;
+    }
+    if (errand.state == Errand::State::WAITING) dueMs_ = std::min(dueMs_, errand.dueMs);
+  }
+  return hasEnded;
+}
+
+// Sends a task together with the later ones of its slot. True: it has ended already.
+bool Pipeline::send(Carrier& carrier, uint64_t first, uint64_t nowMs) {
+  Errand& head = errandAt(first);
+  const Task& task = head.task;
+  const uint16_t node = task.node != 0 ? task.node : routes_.leaderOf(task.slot);
+  std::string batch;
+  Errand* last = nullptr;
+  auto errand = errands_.begin() + static_cast<ptrdiff_t>(first - firstErrand_);
+  for (uint64_t number = first; errand != errands_.end(); ++errand, number++) {
+    if (errand->task.slot != task.slot || errand->task.node != task.node) continue;
+    if (errand->state == Errand::State::DONE) continue;
+    if (last != nullptr && batch.size() + errand->task.commands.size() > Window::BYTES_MAX) break;
+    char slot[sizeof task.slot];
+    store(slot, task.slot);
+    batch.reserve(sizeof slot + sizeof(uint32_t) + task.commands.size());
+    appendWord(&batch.append(slot, sizeof slot), errand->task.commands);
+    errand->state = Errand::State::SENT;
+    errand->sentTo = node;
+    errand->nextInBatch = 0;
+    if (errand->deadlineMs == 0) errand->deadlineMs = nowMs + PATIENCE_MS;
+    if (last != nullptr) last->nextInBatch = number;
+    last = &*errand;
+  }
+  underWay_++;
+  std::string outcomes;
+  const Carrier::Sent sent = node == 0 ? Carrier::Sent::NO : carrier.carry(node, first, batch, &outcomes);
+  if (sent == Carrier::Sent::UNDER_WAY) return false;
+  hear(first, sent == Carrier::Sent::DONE ? Status::OK : Status::NOT_READY, outcomes, nowMs);
+  return head.state == Errand::State::DONE;
+}
+
+void Pipeline::hear(uint64_t ticket, Status status, std::string_view outcomes, uint64_t nowMs) {
+  underWay_--;
+  heardBytes_ += outcomes.size();
+  window_.noteAnswer(outcomes.size());
+  uint64_t lastWrite = 0;
+  for (uint64_t number = ticket; number != 0; number = errandAt(number).nextInBatch) {
+    if (errandAt(number).task.isWrite) lastWrite = number;
+  }
+  if (status == Status::OK && outcomes.empty()) status = Status::IN_DOUBT;
+  for (uint64_t number = ticket; number != 0; number = errandAt(number).nextInBatch) {
+    Errand& errand = errandAt(number);
+    errand.state = Errand::State::WAITING;
+    if (status == Status::OK && !outcomes.empty()) {
+      const auto its = static_cast<Status>(outcomes.front());
+      std::string_view results;
+      outcomes.remove_prefix(1);
+      if (takeWord(&outcomes, &results)) takeOutcome(errand, its, results, nowMs);
+      else status = Status::IN_DOUBT;
+      if (isPassing(its)) outcomes = {};
+    }
+    // A read is not repeated behind a later write of its client, which it might then see.
+    if (status == Status::IN_DOUBT && number <= lastWrite)
+      end(errand, false, errorOf(errand.task.isWrite ? LOST : Error::NO_LEADER));
+    else if (status != Status::OK) repeat(errand, nowMs);
+  }
+}
+
+void Pipeline::takeOutcome(Errand& errand, Status status, std::string_view results, uint64_t nowMs) {
+  if (status == Status::MOVED && errand.task.node == 0) routes_.turn(errand.task.slot, errand.sentTo);
+  if (isPassing(status)) return repeat(errand, nowMs);
+  if (status == Status::OK) return end(errand, true, results);
+  std::string result;
+  if (status == Status::EXISTS) Results(&result).nilArray();
+  else if (status == Status::NOT_ENOUGH_REPLICAS) Results(&result).error(UNCONFIRMED);
+  else if (firstOf(results).kind == Part::Kind::ERROR) Results(&result).add(firstOf(results));
+  else Results(&result).error(Error::BAD_ANSWER);
+  end(errand, false, result);
+}
+
+void Pipeline::repeat(Errand& errand, uint64_t nowMs) {
+  const uint16_t node = errand.task.node;
+  const bool isAway = node != 0 && std::count(routes_.nodes().begin(), routes_.nodes().end(), node) == 0;
+  if (errand.task.isOptional || isAway) return end(errand, false, {});
+  if (nowMs >= errand.deadlineMs) return end(errand, false, errorOf(Error::NO_LEADER));
+  errand.dueMs = nowMs + std::min(uint64_t{1} << errand.refusals, PAUSE_MS_MAX);
+  if (uint64_t{1} << errand.refusals < PAUSE_MS_MAX) errand.refusals++;
+}
+
+void Pipeline::end(Errand& errand, bool hasRun, std::string_view results) {
+  errand.state = Errand::State::DONE;
+  bytes_ -= std::exchange(errand.task.commands, {}).size();
+  Place& place = places_[errand.place - firstPlace_];
+  place.openTasks--;
+  if (place.job != nullptr) {
+    place.job->take(errand.index, hasRun, results);
+    // pump() begins the steps of a barrier, so that they take turns with other connections.
+    if (place.openTasks == 0 && !place.isBarrier) step(errand.place);
+    return weigh(place);
+  }
+  place.result = redis::takeResult(&results);
+  if (place.result.empty()) place.result = errorOf(Error::BAD_ANSWER);
+  bytes_ += place.result.size();
+  resultBytes_ += place.result.size();
+}
+
+}  // namespace henge::redis

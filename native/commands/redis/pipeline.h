@@ -1,0 +1,100 @@
+// The commands of one Redis client that have no reply yet, and their tasks on the way to leaders.
+//
+// Each command has a place in a queue, and results leave from its front, so replies keep their order. Tasks run in
+// order within a slot, and in any order across slots. For that, a slot has at most one batch under way, and the leader
+// ends a batch at its first refusal. Otherwise `SET k 1`, refused by a sealed slot and repeated, would overwrite a
+// `SET k 2` that came after it.
+//
+//   a task ...                               is ...
+//   was refused, or could not be sent        repeated after 1 to 50 ms, for five seconds
+//   only reads, and was lost under way       repeated likewise
+//   writes, and was lost under way           never repeated (docs/replication.md, rule 18): its error says so
+#pragma once
+
+#include <deque>
+
+#include "../window.h"
+#include "call.h"
+
+namespace henge::redis {
+
+// Takes batches to nodes, this one included.
+class Carrier {
+ public:
+  enum class Sent : uint8_t { NO, UNDER_WAY, DONE };
+  // DONE: *outcomes has them. UNDER_WAY: Pipeline::hear() gets them later, with this ticket.
+  virtual Sent carry(uint16_t node, uint64_t ticket, std::string_view batch, std::string* outcomes) = 0;
+
+ protected:
+  ~Carrier() = default;
+};
+
+class Pipeline {
+ public:
+  static constexpr size_t COMMANDS_MAX = 256;
+  static constexpr uint64_t PATIENCE_MS = 5'000;
+  static constexpr uint64_t NEVER_MS = UINT64_MAX;
+
+  explicit Pipeline(Routes& routes) : routes_(routes) {}
+
+  bool isEmpty() const { return places_.empty(); }
+  bool accepts() const { return places_.size() < COMMANDS_MAX && bytes_ < Window::BYTES_MAX && !hasBarrier_; }
+  size_t bytes() const { return bytes_; }
+  // `version` is that of RESP in which the reply is to be.
+  void add(Plan plan, uint8_t version);
+  // Takes the first command's result, if it has one.
+  bool takeResult(std::string* result, uint8_t* version);
+
+  // Sends the tasks that are due. True: some have ended, so there may be more to do at once.
+  bool pump(Carrier& carrier, uint64_t nowMs);
+  // After pump(): when it has something to repeat.
+  uint64_t dueMs() const { return dueMs_; }
+  // Takes the end of a batch. `status` is OK with outcomes, IN_DOUBT if it was lost, and else why it did not run.
+  void hear(uint64_t ticket, protocol::Status status, std::string_view outcomes, uint64_t nowMs);
+
+ private:
+  struct Place {
+    std::string result;  // empty: it has none yet
+    std::unique_ptr<Job> job;
+    size_t jobBytes = 0;
+    size_t openTasks = 0;
+    bool isBarrier = false;
+    uint8_t version = 2;
+  };
+  struct Errand {
+    enum class State : uint8_t { WAITING, SENT, DONE };
+    Task task;
+    uint64_t place = 0;
+    size_t index = 0;  // among the tasks of its job's step
+    State state = State::WAITING;
+    uint64_t nextInBatch = 0;
+    uint16_t sentTo = 0;
+    uint8_t refusals = 0;
+    uint64_t dueMs = 0;
+    uint64_t deadlineMs = 0;  // 0: it was not tried yet
+  };
+
+  Errand& errandAt(uint64_t number) { return errands_[number - firstErrand_]; }
+  void addErrand(Task task, uint64_t place, size_t index);
+  void step(uint64_t place);
+  void weigh(Place& place);
+  bool send(Carrier& carrier, uint64_t first, uint64_t nowMs);
+  void takeOutcome(Errand& errand, protocol::Status status, std::string_view results, uint64_t nowMs);
+  void repeat(Errand& errand, uint64_t nowMs);
+  void end(Errand& errand, bool hasRun, std::string_view results);
+
+  Routes& routes_;
+  std::deque<Place> places_;
+  uint64_t firstPlace_ = 0;  // the number of the front one
+  std::deque<Errand> errands_;
+  uint64_t firstErrand_ = 1;
+  size_t underWay_ = 0;     // batches
+  size_t bytes_ = 0;        // of tasks, jobs and results
+  size_t resultBytes_ = 0;  // of results alone
+  uint64_t heardBytes_ = 0;
+  bool hasBarrier_ = false;  // the last place is one, and has no result yet
+  uint64_t dueMs_ = NEVER_MS;
+  Window window_;
+};
+
+}  // namespace henge::redis

@@ -1,0 +1,21 @@
+// Decides at the entry what becomes of a client's command: it checks name, arity and rights, queues the command within
+// MULTI, and otherwise makes its plan. Leaders trust the entry, so no command may reach them by another way.
+#pragma once
+
+#include "group.h"
+
+namespace henge::redis {
+
+Plan planFor(Client& client, Node& node, const Words& words);
+// The plan for a command that was too large to be read.
+Plan planTooLarge(Client& client, std::string_view error);
+// Whether a command that is one operation (direct.h) may run without a plan.
+bool mayRunDirectly(const Client& client, protocol::Opcode opcode, std::string_view key);
+
+// Makes the plan of a command that was checked. With a group, a command on keys of several slots is added to that.
+void planChecked(const Command& command, Call& call, Group* group);
+// A task of one command, whose keys are stored ones and in one slot.
+Task taskOf(const Command& command, const Words& words, const Routes& routes);
+inline Task taskOf(const Words& words, const Routes& routes) { return taskOf(*findCommand(words[0]), words, routes); }
+
+}  // namespace henge::redis

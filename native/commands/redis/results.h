@@ -1,0 +1,81 @@
+// The results of commands, in a form that is the same for RESP2, RESP3 and the way between nodes.
+//
+// A result is a flat string of parts. An aggregate is a part with its length, followed by its members.
+//
+//   u8 kind | nothing (NIL, NIL_ARRAY), an i64 (INTEGER, aggregates), or a u32 length and bytes (the others)
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace henge::redis {
+
+// The largest result of a command or a transaction. It is in memory as a whole, on the leader and on the entry.
+constexpr size_t RESULT_BYTES_MAX = 64 * 1024 * 1024;
+
+namespace Error {
+constexpr std::string_view SYNTAX = "ERR syntax error";
+constexpr std::string_view NOT_INTEGER = "ERR value is not an integer or out of range";
+constexpr std::string_view NOT_FLOAT = "ERR value is not a valid float";
+constexpr std::string_view OVERFLOW = "ERR increment or decrement would overflow";
+constexpr std::string_view NOT_FINITE = "ERR increment would produce NaN or Infinity";
+constexpr std::string_view WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value";
+constexpr std::string_view CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
+constexpr std::string_view NO_PERMISSION = "NOPERM No permissions to access a key";
+constexpr std::string_view NO_SUCH_KEY = "ERR no such key";
+constexpr std::string_view NO_DATABASE = "ERR DB index is out of range";
+constexpr std::string_view TOO_LARGE = "ERR string exceeds maximum allowed size (--max-value)";
+constexpr std::string_view LONG_KEY = "ERR a key has at most 65531 bytes";
+constexpr std::string_view LONG_PATTERN = "ERR a pattern has at most 1024 bytes";
+constexpr std::string_view LONG_RESULT = "ERR the reply would exceed 64 MiB";
+constexpr std::string_view MANY_KEYS = "ERR at most 1024 keys can be changed atomically";
+constexpr std::string_view NO_LEADER = "TRYAGAIN No node could run the command in time; it was not applied";
+constexpr std::string_view BAD_ANSWER = "ERR another node gave an answer that this node cannot read";
+std::string arity(std::string_view command);
+}  // namespace Error
+
+struct Part {
+  enum class Kind : uint8_t { NIL, NIL_ARRAY, INTEGER, ARRAY, MAP, STATUS, ERROR, BYTES, TEXT };
+  Kind kind = Kind::NIL;
+  int64_t number = 0;  // ARRAY: its members; MAP: its pairs
+  std::string_view bytes;
+};
+
+// Appends results to a string.
+class Results {
+ public:
+  explicit Results(std::string* to) : to_(to) {}
+
+  void add(const Part& part);
+  void nil() { add({Part::Kind::NIL, 0, {}}); }
+  void nilArray() { add({Part::Kind::NIL_ARRAY, 0, {}}); }
+  void integer(int64_t number) { add({Part::Kind::INTEGER, number, {}}); }
+  void count(size_t number) { integer(static_cast<int64_t>(number)); }
+  void array(size_t members) { add({Part::Kind::ARRAY, static_cast<int64_t>(members), {}}); }
+  void map(size_t pairs) { add({Part::Kind::MAP, static_cast<int64_t>(pairs), {}}); }
+  void ok() { status("OK"); }
+  void status(std::string_view text) { add({Part::Kind::STATUS, 0, text}); }
+  void error(std::string_view text) { add({Part::Kind::ERROR, 0, text}); }
+  void bytes(std::string_view bytes) { add({Part::Kind::BYTES, 0, bytes}); }
+  // Lines for people.
+  void text(std::string_view text) { add({Part::Kind::TEXT, 0, text}); }
+  // Appends whole results.
+  void append(std::string_view results) { to_->append(results); }
+
+  // A command with many members stops when this holds; its caller then reports the error.
+  bool isTooLarge() const { return to_->size() > RESULT_BYTES_MAX; }
+
+ private:
+  std::string* to_;
+};
+
+std::string errorOf(std::string_view text);
+// False: *from does not begin with a whole part.
+bool takePart(std::string_view* from, Part* part);
+// The first part of a result; an error if there is none.
+Part firstOf(std::string_view result);
+// Takes a result with all its members. Empty: *from does not begin with a whole one.
+std::string_view takeResult(std::string_view* from);
+
+}  // namespace henge::redis

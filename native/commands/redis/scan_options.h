@@ -1,0 +1,21 @@
+// The options of SCAN and HSCAN.
+#pragma once
+
+#include <optional>
+
+#include "results.h"
+#include "words.h"
+
+namespace henge::redis {
+
+struct ScanOptions {
+  std::string_view pattern = "*";
+  int64_t count = 10;
+  std::string type;  // empty: any
+  bool hasValues = true;
+};
+
+// None: it gave an error.
+std::optional<ScanOptions> readScanOptions(const Words& words, bool isOfHash, Results results);
+
+}  // namespace henge::redis

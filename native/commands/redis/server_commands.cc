@@ -1,0 +1,172 @@
+#include "server_commands.h"
+
+#include <algorithm>
+
+#include "connection_commands.h"
+#include "walk_jobs.h"
+
+namespace henge::redis {
+
+namespace {
+
+// The text of INFO, with the sections that were asked for.
+class Info {
+ public:
+  explicit Info(const Words& words) : words_(words) {}
+
+  // False: the section was not asked for.
+  bool begin(std::string_view title) {
+    const std::string name = lowercaseOf(title);
+    const auto means = [&](std::string_view word) {
+      return isWord(word, name) || isWord(word, "all") || isWord(word, "default") || isWord(word, "everything");
+    };
+    if (words_.size() > 1 && std::none_of(words_.begin() + 1, words_.end(), means)) return false;
+    text.append(text.empty() ? "# " : "\r\n# ").append(title).append("\r\n");
+    return true;
+  }
+  void add(std::string_view name, std::string_view value) {
+    text.append(name).append(":").append(value).append("\r\n");
+  }
+  void add(std::string_view name, uint64_t value) { add(name, std::to_string(value)); }
+
+  std::string text;
+
+ private:
+  const Words& words_;
+};
+
+std::string_view valueOf(const Settings::Pairs& pairs, std::string_view name) {
+  const auto found = std::find_if(pairs.begin(), pairs.end(), [name](const auto& pair) { return pair.first == name; });
+  return found == pairs.end() ? std::string_view() : found->second;
+}
+
+std::string forPeople(uint64_t bytes) {
+  constexpr uint64_t GIB = 1ULL << 30;
+  char text[32];
+  snprintf(text, sizeof text, "%.2f%c", static_cast<double>(bytes) / (bytes < GIB ? GIB / 1024.0 : GIB * 1.0),
+           bytes < GIB ? 'M' : 'G');
+  return text;
+}
+
+void describeServer(const Node& node, Info* info) {
+  constexpr uint64_t DAY_SECONDS = 86'400;
+  info->add("redis_version", REDIS_VERSION);
+  info->add("redis_mode", "standalone");
+  info->add("arch_bits", 8 * sizeof(void*));
+  for (const auto& [name, value] : node.settings.facts) info->add(name, value);
+  uint64_t startedAtMs = 0;
+  if (!readCursor(valueOf(node.settings.facts, "started_at_ms"), &startedAtMs)) return;
+  const uint64_t seconds = (std::max(wallMs(node.worker.view()), startedAtMs) - startedAtMs) / 1000;
+  info->add("uptime_in_seconds", seconds);
+  info->add("uptime_in_days", seconds / DAY_SECONDS);
+}
+
+void describeMemory(const Node& node, const Stats& stats, Info* info) {
+  info->add("used_memory", stats.memoryUsed);
+  info->add("used_memory_human", forPeople(stats.memoryUsed));
+  info->add("used_memory_dataset", stats.bytes);
+  info->add("maxmemory", stats.memoryLimit);
+  info->add("maxmemory_human", forPeople(stats.memoryLimit));
+  info->add("maxmemory_policy", valueOf(node.settings.config, "maxmemory-policy"));
+}
+
+void describeStats(const Stats& stats, Info* info) {
+  info->add("total_commands_processed", stats.requests);
+  info->add("total_net_input_bytes", stats.bytesIn);
+  info->add("total_net_output_bytes", stats.bytesOut);
+  info->add("expired_keys", stats.expirations);
+  info->add("evicted_keys", stats.evictions);
+  info->add("keyspace_hits", stats.hits);
+  info->add("keyspace_misses", stats.misses);
+}
+
+void describeCommand(const Command* command, Results results) {
+  if (command == nullptr || command->isForNodes()) return results.nil();
+  constexpr size_t EMPTY_LISTS = 4;  // categories, tips, key specifications, subcommands
+  results.array(6 + EMPTY_LISTS);
+  results.bytes(command->name);
+  results.integer(command->arity);
+  results.array(command->roles == 0 ? 0 : 1);
+  if (command->roles != 0) results.status(command->isWrite() ? "write" : "readonly");
+  results.integer(command->keys.first);
+  results.integer(command->keys.last);
+  results.integer(command->keys.step);
+  for (size_t i = 0; i < EMPTY_LISTS; i++) results.array(0);
+}
+
+}  // namespace
+
+void planTime(Call& call) {
+  const uint64_t nowMs = call.node.worker.clockMs();
+  Results results = call.results();
+  results.array(2);
+  results.bytes(std::to_string(nowMs / 1000));
+  results.bytes(std::to_string(nowMs % 1000 * 1000));
+}
+
+void planRole(Call& call) {
+  Results results = call.results();
+  results.array(3);
+  results.bytes("master");
+  results.integer(0);
+  results.array(0);
+}
+
+void planInfo(Call& call) {
+  const Node& node = call.node;
+  const Stats stats = node.worker.store().memory().stats();
+  Info info(call.words);
+  if (info.begin("Server")) describeServer(node, &info);
+  if (info.begin("Clients")) info.add("connected_clients", node.clients);
+  if (info.begin("Memory")) describeMemory(node, stats, &info);
+  if (info.begin("Persistence")) info.text += "loading:0\r\naof_enabled:0\r\n";
+  if (info.begin("Stats")) describeStats(stats, &info);
+  if (info.begin("Replication")) info.text += "role:master\r\nconnected_slaves:0\r\n";
+  if (info.begin("Cluster")) info.text += "cluster_enabled:0\r\n";
+  if (info.begin("Keyspace")) planCensus(call, std::move(info.text));
+  else call.results().text(info.text);
+}
+
+void planCommand(Call& call) {
+  const Words& words = call.words;
+  Results results = call.results();
+  Words names;
+  for (const Command& command : commands()) {
+    if (!command.isForNodes()) names.push_back(command.name);
+  }
+  if (words.size() == 1 || isWord(words[1], "info")) {
+    if (words.size() > 2) names.assign(words.begin() + 2, words.end());
+    if (names.size() > Commits::KEYS_MAX) return results.error(Error::arity("command|info"));
+    results.array(names.size());
+    for (const std::string_view name : names) describeCommand(findCommand(name), results);
+  } else if (isWord(words[1], "count")) {
+    results.count(names.size());
+  } else if (isWord(words[1], "docs")) {
+    results.map(0);
+  } else if (!isWord(words[1], "list")) {
+    results.error(unknownSubcommand(words));
+  } else if (words.size() > 2) {
+    results.error(Error::SYNTAX);
+  } else {
+    results.array(names.size());
+    for (const std::string_view name : names) results.bytes(name);
+  }
+}
+
+void planConfig(Call& call) {
+  const Words& words = call.words;
+  if (!isWord(words[1], "get")) return call.error("ERR Henge offers only CONFIG GET: a node has its own settings");
+  if (words.size() < 3) return call.error(Error::arity("config|get"));
+  std::vector<std::string> patterns;
+  for (size_t i = 2; i < std::min(words.size(), Commits::KEYS_MAX); i++)
+    patterns.push_back(lowercaseOf(shown(words[i])));
+  Words found;
+  for (const auto& pair : call.node.settings.config) {
+    const auto fits = [&](const std::string& pattern) { return matches(pattern, pair.first); };
+    if (std::any_of(patterns.begin(), patterns.end(), fits)) found.insert(found.end(), {pair.first, pair.second});
+  }
+  call.results().map(found.size() / 2);
+  for (const std::string_view word : found) call.results().bytes(word);
+}
+
+}  // namespace henge::redis

@@ -1,0 +1,149 @@
+#include "transaction.h"
+
+#include <algorithm>
+
+#include "words.h"
+
+namespace henge::redis {
+
+namespace {
+
+using protocol::Opcode;
+using protocol::Status;
+
+// Values that a task reads or builds are in memory until it ends.
+constexpr size_t HELD_BYTES_MAX = 2 * RESULT_BYTES_MAX;
+
+// A hash is its fields and values as words, in the order in which they were added. False: the bytes are no such list.
+bool countFields(std::string_view bytes, size_t* fields) {
+  std::string_view word;
+  for (*fields = 0; !bytes.empty(); ++*fields) {
+    if (!takeWord(&bytes, &word) || !takeWord(&bytes, &word)) return false;
+  }
+  return true;
+}
+
+}  // namespace
+
+Transaction::Key& Transaction::find(std::string_view name) {
+  if (!keys_.empty() && keys_.front().operation.key == name) return keys_.front();
+  if (const auto found = byName_.find(name); found != byName_.end()) return *found->second;
+  Key& key = keys_.emplace_back();
+  if (keys_.size() > 1) byName_.emplace(name, &key);
+  key.operation.key = name;
+  const bool isValid = !name.empty() && name.size() <= protocol::Limit::KEY_BYTES_MAX;
+  if (isValid) worker_.prepare(&key.operation, 1);
+  if (!isValid || key.operation.slot != slot_) fail(Error::CROSS_SLOT);
+  if (keys_.size() > Commits::KEYS_MAX) fail(Error::MANY_KEYS);
+  return key;
+}
+
+Transaction::Key& Transaction::read(std::string_view name, bool wantsValue) {
+  Key& key = find(name);
+  if (status_ == Status::OK && !(wantsValue ? key.isLoaded : key.isKnown)) fetch(&key, wantsValue);
+  if (isCounted_ && status_ == Status::OK) (key.held.exists() ? worker_.counters().hits : worker_.counters().misses)++;
+  return key;
+}
+
+void Transaction::fetch(Key* key, bool wantsValue) {
+  ItemCopy copy;
+  status_ = worker_.commits().read(key->operation, wantsValue ? SIZE_MAX : TYPE_BYTES, &copy);
+  if (status_ == Status::OK && key->seen && !(*key->seen == copy.seen)) status_ = Status::VERSION_MISMATCH;
+  if (status_ != Status::OK) return;
+  key->seen = copy.seen;
+  Digits digits;
+  const Visible visible = copy.seen.exists ? visibleOf(copy.encoding, copy.value, nowMs(), &digits) : Visible();
+  Held& held = key->held;
+  if (!key->isKnown && visible.type != Type::NONE)
+    held = {visible.type, visible.encoding, copy.expiresAt, copy.isProtected, {}, 0};
+  key->isKnown = true;
+  key->isLoaded = wantsValue;
+  if (!wantsValue) return;
+  held.bytes = visible.bytes.data() == copy.value.data() ? std::move(copy.value) : std::string(visible.bytes);
+  if (held.type == Type::HASH && !countFields(held.bytes, &held.fields)) held.type = Type::FOREIGN;
+  spend(held.fields);
+  grow(held.bytes.size());
+}
+
+std::string Transaction::watch(std::string_view name) {
+  Key& key = read(name, false);
+  key.isWatched = true;
+  const Seen seen = key.seen.value_or(Seen());
+  std::string token(protocol::VERSION_BYTES, 0);
+  storeVersion(token.data(), seen.version, seen.exists ? 1 : 0);
+  return token;
+}
+
+void Transaction::put(std::string_view name, Held held) {
+  if (held.expiresAt != 0 && held.expiresAt <= nowMs()) return remove(name);
+  Key& key = find(name);
+  grow(held.bytes.size());
+  key.held = std::move(held);
+  key.isKnown = key.isLoaded = true;
+  key.operation.opcode = Opcode::SET;
+}
+
+Held& Transaction::edit(std::string_view name) {
+  Key& key = read(name, true);
+  key.operation.opcode = Opcode::SET;
+  return key.held;
+}
+
+void Transaction::expire(std::string_view name, uint64_t expiresAt) {
+  if (expiresAt != 0 && expiresAt <= nowMs()) return remove(name);
+  Key& key = read(name, false);
+  key.held.expiresAt = expiresAt;
+  if (key.operation.opcode == Opcode::NOOP) key.operation.opcode = Opcode::TOUCH;
+}
+
+// An absent key gets a tombstone too, which ends its fill lease (docs/replication.md, rule 12).
+void Transaction::remove(std::string_view name) {
+  Key& key = find(name);
+  key.held = Held();
+  key.isKnown = key.isLoaded = true;
+  key.operation.opcode = Opcode::DELETE;
+}
+
+bool Transaction::spend(uint64_t steps) {
+  steps_ += steps;
+  if (steps_ > STEPS_MAX) fail("ERR the command would keep the node from other clients for too long");
+  return status_ == Status::OK;
+}
+
+void Transaction::grow(size_t bytes) {
+  spendBytes(bytes);
+  loadedBytes_ += bytes;
+  if (loadedBytes_ > HELD_BYTES_MAX) fail("ERR the values of the command would exceed 128 MiB");
+}
+
+void Transaction::fail(std::string_view error) {
+  if (status_ != Status::OK) return;
+  status_ = Status::REFUSED;
+  error_ = error;
+}
+
+std::vector<Change> Transaction::changes() {
+  std::vector<Change> changes;
+  if (keys_.size() == 1 && keys_.front().operation.opcode == Opcode::NOOP) return changes;
+  changes.reserve(keys_.size());
+  for (Key& key : keys_) {
+    Change& change = changes.emplace_back();
+    change.operation = key.operation;
+    change.expiresAt = key.held.expiresAt;
+    change.isProtected = key.held.isProtected;
+    change.expected = key.seen;
+    change.isWatched = key.isWatched;
+    if (key.operation.opcode != Opcode::SET) continue;
+    std::string& bytes = key.held.bytes;
+    uint8_t encoding = key.held.encoding;
+    int64_t number = 0;
+    const bool isInteger = isNumber(encoding) && readInteger(bytes, &number);
+    if (isInteger) bytes.assign(reinterpret_cast<char*>(&number), sizeof number);
+    else if (encoding != protocol::Encoding::MSGPACK && key.held.type == Type::STRING) encoding = encodingOf(bytes);
+    change.operation.encoding = encoding;
+    change.operation.value = bytes;
+  }
+  return changes;
+}
+
+}  // namespace henge::redis

@@ -1,0 +1,154 @@
+#include "words.h"
+
+#include <algorithm>
+#include <cctype>
+#include <cerrno>
+#include <charconv>
+#include <cmath>
+#include <cstdio>
+#include <cstdlib>
+
+#include "../../store/bytes.h"
+
+namespace henge::redis {
+
+namespace {
+
+constexpr size_t SHOWN_BYTES_MAX = 128;
+// The largest long double has 4,933 digits before the point.
+constexpr size_t FLOAT_BYTES_MAX = 5 * 1024;
+
+template <typename Number>
+bool readAll(std::string_view word, Number* number) {
+  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), *number);
+  return error == std::errc() && end == word.data() + word.size();
+}
+
+// Takes a class such as "a-c]" off the pattern. A class without an end takes the rest.
+bool takeClass(std::string_view* pattern, char character) {
+  std::string_view rest = *pattern;
+  const bool isNegated = !rest.empty() && rest[0] == '^';
+  rest.remove_prefix(isNegated ? 1 : 0);
+  bool isIn = false;
+  while (!rest.empty() && rest[0] != ']') {
+    const bool isEscaped = rest[0] == '\\' && rest.size() >= 2;
+    const bool isRange = !isEscaped && rest.size() >= 3 && rest[1] == '-';
+    const size_t length = isEscaped ? 2 : isRange ? 3 : 1;
+    const char last = rest[length - 1];
+    const char first = isRange ? rest[0] : last;
+    isIn = isIn || (character >= std::min(first, last) && character <= std::max(first, last));
+    rest.remove_prefix(length);
+  }
+  *pattern = rest.substr(rest.empty() ? 0 : 1);
+  return isIn != isNegated;
+}
+
+// Takes the element that stands for one character off the pattern. False: it does not stand for this one.
+bool takeElement(std::string_view* pattern, char character) {
+  const char first = pattern->front();
+  pattern->remove_prefix(1);
+  if (first == '[') return takeClass(pattern, character);
+  if (first != '\\' || pattern->empty()) return first == '?' || first == character;
+  const char meant = pattern->front();
+  pattern->remove_prefix(1);
+  return meant == character;
+}
+
+}  // namespace
+
+std::string lowercaseOf(std::string_view word) {
+  std::string lowercase(word);
+  for (char& one : lowercase) one = one >= 'A' && one <= 'Z' ? static_cast<char>(one + ('a' - 'A')) : one;
+  return lowercase;
+}
+
+std::string shown(std::string_view word) {
+  return std::string(word.substr(0, std::min(SHOWN_BYTES_MAX, word.find('\0'))));
+}
+
+bool readInteger(std::string_view word, int64_t* number) {
+  if (word.empty()) return false;
+  const size_t first = word[0] == '-' ? 1 : 0;
+  return (word.size() == 1 || word[first] != '0') && readAll(word, number);
+}
+
+bool readCursor(std::string_view word, uint64_t* cursor) { return readAll(word, cursor); }
+
+bool readFloat(std::string_view word, long double* number) {
+  if (word.empty() || word.size() >= FLOAT_BYTES_MAX || isspace(static_cast<uint8_t>(word[0])) != 0) return false;
+  const std::string text(word);
+  char* end = nullptr;
+  errno = 0;
+  *number = strtold(text.c_str(), &end);
+  const bool isOutOfRange = errno == ERANGE && (std::isinf(*number) || *number == 0);
+  return end == text.c_str() + text.size() && !isOutOfRange && !std::isnan(*number);
+}
+
+std::string textOfFloat(long double number) {
+  std::string text(FLOAT_BYTES_MAX, 0);
+  text.resize(static_cast<size_t>(snprintf(text.data(), text.size(), "%.17Lf", number)));
+  text.erase(text.find_last_not_of('0') + 1);
+  if (text.back() == '.') text.pop_back();
+  return text == "-0" ? "0" : text;
+}
+
+// Only the last star is ever gone back to: whatever an earlier one could take, the last one can take too.
+bool matches(std::string_view pattern, std::string_view text) {
+  std::string_view afterStar;
+  std::string_view textAtStar;
+  while (!text.empty()) {
+    if (!pattern.empty() && pattern[0] == '*') {
+      pattern.remove_prefix(1);
+      if (pattern.empty()) return true;
+      afterStar = pattern;
+      textAtStar = text;
+    } else if (!pattern.empty() && takeElement(&pattern, text[0])) {
+      text.remove_prefix(1);
+    } else if (afterStar.empty()) {
+      return false;
+    } else {
+      textAtStar.remove_prefix(1);
+      pattern = afterStar;
+      text = textAtStar;
+    }
+  }
+  return pattern.find_first_not_of('*') == std::string_view::npos;
+}
+
+void appendCount(std::string* to, size_t count) {
+  char bytes[sizeof(uint32_t)];
+  store(bytes, static_cast<uint32_t>(count));
+  to->append(bytes, sizeof bytes);
+}
+
+void appendWord(std::string* to, std::string_view word) {
+  appendCount(to, word.size());
+  to->append(word);
+}
+
+void appendWords(std::string* to, const Words& words) {
+  appendCount(to, words.size());
+  for (const std::string_view word : words) appendWord(to, word);
+}
+
+bool takeWord(std::string_view* from, std::string_view* word) {
+  if (from->size() < sizeof(uint32_t)) return false;
+  const size_t length = load<uint32_t>(from->data());
+  if (length > from->size() - sizeof(uint32_t)) return false;
+  *word = from->substr(sizeof(uint32_t), length);
+  from->remove_prefix(sizeof(uint32_t) + length);
+  return true;
+}
+
+bool takeWords(std::string_view* from, Words* words) {
+  words->clear();
+  if (from->size() < sizeof(uint32_t)) return false;
+  const size_t count = load<uint32_t>(from->data());
+  from->remove_prefix(sizeof(uint32_t));
+  for (std::string_view word; words->size() < count; words->push_back(word)) {
+    if (!takeWord(from, &word)) return false;
+  }
+  return count > 0;
+}
+
+}  // namespace henge::redis

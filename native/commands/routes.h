@@ -1,0 +1,43 @@
+// Finds the node that leads a slot, from the rows in this node's memory. Rows are read without their locks: a wrong
+// answer costs a refusal, and the next one is right.
+//
+// While members change, a node without a copy does not learn when a slot is handed over. It asks the former leader, and
+// after a MOVED the next one.
+#pragma once
+
+#include <vector>
+
+#include "../store/view.h"
+
+namespace henge {
+
+class Routes {
+ public:
+  explicit Routes(const View& view) : view_(view) {}
+
+  uint16_t self() const { return view_.nodeNumber; }
+  uint32_t slotCount() const { return view_.slotCount(); }
+  uint16_t slotOfKey(std::string_view key) const { return view_.localSlot(slotOf(key)); }
+  uint32_t epoch() const { return view_.header->epoch.load(std::memory_order_acquire); }
+
+  // 0: no node does.
+  uint16_t leaderOf(uint16_t slot);
+  // The node has answered MOVED for this slot.
+  void turn(uint16_t slot, uint16_t node);
+  // This node, and all others that have a copy of a slot or are to get one, and are not away.
+  const std::vector<uint16_t>& nodes();
+  // Whether a member joins, leaves, is away or returns.
+  bool isChanging();
+
+ private:
+  void follow();
+  void survey();
+
+  const View& view_;
+  uint32_t epoch_ = 0;
+  std::vector<uint16_t> turned_;  // by slot: the node to ask in this epoch, or 0; empty: all are 0
+  std::vector<uint16_t> nodes_;   // empty: not looked for in this epoch
+  bool isChanging_ = false;
+};
+
+}  // namespace henge

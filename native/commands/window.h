@@ -1,0 +1,24 @@
+// How many requests of one client may be under way to other nodes. Their answers come whether the client reads or not,
+// so the window narrows when answers are large.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+
+namespace henge {
+
+class Window {
+ public:
+  // Bytes of requests under way, or of answers not sent on, above which a client's further requests wait.
+  static constexpr size_t BYTES_MAX = 1024 * 1024;
+
+  size_t requestsMax() const { return std::clamp<size_t>(ANSWERS_BYTES / (answerBytes_ + 1), 4, 1024); }
+  void noteAnswer(size_t bytes) { answerBytes_ = std::max(bytes, answerBytes_ - answerBytes_ / 16); }
+
+ private:
+  static constexpr size_t ANSWERS_BYTES = 8 * 1024 * 1024;
+
+  size_t answerBytes_ = 64 * 1024;  // the largest of the recent answers
+};
+
+}  // namespace henge

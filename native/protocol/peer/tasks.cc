@@ -1,0 +1,39 @@
+#include "tasks.h"
+
+#include "../../store/bytes.h"
+#include "../henge/encoder.h"
+#include "requests.h"
+
+namespace henge {
+
+void appendTasks(std::string* to, uint32_t id, uint8_t level, std::string_view batch) {
+  const auto extras = static_cast<char>(level);
+  appendRequest(to, id, protocol::Opcode::TASKS, protocol::Encoding::BYTES, {&extras, 1}, {}, batch);
+}
+
+void appendOutcomes(std::string* to, uint32_t id, std::string_view outcomes) {
+  const size_t at = to->size();
+  to->resize(at + protocol::RESPONSE_HEADER_BYTES + outcomes.size());
+  encodeRecords(to->data() + at, id, protocol::Status::OK, outcomes);
+}
+
+void appendRelayed(std::string* to, std::string_view frame, uint32_t id, uint8_t flags, uint16_t deadlineMs) {
+  const size_t at = to->size();
+  to->append(frame);
+  store(store(store(to->data() + at + FLAGS_AT, flags), deadlineMs), id);
+}
+
+void appendRelayedAnswer(std::string* to, std::string_view frame, uint32_t id) {
+  const size_t at = to->size();
+  to->append(frame);
+  store(to->data() + at + ID_AT, id);
+}
+
+std::string farewellFrame() {
+  std::string frame(protocol::RESPONSE_HEADER_BYTES, 0);
+  encodeStatus(frame.data(), 0, protocol::Status::OK);
+  store(frame.data() + FLAGS_AT, protocol::Hint::FAREWELL);
+  return frame;
+}
+
+}  // namespace henge

@@ -1,0 +1,25 @@
+// The frames of forwarding connections, besides clients' requests and their answers.
+//
+//   TASKS      extras: u8 level of the writes; value: a batch (commands/redis/job.h). Answer's value: its outcomes
+//   farewell   an answer with id 0 and the hint FAREWELL: requests without an answer did not run, and none will
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "../../commands/redis/results.h"
+
+namespace henge {
+
+// The longest frame on a forwarding connection: the largest result, with room for those before it and for a last part.
+constexpr size_t FORWARDED_BYTES_MAX = redis::RESULT_BYTES_MAX + 20 * 1024 * 1024;
+
+void appendTasks(std::string* to, uint32_t id, uint8_t level, std::string_view batch);
+void appendOutcomes(std::string* to, uint32_t id, std::string_view outcomes);
+// Appends a client's request under another id, with its checked flags and with what is left of its deadline.
+void appendRelayed(std::string* to, std::string_view frame, uint32_t id, uint8_t flags, uint16_t deadlineMs);
+// Appends the answer to such a request under the client's id.
+void appendRelayedAnswer(std::string* to, std::string_view frame, uint32_t id);
+std::string farewellFrame();
+
+}  // namespace henge

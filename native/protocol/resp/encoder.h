@@ -1,0 +1,18 @@
+// Encodes results as replies in RESP2 or RESP3.
+#pragma once
+
+#include <string>
+
+#include "../../commands/redis/results.h"
+
+namespace henge::resp {
+
+// The most bytes of a reply's part besides Part::bytes.
+constexpr size_t PART_HEAD_BYTES = 32;
+
+// Returns the end of what it wrote. The part's bytes may be in the output, from PART_HEAD_BYTES on.
+// HOT: once for each command; no allocation.
+char* encodePart(char* out, const redis::Part& part, uint8_t version);
+void appendReply(std::string* to, std::string_view result, uint8_t version);
+
+}  // namespace henge::resp

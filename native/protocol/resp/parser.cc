@@ -1,0 +1,124 @@
+#include "parser.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "../../commands/redis/results.h"
+#include "line.h"
+
+namespace henge::resp {
+
+namespace {
+
+using Kind = Parsed::Kind;
+
+// These limits are those of Redis.
+constexpr int64_t WORDS_MAX = 1024 * 1024;
+constexpr int64_t WORD_BYTES_MAX = 512 * 1024 * 1024;
+constexpr int64_t STRANGERS_WORDS_MAX = 10;
+constexpr int64_t STRANGERS_WORD_BYTES_MAX = 16 * 1024;
+constexpr size_t DIGITS_MAX = 18;
+constexpr size_t END_BYTES = 2;  // CR LF
+
+Parsed broken(std::string_view error) { return {Kind::BROKEN, 0, error}; }
+
+// Reads the number behind the mark at *at, and moves *at behind its line. NOTHING: it has read one.
+Kind takeNumber(std::string_view bytes, size_t* at, int64_t* number) {
+  size_t end = *at + 1;
+  const bool isNegative = end < bytes.size() && bytes[end] == '-';
+  const size_t first = end += isNegative ? 1 : 0;
+  int64_t value = 0;
+  for (; end < bytes.size() && bytes[end] >= '0' && bytes[end] <= '9'; end++) {
+    if (end - first == DIGITS_MAX || (end > first && value == 0)) return Kind::BROKEN;
+    value = value * 10 + (bytes[end] - '0');
+  }
+  if (end < bytes.size() && (end == first || bytes[end] != '\r')) return Kind::BROKEN;
+  if (end + END_BYTES > bytes.size()) return Kind::INCOMPLETE;
+  if (bytes[end + 1] != '\n') return Kind::BROKEN;
+  *number = isNegative ? -value : value;
+  *at = end + END_BYTES;
+  return Kind::NOTHING;
+}
+
+// Reads the length of the word at *at, and moves *at to its bytes. NOTHING: it has read one.
+Parsed takeLength(std::string_view bytes, const Limits& limits, size_t* at, size_t* length, std::string* text) {
+  if (*at == bytes.size()) return {};
+  if (bytes[*at] != '$') return broken(text->assign("ERR Protocol error: expected '$', got '") += {bytes[*at], '\''});
+  int64_t number = 0;
+  const Kind kind = takeNumber(bytes, at, &number);
+  if (kind == Kind::BROKEN || number < 0 || number > WORD_BYTES_MAX)
+    return broken("ERR Protocol error: invalid bulk length");
+  if (limits.isStranger && number > STRANGERS_WORD_BYTES_MAX)
+    return broken("ERR Protocol error: unauthenticated bulk length");
+  *length = static_cast<size_t>(number);
+  return {kind, 0, {}};
+}
+
+Parsed drop(std::string_view bytes, const Limits& limits, Progress* progress, std::string* text) {
+  size_t at = 0;
+  for (;; progress->wordsLeft--) {
+    const size_t dropped = std::min(progress->dropBytes, bytes.size() - at);
+    at += dropped;
+    progress->dropBytes -= dropped;
+    if (progress->dropBytes > 0) break;
+    if (progress->wordsLeft == 0) {
+      *progress = {};
+      break;
+    }
+    size_t length = 0;
+    const Parsed head = takeLength(bytes, limits, &at, &length, text);
+    if (head.kind == Kind::BROKEN) return head;
+    if (head.kind == Kind::INCOMPLETE) break;
+    progress->dropBytes = length + END_BYTES;
+  }
+  return {at == 0 ? Kind::INCOMPLETE : Kind::NOTHING, at, {}};
+}
+
+// Reads the words of an array from *progress on.
+Parsed takeWords(std::string_view bytes, const Limits& limits, Progress* progress, redis::Words* words,
+                 std::string* text) {
+  for (; progress->wordsLeft > 0; progress->wordsLeft--) {
+    size_t at = progress->checkedBytes;
+    size_t length = 0;
+    const Parsed head = takeLength(bytes, limits, &at, &length, text);
+    if (head.kind != Kind::NOTHING) return head;
+    const size_t end = at + length + END_BYTES;
+    if (length > limits.wordBytesMax || end > limits.commandBytesMax) {
+      *progress = {0, progress->wordsLeft - 1, length + END_BYTES, true};
+      const bool isLong = length > limits.wordBytesMax;
+      return {Kind::TOO_LARGE, at, isLong ? redis::Error::TOO_LARGE : "ERR a command has at most 32 MiB"};
+    }
+    if (end > bytes.size()) return {};
+    if (bytes[end - 2] != '\r' || bytes[end - 1] != '\n') return broken("ERR Protocol error: invalid bulk length");
+    if (words != nullptr) words->emplace_back(bytes.data() + at, length);
+    progress->checkedBytes = end;
+  }
+  return {Kind::COMMAND, std::exchange(progress->checkedBytes, 0), {}};
+}
+
+}  // namespace
+
+Parsed parse(std::string_view bytes, const Limits& limits, Progress* progress, redis::Words* words,
+             std::string* unquoted) {
+  if (bytes.empty()) return {};
+  if (progress->isDropping) return drop(bytes, limits, progress, unquoted);
+  words->clear();
+  if (bytes[0] != '*') return parseLine(bytes, limits, progress, words, unquoted);
+  if (progress->wordsLeft > 0) {
+    // The earlier words may have moved in memory, so a command that is complete at last is read once more.
+    const Parsed rest = takeWords(bytes, limits, progress, nullptr, unquoted);
+    if (rest.kind != Kind::COMMAND) return rest;
+  }
+  size_t at = 0;
+  int64_t count = 0;
+  const Kind kind = takeNumber(bytes, &at, &count);
+  if (kind == Kind::INCOMPLETE) return {};
+  if (kind == Kind::BROKEN || count > WORDS_MAX) return broken("ERR Protocol error: invalid multibulk length");
+  if (limits.isStranger && count > STRANGERS_WORDS_MAX)
+    return broken("ERR Protocol error: unauthenticated multibulk length");
+  if (count <= 0) return {Kind::NOTHING, at, {}};
+  *progress = {at, count, 0, false};
+  return takeWords(bytes, limits, progress, words, unquoted);
+}
+
+}  // namespace henge::resp

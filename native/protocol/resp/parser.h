@@ -1,0 +1,50 @@
+// Parses the commands of Redis clients (https://redis.io/docs/latest/develop/reference/protocol-spec/): arrays of bulk
+// strings, and lines as people type them. Commands are the same in RESP2 and RESP3.
+//
+// The caller keeps the bytes of an incomplete command, and gives them again with those that follow. Progress remembers
+// how far they were checked, so a large command is not read anew for each chunk. A command that is too large is refused
+// at the length that shows it, and its bytes are dropped as they come: the connection stays usable.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "../../commands/redis/words.h"
+
+namespace henge::resp {
+
+struct Limits {
+  size_t wordBytesMax = 0;
+  size_t commandBytesMax = 0;
+  bool isStranger = false;  // not authenticated: it may send no more than a HELLO needs
+  bool isFirst = false;     // the connection has sent no command yet
+};
+
+struct Progress {
+  size_t checkedBytes = 0;  // of an incomplete command
+  int64_t wordsLeft = 0;    // behind these
+  size_t dropBytes = 0;     // of a word that is being dropped
+  bool isDropping = false;  // the rest of the command is dropped
+};
+
+struct Parsed {
+  enum class Kind : uint8_t {
+    INCOMPLETE,
+    COMMAND,    // *words point into the bytes
+    LINE,       // a command too; *words point into *unquoted
+    NOTHING,    // an empty command, or dropped bytes
+    TOO_LARGE,  // to be answered with the error
+    BROKEN,     // to be answered with the error, and the connection closed
+  };
+  Kind kind = Kind::INCOMPLETE;
+  size_t bytes = 0;  // that the caller must take off
+  std::string_view error;
+};
+
+// Reads the command at the beginning of `bytes`. An error may point into *unquoted. HOT: once for each command; no
+// copy.
+Parsed parse(std::string_view bytes, const Limits& limits, Progress* progress, redis::Words* words,
+             std::string* unquoted);
+
+}  // namespace henge::resp

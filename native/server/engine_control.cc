@@ -1,0 +1,110 @@
+// The engine's side of JavaScript's calls: admitting and dismissing clients, frames to send, and news. They are noted
+// here, and carried out by the next settle().
+#include <utility>
+
+#include "../protocol/peer/tasks.h"
+#include "engine.h"
+
+namespace henge {
+
+// Counts a connection as a client. False: there are as many as allowed.
+bool Engine::admit(Connection& connection) {
+  if (counts_.clients >= limits_.clientsMax) {
+    counts_.refused++;
+    return false;
+  }
+  connection.isClient = true;
+  counts_.clients++;
+  return true;
+}
+
+bool Engine::greet(int32_t number, uint8_t role, uint16_t node, std::string frame,
+                   std::shared_ptr<const Rights> rights) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr || connection->isGreeted || connection->isEnding || connection->redis) return true;
+  if (role == protocol::Role::CLIENT && !admit(*connection)) return false;
+  session_.greet(number, role, node, std::move(rights));
+  connection->isGreeted = true;
+  connection->endsAtTick = NEVER;
+  makeKnown(*connection);
+  if (connection->gate.isForwarder) counts_.forwarders++;
+  answer(number, std::move(frame));
+  runLater(*connection);
+  return true;
+}
+
+// A Redis client counts from its first bytes on, or from its first login if it needs one.
+void Engine::admitRedis(Connection& connection) {
+  makeKnown(connection);
+  if (!admit(connection)) return session_.redis().refuse(connection, "ERR max number of clients reached");
+  session_.redis().node().clients++;
+  connection.endsAtTick = NEVER;
+}
+
+void Engine::login(int32_t number, std::string_view refusal, std::shared_ptr<const Rights> rights) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr || connection->redis == nullptr || !connection->redis->client.login) return;
+  if (refusal.empty() && connection->isStranger) admitRedis(*connection);
+  if (connection->redis->client.login) session_.redis().endLogin(*connection, refusal, std::move(rights));
+}
+
+void Engine::answer(int32_t number, std::string frame) {
+  said_.push_back({number, std::make_shared<const std::string>(std::move(frame))});
+}
+
+void Engine::subscribe(int32_t number) {
+  if (Connection* connection = connections_.find(number)) connection->isSubscribed = true;
+}
+
+void Engine::publish(std::string frame) {
+  const auto piece = std::make_shared<const std::string>(std::move(frame));
+  for (const Connection& connection : connections_) {
+    if (connection.isSubscribed) said_.push_back({connection.number, piece});
+  }
+}
+
+void Engine::dismissClients() {
+  areClientsDismissed_ = true;
+  for (Connection& connection : connections_) {
+    if (connection.number < 0 || connection.isLink || connection.node != 0) continue;
+    // A forwarder is answered until the farewell: its node may be stopping too, and waiting for these answers.
+    (connection.gate.isForwarder ? connection.isRefusing : connection.isDismissed) = true;
+    if (connection.redis != nullptr) runLater(connection);
+  }
+}
+
+void Engine::sayFarewell(std::string frame) {
+  const auto piece = frame.empty() ? nullptr : std::make_shared<const std::string>(std::move(frame));
+  for (Connection& connection : connections_) {
+    connection.isDismissed = connection.isDismissed || connection.isRefusing;
+    if (!connection.isDismissed || connection.redis != nullptr) continue;
+    if (connection.gate.isForwarder && piece != nullptr) answer(connection.number, farewellFrame());
+    else if (connection.isSubscribed && piece != nullptr) said_.push_back({connection.number, piece});
+    finish(connection.number);
+  }
+}
+
+bool Engine::tellsNews() {
+  if (news_.ended.empty() && news_.ahead.empty() && !session_.hasNews()) return false;
+  if (toldAtNs_ == 0) toldAtNs_ = clock_();
+  return true;
+}
+
+ConnectionCounts Engine::counts() const {
+  ConnectionCounts counts = counts_;
+  counts.watchers = static_cast<uint32_t>(session_.watchers().count());
+  counts.redisClients = session_.redis().node().clients;
+  counts.redisCommands = session_.redis().node().commands;
+  counts.forwarded = session_.forwarder().sent();
+  counts.forwardsInDoubt = session_.forwarder().inDoubt();
+  return counts;
+}
+
+News Engine::takeNews() {
+  if (toldAtNs_ != 0) worker_.counters().durations[static_cast<size_t>(Timed::JAVASCRIPT)].add(clock_() - toldAtNs_);
+  toldAtNs_ = 0;
+  news_.frames = session_.takeControl();
+  return std::exchange(news_, {});
+}
+
+}  // namespace henge

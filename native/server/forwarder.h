@@ -1,0 +1,101 @@
+// This worker's forwarding connections to other nodes, and the requests under way on them: single requests of Henge's
+// clients, which pass as they are but for their ids, and batches of Redis clients' tasks. The other node runs them like
+// a client's and never passes them on.
+//
+// Links cannot do this work: their answers come in order, one OK covers many, and a full link makes replicas miss
+// writes.
+//
+// The forwarder repeats nothing. Every request ends once: with its answer, with NOT_READY if it certainly did not run,
+// or with IN_DOUBT.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <unordered_map>
+#include <vector>
+
+#include "../commands/routes.h"
+#include "outboxes.h"
+
+namespace henge {
+
+// A request of a client of Henge's protocol.
+struct Relayed {
+  std::string_view frame;
+  uint8_t flags = 0;
+  uint16_t deadlineMs = 0;
+  bool isWrite = false;
+  uint16_t node = 0;
+  uint16_t slot = 0;
+};
+
+class Forwarder {
+ public:
+  // A connection with overdue requests is closed after this silence. A lease runs out sooner, so a node that is lost is
+  // usually given up before.
+  static constexpr uint64_t SILENCE_MS_MAX = 6'000;
+  // Bytes of requests under way to one node, above which further ones are BUSY.
+  static constexpr size_t BYTES_MAX = 64 * 1024 * 1024;
+
+  using TasksEnded = std::function<void(int32_t client, uint64_t ticket, protocol::Status status, std::string_view)>;
+
+  Forwarder(ConnectionTable& connections, Outboxes& outboxes, Routes& routes, size_t answerBytesMax, TasksEnded ended)
+      : connections_(connections), outboxes_(outboxes), routes_(routes), answerBytesMax_(answerBytesMax),
+        tasksEnded_(std::move(ended)) {}
+
+  // False: there is a connection to this node already.
+  bool up(int32_t connection, uint16_t node);
+  void down(int32_t connection) { close(connection, protocol::Status::IN_DOUBT); }
+  // Takes an answer; `frame` is all of it. False: the connection is to be closed.
+  bool hear(int32_t connection, const Reply& reply, std::string_view frame, uint64_t nowMs);
+  // The connections that are to be closed for their silence.
+  std::vector<int32_t> silent(uint64_t nowMs) const;
+
+  // OK: the client gets its answer later. Otherwise the caller answers with this status.
+  protocol::Status relay(Connection& client, const Relayed& request, uint64_t nowMs);
+  // False: it was not sent.
+  bool sendTasks(int32_t client, uint64_t ticket, uint16_t node, uint8_t level, std::string_view batch, uint64_t nowMs);
+
+  // Requests of Henge's clients that are under way.
+  size_t relayed() const { return relayed_; }
+  uint64_t sent() const { return sent_; }
+  uint64_t inDoubt() const { return inDoubt_; }
+
+ private:
+  struct Awaited {
+    int32_t client = -1;
+    uint64_t ticket = 0;  // the request's id, or the batch's ticket
+    uint64_t overdueMs = 0;
+    size_t bytes = 0;
+    uint16_t slot = 0;
+    bool isBatch = false;
+    bool isWrite = false;
+  };
+  struct Way {
+    int32_t connection = -1;
+    uint16_t node = 0;
+    uint32_t lastId = 0;
+    size_t bytes = 0;
+    uint64_t quietSinceMs = 0;
+    std::unordered_map<uint32_t, Awaited> awaited;
+  };
+
+  template <typename Field>
+  Way* find(Field Way::*field, Field value);
+  uint32_t begin(Way& way, const Awaited& awaited, uint64_t nowMs);
+  void close(int32_t connection, protocol::Status ofWrites);
+  void fail(const Awaited& awaited, protocol::Status status);
+  std::string* end(const Awaited& awaited, size_t answerBytes);
+
+  ConnectionTable& connections_;
+  Outboxes& outboxes_;
+  Routes& routes_;
+  const size_t answerBytesMax_;
+  const TasksEnded tasksEnded_;
+  std::vector<Way> ways_;
+  size_t relayed_ = 0;
+  uint64_t sent_ = 0;
+  uint64_t inDoubt_ = 0;
+};
+
+}  // namespace henge

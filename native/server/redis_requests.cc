@@ -1,0 +1,219 @@
+#include "redis_requests.h"
+
+#include <algorithm>
+
+#include "../commands/redis/connection_commands.h"
+#include "../commands/redis/databases.h"
+#include "../commands/redis/direct.h"
+#include "../commands/redis/planner.h"
+#include "../protocol/resp/encoder.h"
+
+namespace henge {
+
+namespace {
+
+using Kind = resp::Parsed::Kind;
+
+// A list of more words than this is freed after its command.
+constexpr size_t WORDS_KEPT_MAX = 4096;
+
+}  // namespace
+
+RedisRequests::RedisRequests(const Parts& parts)
+    : parts_(parts), chunk_(parts.chunk), worker_(parts.executor.worker()), node_{worker_, parts.routes} {
+  node_.random = worker_.view().seed.first ^ worker_.store().place();
+}
+
+void RedisRequests::open(Connection& connection) {
+  connection.state = Connection::State::OPEN;
+  connection.redis = std::make_unique<Conversation>(parts_.routes);
+  connection.redis->client.id = ++opened_ * PLACES_MAX + worker_.store().place();
+  connection.redis->client.isAuthenticated = !node_.settings.needsUser;
+}
+
+void RedisRequests::close(Connection& connection) {
+  bytes_ -= connection.redis->countedBytes;
+  setTimer(connection, redis::Pipeline::NEVER_MS);
+}
+
+size_t RedisRequests::run(std::string_view bytes) {
+  Connection& connection = *chunk_.connection;
+  Conversation& conversation = *connection.redis;
+  size_t used = 0;
+  while (advance(conversation)) {
+    if (conversation.client.isClosing && conversation.isIdle()) connection.state = Connection::State::BROKEN;
+    if (conversation.client.isClosing || used == bytes.size()) break;
+    if (!conversation.accepts()) chunk_.flags |= OutputFlag::WAIT;
+    else if (!chunk_.hasRoom() || (used > 0 && chunk_.isSliceOver())) chunk_.flags |= OutputFlag::MORE;
+    const size_t taken = chunk_.flags == 0 ? take(conversation, bytes.substr(used)) : 0;
+    if (taken == 0) break;
+    used += taken;
+  }
+  count(conversation);
+  setTimer(connection, conversation.pipeline.isEmpty() ? redis::Pipeline::NEVER_MS : conversation.pipeline.dueMs());
+  return conversation.client.isClosing ? bytes.size() : used;
+}
+
+// Sends the tasks that are due, and writes the replies that are ready. False: the chunk must end.
+bool RedisRequests::advance(Conversation& conversation) {
+  if (chunk_.connection->unsent.bytes() > Window::BYTES_MAX) chunk_.flags |= OutputFlag::MORE;
+  while (chunk_.flags == 0 && !conversation.isIdle()) {
+    const bool hasEnded = conversation.pipeline.pump(*this, chunk_.nowMs);
+    if (!flush(conversation) && !hasEnded) break;
+    if (!conversation.isIdle() && chunk_.isSliceOver()) chunk_.flags |= OutputFlag::MORE;
+  }
+  return chunk_.flags == 0;
+}
+
+// True: it has written something.
+bool RedisRequests::flush(Conversation& conversation) {
+  Waiting& replies = conversation.replies;
+  const auto room = static_cast<size_t>(chunk_.end - chunk_.out);
+  std::string result;
+  uint8_t version = 0;
+  while (replies.size() <= room && conversation.pipeline.takeResult(&result, &version))
+    resp::appendReply(replies.bytes(), result, version);
+  if (replies.isEmpty()) return false;
+  const size_t bytes = replies.view().copy(chunk_.out, room);
+  chunk_.out += bytes;
+  replies.consume(bytes);
+  if (!replies.isEmpty()) chunk_.flags |= OutputFlag::MORE;
+  return true;
+}
+
+// Takes a batch of commands, which ends with the first one that is not an operation. Returns the bytes that it used.
+size_t RedisRequests::take(Conversation& conversation, std::string_view bytes) {
+  redis::Client& client = conversation.client;
+  const resp::Parsed first = parse(conversation, bytes, 0);
+  if (first.kind == Kind::BROKEN) {
+    worker_.counters().protocolErrors++;
+    refuse(*chunk_.connection, first.error);
+    return bytes.size();
+  }
+  if (first.kind == Kind::TOO_LARGE)
+    conversation.pipeline.add(redis::planTooLarge(client, first.error), client.version);
+  if (first.kind != Kind::COMMAND && first.kind != Kind::LINE) return first.bytes;
+  conversation.hasSpoken = true;
+  size_t count = 1;
+  size_t operations = 0;
+  commands_[0].end = first.bytes;
+  while (readOperation(client, count - 1) && ++operations < Chunk::BATCH && first.kind == Kind::COMMAND) {
+    const size_t at = commands_[count - 1].end;
+    const resp::Parsed next = parse(conversation, bytes.substr(at), count);
+    if (next.kind != Kind::COMMAND) break;
+    commands_[count++].end = at + next.bytes;
+  }
+  size_t done = 0;
+  if (operations > 0 && conversation.isIdle()) {
+    worker_.prepare(operations_.data(), operations);
+    while (done < operations && chunk_.hasRoom() && runDirectly(done, client.version)) done++;
+    parts_.keySample.add(operations_.data(), done);
+  }
+  for (; done < count && conversation.accepts() && chunk_.hasRoom(); done++) plan(conversation, commands_[done].words);
+  for (size_t i = 0; i < std::min(count + 1, Chunk::BATCH); i++) {
+    if (commands_[i].words.capacity() > WORDS_KEPT_MAX) redis::Words().swap(commands_[i].words);
+  }
+  node_.commands += done;
+  chunk_.connection->requests += done;
+  return commands_[done - 1].end;
+}
+
+// Only the first command of a batch may be left half read.
+resp::Parsed RedisRequests::parse(Conversation& conversation, std::string_view bytes, size_t index) {
+  const size_t wordBytesMax = std::max(worker_.view().valueBytesMax, protocol::Limit::KEY_BYTES_MAX);
+  const resp::Limits limits{wordBytesMax, redis::COMMAND_BYTES_MAX, !conversation.client.isAuthenticated,
+                            !conversation.hasSpoken};
+  resp::Progress ahead;
+  return resp::parse(bytes, limits, index == 0 ? &conversation.progress : &ahead, &commands_[index].words, &unquoted_);
+}
+
+bool RedisRequests::readOperation(const redis::Client& client, size_t index) {
+  Command& command = commands_[index];
+  Operation& operation = operations_[index];
+  if (!redis::asOperation(command.words, &operation)) return false;
+  if (!redis::mayRunDirectly(client, operation.opcode, command.words[1])) return false;
+  operation.key = redis::storedKey(client.database, command.words[1], &command.key);
+  return true;
+}
+
+// False: nothing has changed, and the command must be planned. HOT: no allocation.
+bool RedisRequests::runDirectly(size_t index, uint8_t version) {
+  Operation& operation = operations_[index];
+  const bool waits = operation.opcode != protocol::Opcode::GET && node_.settings.level != WriteLevel::ONE;
+  if (waits || !worker_.store().leads(operation.slot)) return false;
+  char* const value = chunk_.out + resp::PART_HEAD_BYTES;
+  Answer answer;
+  parts_.executor.run(&operation, {}, value, &answer);
+  redis::Digits digits;
+  const std::optional<redis::Part> result =
+      redis::resultOf(operation, answer, {value, answer.valueBytes}, worker_.store().chunkMs(), &digits);
+  if (!result) return false;
+  chunk_.out = resp::encodePart(chunk_.out, *result, version);
+  worker_.counters().requests++;
+  chunk_.ran[static_cast<size_t>(timedOf(operation.opcode))]++;
+  return true;
+}
+
+void RedisRequests::plan(Conversation& conversation, const redis::Words& words) {
+  redis::Client& client = conversation.client;
+  redis::Plan plan = redis::planFor(client, node_, words);
+  if (!client.login) return conversation.pipeline.add(std::move(plan), client.version);
+  Connection& connection = *chunk_.connection;
+  parts_.control.add(connection, {connection.number, 0, 0, protocol::Opcode::LOGIN, "", client.login->user,
+                                  std::exchange(client.login->password, {})});
+}
+
+redis::Carrier::Sent RedisRequests::carry(uint16_t node, uint64_t ticket, std::string_view batch,
+                                          std::string* outcomes) {
+  const int32_t client = chunk_.connection->number;
+  const uint8_t level = node_.settings.level;
+  if (node != parts_.routes.self())
+    return parts_.forwarder.sendTasks(client, ticket, node, level, batch, chunk_.nowMs) ? Sent::UNDER_WAY : Sent::NO;
+  return parts_.runner.run(batch, level, {client, ticket}, outcomes) ? Sent::DONE : Sent::UNDER_WAY;
+}
+
+void RedisRequests::hear(int32_t number, uint64_t ticket, protocol::Status status, std::string_view outcomes) {
+  Connection* connection = parts_.connections.find(number);
+  if (connection == nullptr) return;
+  connection->redis->pipeline.hear(ticket, status, outcomes, chunk_.nowMs);
+  count(*connection->redis);
+  parts_.connections.resume(*connection);
+}
+
+void RedisRequests::endLogin(Connection& connection, std::string_view refusal, std::shared_ptr<const Rights> rights) {
+  redis::Client& client = connection.redis->client;
+  redis::Plan plan;
+  plan.result = redis::endLogin(client, refusal, std::move(rights));
+  connection.redis->pipeline.add(std::move(plan), client.version);
+  parts_.connections.resume(connection);
+}
+
+void RedisRequests::refuse(Connection& connection, std::string_view error) {
+  redis::Client& client = connection.redis->client;
+  connection.redis->pipeline.add({redis::errorOf(error), std::nullopt, nullptr}, client.version);
+  client.login.reset();
+  client.isClosing = true;
+  parts_.connections.resume(connection);
+}
+
+void RedisRequests::count(Conversation& conversation) {
+  const size_t bytes = conversation.bytes();
+  bytes_ = bytes_ - std::exchange(conversation.countedBytes, bytes) + bytes;
+}
+
+void RedisRequests::setTimer(Connection& connection, uint64_t dueMs) {
+  const uint64_t beforeMs = std::exchange(connection.redis->dueMs, dueMs);
+  if (beforeMs == dueMs) return;
+  timers_.erase({beforeMs, connection.number});
+  if (dueMs != redis::Pipeline::NEVER_MS) timers_.emplace(dueMs, connection.number);
+}
+
+void RedisRequests::resumeDue(uint64_t nowMs) {
+  while (dueMs() <= nowMs) {
+    Connection& connection = *parts_.connections.find(timers_.begin()->second);
+    setTimer(connection, redis::Pipeline::NEVER_MS);
+    parts_.connections.resume(connection);
+  }
+}
+
+}  // namespace henge
