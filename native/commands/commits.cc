@@ -9,8 +9,18 @@ namespace {
 using protocol::Opcode;
 using protocol::Status;
 
+// A commit may take this part of the memory. The rest is for the old values, the index and eviction's reserve.
+constexpr uint64_t MEMORY_PART = 2;
+
 bool isWrite(const Change& change) { return change.operation.opcode != Opcode::NOOP; }
 bool isTouch(const Change& change) { return change.operation.opcode == Opcode::TOUCH; }
+
+size_t payloadBytesOf(const std::vector<Change>& changes) {
+  size_t bytes = 0;
+  for (const Change& change : changes)
+    bytes += isWrite(change) ? change.operation.key.size() + change.operation.value.size() : 0;
+  return bytes;
+}
 
 bool isAsExpected(const Change& change, const Seen& seen) {
   if (!change.expected) return seen.exists || !isTouch(change);
@@ -55,12 +65,18 @@ Status Commits::commit(std::vector<Change>* changes, uint8_t acksNeeded) {
   std::partition(changes->begin(), changes->end(), isTouch);
   Status status = Status::OUT_OF_MEMORY;
   size_t bytes = 0;
-  const bool isStaged = stage(changes, &bytes);
+  // Otherwise it would evict every item, and then fail all the same.
+  const bool mayFit = payloadBytesOf(*changes) <= view_.regionArea() / MEMORY_PART;
+  const bool isStaged = mayFit && stage(changes, &bytes);
   for (uint32_t tries = 0; isStaged && tries < ROOM_TRIES_MAX && status == Status::OUT_OF_MEMORY; tries++) {
     if (bytes > 0 && !writer_.makeRoomForMany(bytes)) break;
     status = tryCommit(changes, acksNeeded, &bytes);
   }
-  for (const Change& change : *changes) writer_.endStaging(change.chain, status == Status::OK);
+  // All fragments are given up before their regions are, which another worker may then evict and fill anew.
+  for (const Change& change : *changes) {
+    if (status != Status::OK) writer_.unstage(change.chain);
+  }
+  writer_.endStaging(Chain(), status == Status::OK);
   if (status == Status::OUT_OF_MEMORY) store_.counters().outOfMemory++;
   if (status == Status::BUSY) store_.counters().busy++;
   writer_.pace();

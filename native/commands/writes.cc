@@ -100,6 +100,7 @@ Answer Writes::set(const Operation& operation) {
   const KeyPlace place{operation.hash, operation.slot};
   Chain chain;
   if (!writer_.stage(place, operation.key, operation.value, true, &chain)) {
+    writer_.endStaging(chain, false);
     store_.counters().outOfMemory++;
     return answerOf(protocol::Status::OUT_OF_MEMORY);
   }

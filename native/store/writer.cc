@@ -182,7 +182,8 @@ uint32_t Writer::inlineBytesOf(std::string_view key, std::string_view value) con
 }
 
 // Writes what is not to stand in the record itself as a chain of fragments. Regions that it fills stay open until
-// endStaging(), since nothing points to the pieces yet. False: there is no room.
+// endStaging(), since nothing points to the pieces yet. False: there is no room. The caller must call endStaging() then
+// too: the open regions may have the pieces of a commit's earlier values.
 bool Writer::stage(const KeyPlace& place, std::string_view key, std::string_view value, bool mayEvict, Chain* chain) {
   if (!isLarge(key.size(), value.size())) return stageSecured(place, key, value, chain);
   const uint32_t regions = regionsFor(key.size() + value.size());
@@ -205,8 +206,7 @@ bool Writer::stageSecured(const KeyPlace& place, std::string_view key, std::stri
     const uint32_t bytes =
         new_.pieceOf(left < view_.payloadBytesMax() ? static_cast<uint32_t>(left) : view_.payloadBytesMax());
     if (bytes == 0 && !new_.turn(0)) {
-      endStaging(*chain, false);
-      *chain = Chain();
+      unstage(std::exchange(*chain, Chain()));
       return false;
     }
     if (bytes == 0) continue;
