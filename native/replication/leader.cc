@@ -194,6 +194,8 @@ void Leader::write(Pending pending, const Written& written) {
   for (uint8_t i = 0; i < written.linkCount; i++) {
     if ((written.voters >> i & 1) != 0) pending.asked.set(written.links[i]);
   }
+  // A commit is admitted as a whole, and its later writes may have found a link full.
+  mustAskOthers_ = mustAskOthers_ || pending.asked.count() < pending.needed;
   pending.leaderEpoch = copies_.leaderEpochOf(pending.slot);
   pending.ledInEpoch = copies_.installedEpoch();
   send(written, pendings_.open(std::move(pending)));
