@@ -31,7 +31,13 @@ class Exec final : public Job {
   }
   bool isTooLarge() const { return plannedBytes_ > 2 * RESULT_BYTES_MAX; }
 
-  bool isBarrier() const override { return !isOneGroup() || group_->isBarrier(); }
+  // The client becomes as it was before if a watched key has changed. Its later commands then wait for this job.
+  void undoIfAborted(Client& client, Client before) {
+    client_ = &client;
+    before_ = std::make_unique<Client>(std::move(before));
+  }
+
+  bool isBarrier() const override { return !isOneGroup() || group_->isBarrier() || client_ != nullptr; }
   size_t bytes() const override {
     return plannedBytes_ + result.size() + (stage_ < stages_.size() ? stages_[stage_]->bytes() : 0);
   }
@@ -48,6 +54,7 @@ class Exec final : public Job {
     }
     if (result.size() > RESULT_BYTES_MAX && !isOneGroup()) result = errorOf(Error::LONG_RESULT);
     if (!group_->isAborted()) return;
+    if (client_ != nullptr) *client_ = std::move(*before_);
     result.clear();
     Results(&result).nilArray();
   }
@@ -63,6 +70,8 @@ class Exec final : public Job {
   Group* group_ = nullptr;  // the last stage
   size_t stage_ = 0;
   size_t plannedBytes_ = 0;  // of the stages before the last
+  Client* client_ = nullptr;
+  std::unique_ptr<Client> before_;
 };
 
 // Fetches the versions of the client's watched keys from `first` on.
@@ -132,15 +141,24 @@ void planExec(Call& call) {
   if (isSpoilt) return call.error("EXECABORT Transaction discarded because of previous errors.");
   if (isWatchSpoilt) return call.results().nilArray();
   for (const Watched& one : watched) exec->group().addWatched(one, call.node.routes);
+  // SELECT and CLIENT take effect when they are planned.
+  Client before = client;
+  bool changesClient = false;
+  const auto refuse = [&](std::string_view error) {
+    client = std::move(before);
+    call.error(error);
+  };
   Words words;
   for (std::string_view rest = queued; takeWords(&rest, &words);) {
+    changesClient = changesClient || isWord(words[0], "select") || isWord(words[0], "client");
     Call inner{client, call.node, words};
     planChecked(*findCommand(words[0]), inner, &exec->group());
     exec->add(std::move(inner.plan));
-    if (exec->isTooLarge()) return call.error(Error::LONG_RESULT);
+    if (exec->isTooLarge()) return refuse(Error::LONG_RESULT);
   }
-  if (!watched.empty() && !(exec->isOneGroup() && exec->group().isInOneSlot())) return call.error(Error::CROSS_SLOT);
-  if (!watched.empty() && exec->group().taskCount() > 1) return call.error(Error::MANY_KEYS);
+  if (!watched.empty() && !(exec->isOneGroup() && exec->group().isInOneSlot())) return refuse(Error::CROSS_SLOT);
+  if (!watched.empty() && exec->group().taskCount() > 1) return refuse(Error::MANY_KEYS);
+  if (!watched.empty() && changesClient) exec->undoIfAborted(client, std::move(before));
   call.plan.job = std::move(exec);
 }
 
