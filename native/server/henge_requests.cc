@@ -129,6 +129,8 @@ bool HengeRequests::forward(size_t index) {
   relayed.node = node;
   relayed.slot = isKeyed ? operation.slot : uint16_t{0};
   const Status status = forwarder_.relay(connection, relayed, chunk_.nowMs);
+  // A node that cannot be reached may have handed the slot over, and cannot say so.
+  if (status == Status::NOT_READY && connection.forwarding.target == 0 && node != 0) routes_.turn(relayed.slot, node);
   if (status != Status::OK) answer(request, status);
   return true;
 }

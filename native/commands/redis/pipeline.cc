@@ -139,6 +139,9 @@ void Pipeline::hear(uint64_t ticket, Status status, std::string_view outcomes, u
     if (errandAt(number).task.isWrite) lastWrite = number;
   }
   if (status == Status::OK && outcomes.empty()) status = Status::IN_DOUBT;
+  // A node that cannot be reached may have handed the slot over, and cannot say so.
+  const Errand& head = errandAt(ticket);
+  if (status != Status::OK && head.task.node == 0 && head.sentTo != 0) routes_.turn(head.task.slot, head.sentTo);
   for (uint64_t number = ticket; number != 0; number = errandAt(number).nextInBatch) {
     Errand& errand = errandAt(number);
     errand.state = Errand::State::WAITING;
