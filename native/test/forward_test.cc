@@ -1,0 +1,417 @@
+// What forwarding between engines promises: the order within a slot, no write twice, graceful stops, walks that miss
+// nothing, and bounded memory.
+#include <set>
+
+#include "support/redis_client.h"
+
+namespace {
+
+using namespace mesh;
+
+// A client of Henge's protocol whose requests node 1 forwards to `target`; 0: to their keys' leaders.
+class HengeClient {
+ public:
+  HengeClient(Mesh& mesh, uint16_t target, std::shared_ptr<const Rights> rights = nullptr)
+      : mesh_(mesh), connection_(mesh.host(1).engine.accept()) {
+    send(wire::hello());
+    mesh.host(1).engine.greet(connection_, protocol::Role::CLIENT, 0, "", std::move(rights));
+    mesh.host(1).engine.session().forward(connection_, target);
+  }
+
+  Socket& socket() { return mesh_.host(1).sockets[connection_]; }
+  void send(const std::string& bytes) {
+    socket().input += bytes;
+    mesh_.carry();
+  }
+  // Takes the answers that have come, each as `id:status`.
+  std::string heard() {
+    std::string all;
+    for (const wire::Response& one : wire::responses(std::exchange(socket().output, {})))
+      all += answer(one.id, static_cast<Status>(one.status));
+    return all;
+  }
+  static std::string answer(uint32_t id, Status status) {
+    return std::to_string(id) + ":" + std::to_string(static_cast<int>(status)) + " ";
+  }
+
+ private:
+  Mesh& mesh_;
+  const int32_t connection_;
+};
+
+constexpr auto answer = HengeClient::answer;
+
+std::string append(uint32_t id, const std::string& key) {
+  return wire::encode({wire::APPEND, id, wire::bytesOf(uint64_t{0}), key, "x"});
+}
+
+std::string onlySlot(uint32_t slot) {
+  std::string bits(SLOTS / 8, 0);
+  bits[slot / 8] = static_cast<char>(1 << slot % 8);
+  return bits;
+}
+
+// Node 2 leads all slots, and is to hand them over to node 3. Node 1 has no copy, and learns of that by MOVED only.
+struct Changing : Mesh {
+  Changing() : Mesh({3, 1, WriteLevel::ONE, "2"}) {
+    rows::Epoch epoch = rows::epochOf(SLOTS, 2, 1, "2 3", false);
+    for (uint32_t slot = 0; slot < SLOTS; slot++) {
+      epoch.roles[slot * ROW_MAX] = RowMark::HOME | RowMark::FORMER;
+      epoch.roles[slot * ROW_MAX + 1] = static_cast<uint8_t>(RowRole::RECEIVER) | RowMark::GOAL | RowMark::NEXT;
+    }
+    install(epoch);
+  }
+
+  void seal(const std::string& slots) { CHECK(copies(2).seal(3, slots) == slots); }
+  // Nobody leads the slots from give() until take().
+  void give(const std::string& slots) { CHECK(copies(2).give(slots) == slots); }
+  void take(const std::string& slots) {
+    CHECK(copies(3).acceptLead(2, 2, slots) == slots);
+    copies(2).yield(3, 2, slots);
+  }
+};
+
+// ---- order ----
+
+TEST("a refused write is not overtaken by later commands of its slot, and delays no other slot") {
+  for (const uint16_t entry : {uint16_t{1}, uint16_t{2}, uint16_t{3}}) {
+    Changing mesh;
+    RedisClient client(mesh, entry);
+    const std::string k = mesh.key(0);
+    mesh.seal(onlySlot(0));
+    CHECK_TEXT(client.ask("GET " + k + "; SET " + k + " 1; GET " + k + "; SET " + mesh.key(1) + " other"), "(nil)");
+    CHECK_TEXT(RedisClient(mesh).ask("GET " + mesh.key(1)), "other");
+    mesh.pass(200);
+    mesh.give(onlySlot(0));
+    mesh.pass(200);
+    mesh.take(onlySlot(0));
+    CHECK_TEXT(client.ask("APPEND " + k + " 2; MGET " + k + " " + mesh.key(1)), "");
+    mesh.pass(200);
+    CHECK_TEXT(client.heard(), "+OK; 1; +OK; :2; [12,other]");
+  }
+}
+
+TEST("counters count every command once and in order while their slots are sealed, opened and handed over") {
+  Changing mesh;
+  check::Random random;
+  RedisClient client(mesh);
+  constexpr uint16_t KEYS = 8;
+  std::array<uint32_t, KEYS> counts = {};
+  Texts expected;
+  for (uint16_t slot = 0; slot < KEYS; slot++) {
+    const auto work = [&] {
+      for (uint32_t i = random.below(40); i > 0; i--) {
+        const uint32_t its = random.below(2) == 0 ? slot : random.below(KEYS);
+        client.socket().input += commandsOf("INCR " + mesh.key(its));
+        expected.push_back(":" + std::to_string(++counts[its]));
+        if (random.below(4) == 0) mesh.turn();
+      }
+      mesh.pass(10 * random.below(4));
+    };
+    const std::string slots = onlySlot(slot);
+    mesh.carry();
+    mesh.seal(slots);
+    work();
+    mesh.copies(2).unseal(slots, false);
+    work();
+    mesh.carry();
+    mesh.seal(slots);
+    mesh.give(slots);
+    work();
+    mesh.take(slots);
+    work();
+  }
+  mesh.pass(500);
+  CHECK(client.replies() == expected);
+}
+
+TEST("a command whose slot has no leader for five seconds gets TRYAGAIN, and never runs") {
+  Mesh mesh({2});
+  RedisClient client(mesh);
+  mesh.cut(mesh.way(1, 2));
+  CHECK_TEXT(client.ask("SET " + mesh.key(1) + " 1; PING"), "");
+  mesh.pass(4'900);
+  CHECK_TEXT(client.heard(), "");
+  mesh.pass(300);
+  const Texts replies = client.replies();
+  CHECK(replies.size() == 2 && beginsWith(replies[0], "-TRYAGAIN") && replies[1] == "+PONG");
+  mesh.redial();
+  mesh.pass(200);
+  CHECK(mesh.writes() == 0);
+}
+
+// ---- lost connections ----
+
+TEST("a lost connection repeats reads, and never a write, whether that has run or not") {
+  for (const bool hasRun : {false, true}) {
+    Mesh mesh({2});
+    RedisClient redis(mesh);
+    HengeClient henge(mesh, 2);
+    (hasRun ? mesh.way(1, 2).holdsAnswers : mesh.way(1, 2).holdsRequests) = true;
+    redis.ask("INCR " + mesh.key(1) + "; GET " + mesh.key(3) + "; MSET " + mesh.key(0) + " v " + mesh.key(5) + " v");
+    henge.send(append(1, mesh.key(7)) + wire::get(2, mesh.key(7)));
+    mesh.cut(mesh.way(1, 2));
+    mesh.redial();
+    mesh.pass(200);
+    const Texts replies = redis.replies();
+    CHECK(replies.size() == 3 && replies[1] == "(nil)");
+    CHECK(contains(replies[0], "may have been applied") && contains(replies[2], "may have been applied"));
+    CHECK_TEXT(henge.heard(), answer(1, Status::IN_DOUBT) + answer(2, Status::NOT_READY));
+    CHECK_TEXT(redis.ask("MGET " + mesh.key(1) + " " + mesh.key(7)), hasRun ? "[1,x]" : "[(nil),(nil)]");
+    CHECK(mesh.host(1).engine.session().waiting() == 0);
+  }
+}
+
+TEST("with connections cut at random, every confirmed write is there once, and no other one twice") {
+  Mesh mesh({3, 2, WriteLevel::QUORUM});
+  check::Random random;
+  RedisClient client(mesh);
+  constexpr uint32_t WRITES = 1'500;
+  for (uint32_t i = 0; i < WRITES; i++) {
+    client.socket().input += commandOf({"APPEND", mesh.key(i % 6), std::to_string(i) + " "});
+    if (random.below(3) == 0) mesh.turn();
+    if (random.below(20) == 0) mesh.pass(10);
+    if (random.below(30) == 0) mesh.cut(mesh.way(1, static_cast<uint16_t>(2 + random.below(2))));
+    if (random.below(5) == 0) mesh.redial();
+  }
+  mesh.redial();
+  mesh.pass(1'000);
+  const Texts replies = client.replies();
+  CHECK(replies.size() == WRITES);
+  std::set<size_t> applied;
+  for (uint16_t slot = 0; slot < 6; slot++) {
+    int last = -1;
+    for (const std::string& number : split(client.ask("GET " + mesh.key(slot)), ' ')) {
+      CHECK(std::exchange(last, std::stoi(number)) < std::stoi(number));
+      applied.insert(std::stoul(number));
+    }
+  }
+  uint32_t inDoubt = 0;
+  for (size_t i = 0; i < WRITES; i++) {
+    if (contains(replies[i], "may have been applied")) inDoubt++;
+    else CHECK(replies[i][0] == ':' && applied.count(i) == 1);
+  }
+  CHECK(inDoubt > 10 && inDoubt < WRITES / 2);
+}
+
+TEST("a node that stays silent is given up after six seconds") {
+  Mesh mesh({2});
+  RedisClient client(mesh);
+  mesh.way(1, 2).holdsAnswers = true;
+  client.ask("INCR " + mesh.key(1));
+  mesh.pass(5'800);
+  CHECK_TEXT(client.heard(), "");
+  mesh.pass(400);
+  CHECK(contains(client.heard(), "may have been applied") && mesh.way(1, 2).isCut);
+}
+
+TEST("the entry checks the rights of a forwarded request, and a node passes none on") {
+  Mesh mesh({3});
+  const Rights rights{protocol::UserRole::READ, {mesh.key(1), mesh.key(2)}};
+  HengeClient client(mesh, 2, std::make_shared<const Rights>(rights));
+  client.send(append(1, mesh.key(1)) + wire::get(2, mesh.key(4)));
+  client.send(wire::get(3, mesh.key(1)) + wire::get(4, mesh.key(2)));
+  CHECK_TEXT(client.heard(), answer(1, Status::REFUSED) + answer(2, Status::REFUSED) + answer(3, Status::NOT_FOUND) +
+                                 answer(4, Status::MOVED));
+  CHECK(mesh.host(1).engine.counts().forwarded == 2 && mesh.host(2).engine.counts().forwarded == 0);
+}
+
+// ---- graceful stops ----
+
+TEST("requests that a farewell leaves unanswered did not run, and go to the next leader") {
+  Changing mesh;
+  RedisClient redis(mesh);
+  HengeClient henge(mesh, 2);
+  Engine& stopping = mesh.host(2).engine;
+  stopping.dismissClients();
+  CHECK_TEXT(redis.ask("INCR " + mesh.key(0)), "");
+  henge.send(append(1, mesh.key(1)));
+  mesh.way(1, 2).holdsRequests = true;
+  henge.send(append(2, mesh.key(1)));
+  mesh.pass(100);
+  stopping.sayFarewell("for clients");
+  mesh.carry();
+  CHECK_TEXT(henge.heard(), answer(1, Status::NOT_READY) + answer(2, Status::NOT_READY));
+  CHECK(stopping.counts().forwarders == 0 && mesh.total(&Counters::protocolErrors) == 0);
+  CHECK(mesh.host(2).memory.stats().items == 0);
+  mesh.seal(EVERY_SLOT);
+  mesh.give(EVERY_SLOT);
+  mesh.take(EVERY_SLOT);
+  mesh.pass(200);
+  CHECK_TEXT(redis.heard(), ":1");
+  HengeClient byKey(mesh, 0);
+  byKey.send(append(1, mesh.key(1)) + append(2, mesh.key(1)));
+  CHECK_TEXT(byKey.heard(), answer(1, Status::NOT_READY) + answer(2, Status::OK));
+}
+
+TEST("a node that stops without a farewell leaves its writes in doubt") {
+  Mesh mesh({3, 2, WriteLevel::QUORUM});
+  RedisClient client(mesh);
+  mesh.link(2, 3).holdsAnswers = true;
+  client.ask("INCR " + mesh.key(1));
+  Engine& stopping = mesh.host(2).engine;
+  stopping.dismissClients();
+  CHECK(stopping.session().waiting() == 1);
+  stopping.sayFarewell("");
+  mesh.carry();
+  CHECK(contains(client.heard(), "may have been applied"));
+}
+
+TEST("a node that stops answers every command that it has read, runs no other, and then closes") {
+  Mesh mesh({2});
+  RedisClient client(mesh);
+  RedisClient idle(mesh);
+  Engine& stopping = mesh.host(1).engine;
+  mesh.cut(mesh.way(1, 2));
+  // More than are planned at a time, and half a command.
+  constexpr uint32_t READ = 3 * redis::Pipeline::COMMANDS_MAX;
+  std::string bytes;
+  for (uint32_t i = 0; i <= READ; i++) bytes += commandsOf("INCR " + mesh.key(1 - i % 2));
+  client.send(bytes.substr(0, bytes.size() - 3));
+  stopping.dismissClients();
+  client.send(bytes.substr(bytes.size() - 3) + bytes);
+  mesh.pass(3'000);
+  CHECK(idle.socket().isEnded && !client.socket().isEnded && stopping.accept(Speaks::REDIS) < 0);
+  mesh.redial();
+  mesh.pass(100);
+  const Texts replies = client.replies();
+  CHECK(replies.size() == READ && client.socket().isEnded);
+  for (uint32_t i = 0; i < READ; i++) CHECK_TEXT(replies[i], ":" + std::to_string(i / 2 + 1));
+  CHECK(mesh.writes() == READ);
+}
+
+TEST("a client that has closed its side, or sent QUIT, still gets the replies of other nodes") {
+  Mesh mesh({2});
+  RedisClient closing(mesh);
+  RedisClient quitting(mesh);
+  mesh.way(1, 2).holdsAnswers = true;
+  closing.ask("INCR " + mesh.key(1));
+  quitting.ask("INCR " + mesh.key(1) + "; QUIT; INCR " + mesh.key(1));
+  mesh.host(1).engine.finished(closing.connection);
+  mesh.pass(2'000);
+  mesh.way(1, 2).holdsAnswers = false;
+  mesh.carry();
+  CHECK_TEXT(closing.heard() + " " + quitting.heard(), ":1 :2; +OK");
+  CHECK(closing.socket().isEnded && quitting.socket().isEnded && mesh.writes() == 2);
+}
+
+// ---- walks ----
+
+// Writes 300 keys to any slots, and so many to slot 5 that a walk leaves that one in the middle.
+std::set<std::string> spread(Mesh& mesh, RedisClient& client) {
+  std::set<std::string> keys;
+  const std::string tag = mesh.key(5);
+  for (uint32_t i = 0; i < 10'300; i++) keys.insert((i < 300 ? "k" : tag) + std::to_string(i));
+  std::string bytes;
+  for (const std::string& key : keys) {
+    bytes += commandOf({"SET", key, "v"});
+    if (bytes.size() > 5'000) client.send(std::exchange(bytes, {}));
+  }
+  client.send(bytes);
+  CHECK(client.replies() == Texts(keys.size(), "+OK"));
+  return keys;
+}
+
+TEST("SCAN finds every key while slots change their leader, also in the middle of a large slot") {
+  Changing mesh;
+  RedisClient clients[] = {RedisClient(mesh, 1), RedisClient(mesh, 3)};
+  const std::set<std::string> keys = spread(mesh, clients[0]);
+  std::set<std::string> found;
+  std::string cursor = "0";
+  uint32_t stepsInLarge = 0;
+  for (uint32_t step = 0; step == 0 || cursor != "0"; step++) {
+    CHECK(step < 1'000);
+    RedisClient& client = clients[step % 2];
+    const bool handsOver = std::stoull(cursor) % (uint64_t{1} << 39) != 0 && ++stepsInLarge == 3;
+    if (handsOver) {
+      mesh.seal(EVERY_SLOT);
+      mesh.give(EVERY_SLOT);
+      CHECK_TEXT(client.ask("SCAN " + cursor), "");
+      mesh.take(EVERY_SLOT);
+      mesh.pass(100);
+    }
+    const std::string reply = handsOver ? client.heard() : client.ask("SCAN " + cursor);
+    const size_t list = reply.find(",[");
+    cursor = reply.substr(1, list - 1);
+    for (const std::string& key : split(reply.substr(list + 2, reply.size() - list - 4), ',')) found.insert(key);
+  }
+  CHECK(stepsInLarge > 3 && found == keys);
+}
+
+TEST("DBSIZE and KEYS count every key once if its slot changes its leader while they run") {
+  Changing mesh;
+  RedisClient counting(mesh);
+  RedisClient listing(mesh);
+  const size_t keys = spread(mesh, counting).size();
+  counting.socket().input = commandsOf("DBSIZE");
+  listing.socket().input = commandsOf("KEYS *");
+  for (int i = 0; i < 6; i++) mesh.turn();
+  CHECK(counting.heard().empty() && listing.heard().empty());
+  mesh.seal(EVERY_SLOT);
+  mesh.give(EVERY_SLOT);
+  mesh.pass(100);
+  mesh.take(EVERY_SLOT);
+  mesh.pass(100);
+  CHECK_TEXT(counting.heard(), ":" + std::to_string(keys));
+  CHECK(split(listing.heard(), ',').size() == keys);
+}
+
+TEST("a walk fails rather than leave out the slots of a node that cannot be reached") {
+  Mesh mesh({2});
+  RedisClient client(mesh);
+  mesh.cut(mesh.way(1, 2));
+  CHECK(contains(client.ask("INFO"), "redis_version"));
+  for (const char* walk : {"KEYS *", "FLUSHDB"}) {
+    client.ask(walk);
+    mesh.pass(5'500);
+    CHECK(beginsWith(client.heard(), "-"));
+  }
+}
+
+// ---- back-pressure ----
+
+TEST("clients that do not read hold bounded memory, delay nobody, and get every answer later") {
+  Mesh mesh({2});
+  RedisClient redis(mesh);
+  HengeClient henge(mesh, 0);
+  const std::string value = check::valueOf(1, 100'000);
+  constexpr uint32_t READS = 400;
+  CHECK_TEXT(redis.call({"SET", mesh.key(1), value}), "+OK");
+  redis.socket().room = henge.socket().room = 0;
+  for (uint32_t id = 1; id <= READS; id++) {
+    redis.socket().input += commandsOf("GET " + mesh.key(1));
+    henge.socket().input += wire::get(id, mesh.key(1));
+  }
+  mesh.pass(200);
+  Engine& entry = mesh.host(1).engine;
+  CHECK(entry.counts().unsentBytes + entry.session().backlogBytes() < (20 << 20));
+  CHECK(!redis.socket().isReadable && !henge.socket().isReadable);
+  CHECK_TEXT(RedisClient(mesh).ask("INCR " + mesh.key(3)), ":1");
+  redis.socket().room = henge.socket().room = SIZE_MAX;
+  mesh.carry();
+  CHECK(redis.replies() == Texts(READS, value));
+  const std::vector<wire::Response> answers = wire::responses(henge.socket().output);
+  CHECK(answers.size() == READS && answers.back().value == value);
+}
+
+TEST("the entry stops reading from clients whose leader takes nothing, and goes on when it does") {
+  Mesh mesh({2});
+  RedisClient redis(mesh);
+  HengeClient henge(mesh, 2);
+  mesh.way(1, 2).holdsRequests = true;
+  const std::string value(20'000, 'v');
+  constexpr uint32_t WRITES = 200;
+  for (uint32_t id = 1; id <= WRITES; id++) {
+    redis.send(commandOf({"SET", mesh.key(1 + id % 4 * 2), value}));
+    henge.send(wire::set(id, mesh.key(1), value));
+  }
+  CHECK(redis.socket().input.size() > (2 << 20) && henge.socket().input.size() > (2 << 20));
+  mesh.way(1, 2).holdsRequests = false;
+  mesh.carry();
+  CHECK(redis.replies() == Texts(WRITES, "+OK"));
+  CHECK(wire::responses(henge.socket().output).size() == WRITES && mesh.writes() == 2 * WRITES);
+}
+
+}  // namespace
+
+TEST_MAIN
