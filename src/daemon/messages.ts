@@ -10,12 +10,13 @@ import type {
 import type { CertificateFiles, ConnectionCounts, Io } from '../store/index.js';
 import type { Config } from './config/config.js';
 import type { HealthReport } from './primary/health.js';
+import type { Ports } from './primary/ports.js';
 import type { Past } from './telemetry/history.js';
 import type { Traffic } from './telemetry/traffic.js';
 
 /** Everything a worker needs to start. It contains the cluster's secret, so it must not go into an environment. */
 export interface WorkerBoot {
-  /** As the node was started, with the data port that its workers share. */
+  /** As the node was started, with the ports that its workers share. */
   readonly config: Config;
   readonly self: Pick<BaseMember, 'name' | 'number'>;
   /** The cluster's id in the registry; empty if it was founded without one. */
@@ -69,7 +70,7 @@ export type FromWorker =
       readonly command: OperatorCommand | Exclude<NodeQuestion, { kind: 'slots' }>;
       readonly by: Asker;
     }
-  | { readonly kind: 'ready'; readonly port: number; readonly io: Io }
+  | { readonly kind: 'ready'; readonly ports: Ports; readonly io: Io }
   | { readonly kind: 'failed'; readonly message: string }
   | ({ readonly kind: 'report'; readonly traffic: Traffic } & WorkerReport)
   /** From the worker that does the node's background work, every second and when it changes. */

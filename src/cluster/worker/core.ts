@@ -4,6 +4,7 @@
  *   topology ─▶ adopt ─▶ epoch installed ─▶ links (peers.ts), heartbeats (heartbeats.ts)
  *                                        └▶ work that is due once for the whole node (steward.ts)
  *   peers' frames ─▶ onControl ─▶ answer   (pulls.ts, digests.ts, census.ts)
+ *   clients' FORWARD ─▶ entry.ts ─▶ forwarding connections (forwarding.ts)
  *
  * Every worker keeps links and answers peers. One of them is also the node's steward.
  *
@@ -14,7 +15,9 @@ import type { ControlFrame } from '../../store/index.js';
 import type { TopologyView } from '../records.js';
 import { answerCensus } from './census.js';
 import { Clocks } from './clocks.js';
+import { Entry } from './entry.js';
 import type { ClockReport, WorkerEnv } from './env.js';
+import { Forwarding } from './forwarding.js';
 import { Heartbeats } from './heartbeats.js';
 import { Layout } from './layout.js';
 import { Peers } from './peers.js';
@@ -31,6 +34,9 @@ const ROUTINE: ReadonlySet<number> = new Set([Opcode.HEARTBEAT, Opcode.DIGESTS, 
 
 export class WorkerCore {
   readonly #peers: Peers;
+  readonly #forwarding: Forwarding;
+  /** Takes the control frames of clients whose requests are forwarded. */
+  readonly entry: Entry;
   readonly #clocks: Clocks;
   readonly #heartbeats: Heartbeats;
   readonly #topologies: TopologyNews;
@@ -46,6 +52,8 @@ export class WorkerCore {
   constructor(private readonly env: WorkerEnv) {
     const onEpoch = (epoch: number, number: number): void => this.#topologies.heard(epoch, number);
     this.#peers = new Peers(env, onEpoch);
+    this.#forwarding = new Forwarding(env, this.#peers);
+    this.entry = new Entry(env, this.#forwarding, () => this.topology?.members ?? []);
     this.#clocks = new Clocks(env);
     this.#heartbeats = new Heartbeats(env, this.#peers, this.#clocks, {
       onEpoch,
@@ -60,6 +68,11 @@ export class WorkerCore {
   /** Starts the background work: from now on tick() runs by itself. */
   begin(): void {
     this.#ticks.begin();
+  }
+
+  /** Keeps forwarding connections from now on. A client's FORWARD starts them too. */
+  startForwarding(): void {
+    this.#forwarding.start();
   }
 
   get clocks(): ClockReport {
@@ -78,6 +91,8 @@ export class WorkerCore {
     this.#steward.pace.adopt(view.rebalance);
     this.#topologies.known(view.epoch);
     this.#peers.adopt(view.members);
+    this.#forwarding.adopt(view.members);
+    this.entry.review();
     this.#ticks.noticeActivity();
     return true;
   }
@@ -86,6 +101,8 @@ export class WorkerCore {
   dialed(number: number, connection: number, features: number): void {
     this.#peers.dialed(number, connection, features);
     this.#heartbeats.tick();
+    this.#forwarding.linked(number);
+    this.entry.review();
     this.#ticks.noticeActivity();
   }
 
@@ -94,9 +111,20 @@ export class WorkerCore {
     this.#ticks.noticeActivity();
   }
 
+  forwardingDialed(number: number, connection: number): void {
+    this.#forwarding.dialed(number, connection);
+    this.entry.review();
+  }
+
+  forwardingFailed(number: number, why: string): void {
+    this.#forwarding.dialFailed(number, why);
+    this.#ticks.noticeActivity();
+  }
+
   /** A connection that this node opened has ended, and native code has noticed it. */
   lost(connection: number): void {
     this.#peers.lost(connection);
+    this.#forwarding.lost(connection);
     this.#ticks.noticeActivity();
   }
 
@@ -145,6 +173,7 @@ export class WorkerCore {
     this.#topologies.heard(this.env.arena.epoch());
     this.#topologies.tick();
     this.#peers.tick();
+    this.#forwarding.tick();
     this.#heartbeats.tick();
     this.#pulls.tick();
     const isStewardBusy = this.#steward.tick();

@@ -4,6 +4,7 @@
  *
  * The native worker is part of the world.
  */
+import type { Role } from '../../protocol/index.js';
 import type { NativeArena, NativeWorker } from '../../store/index.js';
 import type { AliveRecord, ConfigRecord, TopologyMember, TopologyView } from '../records.js';
 
@@ -40,6 +41,9 @@ export const NO_REPORT: ClusterReport = {
   lostPeers: [],
 };
 
+/** The two kinds of connections between nodes: links, and forwarding connections. */
+export type NodeRole = typeof Role.PEER | typeof Role.FORWARDER;
+
 export interface WorkerEnv {
   readonly self: { readonly number: number; readonly incarnation: string };
   /** With `serve`, a node that could not renew its lease loses every conflict when it returns. */
@@ -62,8 +66,11 @@ export interface WorkerEnv {
   random(): number;
   /** Runs something once, after so many milliseconds. */
   later(delayMs: number, run: () => void): void;
-  /** Opens a connection to another node, which proves who it is. Ends in dialed() or dialFailed(), later. */
-  dial(member: TopologyMember): void;
+  /**
+   * Opens a connection to another node, which proves who it is. Ends later, in the core's dialed() or dialFailed(), or
+   * for the role FORWARDER in forwardingDialed() or forwardingFailed().
+   */
+  dial(member: TopologyMember, role: NodeRole): void;
   report(report: ClusterReport): void;
   /** The core has adopted a topology that it learned from another node. */
   learned(view: TopologyView): void;

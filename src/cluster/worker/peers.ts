@@ -7,7 +7,7 @@
  * node that comes back is not dialled by everybody in the same instant. When a member goes away its link is closed:
  * what it misses from then on is noted, and nothing is queued for it.
  */
-import { Status } from '../../protocol/index.js';
+import { Role, Status } from '../../protocol/index.js';
 import type { LinkAnswer } from '../../store/index.js';
 import { mayBeAsked, type TopologyMember } from '../records.js';
 import type { WorkerEnv } from './env.js';
@@ -192,7 +192,7 @@ export class Peers {
       const isDue = address !== '' && isResting !== true && nowMs >= peer.dialAtMs;
       if (!isDue || peer.link !== undefined || peer.isDialling) continue;
       peer.isDialling = true;
-      this.env.dial(peer.member);
+      this.env.dial(peer.member, Role.PEER);
     }
   }
 

@@ -5,6 +5,7 @@
 import { on } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { introduce } from '../../client/node/credentials.js';
+import type { NodeRole } from '../../cluster/index.js';
 import { frameBytes, type ResponseFrame, Role, readResponse, reasonOf, Status } from '../../protocol/index.js';
 import type { NativeCertificates, NativeTlsStream } from '../../store/index.js';
 import { parseHostPort } from '../config/units.js';
@@ -26,6 +27,8 @@ export interface PeerDialling {
   readonly number: number;
   readonly self: { readonly name: string; readonly number: number };
   readonly secret: string;
+  /** PEER when missing. */
+  readonly role?: NodeRole;
   /** Undefined: without TLS. */
   readonly certificates?: NativeCertificates | undefined;
   /** A request to send when both have proved who they are. */
@@ -95,10 +98,10 @@ const unencrypted = (plain: Buffer) => ({ plain, output: NOTHING, isOpen: true, 
 type Steps = Generator<Buffer, Outcome, ResponseFrame>;
 
 /** The dialer's side: yields requests and gets their answers. */
-function* handshake({ number, self, secret, question }: PeerDialling, binding: () => Buffer): Steps {
+function* handshake({ number, self, secret, question, role = Role.PEER }: PeerDialling, binding: () => Buffer): Steps {
   const credentials = peerCredentials(secret, self.number, number);
   const exported = () => ({ kind: 'exporter', bytes: binding() }) as const;
-  const welcome = yield* introduce({ role: Role.PEER, name: self.name, credentials, binding: exported });
+  const welcome = yield* introduce({ role, name: self.name, credentials, binding: exported });
   if (typeof welcome === 'string') throw new Error(welcome);
   return { answer: question === undefined ? NOTHING : (yield question).value, features: welcome.features };
 }

@@ -37,7 +37,7 @@ const OWN_USER = '.node';
 /** Enough for the long random passwords of `henge user`. It costs a client some 10 ms, once. */
 const ITERATIONS = 16_384;
 const LOOK_MS = 500;
-const TOO_MANY = 'too many wrong passwords came from your address: wait a minute';
+export const TOO_MANY = 'too many wrong passwords came from your address: wait a minute';
 const NOTHING = Buffer.alloc(0);
 
 const bytes = z.codec(z.base64().min(1), z.instanceof(Buffer), {
@@ -110,6 +110,11 @@ export interface Rights {
   readonly prefixes: Buffer;
 }
 
+export function rightsOf({ roles, prefixes }: Entitled): Rights {
+  const bits = roles.reduce((sum, role) => sum | ROLE_BITS[role], 0);
+  return { roles: bits, prefixes: byteList(prefixes.map((prefix) => Buffer.from(prefix))) };
+}
+
 export interface Welcome {
   readonly rights: Rights;
   readonly proof: Buffer;
@@ -148,7 +153,8 @@ export class UserDoor {
     if (!this.#attempts.mayTry(address, user)) return TOO_MANY;
     const verifier = this.#verifierOf(user);
     if (verifier === undefined || !isClientProof(proof, verifier, conversation)) return this.#refuse(user, address);
-    return { rights: this.#rightsOf(user), proof: serverProof(verifier.serverKey, conversation) };
+    const rights = rightsOf(user === OWN_USER ? EVERYTHING : (this.#users[user] as Entitled));
+    return { rights, proof: serverProof(verifier.serverKey, conversation) };
   }
 
   /** Resolves to a sentence when the password is wrong. */
@@ -179,6 +185,8 @@ export class UserDoor {
     const found = this.#find(user);
     const nobody = { salt: this.#saltFor(user), iterations: ITERATIONS, storedKey: randomBytes(NONCE_BYTES) };
     const isRight = await isPassword(password, { serverKey: NOTHING, ...(found ?? nobody) });
+    // The file changed during the check. A connection must not get rights that were just taken away.
+    if (found !== this.#find(user)) return this.#try({ user, password, address });
     if (found === undefined || !isRight) return this.#refuse(user, address);
     this.#known.set(found, this.#hashOf(password));
     return found;
@@ -209,12 +217,6 @@ export class UserDoor {
       return verifierOf(ownCredentials(this.secret).password, salt, 1);
     }
     return this.#find(user);
-  }
-
-  #rightsOf(name: string): Rights {
-    const { roles, prefixes } = name === OWN_USER ? EVERYTHING : (this.#users[name] as Entitled);
-    const bits = roles.reduce((sum, role) => sum | ROLE_BITS[role], 0);
-    return { roles: bits, prefixes: byteList(prefixes.map((prefix) => Buffer.from(prefix))) };
   }
 
   readonly #onFile: StatsListener = () => {

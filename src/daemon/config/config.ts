@@ -52,6 +52,8 @@ const yesNo = converted(
 );
 
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
+/** In the order of their numbers in the protocol. */
+export const ACK_LEVELS = ['one', 'quorum', 'all'] as const;
 
 const schema = z.object({
   name: NodeName.default(
@@ -65,6 +67,8 @@ const schema = z.object({
   unix: absolutePath.optional(),
   http: hostPort.prefault('127.0.0.1:7480'),
   advertiseHttp: hostPort.optional(),
+  redis: hostPort.optional(),
+  redisAck: z.enum(ACK_LEVELS, 'must be one, quorum or all').prefault('one'),
   registry: text.prefault(() => `dir:${join(homedir(), '.henge', 'registry')}`),
   memory: size
     .pipe(z.number().min(ARENA_BYTES_MIN, 'is less than 8mb'))
@@ -125,6 +129,8 @@ const HELP: Readonly<Record<Spelling, string>> = {
   unix: 'PATH  also serve clients on this Unix socket',
   http: 'HOST:PORT  health, metrics, dashboard, cache over HTTP (default: 127.0.0.1:7480)',
   advertiseHttp: 'HOST:PORT  address of the HTTP port for other machines (default: as for --advertise)',
+  redis: 'HOST:PORT  also serve Redis clients on this port, with the keys of the whole cluster (default: off)',
+  redisAck: 'one|quorum|all  copies that must have a write before a Redis client gets its reply (default: one)',
   registry: 'dir:PATH|etcd:URL  registry of the cluster: a folder or etcd (default: dir:~/.henge/registry)',
   memory: "SIZE  memory for the store (default: 256mb, at most half of the machine's memory)",
   maxValue: 'SIZE  largest value accepted, at most 16mb (default: 1mb, or less to fit a sixteenth of --memory)',
@@ -306,11 +312,17 @@ function checkTogether(config: Config): void {
   }
   checkRegistry(config);
   checkTls(config);
-  for (const option of ['listen', 'http'] as const) {
-    const { host, port } = config[option];
+  // Workers bind both with SO_REUSEPORT, so the system would not refuse it.
+  if (config.redis?.port === config.listen.port && config.listen.port !== 0) {
+    throw new ConfigError(`--redis and --listen both have the port ${config.listen.port}; give each its own`);
+  }
+  for (const option of ['listen', 'http', 'redis'] as const) {
+    const address = config[option];
+    if (address === undefined) continue;
+    const { host, port } = address;
     const isGuarded = config.tlsClientAuth || config.users !== undefined;
-    // Over plain HTTP, passwords can be read on the way.
-    const isOpen = !isGuarded || (option === 'http' && config.tlsCert === undefined);
+    // HTTP and Redis clients send their passwords, which can be read on the way without TLS.
+    const isOpen = !isGuarded || (option !== 'listen' && config.tlsCert === undefined);
     if (isLoopback(host) || config.insecure || !isOpen) continue;
     const why = isGuarded
       ? 'passwords would go there as they are (--tls-cert)'

@@ -50,6 +50,7 @@ import { claimName } from './name.js';
 import { operate } from './operator.js';
 import { Orphans } from './orphans.js';
 import { patientWith } from './patience.js';
+import { announce, type Ports, withPorts } from './ports.js';
 import { type Prober, probeMember } from './probe.js';
 import { rest } from './resting.js';
 import { Supervisor } from './supervisor.js';
@@ -63,7 +64,7 @@ export class Daemon implements NodeState {
   readonly #supervisor: Supervisor;
   readonly #leaving: Leaving;
   #slotsLed: number;
-  #port = 0;
+  #ports: Ports = { port: 0 };
   #client: OwnClient | undefined;
   /** The topology that was logged last. */
   #adopted: TopologyView;
@@ -114,7 +115,7 @@ export class Daemon implements NodeState {
       arena,
       log,
       boot: {
-        config: { ...config, listen: { ...config.listen, port: config.listen.port || (parts.orphans?.port ?? 0) } },
+        config: withPorts(config, parts.orphans?.ports),
         self,
         cluster: topology.value.cluster,
         arenaPath: arena.path,
@@ -156,7 +157,7 @@ export class Daemon implements NodeState {
     const { health, certificates } = face;
     const footprint = new FootprintFile(config);
     const found = Orphans.find(footprint.read(), { farewell: config.farewell, log });
-    await refuseTakenAddress(config, found?.port);
+    await refuseTakenAddress(config, found?.ports);
     health.starting('reading the registry');
     const registry = await openRegistry(config.registry, certificates, log);
     const joined = await unless(stop, () => whenReached(() => joinCluster(registry, config), log, health));
@@ -284,9 +285,11 @@ export class Daemon implements NodeState {
     const prefixes = ['config', 'members/', 'rebalance'];
     this.#plane.load((await patiently(() => Promise.all(prefixes.map((prefix) => registry.list(prefix))))).flat());
     await orphans?.drain(arena, config.workers);
-    const data = await this.#startWorkers();
+    this.#ports = await this.#supervisor.start();
+    this.#leaveFootprint();
+    const addresses = announce(withPorts(config, this.#ports), log);
     const own = {
-      seed: data,
+      seed: addresses.data,
       name: `http of ${config.name}`,
       certificateFiles: face.certificates?.files,
       credentials: ownCredentials(membership.secret),
@@ -300,31 +303,18 @@ export class Daemon implements NodeState {
     // This may take long, because the orphans' clients may stand still.
     this.#orphansEnded = orphans?.drain(arena);
     face.health.started(() => this.#facts());
-    const [slots, { workers }] = [this.#slotsLed, config];
+    const [slots, { workers }, http] = [this.#slotsLed, config, formatHostPort(face.http.address)];
     log.info(
-      { event: 'ready', data, http: formatHostPort(face.http.address), slots, workers, epoch: this.topology.epoch },
+      { event: 'ready', ...addresses, http, slots, workers, epoch: this.topology.epoch },
       `node ${config.name} serves ${slots} slots, workers: ${workers}`,
     );
-  }
-
-  /** Resolves to the address of the data port. */
-  async #startWorkers(): Promise<string> {
-    const { listen, unix } = this.parts.config;
-    this.#port = await this.#supervisor.start();
-    this.#leaveFootprint();
-    const address = formatHostPort({ host: listen.host, port: this.#port });
-    this.parts.log.info({ event: 'listening', transport: 'tcp', address }, `data on ${address}`);
-    if (unix !== undefined) {
-      this.parts.log.info({ event: 'listening', transport: 'unix', address: unix }, `data on ${unix}`);
-    }
-    return address;
   }
 
   /** Writes into the registry where this node can be reached. */
   async #tellWhereabouts(): Promise<void> {
     const { config, registry, face, membership } = this.parts;
     const { self } = membership;
-    const whereabouts = whereaboutsOf(config, { data: this.#port, http: face.http.address.port });
+    const whereabouts = whereaboutsOf(config, { data: this.#ports.port, http: face.http.address.port });
     const record = await changeMember(registry, self, (found) => ({ ...found, ...self, ...whereabouts }));
     // If the registry is lost before the watch has read this record, the control plane restores it.
     if (record !== undefined) this.#plane.onRecord(record);
@@ -384,12 +374,12 @@ export class Daemon implements NodeState {
 
   /** Writes the footprint for the next daemon, in case this process dies and its workers live on. */
   #leaveFootprint(): void {
-    if (this.#port === 0 || this.#draining !== undefined) return;
+    if (this.#ports.port === 0 || this.#draining !== undefined) return;
     const { config, arena, footprint, membership } = this.parts;
     const { incarnation } = arena;
     const { cluster } = membership.topology.value;
     try {
-      footprint.write(footprintOf(config, { cluster, incarnation, port: this.#port, workers: this.#supervisor.pids }));
+      footprint.write(footprintOf(config, { cluster, incarnation, ...this.#ports, workers: this.#supervisor.pids }));
     } catch (error) {
       // The disk may be full. The file matters only if this process dies alone.
       this.parts.log.warn({ event: 'footprint-failed', err: error }, `${footprint.path} cannot be written`);

@@ -19,6 +19,7 @@ const Footprint = z.object({
   bootId: z.string(),
   /** The data port, as it was bound. */
   port: z.int(),
+  redisPort: z.int().optional(),
   /** The settings that the memory was made for. A daemon with other settings cannot use it. */
   memory: z.int(),
   maxValue: z.int(),
@@ -31,7 +32,7 @@ export type Footprint = Readonly<z.infer<typeof Footprint>>;
 
 export function footprintOf(
   { memory, maxValue, rf, arena }: Config,
-  node: Pick<Footprint, 'cluster' | 'incarnation' | 'port'> & { readonly workers: readonly number[] },
+  node: Pick<Footprint, 'cluster' | 'incarnation' | 'port' | 'redisPort'> & { readonly workers: readonly number[] },
 ): Footprint {
   const primary = processMark(process.pid);
   if (primary === undefined) throw new Error('/proc does not show this process');

@@ -12,6 +12,7 @@ import { bootId, isRunning, type ProcessMark, signal } from '../system/processes
 import { until } from '../system/until.js';
 import type { Logger } from '../telemetry/log.js';
 import type { Footprint } from './footprint.js';
+import type { Ports } from './ports.js';
 import { DRAIN_MS_MAX } from './supervisor.js';
 
 const POLL_MS = 50;
@@ -40,8 +41,8 @@ export class Orphans {
     return this.living.length;
   }
 
-  get port(): number {
-    return this.footprint.port;
+  get ports(): Ports {
+    return this.footprint;
   }
 
   /** Takes over the orphans' memory. Undefined: it does not fit this daemon's settings, and the orphans were ended. */

@@ -6,7 +6,7 @@
  * twice a second. The kernel still accepts connections for such a worker, and nobody answers them. Clients are better
  * off without it.
  *
- * The first worker binds the port before the others start, so that port 0 is chosen once, by the kernel.
+ * The first worker binds the ports before the others start, so that port 0 is chosen once, by the kernel.
  */
 import cluster, { type Worker } from 'node:cluster';
 import { fileURLToPath } from 'node:url';
@@ -34,6 +34,7 @@ import { History, type Past } from '../telemetry/history.js';
 import type { Logger } from '../telemetry/log.js';
 import { addTraffic, NO_TRAFFIC, type Traffic } from '../telemetry/traffic.js';
 import type { HealthReport } from './health.js';
+import { type Ports, withPorts } from './ports.js';
 
 const LOOK_MS = 500;
 /**
@@ -52,8 +53,8 @@ const BACKOFF_FIRST_MS = 100;
 const BACKOFF_MS_MAX = 5_000;
 /** The time to load the code and attach to the memory. */
 const START_MS_MAX = 10_000;
-/** A worker ends within 5 seconds after its clients have left; one that takes longer is stuck. */
-export const DRAIN_MS_MAX = 8_000;
+/** A worker waits up to 12 s for other nodes' answers, besides its wait for clients. One that takes longer is stuck. */
+export const DRAIN_MS_MAX = 15_000;
 
 type OperateMessage = Extract<FromWorker, { kind: 'operate' }>;
 
@@ -73,8 +74,9 @@ interface Place {
 }
 
 /** The counts that are 0 when a worker is dead. The others only grow. */
-const NOTHING_OPEN = { open: 0, clients: 0, watchers: 0, unsentBytes: 0 };
-const NO_REPORT: WorkerReport = { ...NOTHING_OPEN, accepted: 0, refused: 0, timedOut: 0, cpuSeconds: 0 };
+const NOTHING_OPEN = { open: 0, clients: 0, redisClients: 0, forwarders: 0, watchers: 0, unsentBytes: 0 };
+const NO_TOTALS = { accepted: 0, refused: 0, timedOut: 0, redisCommands: 0, forwarded: 0, forwardsInDoubt: 0 };
+const NO_REPORT: WorkerReport = { ...NOTHING_OPEN, ...NO_TOTALS, cpuSeconds: 0 };
 const VACANT = { worker: undefined, isReady: false, report: NO_REPORT, traffic: NO_TRAFFIC };
 
 export interface SupervisorParts {
@@ -122,17 +124,16 @@ export class Supervisor {
     this.#hungBeat = new Beat(LOOK_MS, () => this.#killHung());
   }
 
-  /** Starts all workers; resolves to the port once they all serve. @throws Error if one cannot start */
-  async start(): Promise<number> {
+  /** Starts all workers; resolves to their ports once they all serve. @throws Error if one cannot start */
+  async start(): Promise<Ports> {
     const [first, ...others] = this.#places;
     if (first === undefined) throw new RangeError('a node needs a worker');
-    const port = await this.#startFirstTime(first);
-    const { config } = this.#boot;
-    this.#boot = { ...this.#boot, config: { ...config, listen: { ...config.listen, port } } };
+    const ports = await this.#startFirstTime(first);
+    this.#boot = { ...this.#boot, config: withPorts(this.#boot.config, ports) };
     await Promise.all(others.map((place) => this.#startFirstTime(place)));
     this.#isStarted = true;
     for (const place of this.#places) if (place.worker === undefined) this.#fork(place);
-    return port;
+    return ports;
   }
 
   get readyWorkers(): number {
@@ -187,13 +188,13 @@ export class Supervisor {
     for (const { worker } of this.#places) if (worker?.isConnected()) worker.send(message);
   }
 
-  #startFirstTime(place: Place): Promise<number> {
+  #startFirstTime(place: Place): Promise<Ports> {
     return new Promise((resolve, reject) => {
       const worker = this.#fork(place);
       let reason = `no word for ${START_MS_MAX} ms`;
       worker.on('message', (message: FromWorker) => {
         if (message.kind === 'failed') reason = message.message;
-        if (message.kind === 'ready') resolve(message.port);
+        if (message.kind === 'ready') resolve(message.ports);
       });
       worker.once('exit', (status, signal) =>
         reject(new Error(`a worker did not start: ${reason} (${signal ?? `exit status ${status}`})`)),

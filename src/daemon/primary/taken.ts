@@ -2,21 +2,26 @@
 import { statSync, unlinkSync } from 'node:fs';
 import { connect, createServer, type ListenOptions } from 'node:net';
 import { type Config, ConfigError } from '../config/config.js';
+import type { Ports } from './ports.js';
 
 /**
  * Workers share a port by SO_REUSEPORT. With it two daemons could share a port unnoticed, and each would get half of
  * the connections. So the address is first bound without SO_REUSEPORT, which fails if another process has it.
- * @param ownPort the port of this node's orphaned workers, which the new workers are to share
+ * @param own the ports of this node's orphaned workers, which the new workers are to share
  */
-export async function refuseTakenAddress({ listen, unix }: Config, ownPort: number | undefined): Promise<void> {
-  if (listen.port !== 0 && listen.port !== ownPort) {
-    await tryToListen({ ...listen, exclusive: true }).catch((error) => {
-      throw explained(error, 'listen');
+export async function refuseTakenAddress(config: Config, own: Ports | undefined): Promise<void> {
+  for (const option of ['listen', 'redis'] as const) {
+    const address = config[option];
+    const ownPort = option === 'listen' ? own?.port : own?.redisPort;
+    if (address === undefined || address.port === 0 || address.port === ownPort) continue;
+    await tryToListen({ ...address, exclusive: true }).catch((error) => {
+      throw explained(error, option);
     });
   }
+  const { unix } = config;
   if (unix === undefined) return;
   // Orphans go on accepting from their socket after its path was given to another one.
-  if (ownPort === undefined && (await isServed(unix))) {
+  if (own === undefined && (await isServed(unix))) {
     throw new ConfigError(`--unix ${unix}: another process serves this socket`);
   }
   removeStaleSocket(unix);
@@ -34,7 +39,7 @@ function tryToListen(address: ListenOptions): Promise<void> {
 }
 
 /** The system's message for a port that is in use names no option. */
-export function explained(error: NodeJS.ErrnoException, option: 'listen' | 'http'): Error {
+export function explained(error: NodeJS.ErrnoException, option: 'listen' | 'http' | 'redis'): Error {
   if (error.code !== 'EADDRINUSE') return error;
   return new Error(`another process uses this port; choose another one with --${option} (${error.message})`);
 }

@@ -44,7 +44,7 @@ const SHARE_MIN = 0.01;
 /** What a worker knows of a client. */
 interface Visitor {
   readonly name?: string;
-  readonly conversation?: { readonly hello: { readonly user: string } };
+  readonly user?: string;
 }
 
 export class TrafficMeter {
@@ -86,8 +86,8 @@ export class TrafficMeter {
   }
 
   #identityOf(connection: number): Omit<ClientTraffic, 'requestsPerSecond'> {
-    const { name = '', conversation } = this.guests.get(connection) ?? {};
-    return { name, user: conversation?.hello.user, address: this.native.address(connection) };
+    const { name = '', user } = this.guests.get(connection) ?? {};
+    return { name, user, address: this.native.address(connection) };
   }
 }
 

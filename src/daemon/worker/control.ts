@@ -57,6 +57,10 @@ export interface Guest {
   conversation?: Conversation;
   /** Number of a node; undefined: this is a client. */
   node?: number;
+  /** The node forwards its clients' requests on this connection. */
+  isForwarder?: boolean;
+  /** The user that a client signs in as. */
+  user?: string;
   /** Undefined: no limits. */
   rights?: Rights | undefined;
 }
@@ -133,7 +137,8 @@ export class Control {
       return last(Status.REFUSED, id, `this node speaks version ${spoken}, you speak ${versionMin} to ${versionMax}`);
     }
     guest.agreement = agreement;
-    if (role === Role.PEER) return this.#challengePeer(frame, guest);
+    guest.isForwarder = role === Role.FORWARDER && (agreement.features & Feature.FORWARD) !== 0;
+    if (role === Role.PEER || guest.isForwarder) return this.#challengePeer(frame, guest);
     if (role !== Role.CLIENT) return last(Status.REFUSED, id, `role ${role} is not offered here`);
     if (this.users !== undefined) return this.#challengeUser(this.users, frame, guest);
 
@@ -148,6 +153,7 @@ export class Control {
     if (hello === undefined) {
       return last(Status.REFUSED, frame.requestId, 'this node serves only its users: give a user and a password');
     }
+    guest.user = hello.user;
     return this.#challenge(frame, guest, { hello, challenge: users.challenge(hello) });
   }
 

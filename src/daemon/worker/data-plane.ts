@@ -4,10 +4,11 @@
  *
  *   sockets ◀──▶ engine ──▶ news ──▶ Dispatcher ─┬▶ the worker's core (cluster/worker/): frames of other nodes, links
  *                   ▲                            └▶ control.ts, operator-door.ts: hello, topology, statistics, commands
+ *                   │                               entry.ts, redis-port.ts: FORWARD, passwords of Redis clients
  *                   └── greet(), answer(), publish() ...
  */
 import { createServer, type Server, type Socket } from 'node:net';
-import { type ClusterSide, Dispatcher } from '../../cluster/index.js';
+import { type ClusterSide, Dispatcher, type Entry } from '../../cluster/index.js';
 import { Opcode, Role, Status, textFrame, UserRole } from '../../protocol/index.js';
 import type { ControlFrame, EngineOptions, Io, NativeTlsStream, NativeWorker } from '../../store/index.js';
 import type { WorkerReport } from '../messages.js';
@@ -15,9 +16,12 @@ import { until } from '../system/until.js';
 import { TrafficMeter } from '../telemetry/traffic.js';
 import type { Control, Guest } from './control.js';
 import type { OperatorDoor } from './operator-door.js';
+import type { RedisPort } from './redis-port.js';
 
 /** How long connections may take to send their last answers. */
 const DRAIN_MS_MAX = 5_000;
+/** A Redis command is repeated for 5 s, and its last try may wait 6 s for a silent node. */
+const ANSWER_MS_MAX = 12_000;
 /** How often drain() checks whether clients have left. */
 const LOOK_MS = 5;
 const NOTHING = Buffer.alloc(0);
@@ -27,6 +31,8 @@ export interface DataPlaneOptions extends EngineOptions {
   readonly control: Control;
   readonly operators: OperatorDoor;
   readonly cluster: ClusterSide;
+  readonly entry: Pick<Entry, 'take' | 'ended'>;
+  readonly redis: Pick<RedisPort, 'login'>;
   /** How long drain() waits for clients that stand still. */
   readonly farewellMs: number;
 }
@@ -34,7 +40,7 @@ export interface DataPlaneOptions extends EngineOptions {
 export class DataPlane {
   /** How this machine reads and writes sockets. */
   readonly io: Io;
-  /** Connections that have sent a control frame: every client's and every node's. */
+  /** Connections that have sent a control frame: all but those of Redis clients without AUTH. */
   readonly #guests = new Map<number, Guest>();
   readonly #servers: Server[] = [];
   readonly traffic: TrafficMeter;
@@ -44,7 +50,10 @@ export class DataPlane {
     this.traffic = new TrafficMeter(native, this.#guests);
     const dispatcher = new Dispatcher(native, cluster, {
       onControl: (frame) => this.#onControl(frame),
-      ended: (connection) => this.#guests.delete(connection),
+      ended: (connection) => {
+        this.#guests.delete(connection);
+        parts.entry.ended(connection);
+      },
     });
     this.io = native.serve({ io, clientsMax, idleTimeoutMs, certificates }, () => dispatcher.dispatch());
   }
@@ -75,8 +84,8 @@ export class DataPlane {
 
   /** Closes the connections of these users, so that they have to sign in again. */
   dismissUsers(names: ReadonlySet<string>): void {
-    for (const [connection, { conversation }] of this.#guests) {
-      if (conversation !== undefined && names.has(conversation.hello.user)) this.parts.native.hangUp(connection);
+    for (const [connection, { user }] of this.#guests) {
+      if (user !== undefined && names.has(user)) this.parts.native.hangUp(connection);
     }
   }
 
@@ -95,32 +104,44 @@ export class DataPlane {
    * confirmed the writes, sends the farewell, and waits until the clients have closed their connections. A client that
    * stands still reads the farewell when it goes on. If its connection were closed by then, the kernel would answer its
    * next write with a reset, and the client would lose all unread answers. False: some clients stayed until the
-   * deadline.
+   * deadline. Nodes that forward requests to this one are treated like clients.
    */
   async #dismissClients(): Promise<boolean> {
     this.parts.native.dismissClients();
-    const isAllAnswered = await until(() => this.parts.native.waiting() === 0, LOOK_MS, DRAIN_MS_MAX);
+    const isAllAnswered = await until(() => this.parts.native.waiting() === 0, LOOK_MS, ANSWER_MS_MAX);
     this.parts.native.sayFarewell(isAllAnswered ? this.parts.control.farewell() : NOTHING);
-    return until(() => this.parts.native.connections().clients === 0, LOOK_MS, this.parts.farewellMs);
+    const haveLeft = (): boolean => {
+      const { clients, forwarders } = this.parts.native.connections();
+      return clients + forwarders === 0;
+    };
+    return until(haveLeft, LOOK_MS, this.parts.farewellMs);
   }
 
   #onControl(frame: ControlFrame): void {
-    const { connection, opcode, requestId } = frame;
-    if (opcode === Opcode.OPERATE) {
-      const { rights, conversation } = this.#guests.get(connection) ?? {};
-      const isAdmin = rights === undefined || (rights.roles & UserRole.ADMIN) !== 0;
-      const by = { user: conversation?.hello.user, address: this.parts.native.address(connection) };
-      const answered = this.parts.operators.answer(frame, by, isAdmin);
-      void answered.then((answer) => this.parts.native.answer(connection, answer));
-      return;
-    }
+    const { connection, opcode } = frame;
     const guest = this.#guests.get(connection) ?? { isGreeted: false };
     this.#guests.set(connection, guest);
+    if (this.parts.entry.take(frame, guest)) return;
+    // A connection that has said hello is not on the Redis port.
+    if (opcode === Opcode.LOGIN && guest.agreement === undefined) void this.parts.redis.login(frame, guest);
+    else if (opcode === Opcode.OPERATE) void this.#operate(frame, guest);
+    else this.#answer(frame, guest);
+  }
+
+  async #operate(frame: ControlFrame, { rights, user }: Guest): Promise<void> {
+    const isAdmin = rights === undefined || (rights.roles & UserRole.ADMIN) !== 0;
+    const by = { user, address: this.parts.native.address(frame.connection) };
+    this.parts.native.answer(frame.connection, await this.parts.operators.answer(frame, by, isAdmin));
+  }
+
+  #answer(frame: ControlFrame, guest: Guest): void {
+    const { connection, opcode, requestId } = frame;
     const { frame: answer, isWelcome, isLast } = this.parts.control.answer(frame, guest);
     if (isWelcome) {
-      const { node, rights } = guest;
-      const role = node === undefined ? Role.CLIENT : Role.PEER;
-      const hasRoom = this.parts.native.greet(connection, role, node ?? 0, answer, rights?.roles, rights?.prefixes);
+      const { node, rights, isForwarder } = guest;
+      // Native code knows a forwarder by no number, so it may send nothing about replicas.
+      const [role, number] = isForwarder ? [Role.FORWARDER, 0] : [node === undefined ? Role.CLIENT : Role.PEER, node];
+      const hasRoom = this.parts.native.greet(connection, role, number ?? 0, answer, rights?.roles, rights?.prefixes);
       if (!hasRoom) this.#refuseClient(connection, requestId);
       return;
     }

@@ -11,7 +11,8 @@
 import cluster from 'node:cluster';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { DROP_DELAY_MS, SlotSets, type TopologyMember, WorkerCore } from '../../cluster/index.js';
+import { DROP_DELAY_MS, type NodeRole, SlotSets, type TopologyMember, WorkerCore } from '../../cluster/index.js';
+import { Role } from '../../protocol/index.js';
 import { loadAddon, type NativeCertificates, type NativeWorker } from '../../store/index.js';
 import { dialPeer } from '../auth/peer-dial.js';
 import { UserDoor } from '../auth/users.js';
@@ -26,6 +27,7 @@ import { createLog } from '../telemetry/log.js';
 import { Control } from './control.js';
 import { DataPlane } from './data-plane.js';
 import { OperatorDoor } from './operator-door.js';
+import { RedisPort } from './redis-port.js';
 
 /** Connections that may wait to be accepted: enough for a burst of reconnecting clients. */
 const BACKLOG = 1_024;
@@ -69,6 +71,7 @@ class NodeWorker {
   readonly #core: WorkerCore;
   readonly #control: Control;
   readonly #plane: DataPlane;
+  readonly #redis: RedisPort;
   readonly #operators = new OperatorDoor(tell, () => SlotSets.read(this.#native).led);
   readonly #certificates: NativeCertificates | undefined;
   #isDraining = false;
@@ -89,7 +92,7 @@ class NodeWorker {
       wallMs: () => Date.now(),
       random: () => randomBytes(4).readUInt32LE() / 2 ** 32,
       later: (delayMs, run) => void (delayMs === 0 ? setImmediate(run) : setTimeout(run, delayMs)),
-      dial: (member) => void this.#dial(member),
+      dial: (member, role) => void this.#dial(member, role),
       report: (report) => tell({ kind: 'cluster', ...report }),
       learned: (topology) => {
         this.#native.publish(this.#control.news());
@@ -99,11 +102,14 @@ class NodeWorker {
     });
     const users = config.users === undefined ? undefined : new UserDoor(config.users, secret, log);
     this.#control = new Control(boot, arena, this.#native, this.#core, users);
+    this.#redis = new RedisPort(boot, this.#native, users);
     this.#plane = new DataPlane({
       native: this.#native,
       control: this.#control,
       operators: this.#operators,
       cluster: this.#core,
+      entry: this.#core.entry,
+      redis: this.#redis,
       io: config.io,
       clientsMax: config.maxConnections,
       idleTimeoutMs: config.idleTimeout,
@@ -121,10 +127,10 @@ class NodeWorker {
     cluster.worker?.on('disconnect', () => this.#loseDaemon());
     this.#core.adopt(this.boot.topology);
     this.#core.begin();
-    const port = await this.#listen();
+    const ports = { redisPort: this.#listenForRedis(), port: await this.#listen() };
     const { io, traffic } = this.#plane;
     new Beat(REPORT_MS, () => tell({ kind: 'report', ...this.#plane.report(), traffic: traffic.read() }));
-    tell({ kind: 'ready', port, io });
+    tell({ kind: 'ready', ports, io });
     log.debug({ event: 'worker-serving' }, 'worker serves');
   }
 
@@ -142,6 +148,16 @@ class NodeWorker {
     return port;
   }
 
+  /** Returns the port; undefined: this node has none. */
+  #listenForRedis(): number | undefined {
+    const { redis } = this.boot.config;
+    if (redis === undefined) return undefined;
+    const socket = this.#addon.listenTcp(redis.host, redis.port, BACKLOG);
+    this.#core.startForwarding();
+    this.#redis.listen(socket);
+    return socket.port;
+  }
+
   #take(message: ToWorker): void {
     if (message.kind === 'news') {
       const { topology, health, config } = message;
@@ -153,15 +169,17 @@ class NodeWorker {
     else if (message.kind === 'drain') this.#drain();
   }
 
-  async #dial({ address, number }: TopologyMember): Promise<void> {
+  async #dial({ address, number }: TopologyMember, role: NodeRole): Promise<void> {
     const { self, secret } = this.boot;
     try {
-      const peer = await dialPeer({ address, number, self, secret, certificates: this.#certificates });
+      const peer = await dialPeer({ address, number, self, secret, role, certificates: this.#certificates });
       const connection = this.#plane.adopt(peer.socket, true, peer.stream);
       if (connection === undefined) throw new Error('it closed the connection');
-      this.#core.dialed(number, connection, peer.features);
+      if (role === Role.FORWARDER) this.#core.forwardingDialed(number, connection);
+      else this.#core.dialed(number, connection, peer.features);
     } catch (error) {
-      this.#core.dialFailed(number, (error as Error).message);
+      if (role === Role.FORWARDER) this.#core.forwardingFailed(number, (error as Error).message);
+      else this.#core.dialFailed(number, (error as Error).message);
     }
   }
 

@@ -73,6 +73,11 @@ describe('mistakes are refused with a sentence that names the source and the val
     [{ registry: 'zookeeper:here' }, /--registry "zookeeper:here" is not understood/],
     [{ listen: '0.0.0.0:7411' }, /--listen 0.0.0.0:7411 can be reached by other machines.*--insecure/],
     [{ http: '10.1.2.3:80' }, /--http 10.1.2.3:80 can be reached by other machines/],
+    [{ redis: 'redis://127.0.0.1:6379' }, /--redis: "redis:.*" is not an address; write HOST:PORT/],
+    [{ redis: '7411' }, /--redis and --listen both have the port 7411/],
+    [{ redis: '0.0.0.0:6379' }, /--redis 0.0.0.0:6379 can be reached by other machines, and there is no auth/],
+    [{ redis: '0.0.0.0:6379', users: 'users.json' }, /--redis 0.0.0.0:6379 .* passwords .*--tls-cert.*--insecure/],
+    [{ redisAck: 'two' }, /--redis-ack: "two" must be one, quorum or all/],
     [{ idleTimeout: 'long' }, /--idle-timeout: "long" is not a duration; write for instance 500ms/],
     [{ memory: '900tb' }, /--memory\) is more than this machine, or the control group of this process, has/],
     [
@@ -93,6 +98,26 @@ describe('mistakes are refused with a sentence that names the source and the val
       /no option "memroy" \(did you mean "memory"\?\)/,
     );
     expect(() => load({ config: file('kebab.yaml', 'max-valeu: 1mb') })).toThrow(/did you mean "maxValue"/);
+  });
+});
+
+describe('the Redis port', () => {
+  test('is off unless it is set', () => {
+    expect(load().config.redis).toBeUndefined();
+  });
+
+  test('is set by a file or by variables', () => {
+    const expected = { redis: { host: '127.0.0.1', port: 6379 }, redisAck: 'quorum' };
+    expect(load({ config: file('redis.yaml', 'redis: 6379\nredis-ack: Quorum\n') }).config).toMatchObject(expected);
+    expect(load({}, { HENGE_REDIS: '127.0.0.1:6379', HENGE_REDIS_ACK: 'quorum' }).config).toMatchObject(expected);
+  });
+
+  test.each([
+    { insecure: true },
+    { users: 'users.json', tlsCert: 'a.crt', tlsKey: 'a.key', tlsCa: 'ca.crt' },
+    { tlsClientAuth: true, tlsCert: 'a.crt', tlsKey: 'a.key', tlsCa: 'ca.crt' },
+  ])('serves other machines with %j', (flags) => {
+    expect(load({ redis: '0.0.0.0:6379', ...flags }).config.redis).toEqual({ host: '0.0.0.0', port: 6379 });
   });
 });
 

@@ -8,6 +8,7 @@ import type { WorkerBoot } from '../../../src/daemon/messages.js';
 import { Control } from '../../../src/daemon/worker/control.js';
 import { DataPlane } from '../../../src/daemon/worker/data-plane.js';
 import type { OperatorDoor } from '../../../src/daemon/worker/operator-door.js';
+import type { RedisPort } from '../../../src/daemon/worker/redis-port.js';
 import {
   frameBytes,
   Hint,
@@ -70,8 +71,10 @@ function serve({ clientsMax = 10, workers = 1, farewellMs = 5_000, onAnswers = (
       new DataPlane({
         native,
         control: new Control(boot, arena, native, { clocks: { peersAheadMs: {} }, topology: TOPOLOGY }),
-        // These tests send no frames to it.
+        // These tests send no frames to these.
         operators: {} as OperatorDoor,
+        entry: { take: () => false, ended: () => {} },
+        redis: {} as RedisPort,
         cluster: { onAnswers } as unknown as ClusterSide,
         io,
         clientsMax,

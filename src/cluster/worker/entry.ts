@@ -1,0 +1,150 @@
+/**
+ * Answers a client's FORWARD, which makes this node the client's *entry*: native code then passes the client's requests
+ * on, to one member (the *target*) or to each key's leader. See docs/protocol.md, "Forwarding".
+ *
+ * The answer waits until the forwarding connections stand (forwarding.ts), so the client's first request finds them.
+ * Control frames that ask about one node are relayed to the target. The target trusts this node, so rights are checked
+ * here.
+ */
+import {
+  type Agreement,
+  Feature,
+  Opcode,
+  requestFrame,
+  responseFrame,
+  Status,
+  textFrame,
+  UserRole,
+} from '../../protocol/index.js';
+import type { ControlFrame } from '../../store/index.js';
+import { NodeQuestion } from '../operator.js';
+import type { TopologyMember } from '../records.js';
+import type { WorkerEnv } from './env.js';
+import type { Forwarding } from './forwarding.js';
+
+/** Enough to dial a link and a forwarding connection, and less than clients wait for a new connection. */
+const WAIT_MS_MAX = 1_000;
+/** The target of a client whose requests go to each key's leader. */
+const BY_KEY = 0;
+
+const WHY_UNREACHED = {
+  pending: 'this node has no connection to it',
+  old: 'its release cannot take forwarded requests; upgrade it',
+  down: 'it is down',
+} as const;
+
+/** The other end of a connection, as far as its hello has shown it. */
+export interface Applicant {
+  readonly isGreeted: boolean;
+  readonly agreement?: Agreement;
+  /** Number of a node; undefined: this is a client. */
+  readonly node?: number;
+  /** Undefined: no limits. */
+  readonly rights?: { readonly roles: number } | undefined;
+}
+
+/** A FORWARD that is not answered yet. */
+interface Request {
+  readonly id: number;
+  /** Undefined: by key. */
+  readonly member: TopologyMember | undefined;
+}
+
+export class Entry {
+  /** By connection. */
+  readonly #waiting = new Map<number, Request>();
+  /** The targets' numbers, by connection. */
+  readonly #targets = new Map<number, number>();
+
+  constructor(
+    private readonly env: Pick<WorkerEnv, 'self' | 'native' | 'later'>,
+    private readonly forwarding: Pick<Forwarding, 'start' | 'reach'>,
+    private readonly members: () => readonly TopologyMember[],
+  ) {}
+
+  /** Takes a control frame if it is FORWARD or the target's to answer. False: the caller must answer it. */
+  take(frame: ControlFrame, client: Applicant): boolean {
+    if (frame.opcode === Opcode.FORWARD) {
+      this.#ask(frame, client);
+      return true;
+    }
+    const { connection, requestId: id, opcode, extras, key, value } = frame;
+    const target = this.#targets.get(connection) ?? BY_KEY;
+    if (target === BY_KEY || target === this.env.self.number || !isForTarget(frame, client)) return false;
+    this.env.native.relay(connection, requestFrame({ opcode, id, extras, key, value }));
+    return true;
+  }
+
+  ended(connection: number): void {
+    this.#waiting.delete(connection);
+    this.#targets.delete(connection);
+  }
+
+  /** Answers the requests that have nothing left to wait for. */
+  review(): void {
+    for (const [connection, request] of this.#waiting) {
+      if (!this.#mustWait(request)) this.#answer(connection, request);
+    }
+  }
+
+  #ask({ connection, requestId: id, key }: ControlFrame, client: Applicant): void {
+    const name = key.toString();
+    const member = this.members().find((one) => one.name === name);
+    const refusal =
+      this.#whyNot(connection, client) ??
+      (member === undefined && name !== '' ? `the cluster has no member ${JSON.stringify(name)}` : undefined);
+    if (refusal !== undefined) {
+      this.env.native.answer(connection, textFrame(Status.REFUSED, id, refusal));
+      return;
+    }
+    this.forwarding.start();
+    const request = { id, member };
+    if (!this.#mustWait(request)) {
+      this.#answer(connection, request);
+      return;
+    }
+    this.#waiting.set(connection, request);
+    this.env.later(WAIT_MS_MAX, () => {
+      if (this.#waiting.get(connection) === request) this.#answer(connection, request);
+    });
+  }
+
+  #whyNot(connection: number, { isGreeted, node, agreement }: Applicant): string | undefined {
+    if (!isGreeted || node !== undefined) return 'only a client that has signed in may ask for forwarding';
+    if (((agreement?.features ?? 0) & Feature.FORWARD) === 0) return 'the hello did not offer the feature FORWARD';
+    const hasAsked = this.#targets.has(connection) || this.#waiting.has(connection);
+    return hasAsked ? 'this connection has asked for forwarding already' : undefined;
+  }
+
+  #mustWait({ member }: Request): boolean {
+    // A resting member leads no slots, and may have stopped.
+    const needed = member === undefined ? this.members().filter(({ state }) => state !== 'away') : [member];
+    return needed.some(({ number }) => this.forwarding.reach(number) === 'pending');
+  }
+
+  #answer(connection: number, { id, member }: Request): void {
+    this.#waiting.delete(connection);
+    const target = member?.number ?? BY_KEY;
+    const reach = target === BY_KEY || target === this.env.self.number ? 'connected' : this.forwarding.reach(target);
+    if (reach !== 'connected') {
+      const sentence = `cannot forward to ${member?.name}: ${WHY_UNREACHED[reach]}`;
+      this.env.native.answer(connection, textFrame(Status.NOT_READY, id, sentence));
+      return;
+    }
+    this.#targets.set(connection, target);
+    this.env.native.forward(connection, target);
+    this.env.native.answer(connection, responseFrame({ status: Status.OK, id }));
+  }
+}
+
+/** Questions need the role admin. Without it they stay here, and are refused like other commands. */
+function isForTarget({ opcode, value }: ControlFrame, { rights }: Applicant): boolean {
+  if (opcode !== Opcode.OPERATE) return opcode === Opcode.STATS;
+  if (rights !== undefined && (rights.roles & UserRole.ADMIN) === 0) return false;
+  try {
+    return NodeQuestion.safeParse(JSON.parse(value.toString())).success;
+  } catch {
+    // The code for operators' commands refuses what is not JSON.
+    return false;
+  }
+}

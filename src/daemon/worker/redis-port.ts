@@ -1,0 +1,77 @@
+/**
+ * JavaScript's part of the Redis port. Native code speaks the protocol and runs the commands. This file gives it the
+ * settings that INFO and CONFIG GET show, and checks the passwords of AUTH.
+ */
+import { createHash } from 'node:crypto';
+import { machine, release, type } from 'node:os';
+import { byteList } from '../../protocol/index.js';
+import type { ControlFrame, NativeWorker } from '../../store/index.js';
+import { rightsOf, TOO_MANY, type UserDoor } from '../auth/users.js';
+import { ACK_LEVELS } from '../config/config.js';
+import type { WorkerBoot } from '../messages.js';
+import { VERSION } from '../version.js';
+import type { Guest } from './control.js';
+
+/** Clients know this error by its text. */
+const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.';
+/** Longer than any user's name. A wrong name is logged and remembered, so the rest is cut off. */
+const USER_BYTES_MAX = 128;
+const ACCEPTED = Buffer.alloc(0);
+
+export class RedisPort {
+  constructor(
+    private readonly boot: WorkerBoot,
+    private readonly native: Pick<NativeWorker, 'serveRedis' | 'listenRedis' | 'login' | 'address'>,
+    /** Undefined: clients need no user. */
+    private readonly users: UserDoor | undefined,
+  ) {}
+
+  /** Serves Redis clients on a listening socket. */
+  listen({ descriptor, port }: { readonly descriptor: number; readonly port: number }): void {
+    const { config, self, startedAtMs } = this.boot;
+    this.native.serveRedis({
+      needsUser: this.users !== undefined,
+      level: ACK_LEVELS.indexOf(config.redisAck),
+      facts: pairs({
+        henge_version: VERSION,
+        henge_node: self.name,
+        tcp_port: port,
+        // All workers of a node give the same answers, or monitors would see restarts.
+        process_id: process.ppid,
+        run_id: createHash('sha256').update(`${self.name} ${startedAtMs}`).digest('hex').slice(0, 40),
+        os: `${type()} ${release()} ${machine()}`,
+        started_at_ms: startedAtMs,
+      }),
+      config: pairs({
+        maxmemory: config.memory,
+        'maxmemory-policy': 'allkeys-lfu',
+        maxclients: config.maxConnections,
+        timeout: Math.ceil(config.idleTimeout / 1_000),
+        databases: 16,
+        port,
+        'proto-max-bulk-len': config.maxValue,
+        'notify-keyspace-events': '',
+        save: '',
+        appendonly: 'no',
+      }),
+    });
+    this.native.listenRedis(descriptor);
+  }
+
+  /** Answers a LOGIN. After a wrong password the connection keeps the user that it had. */
+  async login({ connection, key, value }: ControlFrame, guest: Guest): Promise<void> {
+    // As on the data port, a node without users lets everybody in.
+    if (this.users === undefined) return this.native.login(connection, ACCEPTED);
+    const [user, password] = [key.toString('utf8', 0, USER_BYTES_MAX), value.toString()];
+    const outcome = await this.users.login({ user, password, address: this.native.address(connection) });
+    if (typeof outcome === 'string') {
+      return this.native.login(connection, Buffer.from(outcome === TOO_MANY ? `ERR ${TOO_MANY}` : WRONG_PASSWORD));
+    }
+    guest.user = user;
+    const { roles, prefixes } = rightsOf(outcome);
+    this.native.login(connection, ACCEPTED, roles, prefixes);
+  }
+}
+
+const pairs = (values: Readonly<Record<string, string | number>>): Buffer =>
+  byteList(Object.entries(values).flatMap((pair) => pair.map((part) => Buffer.from(String(part)))));
