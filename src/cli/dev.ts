@@ -6,7 +6,11 @@ import { DevCluster, type DevClusterOptions } from '../daemon/index.js';
 import { examples, Failure, Interruption, parseCount, print, valueOption } from './command.js';
 import { table } from './terminal.js';
 
-interface DevOptions extends Pick<DevClusterOptions, 'nodes' | 'basePort' | 'baseHttpPort'> {
+const DATA_PORT = 7411;
+/** Not 6379: a real Redis may want that, now or later. */
+const REDIS_PORT = 7379;
+
+interface DevOptions extends Pick<DevClusterOptions, 'nodes' | 'basePort' | 'baseHttpPort' | 'baseRedisPort'> {
   readonly dir?: string;
   readonly memory: string;
   readonly workers: number;
@@ -15,8 +19,13 @@ interface DevOptions extends Pick<DevClusterOptions, 'nodes' | 'basePort' | 'bas
 export function define(command: Command): void {
   command
     .addOption(valueOption('-n, --nodes <N>', 'number of nodes', parseCount, '3'))
-    .addOption(valueOption('--base-port <PORT>', 'data port of the first node', parseCount, '7411'))
+    .addOption(valueOption('--base-port <PORT>', 'data port of the first node', parseCount, String(DATA_PORT)))
     .addOption(valueOption('--base-http-port <PORT>', 'HTTP port of the first node', parseCount, '7480'))
+    .option(
+      '--base-redis-port <PORT>',
+      `Redis port of the first node, if it is free (default: ${REDIS_PORT}, or with another --base-port any free port)`,
+      parseCount,
+    )
     .option('--dir <FOLDER>', 'folder for registry and logs (default: a new temporary folder)')
     .option('--memory <SIZE>', 'memory of each node', '256mb')
     .addOption(valueOption('--workers <N>', 'worker processes of each node', parseCount, '1'))
@@ -30,13 +39,20 @@ async function dev(options: DevOptions): Promise<void> {
     nodes,
     basePort,
     baseHttpPort,
+    // A second cluster on this machine leaves the usual ports to the first.
+    baseRedisPort: options.baseRedisPort ?? (basePort === DATA_PORT ? REDIS_PORT : undefined),
     ...(dir !== undefined && { folder: resolve(dir) }),
     serveArguments: [`--memory=${memory}`, `--workers=${workers}`],
   }).catch((error: Error) => {
     throw new Failure(withOwnOptions(error.message));
   });
-  const columns = [{ title: 'node' }, { title: 'data' }, { title: 'dashboard' }];
-  const rows = cluster.nodes.map(({ name, address, http }) => [name, address, `http://${http}/`]);
+  const columns = [{ title: 'node' }, { title: 'data' }, { title: 'dashboard' }, { title: 'Redis clients' }];
+  const rows = cluster.nodes.map(({ name, address, http, redisPort }) => [
+    name,
+    address,
+    `http://${http}/`,
+    `redis://127.0.0.1:${redisPort}`,
+  ]);
   for (const line of table(columns, rows)) print(line);
   print(`\nThe logs are in ${cluster.folder}. Ctrl-C stops all nodes.`);
 
@@ -47,4 +63,7 @@ async function dev(options: DevOptions): Promise<void> {
 
 /** A node's messages name the options of `henge serve`. */
 const withOwnOptions = (sentence: string): string =>
-  sentence.replace('--listen', '--base-port').replace('--http', '--base-http-port');
+  sentence
+    .replace('--listen', '--base-port')
+    .replace('--http', '--base-http-port')
+    .replace('--redis', '--base-redis-port');

@@ -17,6 +17,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { foundingTopology } from '../cluster/index.js';
 import { newClusterId } from './primary/membership.js';
+import type { Ports } from './primary/ports.js';
+import { isFree } from './primary/taken.js';
 import { openRegistry } from './registry/index.js';
 import { signal } from './system/processes.js';
 
@@ -25,12 +27,15 @@ const READY_MS_MAX = 30_000;
 const STOP_MS_MAX = 15_000;
 /** The pause before a restart, long enough for other nodes and for people to notice the death. */
 const RESTART_PAUSE_MS = 5_000;
+const HOST = '127.0.0.1';
 
 export interface DevClusterOptions {
   readonly nodes: number;
   /** The data port of the first node. The others get the next ports. */
   readonly basePort: number;
   readonly baseHttpPort: number;
+  /** The Redis port of the first node. A node whose port is taken uses a free one; missing: all nodes do. */
+  readonly baseRedisPort?: number | undefined;
   /** The folder for registry and logs; a new temporary one by default. */
   readonly folder?: string;
   /** More arguments for `henge serve`, for instance `--memory 64mb`. */
@@ -41,11 +46,14 @@ export interface DevNode {
   readonly name: string;
   readonly address: string;
   readonly http: string;
+  readonly redisPort: number;
   readonly log: string;
   readonly pid: number;
 }
 
 interface Running extends DevNode {
+  /** 0 until the node has chosen one. */
+  redisPort: number;
   readonly child: ChildProcess;
   /** Resolves to a sentence about the node's end. */
   readonly ended: Promise<string>;
@@ -73,8 +81,9 @@ export class DevCluster {
     await found(location, names);
     const plans = names.map((name, index) => ({
       name,
-      address: `127.0.0.1:${options.basePort + index}`,
-      http: `127.0.0.1:${options.baseHttpPort + index}`,
+      address: `${HOST}:${options.basePort + index}`,
+      http: `${HOST}:${options.baseHttpPort + index}`,
+      redisPort: redisPortOf(options, index),
     }));
     const words = [`--registry=${location}`, ...(options.serveArguments ?? [])];
     try {
@@ -87,7 +96,7 @@ export class DevCluster {
   }
 
   get nodes(): readonly DevNode[] {
-    return [...this.#running.values()];
+    return [...this.#running.values()].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
   }
 
   /** Drains all nodes, and kills those that do not end in time. */
@@ -105,10 +114,13 @@ export class DevCluster {
 
   /** Resolves when the node serves. From then on it is restarted whenever it dies. */
   async #run(plan: NodePlan, words: readonly string[]): Promise<void> {
-    const node = startNode(plan, this.folder, words);
+    const redisPort = (await isFree({ host: HOST, port: plan.redisPort })) ? plan.redisPort : 0;
+    this.#stopping.signal.throwIfAborted();
+    const node = startNode({ ...plan, redisPort }, this.folder, words);
     this.#running.set(plan.name, node);
-    await becomeReady(node);
-    void node.ended.then((how) => (node.hasLeft ? undefined : this.#runAgain(plan, words, how)));
+    node.redisPort = (await becomeReady(node)).redisPort ?? redisPort;
+    // The node returns at the same Redis port, so that its clients find it again.
+    void node.ended.then((how) => (node.hasLeft ? undefined : this.#runAgain(node, words, how)));
   }
 
   async #runAgain(plan: NodePlan, words: readonly string[], how: string): Promise<void> {
@@ -121,7 +133,13 @@ export class DevCluster {
   }
 }
 
-type NodePlan = Pick<DevNode, 'name' | 'address' | 'http'>;
+type NodePlan = Pick<DevNode, 'name' | 'address' | 'http' | 'redisPort'>;
+
+/** 0, for any free port, if the node's own would be a data or HTTP port of the cluster. */
+function redisPortOf({ nodes, basePort, baseHttpPort, baseRedisPort }: DevClusterOptions, index: number): number {
+  const port = baseRedisPort === undefined ? 0 : baseRedisPort + index;
+  return [basePort, baseHttpPort].some((base) => port >= base && port < base + nodes) ? 0 : port;
+}
 
 /**
  * Makes these nodes the first members, so that they may start in any order, and at the same time. Leaves a registry in
@@ -134,10 +152,10 @@ export async function found(location: string, names: readonly string[]): Promise
   registry.close();
 }
 
-function startNode({ name, address, http }: NodePlan, folder: string, shared: readonly string[]): Running {
+function startNode({ name, address, http, redisPort }: NodePlan, folder: string, shared: readonly string[]): Running {
   const log = join(folder, `${name}.log`);
   const main = fileURLToPath(new URL('../cli/main.js', import.meta.url));
-  const own = [`--name=${name}`, `--listen=${address}`, `--http=${http}`];
+  const own = [`--name=${name}`, `--listen=${address}`, `--http=${http}`, `--redis=${HOST}:${redisPort}`];
   const output = openSync(log, 'a', 0o600);
   const child = spawn(process.execPath, [main, 'serve', ...own, ...shared], {
     detached: true,
@@ -151,16 +169,16 @@ function startNode({ name, address, http }: NodePlan, folder: string, shared: re
       resolve(signal ?? `exit status ${status}`);
     });
   });
-  const node = { name, address, http, log, pid: child.pid ?? 0, child, ended, hasLeft: false };
+  const node = { name, address, http, redisPort, log, pid: child.pid ?? 0, child, ended, hasLeft: false };
   return node;
 }
 
-async function becomeReady({ name, child, ended, log }: Running): Promise<void> {
-  const ready = new Promise<undefined>((resolve) => child.once('message', () => resolve(undefined)));
+async function becomeReady({ name, child, ended, log }: Running): Promise<Ports> {
+  const ready = new Promise<Ports>((resolve) => child.once('message', (ports) => resolve(ports as Ports)));
   const late = sleep(READY_MS_MAX, `not ready after ${READY_MS_MAX} ms`, { ref: false });
-  const trouble = await Promise.race([ready, ended, late]);
-  if (trouble === undefined) return;
-  throw new Error(`${name} did not start: ${trouble}: ${lastWords(await readFile(log, 'utf8'))}\nIts log: ${log}`);
+  const outcome = await Promise.race([ready, ended, late]);
+  if (typeof outcome !== 'string') return outcome;
+  throw new Error(`${name} did not start: ${outcome}: ${lastWords(await readFile(log, 'utf8'))}\nIts log: ${log}`);
 }
 
 /** The last line of a node's log, as a sentence: a log line in JSON, or a message of the command. */

@@ -204,6 +204,10 @@ export class Daemon implements NodeState {
     return this.#client?.get();
   }
 
+  get ports(): Ports {
+    return this.#ports;
+  }
+
   get topology(): TopologyView {
     return this.#plane.view;
   }

@@ -56,7 +56,7 @@ export async function runNode(input: ConfigInput): Promise<void> {
     throw error;
   }
   // Without a callback, a parent that has just ended would make this an uncaught exception. 'disconnect' reports it.
-  process.send?.({ kind: 'ready' }, undefined, undefined, () => undefined);
+  process.send?.({ kind: 'ready', ...lifetime.daemon?.ports }, undefined, undefined, () => undefined);
 }
 
 class Lifetime {

@@ -2,6 +2,7 @@
 import { statSync, unlinkSync } from 'node:fs';
 import { connect, createServer, type ListenOptions } from 'node:net';
 import { type Config, ConfigError } from '../config/config.js';
+import type { HostPort } from '../config/units.js';
 import type { Ports } from './ports.js';
 
 /**
@@ -29,6 +30,12 @@ export async function refuseTakenAddress(config: Config, own: Ports | undefined)
     throw new ConfigError(`--unix ${unix}: ${error.message}`);
   });
 }
+
+export const isFree = (address: HostPort): Promise<boolean> =>
+  tryToListen({ ...address, exclusive: true }).then(
+    () => true,
+    () => false,
+  );
 
 /** Listens for a moment. Rejects with the system's error if that is impossible. */
 function tryToListen(address: ListenOptions): Promise<void> {
