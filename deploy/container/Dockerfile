@@ -19,7 +19,8 @@ RUN ln -s /henge/node_modules/henge-server/dist/cli/main.js /usr/local/bin/henge
   && mkdir -p /var/lib/henge && chown 1000:1000 /var/lib/henge
 USER 1000:1000
 ENV HOME=/var/lib/henge NODE_ENV=production
-EXPOSE 7411 7480
+# 6379 is for Redis clients, with HENGE_REDIS=0.0.0.0:6379.
+EXPOSE 6379 7411 7480
 HEALTHCHECK --interval=10s --start-period=60s \
   CMD ["node", "-e", "fetch('http://127.0.0.1:7480/livez').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
 # A stopping node hands its slots over and waits up to 30 s for its clients, so use: docker stop --time 45

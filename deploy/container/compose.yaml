@@ -3,7 +3,10 @@
 #   docker compose --file deploy/container/compose.yaml up --build --detach
 #   docker compose --file deploy/container/compose.yaml exec a henge status
 #
-# The dashboard is at http://127.0.0.1:7480/.
+# The dashboard is at http://127.0.0.1:7480/. Redis clients connect to port 7379 with TLS and a certificate:
+#
+#   docker compose --file deploy/container/compose.yaml exec -T a tar -C /identity -c ca.crt app.crt app.key | tar -x
+#   redis-cli -p 7379 --tls --cacert ca.crt --cert app.crt --key app.key ping
 name: henge
 
 x-node: &node
@@ -14,6 +17,7 @@ x-node: &node
   environment: &settings
     HENGE_LISTEN: 0.0.0.0:7411
     HENGE_MEMORY: 256mb
+    HENGE_REDIS: 0.0.0.0:6379
     HENGE_REGISTRY: etcd:http://etcd:2379
     HENGE_SECRET_FILE: /identity/secret
     HENGE_TLS_CA: /identity/ca.crt
@@ -38,7 +42,10 @@ services:
     working_dir: /identity
     entrypoint: [sh, -ec]
     command:
-      - test -f secret || { henge cert node --dir . && head -c 32 /dev/urandom | base64 >secret && chown -R 1000 .; }
+      - |
+        test -f secret || { henge cert node --dir . && head -c 32 /dev/urandom | base64 >secret; }
+        test -f app.crt || henge cert --client app --dir .
+        chown -R 1000 .
 
   etcd:
     image: quay.io/coreos/etcd:v3.5.21
@@ -53,7 +60,8 @@ services:
     hostname: a
     # The dashboard has no password, so its port is published to this machine only.
     environment: { <<: *settings, HENGE_HTTP: '0.0.0.0:7480', HENGE_INSECURE: 'true' }
-    ports: ['127.0.0.1:7480:7480']
+    # Redis clients get 7379, since a real Redis on this machine may have 6379.
+    ports: ['127.0.0.1:7480:7480', '127.0.0.1:7379:6379']
   b: { <<: *node, hostname: b }
   c: { <<: *node, hostname: c }
 

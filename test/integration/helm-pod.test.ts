@@ -9,6 +9,7 @@ import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { freePort } from '../../bench/targets/process.js';
 import { userWith, writeUsers } from '../../src/daemon/auth/users.js';
+import { loadConfig } from '../../src/daemon/config/config.js';
 import { TestCluster } from '../support/cluster.js';
 import { henge } from '../support/command.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
@@ -23,6 +24,7 @@ interface Pod {
 interface Container {
   readonly command: readonly [string, ...string[]];
   readonly env: readonly { readonly name: string; readonly value?: string }[];
+  readonly ports: readonly object[];
   readonly volumeMounts: readonly object[];
   readonly lifecycle: { readonly preStop: { readonly exec: { readonly command: readonly string[] } } };
 }
@@ -90,6 +92,16 @@ describe.skipIf(!hasKubernetes)('a pod of the Helm chart', () => {
     const rendered = render('tlsSecret=issued', 'serviceMonitor=true', 'monitorLogin=login');
     expect(rendered).toContain('keySecret: { name: issued, key: tls.key }');
     expect(rendered).toContain('password: { name: login, key: password }');
+  });
+
+  it('serves Redis clients only if it is told to, with settings that a node accepts', () => {
+    expect(render()).not.toMatch(/redis/i);
+    const { variables, ports } = podWith('redis=true');
+    expect(ports).toContainEqual({ name: 'redis', containerPort: 6379 });
+    // Kubernetes adds such variables for the Service henge-redis.
+    const added = { HENGE_REDIS_PORT: 'tcp://10.96.0.7:6379', HENGE_REDIS_SERVICE_HOST: '10.96.0.7' };
+    const { config } = loadConfig({ flags: { memory: '32mb' }, environment: { ...variables, ...added } });
+    expect(config.redis).toEqual({ host: '::', port: 6379 });
   });
 
   it('answers over IPv6 and IPv4', { timeout: 30_000 }, async ({ skip }) => {

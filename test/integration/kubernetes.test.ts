@@ -11,10 +11,13 @@ import { hasKubernetes, run, START_MS_MAX, TestKubernetes } from '../support/kub
 const CHART = 'deploy/helm/henge';
 const MANIFESTS = join(ROOT, 'deploy/kubernetes');
 const WITH_MONITOR = ['--set', 'serviceMonitor=true'];
+const WITH_REDIS = ['--set', 'redis=true'];
 
 describe.skipIf(!hasKubernetes)('the Helm chart', () => {
   it('has nothing that helm warns of', () => {
-    expect(run('helm', ['lint', '--strict', CHART, ...WITH_MONITOR])).toContain('1 chart(s) linted, 0 chart(s) failed');
+    expect(run('helm', ['lint', '--strict', CHART, ...WITH_MONITOR, ...WITH_REDIS])).toContain(
+      '1 chart(s) linted, 0 chart(s) failed',
+    );
   });
 
   // After a change of the chart, `npx vitest run test/integration/kubernetes.test.ts --update` writes the manifests.
@@ -56,8 +59,10 @@ describe.skipIf(!hasKubernetes)('the API server of Kubernetes', () => {
   });
 
   it('accepts the chart', () => {
-    const installed = kubernetes.run('helm', 'install', 'cache', CHART, '--namespace', 'cache', '--create-namespace');
+    const place = ['--namespace', 'cache', '--create-namespace'];
+    const installed = kubernetes.run('helm', 'install', 'cache', CHART, ...place, ...WITH_REDIS);
     expect(installed).toContain('STATUS: deployed');
+    expect(kubernetes.run('kubectl', 'get', 'service/cache-redis', '--namespace=cache')).toMatch(/10\.96\..* 6379/);
     // Pods that stop ask for the number of replicas.
     const account = 'system:serviceaccount:cache:cache';
     const question = ['get', 'statefulsets.apps/cache', '--subresource=scale', '--namespace=cache', `--as=${account}`];

@@ -18,6 +18,10 @@ settings:
   # The etcd of deploy/kubernetes/etcd.yaml, or your own.
   registry: etcd:http://etcd:2379
 
+# Whether Redis clients are served, at the Service RELEASE-redis on port 6379. They need TLS and a certificate, like all
+# clients. Turn this on only when all pods run an image that has the option --redis.
+redis: false
+
 # What a pod gets. The memory must be at least `settings.memory` and 512 MiB for each worker.
 resources: { requests: { cpu: 1, memory: 2Gi }, limits: { memory: 2Gi } }
 

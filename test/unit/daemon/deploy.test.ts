@@ -9,7 +9,10 @@ import { loadConfig } from '../../../src/daemon/config/config.js';
 type Environment = Record<string, string>;
 
 interface Compose {
-  readonly services: Record<string, { readonly hostname?: string; readonly environment?: Environment }>;
+  readonly services: Record<
+    string,
+    { readonly hostname?: string; readonly environment?: Environment; readonly ports?: readonly string[] }
+  >;
 }
 
 interface StatefulSet {
@@ -50,6 +53,11 @@ it.each([...inCompose, ['a pod', inKubernetes] as const])('%s has settings that 
   const taken = Object.values(sources).filter((source) => source !== 'default');
   // HENGE_TLS_NAME is for the `henge` command only.
   expect(taken.length).toBe(Object.keys(environment).filter((name) => name.startsWith('HENGE_')).length - 1);
+});
+
+it("the compose file publishes a node's Redis port to this machine only", () => {
+  const { config } = loadConfig({ flags: {}, environment: services.a?.environment ?? {} });
+  expect(services.a?.ports).toContain(`127.0.0.1:7379:${config.redis?.port}`);
 });
 
 it('the Helm chart uses each of its values', () => {

@@ -16,6 +16,18 @@ spec:
   clusterIP: None
   selector: {{ $labels }}
   ports: [{ name: data, port: 7411 }, { name: http, port: 7480 }]
+{{- if .Values.redis }}
+---
+# Every node takes every key, so Redis clients use one address for all of them.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-redis
+  labels: {{ $labels }}
+spec:
+  selector: {{ $labels }}
+  ports: [{ name: redis, port: 6379 }]
+{{- end }}
 ---
 # Each node has the name of its pod, so a replaced pod takes the place of the same node.
 apiVersion: apps/v1
@@ -71,6 +83,9 @@ spec:
             {{- end }}
             - { name: HENGE_LISTEN, value: '{{ $host }}:7411' }
             - { name: HENGE_HTTP, value: '{{ $host }}:7480' }
+            {{- if .Values.redis }}
+            - { name: HENGE_REDIS, value: '{{ $host }}:6379' }
+            {{- end }}
             - { name: HENGE_SECRET_FILE, value: /identity/secret }
             - { name: HENGE_TLS_CA, value: {{ dir $tls }}/ca.crt }
             - { name: HENGE_TLS_CERT, value: {{ $tls }}.crt }
@@ -81,7 +96,12 @@ spec:
             {{- range $setting, $value := .Values.settings }}
             - { name: HENGE_{{ $setting | snakecase | upper }}, value: !!str {{ $value | toJson }} }
             {{- end }}
-          ports: [{ name: data, containerPort: 7411 }, { name: http, containerPort: 7480 }]
+          ports:
+            - { name: data, containerPort: 7411 }
+            - { name: http, containerPort: 7480 }
+            {{- if .Values.redis }}
+            - { name: redis, containerPort: 6379 }
+            {{- end }}
           readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 2 }
           # /livez also holds while a node joins or leaves. A node that hangs does not get the pod's long grace period.
           livenessProbe:
