@@ -110,7 +110,9 @@ spec:
             - { name: HENGE_REGISTRY, value: !!str "etcd:http://etcd:2379" }
             - { name: HENGE_RF, value: !!str 2 }
             - { name: HENGE_WORKERS, value: !!str 2 }
-          ports: [{ name: data, containerPort: 7411 }, { name: http, containerPort: 7480 }]
+          ports:
+            - { name: data, containerPort: 7411 }
+            - { name: http, containerPort: 7480 }
           readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 2 }
           # /livez also holds while a node joins or leaves. A node that hangs does not get the pod's long grace period.
           livenessProbe:
