@@ -1,0 +1,137 @@
+/** When a worker opens and closes its forwarding connections, and how it answers FORWARD meanwhile. */
+import { expect, test } from 'vitest';
+import type { TopologyMember, WorkerEnv } from '../../../src/cluster/index.js';
+import { type Applicant, Entry } from '../../../src/cluster/worker/entry.js';
+import { Forwarding } from '../../../src/cluster/worker/forwarding.js';
+import type { Link } from '../../../src/cluster/worker/peers.js';
+import { FEATURES, Feature, Opcode, readResponse, Status } from '../../../src/protocol/index.js';
+
+const A: TopologyMember = { name: 'a', number: 1, address: 'a:1', zone: '', weight: 1, state: 'in' };
+const B: TopologyMember = { ...A, name: 'b', number: 2, address: 'b:1' };
+const CLIENT: Applicant = { isGreeted: true, agreement: { version: 1, features: FEATURES } };
+const NOTHING = Buffer.alloc(0);
+
+/** The node a, with a link to b that has these features. */
+function worker(features = FEATURES) {
+  const world = { nowMs: 0, isLinked: true, dials: 0, hungUp: [] as number[], timers: [] as (() => void)[] };
+  const answers: (readonly [number, string])[] = [];
+  const env = {
+    self: A,
+    native: {
+      forwardUp: () => true,
+      forward: () => {},
+      hangUp: (connection: number) => world.hungUp.push(connection),
+      answer: (_: number, frame: Buffer) => answers.push([frame.readUInt8(4), `${readResponse(frame, 0).value}`]),
+    },
+    monoMs: () => world.nowMs,
+    later: (_: number, run: () => void) => world.timers.push(run),
+    dial: () => world.dials++,
+    log: () => {},
+  } as unknown as WorkerEnv;
+  const link = { has: (feature: number) => (features & feature) !== 0 } as Link;
+  const forwarding = new Forwarding(env, { linkTo: () => (world.isLinked ? link : undefined) });
+  const entry = new Entry(env, forwarding, () => [A, B]);
+  forwarding.adopt([A, B]);
+  const pass = (ms: number): void => {
+    world.nowMs += ms;
+    forwarding.tick();
+  };
+  const ask = (name: string, client = CLIENT): boolean => {
+    const frame = { connection: 9, nodeNumber: 0, requestId: 1, opcode: Opcode.FORWARD };
+    return entry.take({ ...frame, extras: NOTHING, key: Buffer.from(name), value: NOTHING }, client);
+  };
+  return { world, forwarding, entry, answers, pass, ask };
+}
+
+function connected() {
+  const parts = worker();
+  parts.forwarding.start();
+  parts.forwarding.dialed(B.number, 7);
+  return parts;
+}
+
+test('a worker dials nobody until forwarding is wanted', () => {
+  const { world, pass, ask } = worker();
+  pass(10_000);
+  expect(world).toMatchObject({ dials: 0, timers: [] });
+  ask('b');
+  expect(world.dials).toBe(1);
+});
+
+test('a node of an older release is never dialled, and the client learns why', () => {
+  const { world, ask, answers } = worker(FEATURES & ~Feature.FORWARD);
+  ask('b');
+  expect(world.dials).toBe(0);
+  expect(answers).toEqual([[Status.NOT_READY, expect.stringContaining('upgrade it')]]);
+});
+
+test('FORWARD is answered once, when the connection stands', () => {
+  const { world, forwarding, entry, ask, answers } = worker();
+  ask('b');
+  expect(answers).toEqual([]);
+  forwarding.dialed(B.number, 7);
+  entry.review();
+  for (const run of world.timers) run();
+  expect(answers).toEqual([[Status.OK, '']]);
+});
+
+test.for([
+  ['b', Status.NOT_READY],
+  ['', Status.OK],
+] as const)('FORWARD to "%s" does not wait for ever', ([name, status]) => {
+  const { world, ask, answers } = worker();
+  ask(name);
+  for (const run of world.timers) run();
+  expect(answers.map(([told]) => told)).toEqual([status]);
+});
+
+test.for<Applicant>([
+  { ...CLIENT, isGreeted: false },
+  { ...CLIENT, node: 2 },
+  { ...CLIENT, agreement: { version: 1, features: 0 } },
+])('FORWARD is refused from %j', (client) => {
+  const { world, ask, answers } = worker();
+  ask('b', client);
+  expect([answers[0]?.[0], world.dials]).toEqual([Status.REFUSED, 0]);
+});
+
+test('a lost connection is dialled again soon, and a member that keeps refusing once a second', () => {
+  const { world, forwarding, pass } = connected();
+  forwarding.lost(7);
+  pass(100);
+  expect(world.dials).toBe(2);
+  const refuseFor = (ms: number): number => {
+    const before = world.dials;
+    for (let passedMs = 0; passedMs < ms; passedMs += 100) {
+      forwarding.dialFailed(B.number, 'refused');
+      pass(100);
+    }
+    return world.dials - before;
+  };
+  refuseFor(5_000);
+  expect(refuseFor(10_000)).toBe(10);
+});
+
+test("a connection outlives its link, its member's rest, and this node's membership", () => {
+  const { world, forwarding, pass } = connected();
+  world.isLinked = false;
+  forwarding.adopt([A, { ...B, state: 'away', isResting: true }]);
+  forwarding.adopt([B]);
+  pass(60_000);
+  expect([world.hungUp, forwarding.reach(B.number)]).toEqual([[], 'connected']);
+});
+
+test.for<Partial<TopologyMember>>([{ state: 'away' }, { address: 'b:2' }])('a connection ends at %j', (change) => {
+  const { world, forwarding } = connected();
+  forwarding.adopt([A, { ...B, ...change }]);
+  expect(world.hungUp).toEqual([7]);
+});
+
+test('a member that has left the list gets time to answer the requests under way', () => {
+  const { world, forwarding, pass } = connected();
+  forwarding.adopt([A]);
+  pass(1_000);
+  expect(world.hungUp).toEqual([]);
+  pass(10_000);
+  expect(world.hungUp).toEqual([7]);
+});
