@@ -97,6 +97,14 @@ export class Forwarding {
     return this.#isThroughSeeds ? this.#pickSeed() : undefined;
   }
 
+  /**
+   * Least pause before the link's next attempt. Each costs an entry a handshake, so a member that is away is seldom
+   * asked for. The topology reports its return.
+   */
+  restMs(): number {
+    return this.#isThroughSeeds && this.isAway ? this.#jittered(PAUSE_MS_MAX) : 0;
+  }
+
   /** The member has answered another link at this address. False: the link is direct, and tries the address itself. */
   takeOffer(address: string): boolean {
     if (this.#isThroughSeeds && !this.addresses.has(address) && !this.options.entries.isShared(address)) {
@@ -204,7 +212,10 @@ export class Forwarding {
   }
 
   #pauseMs(): number {
-    const bound = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** this.#trials);
-    return Math.ceil((bound * (1 + this.options.random())) / 2);
+    return this.#jittered(Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** this.#trials));
+  }
+
+  #jittered(msMax: number): number {
+    return Math.ceil((msMax * (1 + this.options.random())) / 2);
   }
 }

@@ -388,7 +388,7 @@ export class Link {
     const delayMs = hasOther && !isRefused ? 0 : reconnectDelayMs(attempts, this.options.random, isRefused);
     this.#attempts++;
     // Unref: a node that is away must not keep the process alive. While calls are pending, the sweep's timer does.
-    this.#retryTimer = setTimeout(() => this.#connect(), delayMs).unref();
+    this.#retryTimer = setTimeout(() => this.#connect(), Math.max(delayMs, this.forwarding.restMs())).unref();
   }
 
   /** Adds a hint to the error if a member was never reached at the address that it advertises. */

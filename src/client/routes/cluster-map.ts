@@ -423,7 +423,7 @@ export class ClusterMap {
       const advertised = this.#prefersUnix && unix !== undefined ? `unix:${unix}` : address;
       const wanted = this.settings.addressMap.get(name) ?? this.settings.addressMap.get(advertised) ?? advertised;
       const link = wanted === '' ? undefined : this.#linkFor(name, wanted, known);
-      if (link !== undefined) link.forwarding.isAway = state === 'away' || state === 'gone';
+      if (link !== undefined) link.forwarding.isAway = state === 'away';
       return link;
     });
     this.only = members.length === 1 ? this.#links[0] : undefined;

@@ -227,6 +227,19 @@ describe("with forward: 'always'", () => {
     await servesAll();
   });
 
+  it('a member that is away is seldom asked for, and is used as soon as it is back', async () => {
+    await cluster.server('b').stop();
+    cluster.publish(['b']);
+    start({ seeds: addressOf('a'), forward: 'always' });
+    await servesAll();
+    await pass(500);
+    expect(forwards()).toBeLessThanOrEqual(3);
+
+    await cluster.server('b').listen(PORT + 1);
+    cluster.publish([]);
+    await servesAll();
+  });
+
   it('a silent member is read around, and its connection is kept', async () => {
     start({ seeds: addressOf('a'), forward: 'always' });
     const key = keyOf('b', 'c');
