@@ -1,0 +1,59 @@
+/** What the Redis port offers, and how it refuses the rest. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { ROOT } from '../../../bench/paths.js';
+import type { SharedCluster } from './shared-cluster.js';
+
+const PAGE = readFileSync(join(ROOT, 'docs/redis.md'), 'utf8');
+
+/** For each feature that is not offered, the words that name it in the error, and its common commands. */
+const NOT_OFFERED = [
+  ['Lua', ['EVAL return 0', 'EVALSHA 0123 0', 'SCRIPT LOAD return', 'FCALL name 0']],
+  ['lists', ['LPUSH key a', 'RPOP key', 'LRANGE key 0 -1', 'BLPOP key 0']],
+  ['sets', ['SADD key a', 'SMEMBERS key', 'SSCAN key 0']],
+  ['sorted sets', ['ZADD key 1 a', 'ZRANGE key 0 -1', 'BZPOPMIN key 0']],
+  ['streams', ['XADD key * a b', 'XREAD BLOCK 0 STREAMS key $']],
+  ['channels', ['PUBLISH news a', 'SUBSCRIBE news', 'PSUBSCRIBE *', 'SSUBSCRIBE news', 'PUBSUB NUMSUB news']],
+] as const;
+
+export function describeOffer(cluster: SharedCluster): void {
+  describe.each([2, 3] as const)('with RESP%i', (protocol) => {
+    it.each(NOT_OFFERED)('commands of %s get one clear error, and the connection goes on', async (feature, lines) => {
+      const redis = cluster.ioredis('a', { protocol });
+      for (const [index, line] of lines.entries()) {
+        const [name = '', ...words] = line.split(' ');
+        const refusal = new RegExp(`^ERR Henge does not offer .*${feature}`);
+        await expect(redis.call(name, ...words), line).rejects.toThrow(refusal);
+        expect(await redis.incr('commands'), line).toBe(index + 1);
+      }
+      expect(await redis.keys('*')).toEqual(['commands']);
+    });
+  });
+
+  it('a transaction with a command that is not offered changes nothing', async () => {
+    const redis = cluster.ioredis('a');
+    await expect(redis.multi().set('key', 'value').sadd('keys', 'key').exec()).rejects.toThrow(/^EXECABORT/);
+    expect(await redis.get('key')).toBeNull();
+  });
+
+  it("the lock of docs/redis.md obeys only its holder's token", async () => {
+    const redis = cluster.ioredis('a');
+    const [take = '', extend = '', release = ''] = PAGE.match(/^\w+ lock:report .+$/gm) ?? [];
+    const follow = (line: string, token: string) => {
+      const [name = '', ...words] = line.replaceAll('TOKEN', token).split(' ');
+      return redis.call(name, ...words);
+    };
+    expect(await follow(take, 'mine')).toBe('OK');
+    expect(await Promise.all([take, extend, release].map((line) => follow(line, 'yours')))).toEqual([null, null, 0]);
+    expect(await Promise.all([extend, release].map((line) => follow(line, 'mine')))).toEqual(['OK', 1]);
+  });
+
+  it('docs/redis.md lists exactly the commands of COMMAND LIST', async () => {
+    const table = /^## Commands\n.*?^(\|.*?)\n\n/ms.exec(PAGE)?.[1] ?? '';
+    const listed = Array.from(table.matchAll(/`([A-Z]+)\b[^`]*`/g), ([, name = '']) => name.toLowerCase());
+    const offered = (await cluster.ioredis('a').call('COMMAND', 'LIST')) as string[];
+    expect(offered).toContain('get');
+    expect(new Set(listed)).toEqual(new Set(offered.map((name) => name.split('|')[0])));
+  });
+}

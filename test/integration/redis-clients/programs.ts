@@ -1,0 +1,29 @@
+/** The programs that these tests run. `npm test` installs them; a missing one skips its tests, or fails them in CI. */
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { ROOT } from '../../../bench/paths.js';
+import { isInstalled } from '../../../bench/targets/process.js';
+
+export const EXPORTER = 'prometheus-redis-exporter';
+export const PYTHON = join(ROOT, 'node_modules/.cache/django/bin/python');
+
+export const hasRedisCli = needed(isInstalled('redis-cli'), 'redis-cli', 'apt-get install redis-tools');
+export const hasExporter = needed(isInstalled(EXPORTER), 'redis_exporter', `apt-get install ${EXPORTER}`);
+export const hasDjango = needed(existsSync(PYTHON), 'Django', 'npm test installs it with micromamba');
+
+function needed(isThere: boolean, name: string, advice: string): boolean {
+  if (!isThere && process.env.CI === 'true') throw new Error(`CI needs ${name}: ${advice}`);
+  if (!isThere) console.warn(`skipped: ${name} on the Redis port, because it is not installed (${advice})`);
+  return isThere;
+}
+
+/** Runs a program to its end, and returns what it printed. @throws if it fails */
+export async function outputOf(program: string, words: readonly string[], input = ''): Promise<string> {
+  const running = promisify(execFile)(program, words, { timeout: 50_000 });
+  // A program that does not read its input may end before it is written.
+  running.child.stdin?.on('error', () => undefined).end(input);
+  const { stdout, stderr } = await running;
+  return stdout + stderr;
+}
