@@ -13,6 +13,8 @@ constexpr uint32_t LOOK_TICKS = ticks(1'000);
 // Bytes that wait to be sent, or to be run, above which nothing more is read from a connection. A few answers, or one
 // large one, are normal.
 constexpr size_t WAITING_BYTES_PAUSE = 64 * 1024;
+// A Redis client that has taken no byte for this long is taken to be writing a whole pipeline before it reads.
+constexpr uint32_t STUCK_TICKS = ticks(200);
 // How often one connection runs in a row, as long as its socket takes all answers, before others get their turn.
 constexpr int TURNS_MAX = 16;
 // Connections that have not completed their HELLO. If there are more, and also more than clients are allowed, the
@@ -274,11 +276,17 @@ void Engine::keep(Connection& connection, Piece piece) {
 
 // Tells the outlet whether to read from the connection, and whether it has bytes to send. A link is always read: if
 // both ends stopped reading until the other one reads, neither would go on. Its answers are few and small.
+//
+// Redis never stops reading, and its blocking clients rely on that. So such a client's commands are read and kept, as
+// long as that leaves half of the connections' memory free.
 void Engine::watch(Connection& connection) {
   const bool mayRun = !connection.isWaiting() && connection.unsent.bytes() <= WAITING_BYTES_PAUSE;
   const bool isBehind = (connection.isDue || connection.isPaused) && connection.backlog.size() > WAITING_BYTES_PAUSE;
   const bool isAlwaysRead = connection.isLink || connection.isEnding || connection.isDismissed;
-  const bool isReadable = !connection.isFinished && !isBehind && (isAlwaysRead || mayRun);
+  const bool isStuck = connection.redis && !connection.unsent.isEmpty() && tick_ - connection.sentAtTick >= STUCK_TICKS;
+  const bool isReadAhead = isStuck && !connection.isStranger && connection.backlog.size() < redis::COMMAND_BYTES_MAX &&
+                           counts_.unsentBytes + session_.backlogBytes() < limits_.heldBytesMax / 2;
+  const bool isReadable = !connection.isFinished && (isReadAhead || (!isBehind && (isAlwaysRead || mayRun)));
   const bool isWatched = !connection.unsent.isEmpty();
   if (isReadable == connection.isReadable && isWatched == connection.isWatched) return;
   connection.isReadable = isReadable;
@@ -358,6 +366,10 @@ void Engine::tick() {
   session_.tick();
   if (counts_.unsentBytes + session_.backlogBytes() > limits_.heldBytesMax) dropGreediest();
   if (tick_ % LOOK_TICKS == 0) dropOverdue();
+  if (counts_.unsentBytes == 0) return;
+  for (Connection& connection : connections_) {
+    if (connection.redis != nullptr) watch(connection);
+  }
 }
 
 void Engine::dropOverdue() {

@@ -382,7 +382,7 @@ TEST("clients that do not read hold bounded memory, delay nobody, and get every 
     redis.socket().input += commandsOf("GET " + mesh.key(1));
     henge.socket().input += wire::get(id, mesh.key(1));
   }
-  mesh.pass(200);
+  mesh.carry();
   Engine& entry = mesh.host(1).engine;
   CHECK(entry.counts().unsentBytes + entry.session().backlogBytes() < (20 << 20));
   CHECK(!redis.socket().isReadable && !henge.socket().isReadable);

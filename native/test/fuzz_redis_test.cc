@@ -156,6 +156,38 @@ TEST("an endless command or transaction is refused at 32 MiB, and frees its memo
   CHECK(mesh.writes() == 0);
 }
 
+TEST("a client may write a long pipeline before it reads any reply, but not an endless one") {
+  Mesh mesh;
+  RedisClient client(mesh);
+  const std::string word(60'000, 'w');
+  constexpr size_t COMMANDS = 600;
+  client.socket().room = 100'000;
+  size_t sent = 0;
+  for (; sent < COMMANDS && client.socket().input.empty(); sent++) {
+    client.send(commandOf({"ECHO", word}));
+    if (!client.socket().input.empty()) mesh.pass(500);
+  }
+  CHECK(sent > (30 << 20) / word.size() && sent < COMMANDS);
+  CHECK(mesh.host(1).engine.counts().unsentBytes < (2 << 20));
+  client.socket().room = SIZE_MAX;
+  mesh.carry();
+  CHECK(client.replies() == Texts(sent, word));
+}
+
+TEST("clients that never read are not read into more memory than connections may hold") {
+  Mesh mesh;
+  Engine& engine = mesh.host(1).engine;
+  engine.limit({UINT32_MAX, 0, 8 << 20});
+  RedisClient clients[] = {RedisClient(mesh), RedisClient(mesh)};
+  for (int i = 0; i < 100; i++, mesh.pass(10)) {
+    for (RedisClient& client : clients) {
+      client.socket().room = 0;
+      client.send(commandOf({"ECHO", std::string(100'000, 'w')}));
+    }
+  }
+  CHECK(engine.counts().refused == 0 && engine.session().backlogBytes() < (5 << 20));
+}
+
 TEST("a client without a login can send only short commands, and only for some seconds") {
   Mesh mesh;
   mesh.host(1).engine.session().redis().node().settings.needsUser = true;

@@ -1,4 +1,7 @@
 // What the Redis port promises about users' rights, and about commands that change several keys at once.
+#include <sys/wait.h>
+#include <unistd.h>
+
 #include <set>
 
 #include "../commands/redis/databases.h"
@@ -326,6 +329,51 @@ TEST("a commit changes nothing if another worker has changed a key that it read"
     CHECK_TEXT(other.ask("STRLEN " + written), change == unread ? ":100000" : ":0");
     mesh.audit();
   }
+}
+
+// Reads three keys, and fills them with one new character, as often as it takes. False: what the commit had read was
+// not all of one character. The store may evict any of the keys.
+bool rewrite(Worker& worker, const std::string& tag, check::Random& random) {
+  const std::string keys[] = {tag + "a", tag + "b", tag + "c"};
+  for (;;) {
+    worker.beginChunk();
+    redis::Transaction transaction(worker, 0);
+    std::set<char> marks;
+    for (const std::string& key : keys) {
+      const std::string& bytes = transaction.load(key).bytes;
+      if (!bytes.empty() && bytes != std::string(bytes.size(), bytes[0])) return false;
+      if (!bytes.empty()) marks.insert(bytes[0]);
+    }
+    const auto mark = static_cast<char>(random.word());
+    for (const std::string& key : keys)
+      transaction.put(key, {redis::Type::STRING, 0, 0, false, std::string(1 + random.below(VALUE_BYTES_MAX), mark), 0});
+    if (transaction.status() != Status::OK) continue;
+    std::vector<Change> changes = transaction.changes();
+    if (worker.commits().commit(&changes, 0) == Status::OK) return marks.size() <= 1;
+  }
+}
+
+TEST("two processes that commit the same large values in full memory never read a part of a commit") {
+  Mesh mesh;
+  RedisClient client(mesh);
+  fill(client);
+  const auto work = [&](Worker& worker, uint64_t seed) {
+    check::Random random(seed);
+    bool isSound = true;
+    for (int i = 0; i < 500 && isSound; i++) isSound = rewrite(worker, mesh.key(0), random);
+    return isSound;
+  };
+  const pid_t child = fork();
+  if (child == 0) {
+    Failure failure;
+    const std::unique_ptr<Memory> memory = Memory::attach(mesh.host(1).memory.path(), &failure);
+    const bool isSound = memory != nullptr && work(*check::openWorker(*memory), check::seed() + 1);
+    _exit(isSound ? 0 : 1);
+  }
+  const bool isSound = work(*mesh.host(1).worker, check::seed());
+  int status = -1;
+  CHECK(waitpid(child, &status, 0) == child && status == 0 && isSound);
+  mesh.audit();
 }
 
 TEST("EXEC runs nothing after another worker has written a watched key, even one that is absent again") {

@@ -72,7 +72,10 @@ class Host final : public Outlet {
       if (user == users.end()) engine.login(frame.connection, "WRONGPASS no such user", nullptr);
       else engine.login(frame.connection, "", user->second);
     }
-    return engine.settle() || hasMoved || engine.tellsNews();
+    hasMoved = engine.settle() || hasMoved;
+    for (const auto& [connection, socket] : sockets)
+      hasMoved = hasMoved || (socket.isReadable && !socket.input.empty());
+    return hasMoved || engine.tellsNews();
   }
 
   Memory& memory;
