@@ -1,7 +1,7 @@
 /** Planted bugs: the simulator must catch each of them within its first seeds. */
 import { type RunOptions, simulate } from './run.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
-import { tagWorldOf, WORLDS } from './worlds.js';
+import { FORWARDING_WORLDS, tagWorldOf, WORLDS, withForwarding } from './worlds.js';
 
 /** Worlds for bugs that the usual ones rarely show. */
 const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
@@ -13,6 +13,7 @@ const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
   invalidateAtOne: { ...WORLDS['whose leaders are cut off for long'], hasTags: true },
   markersFromAnyCopy: { faults: ['clogged'], world: { rf: 3 }, hasTags: true },
   undrained: WORLDS['whose members change'],
+  hastyStop: FORWARDING_WORLDS['whose nodes stop'],
 };
 const SEEDS_MAX = 200;
 const PROBLEM_SHOWN = 100;
@@ -20,10 +21,17 @@ const PROBLEM_SHOWN = 100;
 /** The first seed that catches the planted bug, and the problem found there; undefined if no seed does. */
 export async function firstProblem(mutation: Mutation): Promise<string | undefined> {
   for (let seed = 1; seed <= SEEDS_MAX; seed++) {
-    const world = WORLD_OF[mutation] ?? (MUTATIONS[mutation].startsWith('tags:') ? tagWorldOf(seed) : {});
-    const { problems } = await simulate({ ...world, seed, mutations: new Set([mutation]) });
+    const { problems } = await simulate({ ...worldFor(mutation, seed), seed, mutations: new Set([mutation]) });
     const [problem] = problems;
     if (problem !== undefined) return `caught at seed ${seed} by: ${problem.slice(0, PROBLEM_SHOWN)}`;
   }
   return undefined;
+}
+
+function worldFor(mutation: Mutation, seed: number): Omit<RunOptions, 'seed'> {
+  const [world, description] = [WORLD_OF[mutation], MUTATIONS[mutation]];
+  if (description.startsWith('forwarding:')) {
+    return withForwarding(world ?? FORWARDING_WORLDS['whose connections break'], seed);
+  }
+  return world ?? (description.startsWith('tags:') ? tagWorldOf(seed) : {});
 }

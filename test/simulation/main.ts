@@ -8,11 +8,13 @@ import { runAll } from './pool.js';
 import { SCENES } from './scenes.js';
 import type { Task, Verdict } from './tasks.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
+import { FORWARDING_SEEDS } from './worlds.js';
 
-const USAGE = `npm run simulate                            what npm test runs: the seeds 1 to 500, and all scenes
+const USAGE = `npm run simulate                            what npm test runs: the seeds 1 to 400, and all scenes
 npm run simulate -- --start S --seeds N     the seeds S to S + N - 1; a single one with the end of its event log
 npm run simulate -- --fresh N               N seeds that nobody has run yet
 npm run simulate -- --tags ...              seeds whose applications use tags; prints how much was judged
+npm run simulate -- --forwarding ...        only seeds with forwarding and Redis clients: every fifth
 npm run simulate -- --scenes [PART]         the scenes (scenes.ts), all or those with PART in their names
 npm run simulate -- --mutants [NAME,...]    the planted bugs, all or those named, and what catches each
 
@@ -28,7 +30,7 @@ const FRESH_END = 2 ** 31;
 const NOTES_SHOWN = 60;
 const PROGRESS_MS = 60_000;
 /** Seeds that run a second time, in other processes: their events must be exactly the same. */
-const REPLAYED: readonly number[] = [1, 7, 28, 48, 111, 293, 350, 400];
+const REPLAYED: readonly number[] = [1, 7, 28, 48, 111, 293, 345, 400];
 
 /**
  * At least this many seeds must reach each of these states. If they do not, the faults or the workload miss their
@@ -59,6 +61,17 @@ const STATES = [
   'worker.peer-empty',
   'worker.taken-over',
 ] as const;
+const FORWARDING_STATES = [
+  'a client forwarded for a node that it cannot reach',
+  'a forwarded write was in doubt',
+  'a Redis command found no leader in time',
+  'a Redis write may have been applied',
+  'a stopping entry answered a Redis command',
+  'a watched key was written',
+  'WATCH aborted a transaction',
+  'worker.forwarding-failed',
+  'worker.forwarding-lost',
+] as const;
 
 const { values, positionals } = parseCommandLine(USAGE, {
   seeds: { type: 'string' },
@@ -66,6 +79,7 @@ const { values, positionals } = parseCommandLine(USAGE, {
   scenes: { type: 'boolean', default: false },
   fresh: { type: 'string' },
   tags: { type: 'boolean', default: false },
+  forwarding: { type: 'boolean', default: false },
   mutants: { type: 'boolean', default: false },
   jobs: { type: 'string', default: String(availableParallelism()) },
 });
@@ -93,7 +107,8 @@ async function main(): Promise<boolean> {
   clearInterval(progress);
 
   if (hashes.size >= COVERAGE_SEEDS) {
-    const missing = STATES.filter((state) => !reached.has(state)).map((state) => `no seed reached the state: ${state}`);
+    const states = values.tags ? STATES : [...STATES, ...FORWARDING_STATES];
+    const missing = states.filter((state) => !reached.has(state)).map((state) => `no seed reached the state: ${state}`);
     const lacks = [...missing, ...(await differencesOf(hashes, jobs))];
     for (const lack of lacks) console.log(lack);
     failed += lacks.length;
@@ -125,7 +140,8 @@ async function differencesOf(hashes: ReadonlyMap<number, string | undefined>, jo
 function tasksWanted(): Task[] {
   if (values.mutants) return mutationTasks(positionals[0]);
   if (values.scenes) return sceneTasks(positionals[0]);
-  const isChosen = values.tags || [values.seeds, values.start, values.fresh].some((value) => value !== undefined);
+  const isChosen =
+    values.tags || values.forwarding || [values.seeds, values.start, values.fresh].some((value) => value !== undefined);
   return isChosen ? seedTasks() : [...sceneTasks(), ...seedTasks()];
 }
 
@@ -139,13 +155,13 @@ function sceneTasks(part = ''): Task[] {
 function seedTasks(): Task[] {
   const isFresh = values.fresh !== undefined;
   const seeds = Number(values.fresh ?? values.seeds ?? SEEDS);
-  const start = isFresh ? randomInt(FRESH_START, FRESH_END - seeds) : Number(values.start ?? 1);
-  if (isFresh)
-    console.log(
-      `seeds ${start} to ${start + seeds - 1}: npm run simulate -- ${tagsWord()}--start ${start} --seeds ${seeds}`,
-    );
+  const step = values.forwarding ? FORWARDING_SEEDS : 1;
+  const least = isFresh ? randomInt(FRESH_START, FRESH_END - step * (seeds + 1)) : Number(values.start ?? 1);
+  const start = Math.ceil(least / step) * step;
+  const words = `${tagsWord()}${values.forwarding ? '--forwarding ' : ''}--start ${start} --seeds ${seeds}`;
+  if (isFresh) console.log(`seeds ${start} to ${start + step * (seeds - 1)}: npm run simulate -- ${words}`);
   const notes = seeds === 1 ? NOTES_SHOWN : 0;
-  return Array.from({ length: seeds }, (_, index) => ({ seed: start + index, notes, hasTags: values.tags }));
+  return Array.from({ length: seeds }, (_, index) => ({ seed: start + step * index, notes, hasTags: values.tags }));
 }
 
 function mutationTasks(names: string | undefined): Task[] {

@@ -10,6 +10,7 @@ import { checkLeaders } from './check/leaders.js';
 import { checkMemory } from './check/memory.js';
 import { checkPlacement } from './check/placement.js';
 import { checkQuiet } from './check/quiet.js';
+import { checkTokens } from './check/redis.js';
 import { checkStops } from './check/stops.js';
 import { checkTags, type TagCounts } from './check/tag-faults.js';
 import { checkVersions } from './check/versions.js';
@@ -21,6 +22,7 @@ import { Faults } from './world/faults.js';
 import type { Mutations } from './world/mutations.js';
 import type { WorldOptions } from './world/parts.js';
 import { Random } from './world/random.js';
+import { RedisWorkload } from './world/redis-workload.js';
 import { tagSlotsOf } from './world/tag-keys.js';
 import { TagWorkload } from './world/tag-workload.js';
 import { Workload } from './world/workload.js';
@@ -101,6 +103,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
   let history: readonly Operation[] = [];
   let lost: readonly string[] = [];
   let tagged: TagWorkload | undefined;
+  let redis: RedisWorkload | undefined;
   try {
     try {
       for (const node of world.nodes) node.start();
@@ -112,7 +115,15 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
       if (options.hasTags) tagged = new TagWorkload(world, clients, random.fork());
       const workload = tagged ?? makeWorkload(world, clients, random);
       history = workload.history;
-      await live(world, { workload, faults, safetyMs: options.safetyMs ?? SAFETY_MS });
+      const { redisAck: level } = world.options;
+      const isCalm = faults.names.every((name) => HARMLESS.has(name)) || isQuiet;
+      if (level !== undefined)
+        redis = new RedisWorkload(world, random.fork(), { level, isCalm, history: workload.history });
+      await live(world, {
+        workload: redis ? together(workload, redis) : workload,
+        faults,
+        safetyMs: options.safetyMs ?? SAFETY_MS,
+      });
       lost = (await bulk?.lost()) ?? [];
     } catch (error) {
       // An assertion or an error of the code under test.
@@ -125,11 +136,12 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
     const judged = mayLoseMore ? history.filter(isJudged) : history;
     const missing = lost.filter((key) => !mayLoseMore || isJudged({ key }));
     if (missing.length > 0) world.violations.push(`${missing.length} items are lost, among them ${missing[0]}`);
+    const commands = (redis?.commands ?? []).filter((command) => !mayLoseMore || isJudged(command));
     const isLost = (slot: number): boolean => mayLoseMore && world.reportedLosses.has(slot);
     const tags = tagged && checkTags(tagged, (tag) => tagSlotsOf(tag).some(isLost));
     return {
       seed: options.seed,
-      problems: [...world.violations, ...judge(judged, world), ...(tags?.problems ?? [])],
+      problems: [...world.violations, ...judge(judged, world), ...checkTokens(commands), ...(tags?.problems ?? [])],
       counts: tags?.counts,
       reached: world.reached,
       faults: faults.names,
@@ -158,6 +170,22 @@ function faultsOf(
 }
 
 type Work = Pick<Workload, 'load' | 'start' | 'stop' | 'readAll' | 'open'>;
+
+function together(workload: Work, redis: RedisWorkload): Work {
+  const onBoth = (step: 'start' | 'stop' | 'readAll') => (): void => {
+    workload[step]();
+    redis[step]();
+  };
+  return {
+    load: (keys, withinMs) => workload.load(keys, withinMs),
+    start: onBoth('start'),
+    stop: onBoth('stop'),
+    readAll: onBoth('readAll'),
+    get open() {
+      return workload.open + redis.open;
+    },
+  };
+}
 
 interface Life {
   readonly workload: Work;
@@ -260,7 +288,8 @@ function whyNotSettled(world: World, workload: Work): string | undefined {
 }
 
 /** Without faults the strict checks also apply to keys written at level `one`, and to reads of any copy. */
-function judge(history: readonly Operation[], { changes, isQuiet, options: { isFull } }: World): string[] {
+function judge(history: readonly Operation[], { changes, isQuiet, options }: World): string[] {
+  const { isFull, dropsPackets } = options;
   const strict = history.filter(({ key }) => !key.startsWith('o') && (isQuiet || !key.startsWith('p')));
   return [
     ...checkVersions(strict, { missesAreExplained: !isFull }),
@@ -269,6 +298,6 @@ function judge(history: readonly Operation[], { changes, isQuiet, options: { isF
     ...(isFull ? [] : checkCounters(strict)),
     ...checkDeletes(strict),
     ...checkLeaders(strict, slotOf, { changes, isEveryLevel: isQuiet }),
-    ...(isQuiet ? checkQuiet(history) : []),
+    ...(isQuiet ? checkQuiet(history, dropsPackets) : []),
   ];
 }

@@ -14,7 +14,7 @@ import { firstProblem } from './bugs.js';
 import { type RunOptions, simulate } from './run.js';
 import type { Mutation } from './world/mutations.js';
 import { STRIKES, type Strike, strikeState } from './world/strikes.js';
-import { tagWorldOf, UNEVEN_WORLDS, WORLDS } from './worlds.js';
+import { stopsWith, tagWorldOf, UNEVEN_WORLDS, WORLDS } from './worlds.js';
 
 /** Plays the scene and returns the problems found. */
 type Scene = () => Promise<readonly string[]>;
@@ -23,9 +23,6 @@ const WORLD_SEEDS = 16;
 const UNEVEN_SEEDS = 4;
 const TAG_SEEDS = 14;
 const STOP_SEEDS = 8;
-const STOPS_MS = 10_000;
-/** Longer than a stopped node is away, so that it is never counted out. */
-const STOP_GRACE_MS = 30_000;
 /**
  * The seed decides the first strike. Several seeds may be needed: a strike waits until the victim may be lost, which
  * may not happen in time.
@@ -43,6 +40,12 @@ const BUGS: readonly Mutation[] = [
   'refuseMoved',
   'missingIsValid',
   'stampAfterLoad',
+  'entryRepeats',
+  'doubtDenied',
+  'redisDoubtDenied',
+  'commandsSwapped',
+  'watchIgnored',
+  'hastyStop',
 ];
 
 /** An epoch's number was used twice, after the registry had lost its records. */
@@ -74,7 +77,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
   ...upTo(TAG_SEEDS).map((seed): [string, Scene] => [`tags: seed ${seed}`, () => problems(tagWorldOf(seed))]),
   ...FOUND.map((seed): [string, Scene] => [`found: seed ${seed}`, () => problems({ seed })]),
   ...[2, 3].flatMap((rf) =>
-    upTo(STOP_SEEDS).map((seed): [string, Scene] => [`stops with ${rf} copies, seed ${seed}`, () => stopped(rf, seed)]),
+    upTo(STOP_SEEDS).map((seed): [string, Scene] => [
+      `stops with ${rf} copies, seed ${seed}`,
+      () => problems({ ...stopsWith(rf), seed }),
+    ]),
   ),
 ]);
 
@@ -82,11 +88,6 @@ const problems = async (options: RunOptions): Promise<readonly string[]> => (awa
 
 async function noticed(bug: Mutation): Promise<readonly string[]> {
   return (await firstProblem(bug)) === undefined ? ['no seed catches the bug'] : [];
-}
-
-function stopped(rf: number, seed: number): Promise<readonly string[]> {
-  const world = { nodes: 4, rf, onPartition: 'serve', graceMs: STOP_GRACE_MS } as const;
-  return problems({ seed, faults: ['node stopped', 'application still'], changes: 'none', safetyMs: STOPS_MS, world });
 }
 
 async function survived({ victim, phase }: Strike, index: number, isForGood: boolean): Promise<readonly string[]> {

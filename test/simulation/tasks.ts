@@ -8,7 +8,7 @@ import type { TagCounts } from './check/tag-faults.js';
 import { simulate } from './run.js';
 import { SCENES } from './scenes.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
-import { tagWorldOf } from './worlds.js';
+import { tagWorldOf, worldOf } from './worlds.js';
 
 export interface SeedTask {
   readonly seed: number;
@@ -53,7 +53,7 @@ async function runSeed({ seed, notes: notesShown, hasTags }: SeedTask): Promise<
     reached: states,
     traceHash,
     counts,
-  } = await simulate(hasTags ? tagWorldOf(seed) : { seed });
+  } = await simulate(hasTags ? tagWorldOf(seed) : worldOf(seed));
   const reached = [...states];
   const known = KNOWN.find((one) => one.seed === seed && !hasTags);
   if (known !== undefined) {

@@ -93,6 +93,49 @@ const TAG_WORLDS: readonly WorldOf[] = [
   { ...WORLDS['whose leaders are cut off for long'], safetyMs: 3_000 },
 ];
 
+/** Nodes stop as planned and return, one at a time. They are never away for as long as the grace. */
+export const stopsWith = (rf: number): WorldOf => ({
+  faults: ['node stopped', 'application still'],
+  changes: 'none',
+  safetyMs: 10_000,
+  world: { nodes: 4, rf, onPartition: 'serve', graceMs: 30_000 },
+});
+
+/** One seed of so many has forwarding. The number shares no factor with those that choose faults and changes. */
+export const FORWARDING_SEEDS = 5;
+
+/** The worlds in which seeds with forwarding take turns. */
+export const FORWARDING_WORLDS = {
+  'with any faults': {},
+  'whose nodes stop': { ...stopsWith(3), safetyMs: 4_000 },
+  'whose connections break': { faults: ['connection reset', 'clogged', 'worker killed'] },
+  'whose members change': { changes: 'planned' },
+  'whose members change while machines fail': { changes: 'struck' },
+  'whose nodes are cut off for long': {
+    faults: ['isolated for long'],
+    safetyMs: 7_000,
+    world: { ttlMs: 600, rf: 3, nodes: 3, graceMs: 30_000 },
+  },
+  'with any faults, once more': {},
+} satisfies Readonly<Record<string, WorldOf>>;
+
+/** Adds Redis clients to a world, and hides all nodes or some from Henge's clients. */
+export function withForwarding(options: WorldOf, seed: number): RunOptions {
+  const turn = Math.floor(seed / FORWARDING_SEEDS);
+  const forward = turn % 3 === 0 ? 'auto' : 'always';
+  const dropsPackets = forward === 'auto' && turn % 4 < 2;
+  // Only runs without faults keep the writes of level `one`.
+  const redisAck = options.changes === 'planned' && turn % 2 === 0 ? 'one' : 'quorum';
+  return { ...options, seed, world: { ...options.world, forward, dropsPackets, redisAck } };
+}
+
+/** The world of an ordinary seed. */
+export function worldOf(seed: number): RunOptions {
+  if (seed % FORWARDING_SEEDS !== 0) return { seed };
+  const worlds: readonly WorldOf[] = Object.values(FORWARDING_WORLDS);
+  return withForwarding(worlds[(seed / FORWARDING_SEEDS) % worlds.length] ?? {}, seed);
+}
+
 export const tagWorldOf = (seed: number): RunOptions => ({
   ...TAG_WORLDS[seed % TAG_WORLDS.length],
   seed,

@@ -8,13 +8,16 @@ import { type Complaint, describeOperation, type Operation } from './history.js'
 /** The longest time of a call without any change, with network delays and the client's pauses. */
 const CALL_MS_MAX = 10;
 
-export function checkQuiet(operations: readonly Operation[]): Complaint[] {
+/** The time in which a client finds out that a node drops its packets (docs/client.md, "One address"). */
+const TRIAL_MS_MAX = 250;
+
+export function checkQuiet(operations: readonly Operation[], dropsPackets = false): Complaint[] {
   return operations.flatMap((operation) => {
     if (operation.outcome === 'failed' || operation.outcome === 'unknown') {
       return [`a planned change made a call fail: ${describeOperation(operation)}`];
     }
     const tookMs = operation.endedMs - operation.beganMs;
-    const isSlow = tookMs > WAIT_MS_MAX + CALL_MS_MAX;
+    const isSlow = tookMs > WAIT_MS_MAX + CALL_MS_MAX + (dropsPackets ? TRIAL_MS_MAX : 0);
     return isSlow ? [`a call took ${tookMs.toFixed(1)} ms: ${describeOperation(operation)}`] : [];
   });
 }

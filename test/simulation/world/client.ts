@@ -5,6 +5,7 @@ import type { ClientSettings } from '../../../src/client/options.js';
 import { Fleet, type FleetEvents } from '../../../src/client/routes/fleet.js';
 import { Opcode, RequestFlag } from '../../../src/protocol/index.js';
 import { Application } from './application.js';
+import { BALANCER, routesOf } from './balancer.js';
 import type { Mutations } from './mutations.js';
 import type { Random } from './random.js';
 import { openSocket } from './socket.js';
@@ -37,18 +38,21 @@ export class SimClient {
   ) {
     const { schedule, network, mutations, view } = world;
     const application = new Application(schedule);
+    const { forward } = world.options;
+    const route = forward === undefined ? undefined : routesOf(world, name, random.fork());
     const dial: ClientSettings['dial'] = (endpoint) => ({
-      socket: openSocket(network, application, name, endpoint),
+      socket: openSocket(network, application, { host: name, endpoint, route }),
       isSecure: false,
     });
     const clock = (): number => Math.floor(schedule.nowMs);
     const makeFleet = (settings: ClientSettings, events: FleetEvents): Fleet =>
       new SimFleet({ mutations, random }, { ...settings, dial }, events, clock, () => random.next());
-    const seeds = view.members.map(({ address }) => address);
+    const seeds = forward === undefined ? view.members.map(({ address }) => address) : [BALANCER];
     const options = { seeds, name, deadlineMs: mutations.has('noDeadline') ? NO_DEADLINE_MS : deadlineMs };
     this.application = application;
     world.applications.push(application);
-    this.#henge = application.run(() => new Henge(options, makeFleet));
+    this.#henge = application.run(() => new Henge({ ...options, ...(forward === 'always' && { forward }) }, makeFleet));
+    this.#henge.on('forwarding', () => world.sometimes(true, 'a client forwarded for a node that it cannot reach'));
   }
 
   /** Tells of invalidations that only the leaders have. */
@@ -65,6 +69,7 @@ export class SimClient {
       if (!(error instanceof HengeError)) this.world.violation(`a call failed by ${(error as Error).stack}`);
       const { code, maybeApplied, message } = error as HengeError;
       this.world.note(`a call failed: ${code}, ${message}`);
+      this.world.sometimes(maybeApplied && message.includes('forwarded the request'), 'a forwarded write was in doubt');
       if (code === 'CONNECTION_LOST' && this.world.mutations.has('blindResend')) return this.call(request, msMax);
       return { outcome: maybeApplied ? 'unknown' : 'failed' };
     } finally {

@@ -271,6 +271,11 @@ export class Faults {
     });
   }
 
+  /** For 6 s at least: longer than an entry looks for a leader, and than it waits for a silent node. */
+  #isolateForLong(): void {
+    if (this.#cutOff.size === 0) this.#for(20_000, this.#isolate(this.#node()));
+  }
+
   #when(isSo: () => boolean, run: () => void): void {
     if (this.#isOver) return;
     if (isSo()) run();
@@ -407,6 +412,7 @@ export class Faults {
           if (!this.#isOneLost()) this.#for(2_000, this.#isolate(node));
         },
       },
+      { name: 'isolated for long', meanPauseMs: 200, isAsked: true, run: () => this.#isolateForLong() },
       {
         // Isolates one node at a time, so that the others go on without it. One other node stays connected and
         // replicates its writes until it learns of the next leader.

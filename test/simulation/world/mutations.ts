@@ -62,6 +62,12 @@ export const MUTATIONS = {
   invalidateAtOne: 'tags: an invalidation is acknowledged by the leaders alone',
   markersFromAnyCopy: 'tags: markers and the clock are read from any copy',
   staleForGood: 'tags: the marker of stale values does not expire',
+  entryRepeats: 'forwarding: the entry repeats the requests that were under way when a connection broke',
+  doubtDenied: 'forwarding: the entry says NOT_READY for a write that may have run',
+  redisDoubtDenied: 'forwarding: the entry says TRYAGAIN for a Redis write that may have run',
+  commandsSwapped: 'forwarding: a Redis command passes the one before it, on the same connection and key',
+  watchIgnored: 'forwarding: EXEC runs although a watched key has changed',
+  hastyStop: 'forwarding: a stopping entry closes the connections of Redis clients before it has answered',
 } as const;
 
 export type Mutation = keyof typeof MUTATIONS;
@@ -93,18 +99,19 @@ function mutatedRequest(bytes: Buffer, mutations: Mutations): Buffer {
 
 /** Rewrites the native code's responses to a client. */
 export function mutatedReplies(bytes: Buffer, mutations: Mutations): Buffer {
-  if (!mutations.has('refuseMoved')) return bytes;
-  for (let at = 0; at < bytes.length; at += 4 + bytes.readUInt32LE(at)) {
-    if (bytes[at + STATUS_AT] === Status.MOVED) bytes[at + STATUS_AT] = Status.REFUSED;
-  }
-  return bytes;
+  return mutations.has('refuseMoved') ? replaceStatus(bytes, Status.MOVED, Status.REFUSED) : bytes;
 }
 
 /** Rewrites the native code's responses to a peer. */
 export function mutatedAnswers(bytes: Buffer, mutations: Mutations): Buffer {
   if (!mutations.has('acknowledgeStale') && !mutations.has('secondLeader')) return bytes;
+  return replaceStatus(bytes, Status.STALE, Status.OK);
+}
+
+/** Rewrites responses in place. */
+export function replaceStatus(bytes: Buffer, found: Status, replacement: Status): Buffer {
   for (let at = 0; at < bytes.length; at += 4 + bytes.readUInt32LE(at)) {
-    if (bytes[at + STATUS_AT] === Status.STALE) bytes[at + STATUS_AT] = Status.OK;
+    if (bytes[at + STATUS_AT] === found) bytes[at + STATUS_AT] = replacement;
   }
   return bytes;
 }

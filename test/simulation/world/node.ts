@@ -18,6 +18,10 @@ const REAP_MS = 30;
 /** How long a stopping node redirects its clients before it closes their connections. */
 const FAREWELL_MS = 1_000;
 const DISMISSAL_MS = 100;
+/** In worlds with forwarding the dismissal is known so long before, and Redis clients aim their commands at it. */
+const NOTICE_MS = 30;
+/** How long a daemon waits for forwarded requests, and then for its clients to leave (daemon/worker/data-plane.ts). */
+const DRAIN_MS_MAX = 17_000;
 
 export const GEOMETRY = { segments: 16, slotsPerSegment: 4, regionBytes: 8_192, pageBytes: 512 };
 export const SLOTS = GEOMETRY.segments * GEOMETRY.slotsPerSegment;
@@ -27,7 +31,10 @@ export class SimNode implements Machine {
   offer = OWN_OFFER;
   arena: NativeArena;
   readonly address: string;
+  readonly redisAddress: string;
   isUp = false;
+  /** When the workers stop reading their clients' requests, in a world with forwarding. It may lie ahead. */
+  dismissedAtMs: number | undefined;
   /** The node was drained and its daemon has ended, or its machine died for good. */
   hasLeft = false;
   /** The node learns of no new epoch, although it is connected. */
@@ -50,6 +57,7 @@ export class SimNode implements Machine {
     readonly random: Random,
   ) {
     this.address = `${member.name}:7411`;
+    this.redisAddress = `${member.name}:6379`;
     const { clockOffsetMsMax, clockDriftMax } = world.options;
     this.#clock = {
       offsetMs: random.between(-clockOffsetMsMax, clockOffsetMsMax),
@@ -123,14 +131,24 @@ export class SimNode implements Machine {
     this.setClock();
     this.#control = new ControlProcess(this);
     this.#control.start();
-    this.world.network.listen(this.address, (end) => {
+    this.dismissedAtMs = undefined;
+    this.#listen(this.address, 'henge');
+    this.#listen(this.redisAddress, 'redis');
+  }
+
+  #listen(address: string, kind: 'henge' | 'redis'): void {
+    this.world.network.listen(address, (end) => {
       const living = this.workers.filter(({ isDead }) => !isDead);
       if (living.length === 0) {
         end.close();
         return { received: () => {}, lost: () => {} };
       }
-      return this.random.pick(living).accept(end);
+      return this.random.pick(living).accept(end, kind);
     });
+  }
+
+  #unlisten(): void {
+    for (const address of [this.address, this.redisAddress]) this.world.network.unlisten(address);
   }
 
   startWorkers(view: TopologyView): void {
@@ -203,6 +221,7 @@ export class SimNode implements Machine {
       if (this.#control !== undefined && this.#control !== control) {
         // Another primary process took over meanwhile, and replaces the dismissed workers.
         for (const worker of dismissed) if (!worker.isDead) this.killWorker(worker);
+        this.dismissedAtMs = undefined;
         return;
       }
       this.world.sometimes(this.hasControl, 'a node stopped as planned');
@@ -212,12 +231,28 @@ export class SimNode implements Machine {
     };
     const dismiss = (): void => {
       if (!this.isUp || control === undefined || this.#control !== control) return;
-      const dismissed = this.workers.filter(({ isDead }) => !isDead);
-      for (const worker of dismissed) worker.dismissClients();
       // From here on the workers end by themselves, even if their primary process is killed.
-      schedule.after(DISMISSAL_MS, () => end(dismissed));
+      this.#drain(end);
     };
     control?.rest(() => schedule.after(FAREWELL_MS, dismiss));
+  }
+
+  /** Lets the living workers dismiss their clients. Only forwarded requests may keep them for long. */
+  #drain(drained: (dismissed: readonly SimWorker[]) => void): void {
+    const { schedule, options } = this.world;
+    const hasForwarding = options.forward !== undefined || options.redisAck !== undefined;
+    const workers = this.workers.filter(({ isDead }) => !isDead);
+    const endMs = schedule.nowMs + (hasForwarding ? DRAIN_MS_MAX : 0);
+    const look = (): void => {
+      if (schedule.nowMs >= endMs || workers.every(({ isDrained }) => isDrained)) drained(workers);
+      else schedule.after(DISMISSAL_MS, look);
+    };
+    const dismiss = (): void => {
+      for (const worker of workers) if (!worker.isDead) worker.dismissClients();
+      schedule.after(DISMISSAL_MS, look);
+    };
+    if (hasForwarding) this.dismissedAtMs = schedule.after(NOTICE_MS, dismiss).atMs;
+    else dismiss();
   }
 
   /** Kills all processes of the node at once. */
@@ -231,7 +266,7 @@ export class SimNode implements Machine {
   #end(losesMemory: boolean): void {
     this.isUp = false;
     this.world.moves.forget(this.name);
-    this.world.network.unlisten(this.address);
+    this.#unlisten();
     this.killControl();
     for (const worker of this.workers) worker.kill();
     for (const worker of this.workers) worker.reap();
@@ -250,9 +285,8 @@ export class SimNode implements Machine {
 
   /** Ends the daemon after the node has left the cluster. Its memory is lost. */
   leave(): void {
-    this.world.network.unlisten(this.address);
-    for (const worker of this.workers) if (!worker.isDead) worker.dismissClients();
-    this.world.schedule.after(DISMISSAL_MS, () => {
+    this.#unlisten();
+    this.#drain(() => {
       this.hasLeft = true;
       this.#control?.close();
       if (this.isUp) this.#end(true);

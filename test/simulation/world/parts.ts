@@ -7,6 +7,7 @@ import type { ClusterReport, MemberRecord, ProbeResult, TopologyView } from '../
 import type { Guest } from '../../../src/daemon/worker/control.js';
 import type { Offer } from '../../../src/protocol/index.js';
 import type { NativeArena } from '../../../src/store/index.js';
+import type { Level } from '../check/history.js';
 import type { Moves } from './moves.js';
 import type { InstallOptions, Mutations } from './mutations.js';
 import type { End, Network } from './network.js';
@@ -33,6 +34,12 @@ export interface WorldOptions {
   readonly dropDelayMs: number;
   /** Bandwidth from one node to another. */
   readonly linkBytesPerMs: number;
+  /** The clients' option, with a load balancer as their seed (balancer.ts). Undefined: they reach every node. */
+  readonly forward?: 'always' | 'auto';
+  /** With `auto`: the nodes that a client cannot reach drop its packets, instead of refusing its connections. */
+  readonly dropsPackets?: boolean;
+  /** The nodes have a Redis port with this `--redis-ack`, and Redis clients use it. */
+  readonly redisAck?: Level;
 }
 
 export interface SimWorld {
@@ -79,6 +86,8 @@ export interface Machine {
 
 /** A connection, as its worker sees it. */
 export interface Socket {
+  /** `redis`: of a Redis client. `forwarding`: this worker opened it to forward requests. */
+  readonly kind: 'henge' | 'redis' | 'forwarding';
   readonly end: End;
   /** Chunks that arrived while the process was paused, or before the link was ready. */
   readonly arrived: Buffer[];

@@ -4,8 +4,17 @@ import type { NetConnectOpts, Socket, TcpNetConnectOpts } from 'node:net';
 import type { Application } from './application.js';
 import type { End, EndEvents, Network } from './network.js';
 
+interface Way {
+  /** The client's host. */
+  readonly host: string;
+  readonly endpoint: NetConnectOpts;
+  /** Tells where a connection to an address really goes. */
+  readonly route: ((address: string) => string) | undefined;
+}
+
 class ClientSocket extends EventEmitter {
   readonly #attempt: { cancel(): void };
+  readonly #endpoint: TcpNetConnectOpts;
   #end: End | undefined;
   /** The parts written since cork(). */
   #corked: Buffer[] | undefined;
@@ -14,11 +23,12 @@ class ClientSocket extends EventEmitter {
   constructor(
     network: Network,
     private readonly application: Application,
-    host: string,
-    private readonly endpoint: TcpNetConnectOpts,
+    { host, endpoint, route }: Way,
   ) {
     super();
-    this.#attempt = network.connect(host, `${endpoint.host}:${endpoint.port}`, {
+    this.#endpoint = endpoint as TcpNetConnectOpts;
+    const address = `${this.#endpoint.host}:${this.#endpoint.port}`;
+    this.#attempt = network.connect(host, route?.(address) ?? address, {
       failed: () => application.enter(() => this.#fail()),
       opened: (end) => this.#open(end),
     });
@@ -73,7 +83,7 @@ class ClientSocket extends EventEmitter {
   }
 
   #receive(bytes: Buffer): void {
-    const { onread } = this.endpoint;
+    const { onread } = this.#endpoint;
     const buffer = onread?.buffer as Buffer;
     for (let at = 0; at < bytes.length && !this.#isDestroyed; at += buffer.length) {
       onread?.callback(bytes.copy(buffer, 0, at, at + buffer.length), buffer);
@@ -81,10 +91,6 @@ class ClientSocket extends EventEmitter {
   }
 }
 
-/** Begins to connect from this host to an endpoint. */
-export const openSocket = (
-  network: Network,
-  application: Application,
-  host: string,
-  endpoint: NetConnectOpts,
-): Socket => new ClientSocket(network, application, host, endpoint as TcpNetConnectOpts) as unknown as Socket;
+/** Begins to connect from a host to an endpoint. */
+export const openSocket = (network: Network, application: Application, way: Way): Socket =>
+  new ClientSocket(network, application, way) as unknown as Socket;

@@ -4,7 +4,7 @@
  * The process may be killed or paused between a native call and the moment its output leaves. That output is then lost,
  * as on a real machine. The sockets of a paused worker still accept bytes, which wait.
  */
-import type { TopologyMember, TopologyView } from '../../../src/cluster/index.js';
+import type { NodeRole, TopologyMember, TopologyView } from '../../../src/cluster/index.js';
 import { Dispatcher, WorkerCore } from '../../../src/cluster/index.js';
 import { slotsWhere } from '../../../src/cluster/worker/slot-bits.js';
 import type { WorkerBoot } from '../../../src/daemon/messages.js';
@@ -21,6 +21,7 @@ import {
 import { type ControlFrame, type NativeWorker, SlotFlag, SlotState } from '../../../src/store/index.js';
 import { flagsOf, statesOf } from '../../support/slot-words.js';
 import { dial } from './dial.js';
+import { EntryBugs } from './forwarding-mutations.js';
 import {
   forgetMissed,
   type Mutations,
@@ -47,6 +48,8 @@ const LEAVE_MS_MAX = 0.05;
 const CHUNK_MS = 0.01;
 const BYTES_PER_MS = 100_000;
 const VALUE_BYTES_MAX = 65_536;
+const LEVELS = { one: 0, quorum: 1, all: 2 } as const;
+const NOTHING = Buffer.alloc(0);
 
 /** What the answers to clients need to know of a daemon. */
 const bootOf = ({ identity }: Machine, topology: TopologyView): WorkerBoot =>
@@ -61,6 +64,7 @@ export class SimWorker {
   isDead = false;
   readonly #node: Machine;
   readonly #dispatcher: Dispatcher;
+  readonly #bugs: EntryBugs;
   readonly #sockets = new Map<number, Socket>();
   readonly #timers = new Set<Event>();
   #view: TopologyView;
@@ -69,6 +73,7 @@ export class SimWorker {
   /** The newest epoch that was pushed to clients. */
   #toldEpoch = 0;
   #isReaped = false;
+  #hasSaidFarewell = false;
   /** The process is busy until then, on the world's clock. */
   #busyUntilMs = 0;
 
@@ -105,7 +110,7 @@ export class SimWorker {
           run();
           this.#settle();
         }),
-      dial: (member) => this.#dial(member),
+      dial: (member, role) => this.#dial(member, role),
       report: (report) => this.#node.reported(this.#mutations.has('unsettled') ? { ...report, handOvers: 0 } : report),
       learned: (learned) => this.#learned(learned),
       log: (event, details) => {
@@ -116,8 +121,14 @@ export class SimWorker {
     this.#control = new Control(bootOf(node, view), node.arena, this.native, this.core);
     this.#dispatcher = new Dispatcher(this.native, mutatedCore(this.core, this.#mutations), {
       onControl: (frame) => this.#onControl(frame),
-      ended: () => {},
+      ended: (connection) => this.core.entry.ended(connection),
     });
+    this.#bugs = new EntryBugs(node);
+    const { redisAck } = node.world.options;
+    if (redisAck !== undefined) {
+      this.native.serveRedis({ needsUser: false, level: LEVELS[redisAck], facts: NOTHING, config: NOTHING });
+      this.core.startForwarding();
+    }
     this.#later(0, () => {
       this.core.adopt(view);
       this.#settle();
@@ -126,10 +137,10 @@ export class SimWorker {
     });
   }
 
-  /** Accepts a connection to the node's port. */
-  accept(end: End): EndEvents {
-    const connection = this.native.connect(false);
-    if (connection >= 0) return this.#attach(connection, end, 0);
+  /** Accepts a connection to one of the node's ports. */
+  accept(end: End, kind: 'henge' | 'redis'): EndEvents {
+    const connection = kind === 'redis' ? this.native.connectRedis() : this.native.connect(false);
+    if (connection >= 0) return this.#attach(connection, { end, kind, linkedNumber: 0 });
     // The worker has dismissed its clients and is about to end.
     end.close();
     return { received: () => {}, lost: () => {} };
@@ -210,14 +221,25 @@ export class SimWorker {
   /** Sends clients away, like the data plane does before its process ends as planned. */
   dismissClients(): void {
     this.native.dismissClients();
+    for (const [connection, { kind }] of this.#sockets) {
+      if (kind === 'redis' && this.#mutations.has('hastyStop')) this.#close(connection);
+    }
     const tell = (): void => {
       if (this.native.waiting() > 0) this.#later(1, tell);
       else {
         this.native.sayFarewell(this.#control.farewell());
+        this.#hasSaidFarewell = true;
         this.#settle();
       }
     };
     tell();
+  }
+
+  /** Whether the dismissed clients and forwarding nodes have their answers, and have left. */
+  get isDrained(): boolean {
+    if (this.isDead) return true;
+    const { clients, forwarders } = this.native.connections();
+    return this.#hasSaidFarewell && clients + forwarders === 0;
   }
 
   /** Whether idle nodes rarely do background work (cluster/worker/ticks.ts). In other worlds they do it often. */
@@ -256,7 +278,7 @@ export class SimWorker {
       const carried = this.native.deliver();
       for (const { connection, bytes } of carried) {
         if (bytes.length > 0) this.#write(connection, this.#mutated(connection, bytes));
-        else this.#later(LEAVE_MS_MAX, () => this.#close(connection));
+        else this.#finish(connection);
       }
       if (carried.length === 0) break;
     } while (this.#dispatcher.dispatch());
@@ -264,18 +286,19 @@ export class SimWorker {
   }
 
   #mutated(connection: number, bytes: Buffer): Buffer {
-    const { isGreeted = false, number = 0 } = this.#sockets.get(connection)?.guest ?? {};
-    if (isGreeted) return mutatedReplies(bytes, this.#mutations);
-    return number === 0 ? bytes : mutatedAnswers(bytes, this.#mutations);
+    const socket = this.#sockets.get(connection);
+    if (socket === undefined || this.#mutations.size === 0) return bytes;
+    const { isGreeted, number } = socket.guest;
+    if (number !== 0) return mutatedAnswers(bytes, this.#mutations);
+    return this.#bugs.sent(socket, isGreeted ? mutatedReplies(bytes, this.#mutations) : bytes);
   }
 
-  #attach(connection: number, end: End, linkedNumber: number): EndEvents {
+  #attach(connection: number, parts: Pick<Socket, 'end' | 'kind' | 'linkedNumber'>): EndEvents {
     const socket: Socket = {
-      end,
+      ...parts,
       arrived: [],
       leaving: [],
       guest: { isGreeted: false, number: 0 },
-      linkedNumber,
       isLost: false,
     };
     this.#sockets.set(connection, socket);
@@ -295,8 +318,10 @@ export class SimWorker {
 
   #received(connection: number, arrived: Buffer): void {
     this.#enter();
-    const { isGreeted = false, number = 0 } = this.#sockets.get(connection)?.guest ?? {};
-    const bytes = isGreeted ? mutatedRequests(arrived, this.#mutations) : arrived;
+    const socket = this.#sockets.get(connection);
+    if (socket === undefined) return;
+    const { isGreeted, number } = socket.guest;
+    const bytes = isGreeted ? mutatedRequests(arrived, this.#mutations) : this.#bugs.received(socket, arrived);
     if (this.#mutations.has('undoubled') && number !== 0) this.#takeUndoubled(connection, bytes);
     else this.#execute(connection, bytes);
     if (number !== 0) this.#node.world.moves.answered(this.#node, this.native, bytes);
@@ -333,6 +358,14 @@ export class SimWorker {
     });
   }
 
+  /** Closes a connection when its last bytes have left. */
+  #finish(connection: number): void {
+    this.#later(LEAVE_MS_MAX, () => {
+      if (this.#sockets.get(connection)?.leaving.length) this.#finish(connection);
+      else this.#close(connection);
+    });
+  }
+
   #close(connection: number): void {
     const socket = this.#sockets.get(connection);
     if (socket === undefined) return;
@@ -348,6 +381,7 @@ export class SimWorker {
     const mustForget = socket.linkedNumber !== 0 && this.#mutations.has('forgetInFlight');
     const missedBefore = mustForget ? this.native.peerBits(socket.linkedNumber).missed : undefined;
     this.native.lost(connection);
+    this.#bugs.lost(socket);
     if (missedBefore !== undefined) forgetMissed(this.native, socket.linkedNumber, missedBefore);
     this.#settle();
   }
@@ -355,14 +389,14 @@ export class SimWorker {
   #onControl(frame: ControlFrame): void {
     const { requestId: id, opcode, connection, nodeNumber } = frame;
     const guest = this.#sockets.get(connection)?.guest;
-    if (guest === undefined) return;
+    if (guest === undefined || this.core.entry.take(frame, guest)) return;
     const hello = opcode === Opcode.HELLO ? readHello(frame.extras) : undefined;
-    const agreement = hello?.role === Role.PEER ? negotiate(hello, this.#node.offer) : undefined;
-    if (agreement !== undefined) {
+    const agreement = hello && hello.role !== Role.CLIENT && negotiate(hello, this.#node.offer);
+    if (agreement) {
       // Real peers prove their identity; simulated ones only state it.
-      guest.number = Number(frame.key.toString());
+      if (hello.role === Role.PEER) guest.number = Number(frame.key.toString());
       const extras = helloAnswerExtras({ ...agreement, nodeNumber: 0, epoch: 0, valueBytesMax: 0, frameBytesMax: 0 });
-      this.native.greet(connection, Role.PEER, guest.number, responseFrame({ status: Status.OK, id, extras }));
+      this.native.greet(connection, hello.role, guest.number, responseFrame({ status: Status.OK, id, extras }));
     } else if (this.#node.world.isDeaf(nodeNumber)) {
       this.native.answer(connection, responseFrame({ status: Status.REFUSED, id }));
     } else {
@@ -373,15 +407,18 @@ export class SimWorker {
     }
   }
 
-  #dial({ address, number }: TopologyMember): void {
-    dial(this.#node, address, Role.PEER, {
+  #dial({ address, number }: TopologyMember, role: NodeRole): void {
+    const isLink = role === Role.PEER;
+    dial(this.#node, address, role, {
       isDead: () => this.isDead,
       soon: (run) => this.#later(0, run),
-      failed: (why) => this.core.dialFailed(number, why),
+      failed: (why) => (isLink ? this.core.dialFailed(number, why) : this.core.forwardingFailed(number, why)),
       welcomed: (end, features) => {
         const connection = this.native.connect(true);
-        const events = this.#attach(connection, end, number);
-        this.core.dialed(number, connection, features);
+        const parts = { end, kind: isLink ? 'henge' : 'forwarding', linkedNumber: isLink ? number : 0 } as const;
+        const events = this.#attach(connection, parts);
+        if (isLink) this.core.dialed(number, connection, features);
+        else this.core.forwardingDialed(number, connection);
         this.#settle();
         return events;
       },

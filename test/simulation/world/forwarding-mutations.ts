@@ -1,0 +1,54 @@
+/** The planted bugs of an entry (mutations.ts), where the simulated worker passes bytes to and from native code. */
+import { Role, Status } from '../../../src/protocol/index.js';
+import { dial } from './dial.js';
+import { replaceStatus } from './mutations.js';
+import type { Machine, Socket } from './parts.js';
+
+const WATCH = /\*2\r\n\$5\r\nWATCH\r\n\$\d+\r\n\S+\r\n/g;
+/** Two commands APPEND for one key. A token ends with a comma. */
+const APPENDS =
+  /(\*3\r\n\$6\r\nAPPEND\r\n(\$\d+\r\n\S+\r\n)\$\d+\r\n\S+,\r\n)(\*3\r\n\$6\r\nAPPEND\r\n\2\$\d+\r\n\S+,\r\n)/g;
+const IN_DOUBT = /-[^\r]*may have been applied[^\r]*/g;
+
+export class EntryBugs {
+  /** The chunks that went out on each forwarding connection since its last answer. */
+  readonly #unanswered = new Map<Socket, Buffer[]>();
+
+  constructor(private readonly node: Machine) {}
+
+  received(socket: Socket, bytes: Buffer): Buffer {
+    const { mutations } = this.node.world;
+    this.#unanswered.delete(socket);
+    if (socket.kind !== 'redis') return bytes;
+    if (mutations.has('watchIgnored')) return replaced(bytes, WATCH, '*1\r\n$$4\r\nPING\r\n');
+    return mutations.has('commandsSwapped') ? replaced(bytes, APPENDS, '$3$1') : bytes;
+  }
+
+  sent(socket: Socket, bytes: Buffer): Buffer {
+    const { mutations } = this.node.world;
+    if (socket.kind === 'forwarding' && mutations.has('entryRepeats')) {
+      this.#unanswered.set(socket, [...(this.#unanswered.get(socket) ?? []), bytes]);
+    }
+    if (socket.kind === 'redis' && mutations.has('redisDoubtDenied')) return replaced(bytes, IN_DOUBT, '-TRYAGAIN now');
+    const isDenied = socket.guest.isGreeted && mutations.has('doubtDenied');
+    return isDenied ? replaceStatus(bytes, Status.IN_DOUBT, Status.NOT_READY) : bytes;
+  }
+
+  /** Repeats the lost requests on a connection of their own, so that their answers confuse nobody. */
+  lost(socket: Socket): void {
+    const chunks = this.#unanswered.get(socket);
+    if (chunks === undefined) return;
+    dial(this.node, `${socket.end.remoteHost}:7411`, Role.FORWARDER, {
+      isDead: () => false,
+      soon: () => {},
+      failed: () => {},
+      welcomed: (end) => {
+        end.write(Buffer.concat(chunks));
+        return { received: () => end.close(), lost: () => {} };
+      },
+    });
+  }
+}
+
+const replaced = (bytes: Buffer, pattern: RegExp, replacement: string): Buffer =>
+  Buffer.from(bytes.toString('latin1').replace(pattern, replacement), 'latin1');

@@ -1,0 +1,132 @@
+/**
+ * An application with a Redis client: it keeps one connection through the load balancer, and tells how its commands
+ * ended. An error means that the command was not applied, unless it says "may have been applied".
+ *
+ * In calm runs, where nodes only join, leave and stop as planned, no command may get an error. Only an entry that stops
+ * may close the connection. It must answer all that it has read, and must not run what it does not answer.
+ */
+import { pickEntry } from './balancer.js';
+import type { Ended } from './client.js';
+import type { SimNode } from './node.js';
+import type { Random } from './random.js';
+import { type Group, RedisConnection, type Reply } from './redis-connection.js';
+import type { World } from './world.js';
+
+const RECONNECT_MS = 20;
+/** In calm runs a command has reached its node after this time. */
+const ARRIVAL_MS_MAX = 0.5;
+/** The errors that faults may cause. Redirects are not among them. */
+const EXPECTED = /^TRYAGAIN |may have been applied/;
+
+/** Commands that are sent together and end together, such as a transaction. Only the last reply counts. */
+export interface Call {
+  readonly commands: readonly (readonly string[])[];
+  ended(ended: Ended<Reply>, sent: Sent): void;
+}
+
+export interface Sent {
+  readonly order: number;
+  readonly connection: number;
+  readonly beganMs: number;
+  readonly endedMs: number;
+  /** A gracefully stopping entry closed the connection before it read the call. */
+  readonly isUnread: boolean;
+}
+
+/** Numbers that all clients of a run draw from. */
+export interface Tickets {
+  calls: number;
+  connections: number;
+}
+
+export class RedisClient {
+  #connection: RedisConnection;
+  #number = 0;
+  #entry: SimNode | undefined;
+  open = 0;
+
+  constructor(
+    private readonly world: World,
+    private readonly name: string,
+    private readonly random: Random,
+    private readonly run: { readonly isCalm: boolean; readonly tickets: Tickets },
+  ) {
+    this.#connection = new RedisConnection(random);
+    this.#connect();
+  }
+
+  get isConnected(): boolean {
+    return this.#connection.isOpen;
+  }
+
+  /** The time until the entry stops reading; negative if it has, infinite if it does not plan to. */
+  get untilDismissalMs(): number {
+    return (this.#entry?.dismissedAtMs ?? Number.POSITIVE_INFINITY) - this.world.schedule.nowMs;
+  }
+
+  /** Goes to another entry, if no reply is owed. */
+  move(): void {
+    if (!this.#connection.isOpen || !this.#connection.isIdle) return;
+    this.#connection.close();
+    this.#connect();
+  }
+
+  /** Sends the calls in one pipeline. The client must be connected. */
+  send(calls: readonly Call[]): void {
+    this.#connection.send(calls.map((call) => this.#groupOf(call)));
+  }
+
+  #groupOf({ commands, ended }: Call): Group {
+    const { schedule } = this.world;
+    const sent = { order: this.run.tickets.calls++, connection: this.#number, beganMs: schedule.nowMs };
+    this.open++;
+    const done = (replies: readonly Reply[]): void => {
+      this.open--;
+      const text = `${this.name} at ${this.#entry?.name}: ${commands.map((words) => words.join(' ')).join('; ')}`;
+      this.world.note(`redis ${text} -> ${replies.join('; ')}`);
+      const isAnswered = replies.length === commands.length;
+      const outcome = isAnswered ? this.#answered(replies, text) : this.#unanswered(sent.beganMs, text);
+      ended(outcome, { ...sent, endedMs: schedule.nowMs, isUnread: !isAnswered && this.run.isCalm });
+    };
+    return { commands, done };
+  }
+
+  #answered(replies: readonly Reply[], text: string): Ended<Reply> {
+    const { world } = this;
+    const errors = replies.flat().filter((reply) => reply instanceof Error);
+    world.sometimes(this.untilDismissalMs < -ARRIVAL_MS_MAX, 'a stopping entry answered a Redis command');
+    if (errors.length === 0) return { outcome: 'ok', result: replies.at(-1) ?? null };
+    for (const { message } of errors) {
+      if (this.run.isCalm || !EXPECTED.test(message)) world.violation(`${text} got the error ${message}`);
+      world.sometimes(message.startsWith('TRYAGAIN'), 'a Redis command found no leader in time');
+    }
+    const isInDoubt = errors.some(({ message }) => message.includes('may have been applied'));
+    world.sometimes(isInDoubt, 'a Redis write may have been applied');
+    return { outcome: isInDoubt ? 'unknown' : 'failed' };
+  }
+
+  #unanswered(beganMs: number, text: string): Ended<Reply> {
+    if (!this.run.isCalm) return { outcome: 'unknown' };
+    const readUntilMs = (this.#entry?.dismissedAtMs ?? Number.POSITIVE_INFINITY) - ARRIVAL_MS_MAX;
+    if (beganMs < readUntilMs) this.world.violation(`the entry read and did not answer ${text}`);
+    return { outcome: 'failed' };
+  }
+
+  #connect(): void {
+    const { world } = this;
+    const again = (): void => void world.schedule.after(RECONNECT_MS, () => this.#connect());
+    const entry = pickEntry(world, this.random);
+    if (entry === undefined) {
+      again();
+      return;
+    }
+    this.#entry = entry;
+    this.#number = ++this.run.tickets.connections;
+    this.#connection = new RedisConnection(this.random);
+    this.#connection.open(world.network, this.name, entry.redisAddress, () => {
+      const isStopping = entry.dismissedAtMs !== undefined;
+      if (this.run.isCalm && !isStopping) world.violation(`${entry.name} closed the connection of ${this.name}`);
+      again();
+    });
+  }
+}
