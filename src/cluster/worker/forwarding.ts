@@ -5,6 +5,7 @@
  *
  * A worker has none until start(). It dials a member only while their link is up, because the link says whether the
  * member's release can forward. A connection outlives the link: closing it would leave the writes under way in doubt.
+ * A node that has left the list has no links. It dials every member, because its clients stay until it ends.
  */
 import { Feature, Role } from '../../protocol/index.js';
 import { mayBeAsked, type TopologyMember } from '../records.js';
@@ -119,7 +120,9 @@ export class Forwarding {
   }
 
   #dial(target: Target): void {
-    if (this.peers.linkTo(target.member.number)?.has(Feature.FORWARD) !== true) return;
+    const isMember = this.#members.some(({ number }) => number === this.env.self.number);
+    if (isMember && this.peers.linkTo(target.member.number)?.has(Feature.FORWARD) !== true) return;
+    if (!isMember && (target.member.isResting === true || target.closeAtMs !== Infinity)) return;
     target.isDialling = true;
     this.env.dial(target.member, Role.FORWARDER);
   }

@@ -168,7 +168,8 @@ export class Control {
       return last(Status.REFUSED, id, 'a node needs a certificate that may be used by servers');
     }
     const isMember = this.#topology.members.some((member) => member.number === number && member.name === name);
-    if (!isMember || number === self.number) {
+    // A drained node forwards for its last clients after it has left the list (docs/replication.md, rule 43).
+    if (!(isMember || guest.isForwarder) || number === self.number) {
       return last(Status.REFUSED, id, `node ${name} (number ${number}) is not in this node's list of members`);
     }
     if (wanted !== self.number) return last(Status.REFUSED, id, `this is node ${self.number}, not ${wanted}`);

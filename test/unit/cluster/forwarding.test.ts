@@ -121,6 +121,14 @@ test("a connection outlives its link, its member's rest, and this node's members
   expect([world.hungUp, forwarding.reach(B.number)]).toEqual([[], 'connected']);
 });
 
+test('a node that has left the list dials a member that joins afterwards, without a link', () => {
+  const { world, forwarding } = connected();
+  world.isLinked = false;
+  forwarding.adopt([B]);
+  forwarding.adopt([B, { ...B, name: 'c', number: 3, address: 'c:1' }]);
+  expect(world.dials).toBe(2);
+});
+
 test.for<Partial<TopologyMember>>([{ state: 'away' }, { address: 'b:2' }])('a connection ends at %j', (change) => {
   const { world, forwarding } = connected();
   forwarding.adopt([A, { ...B, ...change }]);

@@ -141,6 +141,14 @@ describe('a connection between nodes', () => {
     expect(listener.greeted).toEqual([]);
   });
 
+  it('is opened for forwarding to a node that has left the list, if it knows the secret', async () => {
+    const { listener, address } = await listen(SECRET);
+    const drained = { self: { name: 'x', number: 9 }, role: Role.FORWARDER };
+    await expect(dial(address, { ...drained, secret: 'another secret' })).rejects.toThrow('different secrets');
+    (await dial(address, drained)).socket.destroy();
+    expect(listener.greeted).toEqual([9]);
+  });
+
   it('is not opened if another node answers than the expected one', async () => {
     const { address } = await listen(SECRET);
     await expect(dial(address, { number: 7 })).rejects.toThrow('this is node 2, not 7');
