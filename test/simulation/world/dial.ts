@@ -2,11 +2,11 @@
  * Opens a connection from one node to another and says hello. Real nodes prove their identity; simulated ones only
  * state their number. The native code learns of the connection only after the answer to the hello.
  */
+import type { NodeRole } from '../../../src/cluster/index.js';
 import {
   frameBytes,
   helloExtras,
   Opcode,
-  type Role,
   readHelloAnswer,
   readResponse,
   requestFrame,
@@ -27,7 +27,7 @@ export interface Dialler {
   welcomed(end: End, features: number): EndEvents;
 }
 
-export function dial(node: Machine, address: string, role: Role, dialler: Dialler): void {
+export function dial(node: Machine, address: string, role: NodeRole, dialler: Dialler): void {
   const { world, name, identity, offer } = node;
   const timeout = world.schedule.after(TIMEOUT_MS, () => {
     attempt.cancel();
