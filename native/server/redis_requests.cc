@@ -27,7 +27,7 @@ RedisRequests::RedisRequests(const Parts& parts)
 void RedisRequests::open(Connection& connection) {
   connection.state = Connection::State::OPEN;
   connection.redis = std::make_unique<Conversation>(parts_.routes);
-  connection.redis->client.id = ++opened_ * PLACES_MAX + worker_.store().place();
+  connection.redis->client.id = ++node_.opened * PLACES_MAX + worker_.store().place();
   connection.redis->client.isAuthenticated = !node_.settings.needsUser;
 }
 

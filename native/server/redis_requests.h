@@ -74,7 +74,6 @@ class RedisRequests final : private redis::Carrier {
   Chunk& chunk_;
   Worker& worker_;
   redis::Node node_;
-  int64_t opened_ = 0;
   size_t bytes_ = 0;
   std::set<std::pair<uint64_t, int32_t>> timers_;
   std::array<Command, Chunk::BATCH> commands_;

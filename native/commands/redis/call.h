@@ -31,6 +31,7 @@ struct Node {
   uint32_t clients = 0;
   uint64_t commands = 0;
   uint64_t random = 0;
+  int64_t opened = 0;  // connections so far
 };
 
 struct Watched {

@@ -70,7 +70,13 @@ void describeMemory(const Node& node, const Stats& stats, Info* info) {
   info->add("maxmemory_policy", valueOf(node.settings.config, "maxmemory-policy"));
 }
 
-void describeStats(const Stats& stats, Info* info) {
+void describeClients(const Node& node, Info* info) {
+  info->add("connected_clients", node.clients);
+  info->add("blocked_clients", "0");
+}
+
+void describeStats(const Node& node, const Stats& stats, Info* info) {
+  info->add("total_connections_received", std::to_string(node.opened));
   info->add("total_commands_processed", stats.requests);
   info->add("total_net_input_bytes", stats.bytesIn);
   info->add("total_net_output_bytes", stats.bytesOut);
@@ -117,10 +123,10 @@ void planInfo(Call& call) {
   const Stats stats = node.worker.store().memory().stats();
   Info info(call.words);
   if (info.begin("Server")) describeServer(node, &info);
-  if (info.begin("Clients")) info.add("connected_clients", node.clients);
+  if (info.begin("Clients")) describeClients(node, &info);
   if (info.begin("Memory")) describeMemory(node, stats, &info);
   if (info.begin("Persistence")) info.text += "loading:0\r\naof_enabled:0\r\n";
-  if (info.begin("Stats")) describeStats(stats, &info);
+  if (info.begin("Stats")) describeStats(node, stats, &info);
   if (info.begin("Replication")) info.text += "role:master\r\nconnected_slaves:0\r\n";
   if (info.begin("Cluster")) info.text += "cluster_enabled:0\r\n";
   if (info.begin("Keyspace")) planCensus(call, std::move(info.text));

@@ -89,8 +89,15 @@ export function describeTools(cluster: SharedCluster): void {
         'redis_db_keys_expiring{db="db2"}': 1,
         'redis_key_value{db="db2",key="visits"}': 7,
         redis_evicted_keys_total: 0,
+        redis_blocked_clients: 0,
       });
-      const positive = ['memory_used_bytes', 'memory_max_bytes', 'connected_clients', 'commands_processed_total'];
+      const positive = [
+        'memory_used_bytes',
+        'memory_max_bytes',
+        'connected_clients',
+        'connections_received_total',
+        'commands_processed_total',
+      ];
       expect(positive.filter((name) => !(metrics[`redis_${name}`] > 0))).toEqual([]);
       expect(page).toMatch(/^redis_instance_info\{.*redis_mode="standalone".*role="master"/m);
     });
