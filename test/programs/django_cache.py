@@ -104,4 +104,15 @@ class DjangoCache(unittest.TestCase):
         self.assertEqual([visitor.get("/visit").content for visitor in (ada, ada, bob)], [b"1", b"2", b"1"])
 
 
+class RedisPy(unittest.TestCase):
+    def test_a_pipeline_may_exceed_the_buffers_of_its_socket(self):
+        # redis-py writes all commands before it reads a reply.
+        value = b"x" * 50_000
+        with redis.from_url(FIRST, socket_timeout=30) as client:
+            pipeline = client.pipeline(transaction=False)
+            for index in range(400):
+                pipeline.set(f"large:{index % 5}", value).get(f"large:{index % 5}")
+            self.assertTrue(pipeline.execute() == [True, value] * 400)
+
+
 unittest.main(argv=sys.argv[:1])
