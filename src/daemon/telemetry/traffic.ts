@@ -45,6 +45,7 @@ const SHARE_MIN = 0.01;
 interface Visitor {
   readonly name?: string;
   readonly user?: string;
+  readonly isForwarder?: boolean;
 }
 
 export class TrafficMeter {
@@ -86,8 +87,9 @@ export class TrafficMeter {
   }
 
   #identityOf(connection: number): Omit<ClientTraffic, 'requestsPerSecond'> {
-    const { name = '', user } = this.guests.get(connection) ?? {};
-    return { name, user, address: this.native.address(connection) };
+    // Only Redis clients send requests without a hello, which has the name.
+    const { name = 'Redis client', user, isForwarder } = this.guests.get(connection) ?? {};
+    return { name: isForwarder ? `forwarded by ${name}` : name, user, address: this.native.address(connection) };
   }
 }
 
