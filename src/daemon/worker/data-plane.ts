@@ -20,7 +20,7 @@ import type { RedisPort } from './redis-port.js';
 
 /** How long connections may take to send their last answers. */
 const DRAIN_MS_MAX = 5_000;
-/** A Redis command is repeated for 5 s, and its last try may wait 6 s for a silent node. */
+/** Longer than a write waits for its replicas, and twice as long as a forwarded request waits for a silent node. */
 const ANSWER_MS_MAX = 12_000;
 /** How often drain() checks whether clients have left. */
 const LOOK_MS = 5;
@@ -104,7 +104,8 @@ export class DataPlane {
    * confirmed the writes, sends the farewell, and waits until the clients have closed their connections. A client that
    * stands still reads the farewell when it goes on. If its connection were closed by then, the kernel would answer its
    * next write with a reset, and the client would lose all unread answers. False: some clients stayed until the
-   * deadline. Nodes that forward requests to this one are treated like clients.
+   * deadline. Nodes that forward requests to this one are treated like clients. Native code closes the connection of a
+   * Redis client when it has answered all that it has read from it.
    */
   async #dismissClients(): Promise<boolean> {
     this.parts.native.dismissClients();

@@ -14,8 +14,6 @@ import type { Guest } from './control.js';
 
 /** Clients know this error by its text. */
 const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.';
-/** Longer than any user's name. A wrong name is logged and remembered, so the rest is cut off. */
-const USER_BYTES_MAX = 128;
 const ACCEPTED = Buffer.alloc(0);
 
 export class RedisPort {
@@ -58,13 +56,11 @@ export class RedisPort {
     this.native.listenRedis(descriptor);
   }
 
-  /** Answers a LOGIN. After a wrong password the connection keeps the user that it had. */
+  /** Answers a LOGIN. Only a node with users gets one. After a wrong password the connection keeps its user. */
   async login({ connection, key, value }: ControlFrame, guest: Guest): Promise<void> {
-    // As on the data port, a node without users lets everybody in.
-    if (this.users === undefined) return this.native.login(connection, ACCEPTED);
-    const [user, password] = [key.toString('utf8', 0, USER_BYTES_MAX), value.toString()];
-    const outcome = await this.users.login({ user, password, address: this.native.address(connection) });
-    if (typeof outcome === 'string') {
+    const [user, password] = [key.toString(), value.toString()];
+    const outcome = await this.users?.login({ user, password, address: this.native.address(connection) });
+    if (typeof outcome !== 'object') {
       return this.native.login(connection, Buffer.from(outcome === TOO_MANY ? `ERR ${TOO_MANY}` : WRONG_PASSWORD));
     }
     guest.user = user;
