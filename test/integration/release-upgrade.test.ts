@@ -1,5 +1,6 @@
 /** Nodes of a release and today's nodes work in one cluster. */
 import { rm } from 'node:fs/promises';
+import { Redis } from 'ioredis';
 import { describe, expect, test } from 'vitest';
 import { RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster, REGISTRY_KINDS } from '../support/releases/mixed-cluster.js';
@@ -36,6 +37,8 @@ describe.for(RELEASES)('a cluster of $name', (release) => {
       for (const client of [oldClient, newClient]) await stock.expectSample(client);
     };
 
+    // Upgraded nodes with a Redis port want forwarding connections, which old nodes do not have.
+    if (registry === 'folder') cluster.configure({ redis: '127.0.0.1:0' });
     try {
       for (const [round, name] of [...'abc'].entries()) {
         await meanwhile(read, () => cluster.stopNode(name));
@@ -55,6 +58,10 @@ describe.for(RELEASES)('a cluster of $name', (release) => {
       expect(await load.lost()).toEqual([]);
     }
     await stock.expectWhole(oldClient);
+    if (registry !== 'folder') return;
+    await Promise.all(keysOf('shared').map((key) => oldClient.set(key, key)));
+    const redis = new Redis(cluster.redisUrl('a'));
+    expect(await redis.mget(keysOf('shared')).finally(() => redis.disconnect())).toEqual(keysOf('shared'));
   });
 
   test("gets a node back with a new arena, which today's node fills", SLOW, async () => {

@@ -48,8 +48,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Resolves when every node is in sync. Before that, a node that dies may take the only copy of something with it. */
-  async isInSync(): Promise<void> {
-    for (const node of this.#nodes.values()) while ((await node.metric('henge_in_sync')) !== 1) await sleep(50);
+  async isInSync(login?: string): Promise<void> {
+    for (const node of this.#nodes.values()) while ((await node.metric('henge_in_sync', login)) !== 1) await sleep(50);
   }
 
   /** Reads a record from the registry. */

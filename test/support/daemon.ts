@@ -1,9 +1,10 @@
 /** A real daemon for tests: `henge serve` as a child process that ends with the test run. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Daemon, type LogLine, logged } from '../../bench/targets/daemon.js';
 import { found } from '../../src/daemon/dev-cluster.js';
+import { until } from '../../src/daemon/system/until.js';
 
 export type { LogLine };
 
@@ -50,14 +51,26 @@ export class TestDaemon extends Daemon {
     return this.log.filter(({ event }) => event === 'worker-ready').map(({ workerPid }) => Number(workerPid));
   }
 
+  /** Sends SIGSTOP, and waits until no thread of a worker runs: on a busy machine they go on for a while. */
+  async freeze(): Promise<void> {
+    this.signalAll('SIGSTOP');
+    const hasStopped = (pid: number): boolean =>
+      readdirSync(`/proc/${pid}/task`).every((id) => readFileSync(`/proc/${pid}/task/${id}/stat`).includes(') T '));
+    await until(() => this.workerPids.every(hasStopped), 5, Number.POSITIVE_INFINITY);
+  }
+
   /** Waits for the first log line with this event, from the line `from` on. */
   async event(name: string, from = 0): Promise<LogLine> {
     return (await logged(this, ({ event }) => event === name, from)) as LogLine;
   }
 
-  /** Reads a metric. `name` includes the labels, if any, exactly as Prometheus writes them. */
-  async metric(name: string): Promise<number> {
-    const text = await (await fetch(`${this.http}/metrics`)).text();
+  /**
+   * Reads a metric. `name` includes the labels, if any, exactly as Prometheus writes them. A node with users needs
+   * `login`, as NAME:PASSWORD.
+   */
+  async metric(name: string, login = ''): Promise<number> {
+    const headers = { authorization: `Basic ${Buffer.from(login).toString('base64')}` };
+    const text = await (await fetch(`${this.http}/metrics`, { headers })).text();
     const line = text.split('\n').find((candidate) => candidate.startsWith(`${name} `));
     return Number(line?.slice(name.length + 1));
   }

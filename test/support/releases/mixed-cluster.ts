@@ -134,6 +134,12 @@ export class MixedCluster implements AsyncDisposable {
     return build.Henge.connect({ seeds, ...login, ...deadlines, ...options });
   }
 
+  /** The URL of a node's Redis port, for the admin. */
+  redisUrl(name: string): string {
+    const address = this.node(name).log.findLast(({ event }) => event === 'ready')?.redis;
+    return `redis://${ADMIN}:${encodeURIComponent(this.#passwords.get(ADMIN) ?? '')}@${address}`;
+  }
+
   /** Runs the `henge` command of a build against this cluster. */
   command({ main }: Build, ...words: readonly string[]): Promise<Finished> {
     const environment = {
