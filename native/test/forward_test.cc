@@ -79,13 +79,14 @@ TEST("a refused write is not overtaken by later commands of its slot, and delays
     RedisClient client(mesh, entry);
     const std::string k = mesh.key(0);
     mesh.seal(onlySlot(0));
-    CHECK_TEXT(client.ask("GET " + k + "; SET " + k + " 1; GET " + k + "; SET " + mesh.key(1) + " other"), "(nil)");
+    const std::string script = joined({"GET ", k, "; SET ", k, " 1; GET ", k, "; SET ", mesh.key(1), " other"});
+    CHECK_TEXT(client.ask(script), "(nil)");
     CHECK_TEXT(RedisClient(mesh).ask("GET " + mesh.key(1)), "other");
     mesh.pass(200);
     mesh.give(onlySlot(0));
     mesh.pass(200);
     mesh.take(onlySlot(0));
-    CHECK_TEXT(client.ask("APPEND " + k + " 2; MGET " + k + " " + mesh.key(1)), "");
+    CHECK_TEXT(client.ask(joined({"APPEND ", k, " 2; MGET ", k, " ", mesh.key(1)})), "");
     mesh.pass(200);
     CHECK_TEXT(client.heard(), "+OK; 1; +OK; :2; [12,other]");
   }

@@ -210,7 +210,7 @@ TEST("an HTTP request of any method runs nothing") {
       for (const size_t chunkBytes : {size_t{1} + target.size() / 16, size_t{1} << 20}) {
         mesh.chunkBytes = chunkBytes;
         RedisClient client(mesh);
-        client.send(method + " " + target + " HTTP/1.1\r\nSET c 1\r\nHost: localhost\r\n" + body);
+        client.send(joined({method, " ", target, " HTTP/1.1\r\nSET c 1\r\nHost: localhost\r\n", body}));
         const Texts replies = client.replies();
         CHECK(replies.size() == 1 && contains(replies[0], "-ERR Protocol error") && client.socket().isEnded);
       }

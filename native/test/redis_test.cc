@@ -55,9 +55,9 @@ struct Guarded : Mesh {
           RedisClient root(*this);
           root.ask("AUTH root v; " + select + "; " + FILL);
           RedisClient client(*this);
-          if (!user.empty()) CHECK_TEXT(client.ask("AUTH " + user + " v; " + select), "+OK; +OK");
+          if (!user.empty()) CHECK_TEXT(client.ask(joined({"AUTH ", user, " v; ", select})), "+OK; +OK");
           const uint64_t before[] = {total(&Counters::requests), writes()};
-          const std::string replies = client.ask(isInMulti ? "MULTI; " + command + "; EXEC" : command);
+          std::string replies = client.ask(isInMulti ? "MULTI; " + command + "; EXEC" : command);
           served = total(&Counters::requests) - before[0];
           written = writes() - before[1];
           for (const int32_t connection : {root.connection, client.connection}) {
@@ -319,7 +319,7 @@ TEST("a commit changes nothing if another worker has changed a key that it read"
   const std::string unread = "SET " + mesh.key(0, "unread") + " 1";
   for (const std::string& change :
        {"SET " + read + " 1", "DEL " + read, "EXPIRE " + read + " 9", "SET " + absent + " 1", unread}) {
-    other.ask("SET " + read + " 1; DEL " + absent);
+    other.ask(joined({"SET ", read, " 1; DEL ", absent}));
     redis::Transaction keys(worker, 0);
     keys.put(written, {redis::Type::STRING, 0, 0, false, std::string(100'000, 'v'), 0});
     CHECK(keys.load(read).bytes == "1" && !keys.peek(absent).exists());

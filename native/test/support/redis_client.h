@@ -8,7 +8,7 @@
 // Like CHECK(actual == expected), and shows a text that differs.
 #define CHECK_TEXT(actual, expected)                                      \
   do {                                                                    \
-    const std::string text_ = (actual);                                   \
+    const std::string& text_ = (actual);                                  \
     if (text_ != (expected)) std::printf("got: %.300s\n", text_.c_str()); \
     CHECK(text_ == (expected));                                           \
   } while (false)
@@ -24,6 +24,12 @@ inline Texts split(std::string_view text, char mark) {
     text.remove_prefix(std::min(text.size(), parts.back().size() + 1));
   }
   return parts;
+}
+
+inline std::string joined(const Texts& parts) {
+  std::string text;
+  for (const std::string& part : parts) text += part;
+  return text;
 }
 
 inline std::string commandOf(const Texts& words) {
