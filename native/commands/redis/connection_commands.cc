@@ -52,6 +52,27 @@ std::string describeClient(const Client& client) {
          " lib-ver=" + client.libraryVersion + "\n";
 }
 
+// A client sees only itself, if it passes the filter.
+void listClients(Call& call) {
+  const Words& words = call.words;
+  bool isListed = words.size() == 2;
+  if (words.size() == 4 && isWord(words[2], "type")) {
+    const std::string type = lowercaseOf(shown(words[3]));
+    isListed = type == "normal";
+    if (!isListed && type != "master" && type != "replica" && type != "slave" && type != "pubsub")
+      return call.error("ERR Unknown client type '" + shown(words[3]) + "'");
+  } else if (words.size() > 3 && isWord(words[2], "id")) {
+    for (size_t i = 3; i < words.size(); i++) {
+      int64_t id = 0;
+      if (!readInteger(words[i], &id)) return call.error("ERR Invalid client ID");
+      isListed = isListed || id == call.client.id;
+    }
+  } else if (!isListed) {
+    return call.error(Error::SYNTAX);
+  }
+  call.results().text(isListed ? describeClient(call.client) : "");
+}
+
 void setInfo(Call& call) {
   const Words& words = call.words;
   const bool isName = isWord(words[2], "lib-name");
@@ -62,12 +83,6 @@ void setInfo(Call& call) {
 }
 
 }  // namespace
-
-std::string unknownSubcommand(const Words& words) {
-  std::string command = lowercaseOf(words[0]);
-  for (char& one : command) one = static_cast<char>(one - ('a' - 'A'));
-  return "ERR unknown subcommand '" + shown(words[1]) + "'. Try " + command + " HELP.";
-}
 
 void planPing(Call& call) {
   if (call.words.size() > 2) call.error(Error::arity("ping"));
@@ -145,19 +160,13 @@ std::string endLogin(Client& client, std::string_view refusal, std::shared_ptr<c
 }
 
 void planClient(Call& call) {
-  constexpr std::pair<std::string_view, size_t> ARITIES[] = {{"id", 2},      {"getname", 2},  {"setname", 3},
-                                                             {"setinfo", 4}, {"info", 2},     {"list", 0},
-                                                             {"no-evict", 3}, {"no-touch", 3}};
   const Words& words = call.words;
   Client& client = call.client;
   const std::string name = lowercaseOf(shown(words[1]));
-  const auto* known = std::find_if(std::begin(ARITIES), std::end(ARITIES), [&](auto one) { return one.first == name; });
-  if (name == "tracking" || name == "caching") return call.error("ERR Henge does not offer client tracking: 'client'");
-  if (known == std::end(ARITIES)) return call.error(unknownSubcommand(words));
-  if (known->second != 0 && known->second != words.size()) return call.error(Error::arity("client|" + name));
   if (name == "id") return call.results().integer(client.id);
   if (name == "getname") return client.name.empty() ? call.results().nil() : call.results().bytes(client.name);
-  if (name == "info" || name == "list") return call.results().text(describeClient(client));
+  if (name == "info") return call.results().text(describeClient(client));
+  if (name == "list") return listClients(call);
   if (name == "setinfo") return setInfo(call);
   if (name == "setname") {
     if (!isPlain(words[2])) return call.error(badName());
@@ -168,10 +177,6 @@ void planClient(Call& call) {
   call.results().ok();
 }
 
-void planAcl(Call& call) {
-  if (!isWord(call.words[1], "whoami")) call.error("ERR Henge does not offer ACL commands: use `henge user`");
-  else if (call.words.size() > 2) call.error(Error::arity("acl|whoami"));
-  else call.results().bytes(call.client.user);
-}
+void planAcl(Call& call) { call.results().bytes(call.client.user); }
 
 }  // namespace henge::redis

@@ -20,7 +20,5 @@ void planAcl(Call& call);
 
 // Ends the client's `login`, and returns its result. An empty `refusal`: the password is right.
 std::string endLogin(Client& client, std::string_view refusal, std::shared_ptr<const Rights> rights);
-// The error for a subcommand that there is not.
-std::string unknownSubcommand(const Words& words);
 
 }  // namespace henge::redis

@@ -8,6 +8,7 @@ namespace henge::redis {
 namespace {
 
 constexpr std::string_view RESERVED{"\0henge:", 7};
+constexpr std::string_view NOT_32_BITS = "ERR value is out of range, value must between -2147483648 and 2147483647";
 
 bool hasPrefix(std::string_view key) {
   return key.size() >= PREFIX_BYTES && key[0] == '\xff' && key[1] >= 'a' && key[1] < 'a' + DATABASES &&
@@ -21,7 +22,8 @@ bool readDatabase(std::string_view word, int* database, Results results) {
   const bool isInteger = readInteger(word, &number);
   const bool isValid = isInteger && number >= 0 && number < DATABASES;
   if (isValid) *database = static_cast<int>(number);
-  else results.error(isInteger ? Error::NO_DATABASE : Error::NOT_INTEGER);
+  else if (!isInteger) results.error(Error::NOT_INTEGER);
+  else results.error(number < INT32_MIN || number > INT32_MAX ? NOT_32_BITS : Error::NO_DATABASE);
   return isValid;
 }
 

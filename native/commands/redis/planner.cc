@@ -5,6 +5,7 @@
 
 #include "databases.h"
 #include "multi.h"
+#include "subcommands.h"
 
 namespace henge::redis {
 
@@ -29,6 +30,7 @@ uint8_t rolesOf(const Command& command, const Words& words) {
 std::string refusalOf(const Client& client, const Command* command, const Words& words) {
   if (command == nullptr) return unknownCommand(words);
   if (!command->takes(words.size())) return Error::arity(command->name);
+  if (std::string refusal = refusalOfSubcommand(*command, words); !refusal.empty()) return refusal;
   if (!client.isAuthenticated && !isOneOf(*command, {"auth", "hello", "quit", "reset"}))
     return "NOAUTH Authentication required.";
   if (client.isInMulti && isOneOf(*command, {"auth", "hello"})) return "ERR Command not allowed inside a transaction";

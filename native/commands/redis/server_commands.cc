@@ -149,8 +149,6 @@ void planCommand(Call& call) {
     results.count(names.size());
   } else if (isWord(words[1], "docs")) {
     results.map(0);
-  } else if (!isWord(words[1], "list")) {
-    results.error(unknownSubcommand(words));
   } else if (words.size() > 2) {
     results.error(Error::SYNTAX);
   } else {
@@ -161,15 +159,17 @@ void planCommand(Call& call) {
 
 void planConfig(Call& call) {
   const Words& words = call.words;
-  if (!isWord(words[1], "get")) return call.error("ERR Henge offers only CONFIG GET: a node has its own settings");
-  if (words.size() < 3) return call.error(Error::arity("config|get"));
   std::vector<std::string> patterns;
   for (size_t i = 2; i < std::min(words.size(), Commits::KEYS_MAX); i++)
     patterns.push_back(lowercaseOf(shown(words[i])));
   Words found;
   for (const auto& pair : call.node.settings.config) {
     const auto fits = [&](const std::string& pattern) { return matches(pattern, pair.first); };
-    if (std::any_of(patterns.begin(), patterns.end(), fits)) found.insert(found.end(), {pair.first, pair.second});
+    const auto pattern = std::find_if(patterns.begin(), patterns.end(), fits);
+    if (pattern == patterns.end()) continue;
+    // A setting that is asked for by its name comes back in the client's spelling.
+    const std::string_view asked = words[2 + static_cast<size_t>(pattern - patterns.begin())];
+    found.insert(found.end(), {isWord(asked, pair.first) ? asked : std::string_view(pair.first), pair.second});
   }
   call.results().map(found.size() / 2);
   for (const std::string_view word : found) call.results().bytes(word);

@@ -9,6 +9,9 @@ namespace henge::redis {
 
 namespace {
 
+// Redis refuses larger strings too, so its own error is given for them.
+constexpr size_t REDIS_STRING_BYTES_MAX = 512 * 1024 * 1024;
+
 Held stringOf(std::string_view bytes, uint64_t expiresAt = 0) {
   return {Type::STRING, protocol::Encoding::BYTES, expiresAt, false, std::string(bytes), 0};
 }
@@ -37,8 +40,10 @@ std::string& editString(Transaction& keys, std::string_view key, uint8_t encodin
 }
 
 // The options of SET and GETEX. An option may be repeated, but two of one group exclude each other.
+// Redis takes NX or XX after a comparison, and not before it.
 struct Options {
-  std::string condition;  // nx, xx, ifeq, ifne
+  std::string condition;   // nx, xx
+  std::string comparison;  // ifeq, ifne
   std::string_view compared;
   std::string expiry;  // ex, px, exat, pxat, keepttl, persist
   std::string_view time;
@@ -52,9 +57,11 @@ struct Options {
       const bool hasTime = unitOf(option) && hasNext;
       if (isSet && option == "get") {
         wantsOld = true;
-      } else if (isSet && (option == "nx" || option == "xx" || compares)) {
+      } else if (isSet && (option == "nx" || option == "xx")) {
         if (!choose(&condition, option)) return false;
-        if (compares) compared = words[++i];
+      } else if (isSet && compares) {
+        if (!condition.empty() || !choose(&comparison, option)) return false;
+        compared = words[++i];
       } else if (hasTime || option == (isSet ? "keepttl" : "persist")) {
         if (!choose(&expiry, option)) return false;
         if (hasTime) time = words[++i];
@@ -85,12 +92,11 @@ struct Options {
 
 // Whether the condition of a SET holds. None: it gave an error.
 std::optional<bool> holds(Transaction& keys, std::string_view key, const Options& options, Results results) {
-  if (options.condition.empty()) return true;
-  if (options.condition == "nx" || options.condition == "xx")
-    return keys.peek(key).exists() == (options.condition == "xx");
+  if (!options.condition.empty() && keys.peek(key).exists() != (options.condition == "xx")) return false;
+  if (options.comparison.empty()) return true;
   const Held* held = loadString(keys, key, results);
   if (held == nullptr) return std::nullopt;
-  return (held->exists() && held->bytes == options.compared) == (options.condition == "ifeq");
+  return (held->exists() && held->bytes == options.compared) == (options.comparison == "ifeq");
 }
 
 void setWith(Transaction& keys, const Words& words, std::string_view value, const Options& options, Results results) {
@@ -205,6 +211,8 @@ void setRange(Transaction& keys, const Words& words, Results results) {
   if (held == nullptr) return;
   if (words[3].empty()) return results.count(held->bytes.size());
   const size_t end = static_cast<size_t>(offset) + words[3].size();
+  if (end > REDIS_STRING_BYTES_MAX)
+    return results.error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
   if (end > keys.valueBytesMax()) return results.error(Error::TOO_LARGE);
   std::string& bytes = editString(keys, words[1]);
   keys.grow(end - std::min(end, bytes.size()));

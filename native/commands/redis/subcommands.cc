@@ -1,0 +1,45 @@
+#include "subcommands.h"
+
+namespace henge::redis {
+
+namespace {
+
+struct Subcommand {
+  std::string_view command;
+  std::string_view name;
+  int8_t arity;  // as in Command
+};
+
+constexpr Subcommand SUBCOMMANDS[] = {
+    {"client", "id", 2},     {"client", "getname", 2}, {"client", "setname", 3},  {"client", "setinfo", 4},
+    {"client", "info", 2},   {"client", "list", -2},   {"client", "no-evict", 3}, {"client", "no-touch", 3},
+    {"command", "count", 2}, {"command", "info", -2},  {"command", "list", -2},   {"command", "docs", -2},
+    {"config", "get", -3},   {"acl", "whoami", 2},
+};
+
+std::string unknownSubcommand(std::string_view command, std::string_view name) {
+  if (command == "acl") return "ERR Henge does not offer ACL commands: use `henge user`";
+  if (command == "config") return "ERR Henge offers only CONFIG GET: a node has its own settings";
+  const bool isOfClient = command == "client";
+  if (isOfClient && (isWord(name, "tracking") || isWord(name, "caching")))
+    return "ERR Henge does not offer client tracking: 'client'";
+  return "ERR unknown subcommand '" + shown(name) + "'. Try " + (isOfClient ? "CLIENT" : "COMMAND") + " HELP.";
+}
+
+}  // namespace
+
+std::string refusalOfSubcommand(const Command& command, const Words& words) {
+  if (command.keys.first != 0 || words.size() < 2) return {};
+  bool hasSubcommands = false;
+  for (const Subcommand& one : SUBCOMMANDS) {
+    if (one.command != command.name) continue;
+    hasSubcommands = true;
+    if (!isWord(words[1], one.name)) continue;
+    Command asCommand;
+    asCommand.arity = one.arity;
+    return asCommand.takes(words.size()) ? "" : Error::arity(std::string(one.command) + "|" + std::string(one.name));
+  }
+  return hasSubcommands ? unknownSubcommand(command.name, words[1]) : "";
+}
+
+}  // namespace henge::redis
