@@ -1,0 +1,101 @@
+/**
+ * Seeded random commands get the same replies from Redis and from a cluster of three nodes.
+ * `HENGE_SEED=N` runs that seed instead of the fixed ones, and `HENGE_SEED=N-M` a range.
+ */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { CleanUps } from '../../bench/clean-ups.js';
+import { findProgram, INSTALL, type Program, startServers } from '../../bench/compare/contenders/index.js';
+import type { Context } from '../../bench/suite.js';
+import { TestCluster } from '../support/cluster.js';
+import { Comparison, type Ports } from '../support/differential/comparison.js';
+import { CLOSED, type Command, RespConnection, show } from '../support/differential/connection.js';
+import { DIFFERENCES } from '../support/differential/differences.js';
+import { drawProgram } from '../support/differential/program.js';
+
+/** Error texts and edge cases change between versions of Redis. */
+const REFERENCE = '8.8';
+const EPISODES = 100;
+
+const [first = 1, last = first] = (process.env.HENGE_SEED ?? '1-8').split('-').map(Number);
+const SEEDS = Array.from({ length: last - first + 1 }, (_, at) => first + at);
+if (SEEDS.length === 0) throw new RangeError(`HENGE_SEED takes N or N-M, not ${process.env.HENGE_SEED}`);
+
+const program = findProgram('redis');
+const hasReference = program?.version.startsWith(`${REFERENCE}.`) === true;
+if (!hasReference && process.env.CI === 'true') throw new Error(`CI needs Redis ${REFERENCE}: npm test installs it`);
+if (!hasReference) console.warn(`skipped: the comparison with Redis ${REFERENCE} (${INSTALL.redis}=${REFERENCE})`);
+
+const portOf = (address = ''): number => Number(address.split(':').at(-1));
+
+describe.skipIf(!hasReference)(`compared with Redis ${REFERENCE}`, () => {
+  const { defer, undo } = new CleanUps();
+  let ports: Ports;
+  afterAll(undo);
+
+  beforeAll(async () => {
+    const shape = { nodes: 1, copies: 1, memoryBytes: 2 ** 28 };
+    const redis = await startServers({ defer } as Context, program as Program, shape);
+    // A busy machine must not cost a node its lease.
+    const cluster = await TestCluster.start('abc', '--redis=127.0.0.1:0', '--rf=2', '--workers=1', '--lease-ttl=1m');
+    defer(() => cluster[Symbol.asyncDispose]());
+    await cluster.isInSync();
+    ports = { redis: portOf(redis.seeds[0]), henge: [...'abc'].map((name) => portOf(cluster.node(name).redis)) };
+  });
+
+  test.each(SEEDS)('random commands get the same replies and leave the same data (HENGE_SEED=%i)', async (seed) => {
+    using comparison = await Comparison.open(ports);
+    await expect(comparison.run(drawProgram(seed, EPISODES))).resolves.toBeUndefined();
+  });
+
+  test.each<Command>([
+    ['AUTH', 'secret'],
+    ['AUTH', 'default', 'secret'],
+    ['AUTH', 'nobody', 'secret'],
+    ['AUTH', 'default', 'secret', 'more'],
+    ['HELLO', '3', 'AUTH', 'nobody', 'secret'],
+    ['NOTHING'.repeat(30), 'x'.repeat(100), 'y'.repeat(100), 'z'],
+    [''],
+    ['GET\0', 'a'],
+  ])('the single command number %# gets the same reply', async (...command) => {
+    using comparison = await Comparison.open(ports);
+    await expect(comparison.send(0, [command])).resolves.toHaveLength(1);
+  });
+
+  test.each([
+    'QUIT\r\n',
+    'MULTI\r\nQUIT\r\n',
+    '*0\r\n*-1\r\n\r\n \t \r\n',
+    '*x\r\n',
+    '*\r\n',
+    '*01\r\n',
+    '*99999999999\r\n',
+    '*1\r\n+PING\r\n',
+    '*1\r\n$x\r\n',
+    '*1\r\n$-1\r\n',
+    '*1\r\n$9999999999\r\n',
+    'ECHO "open\r\n',
+    "ECHO 'open\r\n",
+    'ECHO "a"b\r\n',
+    'ECHO a"b c"\r\n',
+    'ECHO "\\a\\b\\q\\x4\\x4g\\x4F"\r\n',
+    "ECHO 'a\\nb\\'c'\r\n",
+  ])('the bytes %j get the same replies, and close the connection or not', async (bytes) => {
+    const repliesAt = async (port = 0) => {
+      using connection = await RespConnection.open(port);
+      const replies = await connection.exchange(`${bytes}ECHO last\r\nQUIT\r\n`, 5);
+      expect(replies.at(-1)).toBe(CLOSED);
+      return replies.map(show);
+    };
+    expect(await repliesAt(ports.henge[0])).toEqual(await repliesAt(ports.redis));
+  });
+
+  test.each(DIFFERENCES)('a known difference: $name', async ({ commands, redis, henge }) => {
+    const lastReplyAt = async (port = 0) => {
+      using connection = await RespConnection.open(port);
+      const all = ['FLUSHALL', ...commands];
+      return show((await connection.exchange(`${all.join('\r\n')}\r\n`, all.length)).at(-1) ?? CLOSED);
+    };
+    expect(await lastReplyAt(ports.redis)).toMatch(redis);
+    expect(await lastReplyAt(ports.henge[0])).toMatch(henge);
+  });
+});

@@ -1,0 +1,32 @@
+/**
+ * Where Henge's reply differs from that of Redis on purpose. Random programs avoid exactly these cases, and
+ * docs/redis.md names each of them.
+ */
+
+interface Difference {
+  readonly name: string;
+  /** Inline commands. */
+  readonly commands: readonly string[];
+  /** The reply to the last command. */
+  readonly redis: RegExp;
+  readonly henge: RegExp;
+}
+
+export const DIFFERENCES: readonly Difference[] = [
+  { name: 'MSETNX needs one slot', commands: ['MSETNX a 1 b 2'], redis: /^:"1"/, henge: /^-"CROSSSLOT/ },
+  {
+    name: 'a transaction after WATCH needs one slot',
+    commands: ['WATCH a', 'MULTI', 'SET b 1', 'EXEC'],
+    redis: /^\*\[\+"OK"\]/,
+    henge: /^-"CROSSSLOT/,
+  },
+  {
+    name: 'WATCH may abort needlessly if its key is absent',
+    commands: ['WATCH a', 'DEL a', 'MULTI', 'GET a', 'EXEC'],
+    redis: /^\*\[/,
+    henge: /^\*"-1"/,
+  },
+  { name: 'a value has at most --max-value bytes', commands: ['SETRANGE a 2000000 x'], redis: /^:/, henge: /^-/ },
+  { name: 'HTTP gets an error before the close', commands: ['POST /'], redis: /closed/, henge: /not HTTP/ },
+  { name: 'other data types', commands: ['LPUSH a 1'], redis: /^:"1"/, henge: /^-"ERR Henge does not offer/ },
+];
