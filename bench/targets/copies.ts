@@ -7,6 +7,8 @@ import type { Node } from './node.js';
 const POLL_MS = 20;
 const WHOLE_MS_MAX = 60_000;
 
+type Named = Pick<Node, 'name'>;
+
 interface NodeStats {
   readonly items: number;
   readonly bytes: number;
@@ -18,7 +20,7 @@ interface NodeStats {
 }
 
 /** The sum of one of the figures over these nodes. */
-export async function total(client: Henge, nodes: readonly Node[], figure: keyof NodeStats): Promise<number> {
+export async function total(client: Henge, nodes: readonly Named[], figure: keyof NodeStats): Promise<number> {
   return sumOf(await statsOf(client, nodes), figure);
 }
 
@@ -28,7 +30,7 @@ export async function total(client: Henge, nodes: readonly Node[], figure: keyof
  */
 export async function wholeAgain(
   client: Henge,
-  nodes: readonly Node[],
+  nodes: readonly Named[],
   rf: number,
   waitMs = WHOLE_MS_MAX,
 ): Promise<number> {
@@ -48,7 +50,7 @@ export async function wholeAgain(
   return Number.POSITIVE_INFINITY;
 }
 
-const statsOf = (client: Henge, nodes: readonly Node[]): Promise<readonly NodeStats[]> =>
+const statsOf = (client: Henge, nodes: readonly Named[]): Promise<readonly NodeStats[]> =>
   Promise.all(nodes.map(async ({ name }) => (await client.stats(name)) as unknown as NodeStats));
 
 const sumOf = (stats: readonly NodeStats[], figure: keyof NodeStats): number =>

@@ -48,6 +48,11 @@ export class Node {
     return this.#last.child.pid ?? 0;
   }
 
+  /** HOST:PORT of the Redis port since the latest start. */
+  get redis(): string {
+    return this.#last.redis;
+  }
+
   /** The log lines of all its starts. */
   get log(): readonly LogLine[] {
     return this.#daemons.flatMap(({ log }) => log);

@@ -6,6 +6,7 @@ import { machines } from './machines.js';
 import { monkeys } from './monkeys.js';
 import { networks } from './networks.js';
 import { nodes } from './nodes.js';
+import { redis } from './redis.js';
 import { registry } from './registry.js';
 import { tags } from './tags.js';
 import { uneven } from './uneven.js';
@@ -15,6 +16,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...changes,
   ...uneven,
   ...tags,
+  ...redis,
   ...combined,
   ...machines,
   ...registry,
