@@ -24,6 +24,7 @@ import { outageSuite } from './outage.js';
 import { problemOf, writeReport } from './outputs.js';
 import { publish } from './publish.js';
 import { rebalanceSuite } from './rebalance.js';
+import { redisSuite } from './redis.js';
 import { replicationSuite } from './replication.js';
 import { toFigure } from './report/figure.js';
 import { describeMachine, type Report } from './report/report.js';
@@ -43,6 +44,7 @@ const SUITES: readonly Suite[] = [
   clientSuite,
   valuesSuite,
   nodeSuite,
+  redisSuite,
   tlsSuite,
   abuseSuite,
   memorySuite,
@@ -69,7 +71,9 @@ const SUITES: readonly Suite[] = [
 const PEERS_OF = new Map<Suite, readonly Peer[]>([
   [nodeSuite, PEERS],
   ...[clientSuite, memorySuite, hitsSuite].map((suite) => [suite, ['redis', 'memcached']] as const),
-  ...[valuesSuite, tlsSuite, expressSuite, outageSuite, rebalanceSuite].map((suite) => [suite, ['redis']] as const),
+  ...[valuesSuite, redisSuite, tlsSuite, expressSuite, outageSuite, rebalanceSuite].map(
+    (suite) => [suite, ['redis']] as const,
+  ),
 ]);
 
 const SOAK_MINUTES = { usual: 30, quick: 1 };

@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect as openSocket, type Socket } from 'node:net';
-import { type AckLevel, Henge } from '../../src/index.js';
+import { type AckLevel, type ForwardMode, Henge } from '../../src/index.js';
 
 export interface Driver {
   get(key: string): Promise<string | undefined>;
@@ -19,15 +19,12 @@ export interface HengeSettings {
   readonly ack?: AckLevel | undefined;
   /** Path of the certificate authority, for nodes that speak TLS. */
   readonly ca?: string | undefined;
+  readonly forward?: ForwardMode | undefined;
 }
 
 /** Opens a client of the servers at `seeds`, each HOST:PORT. Only Henge's client uses more than the first one. */
-export function openDriver(
-  name: DriverName,
-  seeds: readonly string[],
-  { ack = 'one', ca }: HengeSettings = {},
-): Promise<Driver> {
-  if (name === 'henge') return openHenge(seeds, ack, ca);
+export function openDriver(name: DriverName, seeds: readonly string[], settings: HengeSettings = {}): Promise<Driver> {
+  if (name === 'henge') return openHenge(seeds, settings);
   return DRIVERS[name](Number(seeds[0]?.split(':')[1]));
 }
 
@@ -42,8 +39,9 @@ const DRIVERS: Readonly<Record<Exclude<DriverName, 'henge'>, (port: number) => P
   echo: openEcho,
 };
 
-async function openHenge(seeds: readonly string[], ack: AckLevel, ca: string | undefined): Promise<Driver> {
-  const henge = await Henge.connect({ seeds: [...seeds], ack, tls: ca !== undefined && { ca: readFileSync(ca) } });
+async function openHenge(seeds: readonly string[], { ack = 'one', ca, forward }: HengeSettings): Promise<Driver> {
+  const tls = ca !== undefined && { ca: readFileSync(ca) };
+  const henge = await Henge.connect({ seeds: [...seeds], ack, tls, forward });
   return {
     get: (key) => henge.get<string>(key),
     set: (key, value) => henge.set(key, value),

@@ -25,6 +25,7 @@ const GOALS: ReadonlyMap<string, Goal> = new Map([
   ['node.depth32', ratioAtLeast(3)],
   ['node.cpu1', ratioAtLeast(1.4)],
   ['node.cpu32', ratioAtLeast(3.5)],
+  ...redisGoals(),
   ['tags.invalidate', ratioAtMost(1.25)],
   ['tags.read.named3', ratioAtLeast(0.6)],
   ['tags.trips.named3', valueAtMost(1)],
@@ -109,6 +110,18 @@ function evictionGoals(): [string, Goal][] {
       [`eviction.${load}.p99`, ratioAtMost(1.5)],
     ]),
     ['eviction.failover.hits', ratioAtLeast(0.98)],
+  ];
+}
+
+/** The Redis port is faster than Redis, and forwarding costs at most half of the rate. */
+function redisGoals(): [string, Goal][] {
+  return [
+    ...['set', 'get', 'incr'].flatMap((test): [string, Goal][] => [
+      [`redis.${test}.depth1`, ratioAtLeast(1.1)],
+      [`redis.${test}.depth16`, ratioAtLeast(1.5)],
+      [`redis.forwarded.${test}`, ratioAtLeast(0.5)],
+    ]),
+    ['redis.forwarded.client', ratioAtLeast(0.5)],
   ];
 }
 

@@ -1,0 +1,76 @@
+/**
+ * The same pipelined load at the leader of its keys, and at another node that forwards it. The entry has so little
+ * weight that it leads almost no slot. On a machine with two cores both nodes share one.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Henge } from '../../src/index.js';
+import { SLOTS } from '../../src/ring/index.js';
+import { HENGE, startServers } from '../compare/contenders/index.js';
+import { runRound } from '../load/round.js';
+import type { Measurement } from '../report/figure.js';
+import { formatNumber } from '../report/table.js';
+import { alternate, type Case, type Context } from '../suite.js';
+import type { BenchCluster } from '../targets/cluster.js';
+import { total } from '../targets/copies.js';
+import type { Node } from '../targets/node.js';
+import { isInstalled } from '../targets/process.js';
+import { match, type Side, TESTS } from './redis-benchmark.js';
+
+const SHAPE = { nodes: 2, copies: 1, memoryBytes: 256 * 2 ** 20 };
+const KEYS = 100_000;
+const DEPTH = 16;
+const IN_FLIGHT = 512;
+const ENTRY_WEIGHT = 0.001;
+const ENTRY_SLOTS_MAX = SLOTS / 200;
+const MOVE_MS_MAX = 60_000;
+const POLL_MS = 50;
+
+export const forwarding: Case = {
+  name: 'forwarding',
+  async measure(context) {
+    const servers = await startServers(context, HENGE, SHAPE, { henge: ['--redis=127.0.0.1:0'] });
+    const cluster = servers.henge as BenchCluster;
+    const [entry, leader] = [cluster.node('a'), cluster.node('b')];
+    await moveSlotsFrom(entry, cluster);
+    const measurements = [await matchClients(context, entry, leader)];
+    if (!isInstalled('redis-benchmark')) {
+      context.note('redis-benchmark is not installed: skipped');
+      return measurements;
+    }
+    const sides: [Side, Side] = [
+      { name: 'forwarded', address: entry.redis, servers },
+      { name: 'direct', address: leader.redis, servers },
+    ];
+    for (const test of TESTS) {
+      measurements.push(
+        ...(await match(context, `redis.forwarded.${test}`, sides, { test, depth: DEPTH, keys: KEYS })),
+      );
+    }
+    return measurements;
+  },
+};
+
+async function moveSlotsFrom(entry: Node, cluster: BenchCluster): Promise<void> {
+  await using client = await Henge.connect({ seeds: [...cluster.seeds] });
+  await cluster.ask(`${entry.name}/weight?value=${ENTRY_WEIGHT}`);
+  const untilMs = performance.now() + MOVE_MS_MAX;
+  while ((await total(client, [entry], 'slots')) > ENTRY_SLOTS_MAX || (await client.topology()).next !== undefined) {
+    if (performance.now() > untilMs) throw new Error(`${entry.name} did not give up its slots`);
+    await sleep(POLL_MS);
+  }
+}
+
+/** Henge's client with `forward: 'always'` against the same client on its own connection to the leader. */
+async function matchClients(context: Context, entry: Node, leader: Node): Promise<Measurement> {
+  const id = 'redis.forwarded.client';
+  const [rounds, durationMs] = context.isQuick ? [3, 600] : [9, 3_000];
+  const load = { inFlight: IN_FLIGHT, keys: KEYS / 10, seed: 1, warmUpMs: durationMs / 2, durationMs };
+  const rates = { always: [] as number[], never: [] as number[] };
+  await alternate(['always', 'never'] as const, rounds, async (forward, round) => {
+    const route = { seeds: [entry.address], leader: leader.name, forward };
+    const { operationsPerSecond } = await runRound({ ...load, ...route, driver: 'henge', isFilling: true });
+    rates[forward].push(operationsPerSecond);
+    context.note(`${id} round ${round + 1} forward ${forward}: ${formatNumber(Math.round(operationsPerSecond))} /s`);
+  });
+  return { id, unit: 'ops/s', values: rates.always, against: { name: 'direct', values: rates.never } };
+}

@@ -1,0 +1,76 @@
+/** Runs Redis' own load generator, and compares two sides under it in alternating rounds. */
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { loadCommand, type Servers } from '../compare/contenders/index.js';
+import type { Measurement } from '../report/figure.js';
+import { formatNumber } from '../report/table.js';
+import { alternate, type Context } from '../suite.js';
+
+export const TESTS = ['set', 'get', 'incr'] as const;
+
+export interface Side {
+  readonly name: string;
+  /** HOST:PORT of a Redis port. */
+  readonly address: string;
+  readonly servers: Pick<Servers, 'cpuSeconds'>;
+}
+
+export interface Load {
+  readonly test: (typeof TESTS)[number];
+  /** Requests in each connection's pipeline. */
+  readonly depth: number;
+  /** Number of random keys; by default redis-benchmark uses one key. */
+  readonly keys?: number;
+}
+
+interface Round {
+  readonly perSecond: number;
+  readonly cpuMicroseconds: number;
+}
+
+const CONNECTIONS = 50;
+/** The requests of the warm-up, whose rate decides how many fill a round. */
+const WARM_UP_REQUESTS = 10_000;
+
+/**
+ * The rates of `ours` against `theirs` as `ID`, and the servers' CPU time per request as `ID.cpu`. The generator has
+ * one core too, so it can be what limits a rate.
+ */
+export async function match(
+  context: Context,
+  id: string,
+  [ours, theirs]: [Side, Side],
+  load: Load,
+): Promise<Measurement[]> {
+  const [rounds, seconds] = context.isQuick ? [3, 0.5] : [9, 2];
+  const entrants: { side: Side; requests: number; rounds: Round[] }[] = [];
+  for (const side of [ours, theirs]) {
+    const { perSecond } = await runRound(side, load, WARM_UP_REQUESTS * Math.min(load.depth, 8));
+    entrants.push({ side, requests: Math.ceil(perSecond * seconds), rounds: [] });
+  }
+  await alternate(entrants, rounds, async ({ side, requests, rounds: results }, round) => {
+    const result = await runRound(side, load, requests);
+    results.push(result);
+    context.note(`${id} round ${round + 1} ${side.name}: ${formatNumber(Math.round(result.perSecond))} /s`);
+  });
+  const figure = (name: keyof Round) => {
+    const [values = [], others = []] = entrants.map((entrant) => entrant.rounds.map((round) => round[name]));
+    return { values, against: { name: theirs.name, values: others } };
+  };
+  return [
+    { id, unit: 'ops/s', ...figure('perSecond') },
+    { id: `${id}.cpu`, unit: 'us/op', ratio: 'theirs/ours', ...figure('cpuMicroseconds') },
+  ];
+}
+
+/** redis-benchmark ends with an error if a reply is one. */
+async function runRound({ address, servers }: Side, { test, depth, keys }: Load, requests: number): Promise<Round> {
+  const [host = '', port = ''] = address.split(':');
+  const shape = ['-t', test, '-c', CONNECTIONS, '-P', depth, '-n', requests, ...(keys ? ['-r', keys] : [])].map(String);
+  const [program, ...words] = loadCommand(['redis-benchmark', '-h', host, '-p', port, ...shape, '--csv']);
+  const cpuBefore = servers.cpuSeconds();
+  const { stdout } = await promisify(execFile)(program, words);
+  const perSecond = Number(new RegExp(`^"${test}","([\\d.]+)"`, 'im').exec(stdout)?.[1]);
+  if (!(perSecond > 0)) throw new Error(`redis-benchmark reported no rate: ${stdout}`);
+  return { perSecond, cpuMicroseconds: ((servers.cpuSeconds() - cpuBefore) * 1e6) / requests };
+}
