@@ -15,12 +15,15 @@ const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
   undrained: WORLDS['whose members change'],
   hastyStop: FORWARDING_WORLDS['whose nodes stop'],
 };
+/** The search for a rare bug begins at the seed that caught it last. If the code changes, it only takes longer. */
+const FIRST_SEED: Partial<Record<Mutation, number>> = { acknowledgeStale: 42, forgetInFlight: 9, refuseMoved: 8 };
 const SEEDS_MAX = 200;
 const PROBLEM_SHOWN = 100;
 
 /** The first seed that catches the planted bug, and the problem found there; undefined if no seed does. */
 export async function firstProblem(mutation: Mutation): Promise<string | undefined> {
-  for (let seed = 1; seed <= SEEDS_MAX; seed++) {
+  const first = FIRST_SEED[mutation] ?? 1;
+  for (let seed = first; seed < first + SEEDS_MAX; seed++) {
     const { problems } = await simulate({ ...worldFor(mutation, seed), seed, mutations: new Set([mutation]) });
     const [problem] = problems;
     if (problem !== undefined) return `caught at seed ${seed} by: ${problem.slice(0, PROBLEM_SHOWN)}`;

@@ -8,8 +8,11 @@ import { type Complaint, describeOperation, type Operation } from './history.js'
 /** The longest time of a call without any change, with network delays and the client's pauses. */
 const CALL_MS_MAX = 10;
 
-/** The time in which a client finds out that a node drops its packets (docs/client.md, "One address"). */
-const TRIAL_MS_MAX = 250;
+/**
+ * A client needs 250 ms to find out that a new member drops its packets (docs/client.md, "One address"). Meanwhile the
+ * call's slot may move on to the next new member, and to a third.
+ */
+const TRIALS_MS_MAX = 3 * 250;
 
 export function checkQuiet(operations: readonly Operation[], dropsPackets = false): Complaint[] {
   return operations.flatMap((operation) => {
@@ -17,7 +20,7 @@ export function checkQuiet(operations: readonly Operation[], dropsPackets = fals
       return [`a planned change made a call fail: ${describeOperation(operation)}`];
     }
     const tookMs = operation.endedMs - operation.beganMs;
-    const isSlow = tookMs > WAIT_MS_MAX + CALL_MS_MAX + (dropsPackets ? TRIAL_MS_MAX : 0);
+    const isSlow = tookMs > WAIT_MS_MAX + CALL_MS_MAX + (dropsPackets ? TRIALS_MS_MAX : 0);
     return isSlow ? [`a call took ${tookMs.toFixed(1)} ms: ${describeOperation(operation)}`] : [];
   });
 }
