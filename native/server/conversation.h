@@ -18,6 +18,7 @@ struct Conversation {
   redis::Client client;
   resp::Progress progress;
   bool hasSpoken = false;
+  bool hasPipelined = false;  // it has sent a command without waiting for the reply to the one before
   redis::Pipeline pipeline;
   Waiting replies{4096};  // that the chunk's output had no room for
   size_t countedBytes = 0;                       // its part of RedisRequests::bytes()

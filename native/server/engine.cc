@@ -23,6 +23,14 @@ constexpr uint32_t STRANGERS_MAX = 2'048;
 // Unsent bytes above which a connection loses events: about a second's events of a busy node.
 constexpr size_t UNSENT_EVENTS_BYTES_MAX = 1024 * 1024;
 
+// When to close a dismissed Redis client that does not close by itself. A client that pipelines may write before it
+// reads. If it stands still until the close, that write fails, it drops its unread replies, and it sends their commands
+// again. So it gets as long as any blocked reader.
+uint32_t leaveTickOf(const Connection& connection) {
+  if (!connection.unsent.isEmpty()) return NEVER;
+  return connection.heardAtTick + (connection.redis->hasPipelined ? BLOCKED_TICKS_MAX : REDIS_LEAVE_TICKS);
+}
+
 }  // namespace
 
 Engine::Engine(Worker& worker, uint32_t valueBytesMax, Clock clock, Outlet& outlet)
@@ -142,6 +150,7 @@ void Engine::receive(int32_t number, std::string_view bytes) {
   if (connection == nullptr) return;
   connection->heardAtTick = tick_;
   connection->movedBytes += bytes.size();
+  if (connection->isDismissed && connection->redis) connection->endsAtTick = NEVER;  // it is not idle, and will close
   if (connection->isDismissed || connection->isEnding) return;
   if (connection->isStranger && connection->redis && connection->redis->client.isAuthenticated) admitRedis(*connection);
   if (!connection->isDue && hasTurn(*connection)) return run(*connection, bytes);
@@ -337,8 +346,7 @@ void Engine::runDue(Connection& connection) {
   const bool isRedis = connection.redis != nullptr;
   if ((isRedis || !connection.isDismissed) && !connection.isEnding && !connection.isWaiting()) run(connection, {});
   else if (connection.isDismissed || connection.isEnding) connection.isPaused = false;
-  if (isRedis && connection.isDismissed && !connection.isOwedAnswers())
-    end(connection, connection.unsent.isEmpty() ? connection.heardAtTick + REDIS_LEAVE_TICKS : NEVER);
+  if (isRedis && connection.isDismissed && !connection.isOwedAnswers()) end(connection, leaveTickOf(connection));
   if (connection.isFinished) finished(connection.number);
   else watch(connection);
 }

@@ -94,6 +94,7 @@ size_t RedisRequests::take(Conversation& conversation, std::string_view bytes) {
     conversation.pipeline.add(redis::planTooLarge(client, first.error), client.version);
   if (first.kind != Kind::COMMAND && first.kind != Kind::LINE) return first.bytes;
   conversation.hasSpoken = true;
+  if (first.bytes < bytes.size() || !conversation.isIdle()) conversation.hasPipelined = true;
   size_t count = 1;
   size_t operations = 0;
   commands_[0].end = first.bytes;

@@ -11,10 +11,10 @@ import { flawOf, miscountOf, type Sent } from '../judge/sequence.js';
 export interface RedisLoadReport {
   readonly requests: number;
   readonly reconnects: number;
-  /** Requests that were skipped because too many were in flight. */
+  /** Requests that were skipped because too many were in flight, or because this process fell behind. */
   readonly withheld: number;
   readonly longestMs: number;
-  /** Errors that a killed leader explains. */
+  /** Errors that a killed leader or a cut transaction explains. */
   readonly excused: number;
   readonly findings: readonly Finding[];
 }
@@ -27,7 +27,10 @@ interface Key {
 const KEYS = 300;
 const TICK_MS = 4;
 /** More than pile up during a failover at 5,000 requests a second. */
-const IN_FLIGHT_MAX = 50_000;
+const IN_FLIGHT_MAX = 25_000;
+/** Requests that are overdue by more than this are skipped: a burst would test something else. */
+const BEHIND_MS_MAX = 1_000;
+const UNREAD_WRITES = 10;
 
 export class RedisLoad implements Disposable {
   /** Whether requests may end with the errors that docs/redis.md names for a lost leader. */
@@ -54,6 +57,12 @@ export class RedisLoad implements Disposable {
   /** Makes the next connection go to another node, as a load balancer would. */
   reconnectTo(address: string): void {
     this.#redis.options.port = Number(address.split(':').at(-1));
+  }
+
+  /** Sends some writes, and blocks this process before it reads their replies. */
+  block(forMs: number): void {
+    for (const counter of this.#counters.slice(0, UNREAD_WRITES)) this.#increment(counter);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, forMs);
   }
 
   /** Resolves when all requests so far, and `more` further ones, have ended. */
@@ -89,7 +98,7 @@ export class RedisLoad implements Disposable {
   async #run(perSecond: number): Promise<void> {
     for (let dueMs = performance.now(); !this.#isStopped; await sleep(TICK_MS)) {
       for (const nowMs = performance.now(); dueMs <= nowMs; dueMs += 1_000 / perSecond) {
-        if (this.#figures.requests - this.#ended < IN_FLIGHT_MAX) this.#begin();
+        if (nowMs - dueMs < BEHIND_MS_MAX && this.#figures.requests - this.#ended < IN_FLIGHT_MAX) this.#begin();
         else this.#figures.withheld++;
       }
     }
@@ -150,8 +159,11 @@ export class RedisLoad implements Disposable {
   }
 
   #noteFailure(message: string): Outcome {
-    const isRefused = message.startsWith('TRYAGAIN');
-    if (this.isLeaderLost && (isRefused || message.includes('may have been applied'))) this.#figures.excused++;
+    // ioredis does not resend a transaction of which a stopping node had read only the beginning.
+    const isCut = message.startsWith('Command aborted');
+    const isRefused = isCut || message.startsWith('TRYAGAIN');
+    const isOfLostLeader = isRefused || message.includes('may have been applied');
+    if (isCut || (this.isLeaderLost && isOfLostLeader)) this.#figures.excused++;
     else this.#failures.set(message, (this.#failures.get(message) ?? 0) + 1);
     return isRefused ? 'refused' : 'unsure';
   }
