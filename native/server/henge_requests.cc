@@ -40,7 +40,7 @@ size_t HengeRequests::run(std::string_view bytes) {
     size_t done = runOperations(operations);
     if (chunk_.connection->node == 0) {
       chunk_.connection->requests += done;
-      keySample_.add(operations_.data(), done);
+      if (!chunk_.connection->forwarding.isOn) keySample_.add(operations_.data(), done);
     }
     if (done == operations && isOther && runOther(done, sentence)) done++;
     if (done > 0) used = frameEnds_[done - 1];
@@ -72,6 +72,7 @@ size_t HengeRequests::runOperations(size_t count) {
     if (chunk_.connection->forwarding.isOn) {
       if (!mayForward()) return i;
       if (forward(i)) continue;
+      keySample_.add(&operations_[i], 1);  // a key is sampled only where it is run
     }
     const bool isPeers = requests_[i].kind == Request::Kind::REPLICATE;
     if (isPeers && !runPeers(i)) return i;
