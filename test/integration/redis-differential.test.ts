@@ -47,6 +47,25 @@ describe.skipIf(!hasReference)(`compared with Redis ${REFERENCE}`, () => {
     await expect(comparison.run(drawProgram(seed, EPISODES))).resolves.toBeUndefined();
   });
 
+  test('a key keeps its exact moment of expiry on its way through many slots', async () => {
+    using comparison = await Comparison.open(ports);
+    const renames = Array.from({ length: 200 }, (_, at) => [
+      ['RENAME', `key:${at}`, `key:${at + 1}`],
+      ['PEXPIRETIME', `key:${at + 1}`],
+    ]);
+    const replies = await comparison.send(0, [['SET', 'key:0', 'v', 'PXAT', '4000000000000'], ...renames.flat()]);
+    expect(replies.at(-1)?.text).toBe('4000000000000');
+  });
+
+  test('patterns treat the empty key and field alike', async () => {
+    using comparison = await Comparison.open(ports);
+    const walks = ['', '*', '**', '?'].flatMap((pattern) => [
+      ['KEYS', pattern],
+      ['HSCAN', '', '0', 'MATCH', pattern],
+    ]);
+    await expect(comparison.send(0, [['HSET', '', '', 'v'], ...walks])).resolves.toHaveLength(9);
+  });
+
   test.each<Command>([
     ['AUTH', 'secret'],
     ['AUTH', 'default', 'secret'],

@@ -6,10 +6,23 @@ namespace henge::redis {
 
 namespace {
 
-// An item between nodes: u8 encoding, u8 protected, u64 milliseconds to live (0: for ever), and the value.
-constexpr size_t DUMP_HEAD_BYTES = 10;
+// An item between nodes: u8 encoding, u8 protected, u64 milliseconds to live (0: for ever), u64 moment of expiry by
+// the sender's clock, and the value.
+constexpr size_t DUMP_HEAD_BYTES = 18;
+constexpr uint64_t SKEW_MS_MAX = 1'000;
 
 char modeOf(std::string_view word) { return word.empty() ? char{0} : word[0]; }
+
+// A dumped item keeps its exact moment of expiry, unless clock skew would change its time to live by more than a second
+// and by more than a hundredth. Then it keeps its time to live.
+uint64_t expiryOf(std::string_view item, uint64_t nowMs) {
+  const uint64_t ttlMs = std::min(load<uint64_t>(item.data() + 2), EXPIRES_AT_MAX);
+  if (ttlMs == 0) return 0;
+  const uint64_t given = std::clamp<uint64_t>(load<uint64_t>(item.data() + 10), 1, EXPIRES_AT_MAX);
+  const uint64_t converted = std::min(nowMs + ttlMs, EXPIRES_AT_MAX);
+  const uint64_t skewMs = std::max(given, converted) - std::min(given, converted);
+  return skewMs <= std::max(SKEW_MS_MAX, ttlMs / 100) ? given : converted;
+}
 
 }  // namespace
 
@@ -65,7 +78,7 @@ void dumpKey(Transaction& keys, const Words& words, Results results) {
   if (!held.exists()) return results.nil();
   char head[DUMP_HEAD_BYTES];
   char* at = store(store(head, held.encoding), static_cast<uint8_t>(held.isProtected));
-  store(at, uint64_t{held.expiresAt == 0 ? 0 : held.expiresAt - keys.nowMs()});
+  store(store(at, uint64_t{held.expiresAt == 0 ? 0 : held.expiresAt - keys.nowMs()}), uint64_t{held.expiresAt});
   results.bytes(keys.watch(words[1]).append(head, sizeof head).append(held.bytes));
 }
 
@@ -77,8 +90,7 @@ void restoreKey(Transaction& keys, const Words& words, Results results) {
   held.encoding = load<uint8_t>(item.data());
   held.type = held.encoding == protocol::Encoding::HASH ? Type::HASH : Type::STRING;
   held.isProtected = item[1] != 0;
-  const uint64_t ttlMs = std::min(load<uint64_t>(item.data() + 2), EXPIRES_AT_MAX);
-  held.expiresAt = ttlMs == 0 ? 0 : std::min(keys.nowMs() + ttlMs, EXPIRES_AT_MAX);
+  held.expiresAt = expiryOf(item, keys.nowMs());
   held.bytes = item.substr(DUMP_HEAD_BYTES);
   keys.put(words[1], std::move(held));
   results.integer(1);

@@ -94,6 +94,7 @@ std::string textOfFloat(long double number) {
 
 // Only the last star is ever gone back to: whatever an earlier one could take, the last one can take too.
 bool matches(std::string_view pattern, std::string_view text) {
+  if (text.empty()) return pattern.empty() || pattern == "*";  // as in Redis, where ** needs a character
   std::string_view afterStar;
   std::string_view textAtStar;
   while (!text.empty()) {

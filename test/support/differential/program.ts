@@ -78,7 +78,8 @@ function watch(words: Words, connection: number): Step[] {
     ...send(words, connection, [
       ...(random.chance(0.1) ? [['UNWATCH']] : []),
       ['MULTI'],
-      ...drawCommands(words, ON_KEYS, 3, DAMAGED_SHARE_QUEUED),
+      // A stray word could be a key of another slot.
+      ...drawCommands(words, ON_KEYS, 3, 0),
       [random.chance(0.9) ? 'EXEC' : 'DISCARD'],
     ]),
   ];
