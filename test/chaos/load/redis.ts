@@ -59,10 +59,11 @@ export class RedisLoad implements Disposable {
     this.#redis.options.port = Number(address.split(':').at(-1));
   }
 
-  /** Sends some writes, and blocks this process before it reads their replies. */
+  /** Sends some writes, blocks this process, and sends more before it reads any reply. */
   block(forMs: number): void {
     for (const counter of this.#counters.slice(0, UNREAD_WRITES)) this.#increment(counter);
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, forMs);
+    for (const counter of this.#counters.slice(0, UNREAD_WRITES)) this.#increment(counter);
   }
 
   /** Resolves when all requests so far, and `more` further ones, have ended. */
