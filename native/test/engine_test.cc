@@ -369,21 +369,23 @@ TEST("a worker gets no passed connections if another process owns its mailbox") 
 
 TEST("a worker accepts passed connections only from processes of its own user") {
   const std::string memory = "test/" + std::to_string(getpid());
+  using henge::Speaks;
   const henge::Neighbours worker(memory, 1);
   const auto passFrom = [&](uid_t user) {
     const pid_t sender = fork();
-    if (sender == 0) _exit(setuid(user) == 0 && henge::Neighbours(memory, 2).pass(0, 1) ? 0 : 1);
+    if (sender == 0) _exit(setuid(user) == 0 && henge::Neighbours(memory, 2).pass(0, 1, Speaks::REDIS) ? 0 : 1);
     int status = 0;
     CHECK(waitpid(sender, &status, 0) == sender);
     return status == 0;
   };
   CHECK(passFrom(geteuid()));
-  const int passed = worker.take();
-  CHECK(passed >= 0);
+  Speaks speaks = Speaks::HENGE;
+  const int passed = worker.take(&speaks);
+  CHECK(passed >= 0 && speaks == Speaks::REDIS);
   close(passed);
   // Only root can change its user, so only then the second process has another one.
   CHECK(passFrom(65'534) == (geteuid() == 0));
-  CHECK(worker.take() == -1);
+  CHECK(worker.take(&speaks) == -1);
 }
 
 TEST("a client that breaks the protocol is told why, and is closed a second later") {
