@@ -11,7 +11,7 @@ namespace henge::redis {
 struct ScanOptions {
   std::string_view pattern = "*";
   int64_t count = 10;
-  std::string type;  // empty: any
+  std::string type;  // empty: keys of all types
   bool hasValues = true;
 };
 

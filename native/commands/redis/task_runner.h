@@ -20,7 +20,7 @@ namespace henge::redis {
 
 class TaskRunner final : private Askers {
  public:
-  // Who waits for a batch.
+  // The connection that waits for a batch, and its name for that batch.
   struct Origin {
     int32_t connection = -1;
     uint64_t ticket = 0;

@@ -13,7 +13,7 @@ namespace henge::redis {
 enum class Type : uint8_t { NONE, STRING, HASH, FOREIGN };
 std::string_view nameOf(Type type);
 
-// So many bytes of a value decide its type.
+// The length of the prefix of a value that decides its type.
 constexpr size_t TYPE_BYTES = 17;
 using Digits = std::array<char, 20>;
 
