@@ -13,6 +13,7 @@ import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { setPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { installFrameworks } from './frameworks.mjs';
 import {
   installDebianPackages,
   installDjango,
@@ -54,6 +55,7 @@ async function testAll() {
   installKubernetes();
   installDjango();
   installKernelHeaders();
+  if (!(await installFrameworks())) return FAILED_WHOLE;
   if ((await run(['scripts/build.mjs'])).status !== 0) return FAILED_WHOLE;
   // Several test files need the packaged client, and must not build it at the same time.
   if ((await run(['scripts/client.mjs'])).status !== 0) return FAILED_WHOLE;
