@@ -1,6 +1,12 @@
-/** How an adapter gets its client: it is given one, or it makes one when it is first used. */
+/**
+ * How an adapter gets its client: it is given one, or it makes one when it is first used.
+ *
+ * An adapter puts each of its calls, with all its steps, into `run`. Then `close` waits for the call, and the app is
+ * warned if it fails because of bad settings or an outage (warnings.ts).
+ */
 
 import { type ConnectOptions, Henge, HengeError, type Keyspace } from '../../index.js';
+import { Warnings } from './warnings.js';
 
 /**
  * A client or one of its namespaces, a promise of one, or a function that returns one: the caller closes it. Or a URL,
@@ -10,22 +16,51 @@ import { type ConnectOptions, Henge, HengeError, type Keyspace } from '../../ind
 export type ClientSource = ClientOrUrl | ConnectOptions;
 export type ClientOrUrl = Keyspace | PromiseLike<Keyspace> | (() => Keyspace | PromiseLike<Keyspace>) | string;
 
+/** Longer than a write takes that waits out failovers. It ends the wait for a long scan, or for a client's promise. */
+const CLOSE_MS_MAX = 30_000;
+
+/** The calls that began between two closes. */
+interface Calls {
+  count: number;
+  onEnd?: () => void;
+}
+
 export class Connection {
   readonly #source: ClientSource;
   readonly #defaults: ConnectOptions;
+  readonly #warnings: Warnings;
   #client: Promise<Keyspace> | undefined;
   #own: Henge | undefined;
+  #calls: Calls = { count: 0 };
+  #closing: Promise<unknown> | undefined;
 
   /** `defaults` are options of a client that is made here; those of the source override them. */
-  constructor(source: ClientSource = {}, defaults: ConnectOptions = {}) {
+  constructor(source: ClientSource = {}, defaults: ConnectOptions = {}, warnings: Warnings = new Warnings('henge')) {
     if (source === null || Array.isArray(source) || !['object', 'function', 'string'].includes(typeof source)) {
       const kind = source === null ? 'null' : Array.isArray(source) ? 'a list' : `a ${typeof source}`;
       throw new HengeError('INVALID_ARGUMENT', `an adapter takes a client, a URL or a client's options, not ${kind}`);
     }
     this.#source = source;
     this.#defaults = defaults;
+    this.#warnings = warnings;
     // The calls report a rejected promise. Before the first call it must not end the process as unhandled.
     if (isPromise(source)) source.then(undefined, () => {});
+  }
+
+  /** Runs one call of the adapter, and passes its error on. All steps of `work` must use the client that it gets. */
+  async run<T>(work: (client: Keyspace) => T | PromiseLike<T>): Promise<T> {
+    const calls = this.#calls;
+    calls.count++;
+    try {
+      const result = await work(await this.client());
+      this.#warnings.succeeded();
+      return result;
+    } catch (error) {
+      this.#warnings.failed(error);
+      throw error;
+    } finally {
+      if (--calls.count === 0) calls.onEnd?.();
+    }
   }
 
   /**
@@ -36,21 +71,22 @@ export class Connection {
     if (this.#client !== undefined) return this.#client;
     const client = this.#open();
     this.#client = client;
-    client.catch(() => {
+    client.catch((error) => {
+      this.#warnings.failed(error, true);
       if (this.#client === client) this.#client = undefined;
     });
     return client;
   }
 
-  /** Closes the client if it was made here. A later call makes a new one. */
+  /** Waits for the calls that are under way, and closes the client if it was made here. A later call makes a new one. */
   async close(): Promise<void> {
-    const own = this.#own;
-    if (own === undefined) return;
+    const [own, calls] = [this.#own, this.#calls];
+    this.#calls = { count: 0 };
     this.#own = undefined;
-    this.#client = undefined;
-    // Calls that have already asked for the client send their requests first.
-    await new Promise((resolve) => process.nextTick(resolve));
-    await own.close();
+    if (own !== undefined) this.#client = undefined;
+    const closed = endOf(calls).then(() => own?.close());
+    this.#closing = Promise.all([this.#closing, closed]).then(() => {});
+    await this.#closing;
   }
 
   async #open(): Promise<Keyspace> {
@@ -63,6 +99,18 @@ export class Connection {
     this.#own = new Henge({ ...this.#defaults, ...options, ...(isLocated ? {} : { seeds }) });
     return this.#own;
   }
+}
+
+function endOf(calls: Calls): Promise<void> {
+  return new Promise((resolve) => {
+    // A caller of `client` sends its request first.
+    if (calls.count === 0) return process.nextTick(resolve);
+    const timer = setTimeout(resolve, CLOSE_MS_MAX);
+    calls.onEnd = () => {
+      clearTimeout(timer);
+      resolve();
+    };
+  });
 }
 
 /** For an adapter whose options have a `client`: takes that client or a URL in place of the options too. */

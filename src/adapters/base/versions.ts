@@ -1,0 +1,79 @@
+/**
+ * Finds the version of a framework without importing it, and warns once of one that an adapter is not tested with:
+ *
+ *   checkVersion(warnings, { name: 'keyv', from: '5.0.0', below: '6.0.0' });
+ *
+ * Call it once for a store, best in a method that the framework calls: the stack then names the very copy that the app
+ * uses. Otherwise it looks in the node_modules above the main script and the working directory. A framework that is
+ * bundled into the app may not be found, and then nothing is said.
+ *
+ * It reads package.json as a file, which many packages do not export, and in a way that bundlers do not follow.
+ * Next.js loads this file in its edge runtime too, so it imports only types.
+ */
+import type { Warnings } from './warnings.js';
+
+/** A package's supported versions: `from` is the oldest one, and `below` the first one beyond them. */
+export interface Supported {
+  readonly name: string;
+  readonly from: string;
+  readonly below: string;
+}
+
+/** The folder of the package that a line of a stack lies in. */
+const PACKAGE_IN_STACK = /(?:\(|at (?:async )?)((?:file:|\/|\w:\\).*[\\/]node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+)/g;
+
+export function checkVersion(warnings: Warnings, { name, from, below }: Supported): void {
+  const version = versionOf(name);
+  if (version === undefined || (!isBefore(version, from) && isBefore(version, below))) return;
+  const text = `${name} ${version} is not supported and may not work; use a version from ${from} and below ${below}`;
+  warnings.once('HENGE_UNSUPPORTED_VERSION', text);
+}
+
+/** Compares major, minor and patch. A prerelease counts as its release. */
+export function isBefore(version: string, other: string): boolean {
+  const [ours, theirs] = [version, other].map((text) => text.split('.', 3).map((part) => Number.parseInt(part, 10)));
+  return (ours?.map((part, at) => part - (theirs?.[at] ?? 0)).find((difference) => difference !== 0) ?? 0) < 0;
+}
+
+/** Undefined: the package was not found, or the runtime has no access to files. */
+export function versionOf(name: string): string | undefined {
+  const stack = String(new Error().stack);
+  // Deno would ask the user for the permission.
+  const permission = attempt(() => Reflect.get(globalThis, 'Deno').permissions.querySync({ name: 'read' }).state);
+  if (permission !== undefined && permission !== 'granted') return undefined;
+  for (const folder of attempt(() => foldersOf(name, stack)) ?? []) {
+    const found = attempt(() => JSON.parse(node('node:fs').readFileSync(`${folder}/package.json`, 'utf8')));
+    if (found?.name === name && typeof found.version === 'string') return found.version;
+  }
+  return undefined;
+}
+
+/** Where the package may be, the most certain place first. */
+function foldersOf(name: string, stack: string): string[] {
+  const callers = Array.from(stack.matchAll(PACKAGE_IN_STACK), ([, folder = '']) =>
+    folder.startsWith('file:') ? node('node:url').fileURLToPath(folder) : folder,
+  );
+  const main = attempt(() => node('node:fs').realpathSync(runtime().argv[1] ?? '')) ?? runtime().cwd();
+  // Another package's command, such as a process manager's, has dependencies of its own.
+  const isOfTool = main.includes('node_modules') && !main.replaceAll('\\', '/').includes(`/node_modules/${name}/`);
+  const starts = isOfTool ? [runtime().cwd(), main] : [main, runtime().cwd()];
+  return [...callers, ...starts.flatMap(ancestorsOf).map((folder) => `${folder}/node_modules/${name}`)];
+}
+
+function ancestorsOf(path: string): string[] {
+  const parent = node('node:path').dirname(path);
+  return parent === path ? [path] : [path, ...ancestorsOf(parent)];
+}
+
+const runtime = (): NodeJS.Process => Reflect.get(globalThis, 'process');
+
+const node = ((id: string) => runtime().getBuiltinModule(id)) as NodeJS.Process['getBuiltinModule'];
+
+/** A missing file or API means that the version is not to be found there. */
+function attempt<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

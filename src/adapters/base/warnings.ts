@@ -1,0 +1,103 @@
+/**
+ * What an adapter tells the app, because most frameworks swallow a cache's errors. Nothing here throws.
+ *
+ *   const warnings = new Warnings('henge/keyv');
+ *   warnings.once(code, text)    says something once in a process
+ *   warnings.failed(error)       a call failed: warns of bad settings or of an outage, and ignores errors of one entry
+ *   warnings.succeeded()         a call worked, so a later outage is a new one
+ *
+ * `Connection.run` calls the last two itself. versions.ts warns of a framework's version. The client warns of options
+ * that it does not know. Next.js loads this file in its edge runtime too, so it imports only types.
+ */
+import type { HengeErrorCode } from '../../index.js';
+
+export type WarningCode = `HENGE_${string}`;
+
+/** Calls fail and succeed in turn while a part of the cluster is down. Failures this close are one outage. */
+const OUTAGE_GAP_MS = 60_000;
+/** Bounds the memory if an app makes stores with ever new settings. The oldest text is forgotten. */
+const TEXTS_MAX = 100;
+
+const OUTAGE_CODES: readonly unknown[] = [
+  'UNREACHABLE',
+  'DEADLINE',
+  'CONNECTION_LOST',
+  'NOT_READY',
+  'NOT_ENOUGH_REPLICAS',
+  'MOVED',
+  'BUSY',
+  'QUEUE_FULL',
+  'CLOSED',
+] satisfies HengeErrorCode[];
+/** A wrong password, certificate or kind of port; a user without the right; an option that the nodes lack. */
+const SETTINGS_CODES: readonly unknown[] = ['PROTOCOL', 'REFUSED', 'UNSUPPORTED'] satisfies HengeErrorCode[];
+
+/** When each text was written. An app has many stores, and they meet the same trouble. */
+const writtenAt = new Map<string, number>();
+
+export class Warnings {
+  readonly #adapter: string;
+  readonly #write: (text: string, code: WarningCode) => void;
+  #hasBadSettings = false;
+  #failedAt = Number.NEGATIVE_INFINITY;
+  #hasRecovered = true;
+
+  /** `adapter` begins each text. By default the texts are process warnings. */
+  constructor(adapter: string, write: (text: string, code: WarningCode) => void = emitWarning) {
+    this.#adapter = adapter;
+    this.#write = write;
+  }
+
+  once(code: WarningCode, text: string): void {
+    this.#tell(code, text, Number.POSITIVE_INFINITY);
+  }
+
+  /** With `isOpening`, the error comes from making the client, so it cannot concern one entry. */
+  failed(error: unknown, isOpening = false): void {
+    const { code, cause } = Object(error) as { code?: unknown; cause?: { code?: unknown } };
+    // A node that refuses the handshake counts as unreachable, with the refusal as the cause.
+    if (SETTINGS_CODES.includes(code) || cause?.code === 'PROTOCOL') this.#badSettings(error);
+    else if (OUTAGE_CODES.includes(code)) this.#outage(error);
+    else if (isOpening) this.#badSettings(error);
+  }
+
+  succeeded(): void {
+    this.#hasRecovered = true;
+  }
+
+  #badSettings(error: unknown): void {
+    if (this.#hasBadSettings) return;
+    this.#hasBadSettings = true;
+    this.once('HENGE_BAD_SETTINGS', `calls of the cache fail; check the settings: ${reasonOf(error)}`);
+  }
+
+  #outage(error: unknown): void {
+    const now = performance.now();
+    const isNew = this.#hasRecovered && now - this.#failedAt >= OUTAGE_GAP_MS;
+    this.#failedAt = now;
+    this.#hasRecovered = false;
+    if (!isNew) return;
+    const text = `the cache is unavailable; check that it runs, and its address: ${reasonOf(error)}`;
+    this.#tell('HENGE_OUTAGE', text, OUTAGE_GAP_MS);
+  }
+
+  #tell(code: WarningCode, message: string, quietMs: number): void {
+    const text = `${this.#adapter}: ${message}`;
+    const [now, last] = [performance.now(), writtenAt.get(text)];
+    if (last !== undefined && now - last < quietMs) return;
+    writtenAt.set(text, now);
+    if (writtenAt.size > TEXTS_MAX) writtenAt.delete(writtenAt.keys().next().value as string);
+    this.#write(text, code);
+  }
+}
+
+function emitWarning(text: string, code: WarningCode): void {
+  // Next's bundler warns of Node's APIs in code for the edge runtime, even if that never runs.
+  (Reflect.get(globalThis, 'process') as NodeJS.Process).emitWarning(text, { code });
+}
+
+/** The cause of UNREACHABLE names the address, and is the same whether or not the call has waited. */
+function reasonOf(error: unknown): string {
+  const { code, cause, message = String(error) } = Object(error) as Partial<Error> & { code?: unknown };
+  return code === 'UNREACHABLE' && cause !== undefined ? reasonOf(cause) : message;
+}
