@@ -1,92 +1,22 @@
-import { once } from 'node:events';
-import fastifyCookie from '@fastify/cookie';
-import fastifySession from '@fastify/session';
-import express, { type ErrorRequestHandler } from 'express';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
 import expressSession from 'express-session';
-import fastify from 'fastify';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { freePort } from '../../bench/targets/process.js';
 import { HengeSessionStore, type SessionStoreOptions } from '../../src/adapters/session/index.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
-import { Henge, type HengeError, type Keyspace } from '../../src/index.js';
+import { Henge, type Keyspace } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { RELEASES } from '../support/releases/builds.js';
-import { MixedCluster } from '../support/releases/mixed-cluster.js';
-import { type Site, serveExpress, serveFastify, Visitor } from '../support/web.js';
+import { scratch } from '../support/daemon.js';
+import { expressApp, FRAMEWORKS, fastifyApp, HOUR_MS } from '../support/session-apps.js';
+import { Visitor } from '../support/web.js';
 
-declare module 'express-session' {
-  interface SessionData {
-    user: string;
-  }
-}
-declare module 'fastify' {
-  interface Session {
-    user: string;
-  }
-}
-
-const SECRET = 'a secret of at least thirty-two characters';
-const HOUR_MS = 3_600_000;
 /** Generous, for a busy machine. */
 const PATIENT = { deadlineMs: 20_000 };
 
-interface AppOptions {
-  readonly cookie?: { maxAge?: number };
-  /** /slow waits for this between loading and saving its session. */
-  readonly pause?: () => Promise<void>;
-}
-
-function expressApp(store: HengeSessionStore, { cookie = { maxAge: HOUR_MS }, pause }: AppOptions = {}): Promise<Site> {
-  const app = express();
-  app.use(expressSession({ store, secret: SECRET, cookie, rolling: true, resave: false, saveUninitialized: false }));
-  app.get('/login/:user', (request, response, next) => {
-    request.session.regenerate((error) => {
-      if (error) return next(error);
-      request.session.user = request.params.user;
-      request.session.save((failure) => (failure ? next(failure) : response.send(request.sessionID)));
-    });
-  });
-  app.get('/me', (request, response) => response.send(request.session.user ?? 'nobody'));
-  app.get('/slow{/:user}', async (request, response) => {
-    await pause?.();
-    if (request.params.user) request.session.user = request.params.user;
-    response.send('done');
-  });
-  app.get('/logout', (request, response, next) => {
-    request.session.destroy((error) => (error ? next(error) : response.send('bye')));
-  });
-  app.use(((error, _request, response, _next) => response.status(500).send(error.code)) as ErrorRequestHandler);
-  return serveExpress(app);
-}
-
-async function fastifyApp(store: HengeSessionStore, { cookie = { maxAge: HOUR_MS }, pause }: AppOptions = {}) {
-  const app = fastify({ routerOptions: { maxParamLength: 4_000 } });
-  await app.register(fastifyCookie);
-  const settings = { secret: SECRET, cookie: { ...cookie, secure: false }, saveUninitialized: false };
-  await app.register(fastifySession, { store, ...settings });
-  app.setErrorHandler((error: HengeError, request, reply) => {
-    // Otherwise the plugin tries to save the session again, for the error page.
-    Object.assign(request, { session: null });
-    return reply.status(500).send(error.code);
-  });
-  app.get<{ Params: { user: string } }>('/login/:user', async (request) => {
-    await request.session.regenerate();
-    request.session.user = request.params.user;
-    return request.session.sessionId;
-  });
-  app.get('/me', async (request) => request.session.user ?? 'nobody');
-  app.get<{ Params: { user?: string } }>('/slow/:user?', async (request) => {
-    await pause?.();
-    if (request.params.user) request.session.user = request.params.user;
-    return 'done';
-  });
-  app.get('/logout', (request) => request.session.destroy().then(() => 'bye'));
-  return serveFastify(app);
-}
-
-const FRAMEWORKS = [
-  ['express-session', expressApp],
-  ['@fastify/session', fastifyApp],
-] as const;
+const cookieFor = (ms: number) => ({ originalMaxAge: ms, expires: new Date(Date.now() + ms) });
+const pass = (ms: number) => vi.setSystemTime(Date.now() + ms);
 
 const storeOn = (keys: Keyspace, options?: SessionStoreOptions) =>
   new HengeSessionStore(keys, { ...PATIENT, ...options });
@@ -107,6 +37,8 @@ afterAll(async () => {
   await Promise.all([henge.close(), other.close()]);
   await single[Symbol.asyncDispose]();
 });
+
+afterEach(() => void vi.useRealTimers());
 
 describe.each(FRAMEWORKS)('%s', (_name, start) => {
   it('shares a login and a logout between two instances on a single default node, past the near cache', async () => {
@@ -186,51 +118,116 @@ describe.each(FRAMEWORKS)('%s', (_name, start) => {
   });
 });
 
-it('keeps renewed sessions on a full node, which evicts unprotected ones', async () => {
-  await using cluster = await TestCluster.start('a', '--memory=16mb', '--max-value=256kb', '--workers=1');
-  await using client = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
-  await using byExpress = await expressApp(storeOn(client, { touchAfter: 0 }));
-  await using byFastify = await fastifyApp(storeOn(client));
-  await using unprotected = await expressApp(storeOn(client, { touchAfter: 0, protect: false }));
-  const name = 'a'.repeat(4_000);
-  const users = [byExpress, byFastify, unprotected].flatMap((site) =>
-    Array.from({ length: 10 }, () => ({ site, visitor: new Visitor() })),
+describe('a session of express-session', () => {
+  it('is sent with all attributes of its cookie by an instance that has never made one', async () => {
+    const cookie = { maxAge: HOUR_MS, sameSite: 'strict', domain: 'shop.example' };
+    await using first = await expressApp(storeOn(henge), { cookie });
+    await using second = await expressApp(storeOn(other), { cookie });
+    const ada = new Visitor();
+    await ada.visit(first, '/login/ada');
+
+    const { headers } = await ada.visit(second, '/add/tea');
+
+    expect(headers.get('set-cookie')).toMatch(/; Domain=shop.example; Path=\/; Expires=.*; HttpOnly; SameSite=Strict$/);
+  });
+
+  it.each([undefined, {}, { originalMaxAge: HOUR_MS, expires: '2100-01-01T00:00:00.000Z' }])(
+    'gets the attributes that its stored cookie %j lacks',
+    async (cookie) => {
+      const options = { cookie: { maxAge: HOUR_MS, sameSite: 'strict' }, settings: { rolling: false } };
+      await using site = await expressApp(storeOn(henge), options);
+      const ada = new Visitor();
+      const key = `session:${await ada.read(site, '/login/ada')}`;
+      await henge.set(key, JSON.stringify({ cookie, user: 'ada' }), { ttl: HOUR_MS });
+
+      const [repaired, next] = [await ada.visit(site, '/me'), await ada.visit(site, '/me')];
+
+      expect(repaired.headers.get('set-cookie')).toMatch(/; Path=\/; Expires=.*; HttpOnly; SameSite=Strict$/);
+      expect([next.text, next.headers.get('set-cookie')]).toEqual(['ada', null]);
+      expect(Object.keys(JSON.parse(String(await henge.get(key)))).sort()).toEqual(['cookie', 'user']);
+    },
   );
-  const visit = (path: string) => Promise.all(users.map(({ site, visitor }) => visitor.read(site, path)));
-  await visit(`/login/${name}`);
-  await visit('/me');
 
-  // Items that are read are worth more than idle sessions.
-  for (let batch = 0; batch < 64; batch++) {
-    const keys = Array.from({ length: 256 }, (_, n) => `other:${batch}:${n}`);
-    await client.setMany(keys.map((key) => [key, name] as const));
-    await client.getMany(keys);
-  }
+  it('keeps what another request saves while its cookie is repaired', async () => {
+    await using site = await expressApp(storeOn(henge), { pause: () => ada.visit(site, '/name/eve') });
+    const ada: Visitor = new Visitor();
+    await henge.set(`session:${await ada.read(site, '/login/ada')}`, '{"user":"ada"}', { ttl: HOUR_MS });
 
-  const areKnown = (await visit('/me')).map((found) => found === name);
-  expect(areKnown.slice(0, 20)).not.toContain(false);
-  expect(areKnown.slice(20)).toContain(false);
+    await ada.visit(site, '/slow');
+
+    expect(await ada.read(site, '/me')).toBe('eve');
+  });
+
+  it('survives a save() after its first expiry', async () => {
+    vi.useFakeTimers({ toFake: ['Date'] });
+    await using fake = fakeHenge();
+    await using site = await expressApp(storeOn(fake));
+    const ada = new Visitor();
+    await ada.visit(site, '/login/ada');
+
+    for (const path of ['/me', '/me', '/save', '/me']) {
+      pass(0.7 * HOUR_MS);
+      expect(await ada.read(site, path)).toBe('ada');
+    }
+  });
+
+  it('is not revived by the request that created it', async () => {
+    const store = storeOn(henge);
+    const request = { sessionID: 'created', sessionStore: store };
+    const session = new (expressSession as unknown as { Session: new (request: object) => object }).Session(request);
+    await store.set('created', Object.assign(session, { user: 'ada' }));
+    await storeOn(other).destroy('created');
+
+    await store.set('created', session);
+
+    expect(await store.get('created')).toBeNull();
+  });
 });
 
-it('refuses new sessions while the protected share is full, and keeps and ends the others', async () => {
-  await using cluster = await TestCluster.start('a', '--max-protected=20kb', '--workers=1');
-  await using client = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
-  const store = storeOn(client);
-  await using byExpress = await expressApp(store);
-  await using byFastify = await fastifyApp(store);
-  const visitors = [byExpress, byFastify].map((site) => ({ site, visitor: new Visitor() }));
-  for (const { site, visitor } of visitors) await visitor.visit(site, '/login/ada');
-  const fill = async () => {
-    for (let n = 0; n < 10_000; n++) await client.set(`filler:${n}`, '', { ttl: '1h', protect: true });
-  };
-  await expect(fill()).rejects.toMatchObject({ code: 'PROTECTED_FULL' });
+describe('a request that loaded its session earlier', () => {
+  it.each(['set', 'touch'] as const)('does not end it by a %s with the old cookie', async (method) => {
+    vi.useFakeTimers({ toFake: ['Date'] });
+    await using fake = fakeHenge();
+    const store = storeOn(fake);
+    await store.set('id', { cookie: cookieFor(HOUR_MS), user: 'ada' });
+    const slow = (await store.get('id')) as object;
+    pass(0.7 * HOUR_MS);
+    await store.touch('id', { cookie: cookieFor(HOUR_MS) });
+    pass(0.7 * HOUR_MS);
 
-  for (const { site } of visitors)
-    expect(await new Visitor().visit(site, '/login/bob')).toMatchObject({ status: 500, text: 'PROTECTED_FULL' });
+    await store[method]('id', slow);
 
-  for (const { site, visitor } of visitors) expect(await visitor.read(site, '/me')).toBe('ada');
-  for (const { site, visitor } of visitors) expect(await visitor.read(site, '/logout')).toBe('bye');
-  expect(await store.length()).toBe(0);
+    expect(await store.get('id')).toMatchObject({
+      user: 'ada',
+      cookie: { expires: cookieFor(0.3 * HOUR_MS).expires.toJSON() },
+    });
+    pass(0.4 * HOUR_MS);
+    await store[method]('id', slow);
+    expect(await store.get('id')).toBeNull();
+  });
+
+  it.each([2_000, 24 * HOUR_MS])('does not change its tombstone by a touch for %i ms', async (ms) => {
+    const store = storeOn(henge, { touchAfter: 0 });
+    await store.set(`ended${ms}`, { cookie: cookieFor(ms), user: 'ada' });
+    const slow = (await store.get(`ended${ms}`)) as object;
+    await storeOn(other).destroy(`ended${ms}`);
+    const { version } = (await henge.getEntry(`session:ended${ms}`)) ?? {};
+
+    await store.touch(`ended${ms}`, Object.assign(slow, { cookie: cookieFor(ms) }));
+
+    expect(await henge.getEntry(`session:ended${ms}`)).toMatchObject({ version });
+  });
+
+  it('does not undo a save by its touch', async () => {
+    const store = storeOn(henge, { touchAfter: 0 });
+    await store.set('raced', { cookie: cookieFor(HOUR_MS), user: 'ada' });
+    const slow = (await store.get('raced')) as object;
+    await storeOn(other).set('raced', { cookie: cookieFor(HOUR_MS), user: 'eve' });
+
+    await store.touch('raced', Object.assign(slow, { cookie: cookieFor(2 * HOUR_MS) }));
+
+    expect(await store.get('raced')).toMatchObject({ user: 'eve', cookie: { originalMaxAge: 2 * HOUR_MS } });
+  });
 });
 
 it('keeps every login and every logout when a node is killed, and fails no request', async () => {
@@ -255,20 +252,6 @@ it('keeps every login and every logout when a node is killed, and fails no reque
   expect(names).toEqual(users.map(({ n }) => (n < 40 ? 'nobody' : `u${n}`)));
   expect(new Set(sets.mock.calls.map(([, , options]) => options?.ack))).toEqual(new Set(['quorum']));
   sets.mockRestore();
-});
-
-it.for(RELEASES)('stores sessions on nodes of $name without protection, and warns', async (release) => {
-  await using cluster = await MixedCluster.start(release, 'a', { hasUsers: false });
-  const store = new HengeSessionStore(cluster.node('a').address, PATIENT);
-  const warning = once(process, 'warning');
-
-  await store.set('id', { user: 'ada' });
-
-  expect(await warning).toMatchObject([{ code: 'HENGE_SESSION_UNPROTECTED' }]);
-  expect(await store.get('id')).toEqual({ user: 'ada' });
-  await store.destroy('id');
-  expect(await store.get('id')).toBeNull();
-  await store.close();
 });
 
 describe('the store', () => {
@@ -317,6 +300,62 @@ describe('the store', () => {
     expect(await store.get('reused')).toBeNull();
     await store.set('reused', { user: 'bob' });
     expect(await store.get('reused')).toEqual({ user: 'bob' });
+  });
+
+  it('stores a session as it was at the call, and reads after the writes that it has begun', async () => {
+    const store = storeOn(henge);
+    const session = { user: 'ada' };
+
+    void store.set('ordered', session);
+    session.user = 'eve';
+    expect(await store.get('ordered')).toEqual({ user: 'ada' });
+    void store.destroy('ordered');
+    expect(await store.get('ordered')).toBeNull();
+  });
+
+  it('finishes the calls that are under way before it closes', async () => {
+    const reader = storeOn(henge, { name: 'closing' });
+    for (const id of ['destroyed', 'touched']) await reader.set(id, { cookie: cookieFor(HOUR_MS) });
+    const store = new HengeSessionStore({ seeds: single.seeds, ...PATIENT }, { name: 'closing', ...PATIENT });
+
+    void store.destroy('destroyed');
+    void store.touch('touched', { cookie: cookieFor(2 * HOUR_MS) });
+    void store.set('saved', { user: 'ada' });
+    await store.close();
+
+    const cookie = expect.objectContaining({ originalMaxAge: 2 * HOUR_MS });
+    expect(await reader.all()).toEqual({ touched: { cookie }, saved: { user: 'ada' } });
+  });
+
+  it.each([
+    ['HENGE_BAD_SETTINGS', async () => 'http://127.0.0.1:1'],
+    ['HENGE_OUTAGE', async () => ({ seeds: `127.0.0.1:${await freePort()}`, deadlineMs: 100 })],
+  ])('warns once with %s, and gives the framework every error', async (code, source) => {
+    using warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    const store = new HengeSessionStore(await source(), { name: code });
+
+    for (const id of ['a', 'b', 'c']) await expect(store.get(id, () => {})).rejects.toThrow();
+
+    expect(warnings.mock.calls).toEqual([[expect.stringContaining('henge/session'), { code }]]);
+    await store.close();
+  });
+
+  it.each([
+    ['express-session', '1.16.2', 'store.generate = () => {}'],
+    ['@fastify/session', '12.0.0', "return store.set('versioned', { encryptedSessionId: 'x' })"],
+  ])('warns once of %s %s', async (name, version, code) => {
+    using folder = scratch();
+    const root = join(folder.path, 'node_modules', name);
+    mkdirSync(root, { recursive: true });
+    writeFileSync(join(root, 'package.json'), JSON.stringify({ name, version }));
+    writeFileSync(join(root, 'index.js'), `module.exports = (store) => { ${code} }`);
+    const use = createRequire(import.meta.url)(root);
+    using warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+
+    for (const store of [storeOn(henge), storeOn(other)]) await use(store);
+
+    const warning = [expect.stringContaining(`${name} ${version}`), { code: 'HENGE_UNSUPPORTED_VERSION' }];
+    expect(warnings.mock.calls).toEqual([warning]);
   });
 
   it('reports what it cannot store or read, and keeps the old session', async () => {

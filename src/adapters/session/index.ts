@@ -1,13 +1,17 @@
 /**
  * `henge/session`: a store for express-session and @fastify/session. It imports neither. This file speaks their
- * language of callbacks and cookies; records.ts keeps the sessions.
+ * language of callbacks and session objects; records.ts keeps the sessions.
  */
-import { HengeError } from '../../index.js';
+import { HengeError, type Keyspace } from '../../index.js';
 import { type ClientSource, Connection } from '../base/connection.js';
-import { BOOLEAN, checkSettings, finiteTtl, milliseconds, NAME } from '../base/settings.js';
+import { BOOLEAN, checkSettings, milliseconds, NAME } from '../base/settings.js';
 import { endOfTurn } from '../base/turn.js';
+import { checkVersion } from '../base/versions.js';
+import { Warnings } from '../base/warnings.js';
+import { areAlike, type Cookie, cookieOf, expiryOf, hasData, type SessionData } from './cookies.js';
 import { Emitter } from './emitter.js';
-import { SessionRecords } from './records.js';
+import { type ExpressRequest, ExpressSessions, type Generate } from './express.js';
+import { SessionRecords, type Standing, type Stored } from './records.js';
 
 export interface SessionStoreOptions {
   /** Apps with different names have separate sessions. */
@@ -19,7 +23,7 @@ export interface SessionStoreOptions {
    * lifetime, and a minute at most. With 0 every request renews it.
    */
   readonly touchAfter?: number | undefined;
-  /** With false, a full node evicts sessions like other items, and never refuses one with PROTECTED_FULL. */
+  /** With false, a full node evicts sessions like other items. */
   readonly protect?: boolean | undefined;
   /** How long a write may wait for a failover. Default: 6,000. */
   readonly deadlineMs?: number | undefined;
@@ -27,13 +31,20 @@ export interface SessionStoreOptions {
 
 export type SessionCallback<T = void> = (error: Error | null, result?: T) => void;
 
-type Cookie = { readonly expires?: unknown; readonly originalMaxAge?: unknown };
-type ExpressRequest = { session?: unknown; sessionID?: string };
-type ExpressClasses = {
-  readonly Session: new (request: object, data: object) => object;
-  readonly Cookie: new (data: unknown) => object;
-};
+/** What the store knows of a session object that it has loaded or saved. */
+interface History {
+  readonly id: string;
+  readonly standing: Standing | undefined;
+  /** The record and its cookie at the load. Forgotten at a write, which may change both. */
+  readonly loaded?: { readonly stored: Stored; readonly cookie: Cookie } | undefined;
+  /** The cookie's expiry at the load. */
+  readonly expiry?: number | undefined;
+  /** The data at the load, if express-session was made to save the session only for the sake of its cookie. */
+  readonly unchanged?: string | undefined;
+}
 
+const EXPRESS_SESSION = { name: 'express-session', from: '1.17.0', below: '2.0.0' };
+const FASTIFY_SESSION = { name: '@fastify/session', from: '10.0.0', below: '12.0.0' };
 const RULES = {
   name: NAME,
   ttl: milliseconds(1),
@@ -49,20 +60,32 @@ const TOUCH_AFTER_MS_MAX = 60_000;
 
 /** Every method takes a callback, and also returns a promise. */
 export class HengeSessionStore extends Emitter {
-  /** @internal express-session sets this. It gives a request a new session. */
-  declare generate?: (request: object) => void;
+  readonly #warnings = new Warnings('henge/session');
   readonly #connection: Connection;
   readonly #options: SessionStoreOptions;
-  #records: SessionRecords | undefined;
-  #classes: ExpressClasses | undefined;
-  /** When the stored copies of loaded sessions expire, by `performance.now`. */
-  readonly #expiries = new WeakMap<object, number>();
+  readonly #records = new WeakMap<Keyspace, SessionRecords>();
+  readonly #histories = new WeakMap<object, History>();
+  /** New sessions of express-session that replace another one, as in a login. */
+  readonly #regenerated = new WeakSet<object>();
+  #express: ExpressSessions | undefined;
+  #hasMetFastify = false;
 
   constructor(source?: ClientSource, options: SessionStoreOptions = {}) {
     super();
     checkSettings('HengeSessionStore', options, RULES);
-    this.#connection = new Connection(source);
+    this.#connection = new Connection(source, {}, this.#warnings);
     this.#options = options;
+  }
+
+  /** @internal express-session sets this. It gives a request a new session. */
+  get generate(): Generate | undefined {
+    return this.#express?.generate;
+  }
+
+  /** @internal */
+  set generate(generate: Generate | undefined) {
+    checkVersion(this.#warnings, EXPRESS_SESSION);
+    this.#express = generate && new ExpressSessions(generate.bind(this));
   }
 
   get<Session = Record<string, unknown>>(
@@ -71,38 +94,39 @@ export class HengeSessionStore extends Emitter {
   ): Promise<Session | null> {
     return this.#run(callback, async (records) => {
       await endOfTurn();
-      const askedAt = performance.now();
-      const found = await records.find(id);
+      const found = await records.load(id);
       if (found === undefined) return null;
-      this.#expiries.set(found.data, askedAt + found.ttlMs);
-      return found.data as Session;
+      const { data, stored } = found;
+      const loaded = { stored, cookie: { ...data.cookie } };
+      this.#histories.set(data, { id, standing: 'loaded', loaded, expiry: expiryOf(data.cookie) });
+      return data as Session;
     });
   }
 
   set(id: string, session: object, callback?: SessionCallback): Promise<void> {
-    return this.#run(callback, async (records) => {
-      const isOfFastify = 'encryptedSessionId' in session;
-      const json = JSON.stringify(isOfFastify ? withoutOriginalExpires(session) : session);
-      const ttlMs = this.#lifetimeOf(session);
-      if (ttlMs <= 0) return records.destroy(id);
-      // @fastify/session copies what it loads, so any of its sessions may be an old one.
-      const mayBeOld = this.#expiries.has(session) || isOfFastify;
-      // This save may shorten the life, so the next touch must not be skipped.
-      if (mayBeOld) this.#expiries.set(session, 0);
-      return mayBeOld ? records.update(id, json, finiteTtl(ttlMs)) : records.create(id, json, finiteTtl(ttlMs));
-    });
+    return report(callback, this.#save(id, session));
   }
 
   touch(id: string, session: object, callback?: SessionCallback): Promise<void> {
-    const ttlMs = this.#lifetimeOf(session);
+    const cookie = cookieOf(session);
+    const expiresAt = expiryOf(cookie) ?? this.#defaultExpiry();
+    const ttlMs = expiresAt - Date.now();
     const { touchAfter = Math.min(ttlMs * TOUCH_AFTER_SHARE, TOUCH_AFTER_MS_MAX) } = this.#options;
-    const expiry = this.#expiries.get(session);
-    if (expiry && Math.abs(performance.now() + ttlMs - expiry) < touchAfter) {
+    const history = this.#histories.get(session);
+    const loaded = history?.id === id ? history.loaded : undefined;
+    const isFresh = loaded !== undefined && Math.abs(expiresAt - loaded.stored.expiresAt) < touchAfter;
+    if (isFresh && areAlike(cookie, loaded.cookie)) {
       // After a synchronous callback express-session sends the response in one write instead of two.
       callback?.(null);
       return Promise.resolve();
     }
-    return this.#run(callback, (records) => (ttlMs <= 0 ? records.destroy(id) : records.touch(id, finiteTtl(ttlMs))));
+    if (history !== undefined) this.#histories.set(session, { ...history, loaded: undefined });
+    // The app has not ended this session: its cookie ran out during the request, and another may have renewed it.
+    const isOutlived = ttlMs <= 0 && expiresAt === history?.expiry;
+    return this.#run(callback, async (records) => {
+      if (ttlMs > 0) await records.renew(id, cookie, expiresAt, loaded?.stored);
+      else if (!isOutlived) await records.destroy(id);
+    });
   }
 
   destroy(id: string, callback?: SessionCallback): Promise<void> {
@@ -133,11 +157,8 @@ export class HengeSessionStore extends Emitter {
     return this.#run(callback, (records) => records.clear());
   }
 
-  /** Closes the client if the store made it. */
-  async close(): Promise<void> {
-    // Reads that wait for their turn are sent first.
-    await endOfTurn();
-    this.#records = undefined;
+  /** Waits for the calls that are under way, and closes the client if the store made it. */
+  close(): Promise<void> {
     return this.#connection.close();
   }
 
@@ -145,6 +166,8 @@ export class HengeSessionStore extends Emitter {
   regenerate(request: object, callback: (error?: Error) => void): void {
     void this.destroy((request as ExpressRequest).sessionID ?? '', (error) => {
       this.generate?.(request);
+      const { session } = request as ExpressRequest;
+      if (session) this.#regenerated.add(session);
       callback(error ?? undefined);
     });
   }
@@ -152,63 +175,94 @@ export class HengeSessionStore extends Emitter {
   /** For express-session: the session of an id, outside a request. */
   load<Session>(id: string, callback: (error: Error | null, session?: Session) => void): void {
     const request = { sessionID: id, sessionStore: this, headers: {} };
-    void this.#run(callback, async () => {
-      const data = await this.get<object>(id);
-      return (data === null ? undefined : this.createSession(request, data)) as Session;
-    });
+    const loading = this.get<object>(id, () => {});
+    void report(
+      callback,
+      loading.then((data) => (data === null ? undefined : this.createSession(request, data)) as Session),
+    );
   }
 
   /** For express-session: gives the request a session made of what `get` has found. */
   createSession<Session>(request: object, data: object): Session {
-    this.#classes ??= this.#findClasses(request);
-    const stored = data as { cookie?: Cookie | undefined };
-    const { expires, originalMaxAge } = stored.cookie ?? {};
-    // The order matters: setting `expires` changes `originalMaxAge`.
-    const times = { expires: typeof expires === 'string' ? new Date(expires) : expires, originalMaxAge };
-    stored.cookie = Object.assign(new this.#classes.Cookie(stored.cookie), times);
-    const session = new this.#classes.Session(request, data);
-    this.#expiries.set(session, this.#expiries.get(data) ?? 0);
+    if (this.#express === undefined) throw new HengeError('INVALID_ARGUMENT', 'pass the store to session() first');
+    const { session, isDamaged } = this.#express.restore(request, data as SessionData);
+    const history: History = this.#histories.get(data) ?? {
+      id: (request as ExpressRequest).sessionID ?? '',
+      standing: 'loaded',
+    };
+    this.#histories.set(session, isDamaged ? { ...history, unchanged: withoutCookie(session) } : history);
     (request as ExpressRequest).session = session;
     return session as Session;
   }
 
-  /** Takes the classes from a session that is made for a stand-in of the request, and never saved. */
-  #findClasses(request: object): ExpressClasses {
-    if (this.generate === undefined) throw new HengeError('INVALID_ARGUMENT', 'pass the store to session() first');
-    const standIn = Object.create(request) as { session: { cookie: object } };
-    this.generate(standIn);
-    return { Session: standIn.session.constructor, Cookie: standIn.session.cookie.constructor } as ExpressClasses;
+  /** Takes all that it needs of the session at once, because the app may go on changing it. */
+  async #save(id: string, session: object): Promise<void> {
+    const isOfFastify = 'encryptedSessionId' in session;
+    if (isOfFastify && !this.#hasMetFastify) checkVersion(this.#warnings, FASTIFY_SESSION);
+    this.#hasMetFastify ||= isOfFastify;
+    const json = JSON.stringify(isOfFastify ? withoutOriginalExpires(session) : session);
+    const cookie = cookieOf(session);
+    const expiry = expiryOf(cookie);
+    const expiresAt = expiry ?? this.#defaultExpiry();
+    const history = this.#histories.get(session);
+    const known: History = history?.id === id ? history : { id, standing: undefined };
+    const keepsExpiry = expiry !== undefined && expiry === known.expiry;
+    if (expiresAt <= Date.now() && !keepsExpiry) return this.#call((records) => records.destroy(id));
+    // @fastify/session copies what it loads, so any of its sessions may be an old one.
+    const mayBeOld = history !== undefined || isOfFastify;
+    const standing = mayBeOld ? known.standing : this.#regenerated.has(session) ? 'regenerated' : 'new';
+    const draft = { json, expiresAt, keepsExpiry, hasData: hasData(session), standing };
+    const remember = (standing: Standing | undefined) =>
+      this.#histories.set(session, { id, standing, expiry: keepsExpiry ? expiry : undefined });
+    // A framework's object stands for one session. A plain one may be stored again after a `destroy`.
+    if (mayBeOld || Object.hasOwn(session, 'req')) remember(standing);
+    if (!mayBeOld) return this.#call(async (records) => void (await records.create(id, draft)));
+    // Its data must not replace what another request has saved meanwhile.
+    if (known.unchanged !== undefined && !keepsExpiry && known.unchanged === withoutCookie(session))
+      return this.#call((records) => records.renew(id, cookie, expiresAt, known.loaded?.stored));
+    const wasStored = await this.#call((records) => records.update(id, draft, known.loaded?.stored));
+    // @fastify/session regenerates a session by saving an empty one, which the app then fills.
+    if (standing === undefined) remember(wasStored ? 'loaded' : draft.hasData ? 'new' : 'regenerated');
   }
 
-  #lifetimeOf(session: object): number {
-    const expires = (session as { cookie?: Cookie } | undefined)?.cookie?.expires;
-    const ttlMs = expires ? new Date(expires as Date | string).getTime() - Date.now() : Number.NaN;
-    return Number.isNaN(ttlMs) ? (this.#options.ttl ?? DAY_MS) : ttlMs;
+  #defaultExpiry(): number {
+    return Date.now() + (this.#options.ttl ?? DAY_MS);
   }
 
   #run<T>(callback: SessionCallback<T> | undefined, work: (records: SessionRecords) => Promise<T>): Promise<T> {
-    const result = this.#records === undefined ? this.#open().then(work) : work(this.#records);
-    // `request.session.destroy()` has no callback and drops the promise. Its failure must not end the process.
-    if (callback === undefined) result.catch(warn);
-    else result.then((value) => callback(null, value), callback);
-    return result;
+    return report(callback, this.#call(work));
   }
 
-  async #open(): Promise<SessionRecords> {
-    const { name, protect = true, deadlineMs = DEADLINE_MS } = this.#options;
-    const keys = (await this.#connection.client()).namespace(name ? `session/${encodeURIComponent(name)}` : 'session');
-    this.#records ??= new SessionRecords(keys, { protect, deadlineMs });
-    return this.#records;
+  #call<T>(work: (records: SessionRecords) => Promise<T>): Promise<T> {
+    return this.#connection.run((client) => work(this.#records.get(client) ?? this.#open(client)));
   }
+
+  #open(client: Keyspace): SessionRecords {
+    const { name, protect = true, deadlineMs = DEADLINE_MS } = this.#options;
+    const keys = client.namespace(name ? `session/${encodeURIComponent(name)}` : 'session');
+    const records = new SessionRecords(keys, { protect, deadlineMs }, this.#warnings);
+    this.#records.set(client, records);
+    return records;
+  }
+}
+
+function report<T>(callback: SessionCallback<T> | undefined, result: Promise<T>): Promise<T> {
+  // `request.session.destroy()` has no callback and drops the promise. Its failure must not end the process.
+  if (callback === undefined) result.catch(warn);
+  else result.then((value) => callback(null, value), callback);
+  return result;
+}
+
+function withoutCookie(session: object): string {
+  return JSON.stringify({ ...session, cookie: undefined });
 }
 
 /**
  * @fastify/session adds `originalExpires` to the cookie at each load, and never reads the stored one. With it, the
- * first renewal would make a session larger, and fail while the protected share is full.
+ * first renewal would make a session larger, and cost it its protection while the protected share is full.
  */
 function withoutOriginalExpires(session: object): object {
-  const { cookie } = session as { cookie?: { toJSON?(): object } };
-  return { ...session, cookie: { ...(cookie?.toJSON?.() ?? cookie), originalExpires: undefined } };
+  return { ...session, cookie: { ...cookieOf(session), originalExpires: undefined } };
 }
 
 function warn(error: Error): void {

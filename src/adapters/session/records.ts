@@ -1,89 +1,139 @@
 /**
- * Sessions as items: JSON under the session's id, protected from eviction.
+ * Sessions as items: JSON under the session's id.
  *
- * A logout replaces the session with a tombstone. A request that loaded the session earlier may still save it, as
- * @fastify/session does after every request. That save is conditional, finds the tombstone, and is dropped.
+ * A logout replaces the session with a tombstone. A request that loaded the session earlier may still save or renew it.
+ * Each of those writes is conditional on the version that it read, so it finds the tombstone and is dropped.
+ *
+ * Sessions are protected from eviction as far as share.ts grants it. One that is not ends with a space, which JSON
+ * allows, and gets another chance whenever it is loaded.
  */
 import { type AckLevel, HengeError, type Keyspace, type SetOptions, type Version } from '../../index.js';
+import { finiteTtl } from '../base/settings.js';
+import type { Warnings } from '../base/warnings.js';
+import { type Cookie, catchUp, hasData, type SessionData } from './cookies.js';
 import { DurableWrites, hasCode } from './durable.js';
+import { ProtectedShare } from './share.js';
 
 export interface RecordSettings {
   readonly protect: boolean;
   readonly deadlineMs: number;
 }
 
-export interface FoundSession {
-  readonly data: object;
-  readonly ttlMs: number;
+/** What a read found under an id: a session or a tombstone. */
+export interface Stored {
+  readonly value: unknown;
+  readonly version: Version;
+  /** By `Date.now`. */
+  readonly expiresAt: number;
+}
+
+/** A session is `loaded` once its visitor has come back. A login makes a `regenerated` one. */
+export type Standing = 'new' | 'loaded' | 'regenerated';
+
+/** A session to write. */
+export interface Draft {
+  readonly json: string;
+  /** By `Date.now`. */
+  readonly expiresAt: number;
+  /** A stored session keeps its expiry, which another request may have moved. */
+  readonly keepsExpiry?: boolean;
+  readonly hasData: boolean;
+  /** Undefined: it counts as loaded if it is stored already. */
+  readonly standing: Standing | undefined;
 }
 
 const TOMBSTONE = 'null';
 /** Three times as long as Node.js lets a request take to arrive. */
 const TOMBSTONE_MS = 15 * 60_000;
+const UNPROTECTED = ' ';
+const FULL = "a node's protected share is full, so it may evict idle sessions; raise --memory or --max-protected";
+/** A load waits no longer for the protection of its session: reads go on during a failover, and writes do not. */
+const PROTECT_MS_MAX = 1_000;
+/** About 2 MB of ids. The oldest is forgotten. */
+const EXPOSED_MAX = 20_000;
 /** Sessions that `clear` ends at once. */
 const BATCH_SIZE = 500;
 
 export class SessionRecords {
   readonly #keys: Keyspace;
   readonly #settings: RecordSettings;
+  readonly #warnings: Warnings;
   readonly #durable: DurableWrites;
+  readonly #share: ProtectedShare;
   /** The last save or logout of each session that has one under way. They keep their order, although they repeat. */
-  readonly #writes = new Map<string, Promise<void>>();
+  readonly #writes = new Map<string, Promise<unknown>>();
+  /** Loaded sessions that found no protection, with their expiries. Their tombstones may be evicted too. */
+  readonly #exposed = new Map<string, number>();
   #hasWarned = false;
 
-  constructor(keys: Keyspace, settings: RecordSettings) {
+  constructor(keys: Keyspace, settings: RecordSettings, warnings: Warnings) {
     this.#keys = keys;
     this.#settings = settings;
+    this.#warnings = warnings;
     this.#durable = new DurableWrites(keys);
+    this.#share = new ProtectedShare(keys);
   }
 
-  async find(id: string): Promise<FoundSession | undefined> {
-    // A read with a level bypasses the near cache.
-    const entry = await this.#keys.getEntry(id, { read: 'primary' });
-    if (entry === undefined || entry.value === TOMBSTONE) return undefined;
-    return { data: parse(entry.value), ttlMs: entry.ttlMs };
+  /** Reads a session for a visitor who has come back. */
+  async load(id: string): Promise<{ data: SessionData; stored: Stored } | undefined> {
+    // An app may answer without waiting for its save or logout. The caller of that write gets its error.
+    if (this.#writes.has(id)) await this.#writes.get(id)?.catch(() => {});
+    const stored = await this.#read(id);
+    if (!isSession(stored)) return undefined;
+    const data = dataOf(stored);
+    const isWanted = this.#settings.protect && !isProtected(stored);
+    return { data, stored: isWanted ? await this.#protect(id, stored, hasData(data)) : stored };
   }
 
   /** Stores a session whatever its id holds. */
-  create(id: string, json: string, ttl: number): Promise<void> {
-    return this.#inTurn(id, async (ack) => void (await this.#put(id, json, { ttl, ack })));
+  create(id: string, draft: Draft): Promise<unknown> {
+    return this.#inTurn(id, (ack) => this.#put(id, draft, { ack }));
   }
 
-  /** Stores a session unless it has been destroyed. */
-  update(id: string, json: string, ttl: number): Promise<void> {
+  /** Stores a session unless it has been destroyed. `known` saves a read. Resolves to whether it was stored before. */
+  update(id: string, draft: Draft, known?: Stored): Promise<boolean> {
     return this.#inTurn(id, async (ack) => {
-      const { deadlineMs } = this.#settings;
-      for (const endAt = performance.now() + deadlineMs; performance.now() < endAt; ) {
-        const entry = await this.#keys.getEntry(id, { read: 'primary', deadlineMs });
-        if (entry?.value === TOMBSTONE) return;
-        const condition = entry === undefined ? { ifAbsent: true as const } : { ifVersion: entry.version };
-        if ((await this.#put(id, json, { ttl, ack, ...condition })) !== undefined) return;
+      for await (const stored of this.#attempts(id, known)) {
+        if (stored?.value === TOMBSTONE) return true;
+        if (stored === undefined && this.#hasEnded(id, draft)) return false;
+        const condition = stored === undefined ? { ifAbsent: true as const } : { ifVersion: stored.version };
+        if (await this.#put(id, draft, { ack, ...condition }, stored)) return stored !== undefined;
       }
       throw new HengeError('DEADLINE', 'other processes wrote the session until the deadline; it was not saved');
     });
   }
 
-  /** Keeps the protection, and creates nothing. A tombstone stays one. */
-  async touch(id: string, ttl: number): Promise<void> {
-    const touch = () => this.#keys.touch(id, ttl, { ack: 'one', deadlineMs: this.#settings.deadlineMs });
-    await touch().catch((error) => (hasCode(error, 'CONNECTION_LOST') ? touch() : Promise.reject(error)));
+  /** Gives a stored session a new cookie and expiry, and keeps its data. It creates nothing. */
+  async renew(id: string, cookie: Cookie | undefined, expiresAt: number, known?: Stored): Promise<void> {
+    const renew = async () => {
+      // If others write the session until the deadline, they have renewed it.
+      for await (const stored of this.#attempts(id, known)) {
+        if (!isSession(stored)) return;
+        const data = parse(stored.value);
+        if (data instanceof HengeError) return;
+        const json = JSON.stringify(cookie === undefined ? data : { ...data, cookie });
+        const draft: Draft = { json, expiresAt, hasData: hasData(data), standing: 'loaded' };
+        if (await this.#put(id, draft, { ack: 'one', ifVersion: stored.version }, stored)) return;
+      }
+    };
+    await renew().catch((error) => (hasCode(error, 'CONNECTION_LOST') ? renew() : Promise.reject(error)));
   }
 
   destroy(id: string): Promise<void> {
     return this.#inTurn(id, async (ack) => {
       const options = { ttl: TOMBSTONE_MS, ack, deadlineMs: this.#settings.deadlineMs };
-      // A logout must work when the protected share is full.
-      await this.#put(id, TOMBSTONE, options).catch((error) =>
-        hasCode(error, 'PROTECTED_FULL') ? this.#keys.set(id, TOMBSTONE, options) : Promise.reject(error),
-      );
+      // Every login ends a session, and most of those were never stored. A flood of them must not fill the share.
+      const isCrowded = this.#settings.protect && !this.#share.canSpare(id.length + TOMBSTONE.length);
+      if (isCrowded && (await this.#keys.set(id, TOMBSTONE, { ...options, ifAbsent: true })) !== undefined) return;
+      await this.#set(id, { value: TOMBSTONE, unprotected: TOMBSTONE }, { ...options, protect: true });
     });
   }
 
   /** Every session once, with its id. */
   async *all(): AsyncGenerator<[string, object], void, undefined> {
     for await (const ids of this.#batchesOfIds()) {
-      const found = await Promise.all(ids.map((id) => this.find(id)));
-      for (const [at, session] of found.entries()) if (session !== undefined) yield [ids[at] as string, session.data];
+      const found = await Promise.all(ids.map((id) => this.#read(id)));
+      for (const [at, stored] of found.entries()) if (isSession(stored)) yield [ids[at] as string, dataOf(stored)];
     }
   }
 
@@ -103,7 +153,7 @@ export class SessionRecords {
     yield batch;
   }
 
-  #inTurn(id: string, write: (ack: AckLevel) => Promise<void>): Promise<void> {
+  #inTurn<T>(id: string, write: (ack: AckLevel) => Promise<T>): Promise<T> {
     const run = () => this.#durable.run(write);
     const done = this.#writes.get(id)?.then(run, run) ?? run();
     this.#writes.set(id, done);
@@ -112,31 +162,115 @@ export class SessionRecords {
     return done;
   }
 
-  /** Resolves as `set` does: with a condition, to the version or undefined. */
-  async #put(id: string, json: string, options: SetOptions): Promise<Version | undefined> {
-    const set = (protect: boolean) =>
-      this.#keys.set(id, json, { ...options, protect, deadlineMs: this.#settings.deadlineMs }) as Promise<never>;
+  async #read(id: string, deadlineMs?: number): Promise<Stored | undefined> {
+    const askedAt = Date.now();
+    // A read with a level bypasses the near cache.
+    const entry = await this.#keys.getEntry(id, { read: 'primary', deadlineMs });
+    return entry && { value: entry.value, version: entry.version, expiresAt: askedAt + entry.ttlMs };
+  }
+
+  /** What the id holds, for each attempt at a conditional write until the deadline. */
+  async *#attempts(id: string, known: Stored | undefined): AsyncGenerator<Stored | undefined, void, undefined> {
+    const { deadlineMs } = this.#settings;
+    if (known !== undefined) yield known;
+    for (const endAt = performance.now() + deadlineMs; performance.now() < endAt; ) {
+      yield await this.#read(id, deadlineMs);
+    }
+  }
+
+  /** Whether a session that is missing has expired, or may have had a tombstone that was evicted. */
+  #hasEnded(id: string, draft: Draft): boolean {
+    return draft.expiresAt <= Date.now() || (this.#exposed.get(id) ?? 0) > Date.now();
+  }
+
+  /** If the share is full, this writes the session all the same: eviction spares what was just written. */
+  async #protect(id: string, stored: Stored, isWorthIt: boolean): Promise<Stored> {
+    const json = (stored.value as string).trimEnd();
+    if (!isWorthIt && !this.#share.canSpare(0)) return stored;
+    const draft: Draft = {
+      json,
+      expiresAt: stored.expiresAt,
+      keepsExpiry: true,
+      hasData: isWorthIt,
+      standing: 'loaded',
+    };
+    const deadlineMs = Math.min(this.#settings.deadlineMs, PROTECT_MS_MAX);
+    const writing = this.#put(id, draft, { ack: 'one', ifVersion: stored.version, deadlineMs }, stored);
+    // The session was read, so the request can go on. Its next load tries again.
+    const written = await writing.catch(() => undefined);
+    this.#exposed.delete(id);
+    if (written !== undefined && !isProtected(written)) this.#exposed.set(id, stored.expiresAt);
+    if (this.#exposed.size > EXPOSED_MAX) this.#exposed.delete(this.#exposed.keys().next().value as string);
+    return { ...stored, ...written };
+  }
+
+  #put(id: string, draft: Draft, options: SetOptions, stored?: Stored): Promise<Written | undefined> {
+    const { json } = draft;
+    const { protect: mayProtect, deadlineMs } = this.#settings;
+    const protect = mayProtect && this.#deservesProtection(draft, stored);
+    const life = { ttl: finiteTtl(draft.expiresAt - Date.now()), keepTtl: draft.keepsExpiry, protect };
+    const unprotected = mayProtect ? json + UNPROTECTED : json;
+    return this.#set(id, { value: json, unprotected }, { deadlineMs, ...life, ...options });
+  }
+
+  #deservesProtection({ json, hasData, standing }: Draft, stored: Stored | undefined): boolean {
+    if (stored !== undefined && isProtected(stored)) return true;
+    const isNew = standing === undefined ? stored === undefined : standing === 'new';
+    if (isNew || !hasData) return (hasData || !isNew) && this.#share.canSpare(json.length);
+    if (this.#share.hasRoom(json.length) || standing === 'regenerated') return true;
+    this.#warnings.once('HENGE_SESSION_PROTECTED_FULL', FULL);
+    return false;
+  }
+
+  /** Writes without protection where a node has none to give. Undefined: the write had no condition, or it failed. */
+  async #set(id: string, values: Values, options: SetOptions): Promise<Written | undefined> {
+    const protect = this.#settings.protect && options.protect === true;
+    const value = protect ? values.value : values.unprotected;
     try {
-      return await set(this.#settings.protect);
+      const version = (await this.#keys.set(id, value, { ...options, protect })) as Version | undefined;
+      return version === undefined ? undefined : { value, version };
     } catch (error) {
-      if (!hasCode(error, 'UNSUPPORTED')) throw error;
+      if (protect && hasCode(error, 'PROTECTED_FULL')) {
+        this.#share.noteFull();
+        this.#warnings.once('HENGE_SESSION_PROTECTED_FULL', FULL);
+        return this.#set(id, values, { ...options, protect: false });
+      }
+      if (!protect || !hasCode(error, 'UNSUPPORTED')) throw error;
       if (!this.#hasWarned) {
         const message = "A node's release cannot protect sessions from eviction. Upgrade it, or it may lose some.";
         process.emitWarning(message, { code: 'HENGE_SESSION_UNPROTECTED' });
       }
       this.#hasWarned = true;
-      return set(false);
+      return this.#set(id, values, { ...options, protect: false });
     }
   }
 }
 
-function parse(value: unknown): object {
+type Written = Pick<Stored, 'value' | 'version'>;
+type Values = { readonly value: string; readonly unprotected: string };
+
+function isSession(stored: Stored | undefined): stored is Stored {
+  return stored !== undefined && stored.value !== TOMBSTONE;
+}
+
+function isProtected({ value }: Written): boolean {
+  return typeof value === 'string' && !value.endsWith(UNPROTECTED);
+}
+
+function dataOf({ value, expiresAt }: Stored): SessionData {
+  const data = parse(value);
+  if (data instanceof HengeError) throw data;
+  catchUp(data, expiresAt);
+  return data;
+}
+
+function parse(value: unknown): SessionData | HengeError {
   let cause: unknown;
   try {
     const data: unknown = typeof value === 'string' ? JSON.parse(value) : undefined;
-    if (typeof data === 'object' && data !== null) return data;
+    if (typeof data === 'object' && data !== null) return data as SessionData;
   } catch (error) {
     cause = error;
   }
-  throw new HengeError('CORRUPT_VALUE', "the value under this session's id is no session", { cause });
+  return new HengeError('CORRUPT_VALUE', "the value under this session's id is no session", { cause });
 }

@@ -1,0 +1,103 @@
+/** Sessions in a rolling upgrade: today's store on released nodes, and beside the released stores. */
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { HengeSessionStore } from '../../src/adapters/session/index.js';
+import { Henge } from '../../src/index.js';
+import { TestCluster } from '../support/cluster.js';
+import { RELEASES } from '../support/releases/builds.js';
+import { MixedCluster } from '../support/releases/mixed-cluster.js';
+import { expressApp, FRAMEWORKS, HOUR_MS } from '../support/session-apps.js';
+import { Visitor } from '../support/web.js';
+
+/** Generous, for a busy machine. */
+const PATIENT = { deadlineMs: 20_000 };
+const ADAPTERS = RELEASES.map(({ name, main }) => ({ name, path: join(main, '../../../dist-client/session.cjs') }));
+
+it.for(RELEASES)('stores sessions on nodes of $name, and warns if they cannot protect', async (release) => {
+  await using cluster = await MixedCluster.start(release, 'a', { hasUsers: false });
+  const store = new HengeSessionStore(cluster.node('a').address, PATIENT);
+  const warning = release.name === '82fccb06' ? once(process, 'warning') : undefined;
+
+  await store.set('id', { user: 'ada' });
+
+  if (warning) expect(await warning).toMatchObject([{ code: 'HENGE_SESSION_UNPROTECTED' }]);
+  expect(await store.get('id')).toEqual({ user: 'ada' });
+  await store.destroy('id');
+  expect(await store.get('id')).toBeNull();
+  await store.close();
+});
+
+describe.each(ADAPTERS.filter(({ path }) => existsSync(path)))('beside the store of $name', ({ name, path }) => {
+  let released: () => HengeSessionStore;
+  let today: () => HengeSessionStore;
+
+  beforeAll(async () => {
+    const cluster = await TestCluster.start('a', '--workers=1');
+    const henge = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
+    const Released: typeof HengeSessionStore = createRequire(import.meta.url)(path).HengeSessionStore;
+    released = () => new Released(henge, PATIENT);
+    today = () => new HengeSessionStore(henge, PATIENT);
+    return async () => {
+      await henge.close();
+      await cluster[Symbol.asyncDispose]();
+    };
+  });
+
+  it.each(FRAMEWORKS)('%s shares logins, changes and logouts in both directions', async (_framework, start) => {
+    await using before = await start(released());
+    await using after = await start(today());
+
+    for (const [one, other] of [
+      [before, after],
+      [after, before],
+    ] as const) {
+      const ada = new Visitor();
+      await ada.visit(one, '/login/ada');
+      for (const site of [other, one, other]) await ada.visit(site, '/add/tea');
+      for (const site of [one, other])
+        expect(JSON.parse(await ada.read(site, '/show'))[0]).toEqual({
+          cookie: expect.any(Object),
+          user: 'ada',
+          cart: ['tea', 'tea', 'tea'],
+        });
+      await new Visitor(ada.cookie).visit(one, '/logout');
+      expect(await ada.read(other, '/me')).toBe('nobody');
+    }
+  });
+
+  it('writes unprotected sessions that the released store reads', async () => {
+    await today().set('empty', { cookie: { path: '/' } });
+
+    expect(await released().get('empty')).toEqual({ cookie: { path: '/' } });
+  });
+
+  it('takes the expiry of a session that the released store has renewed', async () => {
+    const cookie = (ms: number) => ({ originalMaxAge: ms, expires: new Date(Date.now() + ms) });
+    await released().set('renewed', { cookie: cookie(HOUR_MS), user: 'ada' });
+    await released().touch('renewed', { cookie: cookie(3 * HOUR_MS) });
+
+    const session = await today().get<{ cookie: { expires: string } }>('renewed');
+
+    expect((Date.parse(session?.cookie.expires ?? '') - Date.now()) / HOUR_MS).toBeCloseTo(3, 1);
+  });
+
+  it.runIf(name === '3d0c1fd8')(
+    'sends a cookie again that the released store sent without its attributes',
+    async () => {
+      const options = { cookie: { maxAge: HOUR_MS, sameSite: 'strict' }, settings: { rolling: false } };
+      await using before = await expressApp(released(), options);
+      await using after = await expressApp(today(), options);
+      const ada = new Visitor();
+      await ada.visit(before, '/login/ada');
+      expect((await ada.visit(before, '/add/tea')).headers.get('set-cookie')).toBe(ada.cookie);
+
+      const [repaired, next] = [await ada.visit(after, '/me'), await ada.visit(after, '/me')];
+
+      expect(repaired.headers.get('set-cookie')).toMatch(/; Path=\/; Expires=.*; HttpOnly; SameSite=Strict$/);
+      expect([next.text, next.headers.get('set-cookie')]).toEqual(['ada', null]);
+    },
+  );
+});
