@@ -173,6 +173,26 @@ describe('the store of express-rate-limit', () => {
     expect(await neighbour.get('')).toMatchObject({ totalHits: 1 });
   });
 
+  it('finishes a refund of several steps before it shuts down', async () => {
+    const store = new HengeRateLimitStore({ seeds: cluster.seeds, deadlineMs: 20_000 }, { name: 'shutdown' });
+    rateLimit({ store, windowMs: HOUR_MS });
+    await store.increment('ada');
+
+    void [store.decrement('ada'), store.decrement('ada')];
+    await store.shutdown();
+
+    expect(await henge.get(`rate-limit/shutdown/${HOUR_MS}:=ada`)).toBe(0);
+  });
+
+  it('fails a reset in an outage, but not a refund', async () => {
+    await using fake = fakeHenge();
+    const store = storeOn(fake);
+    fake.fail();
+
+    await expect(store.decrement('ada')).resolves.toBeUndefined();
+    await expect(store.resetKey('ada')).rejects.toMatchObject({ code: 'UNREACHABLE' });
+  });
+
   it('protects counters from eviction if asked to', async () => {
     const store = new HengeRateLimitStore(henge, { name: 'login', protect: true });
     rateLimit({ store });
@@ -195,6 +215,26 @@ describe('the store of @fastify/rate-limit', () => {
 
     expect(await statusesOf(second, '/', '/a', '/resend', '/own')).toEqual([429, 429, 429, 429]);
     expect(await statusesOf(second, '/b', '/other')).toEqual([200, 200]);
+  });
+
+  it.for([
+    ['7', [1]],
+    ['9', [1, -1]],
+    ['9, with a ban', [1, 5]],
+    ['10', [HOUR_MS, 1]],
+  ] as const)('takes window and limit from the arguments of version %s', async ([, values]) => {
+    await using fake = fakeHenge();
+    const Store = fastifyRateLimitStore(fake, { name: 'api' });
+    const store = new Store({ timeWindow: HOUR_MS, max: () => 1, continueExceeding: true });
+    const hit = () =>
+      new Promise((resolve) =>
+        Reflect.apply(store.incr, store, ['ada', (_: never, hits: never) => resolve(hits), ...values]),
+      );
+    await hit();
+
+    fake.advance('40m');
+
+    expect(await hit()).toEqual({ current: 2, ttl: HOUR_MS });
   });
 
   it('bans', async () => {

@@ -26,9 +26,9 @@ interface Calls {
 }
 
 export class Connection {
+  readonly warnings: Warnings;
   readonly #source: ClientSource;
   readonly #defaults: ConnectOptions;
-  readonly #warnings: Warnings;
   #client: Promise<Keyspace> | undefined;
   #own: Henge | undefined;
   #calls: Calls = { count: 0 };
@@ -42,7 +42,7 @@ export class Connection {
     }
     this.#source = source;
     this.#defaults = defaults;
-    this.#warnings = warnings;
+    this.warnings = warnings;
     // The calls report a rejected promise. Before the first call it must not end the process as unhandled.
     if (isPromise(source)) source.then(undefined, () => {});
   }
@@ -53,10 +53,10 @@ export class Connection {
     calls.count++;
     try {
       const result = await work(await this.client());
-      this.#warnings.succeeded();
+      this.warnings.succeeded();
       return result;
     } catch (error) {
-      this.#warnings.failed(error);
+      this.warnings.failed(error);
       throw error;
     } finally {
       if (--calls.count === 0) calls.onEnd?.();
@@ -72,13 +72,13 @@ export class Connection {
     const client = this.#open();
     this.#client = client;
     client.catch((error) => {
-      this.#warnings.failed(error, true);
+      this.warnings.failed(error, true);
       if (this.#client === client) this.#client = undefined;
     });
     return client;
   }
 
-  /** Waits for the calls that are under way, and closes the client if it was made here. A later call makes a new one. */
+  /** Waits for the calls under way, and closes the client if it was made here. A later call makes a new one. */
   async close(): Promise<void> {
     const [own, calls] = [this.#own, this.#calls];
     this.#calls = { count: 0 };

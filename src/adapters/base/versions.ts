@@ -22,11 +22,13 @@ export interface Supported {
 /** The folder of the package that a line of a stack lies in. */
 const PACKAGE_IN_STACK = /(?:\(|at (?:async )?)((?:file:|\/|\w:\\).*[\\/]node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+)/g;
 
-export function checkVersion(warnings: Warnings, { name, from, below }: Supported): void {
+/** Returns the version, supported or not. */
+export function checkVersion(warnings: Warnings, { name, from, below }: Supported): string | undefined {
   const version = versionOf(name);
-  if (version === undefined || (!isBefore(version, from) && isBefore(version, below))) return;
+  if (version === undefined || (!isBefore(version, from) && isBefore(version, below))) return version;
   const text = `${name} ${version} is not supported and may not work; use a version from ${from} and below ${below}`;
   warnings.once('HENGE_UNSUPPORTED_VERSION', text);
+  return version;
 }
 
 /** Compares major, minor and patch. A prerelease counts as its release. */

@@ -32,51 +32,53 @@ export class Counters {
     this.#protect = protect;
   }
 
-  async add(key: string, windowMs: number): Promise<Hits> {
-    const options = { ttl: finiteTtl(windowMs), protect: this.#protect };
-    const { value, ttlMs } = await (await this.#open()).incrementEntry(keyOf(key), 1, options);
-    // A refund can take a counter below zero for a moment.
-    const current = Math.max(value, 1);
-    // A counter that somebody wrote without an expiry would lock its user out for good.
-    return { current, ttl: Number.isFinite(ttlMs) ? ttlMs : await this.prolong(key, windowMs) };
-  }
-
-  /** Ends the window this long from now, and resolves to that time. */
-  async prolong(key: string, windowMs: number): Promise<number> {
-    const ttl = finiteTtl(windowMs);
-    await (await this.#open()).touch(keyOf(key), ttl);
-    return ttl;
+  /** Counts a hit. If `penaltyOf` returns milliseconds for the new count, the window ends that long from now. */
+  add(key: string, windowMs: number, penaltyOf?: (current: number) => number | undefined): Promise<Hits> {
+    return this.#run(async (keys) => {
+      const options = { ttl: finiteTtl(windowMs), protect: this.#protect };
+      const { value, ttlMs } = await keys.incrementEntry(keyOf(key), 1, options);
+      // A refund can take a counter below zero for a moment.
+      const current = Math.max(value, 1);
+      // A counter that somebody wrote without an expiry would lock its user out for good.
+      const newMs = penaltyOf?.(current) ?? (Number.isFinite(ttlMs) ? undefined : windowMs);
+      if (newMs === undefined) return { current, ttl: ttlMs };
+      const ttl = finiteTtl(newMs);
+      await keys.touch(keyOf(key), ttl);
+      return { current, ttl };
+    });
   }
 
   /** Takes a hit back. Creates no counter, and leaves none below zero. */
-  async refund(key: string): Promise<Hits | undefined> {
-    const keys = await this.#open();
-    const count = await keys.incrementEntry(keyOf(key), -1, { create: false });
-    if (count === undefined) return undefined;
-    if (count.value < 0) await keys.increment(keyOf(key), 1, { create: false });
-    return { current: Math.max(count.value, 0), ttl: count.ttlMs };
+  refund(key: string): Promise<Hits | undefined> {
+    return this.#run(async (keys) => {
+      const count = await keys.incrementEntry(keyOf(key), -1, { create: false });
+      if (count === undefined) return undefined;
+      if (count.value < 0) await keys.increment(keyOf(key), 1, { create: false });
+      return { current: Math.max(count.value, 0), ttl: count.ttlMs };
+    });
   }
 
   async read(key: string): Promise<Hits | undefined> {
     // A read with a level bypasses the near cache.
-    const entry = await (await this.#open()).getEntry<number>(keyOf(key), { read: 'primary' });
+    const entry = await this.#run((keys) => keys.getEntry<number>(keyOf(key), { read: 'primary' }));
     return entry && { current: Math.max(entry.value, 0), ttl: entry.ttlMs };
   }
 
   async reset(key: string): Promise<void> {
-    await (await this.#open()).delete(keyOf(key));
+    await this.#run((keys) => keys.delete(keyOf(key)));
   }
 
   async resetAll(): Promise<void> {
-    await (await this.#open()).clear();
+    await this.#run((keys) => keys.clear());
   }
 
-  async #open(): Promise<Keyspace> {
-    await endOfTurn();
-    const client = await this.#connection.client();
-    if (this.#keys === undefined || client !== this.#client) this.#keys = client.namespace(this.#namespace);
-    this.#client = client;
-    return this.#keys;
+  #run<T>(work: (keys: Keyspace) => Promise<T>): Promise<T> {
+    return this.#connection.run(async (client) => {
+      await endOfTurn();
+      if (this.#keys === undefined || client !== this.#client) this.#keys = client.namespace(this.#namespace);
+      this.#client = client;
+      return work(this.#keys);
+    });
   }
 }
 

@@ -2,8 +2,14 @@
 import { HengeError } from '../../index.js';
 import { type ClientSource, Connection } from '../base/connection.js';
 import { BOOLEAN, checkSettings, milliseconds, NAME } from '../base/settings.js';
-import { endOfTurn } from '../base/turn.js';
+import { checkVersion } from '../base/versions.js';
+import { Warnings } from '../base/warnings.js';
 import { Counters, type Hits } from './counters.js';
+
+const EXPRESS = { name: 'express-rate-limit', from: '6.0.0', below: '9.0.0' };
+const FASTIFY = { name: '@fastify/rate-limit', from: '7.0.0', below: '12.0.0' };
+/** The default of @fastify/rate-limit. */
+const WINDOW_MS_DEFAULT = 60_000;
 
 export interface RateLimitOptions {
   /** Limiters with the same name share their counts, in all processes. Give each limiter a name of its own. */
@@ -19,7 +25,7 @@ export interface ExpressHits {
 
 /** The `store` of express-rate-limit. */
 export class HengeRateLimitStore {
-  /** By this, express-rate-limit notices a request that is counted twice. */
+  /** By this, express-rate-limit notices a request that is counted twice. `init` adds the window to the name. */
   readonly prefix: string;
   readonly #connection: Connection;
   readonly #options: RateLimitOptions;
@@ -28,13 +34,15 @@ export class HengeRateLimitStore {
   constructor(source: ClientSource | undefined, options: RateLimitOptions) {
     checkOptions('HengeRateLimitStore', options);
     this.prefix = `${encodeURIComponent(options.name)}:`;
-    this.#connection = new Connection(source);
+    this.#connection = connect(source);
     this.#options = options;
   }
 
   init({ windowMs }: { readonly windowMs: number }): void {
+    checkVersion(this.#connection.warnings, EXPRESS);
     checkSettings('rateLimit', { windowMs }, { windowMs: milliseconds(0) });
     const { name, protect = false } = this.#options;
+    Object.assign(this, { prefix: `${encodeURIComponent(name)}/${windowMs}:` });
     this.#window = { ms: windowMs, counters: new Counters(this.#connection, [name, String(windowMs)], protect) };
   }
 
@@ -48,28 +56,38 @@ export class HengeRateLimitStore {
     return hits && forExpress(hits);
   }
 
+  /** Never fails because of the cache: the response is sent, and before 8.7.4 a rejection would end the process. */
   async decrement(key: string): Promise<void> {
-    await this.#initialized().counters.refund(key);
+    const { counters } = this.#initialized();
+    // The hit stays counted until its window ends. The connection has warned of an outage.
+    await counters.refund(key).catch(() => {});
   }
 
-  async resetKey(key: string): Promise<void> {
-    await this.#initialized().counters.reset(key);
+  resetKey(key: string): Promise<void> {
+    return droppable(async () => this.#initialized().counters.reset(key));
   }
 
   /** Resets this limiter's counters. It scans the cluster. */
-  async resetAll(): Promise<void> {
-    await this.#initialized().counters.resetAll();
+  resetAll(): Promise<void> {
+    return droppable(async () => this.#initialized().counters.resetAll());
   }
 
-  /** Closes the client if the store made it. */
+  /** Waits for the calls that are under way, and closes the client if the store made it. */
   shutdown(): Promise<void> {
-    return closeAfterCalls(this.#connection);
+    return this.#connection.close();
   }
 
   #initialized(): { readonly ms: number; readonly counters: Counters } {
     if (this.#window !== undefined) return this.#window;
     throw new HengeError('INVALID_ARGUMENT', 'pass the store to rateLimit() first, with a windowMs in milliseconds');
   }
+}
+
+/** Apps drop the promise of a reset, since the limiter's types say void. Only a caller who waits gets the error. */
+function droppable(call: () => Promise<void>): Promise<void> {
+  const result = call();
+  result.catch(() => {});
+  return result;
 }
 
 const forExpress = ({ current, ttl }: Hits): ExpressHits => ({
@@ -106,7 +124,7 @@ interface FastifySettings {
 export function fastifyRateLimitStore(source: ClientSource | undefined, options: RateLimitOptions): FastifyStoreClass {
   checkOptions('fastifyRateLimitStore', options);
   const { name, protect = false } = options;
-  const connection = new Connection(source);
+  const connection = connect(source);
 
   return class Store implements FastifyStore {
     readonly #settings: FastifySettings;
@@ -114,17 +132,27 @@ export function fastifyRateLimitStore(source: ClientSource | undefined, options:
     /** How many limiters without a route were made, by their settings. */
     readonly #unnamed = new Map<string, number>();
 
-    constructor(settings: FastifySettings, scope: readonly string[] = ['global']) {
+    constructor(settings: FastifySettings, scope?: readonly string[]) {
+      if (scope === undefined) checkVersion(connection.warnings, FASTIFY);
       this.#settings = settings;
-      this.#counters = new Counters(connection, [name, ...scope], protect);
+      this.#counters = new Counters(connection, [name, ...(scope ?? ['global'])], protect);
     }
 
     static close(): Promise<void> {
-      return closeAfterCalls(connection);
+      return connection.close();
     }
 
-    incr(key: string, callback: FastifyCallback, timeWindow: number, max: number): void {
-      report(this.#count(key, timeWindow, max), callback);
+    /** The plugin passes (timeWindow, max) from version 10 on, (max, ban) in 9, and only (max) before. */
+    incr(key: string, callback: FastifyCallback, first: number, second?: number): void {
+      const { continueExceeding, exponentialBackoff } = this.#settings;
+      const windowMs = this.#fixedWindowMs() ?? first;
+      const isFirstMax = second === undefined || second < 0 || first !== windowMs || first === this.#settings.max;
+      const max = isFirstMax ? first : second;
+      const penaltyOf = (current: number) => {
+        if (current <= max || !(continueExceeding || exponentialBackoff)) return undefined;
+        return Math.max(windowMs, 1) * (continueExceeding ? 1 : 2 ** (current - max - 1));
+      };
+      report(this.#counters.add(key, windowMs, penaltyOf), callback);
     }
 
     read(key: string, callback: FastifyCallback): void {
@@ -139,12 +167,14 @@ export function fastifyRateLimitStore(source: ClientSource | undefined, options:
       return new Store(settings, this.#scopeOf(settings));
     }
 
-    async #count(key: string, windowMs: number, max: number): Promise<Hits> {
-      const hits = await this.#counters.add(key, windowMs);
-      const { continueExceeding, exponentialBackoff } = this.#settings;
-      if (hits.current <= max || !(continueExceeding || exponentialBackoff)) return hits;
-      const factor = continueExceeding ? 1 : 2 ** (hits.current - max - 1);
-      return { current: hits.current, ttl: await this.#counters.prolong(key, Math.max(windowMs, 1) * factor) };
+    /** Undefined: each call brings its window. */
+    #fixedWindowMs(): number | undefined {
+      const { timeWindow } = this.#settings;
+      if (typeof timeWindow === 'number') return timeWindow;
+      if (typeof timeWindow === 'function' || !('timeWindow' in this.#settings)) return undefined;
+      // Up to version 9 the plugin goes on with a text that it could not parse.
+      connection.warnings.once('HENGE_BAD_SETTINGS', `a timeWindow of '${name}' is not a duration, so it is a minute`);
+      return WINDOW_MS_DEFAULT;
     }
 
     #scopeOf({ groupId, routeInfo = {}, max, timeWindow }: FastifySettings): string[] {
@@ -162,10 +192,7 @@ export function fastifyRateLimitStore(source: ClientSource | undefined, options:
 
 const withPatterns = (_name: string, value: unknown): unknown => (value instanceof RegExp ? String(value) : value);
 
-/** Calls that wait for their turn are sent first. */
-function closeAfterCalls(connection: Connection): Promise<void> {
-  return endOfTurn().then(() => connection.close());
-}
+const connect = (source: ClientSource | undefined) => new Connection(source, {}, new Warnings('henge/rate-limit'));
 
 function report(hits: Promise<Hits | undefined>, callback: FastifyCallback): void {
   hits.then((found) => callback(null, found ?? { current: 0, ttl: 0 }), callback);
