@@ -1,8 +1,11 @@
 /** `henge/bentocache`: a driver for bentocache's second layer. Bentocache decides what an error of the cache means. */
 
 import type { ConnectOptions } from '../index.js';
-import { type ClientOrUrl, type ClientSource, Connection, optionsWithClient } from './base/connection.js';
-import { namespaceOf, Shelf, STORE_DEFAULTS } from './base/shelf.js';
+import { type ClientOrUrl, type ClientSource, type Connection, optionsWithClient } from './base/connection.js';
+import { connectionOf, namespaceOf, Shelf } from './base/shelf.js';
+import { checkVersion } from './base/versions.js';
+
+const SUPPORTED = { name: 'bentocache', from: '1.0.0', below: '2.0.0' };
 
 /** The options of the client that the driver makes, or a `client` to share. */
 export interface HengeDriverOptions extends Omit<ConnectOptions, 'ttl'> {
@@ -15,6 +18,8 @@ export interface HengeDriver {
   readonly type: 'l2';
   namespace(name: string): HengeDriver;
   get(key: string): Promise<string | undefined>;
+  /** Bentocache 1.0 calls this. */
+  has(key: string): Promise<boolean>;
   pull(key: string): Promise<string | undefined>;
   /** `ttl` is in milliseconds. Without one the item never expires. */
   set(key: string, value: string, ttl?: number): Promise<boolean>;
@@ -33,10 +38,13 @@ export interface HengeLayer {
 /** For `bentostore().useL2Layer(hengeDriver({ url }))`. */
 export function hengeDriver(given?: HengeDriverOptions | ClientOrUrl): HengeLayer {
   const { client, prefix, ...connectOptions } = optionsWithClient<HengeDriverOptions>(given);
-  const connection = new Connection(client === undefined ? connectOptions : client, STORE_DEFAULTS);
+  const connection = connectionOf('bentocache', client, connectOptions);
   return {
     options: prefix === undefined ? {} : { prefix },
-    factory: (config) => driverOf(connection, new Shelf(connection, namespaceOf('bentocache', config.prefix))),
+    factory(config) {
+      checkVersion(connection.warnings, SUPPORTED);
+      return driverOf(connection, new Shelf(connection, namespaceOf('bentocache', config.prefix)));
+    },
   };
 }
 
@@ -45,6 +53,7 @@ function driverOf(connection: Connection, shelf: Shelf): HengeDriver {
     type: 'l2',
     namespace: (name) => driverOf(connection, shelf.within(name)),
     get: (key) => shelf.get(key),
+    has: (key) => shelf.has(key),
     pull: (key) => shelf.take(key),
     async set(key, value, ttl) {
       await shelf.set(key, value, ttl || Number.POSITIVE_INFINITY);

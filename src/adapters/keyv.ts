@@ -2,8 +2,9 @@
 
 import { EventEmitter } from 'node:events';
 import { HengeError } from '../index.js';
-import { type ClientSource, Connection } from './base/connection.js';
-import { namespaceOf, Shelf, STORE_DEFAULTS } from './base/shelf.js';
+import type { ClientSource, Connection } from './base/connection.js';
+import { connectionOf, namespaceOf, Shelf } from './base/shelf.js';
+import { checkVersion, isBefore } from './base/versions.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: fits the types of both versions of Keyv without importing either
 type Any = any;
@@ -23,6 +24,11 @@ type Emitter = Record<
 >;
 const Emitter: new () => Emitter = EventEmitter;
 
+const SUPPORTED = { name: 'keyv', from: '5.0.0', below: '7.0.0' };
+
+/** The frame of Keyv's own `get` in a stack. Bundlers add to the name of a class. */
+const GET_OF_KEYV = /\b_?Keyv[$\d]*\.get\b/;
+
 /** Begins a stored key that Keyv 5 gave without its namespace, so that the iterator can return it in the same form. */
 const UNPREFIXED = '\0';
 
@@ -30,10 +36,13 @@ const UNPREFIXED = '\0';
 abstract class Store extends Emitter {
   namespace?: string | undefined;
   readonly #connection: Connection;
+  #isChecked = false;
 
   constructor(source?: ClientSource) {
     super();
-    this.#connection = new Connection(source, STORE_DEFAULTS);
+    this.#connection = connectionOf('keyv', source);
+    // Keyv listens for errors when it takes a store, so the stack tells which copy of Keyv that is.
+    this.once('newListener', () => this.#checkVersion());
   }
 
   clear(): Promise<void> {
@@ -45,14 +54,25 @@ abstract class Store extends Emitter {
     return this.#connection.close();
   }
 
+  /** @internal Learns the version of the Keyv that uses this store, if it was found. */
+  protected adapt(_version: string | undefined): void {}
+
   /** @internal */
   protected get shelf(): Shelf {
+    // Keyv 5.0 does not listen if `emitErrors` is false.
+    this.#checkVersion();
     return new Shelf(this.#connection, namespaceOf('keyv', this.namespace));
   }
 
   /** @internal */
   protected report(error: unknown): void {
     if (this.listenerCount('error') > 0) this.emit('error', error);
+  }
+
+  #checkVersion(): void {
+    if (this.#isChecked) return;
+    this.#isChecked = true;
+    this.adapt(checkVersion(this.#connection.warnings, SUPPORTED));
   }
 }
 
@@ -61,12 +81,20 @@ export class KeyvHenge extends Store {
   /** Keyv 5 offers an iterator only for stores whose dialect it knows. */
   readonly opts: { dialect: string } = { dialect: 'redis' };
 
-  /** Keyv 5 makes a miss of an error here, but does not report it. */
-  get(key: string): Promise<Any> {
-    return this.shelf.get(this.#own(key)).catch((error) => {
+  #version: string | undefined;
+
+  /**
+   * A failed read is a miss, because `getRaw` passes errors on to the app. Only Keyv's own `get` gets the error: it
+   * makes the miss itself, unless the app has set `throwOnErrors`, which a store cannot see.
+   */
+  async get(key: string): Promise<Any> {
+    try {
+      return await this.shelf.get(this.#own(key));
+    } catch (error) {
       this.report(error);
-      throw error;
-    });
+      if (this.#handlesErrors && GET_OF_KEYV.test(String(new Error().stack))) throw error;
+      return undefined;
+    }
   }
 
   getMany(keys: string[]): Promise<Any[]> {
@@ -82,8 +110,7 @@ export class KeyvHenge extends Store {
   }
 
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    await this.shelf.set(this.#own(key), value, ttl || undefined);
-    return true;
+    return this.#orFalse(this.shelf.set(this.#own(key), value, ttl || undefined).then(() => true));
   }
 
   /** Resolves to a boolean for each entry: Keyv 5 returns this result, although its types ask for none. */
@@ -93,11 +120,19 @@ export class KeyvHenge extends Store {
   }
 
   async delete(key: string): Promise<boolean> {
-    return this.shelf.delete(this.#own(key));
+    return this.#orFalse(this.shelf.delete(this.#own(key)));
   }
 
+  /** Resolves to whether all keys existed, as with Keyv's own store. */
   async deleteMany(keys: string[]): Promise<boolean> {
-    return (await this.shelf.deleteMany(keys.map((key) => this.#own(key)))).includes(true);
+    const deleted = this.shelf.deleteMany(keys.map((key) => this.#own(key)));
+    // Keyv 6 wants a result for each key.
+    if (this.#version !== undefined && !isBefore(this.#version, '6.0.0')) return deleted as Any;
+    return this.#orFalse(deleted.then((all) => all.every(Boolean)));
+  }
+
+  override async clear(): Promise<void> {
+    await this.#orFalse(super.clear());
   }
 
   async *iterator(_namespace?: string): AsyncGenerator<Any[], void> {
@@ -107,10 +142,34 @@ export class KeyvHenge extends Store {
     }
   }
 
+  /** @internal */
+  protected override adapt(version: string | undefined): void {
+    this.#version = version;
+    // These versions give setMany other keys than get and set. Without the method they call set for each entry.
+    if (version !== undefined && !isBefore(version, '5.3.0') && isBefore(version, '5.5.3')) {
+      Object.assign(this, { setMany: undefined });
+    }
+  }
+
+  /** From 5.4 on, Keyv catches the errors of `get` and of writes, and has `throwOnErrors`. */
+  get #handlesErrors(): boolean {
+    return this.#version === undefined || !isBefore(this.#version, '5.4.0');
+  }
+
   /** Keyv 5 puts its namespace before each key, unless `useKeyPrefix` is false. */
   #own(key: string): string {
     if (!this.namespace) return key;
     return key.startsWith(`${this.namespace}:`) ? key.slice(this.namespace.length + 1) : UNPREFIXED + key;
+  }
+
+  async #orFalse<T>(write: Promise<T>): Promise<T | false> {
+    try {
+      return await write;
+    } catch (error) {
+      if (this.#handlesErrors) throw error;
+      this.report(error);
+      return false;
+    }
   }
 
   /** For the reads whose errors Keyv 5 would pass on to the app. */

@@ -1,8 +1,11 @@
 /** `henge/unstorage`: a driver for unstorage, and through it for Nitro and Nuxt. It passes the cache's errors on. */
 
 import { type ConnectOptions, HengeError } from '../index.js';
-import { type ClientOrUrl, type ClientSource, Connection, optionsWithClient } from './base/connection.js';
-import { namespaceOf, Shelf, STORE_DEFAULTS } from './base/shelf.js';
+import { type ClientOrUrl, type ClientSource, optionsWithClient } from './base/connection.js';
+import { connectionOf, namespaceOf, Shelf } from './base/shelf.js';
+import { checkVersion } from './base/versions.js';
+
+const SUPPORTED = { name: 'unstorage', from: '1.0.0', below: '2.0.0' };
 
 /** The options of the client that the driver makes, or a `client` to share. */
 export interface HengeDriverOptions extends Omit<ConnectOptions, 'ttl'> {
@@ -41,7 +44,8 @@ export interface HengeDriver {
 export default function hengeDriver(given?: HengeDriverOptions | ClientOrUrl): HengeDriver {
   const options = optionsWithClient<HengeDriverOptions>(given);
   const { client, base, ttl, driver: _, ...connectOptions } = options;
-  const connection = new Connection(client === undefined ? connectOptions : client, STORE_DEFAULTS);
+  const connection = connectionOf('unstorage', client, connectOptions);
+  checkVersion(connection.warnings, SUPPORTED);
   const shelf = new Shelf(connection, namespaceOf('unstorage', base && withoutColon(base)));
   const defaultMs = millisecondsOf(ttl);
   const lifetimeOf = (item: ItemOptions | undefined) => millisecondsOf(item?.ttl) ?? defaultMs;

@@ -41,7 +41,8 @@ it.runIf(hasNode22)('serves Keyv 6', async () => {
   await using node = await TestDaemon.start(folder.path, '--workers=1');
   const env = { HENGE_URL: `henge://${node.address}` };
   const output = await run(NODE_22, [join(ROOT, 'test/support/keyv6-app.mjs')], { env });
-  expect(output).toEqual({ stdout: 'passed\n', stderr: '' });
+  expect(output.stdout).toBe('passed\n');
+  expect(output.stderr).toMatch(/^.*HENGE_OUTAGE.*\n.*--trace-warnings.*\n$/);
 });
 
 it("has types that fit the libraries' own, in ES modules and in CommonJS", () => {

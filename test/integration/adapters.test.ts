@@ -166,6 +166,23 @@ describe('the connection of an adapter', () => {
     expect(await client.get('keyv:late')).toBe('second');
   });
 
+  it('finishes all batches of a list before it is closed', async () => {
+    const store = new KeyvHenge(options);
+    const entries = Array.from({ length: 5_000 }, (_, at) => ({ key: `batch${at}`, value: at }));
+    const written = store.setMany(entries);
+    await store.disconnect();
+    expect(await client.get('keyv:batch4999')).toBe(4_999);
+    await written;
+  });
+
+  it('warns of options that have no effect beside a client', () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    onTestFinished(() => warn.mockRestore());
+    for (const driver of [unstorageDriver, hengeDriver]) driver({ client, url: undefined, deadlineMs: 50 });
+    const warning = [expect.stringMatching(/'client': deadlineMs$/), { code: 'HENGE_BAD_SETTINGS' }];
+    expect(warn.mock.calls).toEqual([warning, warning]);
+  });
+
   it.for([null, 7411, ['a:7411']])('refuses %j', (source) => {
     for (const make of [(given: never) => new KeyvHenge(given), unstorageDriver, hengeDriver]) {
       expect(() => make(source as never)).toThrow("an adapter takes a client, a URL or a client's options");
@@ -214,6 +231,15 @@ describe('keyv 5', () => {
     const unheard = () => new Keyv(new KeyvHenge(down));
     expect(await createCache({ stores: [unheard()] }).wrap('a', () => 'loaded')).toBe('loaded');
     expect(await new KeyvAdapter(unheard() as never).get('a')).toBeUndefined();
+  });
+
+  it('misses in getRaw while the cache is down, and rejects in get only with throwOnErrors', async () => {
+    await using down = fakeHenge();
+    down.fail();
+    expect(await new Keyv(new KeyvHenge(down)).getRaw('a')).toBeUndefined();
+    expect(await new KeyvHenge(down).get('a')).toBeUndefined();
+    const strict = new Keyv(new KeyvHenge(down), { throwOnErrors: true });
+    await expect(strict.get('a')).rejects.toMatchObject({ code: 'UNREACHABLE' });
   });
 
   it('refuses the store for Keyv 6', () => {

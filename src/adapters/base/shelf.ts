@@ -2,7 +2,8 @@
 
 import { createHash } from 'node:crypto';
 import type { ConnectOptions, Keyspace, SetOptions } from '../../index.js';
-import type { Connection } from './connection.js';
+import { type ClientSource, Connection } from './connection.js';
+import { Warnings } from './warnings.js';
 
 /** Longer keys are shortened. The rest of a key's 65,535 bytes is left to namespaces. */
 const KEY_BYTES_MAX = 32_768;
@@ -13,10 +14,24 @@ const TTL_MS_MAX = 99 * 365 * 86_400_000;
 const BATCH = 1_024;
 
 /** For a client that a store makes: these libraries know no limit to a value's size. */
-export const STORE_DEFAULTS: ConnectOptions = { largeValues: true };
+const STORE_DEFAULTS: ConnectOptions = { largeValues: true };
 
 /** Key, value, and lifetime in milliseconds: see Shelf.set. */
 export type Item = readonly [key: string, value: unknown, ttlMs: number | undefined];
+
+/** The connection of a library's store: to `client`, or else to a client with these options. */
+export function connectionOf(
+  library: string,
+  client: ClientSource | undefined,
+  options: ConnectOptions = {},
+): Connection {
+  const warnings = new Warnings(`henge/${library}`);
+  const ignored = Object.entries(options).flatMap(([name, value]) => (value === undefined ? [] : name));
+  if (client !== undefined && ignored.length > 0) {
+    warnings.once('HENGE_BAD_SETTINGS', `these options have no effect beside 'client': ${ignored.join(', ')}`);
+  }
+  return new Connection(client === undefined ? options : client, STORE_DEFAULTS, warnings);
+}
 
 /**
  * The namespace of a library's store: `keyv` for the default one, `keyv/NAME` for others. No name can reach into
@@ -40,63 +55,81 @@ export class Shelf {
     return new Shelf(this.#connection, `${this.#namespace}:${name}`);
   }
 
-  async get<T>(key: string): Promise<T | undefined> {
-    return (await this.#client()).get<T>(this.#keyOf(key));
+  get<T>(key: string): Promise<T | undefined> {
+    return this.#connection.run((client) => client.get<T>(this.#keyOf(key)));
   }
 
   getMany<T>(keys: readonly string[]): Promise<(T | undefined)[]> {
-    return inBatches(keys, (key) => this.get<T>(key));
+    return this.#inBatches(keys, (client, key) => client.get<T>(this.#keyOf(key)));
   }
 
-  async has(key: string): Promise<boolean> {
-    return (await this.#client()).has(this.#keyOf(key));
+  has(key: string): Promise<boolean> {
+    return this.#connection.run((client) => client.has(this.#keyOf(key)));
   }
 
   hasMany(keys: readonly string[]): Promise<boolean[]> {
-    return inBatches(keys, (key) => this.has(key));
+    return this.#inBatches(keys, (client, key) => client.has(this.#keyOf(key)));
   }
 
-  async take<T>(key: string): Promise<T | undefined> {
-    return (await this.#client()).take<T>(this.#keyOf(key));
+  take<T>(key: string): Promise<T | undefined> {
+    return this.#connection.run((client) => client.take<T>(this.#keyOf(key)));
   }
 
   /** A lifetime of 0 or less has ended, and deletes the key. Without a lifetime the client's `ttl` applies. */
-  async set(key: string, value: unknown, ttlMs: number | undefined): Promise<void> {
-    const client = await this.#client();
-    if (ttlMs !== undefined && ttlMs <= 0) await client.delete(this.#keyOf(key));
-    else await client.set(this.#keyOf(key), value, optionsOf(ttlMs));
+  async set(...item: Item): Promise<void> {
+    await this.#connection.run((client) => this.#write(client, item));
   }
 
   async setMany(items: readonly Item[]): Promise<void> {
-    await inBatches(items, (item) => this.set(...item));
+    await this.#inBatches(items, (client, item) => this.#write(client, item));
   }
 
-  async delete(key: string): Promise<boolean> {
-    return (await this.#client()).delete(this.#keyOf(key));
+  delete(key: string): Promise<boolean> {
+    return this.#connection.run((client) => client.delete(this.#keyOf(key)));
   }
 
   deleteMany(keys: readonly string[]): Promise<boolean[]> {
-    return inBatches(keys, (key) => this.delete(key));
+    return this.#inBatches(keys, (client, key) => client.delete(this.#keyOf(key)));
   }
 
   async clear(): Promise<void> {
-    await (await this.#client()).namespace(this.#namespace).clear();
+    await this.#connection.run((client) => client.namespace(this.#namespace).clear());
   }
 
   /** Each key once. A very long key comes in its short form, which names the same item. */
-  async keys(prefix: string): Promise<string[]> {
-    const keys = new Set<string>();
-    for await (const key of (await this.#client()).namespace(this.#namespace).scan({ prefix })) keys.add(String(key));
-    return [...keys];
+  keys(prefix: string): Promise<string[]> {
+    return this.#connection.run(async (client) => {
+      const keys = new Set<string>();
+      for await (const key of client.namespace(this.#namespace).scan({ prefix })) keys.add(String(key));
+      return [...keys];
+    });
   }
 
+  /** The caller sets the pace, so closing does not wait for the end of this. */
   async *entries<T>(): AsyncGenerator<[key: string, value: T], void> {
-    const keyspace = (await this.#client()).namespace(this.#namespace);
-    for await (const [key, value] of keyspace.scan<T>({ values: true })) yield [String(key), value];
+    const keyspace = (await this.#connection.client()).namespace(this.#namespace);
+    try {
+      for await (const [key, value] of keyspace.scan<T>({ values: true })) yield [String(key), value];
+    } catch (error) {
+      this.#connection.warnings.failed(error);
+      throw error;
+    }
   }
 
-  #client(): Promise<Keyspace> {
-    return this.#connection.client();
+  #write(client: Keyspace, [key, value, ttlMs]: Item): Promise<unknown> {
+    if (ttlMs !== undefined && ttlMs <= 0) return client.delete(this.#keyOf(key));
+    return client.set(this.#keyOf(key), value, optionsOf(ttlMs));
+  }
+
+  async #inBatches<T, R>(list: readonly T[], call: (client: Keyspace, one: T) => Promise<R>): Promise<R[]> {
+    if (list.length === 0) return [];
+    return this.#connection.run(async (client) => {
+      const results: R[] = [];
+      for (let at = 0; at < list.length; at += BATCH) {
+        results.push(...(await Promise.all(list.slice(at, at + BATCH).map(async (one) => call(client, one)))));
+      }
+      return results;
+    });
   }
 
   #keyOf(key: string): string {
@@ -107,12 +140,4 @@ export class Shelf {
 
 function optionsOf(ttlMs: number | undefined): SetOptions | undefined {
   return ttlMs === undefined ? undefined : { ttl: ttlMs > TTL_MS_MAX ? 0 : ttlMs };
-}
-
-async function inBatches<T, R>(list: readonly T[], call: (one: T) => Promise<R>): Promise<R[]> {
-  const results: R[] = [];
-  for (let at = 0; at < list.length; at += BATCH) {
-    results.push(...(await Promise.all(list.slice(at, at + BATCH).map(call))));
-  }
-  return results;
 }
