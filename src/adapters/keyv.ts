@@ -26,9 +26,6 @@ const Emitter: new () => Emitter = EventEmitter;
 
 const SUPPORTED = { name: 'keyv', from: '5.0.0', below: '7.0.0' };
 
-/** The frame of Keyv's own `get` in a stack. Bundlers add to the name of a class. */
-const GET_OF_KEYV = /\b_?Keyv[$\d]*\.get\b/;
-
 /** Begins a stored key that Keyv 5 gave without its namespace, so that the iterator can return it in the same form. */
 const UNPREFIXED = '\0';
 
@@ -92,7 +89,7 @@ export class KeyvHenge extends Store {
       return await this.shelf.get(this.#own(key));
     } catch (error) {
       this.report(error);
-      if (this.#handlesErrors && GET_OF_KEYV.test(String(new Error().stack))) throw error;
+      if (this.#handlesErrors && isAwaitedByGet(new Error())) throw error;
       return undefined;
     }
   }
@@ -229,6 +226,13 @@ export class KeyvHenge6 extends Store {
   iterator(): AsyncGenerator<Any[], void> {
     return this.shelf.entries();
   }
+}
+
+/** Whether a method `get` awaits the function that made this error. Its class has no name after a minifier. */
+function isAwaitedByGet({ stack = '' }: Error): boolean {
+  const isOfRuntime = /[( ](node:|ext:|native|<anonymous>\))/;
+  const [, , caller = ''] = stack.split('\n').filter((line) => !isOfRuntime.test(line));
+  return /^[^(]*\bget \(/.test(caller);
 }
 
 function lifetimeOf(expires: number | undefined): number | undefined {
