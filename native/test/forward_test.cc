@@ -126,7 +126,7 @@ TEST("counters count every command once and in order while their slots are seale
   CHECK(client.replies() == expected);
 }
 
-TEST("a command whose slot has no leader for five seconds gets TRYAGAIN, and never runs") {
+TEST("a command whose slot has no leader for five seconds gets an error that invites no repeat, and never runs") {
   Mesh mesh({2});
   RedisClient client(mesh);
   mesh.cut(mesh.way(1, 2));
@@ -135,7 +135,7 @@ TEST("a command whose slot has no leader for five seconds gets TRYAGAIN, and nev
   CHECK_TEXT(client.heard(), "");
   mesh.pass(300);
   const Texts replies = client.replies();
-  CHECK(replies.size() == 2 && beginsWith(replies[0], "-TRYAGAIN") && replies[1] == "+PONG");
+  CHECK(replies.size() == 2 && beginsWith(replies[0], "-ERR No node") && replies[1] == "+PONG");
   mesh.redial();
   mesh.pass(200);
   CHECK(mesh.writes() == 0);

@@ -140,7 +140,7 @@ describe('with users', () => {
     await cluster.node('b').freeze();
     const outcomes = await Promise.allSettled(KEYS.map((key) => redis.set(key, 'alone')));
     const reasons = outcomes.map((outcome) => (outcome.status === 'rejected' ? String(outcome.reason) : 'confirmed'));
-    expect(reasons.filter((reason) => !/may have been applied|TRYAGAIN/.test(reason))).toEqual([]);
+    expect(reasons.filter((reason) => !/may have been applied|^ERR .* it was not applied/.test(reason))).toEqual([]);
   });
 });
 

@@ -14,6 +14,8 @@ namespace henge::redis {
 // The largest result of a command or a transaction. It is in memory as a whole, on the leader and on the entry.
 constexpr size_t RESULT_BYTES_MAX = 64 * 1024 * 1024;
 
+// No error may begin with a word on which clients send a command again, such as TRYAGAIN, LOADING, READONLY,
+// CLUSTERDOWN, MASTERDOWN or NOREPLICAS. go-redis then resends its whole pipeline, with the commands that have run.
 namespace Error {
 constexpr std::string_view SYNTAX = "ERR syntax error";
 constexpr std::string_view NOT_INTEGER = "ERR value is not an integer or out of range";
@@ -30,7 +32,7 @@ constexpr std::string_view LONG_KEY = "ERR a key has at most 65531 bytes";
 constexpr std::string_view LONG_PATTERN = "ERR a pattern has at most 1024 bytes";
 constexpr std::string_view LONG_RESULT = "ERR the reply would exceed 64 MiB";
 constexpr std::string_view MANY_KEYS = "ERR at most 1024 keys can be changed atomically";
-constexpr std::string_view NO_LEADER = "TRYAGAIN No node could run the command in time; it was not applied";
+constexpr std::string_view NO_LEADER = "ERR No node could run the command in time; it was not applied";
 constexpr std::string_view BAD_ANSWER = "ERR another node gave an answer that this node cannot read";
 std::string arity(std::string_view command);
 }  // namespace Error

@@ -162,7 +162,7 @@ export class RedisLoad implements Disposable {
   #noteFailure(message: string): Outcome {
     // ioredis does not resend a transaction of which a stopping node had read only the beginning.
     const isCut = message.startsWith('Command aborted');
-    const isRefused = isCut || message.startsWith('TRYAGAIN');
+    const isRefused = isCut || message.endsWith('it was not applied');
     const isOfLostLeader = isRefused || message.includes('may have been applied');
     if (isCut || (this.isLeaderLost && isOfLostLeader)) this.#figures.excused++;
     else this.#failures.set(message, (this.#failures.get(message) ?? 0) + 1);

@@ -29,7 +29,8 @@ export class EntryBugs {
     if (socket.kind === 'forwarding' && mutations.has('entryRepeats')) {
       this.#unanswered.set(socket, [...(this.#unanswered.get(socket) ?? []), bytes]);
     }
-    if (socket.kind === 'redis' && mutations.has('redisDoubtDenied')) return replaced(bytes, IN_DOUBT, '-TRYAGAIN now');
+    if (socket.kind === 'redis' && mutations.has('redisDoubtDenied'))
+      return replaced(bytes, IN_DOUBT, '-ERR No node ran it');
     const isDenied = socket.guest.isGreeted && mutations.has('doubtDenied');
     return isDenied ? replaceStatus(bytes, Status.IN_DOUBT, Status.NOT_READY) : bytes;
   }

@@ -64,7 +64,7 @@ export const MUTATIONS = {
   staleForGood: 'tags: the marker of stale values does not expire',
   entryRepeats: 'forwarding: the entry repeats the requests that were under way when a connection broke',
   doubtDenied: 'forwarding: the entry says NOT_READY for a write that may have run',
-  redisDoubtDenied: 'forwarding: the entry says TRYAGAIN for a Redis write that may have run',
+  redisDoubtDenied: 'forwarding: the entry denies a Redis write that may have run',
   commandsSwapped: 'forwarding: a Redis command passes the one before it, on the same connection and key',
   watchIgnored: 'forwarding: EXEC runs although a watched key has changed',
   hastyStop: 'forwarding: a stopping entry closes the connections of Redis clients before it has answered',

@@ -16,7 +16,7 @@ const RECONNECT_MS = 20;
 /** In calm runs a command has reached its node after this time. */
 const ARRIVAL_MS_MAX = 0.5;
 /** The errors that faults may cause. Redirects are not among them. */
-const EXPECTED = /^TRYAGAIN |may have been applied/;
+const EXPECTED = /^ERR No node |may have been applied/;
 
 /** Commands that are sent together and end together, such as a transaction. Only the last reply counts. */
 export interface Call {
@@ -98,7 +98,7 @@ export class RedisClient {
     if (errors.length === 0) return { outcome: 'ok', result: replies.at(-1) ?? null };
     for (const { message } of errors) {
       if (this.run.isCalm || !EXPECTED.test(message)) world.violation(`${text} got the error ${message}`);
-      world.sometimes(message.startsWith('TRYAGAIN'), 'a Redis command found no leader in time');
+      world.sometimes(message.startsWith('ERR No node'), 'a Redis command found no leader in time');
     }
     const isInDoubt = errors.some(({ message }) => message.includes('may have been applied'));
     world.sometimes(isInDoubt, 'a Redis write may have been applied');
