@@ -14,6 +14,7 @@ namespace {
 constexpr int32_t STEP_NS = 500'000;
 constexpr int32_t SEGMENT_NS = 25;
 constexpr int32_t HOME_NS = 35;
+constexpr uint32_t KEY_BYTES_PER_NS = 8;
 constexpr int32_t RECORD_NS = 130;
 constexpr int32_t DELETE_NS = 500;
 
@@ -68,7 +69,7 @@ uint64_t Walks::scan(uint64_t cursor, std::string_view prefix, KeyList* list) {
   const uint64_t next = step(cursor, [&](uint32_t segment, uint64_t from, int32_t* leftNs) {
     uint64_t last = SEGMENT_END;
     const auto add = [&](Index& index, const Entry& entry, const KeyPlace& place) {
-      *leftNs -= RECORD_NS;
+      *leftNs -= RECORD_NS + static_cast<int32_t>(Record(view_, entry.offset()).keyBytes() / KEY_BYTES_PER_NS);
       const Record record(view_, entry.offset());
       if (record.isExpired(store_.chunkMs()) || !begins(record, prefix, &key)) return true;
       // A cursor cannot tell keys of the same rank apart, so they belong together.

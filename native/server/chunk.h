@@ -2,15 +2,12 @@
 #pragma once
 
 #include <array>
-#include <functional>
 
+#include "../commands/budget.h"
 #include "../store/layout.h"
 #include "connection.h"
 
 namespace henge {
-
-// Nanoseconds of a clock that never goes back.
-using Clock = std::function<uint64_t()>;
 
 namespace OutputFlag {
 constexpr uint32_t MORE = 1;    // frames wait: send the output, then call execute() for this connection without bytes
@@ -22,14 +19,14 @@ constexpr uint32_t WAIT = 8;    // requests wait for answers of other nodes or o
 struct Chunk {
   // Operations prepared together. Prefetching pays most with 8 to 16, and less with 64.
   static constexpr size_t BATCH = 16;
-  // The longest that a chunk runs before other connections get their turn. Some hundred ordinary requests take as long.
+  // No batch of requests begins later in a turn, whatever its budget. Some hundred ordinary ones take as long.
   static constexpr uint64_t SLICE_NS = 100'000;
 
   Chunk(Clock itsClock, size_t itsFrameBytesMax) : clock(std::move(itsClock)), frameBytesMax(itsFrameBytesMax) {}
 
-  // Whether the output has room for the largest answer.
-  bool hasRoom() const { return static_cast<size_t>(end - out) >= frameBytesMax + hiddenBytes; }
-  bool isSliceOver() const { return clock() - beganNs > SLICE_NS; }
+  // Whether a further request may begin: the output has room for the largest answer, and the budget for more work.
+  bool hasRoom() const { return static_cast<size_t>(end - out) >= frameBytesMax && !budget.isLow(); }
+  bool isSliceOver() const { return budget.isLow() || clock() - beganNs > SLICE_NS; }
   bool mayGoOn() const { return flags == 0 && connection->mayRun(); }
 
   const Clock clock;
@@ -37,9 +34,9 @@ struct Chunk {
   Connection* connection = nullptr;
   char* out = nullptr;
   char* end = nullptr;
-  uint32_t flags = 0;      // OutputFlag
-  uint32_t walks = 0;      // steps of walks so far
-  size_t hiddenBytes = 0;  // copied values that are not in the output; they count against its room, as work done
+  uint32_t flags = 0;  // OutputFlag
+  Budget budget{clock};
+  std::string* spare = nullptr;  // has the bytes that are running; a large frame may take it (commands/buffers.h)
   uint64_t beganNs = 0;
   uint64_t nowMs = 0;
   std::array<uint32_t, TIMED> ran = {};  // requests that were answered, by kind

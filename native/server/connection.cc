@@ -5,6 +5,11 @@
 
 namespace henge {
 
+size_t Connection::bytes() const {
+  return backlog.heldBytes() + outbox.heldBytes() + unsent.heldBytes() + redis::bytesOf(longTasks) +
+         (redis != nullptr ? redis->bytes() : 0);
+}
+
 int32_t ConnectionTable::add() {
   if (free_.empty()) {
     if (places_ == CONNECTIONS_MAX) return -1;
@@ -17,9 +22,16 @@ int32_t ConnectionTable::add() {
 }
 
 void ConnectionTable::remove(int32_t number) {
-  if (find(number) == nullptr) return;
+  const Connection* connection = find(number);
+  if (connection == nullptr) return;
+  heldBytes_ -= connection->countedBytes;
   connections_.remove(number);
   free_.push_back((static_cast<uint32_t>(number) + CONNECTIONS_MAX) & INT32_MAX);
+}
+
+void ConnectionTable::count(Connection& connection) {
+  const size_t bytes = connection.bytes();
+  heldBytes_ = heldBytes_ - std::exchange(connection.countedBytes, bytes) + bytes;
 }
 
 std::vector<Busy> ConnectionTable::takeBusiest(size_t count) {

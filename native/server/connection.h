@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "../commands/redis/long_task.h"
 #include "../commands/rights.h"
 #include "../commands/window.h"
 #include "../protocol/henge/parser.h"
@@ -79,6 +80,9 @@ struct Connection {
   Forwarding forwarding;
   bool isRefusing = false;              // a forwarder at a node that stops: its requests are answered with NOT_READY
   std::unique_ptr<Conversation> redis;  // nullptr: it speaks Henge's protocol
+  redis::LongTasks longTasks;
+  bool hasLargeTask = false;  // its first long task is the one of this worker that may grow large
+  size_t countedBytes = 0;    // its part of ConnectionTable::heldBytes()
 
   // --- its socket, and its turns ---
   bool isLink = false;      // this worker opened it
@@ -90,6 +94,7 @@ struct Connection {
   bool isHeld = false;      // further frames wait until the answers so far have been sent
   bool isDue = false;       // in the engine's list of connections to run
   bool isPaused = false;    // its last chunk ended with WAIT
+  bool isDrained = false;   // no complete request is in its backlog
   bool isResumed = false;   // in the table's list
   bool isSlow = false;      // its last chunk took long
   bool isEnding = false;    // to be closed when all was sent and the other end has closed
@@ -106,6 +111,8 @@ struct Connection {
   uint64_t slowInRound = 0;  // the last round in which it ran as a slow connection
   Unsent unsent;
 
+  // All memory that it holds beyond that of an idle connection. Whatever it gets to keep must be added here.
+  size_t bytes() const;
   bool isWaiting() const { return isHeld || epochAwaited != 0; }
   // Whether requests that it has sent are still to be run or answered.
   bool isOwedAnswers() const {
@@ -181,12 +188,16 @@ class ConnectionTable {
     }
     resumed_.clear();
   }
+  // The sum of Connection::bytes(), as of each connection's last count().
+  size_t heldBytes() const { return heldBytes_; }
+  void count(Connection& connection);
   // The clients that have sent most requests since the last call, at most `count` of them.
   std::vector<Busy> takeBusiest(size_t count);
 
  private:
   ByConnection<Connection, &Connection::number> connections_;
   std::vector<int32_t> resumed_;
+  size_t heldBytes_ = 0;
   uint32_t places_ = 0;
   std::vector<uint32_t> free_;  // the next number of each free place
 };

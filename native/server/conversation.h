@@ -8,20 +8,23 @@
 namespace henge {
 
 struct Conversation {
-  explicit Conversation(Routes& routes) : pipeline(routes) {}
+  Conversation(Routes& routes, Budget& budget) : pipeline(routes, budget) {}
 
   // Every command so far has been answered.
-  bool isIdle() const { return pipeline.isEmpty() && replies.isEmpty() && !client.login; }
+  bool isIdle() const { return pipeline.isEmpty() && !hasReplies() && !client.login; }
+  bool hasReplies() const { return !result.empty() || !replies.isEmpty(); }
   bool accepts() const { return pipeline.accepts() && !client.login && !client.isClosing; }
-  size_t bytes() const { return pipeline.bytes() + replies.size() + client.queued.size(); }
+  size_t bytes() const { return client.bytes() + pipeline.bytes() + result.size() + replies.heldBytes(); }
 
   redis::Client client;
   resp::Progress progress;
   bool hasSpoken = false;
   bool hasPipelined = false;  // it has sent a command without waiting for the reply to the one before
   redis::Pipeline pipeline;
+  std::string result;  // that is being encoded
+  size_t encodedBytes = 0;
+  uint8_t resultVersion = 0;
   Waiting replies{4096};  // that the chunk's output had no room for
-  size_t countedBytes = 0;                       // its part of RedisRequests::bytes()
   uint64_t dueMs = redis::Pipeline::NEVER_MS;  // of its timer
 };
 

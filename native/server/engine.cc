@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "../commands/buffers.h"
+
 namespace henge {
 
 namespace {
@@ -22,6 +24,8 @@ constexpr int TURNS_MAX = 16;
 constexpr uint32_t STRANGERS_MAX = 2'048;
 // Unsent bytes above which a connection loses events: about a second's events of a busy node.
 constexpr size_t UNSENT_EVENTS_BYTES_MAX = 1024 * 1024;
+// A connection that holds no more than a name or a few watched keys is not closed for its memory, however silent it is.
+constexpr size_t HARMLESS_BYTES = 16 * 1024;
 
 // When to close a dismissed Redis client that does not close by itself. A client that pipelines may write before it
 // reads. If it stands still until the close, that write fails, it drops its unread replies, and it sends their commands
@@ -114,20 +118,25 @@ void Engine::drop(int32_t number) {
   lost(number);
 }
 
+// Memory that closing would not free leaves less for clients, but at least half.
 void Engine::dropGreediest() {
-  size_t held = 0;
-  for (const Connection& connection : connections_) held += heldBytes(connection);
-  while (held > limits_.heldBytesMax) {
-    const Connection* greediest = nullptr;
-    double most = 0;
-    for (const Connection& connection : connections_) {
-      const double greed = greedOf(connection, tick_);
-      if (greed > most) greediest = &connection;
-      most = std::max(most, greed);
-    }
-    held -= heldBytes(*greediest);
+  size_t excess = 0;
+  for (Connection& connection : connections_) {
+    connections_.count(connection);
+    excess += excessBytes(connection);
+  }
+  const size_t excessMax = limits_.heldBytesMax - std::min(connections_.heldBytes() - excess, limits_.heldBytesMax / 2);
+  if (excess <= excessMax) return;
+  const size_t harmlessBytes = std::min(HARMLESS_BYTES, excessMax / counts_.open);
+  std::vector<std::pair<double, int32_t>> greedy;
+  for (const Connection& connection : connections_) {
+    if (excessBytes(connection) > harmlessBytes) greedy.emplace_back(-greedOf(connection, tick_), connection.number);
+  }
+  std::sort(greedy.begin(), greedy.end());
+  for (auto next = greedy.begin(); next != greedy.end() && excess > excessMax; ++next) {
+    excess -= excessBytes(*connections_.find(next->second));
     counts_.refused++;
-    drop(greediest->number);
+    drop(next->second);
   }
 }
 
@@ -173,12 +182,15 @@ void Engine::run(Connection& connection, std::string_view bytes) {
     connection.slowInRound = round_;
     connection.isSlow = false;
   }
+  uint64_t workNs = 0;
   for (int turn = 0; turn < TURNS_MAX && !connection.isSlow; turn++) {
     const Outcome outcome = session_.execute(connection.number, bytes, {output_.get(), session_.outputBytesMin()});
     bytes = {};
     if (connection.isStranger && session_.awaitsGreeting(connection.number)) makeKnown(connection);
     if (outcome.bytes > 0) write(connection, std::string_view(output_.get(), outcome.bytes));
-    connection.isSlow = session_.sent() > Chunk::SLICE_NS;
+    connections_.count(connection);
+    workNs += session_.budget().spentNs();
+    connection.isSlow = session_.sent() > Chunk::SLICE_NS || workNs >= Budget::LOW_NS;
     const bool wasPaused = std::exchange(connection.isPaused, (outcome.flags & OutputFlag::WAIT) != 0);
     if (wasPaused || connection.isPaused) watch(connection);
     if (outcome.flags == 0) return;
@@ -262,7 +274,9 @@ void Engine::write(Connection& connection, Piece piece) {
 void Engine::sendOwed() {
   session_.sendOwed([this](int32_t number, std::string_view frames) {
     Connection* connection = connections_.find(number);
-    if (connection != nullptr && !connection->isEnding) write(*connection, frames);
+    if (connection == nullptr || connection->isEnding) return;
+    if (frames.size() < LARGE_BYTES) return write(*connection, frames);
+    write(*connection, std::make_shared<const std::string>(takeBytes(frames, connection->outbox.bytes())));
   });
 }
 
@@ -289,12 +303,14 @@ void Engine::keep(Connection& connection, Piece piece) {
 // Redis never stops reading, and its blocking clients rely on that. So such a client's commands are read and kept, as
 // long as that leaves half of the connections' memory free.
 void Engine::watch(Connection& connection) {
+  connections_.count(connection);
   const bool mayRun = !connection.isWaiting() && connection.unsent.bytes() <= WAITING_BYTES_PAUSE;
-  const bool isBehind = (connection.isDue || connection.isPaused) && connection.backlog.size() > WAITING_BYTES_PAUSE;
+  const bool isBehind = (connection.isDue || connection.isPaused) && !connection.isDrained &&
+                        connection.backlog.size() > WAITING_BYTES_PAUSE;
   const bool isAlwaysRead = connection.isLink || connection.isEnding || connection.isDismissed;
   const bool isStuck = connection.redis && !connection.unsent.isEmpty() && tick_ - connection.sentAtTick >= STUCK_TICKS;
   const bool isReadAhead = isStuck && !connection.isStranger && connection.backlog.size() < redis::COMMAND_BYTES_MAX &&
-                           counts_.unsentBytes + session_.backlogBytes() < limits_.heldBytesMax / 2;
+                           connections_.heldBytes() < limits_.heldBytesMax / 2;
   const bool isReadable = !connection.isFinished && (isReadAhead || (!isBehind && (isAlwaysRead || mayRun)));
   const bool isWatched = !connection.unsent.isEmpty();
   if (isReadable == connection.isReadable && isWatched == connection.isWatched) return;
@@ -306,6 +322,8 @@ void Engine::watch(Connection& connection) {
 void Engine::end(Connection& connection, uint32_t atTick) {
   if (connection.isEnding) return;
   connection.isEnding = true;
+  connection.longTasks.clear();
+  connection.hasLargeTask = false;
   connection.endsAtTick = std::min(connection.endsAtTick, atTick);
   if (connection.unsent.isEmpty()) outlet_->finish(connection.number);
   watch(connection);
@@ -331,6 +349,8 @@ bool Engine::settle() {
   }
   for (const int32_t number : std::exchange(hungUp_, {})) drop(number);
   dropOldestStrangers();
+  // A burst may pass before the next tick, but it must not grow until then.
+  if (connections_.heldBytes() > limits_.heldBytesMax + limits_.heldBytesMax / 8) dropGreediest();
   // The end of a link may have answered requests that waited for it.
   sendOwed();
   tellWatchers();
@@ -372,7 +392,7 @@ void Engine::tick() {
   tick_++;
   requestsAtTick_ = worker_.counters().requests;
   session_.tick();
-  if (counts_.unsentBytes + session_.backlogBytes() > limits_.heldBytesMax) dropGreediest();
+  if (connections_.heldBytes() > limits_.heldBytesMax) dropGreediest();
   if (tick_ % LOOK_TICKS == 0) dropOverdue();
   if (counts_.unsentBytes == 0) return;
   for (Connection& connection : connections_) {

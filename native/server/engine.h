@@ -13,7 +13,7 @@
 // All memory has limits, and the connection that costs most is closed first. Among connections that have not said hello
 // that is the oldest. Among clients that do not read, or that begin large values and stop, it is the one that holds the
 // most memory compared with the bytes it moves. Connections with long requests take turns, one in each round, so that
-// other connections wait for at most one of them.
+// other connections wait for at most one of them. A turn has one budget of work (commands/budget.h).
 #pragma once
 
 #include <array>
@@ -61,6 +61,7 @@ struct ConnectionCounts {
   uint64_t forwarded = 0;     // requests and batches sent to other nodes
   uint64_t forwardsInDoubt = 0;
   size_t unsentBytes = 0;
+  size_t heldBytes = 0;  // all memory of connections, with the unsent bytes
 };
 
 class Engine final : public Inlet {

@@ -92,6 +92,7 @@ bool Engine::tellsNews() {
 
 ConnectionCounts Engine::counts() const {
   ConnectionCounts counts = counts_;
+  counts.heldBytes = connections_.heldBytes();
   counts.watchers = static_cast<uint32_t>(session_.watchers().count());
   counts.redisClients = session_.redis().node().clients;
   counts.redisCommands = session_.redis().node().commands;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "../protocol/henge/encoder.h"
+#include "../protocol/peer/requests.h"
 #include "../protocol/peer/tasks.h"
 #include "../store/bytes.h"
 
@@ -117,6 +118,19 @@ std::string* Forwarder::end(const Awaited& awaited, size_t answerBytes) {
   client->forwarding.window.noteAnswer(answerBytes);
   if (client->isPaused || client->isFinished) connections_.resume(*client);
   return outboxes_.of(awaited.client);
+}
+
+// A probe is like a batch of a client that is gone.
+void Forwarder::probe(uint64_t nowMs) {
+  const auto isBatch = [](const auto& one) { return one.second.isBatch; };
+  for (Way& way : ways_) {
+    if (nowMs < way.quietSinceMs + PROBE_MS || way.awaited.count(way.probeId) != 0) continue;
+    if (std::none_of(way.awaited.begin(), way.awaited.end(), isBatch)) continue;
+    way.probeId = begin(way, {-1, 0, nowMs, 0, 0, true, false}, nowMs);
+    sent_--;
+    appendRequest(outboxes_.of(way.connection), way.probeId, protocol::Opcode::NOOP, protocol::Encoding::BYTES, {}, {},
+                  {});
+  }
 }
 
 std::vector<int32_t> Forwarder::silent(uint64_t nowMs) const {

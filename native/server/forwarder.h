@@ -34,6 +34,8 @@ class Forwarder {
   // A connection with overdue requests is closed after this silence. A lease runs out sooner, so a node that is lost is
   // usually given up before.
   static constexpr uint64_t SILENCE_MS_MAX = 6'000;
+  // A node that is silent for so long gets a NOOP, because it may be working on a long task.
+  static constexpr uint64_t PROBE_MS = 2'000;
   // Bytes of requests under way to one node, above which further ones are BUSY.
   static constexpr size_t BYTES_MAX = 64 * 1024 * 1024;
 
@@ -48,6 +50,8 @@ class Forwarder {
   void down(int32_t connection) { close(connection, protocol::Status::IN_DOUBT); }
   // Takes an answer; `frame` is all of it. False: the connection is to be closed.
   bool hear(int32_t connection, const Reply& reply, std::string_view frame, uint64_t nowMs);
+  // Called about every 100 ms.
+  void probe(uint64_t nowMs);
   // The connections that are to be closed for their silence.
   std::vector<int32_t> silent(uint64_t nowMs) const;
 
@@ -77,6 +81,7 @@ class Forwarder {
     uint32_t lastId = 0;
     size_t bytes = 0;
     uint64_t quietSinceMs = 0;
+    uint32_t probeId = 0;  // of the last NOOP
     std::unordered_map<uint32_t, Awaited> awaited;
   };
 

@@ -69,6 +69,7 @@ size_t HengeRequests::runOperations(size_t count) {
       chunk_.flags |= OutputFlag::MORE;
       return i;
     }
+    chunk_.budget.spendRequest(requests_[i].frameBytes);
     if (chunk_.connection->forwarding.isOn) {
       if (!mayForward()) return i;
       if (forward(i)) continue;
@@ -92,7 +93,7 @@ void HengeRequests::runOperation(size_t index) {
   const Asker asker{&outboxes_, 0, chunk_.connection->number, request.id, chunk_.nowMs + waitMs, chunk_.beganNs, timed};
   Answer met;
   const bool isAnswered = executor_.run(&operation, asker, valuePlace(chunk_.out, operation), &met);
-  if (operation.opcode == Opcode::APPEND) chunk_.hiddenBytes += static_cast<size_t>(met.number);
+  chunk_.budget.spendBytes(operation.opcode == Opcode::APPEND ? static_cast<size_t>(met.number) : met.valueBytes);
   if (met.status == Status::MOVED && chunk_.connection->forwarding.isOn) {
     routes_.turn(operation.slot, routes_.self());
     met.status = Status::NOT_READY;
@@ -102,7 +103,6 @@ void HengeRequests::runOperation(size_t index) {
     return;
   }
   chunk_.ran[static_cast<size_t>(timed)]--;
-  chunk_.hiddenBytes += protocol::RESPONSE_HEADER_BYTES + met.valueBytes;
 }
 
 // False: the client has too much under way, or too much to read.
@@ -139,13 +139,15 @@ bool HengeRequests::forward(size_t index) {
 void HengeRequests::runTasks(const Request& request, std::string_view batch) {
   const int32_t connection = chunk_.connection->number;
   const uint8_t level = std::min(static_cast<uint8_t>(request.extras[0]), WriteLevel::ALL);
-  if (!runner_.run(batch, level, {connection, request.id}, &outcomes_)) return;
+  const redis::Origin origin{connection, request.id};
+  if (!runner_.run({batch, level, origin, chunk_.connection->longTasks, chunk_.spare}, &outcomes_)) return;
   if (protocol::RESPONSE_HEADER_BYTES + outcomes_.size() <= chunk_.frameBytesMax) {
     chunk_.out += encodeRecords(chunk_.out, request.id, Status::OK, outcomes_);
     return;
   }
-  appendOutcomes(outboxes_.of(connection), request.id, std::exchange(outcomes_, {}));
-  chunk_.hiddenBytes += chunk_.frameBytesMax;
+  appendOutcomes(outboxes_.of(connection), request.id, &outcomes_);
+  std::string().swap(outcomes_);
+  chunk_.budget.spendStep();
 }
 
 // Runs a parsed frame of another node. False: it must wait for its epoch (BEHIND), or for the next turn (MORE).
@@ -181,10 +183,12 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
   const Request& request = requests_[index];
   const Operation& operation = operations_[index];
   const bool isWalk = request.kind == Request::Kind::WALK;
-  if (!chunk_.hasRoom() || (isWalk && chunk_.walks == WALKS_MAX)) {
+  if (!chunk_.hasRoom()) {
     chunk_.flags |= OutputFlag::MORE;
     return false;
   }
+  // Tasks count their own work.
+  chunk_.budget.spendRequest(request.kind == Request::Kind::TASKS ? 0 : request.frameBytes);
   if (request.kind == Request::Kind::NODES) return runPeers(index);
   const bool isForwarding = chunk_.connection->forwarding.isOn;
   if (isForwarding && (isWalk || request.kind == Request::Kind::NOOP)) {
@@ -204,7 +208,7 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
   } else if (isForwarding && request.kind == Request::Kind::WATCH) {
     refuse(request, "A connection that forwards gets no events: they come from leaders only");
   } else if (isWalk) {
-    chunk_.walks++;
+    chunk_.budget.spendStep();
     countRequest(operation.opcode);
     runWalk(request, operation);
   } else if (request.kind == Request::Kind::CONTROL) {

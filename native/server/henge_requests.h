@@ -24,9 +24,6 @@ namespace henge {
 
 class HengeRequests {
  public:
-  // Steps of SCAN and CLEAR in one chunk: each may take as long as hundreds of reads.
-  static constexpr uint32_t WALKS_MAX = 1;
-
   struct Parts {
     Chunk& chunk;
     Executor& executor;

@@ -4,11 +4,11 @@
 
 namespace henge {
 
-size_t heldBytes(const Connection& connection) {
+size_t excessBytes(const Connection& connection) {
   const bool isOfNode = connection.node != 0 || connection.isLink || connection.gate.isForwarder;
   const bool isNeeded = isOfNode && connection.epochAwaited == 0;
   if (connection.number < 0 || isNeeded) return 0;
-  return connection.unsent.bytes() + connection.backlog.size() + (connection.redis ? connection.redis->bytes() : 0);
+  return connection.bytes() - (connection.hasLargeTask ? connection.longTasks.front().bytes() : 0);
 }
 
 // Estimates how long the connection's bytes will stay in memory, at its present pace. By bytes alone, ordinary readers
@@ -16,7 +16,7 @@ size_t heldBytes(const Connection& connection) {
 double greedOf(const Connection& connection, uint32_t tick) {
   const uint32_t silentTicks = tick - std::max(connection.sentAtTick, connection.heardAtTick);
   const size_t movedBytes = connection.movedBytes + connection.movedBytesBefore;
-  return static_cast<double>(heldBytes(connection)) * (silentTicks + 1) / static_cast<double>(movedBytes + 1);
+  return static_cast<double>(excessBytes(connection)) * (silentTicks + 1) / static_cast<double>(movedBytes + 1);
 }
 
 bool isOverdue(const Connection& connection, const EngineLimits& limits, uint32_t tick) {

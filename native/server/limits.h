@@ -23,13 +23,14 @@ struct EngineLimits {
   uint32_t clientsMax = UINT32_MAX;
   // A client that is silent for longer is closed; 0: never.
   uint32_t idleTicksMax = 0;
-  // Memory of all clients together, for answers that they have not read and for incomplete requests, and of other
-  // nodes' frames that wait for an epoch. A thousand ordinary clients need less, and the process can spare as much.
+  // Memory of all connections together (Connection::bytes). A thousand ordinary clients need less, and the process can
+  // spare as much.
   size_t heldBytesMax = 256 * 1024 * 1024;
 };
 
-// The bytes of a connection that count against EngineLimits::heldBytesMax.
-size_t heldBytes(const Connection& connection);
+// The bytes for which a connection may be closed. The others have bounds of their own: those of other nodes, unless
+// they wait for an epoch, and those of the worker's one large task.
+size_t excessBytes(const Connection& connection);
 double greedOf(const Connection& connection, uint32_t tick);
 bool isOverdue(const Connection& connection, const EngineLimits& limits, uint32_t tick);
 

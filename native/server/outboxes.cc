@@ -22,6 +22,7 @@ void Outboxes::take(const std::function<void(int32_t, std::string_view)>& send) 
     connection->isOwed = false;
     send(number, connection->outbox.view());
     connection->outbox.clear();
+    connections_.count(*connection);
   }
 }
 

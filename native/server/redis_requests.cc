@@ -16,6 +16,8 @@ using Kind = resp::Parsed::Kind;
 
 // A list of more words than this is freed after its command.
 constexpr size_t WORDS_KEPT_MAX = 4096;
+// Bytes of a reply that are encoded between two looks at the budget.
+constexpr size_t ENCODED_BYTES = 32 * 1024;
 
 }  // namespace
 
@@ -26,15 +28,12 @@ RedisRequests::RedisRequests(const Parts& parts)
 
 void RedisRequests::open(Connection& connection) {
   connection.state = Connection::State::OPEN;
-  connection.redis = std::make_unique<Conversation>(parts_.routes);
+  connection.redis = std::make_unique<Conversation>(parts_.routes, chunk_.budget);
   connection.redis->client.id = ++node_.opened * PLACES_MAX + worker_.store().place();
   connection.redis->client.isAuthenticated = !node_.settings.needsUser;
 }
 
-void RedisRequests::close(Connection& connection) {
-  bytes_ -= connection.redis->countedBytes;
-  setTimer(connection, redis::Pipeline::NEVER_MS);
-}
+void RedisRequests::close(Connection& connection) { setTimer(connection, redis::Pipeline::NEVER_MS); }
 
 size_t RedisRequests::run(std::string_view bytes) {
   Connection& connection = *chunk_.connection;
@@ -49,7 +48,6 @@ size_t RedisRequests::run(std::string_view bytes) {
     if (taken == 0) break;
     used += taken;
   }
-  count(conversation);
   setTimer(connection, conversation.pipeline.isEmpty() ? redis::Pipeline::NEVER_MS : conversation.pipeline.dueMs());
   return conversation.client.isClosing ? bytes.size() : used;
 }
@@ -57,8 +55,9 @@ size_t RedisRequests::run(std::string_view bytes) {
 // Sends the tasks that are due, and writes the replies that are ready. False: the chunk must end.
 bool RedisRequests::advance(Conversation& conversation) {
   if (chunk_.connection->unsent.bytes() > Window::BYTES_MAX) chunk_.flags |= OutputFlag::MORE;
+  if (!conversation.isIdle() && chunk_.budget.isLow()) chunk_.flags |= OutputFlag::MORE;
   while (chunk_.flags == 0 && !conversation.isIdle()) {
-    const bool hasEnded = conversation.pipeline.pump(*this, chunk_.nowMs);
+    const bool hasEnded = !conversation.hasReplies() && conversation.pipeline.pump(*this, chunk_.nowMs);
     if (!flush(conversation) && !hasEnded) break;
     if (!conversation.isIdle() && chunk_.isSliceOver()) chunk_.flags |= OutputFlag::MORE;
   }
@@ -69,15 +68,26 @@ bool RedisRequests::advance(Conversation& conversation) {
 bool RedisRequests::flush(Conversation& conversation) {
   Waiting& replies = conversation.replies;
   const auto room = static_cast<size_t>(chunk_.end - chunk_.out);
-  std::string result;
-  uint8_t version = 0;
-  while (replies.size() <= room && conversation.pipeline.takeResult(&result, &version))
-    resp::appendReply(replies.bytes(), result, version);
+  while (replies.size() <= room && encode(conversation) && !chunk_.budget.isSpent()) continue;
   if (replies.isEmpty()) return false;
   const size_t bytes = replies.view().copy(chunk_.out, room);
   chunk_.out += bytes;
   replies.consume(bytes);
-  if (!replies.isEmpty()) chunk_.flags |= OutputFlag::MORE;
+  if (conversation.hasReplies()) chunk_.flags |= OutputFlag::MORE;
+  return true;
+}
+
+// Encodes the next part of the replies. False: no result is ready.
+bool RedisRequests::encode(Conversation& conversation) {
+  std::string& result = conversation.result;
+  if (result.empty() && !conversation.pipeline.takeResult(&result, &conversation.resultVersion)) return false;
+  std::string_view rest = std::string_view(result).substr(conversation.encodedBytes);
+  const size_t bytesBefore = rest.size();
+  chunk_.budget.spendWords(
+      resp::appendParts(conversation.replies.bytes(), &rest, ENCODED_BYTES, conversation.resultVersion));
+  chunk_.budget.spendBytes(bytesBefore - rest.size());
+  conversation.encodedBytes = rest.empty() ? 0 : result.size() - rest.size();
+  if (rest.empty()) std::string().swap(result);
   return true;
 }
 
@@ -110,7 +120,10 @@ size_t RedisRequests::take(Conversation& conversation, std::string_view bytes) {
     while (done < operations && chunk_.hasRoom() && runDirectly(done, client.version)) done++;
     parts_.keySample.add(operations_.data(), done);
   }
-  for (; done < count && conversation.accepts() && chunk_.hasRoom(); done++) plan(conversation, commands_[done].words);
+  for (; done < count && conversation.accepts() && chunk_.hasRoom(); done++) {
+    chunk_.budget.spendRequest(commands_[done].end - (done == 0 ? 0 : commands_[done - 1].end));
+    plan(conversation, commands_[done].words);
+  }
   for (size_t i = 0; i < std::min(count + 1, Chunk::BATCH); i++) {
     if (commands_[i].words.capacity() > WORDS_KEPT_MAX) redis::Words().swap(commands_[i].words);
   }
@@ -149,6 +162,7 @@ bool RedisRequests::runDirectly(size_t index, uint8_t version) {
   const std::optional<redis::Part> result =
       redis::resultOf(operation, answer, {value, answer.valueBytes}, worker_.store().chunkMs(), &digits);
   if (!result) return false;
+  chunk_.budget.spendRequest(operation.key.size() + operation.value.size() + answer.valueBytes);
   chunk_.out = resp::encodePart(chunk_.out, *result, version);
   worker_.counters().requests++;
   chunk_.ran[static_cast<size_t>(timedOf(operation.opcode))]++;
@@ -157,6 +171,7 @@ bool RedisRequests::runDirectly(size_t index, uint8_t version) {
 
 void RedisRequests::plan(Conversation& conversation, const redis::Words& words) {
   redis::Client& client = conversation.client;
+  chunk_.budget.spendWords(words.size());
   redis::Plan plan = redis::planFor(client, node_, words);
   if (!client.login) return conversation.pipeline.add(std::move(plan), client.version);
   Connection& connection = *chunk_.connection;
@@ -164,20 +179,21 @@ void RedisRequests::plan(Conversation& conversation, const redis::Words& words) 
                                   std::exchange(client.login->password, {})});
 }
 
-redis::Carrier::Sent RedisRequests::carry(uint16_t node, uint64_t ticket, std::string_view batch,
-                                          std::string* outcomes) {
+redis::Carrier::Sent RedisRequests::carry(uint16_t node, uint64_t ticket, std::string* batch, std::string* outcomes) {
   const int32_t client = chunk_.connection->number;
   const uint8_t level = node_.settings.level;
   if (node != parts_.routes.self())
-    return parts_.forwarder.sendTasks(client, ticket, node, level, batch, chunk_.nowMs) ? Sent::UNDER_WAY : Sent::NO;
-  return parts_.runner.run(batch, level, {client, ticket}, outcomes) ? Sent::DONE : Sent::UNDER_WAY;
+    return parts_.forwarder.sendTasks(client, ticket, node, level, *batch, chunk_.nowMs) ? Sent::UNDER_WAY : Sent::NO;
+  const redis::TaskRunner::Batch own{*batch, level, {client, ticket}, chunk_.connection->longTasks, batch};
+  return parts_.runner.run(own, outcomes) ? Sent::DONE : Sent::UNDER_WAY;
 }
 
-void RedisRequests::hear(int32_t number, uint64_t ticket, protocol::Status status, std::string_view outcomes) {
+void RedisRequests::hear(int32_t number, uint64_t ticket, protocol::Status status, std::string_view outcomes,
+                         std::string* spare) {
   Connection* connection = parts_.connections.find(number);
   if (connection == nullptr) return;
-  connection->redis->pipeline.hear(ticket, status, outcomes, chunk_.nowMs);
-  count(*connection->redis);
+  connection->redis->pipeline.hear(ticket, status, outcomes, spare, chunk_.nowMs);
+  parts_.connections.count(*connection);
   parts_.connections.resume(*connection);
 }
 
@@ -195,11 +211,6 @@ void RedisRequests::refuse(Connection& connection, std::string_view error) {
   client.login.reset();
   client.isClosing = true;
   parts_.connections.resume(connection);
-}
-
-void RedisRequests::count(Conversation& conversation) {
-  const size_t bytes = conversation.bytes();
-  bytes_ = bytes_ - std::exchange(conversation.countedBytes, bytes) + bytes;
 }
 
 void RedisRequests::setTimer(Connection& connection, uint64_t dueMs) {

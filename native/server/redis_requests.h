@@ -34,15 +34,14 @@ class RedisRequests final : private redis::Carrier {
 
   redis::Node& node() { return node_; }
   const redis::Node& node() const { return node_; }
-  // The memory of all conversations.
-  size_t bytes() const { return bytes_; }
 
   void open(Connection& connection);
   void close(Connection& connection);
   // Runs the complete commands at the beginning of `bytes` while the chunk may go on; returns their length.
   size_t run(std::string_view bytes);
-  // Takes the end of a batch that had to wait.
-  void hear(int32_t connection, uint64_t ticket, protocol::Status status, std::string_view outcomes);
+  // Takes the end of a batch that had to wait, as Pipeline::hear() does.
+  void hear(int32_t connection, uint64_t ticket, protocol::Status status, std::string_view outcomes,
+            std::string* spare);
   // Takes JavaScript's answer to a login. An empty `refusal`: the password is right.
   void endLogin(Connection& connection, std::string_view refusal, std::shared_ptr<const Rights> rights);
   // Gives the connection a last reply, after those that it is owed.
@@ -61,20 +60,19 @@ class RedisRequests final : private redis::Carrier {
 
   bool advance(Conversation& conversation);
   bool flush(Conversation& conversation);
+  bool encode(Conversation& conversation);
   size_t take(Conversation& conversation, std::string_view bytes);
   resp::Parsed parse(Conversation& conversation, std::string_view bytes, size_t index);
   bool readOperation(const redis::Client& client, size_t index);
   bool runDirectly(size_t index, uint8_t version);
   void plan(Conversation& conversation, const redis::Words& words);
-  Sent carry(uint16_t node, uint64_t ticket, std::string_view batch, std::string* outcomes) override;
-  void count(Conversation& conversation);
+  Sent carry(uint16_t node, uint64_t ticket, std::string* batch, std::string* outcomes) override;
   void setTimer(Connection& connection, uint64_t dueMs);
 
   const Parts parts_;
   Chunk& chunk_;
   Worker& worker_;
   redis::Node node_;
-  size_t bytes_ = 0;
   std::set<std::pair<uint64_t, int32_t>> timers_;
   std::array<Command, Chunk::BATCH> commands_;
   std::array<Operation, Chunk::BATCH> operations_;

@@ -52,7 +52,6 @@ void Session::disconnect(int32_t number) {
   }
   if (connection->redis != nullptr) redis_.close(*connection);
   watchers_.remove(number);
-  backlogBytes_ -= connection->backlog.size();
   control_.forget(*connection);
   connections_.remove(number);
 }
@@ -96,10 +95,10 @@ void Session::relay(int32_t number, std::string_view frame) {
     appendAnswer(outboxes_.of(number), load<uint32_t>(frame.data() + ID_AT), {}, answerOf(status), {});
 }
 
-void Session::endBatch(const redis::TaskRunner::Origin& origin, std::string_view outcomes) {
+void Session::endBatch(const redis::Origin& origin, std::string* outcomes) {
   const Connection* connection = connections_.find(origin.connection);
   if (connection == nullptr) return;
-  if (connection->redis != nullptr) redis_.hear(origin.connection, origin.ticket, Status::OK, outcomes);
+  if (connection->redis != nullptr) redis_.hear(origin.connection, origin.ticket, Status::OK, *outcomes, outcomes);
   else appendOutcomes(outboxes_.of(origin.connection), static_cast<uint32_t>(origin.ticket), outcomes);
 }
 
@@ -125,6 +124,7 @@ void Session::tick() {
   chunk_.nowMs = nowNs / NANOSECONDS_PER_MS;
   executor_.look(nowNs);
   watchers_.tick();
+  forwarder_.probe(chunk_.nowMs);
   for (const int32_t number : forwarder_.silent(chunk_.nowMs)) {
     Connection& connection = *connections_.find(number);
     connection.state = State::BROKEN;
@@ -142,17 +142,22 @@ Outcome Session::execute(int32_t number, std::string_view input, Output output) 
   chunk_.out = output.at;
   chunk_.end = output.at + output.bytes - LAST_WORDS_BYTES;
   chunk_.flags = 0;
-  chunk_.walks = 0;
-  chunk_.hiddenBytes = 0;
+  chunk_.budget.beginTurn(chunk_.beganNs);
   chunk_.nowMs = chunk_.beganNs / NANOSECONDS_PER_MS;
   if (chunk_.connection->state == State::GREETING) chunk_.connection->gate.frameBytesMax = helloFrameBytesMax();
 
   worker_.beginChunk();
   executor_.look(chunk_.beganNs);
+  const bool hadLongTask = !chunk_.connection->longTasks.empty();
+  // A Redis client's further commands wait for its long task. Another node's tasks are those of many clients.
+  if (hadLongTask && chunk_.connection->redis != nullptr) chunk_.flags |= OutputFlag::MORE;
   if (!chunk_.connection->backlog.isEmpty()) input = runBacklog(input);
   if (chunk_.connection->backlog.isEmpty() && chunk_.mayGoOn()) input.remove_prefix(run(input));
   follower().acknowledge(&chunk_.out);
   keep(input);
+  chunk_.connection->isDrained = chunk_.flags == 0;
+  if (hadLongTask && chunk_.connection->mayRun()) runLongTask();
+  if (!chunk_.connection->longTasks.empty()) chunk_.flags |= OutputFlag::MORE;
 
   uint32_t epochAhead = (chunk_.flags & OutputFlag::BEHIND) != 0 ? follower().epochAhead() : 0;
   if (chunk_.connection->state == State::LINK) epochAhead = leader().takeEpochAhead();
@@ -169,20 +174,44 @@ size_t Session::run(std::string_view bytes) {
   return connection.redis == nullptr ? henge_.run(bytes) : redis_.run(bytes);
 }
 
+void Session::runLongTask() {
+  Connection& connection = *chunk_.connection;
+  redis::LongTask& task = connection.longTasks.front();
+  const bool hasEnded = connection.isRefusing || (mayGrow(connection) && runner_.goOn(task));
+  if (connection.isRefusing) runner_.giveUp(task);
+  // Even a turn that only waits is a slow one, so that it comes once a round.
+  if (!chunk_.budget.isLow()) chunk_.budget.spendStep();
+  if (!hasEnded) return;
+  connection.longTasks.pop_front();
+  connection.hasLargeTask = false;
+}
+
+// A task may hold 200 MiB, so large ones run one after the other. A client that does not read loses its place.
+bool Session::mayGrow(Connection& connection) {
+  if (connection.hasLargeTask || !connection.longTasks.front().isLarge()) return true;
+  if (Connection* last = connections_.find(lastLarge_)) {
+    if (last->hasLargeTask && !last->isWaiting()) return false;
+    last->hasLargeTask = false;
+  }
+  lastLarge_ = connection.number;
+  connection.hasLargeTask = true;
+  return true;
+}
+
 // Runs the connection's backlog. An incomplete frame gets only the bytes that it lacks, so that the rest of the input
 // is run without being copied. Returns the rest.
 std::string_view Session::runBacklog(std::string_view input) {
   Waiting& backlog = chunk_.connection->backlog;
   while (chunk_.mayGoOn()) {
+    chunk_.spare = backlog.bytes();
     const size_t used = run(backlog.view());
+    chunk_.spare = nullptr;
     backlog.consume(used);
-    backlogBytes_ -= used;
     chunk_.connection->heldBytes -= std::min(used, chunk_.connection->heldBytes);
     if (!chunk_.mayGoOn() || backlog.isEmpty() || input.empty()) break;
     const bool isFramed = chunk_.connection->redis == nullptr;
     const size_t taken = isFramed ? std::min(missingBytes(backlog.view()), input.size()) : input.size();
-    backlog.bytes()->append(input.substr(0, taken));
-    backlogBytes_ += taken;
+    backlog.append(input.substr(0, taken));
     input.remove_prefix(taken);
   }
   return input;
@@ -215,13 +244,11 @@ void Session::keep(std::string_view rest) {
   Waiting& backlog = chunk_.connection->backlog;
   if (chunk_.connection->state != State::BROKEN) refuseExcess(backlog.size() + rest.size());
   if (chunk_.connection->state == State::BROKEN) {
-    backlogBytes_ -= backlog.size();
     backlog.clear();
     chunk_.connection->heldBytes = 0;
     return;
   }
-  backlog.bytes()->append(rest);
-  backlogBytes_ += rest.size();
+  backlog.append(rest);
   if (!chunk_.mayGoOn() && chunk_.connection->heldBytes == 0) {
     chunk_.connection->heldBytes = backlog.size();
     chunk_.connection->heldSinceMs = chunk_.nowMs;
@@ -229,8 +256,9 @@ void Session::keep(std::string_view rest) {
 }
 
 void Session::hold(int32_t number, std::string_view input) {
-  connections_.find(number)->backlog.bytes()->append(input);
-  backlogBytes_ += input.size();
+  Connection& connection = *connections_.find(number);
+  connection.backlog.append(input);
+  connection.isDrained = false;
   worker_.counters().bytesIn += input.size();
 }
 

@@ -8,8 +8,8 @@
 //          └─▶ a link's answers ─▶ Leader ─▶ Executor ─▶ outboxes of the clients that wait for them
 //
 // It has no socket, no event loop and no clock of its own: the same code runs in the addon, in tests and in the fuzzer.
-// A chunk ends early, with MORE, when the output has no room for the largest answer, or when the chunk has taken its
-// share of time.
+// A chunk ends early, with MORE, when the output has no room for the largest answer, or when the turn's budget is
+// used up. A task that needs several turns gets what the connection's requests leave of each.
 #pragma once
 
 #include <cstdint>
@@ -86,8 +86,8 @@ class Session {
   const Watchers& watchers() const { return watchers_; }
   std::vector<Busy> takeBusiest(size_t count) { return connections_.takeBusiest(count); }
   KeySample& keySample() { return keySample_; }
-  // Received bytes of all connections that wait to be run, and the memory of Redis commands under way.
-  size_t backlogBytes() const { return backlogBytes_ + redis_.bytes(); }
+  // That of the last execute().
+  const Budget& budget() const { return chunk_.budget; }
 
   // The least size of the output for execute().
   size_t outputBytesMin() const { return ANSWERS_BYTES + chunk_.frameBytesMax + LAST_WORDS_BYTES; }
@@ -115,7 +115,9 @@ class Session {
   std::string_view runBacklog(std::string_view input);
   size_t run(std::string_view bytes);
   size_t runReplies(std::string_view bytes);
-  void endBatch(const redis::TaskRunner::Origin& origin, std::string_view outcomes);
+  void runLongTask();
+  bool mayGrow(Connection& connection);
+  void endBatch(const redis::Origin& origin, std::string* outcomes);
   void keep(std::string_view rest);
   void refuseExcess(size_t bytes);
 
@@ -128,12 +130,13 @@ class Session {
   Watchers watchers_{worker_};
   KeySample keySample_;
   Routes routes_{worker_.view()};
-  redis::TaskRunner runner_{executor_, keySample_, chunk_.ran, [this](auto&&... done) { endBatch(done...); }};
+  redis::TaskRunner runner_{executor_, chunk_.budget, keySample_, chunk_.ran,
+                            [this](auto&&... done) { endBatch(done...); }};
   Forwarder forwarder_{connections_, outboxes_, routes_, chunk_.frameBytesMax,
-                       [this](auto&&... ended) { redis_.hear(ended...); }};
+                       [this](auto&&... ended) { redis_.hear(ended..., chunk_.spare); }};
   HengeRequests henge_{{chunk_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_}};
   RedisRequests redis_{{chunk_, connections_, executor_, routes_, runner_, forwarder_, control_, keySample_}};
-  size_t backlogBytes_ = 0;
+  int32_t lastLarge_ = -1;  // the last connection that got Connection::hasLargeTask
 };
 
 }  // namespace henge

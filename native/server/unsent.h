@@ -17,6 +17,8 @@ class Unsent {
  public:
   bool isEmpty() const { return pieces_.empty(); }
   size_t bytes() const { return bytes_; }
+  // With those of the first piece that were sent.
+  size_t heldBytes() const { return bytes_ + begin_; }
 
   void append(Piece piece) {
     bytes_ += piece->size();

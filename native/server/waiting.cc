@@ -1,12 +1,21 @@
 #include "waiting.h"
 
+#include "../commands/buffers.h"
+
 namespace henge {
+
+void Waiting::append(std::string_view bytes) {
+  makeRoom(&bytes_, bytes.size());
+  bytes_.append(bytes);
+}
 
 void Waiting::consume(size_t count) {
   begin_ += count;
-  if (isEmpty()) return clear();
+  if (begin_ >= bytes_.size()) return clear();
   if (begin_ < bytes_.size() / 2) return;
-  bytes_.erase(0, begin_);
+  // A few bytes behind a large request must not keep its memory.
+  if (bytes_.capacity() > std::max(keptBytesMax_, 4 * size())) std::string(view()).swap(bytes_);
+  else bytes_.erase(0, begin_);
   begin_ = 0;
 }
 

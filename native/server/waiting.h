@@ -14,9 +14,13 @@ class Waiting {
 
   bool isEmpty() const { return begin_ == bytes_.size(); }
   size_t size() const { return bytes_.size() - begin_; }
+  // With those that were consumed and are still in memory.
+  size_t heldBytes() const { return bytes_.size(); }
   std::string_view view() const { return std::string_view(bytes_).substr(begin_); }
   // To be appended to.
   std::string* bytes() { return &bytes_; }
+  void append(std::string_view bytes);
+  // Somebody may have taken the memory of bytes() meanwhile.
   void consume(size_t count);
   void clear();
 

@@ -385,7 +385,7 @@ TEST("clients that do not read hold bounded memory, delay nobody, and get every 
   }
   mesh.carry();
   Engine& entry = mesh.host(1).engine;
-  CHECK(entry.counts().unsentBytes + entry.session().backlogBytes() < (20 << 20));
+  CHECK(entry.counts().heldBytes < (20 << 20));
   CHECK(!redis.socket().isReadable && !henge.socket().isReadable);
   CHECK_TEXT(RedisClient(mesh).ask("INCR " + mesh.key(3)), ":1");
   redis.socket().room = henge.socket().room = SIZE_MAX;

@@ -110,7 +110,7 @@ TEST("mutated and random bytes give the same commands and the same error however
 std::string errorOfEndless(Mesh& mesh, RedisClient& client, const std::string& piece, size_t bytesMax) {
   for (size_t sent = 0; sent <= bytesMax; sent += piece.size()) {
     client.send(piece);
-    CHECK(mesh.host(1).engine.session().backlogBytes() <= bytesMax);
+    CHECK(mesh.host(1).engine.counts().heldBytes <= bytesMax);
     for (const std::string& reply : client.replies()) {
       if (reply[0] == '-') return reply;
     }
@@ -136,7 +136,7 @@ TEST("an oversized value is refused at its length, takes no memory, and the conn
   CHECK(contains(client.heard(), "--max-value"));
   for (int i = 0; i < 1'000; i++) {
     client.send(piece);
-    CHECK(mesh.host(1).engine.session().backlogBytes() == 0);
+    CHECK(mesh.host(1).engine.counts().heldBytes == 0);
   }
   client.send("\r\n$2\r\nNX\r\n");
   CHECK_TEXT(client.ask("EXISTS k inner"), ":0");
@@ -151,7 +151,7 @@ TEST("an endless command or transaction is refused at 32 MiB, and frees its memo
   RedisClient transaction(mesh);
   CHECK_TEXT(transaction.ask("MULTI"), "+OK");
   CHECK(contains(errorOfEndless(mesh, transaction, commandOf({"SET", "k", value}), 33 << 20), "32 MiB"));
-  CHECK(mesh.host(1).engine.session().backlogBytes() == 0);
+  CHECK(mesh.host(1).engine.counts().heldBytes == 0);
   CHECK(contains(transaction.ask("EXEC"), "-EXECABORT"));
   CHECK(mesh.writes() == 0);
 }
@@ -185,7 +185,7 @@ TEST("clients that never read are not read into more memory than connections may
       client.send(commandOf({"ECHO", std::string(100'000, 'w')}));
     }
   }
-  CHECK(engine.counts().refused == 0 && engine.session().backlogBytes() < (5 << 20));
+  CHECK(engine.counts().refused == 0 && engine.counts().heldBytes < (5 << 20));
 }
 
 TEST("a client without a login can send only short commands, and only for some seconds") {
@@ -310,7 +310,7 @@ TEST("clients that send mutated commands and leave at any moment harm no other c
     CHECK_TEXT(honest.ask("INCR " + mesh.key(1, "honest")), ":" + std::to_string(round));
     mesh.host(1).sockets.erase(connection);
   }
-  CHECK(engine.counts().redisClients == 1 && engine.session().backlogBytes() == 0);
+  CHECK(engine.counts().redisClients == 1 && engine.counts().heldBytes == 0);
   mesh.audit();
 }
 

@@ -320,7 +320,8 @@ TEST("a commit changes nothing if another worker has changed a key that it read"
   for (const std::string& change :
        {"SET " + read + " 1", "DEL " + read, "EXPIRE " + read + " 9", "SET " + absent + " 1", unread}) {
     other.ask(joined({"SET ", read, " 1; DEL ", absent}));
-    redis::Transaction keys(worker, 0);
+    Budget budget(monotonicNs);
+    redis::Transaction keys(worker, 0, budget);
     keys.put(written, {redis::Type::STRING, 0, 0, false, std::string(100'000, 'v'), 0});
     CHECK(keys.load(read).bytes == "1" && !keys.peek(absent).exists());
     other.ask(change);
@@ -337,7 +338,8 @@ bool rewrite(Worker& worker, const std::string& tag, check::Random& random) {
   const std::string keys[] = {tag + "a", tag + "b", tag + "c"};
   for (;;) {
     worker.beginChunk();
-    redis::Transaction transaction(worker, 0);
+    Budget budget(monotonicNs);
+    redis::Transaction transaction(worker, 0, budget);
     std::set<char> marks;
     for (const std::string& key : keys) {
       const std::string& bytes = transaction.load(key).bytes;

@@ -161,7 +161,7 @@ TEST("an append to a large value uses as much of a chunk's budget as reading tha
   node.executeAll(connection, set(1, "k", std::string(60'000, 'v')));
   std::string input;
   for (uint32_t id = 1; id <= 100; id++) input += encode({APPEND, id, bytesOf(uint64_t{0}), "k"});
-  CHECK(node.ask(connection, input).size() < 10);
+  CHECK(node.ask(connection, input).size() < 20);
   CHECK(node.flags == MORE);
 }
 
@@ -178,13 +178,13 @@ TEST("clients that send many control frames do not keep out new clients or other
   CHECK(node.execute(node.session().connect(), hello()).empty());
 }
 
-TEST("a chunk runs a limited number of walks, and the others run in the next round") {
+TEST("a step of a walk ends its turn, and the next one runs in the next round") {
   Node node;
   const int32_t connection = node.open();
   std::string input;
-  for (uint32_t id = 1; id <= henge::HengeRequests::WALKS_MAX + 1; id++)
+  for (uint32_t id = 1; id <= 2; id++)
     input += encode({SCAN, id, bytesOf(uint64_t{0}) + bytesOf(uint16_t{10})});
-  CHECK(node.ask(connection, input).size() == henge::HengeRequests::WALKS_MAX);
+  CHECK(node.ask(connection, input).size() == 1);
   CHECK(node.flags == MORE);
   CHECK(node.ask(connection, {}).size() == 1);
   CHECK(node.flags == 0);

@@ -66,6 +66,9 @@ struct Client {
   size_t queuedCount = 0;
   std::vector<Watched> watched;
   bool isWatchSpoilt = false;  // a WATCH failed
+
+  // The memory that it holds besides its own size.
+  size_t bytes() const;
 };
 
 // A command ends with a result at once, or needs a task or a job, or waits for the client's `login`.

@@ -19,6 +19,12 @@ uint64_t nextOf(const Part& part) { return static_cast<uint64_t>(part.number); }
 ClusterScan::ClusterScan(const Call& call, Wanted wanted, uint64_t position)
     : position_(position), routes_(call.node.routes), wanted_(std::move(wanted)), rights_(call.client.rights) {}
 
+size_t ClusterScan::bytes() const {
+  size_t bytes = result.size() + wanted_.pattern.size() + wanted_.type.size();
+  for (const std::string& answer : answers_) bytes += answer.size();
+  return bytes;
+}
+
 bool ClusterScan::isAtEnd() const { return slotAt(position_) >= slotCount(); }
 
 bool ClusterScan::givesUp(uint32_t stalls) {

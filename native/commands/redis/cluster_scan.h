@@ -21,7 +21,7 @@ class ClusterScan : public Job {
 
   void next(std::vector<Task>* tasks) final;
   void take(size_t index, bool hasRun, std::string_view results) final;
-  size_t bytes() const override { return result.size() + wanted_.pattern.size(); }
+  size_t bytes() const override;
 
  protected:
   // With `isCounted`, a key is two bytes: its database, and 1 if it expires.

@@ -101,7 +101,7 @@ void planReset(Call& call) {
   Client fresh;
   fresh.id = call.client.id;
   fresh.isAuthenticated = !call.node.settings.needsUser;
-  call.client = std::move(fresh);
+  std::swap(call.client, fresh);  // an assignment would keep the memory of strings
   call.results().status("RESET");
 }
 

@@ -1,126 +1,205 @@
 #include "group.h"
 
 #include <algorithm>
-#include <map>
+
+#include "../buffers.h"
+#include "planner.h"
 
 namespace henge::redis {
+
+Group::Group(const Command& command, const Call& call) {
+  appendWords(&words_, call.words);
+  addSplit(command, words_, call.client.database, call.node.routes);
+}
+
+size_t Group::bytes() const {
+  const size_t lists = members_.size() * sizeof(Member) + pieces_.size() * (sizeof(Piece) + sizeof(uint32_t)) +
+                       shares_.size() * sizeof(Share);
+  return words_.size() + (splitter_ ? splitter_->bytes() : 0) + lists + planBytes_ + keptBytes_ + result.size();
+}
 
 void Group::addResult(std::string given) {
   if (resultBytes_ + given.size() > RESULT_BYTES_MAX) given = errorOf(Error::LONG_RESULT);
   resultBytes_ += given.size();
+  keptBytes_ += given.size();
   members_.emplace_back().result = std::move(given);
 }
 
-void Group::addTask(const Task& task) {
-  std::string_view commands = task.commands;
-  Words words;
-  takeWords(&commands, &words);
-  add(task.slot, *findCommand(words[0]), words, {static_cast<uint32_t>(members_.size()), {}});
-  members_.emplace_back();
-}
-
-void Group::addSplit(const Command& command, const Words& stored, const Routes& routes) {
-  const auto member = static_cast<uint32_t>(members_.size());
-  const size_t step = command.keys.step;
-  const auto keys = static_cast<uint32_t>((stored.size() - 1) / step);
-  members_.emplace_back().split = command.split;
-  if (command.split == Split::LIST) members_.back().items.resize(keys);
-  std::map<uint16_t, std::vector<uint32_t>> bySlot;
-  for (uint32_t key = 0; key < keys; key++) bySlot[routes.slotOfKey(stored[1 + key * step])].push_back(key);
-  Words words;
-  for (const auto& [slot, places] : bySlot) {
-    for (size_t begin = 0; begin < places.size(); begin += Commits::KEYS_MAX) {
-      Piece piece{member, {}};
-      words.assign(1, stored[0]);
-      for (size_t i = begin; i < std::min(places.size(), begin + Commits::KEYS_MAX); i++) {
-        piece.places.push_back(places[i]);
-        for (size_t word = 0; word < step; word++) words.push_back(stored[1 + places[i] * step + word]);
-      }
-      add(slot, command, words, std::move(piece));
-    }
-  }
+void Group::addTask(Task task) {
+  members_.emplace_back().firstPiece = static_cast<uint32_t>(pieces_.size());
+  addWhole(std::move(task), static_cast<uint32_t>(members_.size() - 1));
 }
 
 void Group::addWatched(const Watched& watched, const Routes& routes) {
-  add(routes.slotOfKey(watched.key), *findCommand(".watched"), {".watched", watched.key, watched.version}, {});
+  addWhole(taskOf({".watched", watched.key, watched.version}, routes), NO_MEMBER);
+}
+
+void Group::addWhole(Task task, uint32_t member) {
+  std::string_view rest = task.commands;
+  const size_t words = takeCount(&rest);
+  std::string_view word;
+  takeWord(&rest, &word);
+  const Command& command = *findCommand(word);
+  std::vector<size_t> keys;
+  for (size_t i = 1; i < command.keysEnd(words) && takeWord(&rest, &word); i++) {
+    if ((i - 1) % command.keys.step == 0) keys.push_back(std::hash<std::string_view>()(word));
+  }
+  add({static_cast<uint32_t>(pieces_.size()), task.slot, std::move(task.commands), std::move(keys)}, member,
+      task.isWrite);
+}
+
+void Group::addSplit(const Command& command, std::string_view words, int database, const Routes& routes) {
+  Member& member = members_.emplace_back();
+  member.split = command.split;
+  member.firstPiece = static_cast<uint32_t>(pieces_.size());
+  splitter_ = std::make_unique<Splitter>(command, words, database, routes);
+}
+
+bool Group::plan(Budget& budget) {
+  if (splitter_ == nullptr) return true;
+  Member& member = members_.back();
+  const auto take = [&](Splitter::Piece piece) {
+    piece.number += member.firstPiece;
+    add(std::move(piece), static_cast<uint32_t>(members_.size() - 1), splitter_->command().isWrite());
+  };
+  if (!splitter_->goOn(budget, take)) return false;
+  if (splitter_->isRefused()) member.result = errorOf(Error::CROSS_SLOT);
+  member.order = splitter_->takeOrder();
+  planBytes_ += member.order.size() * sizeof(uint32_t);
+  splitter_.reset();
+  std::string().swap(words_);
+  return true;
 }
 
 // A slot gets a further task when its last one would have too many keys.
-void Group::add(uint16_t slot, const Command& command, const Words& words, Piece piece) {
-  const auto [last, isFirst] = lastShares_.try_emplace(slot, shares_.size());
-  std::vector<size_t> keys;
-  size_t newKeys = 0;
-  for (size_t i = command.keys.first; i < command.keysEnd(words.size()); i += command.keys.step) {
-    keys.push_back(std::hash<std::string_view>()(words[i]));
-    if (!isFirst && shares_[last->second].keys.count(keys.back()) == 0) newKeys++;
-  }
+void Group::add(Splitter::Piece piece, uint32_t member, bool isWrite) {
+  std::vector<size_t>& keys = piece.keys;
+  std::sort(keys.begin(), keys.end());
+  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+  const auto [last, isFirst] = lastShares_.try_emplace(piece.slot, shares_.size());
+  const auto isNew = [this, &share = last->second](size_t key) {
+    return !std::binary_search(shares_[share].keys.begin(), shares_[share].keys.end(), key);
+  };
+  const auto newKeys = isFirst ? 0 : static_cast<size_t>(std::count_if(keys.begin(), keys.end(), isNew));
   if (isFirst || shares_[last->second].keys.size() + newKeys > Commits::KEYS_MAX) {
     last->second = shares_.size();
-    shares_.emplace_back().task.slot = slot;
+    shares_.emplace_back().task.slot = piece.slot;
   }
   Share& share = shares_[last->second];
-  share.keys.insert(keys.begin(), keys.end());
-  share.task.isWrite = share.task.isWrite || command.isWrite();
-  const size_t bytesBefore = share.task.commands.size();
-  appendWords(&share.task.commands, words);
-  commandBytes_ += share.task.commands.size() - bytesBefore + keys.size() * sizeof(std::string);
-  share.pieces.push_back(std::move(piece));
+  keys.erase(std::remove_if(keys.begin(), keys.end(), std::not_fn(isNew)), keys.end());
+  planBytes_ += piece.command.size() + keys.size() * sizeof(size_t);
+  if (share.pieces.empty()) {
+    share.keys = std::move(keys);
+    share.task.commands = std::move(piece.command);
+  } else {
+    const auto added = share.keys.insert(share.keys.end(), keys.begin(), keys.end());
+    std::inplace_merge(share.keys.begin(), added, share.keys.end());
+    makeRoom(&share.task.commands, piece.command.size());
+    share.task.commands += piece.command;
+  }
+  share.task.isWrite = share.task.isWrite || isWrite;
+  share.pieces.push_back(piece.number);
+  pieces_.resize(std::max<size_t>(pieces_.size(), piece.number + 1));
+  pieces_[piece.number].member = member;
 }
 
 void Group::next(std::vector<Task>* tasks) {
   stepBegin_ = stepEnd_;
   stepEnd_ = std::min(shares_.size(), stepBegin_ + TASKS_MAX);
   for (size_t i = stepBegin_; i < stepEnd_; i++) {
+    Task& task = tasks->emplace_back(std::move(shares_[i].task));
+    planBytes_ -= task.commands.size() + std::exchange(shares_[i].keys, {}).size() * sizeof(size_t);
     // The reply is an error by now, so only writes still matter.
-    if (!shares_[i].task.isWrite && resultBytes_ > RESULT_BYTES_MAX) shares_[i].task.commands.clear();
-    tasks->push_back(std::move(shares_[i].task));
+    if (!task.isWrite && keptBytes_ > RESULT_BYTES_MAX) task.commands.clear();
   }
-  if (stepBegin_ == stepEnd_) finish();
 }
 
-void Group::take(size_t index, bool hasRun, std::string_view results) {
+void Group::keep(size_t index, bool hasRun, std::string results) {
   isAborted_ = isAborted_ || (!hasRun && firstOf(results).kind == Part::Kind::NIL_ARRAY);
-  for (const Piece& piece : shares_[stepBegin_ + index].pieces) {
-    const std::string_view one = hasRun ? takeResult(&results) : results;
-    resultBytes_ += one.size();
-    if (resultBytes_ > RESULT_BYTES_MAX) give(piece, errorOf(Error::LONG_RESULT));
-    else if (one.empty()) give(piece, errorOf(Error::BAD_ANSWER));
-    else give(piece, one);
-  }
+  Share& share = shares_[stepBegin_ + index];
+  const bool isTooLarge = keptBytes_ > RESULT_BYTES_MAX;
+  share.hasRun = hasRun && !isTooLarge;
+  share.results = isTooLarge ? errorOf(Error::LONG_RESULT) : std::move(results);
+  keptBytes_ += share.results.size();
 }
 
-void Group::give(const Piece& piece, std::string_view given) {
-  if (piece.member == NO_MEMBER) return;
-  Member& member = members_[piece.member];
-  const Part first = firstOf(given);
-  if (member.split == Split::NONE || first.kind == Part::Kind::ERROR) {
-    if (member.result.empty()) member.result = given;
-  } else if (member.split == Split::SUM) {
-    member.sum += std::clamp<int64_t>(first.number, 0, Commits::KEYS_MAX);
-  } else if (member.split == Split::LIST) {
-    Part head;
-    takePart(&given, &head);
-    for (const uint32_t place : piece.places) {
-      member.items[place] = takeResult(&given);
-      if (member.items[place].empty()) member.result = errorOf(Error::BAD_ANSWER);
+bool Group::gather(Budget& budget) {
+  if (stepEnd_ < shares_.size()) return true;
+  if (!distribute(budget) || !assemble(budget)) return false;
+  members_ = std::vector<Member>();
+  pieces_ = std::vector<Piece>();
+  shares_ = std::vector<Share>();
+  at_ = {};
+  stepEnd_ = planBytes_ = keptBytes_ = 0;
+  return true;
+}
+
+// Finds each piece's result among those of its share.
+bool Group::distribute(Budget& budget) {
+  while (at_.share < shares_.size()) {
+    const Share& share = shares_[at_.share];
+    std::string_view rest = std::string_view(share.results).substr(at_.shareBytes);
+    const std::string_view one = share.hasRun ? takeResult(&rest) : rest;
+    give(&pieces_[share.pieces[at_.piece]], one);
+    at_.shareBytes = share.results.size() - rest.size();
+    if (++at_.piece == share.pieces.size()) {
+      at_.share++;
+      at_.piece = at_.shareBytes = 0;
     }
+    budget.spendRequest(one.size());
+    if (budget.isSpent()) return false;
   }
+  return true;
 }
 
-void Group::finish() {
+void Group::give(Piece* piece, std::string_view given) {
+  if (piece->member == NO_MEMBER) return;
+  Member& member = members_[piece->member];
+  resultBytes_ += given.size();
+  const Part first = resultBytes_ > RESULT_BYTES_MAX ? Part{Part::Kind::ERROR, 0, Error::LONG_RESULT} : firstOf(given);
+  Part head;
+  if (first.kind == Part::Kind::ERROR && member.result.empty()) Results(&member.result).add(first);
+  if (member.split == Split::SUM) member.sum += std::clamp<int64_t>(first.number, 0, Commits::KEYS_MAX);
+  if (member.split == Split::LIST) takePart(&given, &head);
+  piece->results = given;
+}
+
+// Writes the members' results, one after the other.
+bool Group::assemble(Budget& budget) {
   Results results(&result);
-  for (const Member& member : std::exchange(members_, {})) {
-    if (!member.result.empty()) {
-      results.append(member.result);
-    } else if (member.split == Split::SUM) {
-      results.integer(member.sum);
-    } else if (member.split == Split::OK) {
-      results.ok();
-    } else {
-      results.array(member.items.size());
-      for (const std::string& item : member.items) results.append(item);
+  while (appendSlices(&result, &at_.copied, budget)) {
+    // Freeing thousands of results at the end would take several turns' time.
+    if (at_.member > 0) std::string().swap(members_[at_.member - 1].result);
+    if (at_.member == members_.size()) return true;
+    if (budget.isSpent()) return false;
+    budget.spendWords(1);
+    const Member& member = members_[at_.member];
+    if (member.result.empty() && member.split == Split::LIST) {
+      assembleItem(member);
+      continue;
     }
+    if (!member.result.empty()) at_.copied = member.result;
+    else if (member.split == Split::NONE) at_.copied = pieces_[member.firstPiece].results;
+    else if (member.split == Split::SUM) results.integer(member.sum);
+    else results.ok();
+    at_.member++;
   }
+  return false;
+}
+
+void Group::assembleItem(const Member& member) {
+  if (at_.item == 0) {
+    at_.itemsAt = result.size();
+    Results(&result).array(member.order.size());
+  }
+  at_.copied = takeResult(&pieces_[member.firstPiece + member.order[at_.item++]].results);
+  if (at_.copied.empty()) {
+    result.resize(at_.itemsAt);
+    Results(&result).error(Error::BAD_ANSWER);
+  }
+  if (at_.item < member.order.size() && !at_.copied.empty()) return;
+  at_.item = 0;
+  at_.member++;
 }
 
 }  // namespace henge::redis

@@ -1,5 +1,6 @@
 #include "hashes.h"
 
+#include <algorithm>
 #include <cmath>
 
 #include "scan_options.h"
@@ -13,6 +14,13 @@ struct Field {
   std::string_view value;
 };
 
+struct HashScan {
+  ScanOptions options;
+  Pattern pattern{""};
+  std::string_view rest;  // of the hash
+  Words found;
+};
+
 bool takeField(std::string_view* from, Field* field) {
   return takeWord(from, &field->name) && takeWord(from, &field->value);
 }
@@ -21,6 +29,7 @@ size_t bytesOf(const Field& field) { return 2 * sizeof(uint32_t) + field.name.si
 
 // The key's hash, which is empty if the key is absent. nullptr: it has another type, and the error was given.
 const Held* loadHash(Transaction& keys, std::string_view key, Results results) {
+  if (keys.isPaused()) keys.countReads(false);
   const Held& held = keys.load(key);
   if (!held.exists() || held.type == Type::HASH) return &held;
   results.error(Error::WRONG_TYPE);
@@ -29,6 +38,7 @@ const Held* loadHash(Transaction& keys, std::string_view key, Results results) {
 
 std::optional<Field> find(Transaction& keys, const Held& hash, std::string_view name) {
   if (!keys.spend(hash.fields)) return std::nullopt;
+  keys.spendCopied(std::min(hash.bytes.size(), hash.fields * name.size()) / 8);  // names that are compared
   Field field;
   for (std::string_view rest = hash.bytes; takeField(&rest, &field);) {
     if (field.name == name) return field;
@@ -43,24 +53,28 @@ void replace(Transaction& keys, Held* hash, const Field& field, std::string_view
   hash->bytes.replace(at, bytesOf(field), bytes);
 }
 
-// Sets the fields and values in `pairs`, all or none. Returns the number of new fields. None: it gave an error.
-std::optional<size_t> put(Transaction& keys, std::string_view key, const Words& pairs, Results results) {
-  Held hash = keys.load(key);
-  const size_t fieldsBefore = hash.fields;
-  keys.spendBytes(hash.bytes.size());
-  std::string bytes;
-  for (size_t i = 0; i < pairs.size(); i += 2) {
-    bytes.clear();
-    appendWord(&bytes, pairs[i]);
-    appendWord(&bytes, pairs[i + 1]);
-    if (const std::optional<Field> field = find(keys, hash, pairs[i])) {
-      replace(keys, &hash, *field, bytes);
-    } else if (++hash.fields <= FIELDS_MAX) {
-      hash.bytes += bytes;
-    } else {
-      break;
-    }
+// Sets the fields and values of the words from `first` on, all or none. Returns the number of new fields. None: it gave
+// an error, or has paused.
+std::optional<size_t> put(Transaction& keys, std::string_view key, const Words& words, size_t first, Results results) {
+  const Held& before = keys.load(key);
+  const size_t fieldsBefore = before.fields;
+  Held& hash = keys.state<Held>();
+  if (!keys.isPaused()) {
+    hash = before;
+    keys.spendBytes(hash.bytes.size());
   }
+  std::string bytes;
+  const auto putPair = [&](size_t pair) {
+    const std::string_view name = words[first + 2 * pair];
+    bytes.clear();
+    appendWord(&bytes, name);
+    appendWord(&bytes, words[first + 2 * pair + 1]);
+    keys.spendCopied(bytes.size());
+    if (const std::optional<Field> field = find(keys, hash, name)) replace(keys, &hash, *field, bytes);
+    else if (++hash.fields <= FIELDS_MAX) hash.bytes += bytes;
+    return hash.fields <= FIELDS_MAX;
+  };
+  if (!keys.each((words.size() - first) / 2, putPair)) return std::nullopt;
   if (hash.fields > FIELDS_MAX || hash.bytes.size() > keys.valueBytesMax()) {
     results.error("ERR a hash has at most 8192 fields, and at most --max-value bytes");
     return std::nullopt;
@@ -81,7 +95,7 @@ void giveValue(const std::optional<Field>& field, Results results) {
 void hset(Transaction& keys, const Words& words, Results results) {
   if (words.size() % 2 != 0) return results.error(Error::arity(lowercaseOf(words[0])));
   if (loadHash(keys, words[1], results) == nullptr) return;
-  const std::optional<size_t> added = put(keys, words[1], Words(words.begin() + 2, words.end()), results);
+  const std::optional<size_t> added = put(keys, words[1], words, 2, results);
   if (added && isWord(words[0], "hset")) results.count(*added);
   else if (added) results.ok();
 }
@@ -90,7 +104,7 @@ void hsetNx(Transaction& keys, const Words& words, Results results) {
   const Held* hash = loadHash(keys, words[1], results);
   if (hash == nullptr) return;
   if (find(keys, *hash, words[2])) return results.integer(0);
-  if (put(keys, words[1], {words[2], words[3]}, results)) results.integer(1);
+  if (put(keys, words[1], words, 2, results)) results.integer(1);
 }
 
 void hget(Transaction& keys, const Words& words, Results results) {
@@ -100,8 +114,11 @@ void hget(Transaction& keys, const Words& words, Results results) {
 void hmget(Transaction& keys, const Words& words, Results results) {
   const Held* hash = loadHash(keys, words[1], results);
   if (hash == nullptr) return;
-  results.array(words.size() - 2);
-  for (size_t i = 2; i < words.size() && !results.isTooLarge(); i++) giveValue(find(keys, *hash, words[i]), results);
+  if (!keys.isPaused()) results.array(words.size() - 2);
+  keys.each(words.size() - 2, [&](size_t i) {
+    giveValue(find(keys, *hash, words[2 + i]), results);
+    return !results.isTooLarge();
+  });
 }
 
 // HGETALL, HKEYS and HVALS.
@@ -123,15 +140,17 @@ void hgetAll(Transaction& keys, const Words& words, Results results) {
 void hdel(Transaction& keys, const Words& words, Results results) {
   const Held* hash = loadHash(keys, words[1], results);
   if (hash == nullptr) return;
-  const size_t fieldsBefore = hash->fields;
-  for (size_t i = 2; i < words.size(); i++) {
-    const std::optional<Field> field = find(keys, *hash, words[i]);
-    if (!field) continue;
+  const auto remove = [&](size_t i) {
+    const std::optional<Field> field = find(keys, *hash, words[2 + i]);
+    if (!field) return true;
     Held& edited = keys.edit(words[1]);
     replace(keys, &edited, *field, "");
     edited.fields--;
-  }
-  results.count(fieldsBefore - hash->fields);
+    keys.tally()++;
+    return true;
+  };
+  if (!keys.each(words.size() - 2, remove)) return;
+  results.count(keys.tally());
   if (hash->exists() && hash->fields == 0) keys.remove(words[1]);
 }
 
@@ -158,7 +177,7 @@ void hincrBy(Transaction& keys, const Words& words, Results results) {
   if (field && !readInteger(field->value, &number)) return results.error("ERR hash value is not an integer");
   if (__builtin_add_overflow(number, delta, &number)) return results.error(Error::OVERFLOW);
   const std::string text = std::to_string(number);
-  if (put(keys, words[1], {words[2], text}, results)) results.integer(number);
+  if (put(keys, words[1], {words[2], text}, 0, results)) results.integer(number);
 }
 
 void hincrByFloat(Transaction& keys, const Words& words, Results results) {
@@ -172,7 +191,7 @@ void hincrByFloat(Transaction& keys, const Words& words, Results results) {
   if (field && !readFloat(field->value, &number)) return results.error("ERR hash value is not a float");
   if (!std::isfinite(number + delta)) return results.error(Error::NOT_FINITE);
   const std::string text = textOfFloat(number + delta);
-  if (put(keys, words[1], {words[2], text}, results)) results.bytes(text);
+  if (put(keys, words[1], {words[2], text}, 0, results)) results.bytes(text);
 }
 
 // One step gives all fields.
@@ -181,20 +200,26 @@ void hscan(Transaction& keys, const Words& words, Results results) {
   if (!readCursor(words[2], &cursor)) return results.error("ERR invalid cursor");
   const Held* hash = loadHash(keys, words[1], results);
   if (hash == nullptr) return;
-  const std::optional<ScanOptions> options = hash->exists() ? readScanOptions(words, true, results) : ScanOptions();
-  if (!options) return;
-  Words found;
-  Field field;
-  for (std::string_view rest = hash->bytes; takeField(&rest, &field);) {
-    if (!keys.spend(1 + field.name.size() * options->pattern.size() / 4)) break;
-    if (!matches(options->pattern, field.name)) continue;
-    found.push_back(field.name);
-    if (options->hasValues) found.push_back(field.value);
+  HashScan& scan = keys.state<HashScan>();
+  if (!keys.isPaused()) {
+    const std::optional<ScanOptions> options = hash->exists() ? readScanOptions(words, true, results) : ScanOptions();
+    if (!options) return;
+    scan = {*options, Pattern(options->pattern), hash->bytes, {}};
   }
+  const auto match = [&](size_t) {
+    Field field;
+    if (!takeField(&scan.rest, &field)) return false;
+    if (!keys.spend(1 + field.name.size() * scan.options.pattern.size() / 4)) return false;
+    if (!scan.pattern.matches(field.name)) return true;
+    scan.found.push_back(field.name);
+    if (scan.options.hasValues) scan.found.push_back(field.value);
+    return true;
+  };
+  if (!keys.each(SIZE_MAX, match)) return;
   results.array(2);
   results.bytes("0");
-  results.array(found.size());
-  for (const std::string_view word : found) results.bytes(word);
+  results.array(scan.found.size());
+  for (const std::string_view word : scan.found) results.bytes(word);
 }
 
 }  // namespace henge::redis

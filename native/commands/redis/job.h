@@ -10,6 +10,8 @@
 //
 // The leader ends a batch at its first refusal, or when it has worked long enough. Tasks without an outcome did not
 // run.
+//
+// A job does long work in plan() and gather(), which stop when the turn's budget is spent and go on in the next turn.
 #pragma once
 
 #include <string>
@@ -39,8 +41,14 @@ class Job {
  public:
   // The most tasks of a step.
   static constexpr size_t TASKS_MAX = 128;
+  // About the size of a job that holds nothing.
+  static constexpr size_t OWN_BYTES = 512;
 
   virtual ~Job() = default;
+  // Called as soon as the command is read, and until it returns true. It must not need earlier commands to have run.
+  virtual bool plan(Budget&) { return true; }
+  // Called before each next(), until it returns true.
+  virtual bool gather(Budget&) { return true; }
   // Whether the job must begin after the connection's earlier commands, and end before its later ones. Every job of
   // several steps must.
   virtual bool isBarrier() const { return true; }
@@ -49,7 +57,10 @@ class Job {
   // Takes the end of a task of this step. If it has run, `results` has one for each command. Otherwise it is an error,
   // NIL_ARRAY because a watched key changed, or empty because the task's node could not run it.
   virtual void take(size_t index, bool hasRun, std::string_view results) = 0;
-  // About the memory that it holds.
+  // The same, for a job that would otherwise copy large results.
+  // NOLINTNEXTLINE(performance-unnecessary-value-param)
+  virtual void keep(size_t index, bool hasRun, std::string results) { take(index, hasRun, results); }
+  // About the memory that it holds, besides OWN_BYTES.
   virtual size_t bytes() const { return result.size(); }
 
   std::string result;

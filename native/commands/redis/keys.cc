@@ -27,20 +27,20 @@ uint64_t expiryOf(std::string_view item, uint64_t nowMs) {
 }  // namespace
 
 void del(Transaction& keys, const Words& words, Results results) {
-  size_t count = 0;
-  for (size_t i = 1; i < words.size(); i++) {
-    if (keys.peek(words[i]).exists()) count++;
-    keys.remove(words[i]);
-  }
-  results.count(count);
+  const auto remove = [&](size_t i) {
+    if (keys.peek(words[1 + i]).exists()) keys.tally()++;
+    keys.remove(words[1 + i]);
+    return true;
+  };
+  if (keys.each(words.size() - 1, remove)) results.count(keys.tally());
 }
 
 void exists(Transaction& keys, const Words& words, Results results) {
-  size_t count = 0;
-  for (size_t i = 1; i < words.size(); i++) {
-    if (keys.peek(words[i]).exists()) count++;
-  }
-  results.count(count);
+  const auto count = [&](size_t i) {
+    if (keys.peek(words[1 + i]).exists()) keys.tally()++;
+    return true;
+  };
+  if (keys.each(words.size() - 1, count)) results.count(keys.tally());
 }
 
 void type(Transaction& keys, const Words& words, Results results) { results.status(nameOf(keys.peek(words[1]).type)); }

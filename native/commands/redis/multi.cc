@@ -1,7 +1,8 @@
 #include "multi.h"
 
-#include <algorithm>
+#include <unordered_set>
 
+#include "../buffers.h"
 #include "databases.h"
 #include "planner.h"
 
@@ -11,52 +12,62 @@ namespace {
 
 constexpr size_t WATCHED_BYTES_MAX = 1024 * 1024;
 
-// Runs jobs one after the other, and gives their results as one array.
+// Plans the queued commands as stages, runs these one after the other, and gives their results as one array.
 class Exec final : public Job {
  public:
-  explicit Exec(size_t commands) {
-    Results(&result).array(commands);
+  // Takes the client's transaction. The client's later commands wait until it is planned.
+  Exec(Client& client, Node& node)
+      : client_(client), node_(node), queued_(std::move(client.queued)), unplanned_(queued_),
+        isConditional_(!client.watched.empty()) {
+    Results(&result).array(client.queuedCount);
     beginGroup();
+    for (const Watched& one : client.watched) group_->addWatched(one, node.routes);
+    endMulti(client);
+    before_ = client;
   }
 
-  Group& group() { return *group_; }
-  bool isOneGroup() const { return stages_.size() == 1; }
-  void add(Plan plan) {
-    if (plan.task) group_->addTask(*plan.task);
-    if (!plan.result.empty()) group_->addResult(std::move(plan.result));
-    if (plan.job == nullptr) return;
-    plannedBytes_ += group_->bytes() + plan.job->bytes();
-    stages_.push_back(std::move(plan.job));
-    beginGroup();
-  }
-  bool isTooLarge() const { return plannedBytes_ > 2 * RESULT_BYTES_MAX; }
-
-  // The client becomes as it was before if a watched key has changed. Its later commands then wait for this job.
-  void undoIfAborted(Client& client, Client before) {
-    client_ = &client;
-    before_ = std::make_unique<Client>(std::move(before));
-  }
-
-  bool isBarrier() const override { return !isOneGroup() || group_->isBarrier() || client_ != nullptr; }
-  size_t bytes() const override {
-    return plannedBytes_ + result.size() + (stage_ < stages_.size() ? stages_[stage_]->bytes() : 0);
-  }
-  void take(size_t index, bool hasRun, std::string_view results) override {
-    stages_[stage_]->take(index, hasRun, results);
-  }
-  void next(std::vector<Task>* tasks) override {
-    for (; stage_ < stages_.size(); stage_++) {
-      stages_[stage_]->next(tasks);
-      if (!tasks->empty()) return;
-      const std::string done = std::move(stages_[stage_]->result);
-      if (result.size() <= RESULT_BYTES_MAX) result += done;
-      if (stages_[stage_].get() != group_) stages_[stage_].reset();
+  bool plan(Budget& budget) override {
+    while (!isPlanned_) {
+      if (!group_->plan(budget)) return false;
+      if (plannedBytes_ > 2 * RESULT_BYTES_MAX) refuse(Error::LONG_RESULT);
+      else if (unplanned_.empty()) endPlan();
+      else if (budget.isSpent()) return false;
+      else planNext(budget);
     }
-    if (result.size() > RESULT_BYTES_MAX && !isOneGroup()) result = errorOf(Error::LONG_RESULT);
-    if (!group_->isAborted()) return;
-    if (client_ != nullptr) *client_ = std::move(*before_);
-    result.clear();
-    Results(&result).nilArray();
+    return true;
+  }
+  // If a watched key has changed, the client becomes as it was before. Its later commands must wait for that.
+  bool isBarrier() const override {
+    return stages_.size() > 1 || (group_ != nullptr && group_->isBarrier()) || (isConditional_ && changesClient_);
+  }
+  size_t bytes() const override {
+    const bool isInEarlier = isPlanned_ && stage_ + 1 < stages_.size();
+    return queued_.size() + plannedBytes_ + stages_.size() * OWN_BYTES + before_.bytes() + result.size() +
+           (isInEarlier ? stages_[stage_]->bytes() : 0) + (group_ != nullptr ? group_->bytes() : 0);
+  }
+
+  bool gather(Budget& budget) override {
+    while (stage_ < stages_.size()) {
+      Job& stage = *stages_[stage_];
+      if (!isCopying_) {
+        if (!stage.gather(budget)) return false;
+        stage.next(&tasks_);
+        if (!tasks_.empty()) return true;
+        isCopying_ = true;
+        isTooLarge_ = isTooLarge_ || (stages_.size() > 1 && result.size() + stage.result.size() > RESULT_BYTES_MAX);
+        copied_ = isTooLarge_ ? std::string_view() : stage.result;
+      }
+      if (!appendSlices(&result, &copied_, budget)) return false;
+      endStage();
+      budget.spendRequest(0);
+      if (stage_ < stages_.size() && budget.isSpent()) return false;
+    }
+    return true;
+  }
+  void next(std::vector<Task>* tasks) override { *tasks = std::exchange(tasks_, {}); }
+  void take(size_t index, bool hasRun, std::string_view results) override { keep(index, hasRun, std::string(results)); }
+  void keep(size_t index, bool hasRun, std::string results) override {
+    stages_[stage_]->keep(index, hasRun, std::move(results));
   }
 
  private:
@@ -66,40 +77,135 @@ class Exec final : public Job {
     stages_.push_back(std::move(group));
   }
 
-  std::vector<std::unique_ptr<Job>> stages_;
-  Group* group_ = nullptr;  // the last stage
-  size_t stage_ = 0;
-  size_t plannedBytes_ = 0;  // of the stages before the last
-  Client* client_ = nullptr;
-  std::unique_ptr<Client> before_;
-};
-
-// Fetches the versions of the client's watched keys from `first` on.
-class Watch final : public Job {
- public:
-  Watch(Client& client, size_t first, const Routes& routes) : client_(client), first_(first) {
-    for (size_t i = first; i < client.watched.size(); i++)
-      group_.addTask(taskOf({".watch", client.watched[i].key}, routes));
+  // SELECT and CLIENT take effect when they are planned.
+  void planNext(Budget& budget) {
+    const std::string_view all = unplanned_;
+    Words words;
+    takeWords(&unplanned_, &words);
+    const std::string_view packed = all.substr(0, all.size() - unplanned_.size());
+    const Command& command = *findCommand(words[0]);
+    changesClient_ = changesClient_ || command.name == "select" || command.name == "client";
+    Call call{client_, node_, words};
+    budget.spendWords(words.size());
+    if (needsSplitter(command, call)) return group_->addSplit(command, packed, client_.database, node_.routes);
+    planChecked(command, call);
+    Plan& plan = call.plan;
+    budget.spendRequest(packed.size() + plan.result.size());
+    if (plan.task) group_->addTask(std::move(*plan.task));
+    if (!plan.result.empty()) group_->addResult(std::move(plan.result));
+    if (plan.job == nullptr) return;
+    plannedBytes_ += group_->bytes() + plan.job->bytes();
+    stages_.push_back(std::move(plan.job));
+    beginGroup();
   }
 
+  void endPlan() {
+    if (isConditional_ && (stages_.size() > 1 || !group_->isInOneSlot())) return refuse(Error::CROSS_SLOT);
+    if (isConditional_ && group_->taskCount() > 1) return refuse(Error::MANY_KEYS);
+    isPlanned_ = true;
+    std::string().swap(queued_);
+  }
+
+  void refuse(std::string_view error) {
+    client_ = before_;
+    result = errorOf(error);
+    isPlanned_ = true;
+    group_ = nullptr;
+    stages_.clear();
+  }
+
+  void endStage() {
+    isCopying_ = false;
+    const std::unique_ptr<Job> ended = std::move(stages_[stage_++]);
+    if (stage_ < stages_.size()) return;
+    if (isTooLarge_) result = errorOf(Error::LONG_RESULT);
+    if (!std::exchange(group_, nullptr)->isAborted()) return;
+    if (changesClient_) client_ = before_;
+    result.clear();
+    Results(&result).nilArray();
+  }
+
+  Client& client_;
+  Node& node_;
+  Client before_;
+  std::string queued_;
+  std::string_view unplanned_;
+  const bool isConditional_;  // it follows a WATCH
+  bool changesClient_ = false;
+  bool isPlanned_ = false;
+  std::vector<std::unique_ptr<Job>> stages_;
+  Group* group_ = nullptr;   // the last stage
+  size_t plannedBytes_ = 0;  // of the stages before the last
+  size_t stage_ = 0;
+  std::vector<Task> tasks_;  // of its next step
+  bool isCopying_ = false;   // its result
+  std::string_view copied_;
+  bool isTooLarge_ = false;
+};
+
+// Adds keys to those that the client watches, and fetches their versions.
+class Watch final : public Job {
+ public:
+  explicit Watch(const Call& call) : client_(call.client), routes_(call.node.routes), first_(client_.watched.size()) {
+    appendWords(&words_, call.words);
+    rest_ = words_;
+    std::string_view name;
+    takeCount(&rest_);
+    takeWord(&rest_, &name);
+    for (const Watched& one : client_.watched) note(one.key);
+  }
+
+  bool plan(Budget& budget) override {
+    std::string scratch;
+    for (std::string_view word; result.empty() && takeWord(&rest_, &word);) {
+      const std::string key(storedKey(client_.database, word, &scratch));
+      if (note(key)) add(key);
+      budget.spendKey(key.size());
+      if (!rest_.empty() && budget.isSpent()) return false;
+    }
+    return true;
+  }
+  size_t bytes() const override { return words_.size() + keyBytes_ + group_.bytes(); }
+  bool gather(Budget& budget) override { return !result.empty() || group_.gather(budget); }
   void take(size_t index, bool hasRun, std::string_view results) override { group_.take(index, hasRun, results); }
   void next(std::vector<Task>* tasks) override {
+    if (!result.empty()) return;
     group_.next(tasks);
     if (!tasks->empty()) return;
     std::string_view versions = group_.result;
     for (size_t i = first_; i < client_.watched.size(); i++) {
       const Part version = firstOf(takeResult(&versions));
       client_.watched[i].version = version.bytes;
-      if (version.kind != Part::Kind::ERROR) continue;
-      client_.isWatchSpoilt = true;
-      return Results(&result).add(version);
+      if (version.kind == Part::Kind::ERROR) return spoil(version.bytes);
     }
     Results(&result).ok();
   }
 
  private:
+  // False: the key is watched already.
+  bool note(const std::string& key) {
+    const bool isNew = keys_.insert(key).second;
+    if (isNew) keyBytes_ += key.size();
+    return isNew;
+  }
+  void add(const std::string& key) {
+    if (keys_.size() > Commits::KEYS_MAX || keyBytes_ > WATCHED_BYTES_MAX)
+      return spoil("ERR at most 1024 keys of 1 MiB together can be watched");
+    client_.watched.push_back({key, {}});
+    group_.addTask(taskOf({".watch", key}, routes_));
+  }
+  void spoil(std::string_view error) {
+    client_.isWatchSpoilt = true;
+    Results(&result).error(error);
+  }
+
   Client& client_;  // its later commands wait for this job
+  const Routes& routes_;
   const size_t first_;
+  std::string words_;
+  std::string_view rest_;
+  std::unordered_set<std::string> keys_;
+  size_t keyBytes_ = 0;
   Group group_;
 };
 
@@ -109,7 +215,7 @@ void endMulti(Client& client) {
   client.isInMulti = client.isMultiSpoilt = client.isWatchSpoilt = false;
   std::string().swap(client.queued);
   client.queuedCount = 0;
-  client.watched.clear();
+  client.watched = std::vector<Watched>();
 }
 
 void discardBecause(Call& call, std::string_view refusal) {
@@ -132,59 +238,19 @@ void planDiscard(Call& call) {
 void planExec(Call& call) {
   Client& client = call.client;
   if (!client.isInMulti) return call.error("ERR EXEC without MULTI");
-  const bool isSpoilt = client.isMultiSpoilt;
-  const bool isWatchSpoilt = client.isWatchSpoilt;
-  const std::string queued = std::move(client.queued);
-  const std::vector<Watched> watched = std::move(client.watched);
-  auto exec = std::make_unique<Exec>(client.queuedCount);
+  if (client.isMultiSpoilt) call.error("EXECABORT Transaction discarded because of previous errors.");
+  else if (client.isWatchSpoilt) call.results().nilArray();
+  else call.plan.job = std::make_unique<Exec>(client, call.node);
   endMulti(client);
-  if (isSpoilt) return call.error("EXECABORT Transaction discarded because of previous errors.");
-  if (isWatchSpoilt) return call.results().nilArray();
-  for (const Watched& one : watched) exec->group().addWatched(one, call.node.routes);
-  // SELECT and CLIENT take effect when they are planned.
-  Client before = client;
-  bool changesClient = false;
-  const auto refuse = [&](std::string_view error) {
-    client = std::move(before);
-    call.error(error);
-  };
-  Words words;
-  for (std::string_view rest = queued; takeWords(&rest, &words);) {
-    changesClient = changesClient || isWord(words[0], "select") || isWord(words[0], "client");
-    Call inner{client, call.node, words};
-    planChecked(*findCommand(words[0]), inner, &exec->group());
-    exec->add(std::move(inner.plan));
-    if (exec->isTooLarge()) return refuse(Error::LONG_RESULT);
-  }
-  if (!watched.empty() && !(exec->isOneGroup() && exec->group().isInOneSlot())) return refuse(Error::CROSS_SLOT);
-  if (!watched.empty() && exec->group().taskCount() > 1) return refuse(Error::MANY_KEYS);
-  if (!watched.empty() && changesClient) exec->undoIfAborted(client, std::move(before));
-  call.plan.job = std::move(exec);
 }
 
 void planWatch(Call& call) {
-  Client& client = call.client;
-  if (client.isInMulti) return call.error("ERR WATCH inside MULTI is not allowed");
-  const size_t first = client.watched.size();
-  size_t bytes = 0;
-  for (const Watched& one : client.watched) bytes += one.key.size();
-  std::string scratch;
-  for (size_t i = 1; i < call.words.size(); i++) {
-    const std::string_view key = storedKey(client.database, call.words[i], &scratch);
-    const auto isSame = [key](const Watched& one) { return one.key == key; };
-    if (std::any_of(client.watched.begin(), client.watched.end(), isSame)) continue;
-    bytes += key.size();
-    if (client.watched.size() == Commits::KEYS_MAX || bytes > WATCHED_BYTES_MAX) {
-      client.isWatchSpoilt = true;
-      return call.error("ERR at most 1024 keys of 1 MiB together can be watched");
-    }
-    client.watched.push_back({std::string(key), {}});
-  }
-  call.plan.job = std::make_unique<Watch>(client, first, call.node.routes);
+  if (call.client.isInMulti) call.error("ERR WATCH inside MULTI is not allowed");
+  else call.plan.job = std::make_unique<Watch>(call);
 }
 
 void planUnwatch(Call& call) {
-  call.client.watched.clear();
+  call.client.watched = std::vector<Watched>();
   call.client.isWatchSpoilt = false;
   call.results().ok();
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <bitset>
 
+#include "../buffers.h"
+
 namespace henge::redis {
 
 namespace {
@@ -10,6 +12,8 @@ namespace {
 using protocol::Status;
 
 constexpr uint64_t PAUSE_MS_MAX = 50;
+// The work of looking at a task in the queue.
+constexpr uint64_t ERRAND_NS = 4;
 constexpr std::string_view LOST = "ERR The connection to the key's leader was lost; the command may have been applied";
 constexpr std::string_view UNCONFIRMED = "ERR Too few replicas confirmed the write; the command may have been applied";
 
@@ -22,12 +26,13 @@ void Pipeline::add(Plan plan, uint8_t version) {
   place.result = std::move(plan.result);
   bytes_ += place.result.size();
   resultBytes_ += place.result.size();
+  budget_.spendBytes(place.result.size());
   if (plan.task) addErrand(std::move(*plan.task), number, 0);
   if (plan.job == nullptr) return;
   place.job = std::move(plan.job);
-  hasBarrier_ = place.isBarrier = place.job->isBarrier();
+  hasBarrier_ = place.isBarrier = !place.job->plan(budget_) || place.job->isBarrier();
   if (place.isBarrier) weigh(place);
-  else step(number);
+  else if (!step(number)) gathering_.push_back(number);
 }
 
 void Pipeline::addErrand(Task task, uint64_t place, size_t index) {
@@ -40,13 +45,17 @@ void Pipeline::addErrand(Task task, uint64_t place, size_t index) {
 }
 
 void Pipeline::weigh(Place& place) {
-  const size_t bytes = place.job == nullptr ? 0 : place.job->bytes();
+  const size_t bytes = place.job == nullptr ? 0 : Job::OWN_BYTES + place.job->bytes();
   bytes_ = bytes_ - std::exchange(place.jobBytes, bytes) + bytes;
 }
 
-// Begins the next step of a job, or takes its result.
-void Pipeline::step(uint64_t number) {
+// Begins the next step of a job, or takes its result. False: the budget was spent before that.
+bool Pipeline::step(uint64_t number) {
   Place& place = places_[number - firstPlace_];
+  if (!place.job->plan(budget_) || !place.job->gather(budget_)) {
+    weigh(place);
+    return false;
+  }
   std::vector<Task> tasks;
   place.job->next(&tasks);
   for (size_t i = 0; i < tasks.size(); i++) addErrand(std::move(tasks[i]), number, i);
@@ -57,6 +66,15 @@ void Pipeline::step(uint64_t number) {
     if (place.isBarrier) hasBarrier_ = false;
   }
   weigh(place);
+  return true;
+}
+
+// True: a job has ended, or has more to do in the next turn.
+bool Pipeline::stepJobs() {
+  const bool hadGathering = !gathering_.empty();
+  while (!gathering_.empty() && !budget_.isLow() && step(gathering_.front())) gathering_.erase(gathering_.begin());
+  if (!hasBarrier_ || !errands_.empty() || !gathering_.empty()) return hadGathering;
+  return !step(firstPlace_ + places_.size() - 1) || !hasBarrier_ || hadGathering;
 }
 
 bool Pipeline::takeResult(std::string* result, uint8_t* version) {
@@ -67,20 +85,22 @@ bool Pipeline::takeResult(std::string* result, uint8_t* version) {
   resultBytes_ -= result->size();
   places_.pop_front();
   firstPlace_++;
+  forgetEnded();
   return true;
+}
+
+void Pipeline::forgetEnded() {
+  for (; !errands_.empty() && errands_.front().state == Errand::State::DONE; firstErrand_++) errands_.pop_front();
 }
 
 bool Pipeline::pump(Carrier& carrier, uint64_t nowMs) {
   dueMs_ = NEVER_MS;
-  for (; !errands_.empty() && errands_.front().state == Errand::State::DONE; firstErrand_++) errands_.pop_front();
-  bool hasEnded = false;
-  if (hasBarrier_ && errands_.empty()) {
-    step(firstPlace_ + places_.size() - 1);
-    hasEnded = !hasBarrier_;
-  }
+  forgetEnded();
+  bool hasEnded = stepJobs();
   if (errands_.empty()) return hasEnded;
   std::bitset<protocol::SLOTS> isTaken;
   const uint64_t heardBefore = heardBytes_;
+  budget_.spend(errands_.size() * ERRAND_NS);
   for (uint64_t number = firstErrand_; number < firstErrand_ + errands_.size(); number++) {
     Errand& errand = errandAt(number);
     if (errand.state == Errand::State::DONE) continue;
@@ -92,6 +112,7 @@ bool Pipeline::pump(Carrier& carrier, uint64_t nowMs) {
       // The first command always goes on, since its reply makes room.
       if (errand.place != firstPlace_ && resultBytes_ >= Window::BYTES_MAX) break;
       if (underWay_ >= window_.requestsMax() || heardBytes_ - heardBefore >= Window::BYTES_MAX) break;
+      if (budget_.isLow()) return true;
       hasEnded = send(carrier, number, nowMs) || hasEnded;
     }
     if (errand.state == Errand::State::WAITING) dueMs_ = std::min(dueMs_, errand.dueMs);
@@ -123,14 +144,17 @@ bool Pipeline::send(Carrier& carrier, uint64_t first, uint64_t nowMs) {
     last = &*errand;
   }
   underWay_++;
+  budget_.spend((firstErrand_ + errands_.size() - first) * ERRAND_NS);
+  const size_t batchBytes = batch.size();
   std::string outcomes;
-  const Carrier::Sent sent = node == 0 ? Carrier::Sent::NO : carrier.carry(node, first, batch, &outcomes);
+  const Carrier::Sent sent = node == 0 ? Carrier::Sent::NO : carrier.carry(node, first, &batch, &outcomes);
+  budget_.spendRequest(batchBytes);
   if (sent == Carrier::Sent::UNDER_WAY) return false;
-  hear(first, sent == Carrier::Sent::DONE ? Status::OK : Status::NOT_READY, outcomes, nowMs);
+  hear(first, sent == Carrier::Sent::DONE ? Status::OK : Status::NOT_READY, outcomes, &outcomes, nowMs);
   return head.state == Errand::State::DONE;
 }
 
-void Pipeline::hear(uint64_t ticket, Status status, std::string_view outcomes, uint64_t nowMs) {
+void Pipeline::hear(uint64_t ticket, Status status, std::string_view outcomes, std::string* spare, uint64_t nowMs) {
   underWay_--;
   heardBytes_ += outcomes.size();
   window_.noteAnswer(outcomes.size());
@@ -149,7 +173,7 @@ void Pipeline::hear(uint64_t ticket, Status status, std::string_view outcomes, u
       const auto its = static_cast<Status>(outcomes.front());
       std::string_view results;
       outcomes.remove_prefix(1);
-      if (takeWord(&outcomes, &results)) takeOutcome(errand, its, results, nowMs);
+      if (takeWord(&outcomes, &results)) takeOutcome(errand, its, takeBytes(results, spare), nowMs);
       else status = Status::IN_DOUBT;
       if (isPassing(its)) outcomes = {};
     }
@@ -160,16 +184,16 @@ void Pipeline::hear(uint64_t ticket, Status status, std::string_view outcomes, u
   }
 }
 
-void Pipeline::takeOutcome(Errand& errand, Status status, std::string_view results, uint64_t nowMs) {
+void Pipeline::takeOutcome(Errand& errand, Status status, std::string results, uint64_t nowMs) {
   if (status == Status::MOVED && errand.task.node == 0) routes_.turn(errand.task.slot, errand.sentTo);
   if (isPassing(status)) return repeat(errand, nowMs);
-  if (status == Status::OK) return end(errand, true, results);
+  if (status == Status::OK) return end(errand, true, std::move(results));
   std::string result;
   if (status == Status::EXISTS) Results(&result).nilArray();
   else if (status == Status::NOT_ENOUGH_REPLICAS) Results(&result).error(UNCONFIRMED);
   else if (firstOf(results).kind == Part::Kind::ERROR) Results(&result).add(firstOf(results));
   else Results(&result).error(Error::BAD_ANSWER);
-  end(errand, false, result);
+  end(errand, false, std::move(result));
 }
 
 void Pipeline::repeat(Errand& errand, uint64_t nowMs) {
@@ -181,18 +205,20 @@ void Pipeline::repeat(Errand& errand, uint64_t nowMs) {
   if (uint64_t{1} << errand.refusals < PAUSE_MS_MAX) errand.refusals++;
 }
 
-void Pipeline::end(Errand& errand, bool hasRun, std::string_view results) {
+void Pipeline::end(Errand& errand, bool hasRun, std::string results) {
   errand.state = Errand::State::DONE;
   bytes_ -= std::exchange(errand.task.commands, {}).size();
   Place& place = places_[errand.place - firstPlace_];
   place.openTasks--;
   if (place.job != nullptr) {
-    place.job->take(errand.index, hasRun, results);
-    // pump() begins the steps of a barrier, so that they take turns with other connections.
-    if (place.openTasks == 0 && !place.isBarrier) step(errand.place);
+    place.job->keep(errand.index, hasRun, std::move(results));
+    // pump() begins the next step, in a turn of this connection.
+    if (place.openTasks == 0 && !place.isBarrier) gathering_.push_back(errand.place);
     return weigh(place);
   }
-  place.result = redis::takeResult(&results);
+  std::string_view rest = results;
+  results.resize(redis::takeResult(&rest).size());
+  place.result = std::move(results);
   if (place.result.empty()) place.result = errorOf(Error::BAD_ANSWER);
   bytes_ += place.result.size();
   resultBytes_ += place.result.size();

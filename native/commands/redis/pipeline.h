@@ -22,8 +22,8 @@ namespace henge::redis {
 class Carrier {
  public:
   enum class Sent : uint8_t { NO, UNDER_WAY, DONE };
-  // DONE: *outcomes has them. UNDER_WAY: Pipeline::hear() gets them later, with this ticket.
-  virtual Sent carry(uint16_t node, uint64_t ticket, std::string_view batch, std::string* outcomes) = 0;
+  // DONE: *outcomes has them. UNDER_WAY: Pipeline::hear() gets them later, with this ticket. It may take *batch.
+  virtual Sent carry(uint16_t node, uint64_t ticket, std::string* batch, std::string* outcomes) = 0;
 
  protected:
   ~Carrier() = default;
@@ -35,22 +35,24 @@ class Pipeline {
   static constexpr uint64_t PATIENCE_MS = 5'000;
   static constexpr uint64_t NEVER_MS = UINT64_MAX;
 
-  explicit Pipeline(Routes& routes) : routes_(routes) {}
+  // `budget` is that of whichever turn is running.
+  Pipeline(Routes& routes, Budget& budget) : routes_(routes), budget_(budget) {}
 
   bool isEmpty() const { return places_.empty(); }
-  bool accepts() const { return places_.size() < COMMANDS_MAX && bytes_ < Window::BYTES_MAX && !hasBarrier_; }
-  size_t bytes() const { return bytes_; }
+  bool accepts() const { return places_.size() < COMMANDS_MAX && bytes() < Window::BYTES_MAX && !hasBarrier_; }
+  size_t bytes() const { return bytes_ + places_.size() * sizeof(Place) + errands_.size() * sizeof(Errand); }
   // `version` is that of RESP in which the reply is to be.
   void add(Plan plan, uint8_t version);
   // Takes the first command's result, if it has one.
   bool takeResult(std::string* result, uint8_t* version);
 
-  // Sends the tasks that are due. True: some have ended, so there may be more to do at once.
+  // Lets jobs go on, and sends the tasks that are due. True: there may be more to do at once, or in the next turn.
   bool pump(Carrier& carrier, uint64_t nowMs);
   // After pump(): when it has something to repeat.
   uint64_t dueMs() const { return dueMs_; }
   // Takes the end of a batch. `status` is OK with outcomes, IN_DOUBT if it was lost, and else why it did not run.
-  void hear(uint64_t ticket, protocol::Status status, std::string_view outcomes, uint64_t nowMs);
+  // It may take the memory of *spare, if the outcomes lie there (../buffers.h).
+  void hear(uint64_t ticket, protocol::Status status, std::string_view outcomes, std::string* spare, uint64_t nowMs);
 
  private:
   struct Place {
@@ -76,18 +78,22 @@ class Pipeline {
 
   Errand& errandAt(uint64_t number) { return errands_[number - firstErrand_]; }
   void addErrand(Task task, uint64_t place, size_t index);
-  void step(uint64_t place);
+  bool step(uint64_t place);
+  bool stepJobs();
   void weigh(Place& place);
+  void forgetEnded();
   bool send(Carrier& carrier, uint64_t first, uint64_t nowMs);
-  void takeOutcome(Errand& errand, protocol::Status status, std::string_view results, uint64_t nowMs);
+  void takeOutcome(Errand& errand, protocol::Status status, std::string results, uint64_t nowMs);
   void repeat(Errand& errand, uint64_t nowMs);
-  void end(Errand& errand, bool hasRun, std::string_view results);
+  void end(Errand& errand, bool hasRun, std::string results);
 
   Routes& routes_;
+  Budget& budget_;
   std::deque<Place> places_;
   uint64_t firstPlace_ = 0;  // the number of the front one
   std::deque<Errand> errands_;
   uint64_t firstErrand_ = 1;
+  std::vector<uint64_t> gathering_;  // places of jobs that are no barriers, and whose tasks have ended
   size_t underWay_ = 0;     // batches
   size_t bytes_ = 0;        // of tasks, jobs and results
   size_t resultBytes_ = 0;  // of results alone

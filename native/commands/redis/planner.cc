@@ -12,6 +12,8 @@ namespace henge::redis {
 namespace {
 
 constexpr size_t QUEUED_MAX = 65'536;
+// Keys whose slots are computed without a pause.
+constexpr size_t HASHED_BYTES_MAX = 64 * 1024;
 
 bool isOneOf(const Command& command, std::initializer_list<std::string_view> names) {
   return std::find(names.begin(), names.end(), command.name) != names.end();
@@ -54,34 +56,26 @@ void queue(Call& call) {
   call.error("ERR a transaction has at most 65536 commands and 32 MiB");
 }
 
-void planOnKeys(const Command& command, Call& call, Group* group) {
+bool lacksValue(const Command& command, const Words& words) { return command.keys.step == 2 && words.size() % 2 == 0; }
+
+bool hasManyKeys(const Command& command, const Words& words) {
+  return (command.keysEnd(words.size()) - 1) / command.keys.step > Commits::KEYS_MAX;
+}
+
+// Plans a command whose keys are in one slot.
+void planOnKeys(const Command& command, Call& call) {
   const Words& words = call.words;
-  const Routes& routes = call.node.routes;
-  if (command.keys.step == 2 && words.size() % 2 == 0) return call.error(Error::arity(command.name));
+  if (lacksValue(command, words)) return call.error(Error::arity(command.name));
+  if (hasManyKeys(command, words)) return call.error(Error::MANY_KEYS);
   Words stored;  // empty while all keys are stored as they are
   std::forward_list<std::string> prefixed;
   std::string scratch;
-  bool isInOneSlot = true;
-  const size_t end = command.keysEnd(words.size());
-  for (size_t i = 1; i < end; i += command.keys.step) {
-    isInOneSlot = isInOneSlot && (i == 1 || routes.slotOfKey(words[i]) == routes.slotOfKey(words[1]));
+  for (size_t i = 1; i < command.keysEnd(words.size()); i += command.keys.step) {
     if (storedKey(call.client.database, words[i], &scratch).size() == words[i].size()) continue;
     if (stored.empty()) stored = words;
     stored[i] = prefixed.emplace_front(scratch);
   }
-  const Words& sent = stored.empty() ? words : stored;
-  const bool areFew = (end - 1) / command.keys.step <= Commits::KEYS_MAX;
-  if (isInOneSlot && areFew) {
-    call.plan.task = taskOf(command, sent, routes);
-  } else if (command.split == Split::NONE) {
-    call.error(areFew ? Error::CROSS_SLOT : Error::MANY_KEYS);
-  } else if (group != nullptr) {
-    group->addSplit(command, sent, routes);
-  } else {
-    auto own = std::make_unique<Group>();
-    own->addSplit(command, sent, routes);
-    call.plan.job = std::move(own);
-  }
+  call.plan.task = taskOf(command, stored.empty() ? words : stored, call.node.routes);
 }
 
 }  // namespace
@@ -97,7 +91,7 @@ Plan planFor(Client& client, Node& node, const Words& words) {
   } else if (client.isInMulti && !isOneOf(*command, {"exec", "discard", "multi", "watch", "quit", "reset"})) {
     queue(call);
   } else {
-    planChecked(*command, call, nullptr);
+    planChecked(*command, call);
   }
   return std::move(call.plan);
 }
@@ -113,18 +107,30 @@ bool mayRunDirectly(const Client& client, protocol::Opcode opcode, std::string_v
   return client.rights == nullptr || (client.rights->has(role) && client.rights->coverKey(key));
 }
 
-void planChecked(const Command& command, Call& call, Group* group) {
+bool needsSplitter(const Command& command, const Call& call) {
+  const Words& words = call.words;
+  const size_t step = command.keys.step;
+  if (command.plan != nullptr || command.keysEnd(words.size()) <= 1 + step || lacksValue(command, words)) return false;
+  if (hasManyKeys(command, words)) return command.split != Split::NONE;
+  const uint16_t slot = call.node.routes.slotOfKey(words[1]);
+  size_t bytes = 0;
+  for (size_t i = 1 + step; i < words.size(); i += step) {
+    bytes += words[i].size();
+    if (bytes > HASHED_BYTES_MAX || call.node.routes.slotOfKey(words[i]) != slot) return true;
+  }
+  return false;
+}
+
+void planChecked(const Command& command, Call& call) {
   if (command.plan != nullptr) command.plan(call);
-  else planOnKeys(command, call, group);
+  else if (needsSplitter(command, call)) call.plan.job = std::make_unique<Group>(command, call);
+  else planOnKeys(command, call);
 }
 
 Task taskOf(const Command& command, const Words& words, const Routes& routes) {
   Task task;
   task.slot = routes.slotOfKey(words[1]);
   task.isWrite = command.isWrite();
-  size_t bytes = sizeof(uint32_t);
-  for (const std::string_view word : words) bytes += sizeof(uint32_t) + word.size();
-  task.commands.reserve(bytes);
   appendWords(&task.commands, words);
   return task;
 }

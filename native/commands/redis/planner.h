@@ -12,8 +12,10 @@ Plan planTooLarge(Client& client, std::string_view error);
 // Whether a command that is one operation (direct.h) may run without a plan.
 bool mayRunDirectly(const Client& client, protocol::Opcode opcode, std::string_view key);
 
-// Makes the plan of a command that was checked. With a group, a command on keys of several slots is added to that.
-void planChecked(const Command& command, Call& call, Group* group);
+// Whether a command that was checked goes to a Splitter: its keys are many, long, or in several slots.
+bool needsSplitter(const Command& command, const Call& call);
+// Makes the plan of a command that was checked.
+void planChecked(const Command& command, Call& call);
 // A task of one command, whose keys are stored ones and in one slot.
 Task taskOf(const Command& command, const Words& words, const Routes& routes);
 inline Task taskOf(const Words& words, const Routes& routes) { return taskOf(*findCommand(words[0]), words, routes); }

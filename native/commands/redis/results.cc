@@ -1,6 +1,7 @@
 #include "results.h"
 
 #include "../../store/bytes.h"
+#include "../buffers.h"
 #include "words.h"
 
 namespace henge::redis {
@@ -12,6 +13,11 @@ std::string Error::arity(std::string_view command) {
 }
 
 void Results::add(const Part& part) {
+  if (budget_ != nullptr) {
+    budget_->spendWords(1);
+    budget_->spendBytes(part.bytes.size());
+  }
+  makeRoom(to_, 1 + sizeof part.number);
   to_->push_back(static_cast<char>(part.kind));
   if (part.kind >= Kind::STATUS) return appendWord(to_, part.bytes);
   if (part.kind < Kind::INTEGER) return;

@@ -9,6 +9,8 @@
 #include <string>
 #include <string_view>
 
+#include "../budget.h"
+
 namespace henge::redis {
 
 // The largest result of a command or a transaction. It is in memory as a whole, on the leader and on the entry.
@@ -44,10 +46,10 @@ struct Part {
   std::string_view bytes;
 };
 
-// Appends results to a string.
+// Appends results to a string, and charges them to the budget if it has one.
 class Results {
  public:
-  explicit Results(std::string* to) : to_(to) {}
+  explicit Results(std::string* to, Budget* budget = nullptr) : to_(to), budget_(budget) {}
 
   void add(const Part& part);
   void nil() { add({Part::Kind::NIL, 0, {}}); }
@@ -62,14 +64,13 @@ class Results {
   void bytes(std::string_view bytes) { add({Part::Kind::BYTES, 0, bytes}); }
   // Lines for people.
   void text(std::string_view text) { add({Part::Kind::TEXT, 0, text}); }
-  // Appends whole results.
-  void append(std::string_view results) { to_->append(results); }
 
   // A command with many members stops when this holds; its caller then reports the error.
   bool isTooLarge() const { return to_->size() > RESULT_BYTES_MAX; }
 
  private:
   std::string* to_;
+  Budget* budget_;
 };
 
 std::string errorOf(std::string_view text);

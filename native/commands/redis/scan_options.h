@@ -3,6 +3,7 @@
 
 #include <optional>
 
+#include "pattern.h"
 #include "results.h"
 #include "words.h"
 

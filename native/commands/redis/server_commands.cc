@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "connection_commands.h"
+#include "pattern.h"
 #include "walk_jobs.h"
 
 namespace henge::redis {
@@ -159,17 +160,20 @@ void planCommand(Call& call) {
 
 void planConfig(Call& call) {
   const Words& words = call.words;
-  std::vector<std::string> patterns;
-  for (size_t i = 2; i < std::min(words.size(), Commits::KEYS_MAX); i++)
-    patterns.push_back(lowercaseOf(shown(words[i])));
+  const Settings::Pairs& config = call.node.settings.config;
+  Words askedAs(config.size());  // the first pattern that matches each setting
+  for (size_t i = 2; i < std::min(words.size(), Commits::KEYS_MAX); i++) {
+    const std::string text = lowercaseOf(shown(words[i]));
+    Pattern pattern(text);
+    for (size_t at = 0; at < config.size(); at++) {
+      if (askedAs[at].empty() && pattern.matches(config[at].first)) askedAs[at] = words[i];
+    }
+  }
   Words found;
-  for (const auto& pair : call.node.settings.config) {
-    const auto fits = [&](const std::string& pattern) { return matches(pattern, pair.first); };
-    const auto pattern = std::find_if(patterns.begin(), patterns.end(), fits);
-    if (pattern == patterns.end()) continue;
+  for (size_t at = 0; at < config.size(); at++) {
+    const auto& [name, value] = config[at];
     // A setting that is asked for by its name comes back in the client's spelling.
-    const std::string_view asked = words[2 + static_cast<size_t>(pattern - patterns.begin())];
-    found.insert(found.end(), {isWord(asked, pair.first) ? asked : std::string_view(pair.first), pair.second});
+    if (!askedAs[at].empty()) found.insert(found.end(), {isWord(askedAs[at], name) ? askedAs[at] : name, value});
   }
   call.results().map(found.size() / 2);
   for (const std::string_view word : found) call.results().bytes(word);

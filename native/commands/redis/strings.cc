@@ -115,8 +115,8 @@ void setWith(Transaction& keys, const Words& words, std::string_view value, cons
   else results.nil();
 }
 
-void putPairs(Transaction& keys, const Words& words) {
-  for (size_t i = 1; i + 1 < words.size(); i += 2) keys.put(words[i], stringOf(words[i + 1]));
+void putPair(Transaction& keys, const Words& words, size_t pair) {
+  keys.put(words[1 + 2 * pair], stringOf(words[2 + 2 * pair]));
 }
 
 }  // namespace
@@ -157,25 +157,33 @@ void getEx(Transaction& keys, const Words& words, Results results) {
 }
 
 void mget(Transaction& keys, const Words& words, Results results) {
-  results.array(words.size() - 1);
-  for (size_t i = 1; i < words.size() && !results.isTooLarge(); i++) {
-    const Held& held = keys.load(words[i]);
+  if (!keys.isPaused()) results.array(words.size() - 1);
+  keys.each(words.size() - 1, [&](size_t i) {
+    const Held& held = keys.load(words[1 + i]);
     if (held.type == Type::STRING) results.bytes(held.bytes);
     else results.nil();
-  }
+    return !results.isTooLarge();
+  });
 }
 
 void mset(Transaction& keys, const Words& words, Results results) {
-  putPairs(keys, words);
-  results.ok();
+  const auto put = [&](size_t pair) {
+    putPair(keys, words, pair);
+    return true;
+  };
+  if (keys.each((words.size() - 1) / 2, put)) results.ok();
 }
 
+// Looks at all keys, and then sets all.
 void msetNx(Transaction& keys, const Words& words, Results results) {
-  for (size_t i = 1; i < words.size(); i += 2) {
-    if (keys.peek(words[i]).exists()) return results.integer(0);
-  }
-  putPairs(keys, words);
-  results.integer(1);
+  const size_t pairs = (words.size() - 1) / 2;
+  bool isFree = true;
+  const auto visit = [&](size_t i) {
+    if (i < pairs) isFree = !keys.peek(words[1 + 2 * i]).exists();
+    else putPair(keys, words, i - pairs);
+    return isFree;
+  };
+  if (keys.each(2 * pairs, visit)) results.integer(isFree ? 1 : 0);
 }
 
 void append(Transaction& keys, const Words& words, Results results) {

@@ -141,7 +141,7 @@ constexpr std::string_view OF_CLUSTERS = "cluster readonly readwrite asking";
 bool isAmong(std::string_view name, std::string_view names) {
   while (!names.empty()) {
     const std::string_view one = names.substr(0, names.find(' '));
-    if (matches(one, name)) return true;
+    if (one.back() == '*' ? beginsWith(name, one.substr(0, one.size() - 1)) : name == one) return true;
     names.remove_prefix(std::min(names.size(), one.size() + 1));
   }
   return false;

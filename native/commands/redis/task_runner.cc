@@ -1,5 +1,6 @@
 #include "task_runner.h"
 
+#include "../buffers.h"
 #include "../window.h"
 #include "direct.h"
 #include "job.h"
@@ -14,49 +15,130 @@ using protocol::Status;
 
 // How often a transaction runs at once if other workers change its keys. Then the entry tries again after a pause.
 constexpr uint32_t TRIES_MAX = 4;
-// The work after which a batch ends (Transaction::spend): about half a millisecond.
-constexpr uint64_t STEPS_MAX = 100'000;
+// A command with more words is a long task from the start: reading them takes much of a turn.
+constexpr size_t SHORT_WORDS_MAX = 16 * 1024;
+// Long tasks of one connection, above which further ones are BUSY. Only another node's connection has several.
+constexpr size_t LONG_TASKS_MAX = 1024;
+constexpr size_t LONG_TASKS_BYTES_MAX = 32 * 1024 * 1024;
 constexpr size_t OUTCOME_HEAD_BYTES = 1 + sizeof(uint32_t);
 constexpr std::string_view INVALID_TASK = "ERR the key's leader cannot read the command: is it of another release?";
 
+bool hasManyWords(std::string_view commands) { return takeCount(&commands) > SHORT_WORDS_MAX; }
+
+bool isFull(const LongTasks& tasks) {
+  return !tasks.empty() &&
+         (tasks.size() >= LONG_TASKS_MAX || bytesOf(tasks) - tasks.front().bytes() >= LONG_TASKS_BYTES_MAX);
+}
+
 }  // namespace
 
-bool TaskRunner::run(std::string_view batch, uint8_t level, const Origin& origin, std::string* outcomes) {
+bool TaskRunner::run(const Batch& batch, std::string* outcomes) {
+  outcomes->clear();
+  beginBatch(batch.level, batch.origin, outcomes);
+  std::string_view rest = batch.tasks;
+  for (bool goesOn = true; goesOn && !rest.empty();) {
+    beginOutcome();
+    const uint16_t slot = rest.size() < sizeof slot ? UINT16_MAX : load<uint16_t>(rest.data());
+    rest.remove_prefix(std::min(sizeof slot, rest.size()));
+    std::string_view commands;
+    const bool isValid = slot < worker_.view().slotCount() && takeWord(&rest, &commands);
+    const size_t writesBefore = writes_;
+    const std::optional<Status> ended = isValid ? runTask(slot, commands) : refuse(INVALID_TASK);
+    if (!ended && asker_.requestId > 0) {
+      outcomes->resize(asker_.requestId);
+      break;
+    }
+    if (!ended && !isFull(batch.longTasks)) {
+      LongTask& task = batch.longTasks.emplace_back();
+      task.origin = batch.origin;
+      task.level = batch.level;
+      task.slot = slot;
+      task.commands = takeBytes(commands, batch.spare);
+      budget_.spendStep();
+      return false;
+    }
+    const Status status = ended.value_or(Status::BUSY);
+    endOutcome(status, writesBefore);
+    goesOn = isValid && !isPassing(status) && outcomes->size() < Window::BYTES_MAX && !budget_.isLow();
+  }
+  return endBatch(batch.origin);
+}
+
+bool TaskRunner::goOn(LongTask& task) {
+  beginBatch(task.level, task.origin, &task.outcomes);
+  if (!task.attempt) {
+    task.outcomes.assign(OUTCOME_HEAD_BYTES, 0);
+    task.attempt.emplace(worker_, task.slot, budget_, task.commands);
+    if (task.tries >= LongTask::PAUSING_TRIES) budget_.lengthenTurn();
+  }
+  Attempt& attempt = *task.attempt;
+  const bool hadRun = attempt.rest.empty() && !attempt.keys.isPaused();
+  // A commit cannot pause, so it does not begin at the end of a turn.
+  if (!runCommands(attempt, task.words) || (!hadRun && attempt.keys.status() == Status::OK && budget_.isSpent()))
+    return false;
+  const Status status = isCrowded() ? Status::BUSY : commit(attempt);
+  task.attempt.reset();
+  if (status == Status::VERSION_MISMATCH && ++task.tries < TRIES_MAX) return false;
+  endLongTask(task, status == Status::VERSION_MISMATCH ? Status::BUSY : status);
+  return true;
+}
+
+void TaskRunner::giveUp(LongTask& task) {
+  beginBatch(task.level, task.origin, &task.outcomes);
+  endLongTask(task, Status::NOT_READY);
+}
+
+void TaskRunner::endLongTask(LongTask& task, Status status) {
+  endOutcome(status, 0);
+  if (endBatch(task.origin)) done_(task.origin, &task.outcomes);
+}
+
+// Results go behind the head of the first outcome.
+void TaskRunner::beginBatch(uint8_t level, const Origin& origin, std::string* outcomes) {
   const uint64_t nowNs = executor_.nowNs();
   level_ = level;
-  asker_ = {this, asker_.ticket + 1, origin.connection, 0, nowNs / 1'000'000 + Leader::WAIT_MS, nowNs, Timed::SET};
+  asker_ = {this, asker_.ticket + 1, origin.connection, 0, nowNs / 1'000'000 + Leader::WAIT_MS, nowNs, Timed::GET};
   outcomes_ = outcomes;
-  outcomes->clear();
+  resultsAt_ = OUTCOME_HEAD_BYTES;
   writes_ = 0;
-  steps_ = 0;
-  for (bool goesOn = true; goesOn && !batch.empty();) {
-    asker_.requestId = static_cast<uint32_t>(outcomes->size());
-    outcomes->append(OUTCOME_HEAD_BYTES, 0);
-    resultsAt_ = outcomes->size();
-    const uint16_t slot = batch.size() < sizeof slot ? UINT16_MAX : load<uint16_t>(batch.data());
-    batch.remove_prefix(std::min(sizeof slot, batch.size()));
-    std::string_view commands;
-    const bool isValid = slot < worker_.view().slotCount() && takeWord(&batch, &commands);
-    const size_t writesBefore = writes_;
-    asker_.timed = Timed::GET;
-    const Status status = isValid ? runTask(slot, commands) : refuse(INVALID_TASK);
-    if (writes_ == writesBefore) ran_[static_cast<size_t>(asker_.timed)]++;
-    if (status != Status::OK && status != Status::REFUSED) outcomes->resize(resultsAt_);
-    char* const head = store(outcomes->data() + asker_.requestId, static_cast<uint8_t>(status));
-    store(head, static_cast<uint32_t>(outcomes->size() - resultsAt_));
-    goesOn = isValid && !isPassing(status) && outcomes->size() < Window::BYTES_MAX && steps_ < STEPS_MAX;
-  }
+}
+
+void TaskRunner::beginOutcome() {
+  asker_.requestId = static_cast<uint32_t>(outcomes_->size());
+  asker_.timed = Timed::GET;
+  outcomes_->append(OUTCOME_HEAD_BYTES, 0);
+  resultsAt_ = outcomes_->size();
+}
+
+void TaskRunner::endOutcome(Status status, size_t writesBefore) {
+  if (status == Status::TOO_LARGE) status = refuse(Error::TOO_LARGE);
+  if (status == Status::OUT_OF_MEMORY) status = refuse("OOM command not allowed when used memory > 'maxmemory'.");
+  if (status == Status::PROTECTED_FULL) status = refuse("OOM the key is protected from eviction, and may not grow");
+  if (writes_ == writesBefore) ran_[static_cast<size_t>(asker_.timed)]++;
+  if (status != Status::OK && status != Status::REFUSED) outcomes_->resize(resultsAt_);
+  char* const head = store(outcomes_->data() + asker_.requestId, static_cast<uint8_t>(status));
+  store(head, static_cast<uint32_t>(outcomes_->size() - resultsAt_));
+}
+
+// False: the outcomes wait for replicas.
+bool TaskRunner::endBatch(const Origin& origin) {
   if (writes_ == 0) return true;
-  waitingBytes_ += outcomes->size();
-  waiting_.emplace(asker_.ticket, Waiting{origin, std::move(*outcomes), writes_});
+  waitingBytes_ += outcomes_->size();
+  waiting_.emplace(asker_.ticket, Waiting{origin, std::move(*outcomes_), writes_});
   return false;
 }
 
-Status TaskRunner::runTask(uint16_t slot, std::string_view commands) {
+// Too many outcomes wait for replicas.
+bool TaskRunner::isCrowded() const { return level_ != WriteLevel::ONE && waitingBytes_ >= PendingTable::BYTES_MAX; }
+
+// None: the task is too much for this turn, and has changed nothing.
+std::optional<Status> TaskRunner::runTask(uint16_t slot, std::string_view commands) {
+  if (isCrowded()) return Status::BUSY;
+  worker_.counters().requests++;
+  if (hasManyWords(commands)) return std::nullopt;
   std::string_view rest = commands;
   if (!takeWords(&rest, &words_)) return refuse(INVALID_TASK);
-  if (level_ != WriteLevel::ONE && waitingBytes_ >= PendingTable::BYTES_MAX) return Status::BUSY;
-  worker_.counters().requests++;
+  budget_.spendRequest(0);
   Status status = Status::VERSION_MISMATCH;
   if (words_[0] == ".scan") {
     asker_.timed = Timed::SCAN;
@@ -71,11 +153,17 @@ Status TaskRunner::runTask(uint16_t slot, std::string_view commands) {
     keySample_.add(&sampled, 1);
     if (rest.empty()) status = runDirectly().value_or(status);
   }
-  for (uint32_t tries = 0; status == Status::VERSION_MISMATCH; tries++)
-    status = tries < TRIES_MAX ? runCommands(slot, commands) : Status::BUSY;
-  if (status == Status::TOO_LARGE) return refuse(Error::TOO_LARGE);
-  if (status == Status::OUT_OF_MEMORY) return refuse("OOM command not allowed when used memory > 'maxmemory'.");
-  if (status == Status::PROTECTED_FULL) return refuse("OOM the key is protected from eviction, and may not grow");
+  if (asker_.timed == Timed::SCAN || asker_.timed == Timed::CLEAR) budget_.spendStep();
+  for (uint32_t tries = 0; status == Status::VERSION_MISMATCH; tries++) {
+    if (tries == TRIES_MAX) return Status::BUSY;
+    outcomes_->resize(resultsAt_);
+    Attempt attempt(worker_, slot, budget_, commands);
+    Words words = std::move(words_);  // keeps its memory for the next task, unless it grows large
+    const bool hasRun = runCommands(attempt, words);
+    if (words.capacity() <= 2 * SHORT_WORDS_MAX) words_ = std::move(words);
+    if (!hasRun) return std::nullopt;
+    status = commit(attempt);
+  }
   return status;
 }
 
@@ -91,29 +179,48 @@ std::optional<Status> TaskRunner::runDirectly() {
   asker_.timed = timedOf(operation.opcode);
   Answer met;
   if (!executor_.run(&operation, asker_, value_.get(), &met)) writes_++;
+  budget_.spendBytes(operation.key.size() + operation.value.size());
   if (isPassing(met.status)) return met.status;
   Digits digits;
   const std::optional<Part> result =
       resultOf(operation, met, {value_.get(), met.valueBytes}, worker_.store().chunkMs(), &digits);
   if (!result) return std::nullopt;
-  Results(outcomes_).add(*result);
+  Results(outcomes_, &budget_).add(*result);
   return Status::OK;
 }
 
-// VERSION_MISMATCH: another worker changed a key meanwhile.
-Status TaskRunner::runCommands(uint16_t slot, std::string_view commands) {
-  outcomes_->resize(resultsAt_);
-  Results results(outcomes_);
-  Transaction keys(worker_, slot);
-  while (!commands.empty() && keys.status() == Status::OK) {
-    const Command* command = takeWords(&commands, &words_) ? findCommand(words_[0]) : nullptr;
-    if (command == nullptr || command->run == nullptr || !command->takes(words_.size())) return refuse(INVALID_TASK);
-    keys.countReads((command->roles & protocol::UserRole::READ) != 0);
-    if (command->isWrite()) asker_.timed = command->run == del ? Timed::DELETE : Timed::SET;
-    command->run(keys, words_, results);
+// False: the budget is spent, and commands are left. `words` are those of a command that has paused.
+bool TaskRunner::runCommands(Attempt& attempt, Words& words) {
+  Results results(outcomes_, &budget_);
+  Transaction& keys = attempt.keys;
+  const auto hasMore = [&] { return keys.status() == Status::OK && (keys.isPaused() || !attempt.rest.empty()); };
+  while (hasMore()) {
+    if (!keys.isPaused() && !beginCommand(attempt, words)) keys.fail(INVALID_TASK);
+    else attempt.command->run(keys, words, results);
     if (results.isTooLarge()) keys.fail(Error::LONG_RESULT);
+    if (!keys.isPaused()) keys.endCommand();
+    if (hasMore() && budget_.isSpent()) return false;
   }
-  steps_ += keys.steps();
+  return true;
+}
+
+// False: the next command is invalid.
+bool TaskRunner::beginCommand(Attempt& attempt, Words& words) {
+  const Command* command = takeWords(&attempt.rest, &words) ? findCommand(words[0]) : nullptr;
+  if (command == nullptr || command->run == nullptr || !command->takes(words.size())) return false;
+  budget_.spendRequest(0);
+  budget_.spendWords(words.size());
+  attempt.command = command;
+  attempt.keys.countReads((command->roles & protocol::UserRole::READ) != 0);
+  if (command->isWrite()) attempt.timed = command->run == del ? Timed::DELETE : Timed::SET;
+  return true;
+}
+
+// VERSION_MISMATCH: somebody changed a key meanwhile.
+Status TaskRunner::commit(Attempt& attempt) {
+  Transaction& keys = attempt.keys;
+  asker_.timed = attempt.timed;
+  keys.reportReads();
   if (keys.status() != Status::OK) return keys.status() == Status::REFUSED ? refuse(keys.error()) : keys.status();
   std::vector<Change> changes = keys.changes();
   return changes.empty() ? Status::OK : executor_.commit(&changes, level_, asker_, &writes_);
@@ -132,7 +239,7 @@ void TaskRunner::answer(const Asker& asker, const Operation&, const Answer& answ
     waiting.outcomes[asker.requestId] = static_cast<char>(answer.status);
   if (--waiting.writes > 0) return;
   waitingBytes_ -= waiting.outcomes.size();
-  done_(waiting.origin, waiting.outcomes);
+  done_(waiting.origin, &waiting.outcomes);
   waiting_.erase(found);
 }
 

@@ -6,6 +6,10 @@
 //   EXISTS                   it did not run, because a watched key has changed
 //   NOT_ENOUGH_REPLICAS      it ran here, but too few replicas confirmed it
 //   MOVED, NOT_READY, BUSY   it did not run, and may be sent again; the batch ends here
+//
+// A task that spends the turn's budget is given up, which costs no more than that turn. If it was the first of its
+// batch, it becomes a long task (long_task.h) and is the only one of the batch to run. Otherwise the batch ends before
+// it.
 #pragma once
 
 #include <array>
@@ -14,25 +18,34 @@
 
 #include "../executor.h"
 #include "../key_sample.h"
-#include "table.h"
+#include "long_task.h"
 
 namespace henge::redis {
 
 class TaskRunner final : private Askers {
  public:
-  // The connection that waits for a batch, and its name for that batch.
-  struct Origin {
-    int32_t connection = -1;
-    uint64_t ticket = 0;
+  // It may take the memory of *outcomes.
+  using Done = std::function<void(const Origin& origin, std::string* outcomes)>;
+
+  struct Batch {
+    std::string_view tasks;
+    uint8_t level = 0;
+    Origin origin;
+    LongTasks& longTasks;          // of the origin's connection
+    std::string* spare = nullptr;  // a buffer that has the tasks, and that a long task may take (../buffers.h)
   };
-  using Done = std::function<void(const Origin& origin, std::string_view outcomes)>;
 
   // `ran` counts the tasks that are answered at once, by kind, for the caller to time them.
-  TaskRunner(Executor& executor, KeySample& keySample, std::array<uint32_t, TIMED>& ran, Done done)
-      : executor_(executor), worker_(executor.worker()), keySample_(keySample), ran_(ran), done_(std::move(done)) {}
+  TaskRunner(Executor& executor, Budget& budget, KeySample& keySample, std::array<uint32_t, TIMED>& ran, Done done)
+      : executor_(executor), worker_(executor.worker()), budget_(budget), keySample_(keySample), ran_(ran),
+        done_(std::move(done)) {}
 
-  // False: the outcomes wait for replicas, and `done` gets them later. An invalid task is REFUSED.
-  bool run(std::string_view batch, uint8_t level, const Origin& origin, std::string* outcomes);
+  // False: the outcomes wait for replicas or for a long task, and `done` gets them later. An invalid task is REFUSED.
+  bool run(const Batch& batch, std::string* outcomes);
+  // Works on a long task for the rest of the turn. True: it has ended, and `done` gets its outcome now or later.
+  bool goOn(LongTask& task);
+  // Ends a long task with NOT_READY.
+  void giveUp(LongTask& task);
 
  private:
   struct Waiting {
@@ -41,14 +54,23 @@ class TaskRunner final : private Askers {
     size_t writes = 0;
   };
 
-  protocol::Status runTask(uint16_t slot, std::string_view commands);
+  void beginBatch(uint8_t level, const Origin& origin, std::string* outcomes);
+  void beginOutcome();
+  void endOutcome(protocol::Status status, size_t writesBefore);
+  bool endBatch(const Origin& origin);
+  void endLongTask(LongTask& task, protocol::Status status);
+  std::optional<protocol::Status> runTask(uint16_t slot, std::string_view commands);
   std::optional<protocol::Status> runDirectly();
-  protocol::Status runCommands(uint16_t slot, std::string_view commands);
+  bool runCommands(Attempt& attempt, Words& words);
+  bool beginCommand(Attempt& attempt, Words& words);
+  protocol::Status commit(Attempt& attempt);
+  bool isCrowded() const;
   protocol::Status refuse(std::string_view error);
   void answer(const Asker& asker, const Operation& operation, const Answer& answer, std::string_view value) override;
 
   Executor& executor_;
   Worker& worker_;
+  Budget& budget_;
   KeySample& keySample_;
   std::array<uint32_t, TIMED>& ran_;
   const Done done_;
@@ -62,7 +84,6 @@ class TaskRunner final : private Askers {
   std::string* outcomes_ = nullptr;
   size_t resultsAt_ = 0;
   size_t writes_ = 0;  // that wait for replicas
-  uint64_t steps_ = 0;
   Words words_;
 };
 

@@ -13,6 +13,7 @@ using protocol::Status;
 
 // Values that a task reads or builds are in memory until it ends.
 constexpr size_t HELD_BYTES_MAX = 2 * RESULT_BYTES_MAX;
+constexpr uint64_t STEP_NS = 4;
 
 // A hash is its fields and values as words, in the order in which they were added. False: the bytes are no such list.
 bool countFields(std::string_view bytes, size_t* fields) {
@@ -26,8 +27,10 @@ bool countFields(std::string_view bytes, size_t* fields) {
 }  // namespace
 
 Transaction::Key& Transaction::find(std::string_view name) {
+  budget_.spendBytes(name.size());
   if (!keys_.empty() && keys_.front().operation.key == name) return keys_.front();
   if (const auto found = byName_.find(name); found != byName_.end()) return *found->second;
+  budget_.spendKey(name.size());
   Key& key = keys_.emplace_back();
   if (keys_.size() > 1) byName_.emplace(name, &key);
   key.operation.key = name;
@@ -41,8 +44,13 @@ Transaction::Key& Transaction::find(std::string_view name) {
 Transaction::Key& Transaction::read(std::string_view name, bool wantsValue) {
   Key& key = find(name);
   if (status_ == Status::OK && !(wantsValue ? key.isLoaded : key.isKnown)) fetch(&key, wantsValue);
-  if (isCounted_ && status_ == Status::OK) (key.held.exists() ? worker_.counters().hits : worker_.counters().misses)++;
+  if (isCounted_ && status_ == Status::OK) (key.held.exists() ? hits_ : misses_)++;
   return key;
+}
+
+void Transaction::reportReads() const {
+  worker_.counters().hits += hits_;
+  worker_.counters().misses += misses_;
 }
 
 void Transaction::fetch(Key* key, bool wantsValue) {
@@ -106,12 +114,14 @@ void Transaction::remove(std::string_view name) {
 
 bool Transaction::spend(uint64_t steps) {
   steps_ += steps;
+  budget_.spend(steps * STEP_NS);
   if (steps_ > STEPS_MAX) fail("ERR the command would keep the node from other clients for too long");
   return status_ == Status::OK;
 }
 
 void Transaction::grow(size_t bytes) {
   spendBytes(bytes);
+  budget_.spendBytes(bytes);
   loadedBytes_ += bytes;
   if (loadedBytes_ > HELD_BYTES_MAX) fail("ERR the values of the command would exceed 128 MiB");
 }
@@ -127,6 +137,7 @@ std::vector<Change> Transaction::changes() {
   if (keys_.size() == 1 && keys_.front().operation.opcode == Opcode::NOOP) return changes;
   changes.reserve(keys_.size());
   for (Key& key : keys_) {
+    budget_.spendRequest(key.operation.opcode == Opcode::SET ? key.held.bytes.size() : 0);
     Change& change = changes.emplace_back();
     change.operation = key.operation;
     change.expiresAt = key.held.expiresAt;

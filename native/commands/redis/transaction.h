@@ -2,9 +2,13 @@
 // Nothing reaches the store before changes() is committed (commits.h).
 //
 // If the store refuses a read, the key looks absent, and the caller discards the task's results.
+//
+// A transaction holds no lock, so it may last for many turns (../budget.h). A command that loops over its words does so
+// with each(), which pauses it; the command is then called again, with the same words, and goes on where it was.
 #pragma once
 
 #include <deque>
+#include <memory>
 #include <unordered_map>
 
 #include "../worker.h"
@@ -26,16 +30,42 @@ struct Held {
 
 class Transaction {
  public:
-  // Bounds the time that a task keeps its worker from other requests, to about a fifth of a second. A step is a field
-  // of a hash, or 64 bytes that are copied.
+  // Bounds the work of a task to about a fifth of a second. A step is a field of a hash, or 64 bytes that are copied.
   static constexpr uint64_t STEPS_MAX = 50'000'000;
 
-  Transaction(Worker& worker, uint16_t slot) : worker_(worker), slot_(slot) {}
+  Transaction(Worker& worker, uint16_t slot, Budget& budget)
+      : worker_(worker), budget_(budget), slot_(slot), nowMs_(worker.store().chunkMs()) {}
 
-  uint64_t nowMs() const { return worker_.store().chunkMs(); }
+  // The time of its beginning.
+  uint64_t nowMs() const { return nowMs_; }
   size_t valueBytesMax() const { return worker_.view().valueBytesMax; }
   // Whether reads count as hits and misses.
   void countReads(bool isCounted) { isCounted_ = isCounted; }
+  // Adds its hits and misses to the worker's.
+  void reportReads() const;
+
+  // Calls visit(i) for each i below `count`, until that returns false. False: the command must return without a result.
+  // A command has one such loop.
+  template <typename Visit>
+  bool each(size_t count, Visit visit) {
+    isPaused_ = false;
+    while (!isPaused_ && loop_.visited < count && status_ == protocol::Status::OK && visit(loop_.visited++)) {
+      budget_.spendWords(1);
+      isPaused_ = loop_.visited < count && budget_.isSpent();
+    }
+    return !isPaused_ && status_ == protocol::Status::OK;
+  }
+  // After a command: it is to be called again. At its beginning: it has been called before.
+  bool isPaused() const { return isPaused_; }
+  // A number that begins at 0 with each command, and outlasts its pauses.
+  size_t& tally() { return loop_.tally; }
+  // The same for anything else that a command must remember. It holds no more than the command's words and one value.
+  template <typename State>
+  State& state() {
+    if (loop_.state == nullptr) loop_.state = std::make_shared<State>();
+    return *static_cast<State*>(loop_.state.get());
+  }
+  void endCommand() { loop_ = {}; }
 
   // The key without its value, and with it. Keys must outlive the transaction.
   const Held& peek(std::string_view key) { return read(key, false).held; }
@@ -54,9 +84,11 @@ class Transaction {
   // False: the task takes too long, and its commands should stop.
   bool spend(uint64_t steps);
   void spendBytes(size_t bytes) { spend(bytes / 64); }
+  // Work that counts for the turn only, and not against STEPS_MAX.
+  void spendCopied(size_t bytes) { budget_.spendBytes(bytes); }
   // Counts bytes that the task holds from now on.
   void grow(size_t bytes);
-  uint64_t steps() const { return steps_; }
+  size_t bytes() const { return loadedBytes_ + keys_.size() * sizeof(Key); }
 
   // OK, or why the results are void. REFUSED: error() says why. EXISTS: a watched key has changed.
   protocol::Status status() const { return status_; }
@@ -75,13 +107,20 @@ class Transaction {
     bool isLoaded = false;  // with its bytes
     bool isWatched = false;
   };
+  struct Loop {
+    size_t visited = 0;
+    size_t tally = 0;
+    std::shared_ptr<void> state;
+  };
 
   Key& find(std::string_view key);
   Key& read(std::string_view key, bool wantsValue);
   void fetch(Key* key, bool wantsValue);
 
   Worker& worker_;
+  Budget& budget_;
   const uint16_t slot_;
+  const uint64_t nowMs_;
   std::deque<Key> keys_;
   std::unordered_map<std::string_view, Key*> byName_;  // all but the first: most tasks have one key
   protocol::Status status_ = protocol::Status::OK;
@@ -89,6 +128,10 @@ class Transaction {
   uint64_t steps_ = 0;
   size_t loadedBytes_ = 0;
   bool isCounted_ = false;
+  uint64_t hits_ = 0;
+  uint64_t misses_ = 0;
+  Loop loop_;
+  bool isPaused_ = false;
 };
 
 }  // namespace henge::redis

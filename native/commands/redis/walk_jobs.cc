@@ -31,8 +31,13 @@ class Listing : public ClusterScan {
   bool isDone() override { return isAtEnd() || keys_.size() > RESULT_BYTES_MAX; }
   void finish() override {
     if (keys_.size() > RESULT_BYTES_MAX) return Results(&result).error(Error::LONG_RESULT);
+    giveKeys();
+  }
+  // Ends the result with the keys, without a copy of them.
+  void giveKeys() {
     Results(&result).array(count_);
-    result += keys_;
+    keys_.insert(0, result);
+    result = std::exchange(keys_, {});
   }
 
   std::string keys_;
@@ -56,8 +61,7 @@ class Scan final : public Listing {
     Results results(&result);
     results.array(2);
     results.bytes(std::to_string(isAtEnd() ? 0 : position_));
-    results.array(count_);
-    results.append(keys_);
+    giveKeys();
   }
 
   const uint64_t countWanted_;

@@ -5,6 +5,7 @@
 #include "../../store/visit.h"
 #include "../rights.h"
 #include "databases.h"
+#include "pattern.h"
 #include "values.h"
 
 namespace henge::redis {
@@ -19,7 +20,7 @@ constexpr uint64_t ORDER_MASK = (1U << ORDER_BITS) - 1;
 constexpr uint32_t CUT_BITS = CURSOR_BITS - (WITHIN_SLOT_BITS - ORDER_BITS);
 
 // The time of a step, and the time that each part of it is taken to need, as in commands/walks.cc. A slot is left in
-// the middle only after twice that time.
+// the middle only after twice that time, which a few long keys can take.
 constexpr int64_t STEP_NS = 500'000;
 constexpr int64_t SEGMENT_NS = 100;
 constexpr int64_t LOCK_NS = 35 * HOMES_PER_LOCK;
@@ -36,6 +37,7 @@ class Scan {
 
   bool read() {
     if (words_.size() < FIRST_PREFIX || words_[5].size() > PATTERN_BYTES_MAX) return false;
+    pattern_.emplace(words_[5]);
     prefixes_.prefixes.assign(words_.begin() + FIRST_PREFIX, words_.end());
     return readCursor(words_[1], &from_) && readCursor(words_[2], &count_) && readInteger(words_[3], &database_) &&
            slotAt(from_) < view_.slotCount();
@@ -84,7 +86,7 @@ class Scan {
     uint64_t seed = order;
     const uint64_t orderHash = splitmix(&seed) & ORDER_MASK;
     const uint64_t within = *position - positionOf(first);
-    const bool isWhole = items <= FEW_ITEMS && within == 0;
+    const bool isWhole = items <= FEW_ITEMS && within == 0 && !hasLongKeys_;
     const uint32_t end = isWhole ? (first / perSegment + 1) * perSegment : first + 1;
     const uint32_t mask = ledMask(first, end);
     const bool goesOn = within != 0 && (within & ORDER_MASK) == orderHash;
@@ -98,6 +100,12 @@ class Scan {
                          (to == SEGMENT_END || (!isWhole && toRank > fromRank));
     const auto isLater = [&](const Found& one) { return !isValid || one.rank >= toRank; };
     dropFrom(foundBefore, isLater);
+    if (!isValid && isWhole && isOverdue() && *position == from_) {
+      // The segment is too much for one step, so its slots are walked one by one.
+      hasLongKeys_ = true;
+      leftNs_ = STEP_NS;
+      return true;
+    }
     if (!isValid) return false;
     isAnew_ = isAnew_ || (within != 0 && !goesOn);
     for (uint32_t slot = first; slot < end; slot++) {
@@ -113,10 +121,15 @@ class Scan {
   uint64_t collect(uint32_t segment, uint32_t mask, uint64_t from, bool mayCut) {
     uint64_t at = from;
     while (at < SEGMENT_END) {
-      const bool isEnough = leftNs_ < -STEP_NS || found_.size() >= std::max<uint64_t>(count_, CUT_KEYS_MIN);
-      if (mayCut && isEnough && at >> CUT_BITS > from >> CUT_BITS) break;
+      const bool isEnough = isOverdue() || (mayCut && found_.size() >= std::max<uint64_t>(count_, CUT_KEYS_MIN));
+      if (isEnough && at >> CUT_BITS > from >> CUT_BITS) break;
       const size_t foundBefore = found_.size();
-      const auto meet = [this](auto&&... met) { return add(met...); };
+      const auto meet = [&](const Index& index, const Entry& entry, const KeyPlace& place) {
+        const uint64_t rank = index.rankOf(place.hash) * CURSORS_PER_RANK >> CUT_BITS;
+        if (isOverdue() && rank > from >> CUT_BITS) return false;
+        add(entry, place.slot, rank);
+        return true;
+      };
       const uint64_t next = store_.visitHomes(segment, at, HOMES_PER_LOCK, mask, meet);
       // Patterns may take long, so they are matched without the lock.
       dropFrom(foundBefore, [this](const Found& one) { return !fits(one.key); });
@@ -127,24 +140,25 @@ class Scan {
     return at;
   }
 
-  bool add(const Index& index, const Entry& entry, const KeyPlace& place) {
+  bool isOverdue() const { return leftNs_ < -STEP_NS; }
+
+  void add(const Entry& entry, uint16_t slot, uint64_t rank) {
     const Record record(view_, entry.offset());
     leftNs_ -= RECORD_NS + record.keyBytes();
-    if (record.kind() != RecordKind::ITEM || record.isExpired(store_.chunkMs())) return true;
+    if (record.kind() != RecordKind::ITEM || record.isExpired(store_.chunkMs())) return;
     char head[TYPE_BYTES];
     const auto headBytes = static_cast<uint32_t>(std::min<size_t>(record.valueBytes(), sizeof head));
     record.copy(record.keyBytes(), headBytes, head);
     Digits digits;
     const Type type = visibleOf(record.encoding(), {head, headBytes}, store_.chunkMs(), &digits).type;
-    if (type == Type::NONE || (!words_[6].empty() && words_[6] != nameOf(type))) return true;
+    if (type == Type::NONE || (!words_[6].empty() && words_[6] != nameOf(type))) return;
     stored_.resize(record.keyBytes());
     record.copy(0, record.keyBytes(), stored_.data());
     const int database = databaseOf(stored_);
     std::string_view key;
-    if ((database_ >= 0 && database != database_) || !visibleKey(stored_, &key)) return true;
-    const uint64_t rank = index.rankOf(place.hash) * CURSORS_PER_RANK >> CUT_BITS;
-    found_.push_back({std::string(key), rank, place.slot, database, record.expiresAt() != 0});
-    return true;
+    if ((database_ >= 0 && database != database_) || !visibleKey(stored_, &key)) return;
+    leftNs_ -= static_cast<int64_t>(pattern_->costNs(key.size()));
+    found_.push_back({std::string(key), rank, slot, database, record.expiresAt() != 0});
   }
 
   template <typename IsDropped>
@@ -152,10 +166,7 @@ class Scan {
     found_.erase(std::remove_if(found_.begin() + static_cast<ptrdiff_t>(first), found_.end(), isDropped), found_.end());
   }
 
-  bool fits(std::string_view key) {
-    leftNs_ -= static_cast<int64_t>(key.size() * words_[5].size() / 8);
-    return prefixes_.coverKey(key) && matches(words_[5], key);
-  }
+  bool fits(std::string_view key) { return prefixes_.coverKey(key) && pattern_->matches(key); }
 
   Store& store_;
   const View& view_;
@@ -164,11 +175,13 @@ class Scan {
   uint64_t count_ = 0;
   int64_t database_ = 0;
   Rights prefixes_;
+  std::optional<Pattern> pattern_;
   int64_t leftNs_ = STEP_NS;
   std::vector<Found> found_;
   std::string led_;
   std::string stored_;
   bool isAnew_ = false;
+  bool hasLongKeys_ = false;
 };
 
 bool isTakingOver(const View& view) {

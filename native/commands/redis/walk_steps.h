@@ -7,8 +7,8 @@
 //
 //   slot 14 | rank 27 | order 12        53 bits, which JavaScript clients hold exactly
 //
-// Only a large slot is left in the middle. Ranks differ between nodes (store/index.h), so the position then has a hash
-// of the index's order too. A leader with another order begins the slot anew.
+// Only a slot with many or long keys is left in the middle. Ranks differ between nodes (store/index.h), so the position
+// then has a hash of the index's order too. A leader with another order begins the slot anew.
 //
 // The result of .scan is an array: the next position; 1 if it began the first slot anew; a bit for each slot from the
 // first on, set if this node leads it; and for each key its slot and the key. With the FORM `count`, two bytes stand

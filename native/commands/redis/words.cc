@@ -9,6 +9,7 @@
 #include <cstdlib>
 
 #include "../../store/bytes.h"
+#include "../buffers.h"
 
 namespace henge::redis {
 
@@ -22,36 +23,6 @@ template <typename Number>
 bool readAll(std::string_view word, Number* number) {
   const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), *number);
   return error == std::errc() && end == word.data() + word.size();
-}
-
-// Takes a class such as "a-c]" off the pattern. A class without an end takes the rest.
-bool takeClass(std::string_view* pattern, char character) {
-  std::string_view rest = *pattern;
-  const bool isNegated = !rest.empty() && rest[0] == '^';
-  rest.remove_prefix(isNegated ? 1 : 0);
-  bool isIn = false;
-  while (!rest.empty() && rest[0] != ']') {
-    const bool isEscaped = rest[0] == '\\' && rest.size() >= 2;
-    const bool isRange = !isEscaped && rest.size() >= 3 && rest[1] == '-';
-    const size_t length = isEscaped ? 2 : isRange ? 3 : 1;
-    const char last = rest[length - 1];
-    const char first = isRange ? rest[0] : last;
-    isIn = isIn || (character >= std::min(first, last) && character <= std::max(first, last));
-    rest.remove_prefix(length);
-  }
-  *pattern = rest.substr(rest.empty() ? 0 : 1);
-  return isIn != isNegated;
-}
-
-// Takes the element that stands for one character off the pattern. False: it does not stand for this one.
-bool takeElement(std::string_view* pattern, char character) {
-  const char first = pattern->front();
-  pattern->remove_prefix(1);
-  if (first == '[') return takeClass(pattern, character);
-  if (first != '\\' || pattern->empty()) return first == '?' || first == character;
-  const char meant = pattern->front();
-  pattern->remove_prefix(1);
-  return meant == character;
 }
 
 }  // namespace
@@ -92,30 +63,6 @@ std::string textOfFloat(long double number) {
   return text == "-0" ? "0" : text;
 }
 
-// Only the last star is ever gone back to: whatever an earlier one could take, the last one can take too.
-bool matches(std::string_view pattern, std::string_view text) {
-  if (text.empty()) return pattern.empty() || pattern == "*";  // as in Redis, where ** needs a character
-  std::string_view afterStar;
-  std::string_view textAtStar;
-  while (!text.empty()) {
-    if (!pattern.empty() && pattern[0] == '*') {
-      pattern.remove_prefix(1);
-      if (pattern.empty()) return true;
-      afterStar = pattern;
-      textAtStar = text;
-    } else if (!pattern.empty() && takeElement(&pattern, text[0])) {
-      text.remove_prefix(1);
-    } else if (afterStar.empty()) {
-      return false;
-    } else {
-      textAtStar.remove_prefix(1);
-      pattern = afterStar;
-      text = textAtStar;
-    }
-  }
-  return pattern.find_first_not_of('*') == std::string_view::npos;
-}
-
 void appendCount(std::string* to, size_t count) {
   char bytes[sizeof(uint32_t)];
   store(bytes, static_cast<uint32_t>(count));
@@ -123,13 +70,19 @@ void appendCount(std::string* to, size_t count) {
 }
 
 void appendWord(std::string* to, std::string_view word) {
+  makeRoom(to, sizeof(uint32_t) + word.size());
   appendCount(to, word.size());
   to->append(word);
 }
 
 void appendWords(std::string* to, const Words& words) {
-  appendCount(to, words.size());
-  for (const std::string_view word : words) appendWord(to, word);
+  size_t bytes = sizeof(uint32_t);
+  for (const std::string_view word : words) bytes += sizeof(uint32_t) + word.size();
+  makeRoom(to, bytes);
+  to->resize(to->size() + bytes);
+  char* at = store(to->data() + to->size() - bytes, static_cast<uint32_t>(words.size()));
+  for (const std::string_view word : words)
+    at = std::copy(word.begin(), word.end(), store(at, static_cast<uint32_t>(word.size())));
 }
 
 bool takeWord(std::string_view* from, std::string_view* word) {
@@ -141,11 +94,17 @@ bool takeWord(std::string_view* from, std::string_view* word) {
   return true;
 }
 
-bool takeWords(std::string_view* from, Words* words) {
-  words->clear();
-  if (from->size() < sizeof(uint32_t)) return false;
+size_t takeCount(std::string_view* from) {
+  if (from->size() < sizeof(uint32_t)) return 0;
   const size_t count = load<uint32_t>(from->data());
   from->remove_prefix(sizeof(uint32_t));
+  return count;
+}
+
+bool takeWords(std::string_view* from, Words* words) {
+  words->clear();
+  const size_t count = takeCount(from);
+  words->reserve(std::min(count, from->size() / sizeof(uint32_t)));
   for (std::string_view word; words->size() < count; words->push_back(word)) {
     if (!takeWord(from, &word)) return false;
   }

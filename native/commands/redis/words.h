@@ -1,4 +1,4 @@
-// A command as a list of words, and the ways in which commands read their words: as options, numbers and patterns.
+// A command as a list of words, and the ways in which commands read their words: as options and numbers.
 #pragma once
 
 #include <cstdint>
@@ -29,11 +29,6 @@ bool readCursor(std::string_view word, uint64_t* cursor);
 bool readFloat(std::string_view word, long double* number);
 std::string textOfFloat(long double number);
 
-// Matching takes up to the product of both lengths, so patterns are bounded.
-constexpr size_t PATTERN_BYTES_MAX = 1024;
-// Glob patterns: *, ?, [abc], [^a-c], and \ before a character that is meant as it is.
-bool matches(std::string_view pattern, std::string_view text);
-
 // Commands are kept and sent as a u32 number of words, and then each word as a u32 length and its bytes.
 void appendCount(std::string* to, size_t count);
 void appendWord(std::string* to, std::string_view word);
@@ -41,5 +36,7 @@ void appendWords(std::string* to, const Words& words);
 // These take from the front of *from. False: it does not begin with a whole one.
 bool takeWord(std::string_view* from, std::string_view* word);
 bool takeWords(std::string_view* from, Words* words);
+// The number of a command's words; 0: there is none.
+size_t takeCount(std::string_view* from);
 
 }  // namespace henge::redis

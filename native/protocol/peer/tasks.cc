@@ -1,5 +1,6 @@
 #include "tasks.h"
 
+#include "../../commands/buffers.h"
 #include "../../store/bytes.h"
 #include "../henge/encoder.h"
 #include "requests.h"
@@ -11,10 +12,13 @@ void appendTasks(std::string* to, uint32_t id, uint8_t level, std::string_view b
   appendRequest(to, id, protocol::Opcode::TASKS, protocol::Encoding::BYTES, {&extras, 1}, {}, batch);
 }
 
-void appendOutcomes(std::string* to, uint32_t id, std::string_view outcomes) {
-  const size_t at = to->size();
-  to->resize(at + protocol::RESPONSE_HEADER_BYTES + outcomes.size());
-  encodeRecords(to->data() + at, id, protocol::Status::OK, outcomes);
+void appendOutcomes(std::string* to, uint32_t id, std::string* outcomes) {
+  char head[protocol::RESPONSE_HEADER_BYTES];
+  encodeStatus(head, id, protocol::Status::OK);
+  store(head, static_cast<uint32_t>(load<uint32_t>(head) + outcomes->size()));
+  to->append(head, sizeof head);
+  if (outcomes->size() < std::max(LARGE_BYTES, to->size())) to->append(*outcomes);
+  else *to = std::move(outcomes->insert(0, *to));
 }
 
 void appendRelayed(std::string* to, std::string_view frame, uint32_t id, uint8_t flags, uint16_t deadlineMs) {

@@ -15,7 +15,8 @@ namespace henge {
 constexpr size_t FORWARDED_BYTES_MAX = redis::RESULT_BYTES_MAX + 20 * 1024 * 1024;
 
 void appendTasks(std::string* to, uint32_t id, uint8_t level, std::string_view batch);
-void appendOutcomes(std::string* to, uint32_t id, std::string_view outcomes);
+// It may take the memory of *outcomes.
+void appendOutcomes(std::string* to, uint32_t id, std::string* outcomes);
 // Appends a client's request under another id, with its checked flags and with what is left of its deadline.
 void appendRelayed(std::string* to, std::string_view frame, uint32_t id, uint8_t flags, uint16_t deadlineMs);
 // Appends the answer to such a request under the client's id.

@@ -63,13 +63,19 @@ char* encodePart(char* out, const redis::Part& part, uint8_t version) {
   return encodeBytes(out, '$', "", part.bytes);
 }
 
-void appendReply(std::string* to, std::string_view result, uint8_t version) {
-  redis::Part part;
-  while (redis::takePart(&result, &part)) {
+size_t appendParts(std::string* to, std::string_view* result, size_t bytes, uint8_t version) {
+  const size_t end = to->size() + bytes;
+  size_t parts = 0;
+  for (redis::Part part; !result->empty() && to->size() < end; parts++) {
+    if (!redis::takePart(result, &part)) {
+      *result = {};
+      break;
+    }
     const size_t at = to->size();
     to->resize(at + PART_HEAD_BYTES + part.bytes.size());
     to->resize(static_cast<size_t>(encodePart(to->data() + at, part, version) - to->data()));
   }
+  return parts;
 }
 
 }  // namespace henge::resp

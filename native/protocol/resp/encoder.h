@@ -13,6 +13,7 @@ constexpr size_t PART_HEAD_BYTES = 32;
 // Returns the end of what it wrote. The part's bytes may be in the output, from PART_HEAD_BYTES on.
 // HOT: once for each command; no allocation.
 char* encodePart(char* out, const redis::Part& part, uint8_t version);
-void appendReply(std::string* to, std::string_view result, uint8_t version);
+// Takes parts from the front of *result until they have `bytes`, and appends them. Returns their number.
+size_t appendParts(std::string* to, std::string_view* result, size_t bytes, uint8_t version);
 
 }  // namespace henge::resp

@@ -19,6 +19,7 @@ constexpr int64_t STRANGERS_WORDS_MAX = 10;
 constexpr int64_t STRANGERS_WORD_BYTES_MAX = 16 * 1024;
 constexpr size_t DIGITS_MAX = 18;
 constexpr size_t END_BYTES = 2;  // CR LF
+constexpr size_t EMPTY_WORD_BYTES = 6;
 
 Parsed broken(std::string_view error) { return {Kind::BROKEN, 0, error}; }
 
@@ -118,6 +119,7 @@ Parsed parse(std::string_view bytes, const Limits& limits, Progress* progress, r
     return broken("ERR Protocol error: unauthenticated multibulk length");
   if (count <= 0) return {Kind::NOTHING, at, {}};
   *progress = {at, count, 0, false};
+  words->reserve(std::min(static_cast<size_t>(count), bytes.size() / EMPTY_WORD_BYTES));
   return takeWords(bytes, limits, progress, words, unquoted);
 }
 

@@ -122,7 +122,7 @@ class Mesh {
   Copies& copies(uint16_t number) { return host(number).engine.copies(); }
   // A further worker of a node, without connections to other nodes.
   Host& addWorker(uint16_t number) {
-    Host& added = hosts_.emplace_back(*memories_.at(number - size_t{1}), [this] { return nowNs_ += readingNs; });
+    Host& added = hosts_.emplace_back(*memories_.at(number - size_t{1}), [this] { return readClock(); });
     added.engine.session().redis().node().settings.level = layout_.level;
     return added;
   }
@@ -202,10 +202,16 @@ class Mesh {
   Alter alter;                    // is given what the forwarding connections carry
   size_t chunkBytes = 64 * 1024;  // of one read
   uint64_t readingNs = 0;         // that each reading of the engines' clock takes; makes chunks end early
+  std::function<void()> onReading;  // is called at each one, and so at the end of every turn
 
  private:
   static constexpr uint64_t STEP_MS = 10;
   static constexpr uint32_t ROUNDS_MAX = 1'000'000;
+
+  uint64_t readClock() {
+    if (onReading) onReading();
+    return nowNs_ += readingNs;
+  }
 
   void addNode(uint16_t number, const rows::Epoch& epoch) {
     MemoryOptions options;

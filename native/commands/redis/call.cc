@@ -1,0 +1,25 @@
+#include "call.h"
+
+namespace henge::redis {
+
+namespace {
+
+// A short string lies within its object.
+size_t bytesOf(const std::string& text) { return text.size() < sizeof text / 2 ? 0 : text.size(); }
+
+}  // namespace
+
+size_t Client::bytes() const {
+  // This names every field, so a new one does not compile until somebody has decided how it counts.
+  [[maybe_unused]] const auto& [itsId, itsVersion, itsDatabase, itsName, itsLibraryName, itsLibraryVersion, itsUser,
+                                authenticated, sharedRights, itsLogin, closing, inMulti, multiSpoilt, itsQueued,
+                                itsQueuedCount, itsWatched, watchSpoilt] = *this;
+  size_t bytes = bytesOf(itsName) + bytesOf(itsLibraryName) + bytesOf(itsLibraryVersion) + bytesOf(itsUser) +
+                 bytesOf(itsQueued) + itsWatched.capacity() * sizeof(Watched);
+  if (itsLogin) bytes += bytesOf(itsLogin->user) + bytesOf(itsLogin->password);
+  if (itsLogin && itsLogin->name) bytes += bytesOf(*itsLogin->name);
+  for (const Watched& one : itsWatched) bytes += bytesOf(one.key) + bytesOf(one.version);
+  return bytes;
+}
+
+}  // namespace henge::redis

@@ -1,0 +1,462 @@
+// What one client can cost the others: the work of a turn and the memory of a connection, for every command at its
+// largest allowed input. The engines' own counts are compared with what the allocator sees.
+#include <malloc.h>
+
+#include <new>
+#include <set>
+
+#include "../commands/redis/databases.h"
+#include "../commands/redis/hashes.h"
+#include "../commands/redis/pattern.h"
+#include "support/redis_client.h"
+
+namespace {
+
+constexpr size_t MIB = 1024 * 1024;
+// Larger blocks are reserved rather than used (commands/buffers.h).
+constexpr size_t BLOCK_BYTES_MAX = 64 * MIB;
+size_t heapBytes = 0;
+size_t allocations = 0;
+
+size_t usedBytesOf(void* block) { return malloc_usable_size(block) < BLOCK_BYTES_MAX ? malloc_usable_size(block) : 0; }
+
+}  // namespace
+
+void* operator new(size_t bytes, const std::nothrow_t&) noexcept {
+  void* const block = malloc(bytes);
+  heapBytes += usedBytesOf(block);
+  allocations++;
+  return block;
+}
+void* operator new(size_t bytes) { return operator new(bytes, std::nothrow); }
+void operator delete(void* block) noexcept {
+  heapBytes -= usedBytesOf(block);
+  free(block);
+}
+void operator delete(void* block, size_t) noexcept { operator delete(block); }
+
+namespace {
+
+using namespace mesh;
+
+constexpr size_t WORDS_MAX = 1024 * 1024;
+constexpr size_t QUEUED_MAX = 65'536;
+
+// Two nodes whose rounds are measured. Node 1 leads the keys with the tag `tag`.
+struct Measured : Mesh {
+  Measured() : Mesh({2}), tag(key(0)) {
+    chunkBytes = MIB;
+    for (const Wire& wire : {way(1, 2), way(2, 1)})
+      host(wire.from).sockets[wire.here].room = host(wire.to).sockets[wire.there].room = MIB;
+    onReading = [this] {
+      for (uint16_t node = 1; node <= 2; node++)
+        workNs = std::max(workNs, host(node).engine.session().budget().spentNs());
+    };
+  }
+
+  size_t held() { return host(1).engine.counts().heldBytes + host(2).engine.counts().heldBytes; }
+
+  // Sends the bytes as fast as the node reads them. Returns the last bytes of the replies.
+  std::string run(Socket& socket, std::string_view bytes) {
+    constexpr size_t TAIL_BYTES = 100;
+    const size_t heapBefore = heapBytes;
+    std::string tail;
+    socket.room = MIB;
+    workNs = rounds = roundAllocations = heldMax = uncountedBytes = 0;
+    for (bool isBusy = true; isBusy || !bytes.empty(); rounds++) {
+      CHECK(isBusy || socket.input.empty());
+      if (socket.input.empty()) {
+        socket.input = bytes.substr(0, chunkBytes);
+        bytes.remove_prefix(socket.input.size());
+      }
+      const size_t allocationsBefore = allocations;
+      isBusy = turn() || socket.isWatched;
+      roundAllocations = std::max(roundAllocations, allocations - allocationsBefore);
+      tail += socket.output.substr(socket.output.size() - std::min(socket.output.size(), TAIL_BYTES));
+      tail.erase(0, tail.size() - std::min(tail.size(), TAIL_BYTES));
+      socket.output.clear();
+      heldMax = std::max({heldMax, host(1).engine.counts().heldBytes, host(2).engine.counts().heldBytes});
+      // Strings and lists have room for twice their size.
+      uncountedBytes = std::max(uncountedBytes, heapBytes - std::min(heapBytes, heapBefore + 2 * held()));
+    }
+    return tail;
+  }
+
+  const std::string tag;
+  uint64_t workNs = 0;  // of the longest turn
+  size_t rounds = 0;
+  size_t roundAllocations = 0;
+  size_t heldMax = 0;
+  size_t uncountedBytes = 0;
+};
+
+// ---- every command ----
+
+// The largest use of each command. S is the longest key with the largest string, H that with the fullest hash, and T
+// another such key. V is the largest value, P the longest pattern, F the longest number, and C the longest name. N is
+// a new short key each time, and L a new long one. The words behind | are repeated as often as a command allows.
+const Texts LARGEST = split(
+    "get S;set S V | ifeq V;set S V | xx;setnx T V;setex S 9 V;psetex S 9000 V;getset S V;getdel S;getex S | persist;"
+    "mget | N;mget | S;mset | N v;mset | S V;msetnx | L v;append T V;strlen S;getrange S 0 -1;substr S 0 -1;"
+    "setrange T 0 V;incr T;decr T;incrby T 1;decrby T 1;incrbyfloat T F;delex S ifeq V;del | L;unlink | S;exists | k;"
+    "touch | L;type S;expire S 9 | nx;pexpire S 9000 | V;expireat S 9 | V;pexpireat S 9 | V;ttl S;pttl S;expiretime S;"
+    "pexpiretime S;persist S;rename S T;renamenx S L;copy S T | replace;move S 5;scan 0 | match P;keys P;dbsize;"
+    "randomkey;flushdb | V;flushall | V;hset H | 1 v;hmset T | f V;hsetnx H 1 V;hget H V;hmget H | x;hgetall H;hkeys H;"
+    "hvals H;hdel H | V;hexists H V;hlen H;hstrlen H V;hincrby H 1 1;hincrbyfloat T V F;hscan H 0 | match P;multi;exec;"
+    "discard;watch | k;watch | L;unwatch;ping V;echo V;quit | V;reset;select V;hello 3 | setname C;auth V V;"
+    "client setname C;client list id | 1;acl whoami;time;role;info | x;command info | get;command docs | V;"
+    "config get | P",
+    ';');
+
+class Samples {
+ public:
+  explicit Samples(Measured& mesh) : mesh_(mesh) {
+    for (size_t i = 0; i < redis::FIELDS_MAX; i++) hash_.insert(hash_.end(), {std::to_string(i), "1"});
+  }
+
+  // Writing the hash takes long, so it stays unless it was evicted.
+  void fill(RedisClient& client) {
+    client.send(commandOf({"DEL", wordOf("T")}) + commandOf({"SET", wordOf("S"), wordOf("V")}));
+    CHECK(contains(client.heard(), "+OK"));
+    if (client.call({"HLEN", wordOf("H")}) != ":8192") CHECK_TEXT(client.call(hash_), ":8192");
+  }
+
+  std::string bytesOf(const std::string& sample) {
+    constexpr size_t BYTES_MAX = redis::COMMAND_BYTES_MAX - 16;  // without the number of words
+    const Texts parts = split(sample, '|');
+    std::string bytes;
+    size_t words = 0;
+    for (size_t part = 0; part < parts.size(); part++) {
+      const Texts marks = split(parts[part].substr(part), ' ');
+      const bool isNew = contains(parts[part], "N") || contains(parts[part], "L");
+      std::string more;
+      do {
+        if (isNew || more.empty()) more = bulksOf(marks);
+        if (words + marks.size() > WORDS_MAX || bytes.size() + more.size() > BYTES_MAX) break;
+        bytes += more;
+        words += marks.size();
+      } while (part > 0);
+    }
+    lastWords = words;
+    return "*" + std::to_string(words) + "\r\n" + bytes;
+  }
+
+  size_t lastWords = 0;
+
+ private:
+  std::string bulksOf(const Texts& marks) {
+    std::string bytes;
+    for (const std::string& mark : marks) {
+      const std::string word = wordOf(mark);
+      bytes.append("$").append(std::to_string(word.size())).append("\r\n").append(word).append("\r\n");
+    }
+    return bytes;
+  }
+  static std::string longest(std::string key) { return std::move(key.append(redis::KEY_BYTES_MAX - key.size(), 'a')); }
+  std::string wordOf(const std::string& mark) {
+    if (mark == "N") return std::to_string(made_++);
+    if (mark == "L") return longest(std::to_string(made_++));
+    if (mark == "S" || mark == "T" || mark == "H") return longest(mesh_.tag + mark);
+    if (mark == "V") return std::string(VALUE_BYTES_MAX - 16, 'v');
+    if (mark == "P") return "*" + std::string(redis::PATTERN_BYTES_MAX - 3, 'a') + "b*";
+    if (mark == "C") return std::string(1024, 'c');
+    return mark == "F" ? "1e4900" : mark;
+  }
+
+  Measured& mesh_;
+  size_t made_ = 0;
+  Texts hash_{"HSET", wordOf("H")};
+};
+
+// A turn may go beyond its budget by one piece that cannot pause: a pass over the command, or its commit.
+uint64_t workNsMax(size_t bytes, size_t words) { return 3 * Budget::TURN_NS + bytes + 25 * words; }
+// A turn allocates a few times for each of some thousand keys.
+constexpr size_t ROUND_ALLOCATIONS_MAX = 100'000;
+// Buffers of the mesh and of the engines, which no client can make grow.
+constexpr size_t UNCOUNTED_BYTES_MAX = 12 * MIB;
+
+void checkCosts(Measured& mesh, const std::string& name, uint64_t workNs) {
+  const bool isWithin = mesh.workNs <= workNs && mesh.roundAllocations <= ROUND_ALLOCATIONS_MAX &&
+                        mesh.heldMax <= EngineLimits().heldBytesMax && mesh.uncountedBytes <= UNCOUNTED_BYTES_MAX;
+  if (!isWithin) {
+    std::printf("%s: %zu ns of work, %zu allocations, %zu bytes and %zu uncounted\n", name.c_str(), size_t{mesh.workNs},
+                mesh.roundAllocations, mesh.heldMax, mesh.uncountedBytes);
+  }
+  CHECK(isWithin && mesh.host(1).engine.counts().refused + mesh.host(2).engine.counts().refused == 0);
+}
+
+void close(Measured& mesh, uint16_t node, RedisClient& client) {
+  mesh.host(node).engine.lost(client.connection);
+  mesh.host(node).sockets.erase(client.connection);
+}
+
+TEST("every command of the table has a sample of its largest input") {
+  std::set<std::string> known;
+  for (const std::string& sample : LARGEST) known.insert(split(sample, ' ')[0]);
+  for (const redis::Command& command : redis::commands()) {
+    const std::string name(command.name);
+    CHECK_TEXT(command.isForNodes() || known.count(name) == 1 ? "" : name, "");
+  }
+}
+
+TEST("at its largest input, every command keeps to the budget of each turn, and all its memory is counted") {
+  Measured mesh;
+  Samples samples(mesh);
+  RedisClient filler(mesh);
+  auto node = static_cast<uint16_t>(1 + check::seed() % 2);
+  for (const std::string& sample : LARGEST) {
+    samples.fill(filler);
+    node = node == 1 ? 2 : 1;
+    RedisClient client(mesh, node);
+    const std::string bytes = samples.bytesOf(sample);
+    const std::string reply = mesh.run(client.socket(), bytes);
+    CHECK_TEXT(reply.empty() || contains(reply, "32 MiB") || contains(reply, "Protocol error") ? sample : "", "");
+    checkCosts(mesh, sample, workNsMax(bytes.size(), samples.lastWords));
+    close(mesh, node, client);
+    CHECK_TEXT(mesh.held() == 0 ? "" : sample, "");
+  }
+}
+
+std::string multiOf(size_t count, const std::function<Texts(size_t)>& make) {
+  std::string bytes = "MULTI\r\n";
+  for (size_t i = 0; i < count; i++) bytes += commandOf(make(i));
+  return bytes;
+}
+
+TEST("the largest transactions take many short turns, at the leader and through another node") {
+  struct Case {
+    size_t count;
+    std::function<Texts(size_t)> make;
+    const char* reply;
+  };
+  Measured mesh;
+  const std::string large = mesh.tag + "large";
+  const std::string hash = mesh.tag + "hash";
+  RedisClient(mesh).call({"SET", large, std::string(VALUE_BYTES_MAX, 'v')});
+  const Case cases[] = {
+      {QUEUED_MAX / 8, [](size_t) { return Texts{"COMMAND"}; }, "exceed 64 MiB"},
+      {QUEUED_MAX, [](size_t i) { return Texts{"GET", std::to_string(i)}; }, "$-1\r\n$-1\r\n"},
+      {QUEUED_MAX, [&](size_t) { return Texts{"INCR", mesh.tag}; }, "\r\n:"},
+      {QUEUED_MAX / 64, [](size_t i) { return Texts{i % 2 == 0 ? "PING" : "INFO"}; }, "avg_ttl"},
+      {500, [&](size_t) { return Texts{"GETRANGE", large, "0", "-1"}; }, "vvv\r\n"},
+      {QUEUED_MAX, [&](size_t) { return Texts{"GET", large}; }, "exceed 64 MiB"},
+      {3'000, [&](size_t i) { return Texts{"HSET", hash, std::to_string(i), "v"}; }, "\r\n:"},
+  };
+  for (const Case& one : cases) {
+    const std::string queued = multiOf(one.count, one.make);
+    for (uint16_t node = 1; node <= 2; node++) {
+      RedisClient client(mesh, node);
+      CHECK(contains(mesh.run(client.socket(), queued), "+QUEUED"));
+      CHECK_TEXT(contains(mesh.run(client.socket(), "EXEC\r\n"), one.reply) ? "" : one.make(0)[0], "");
+      checkCosts(mesh, one.make(0)[0], workNsMax(queued.size(), 0));
+      CHECK(mesh.held() == 0);
+    }
+  }
+}
+
+TEST("pipelines of the largest requests of Henge's protocol keep to the budget of each turn") {
+  Measured mesh;
+  const std::string key = mesh.tag + std::string(protocol::Limit::KEY_BYTES_MAX - mesh.tag.size(), 'k');
+  const std::string value(VALUE_BYTES_MAX, 'v');
+  const std::string zero = wire::bytesOf(uint64_t{0});
+  const std::string requests[] = {
+      wire::set(1, mesh.tag, value.substr(1'000)),
+      wire::encode({wire::APPEND, 1, zero, mesh.tag, "v"}),
+      wire::get(1, mesh.tag),
+      wire::set(1, key, value),
+      wire::encode({wire::TOUCH, 1, zero, key}),
+      wire::encode({wire::SCAN, 1, zero + wire::bytesOf(uint16_t{1'000}), key}),
+      wire::encode({wire::CLEAR, 1, zero + zero, key}),
+      wire::encode({wire::DELETE, 1, "", key}),
+  };
+  constexpr size_t REQUESTS = 100;
+  Socket& socket = mesh.host(1).sockets[wire::greeted(mesh.host(1).engine, wire::hello(), protocol::Role::CLIENT)];
+  for (const std::string& request : requests) {
+    const uint64_t before = mesh.total(&Counters::requests);
+    mesh.run(socket, joined(Texts(REQUESTS, request)));
+    CHECK(mesh.total(&Counters::requests) == before + REQUESTS && mesh.rounds >= 5);
+    checkCosts(mesh, "opcode " + std::to_string(request[4]), 2 * Budget::TURN_NS);
+  }
+}
+
+// ---- patterns ----
+
+// The definition of a match, for patterns without classes and escapes.
+bool isMatch(std::string_view pattern, std::string_view text) {
+  std::vector<char> ends(text.size() + 1);  // whether the pattern so far matches so many characters
+  ends[0] = 1;
+  for (const char element : pattern) {
+    for (size_t i = 1; element == '*' && i <= text.size(); i++) ends[i] = ends[i] != 0 || ends[i - 1] != 0 ? 1 : 0;
+    for (size_t i = text.size() + 1; element != '*' && i-- > 0;)
+      ends[i] = i > 0 && ends[i - 1] != 0 && (element == '?' || element == text[i - 1]) ? 1 : 0;
+  }
+  return ends.back() != 0;
+}
+
+TEST("patterns of any length match what they stand for") {
+  check::Random random;
+  size_t matches = 0;
+  for (int round = 0; round < 2'000; round++) {
+    std::string text(1 + random.below(round % 20 == 0 ? 1'024 : 140), 'a');
+    for (char& character : text) character = random.below(8) == 0 ? 'b' : 'a';
+    std::string pattern = text;
+    for (uint32_t changes = random.below(8); changes > 0; changes--)
+      pattern.replace(random.below(static_cast<uint32_t>(pattern.size())), 1 + random.below(2), 1, "**?b"[changes % 4]);
+    CHECK(redis::Pattern(pattern).matches(text) == isMatch(pattern, text));
+    if (isMatch(pattern, text)) matches++;
+  }
+  CHECK(matches > 200 && matches < 1'800);
+}
+
+TEST("a walk matches one of the longest keys in a step, and finds all of them") {
+  Measured mesh;
+  constexpr size_t KEYS = 40;
+  RedisClient client(mesh, 2);
+  for (size_t i = 0; i < KEYS; i++)
+    client.call({"SET", mesh.key(i % 2 * 2) + std::string(65'000, 'a') + "b" + std::to_string(i), "1"});
+  const std::string pattern = "*" + std::string(1'020, 'a') + "b*";
+  const uint64_t stepsBefore = mesh.host(1).worker->counters().requests;
+  const Texts keys = split(client.call({"KEYS", pattern}), ',');
+  CHECK(keys.size() == KEYS && std::set<std::string>(keys.begin(), keys.end()).size() == KEYS);
+  CHECK(mesh.host(1).worker->counters().requests - stepsBefore >= KEYS);
+  CHECK_TEXT(client.ask("DBSIZE"), ":40");
+}
+
+// ---- long tasks ----
+
+// Queues a transaction that adds 20,000 to the counter, and lets its task begin.
+void beginLongTask(Measured& mesh, RedisClient& client) {
+  client.send(multiOf(20'000, [&](size_t) { return Texts{"INCR", mesh.tag}; }));
+  client.replies();
+  client.socket().input += "EXEC\r\n";
+  const auto hasBegun = [](const Connection& one) { return !one.longTasks.empty() && one.longTasks.front().attempt; };
+  ConnectionTable& connections = mesh.host(1).engine.session().connections();
+  while (std::none_of(connections.begin(), connections.end(), hasBegun)) CHECK(mesh.turn());
+}
+
+TEST("commands that pause at every chance give the same replies") {
+  std::string heard[2];
+  for (const bool isPausing : {false, true}) {
+    Measured mesh;
+    mesh.readingNs = isPausing ? 3 * Budget::TURN_NS : 0;
+    std::string keys;
+    std::string pairs;
+    for (int i = 0; i < 300; i++) {
+      keys += " " + mesh.tag + std::to_string(i % 200);
+      pairs += " " + mesh.tag + std::to_string(i % 150) + " " + std::to_string(i);
+    }
+    const std::string h = " " + mesh.tag + "h";
+    const std::string script =
+        joined({"MSETNX", pairs, "; MSETNX", pairs, "; MGET a b", keys, "; EXISTS", keys, "; HSET", h, pairs,
+                "; HMGET", h, keys, "; HSCAN", h, " 0 MATCH *1?; HDEL", h, keys, "; DEL", keys, "; MSET", pairs,
+                "; SELECT 1; MGET", keys, "; SELECT 0; DEL", keys});
+    for (uint16_t node = 1; node <= 2; node++) {
+      RedisClient client(mesh, node);
+      heard[isPausing ? 1 : 0] += client.ask(script);
+      heard[isPausing ? 1 : 0] += client.ask(joined({"WATCH", keys, "; UNWATCH; MULTI; ", script, "; DBSIZE; EXEC"}));
+    }
+  }
+  CHECK(heard[0] == heard[1] && !contains(heard[0], "-ERR"));
+}
+
+TEST("other clients are served during a long transaction, and see none of it before its end") {
+  for (uint16_t node = 1; node <= 2; node++) {
+    Measured mesh;
+    RedisClient client(mesh, node);
+    RedisClient other(mesh, node);
+    beginLongTask(mesh, client);
+    other.socket().input += commandsOf("GET " + mesh.tag);
+    for (int i = 0; i < 4; i++) mesh.turn();
+    CHECK_TEXT(other.heard(), "(nil)");
+    mesh.carry();
+    CHECK_TEXT(other.ask("GET " + mesh.tag), "20000");
+  }
+}
+
+TEST("a long transaction on a key that changes in every round succeeds, and loses no update") {
+  Measured mesh;
+  RedisClient client(mesh);
+  RedisClient other(mesh);
+  beginLongTask(mesh, client);
+  size_t increments = 0;
+  for (; client.socket().output.empty(); increments++, mesh.turn()) {
+    CHECK(increments < 1'000);
+    other.socket().input += commandsOf("INCR " + mesh.tag);
+  }
+  mesh.carry();
+  CHECK(beginsWith(client.heard(), "[:"));
+  CHECK_TEXT(client.ask("GET " + mesh.tag), std::to_string(20'000 + increments));
+}
+
+TEST("a leader that stops does not finish a long task, and its entry says that it was not applied") {
+  Measured mesh;
+  RedisClient client(mesh, 2);
+  beginLongTask(mesh, client);
+  mesh.host(1).engine.dismissClients();
+  mesh.pass(6'000);
+  CHECK(contains(client.heard(), "it was not applied") && mesh.writes() == 0);
+}
+
+TEST("an entry waits for a long task beyond the time for which a leader may be silent") {
+  Measured mesh;
+  RedisClient client(mesh, 2);
+  beginLongTask(mesh, client);
+  mesh.readingNs = 3 * Budget::TURN_NS;
+  size_t readings = 0;
+  mesh.onReading = [&] { readings++; };
+  while (mesh.turn()) mesh.host(2).engine.tick();
+  CHECK(readings * mesh.readingNs > 2 * Forwarder::SILENCE_MS_MAX * 1'000'000);
+  CHECK(beginsWith(client.heard(), "[:1,:2,"));
+}
+
+// ---- memory ----
+
+TEST("large tasks of many clients run one after the other, so that none is closed for its memory") {
+  Measured mesh;
+  mesh.host(1).engine.limit({UINT32_MAX, 0, 64 * MIB});
+  RedisClient(mesh).call({"SET", mesh.tag, std::string(VALUE_BYTES_MAX, 'v')});
+  Texts words(100, mesh.tag);
+  words[0] = "MGET";
+  std::deque<RedisClient> clients;
+  for (int i = 0; i < 10; i++) clients.emplace_back(mesh).socket().input += commandOf(words);
+  mesh.carry();
+  for (RedisClient& client : clients) CHECK(client.heard().size() > 99 * size_t{VALUE_BYTES_MAX});
+}
+
+TEST("clients are closed for whatever they make the node keep, and one that keeps only a name is not") {
+  const std::string word(60'000, 'w');
+  const std::string keepers[] = {
+      commandOf({"WATCH", word + "1", word + "2", word + "3"}),
+      "MULTI\r\n" + joined(Texts(3, commandOf({"ECHO", word}))),
+      commandOf({"MGET", word, word, word, word}).substr(0, 3 * word.size()),
+  };
+  for (const std::string& keeper : keepers) {
+    Measured mesh;
+    Engine& engine = mesh.host(1).engine;
+    engine.limit({UINT32_MAX, 0, 4 * MIB});
+    RedisClient named(mesh);
+    named.call({"CLIENT", "SETNAME", std::string(1'000, 'n')});
+    mesh.pass(3'000);
+    const size_t heapBefore = heapBytes;
+    for (int i = 0; i < 100; i++) {
+      RedisClient client(mesh);
+      client.send(keeper);
+      std::string().swap(client.socket().input);
+    }
+    CHECK(engine.counts().refused > 70 && heapBytes < heapBefore + 10 * MIB);
+    CHECK_TEXT(named.ask("PING"), "+PONG");
+  }
+}
+
+TEST("a few bytes behind a large command do not keep its memory") {
+  Measured mesh;
+  RedisClient client(mesh);
+  const std::string bytes = commandOf(Texts(60, std::string(100'000, 'w'))) + "*1\r\n";
+  const size_t heapBefore = heapBytes;
+  mesh.run(client.socket(), bytes);
+  CHECK(heapBytes < heapBefore + 2 * MIB);
+}
+
+}  // namespace
+
+TEST_MAIN
