@@ -12,6 +12,7 @@ import { diffFiles } from './diff.js';
 import { evictionSuite } from './eviction.js';
 import { expressSuite } from './express.js';
 import { failoverSuite } from './failover.js';
+import { heavySuite } from './heavy.js';
 import { hitsSuite } from './hits.js';
 import { hotKeysSuite } from './hot-keys.js';
 import { httpSuite } from './http.js';
@@ -47,6 +48,7 @@ const SUITES: readonly Suite[] = [
   redisSuite,
   tlsSuite,
   abuseSuite,
+  heavySuite,
   memorySuite,
   ringSuite,
   membersSuite,

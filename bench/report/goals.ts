@@ -1,4 +1,6 @@
 /** The goals by the figures' ids; each suite explains its figures. A figure without a goal only informs. */
+import { HEAVY_COMMANDS } from '../redis/heavy-commands.js';
+
 export interface Goal {
   readonly text: string;
   isHeldBy(value: number, ratio: number | null): boolean;
@@ -32,6 +34,7 @@ const GOALS: ReadonlyMap<string, Goal> = new Map([
   ['tls.inflight64', ratioAtLeast(0.75)],
   ['tls.depth32', ratioAtLeast(0.6)],
   ...abuseGoals(),
+  ...HEAVY_COMMANDS.map(({ name }): [string, Goal] => [`heavy.${name}.p99`, valueAtMost(20)]),
   ['express.route', ratioAtLeast(1.3)],
   ['memory.item', valueAtMost(140)],
   ['hits.misses', ratioAtMost(0.93)],

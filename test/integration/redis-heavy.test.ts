@@ -1,0 +1,29 @@
+/** The heaviest Redis commands against real nodes. native/test/budget_test.cc counts their work and memory. */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { HEAVY_COMMANDS, sendToEnd } from '../../bench/redis/heavy-commands.js';
+import { TestCluster } from '../support/cluster.js';
+
+const NAMES = ['a', 'b'];
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start('ab', '--workers=1', '--memory=512mb', '--redis=127.0.0.1:0');
+  await cluster.isInSync();
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+test.each(HEAVY_COMMANDS)(
+  '$name is answered at the leader and through another node, and costs no worker and no failover',
+  async (command) => {
+    const stateOf = (name: string) => [cluster.node(name).workerPids, cluster.topologies(name).length];
+    const before = NAMES.map(stateOf);
+    const entries = NAMES.map((name) => new URL(cluster.node(name).redisUrl).host);
+    const request = command.request();
+    if (command.setUp !== undefined) await sendToEnd(entries[0] ?? '', command.setUp());
+    for (const entry of entries) {
+      expect((await sendToEnd(entry, request)).slice(-command.replyEnd.length)).toBe(command.replyEnd);
+    }
+    expect(NAMES.map(stateOf)).toEqual(before);
+  },
+  120_000,
+);
