@@ -27,7 +27,7 @@ export type {
 export type { Health } from './routes/health-check.js';
 export type { RouteMember as Member, Topology } from './routes/router.js';
 export type { EntryOptions, GetOptions, InvalidateOptions } from './tags/call-options.js';
-export type { Stamp } from './tags/options.js';
+export { type Stamp, timeOfStamp } from './tags/options.js';
 export type { HengeCommand } from './telemetry/commands.js';
 export type { CallCounts } from './telemetry/metrics.js';
 export type { StoredClass } from './values/classes.js';

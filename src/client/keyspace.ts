@@ -352,8 +352,13 @@ export class Keyspace {
     await invalidateTags(this.#shared, this.#prefix, tags, options);
   }
 
-  /** The moment now. Take it before a load, and give it to `set`: invalidations in between then end the value. */
-  async stamp(options?: CallOptions): Promise<Stamp> {
+  /**
+   * The moment now. Take it before a load, and give it to `set`: invalidations in between then end the value. With
+   * `create: false` the result is undefined if the namespace has not used tags yet.
+   */
+  stamp(options?: CallOptions & { create?: true }): Promise<Stamp>;
+  stamp(options?: CallOptions & { create?: boolean | undefined }): Promise<Stamp | undefined>;
+  async stamp(options?: CallOptions & { create?: boolean | undefined }): Promise<Stamp | undefined> {
     return takeStamp(this.#shared, this.#prefix, options);
   }
 

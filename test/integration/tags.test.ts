@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { clockKey, groupKey, tagKey } from '../../src/client/tags/markers.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
-import { type ConnectOptions, Henge, type Keyspace, type Stamp } from '../../src/index.js';
+import { type ConnectOptions, Henge, type Keyspace, type Stamp, timeOfStamp } from '../../src/index.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 
 class City {
@@ -116,6 +116,16 @@ describe.each(CASES)('%s with %s', (kind, name) => {
     await expect(cache.set('k', 2, { stamp: await client.stamp() })).rejects.toThrow('same namespace');
     await cache.invalidateTags(tags);
     expect(await client.get(`${scope}k`)).toBeUndefined();
+  });
+
+  it('has no stamp before the first use of tags, and a later time after each invalidation', async () => {
+    const unused = cache.namespace('unused');
+    expect(await unused.stamp({ create: false })).toBeUndefined();
+    const first = await unused.stamp();
+    expect(await unused.stamp({ create: false })).toBe(first);
+    await unused.invalidateTags('cities');
+    expect(timeOfStamp(await unused.stamp())).toBeGreaterThan(timeOfStamp(first));
+    expect(() => timeOfStamp('soon' as never)).toThrow('stamp must come from stamp()');
   });
 
   it('brings nothing back when markers are lost or cleared', async () => {

@@ -24,4 +24,5 @@ export interface InvalidateOptions extends CallOptions {
 
 export const GET_OPTIONS: object = { ...CALL_OPTIONS, tags: true };
 export const ENTRY_OPTIONS: object = { ...GET_OPTIONS, stale: true };
+export const STAMP_OPTIONS: object = { ...CALL_OPTIONS, create: true };
 export const INVALIDATE_OPTIONS: object = { ...CALL_OPTIONS, staleFor: true };

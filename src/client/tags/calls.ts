@@ -5,7 +5,7 @@ import { checkOptions, shown } from '../arguments.js';
 import { wrongArgument } from '../errors.js';
 import { type CallOptions, deadlineOf, parseTtl, type Ttl } from '../options.js';
 import type { Shared } from '../requests.js';
-import { INVALIDATE_OPTIONS, type InvalidateOptions } from './call-options.js';
+import { INVALIDATE_OPTIONS, type InvalidateOptions, STAMP_OPTIONS } from './call-options.js';
 import { INVALIDATED_MAX, INVALIDATION_DEADLINE_MS } from './invalidations.js';
 import { parseTags, type Stamp, stampOf } from './options.js';
 
@@ -40,12 +40,13 @@ function staleMsOf(staleFor: Ttl): number {
 export async function takeStamp(
   { fleet, settings, tags }: Shared,
   scope: string,
-  options?: CallOptions,
-): Promise<Stamp> {
-  const deadlineAt = fleet.now + deadlineOf(options, settings.deadlineMs);
+  options?: CallOptions & { create?: boolean | undefined },
+): Promise<Stamp | undefined> {
+  const deadlineAt = fleet.now + deadlineOf(options, settings.deadlineMs, STAMP_OPTIONS);
   const signal = options?.signal;
   if (signal?.aborted) throw abortError(signal);
   fleet.checkOpen();
-  const now = tags.momentFor(scope, undefined, deadlineAt);
-  return stampOf(await (signal === undefined ? now : abortable(now, signal)), scope);
+  const now = options?.create === false ? tags.peek(scope, deadlineAt) : tags.momentFor(scope, undefined, deadlineAt);
+  const moment = await (signal === undefined ? now : abortable(now, signal));
+  return moment === undefined ? undefined : stampOf(moment, scope);
 }

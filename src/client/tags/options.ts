@@ -65,6 +65,19 @@ function parseTag(tag: unknown): string {
 /** Each namespace has a clock of its own, so a stamp names its namespace. */
 export const stampOf = (moment: string, scope: string): Stamp => (moment + scope) as Stamp;
 
+/** A number has room for this many steps within a millisecond. */
+const STEPS_PER_MS = 2_048;
+
+/**
+ * When the stamp's moment began: at the namespace's last invalidation, or its first use of tags. In milliseconds since
+ * 1970 by a node's clock; the fraction orders the moments of one millisecond. @throws HengeError INVALID_ARGUMENT
+ */
+export function timeOfStamp(stamp: Stamp): number {
+  const moment = momentOf(stamp, String(stamp).slice(MOMENT_LENGTH));
+  const [ms, counter] = [Number.parseInt(moment.slice(8, 20), 16), Number.parseInt(moment.slice(20, 24), 16)];
+  return ms + Math.min(counter, STEPS_PER_MS - 1) / STEPS_PER_MS;
+}
+
 /** @throws HengeError INVALID_ARGUMENT */
 export function momentOf(stamp: unknown, scope: string): string {
   const moment = typeof stamp === 'string' ? stamp.slice(0, MOMENT_LENGTH) : undefined;

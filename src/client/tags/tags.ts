@@ -7,7 +7,7 @@ import type { Fleet } from '../routes/fleet.js';
 import type { Near } from '../values/near.js';
 import { Invalidations } from './invalidations.js';
 import { MarkerStore } from './marker-store.js';
-import { ALWAYS, type Marker, Markers, markerOf, tagKey } from './markers.js';
+import { ALWAYS, clockKey, type Marker, Markers, markerOf, tagKey } from './markers.js';
 import { NEVER } from './options.js';
 
 export type Verdict = 'fresh' | 'stale' | 'dead';
@@ -103,6 +103,11 @@ export class Tags {
 
   now(scope: string, deadlineAt: number): Promise<string> {
     return this.#markers.now(scope, deadlineAt);
+  }
+
+  /** The moment now, unless the scope has no clock. */
+  async peek(scope: string, deadlineAt: number): Promise<string | undefined> {
+    return (await this.#store.entry(clockKey(scope), ReadFlag.PRIMARY, deadlineAt))?.version;
   }
 
   /** The moment for a write that is being called. `given`: the caller's own. */
