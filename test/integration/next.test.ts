@@ -6,11 +6,12 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
 import { isInstalled } from '../../bench/targets/process.js';
 import { emptyShellOf } from '../../src/adapters/next/shells.js';
-import { Henge } from '../../src/index.js';
+import { Henge, type Keyspace } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 import { freeAddress } from '../support/fixed-cluster.js';
-import { APP, buildApp, Instance, largeText, Origin, PATIENCE } from '../support/next.js';
+import { App, Instance, largeText, Origin, PATIENCE } from '../support/next.js';
+import { itAgreesWithNext } from '../support/next-parity.js';
 
 const hasChromium = isInstalled('chromium');
 if (!hasChromium && process.env.CI === 'true') throw new Error('CI needs chromium: apt-get install chromium');
@@ -18,8 +19,19 @@ if (!hasChromium) console.warn('skipped: a server action in a browser, which is 
 
 /** A path for each kind of entry that has tags. A name at its end is the tag, and the name of the data. */
 const KINDS = ['/isr', '/route', '/data/fetch', '/data/unstable', '/data/cached', '/data/remote'];
+/** The kinds of which the build has rendered early0 to early7. */
+const BUILT_KINDS = ['/page', '/route', '/built'];
+/** What some pages add to the name of their data. */
+const SUFFIXES: Record<string, string> = { '/page': '-page', '/built': '-props' };
 
-describe('a Next.js app', { timeout: 120_000 }, () => {
+async function keysOf(keys: Keyspace): Promise<string[]> {
+  const found: string[] = [];
+  for await (const key of keys.scan()) found.push(String(key));
+  return found;
+}
+
+describe('a Next.js app', { timeout: 300_000 }, () => {
+  const app = new App(join(ROOT, 'dist-next'));
   const origin = new Origin();
   let cluster: TestCluster;
   let variables: NodeJS.ProcessEnv;
@@ -54,11 +66,11 @@ describe('a Next.js app', { timeout: 120_000 }, () => {
 
   beforeAll(async () => {
     await origin.listen();
-    buildOutput = await buildApp({ HENGE_SEEDS: await freeAddress() });
+    buildOutput = await app.build({ HENGE_SEEDS: await freeAddress() }, { output: 'standalone' });
     cluster = await TestCluster.start('abc', '--memory=128mb', '--workers=1');
     variables = { ORIGIN: origin.url, HENGE_URL: `henge://${cluster.seeds.join(',')}` };
     const bySeeds = { ORIGIN: origin.url, HENGE_SEEDS: cluster.seeds.join(',') };
-    [a, b] = await Promise.all([Instance.start(variables), Instance.start(bySeeds)]);
+    [a, b] = await Promise.all([Instance.start(app, variables), Instance.start(app, bySeeds)]);
     await cluster.isInSync();
   }, 400_000);
 
@@ -68,11 +80,13 @@ describe('a Next.js app', { timeout: 120_000 }, () => {
 
   it('is built without a cache, by the configuration of the manual', () => {
     expect(buildOutput).not.toMatch(/henge\/next|dist-client/);
-    const config = readFileSync(join(APP, 'example.config.mjs'), 'utf8');
+    const config = readFileSync(join(app.folder, 'example.config.mjs'), 'utf8');
     for (const page of ['next', 'integrations']) {
       expect(readFileSync(join(ROOT, `docs/${page}.md`), 'utf8')).toContain(config);
     }
   });
+
+  itAgreesWithNext(() => ({ app, seeds: cluster.seeds.join(',') }));
 
   it.each(KINDS)('shares %s, and ends it by a tag and by its path', async (kind) => {
     const { name, path } = fresh(kind);
@@ -152,17 +166,13 @@ describe('a Next.js app', { timeout: 120_000 }, () => {
 
   it('leaves no lease to wait for when it serves a fallback of the pages router', async () => {
     await using client = new Henge({ seeds: cluster.seeds });
-    const leases = async () => {
-      const keys: unknown[] = [];
-      for await (const key of client.namespace('next').namespace('lease').scan()) keys.push(key);
-      return keys;
-    };
+    const leases = () => keysOf(client.namespace('next').namespace('lease'));
     const { path } = fresh('/fallback');
     const before = await leases();
     for (const instance of [a, b]) expect(await instance.text(path)).toContain('<p>loading</p>');
     // A lease that was left behind lasts longer than this wait.
     await vi.waitFor(async () => expect(before).toEqual(expect.arrayContaining(await leases())), PATIENCE);
-    await a.text(`/_next/data/${readFileSync(join(APP, '.next/BUILD_ID'), 'utf8')}${path}.json`);
+    await a.text(`/_next/data/${readFileSync(join(app.folder, '.next/BUILD_ID'), 'utf8')}${path}.json`);
     await cached(path);
   });
 
@@ -175,7 +185,7 @@ describe('a Next.js app', { timeout: 120_000 }, () => {
   });
 
   it('has the empty shell of the build, which Next cannot render again under partialPrefetching', () => {
-    const serverDistDir = join(APP, '.next/server');
+    const serverDistDir = join(app.folder, '.next/server');
     const metaOf = (name: string) => JSON.parse(readFileSync(join(serverDistDir, `app/isr/${name}.meta`), 'utf8'));
     expect(emptyShellOf(serverDistDir, metaOf('[name]').routeCache.key)).toMatchObject({
       html: '',
@@ -192,7 +202,7 @@ describe('a Next.js app', { timeout: 120_000 }, () => {
     expect(await shared.arrayBuffer()).toEqual(made);
   });
 
-  it.each(['/classic', '/isr', '/data/cached'])('loads a missing %s once for concurrent requests', async (kind) => {
+  it.each(['/classic', ...KINDS])('loads a missing %s once for concurrent requests', async (kind) => {
     // On a busy machine a render may outlast the wait. Without leases, every attempt loads twice.
     await vi.waitFor(async () => {
       const { name, path } = fresh(kind);
@@ -208,6 +218,122 @@ describe('a Next.js app', { timeout: 120_000 }, () => {
   it('goes on when the instance that loads never stores', async () => {
     const { path } = fresh('/data/fetch', 'failing');
     for (const [index, instance] of [a, a, b, b, a].entries()) expect(await instance.load(path)).toBe(index + 1);
+  });
+
+  it.each(['/data/fetch', '/page', '/built'])('lets nobody wait for a %s whose load has failed', async (kind) => {
+    await using client = new Henge({ seeds: cluster.seeds, deadlineMs: 30_000 });
+    const leases = client.namespace('next').namespace('lease');
+    // A lease that is left behind ages by itself, so the test looks at how it was written. A busy machine may miss that.
+    await vi.waitFor(async () => {
+      const { name, path } = fresh(kind, 'failing');
+      const before = new Set(await keysOf(leases));
+      const release = origin.hold(name + (SUFFIXES[kind] ?? ''));
+      const response = fetch(a.url + path).then((answer) => answer.text());
+      await vi.waitFor(() => expect(origin.loads(name + (SUFFIXES[kind] ?? ''))).toBe(1), PATIENCE);
+      const taken = (await keysOf(leases)).filter((key) => !before.has(key));
+      const versions = () => Promise.all(taken.map(async (key) => (await leases.getEntry(key))?.version));
+      const held = await versions();
+      release();
+      await response;
+      expect(taken).not.toEqual([]);
+      await vi.waitFor(async () => expect((await versions()).filter((one) => held.includes(one))).toEqual([]), 5_000);
+    }, PATIENCE);
+  });
+
+  it('serves the pages of the build while their origin is down, whatever else was invalidated', async () => {
+    await invalidate(b, { tag: 'unrelated' });
+    origin.isDown = true;
+    try {
+      for (const kind of BUILT_KINDS) expect(await cached(`${kind}/early2`, -1)).toBe(0);
+    } finally {
+      origin.isDown = false;
+    }
+  });
+
+  it('serves no page of the build that was invalidated, also not in a later copy of the build', async () => {
+    await invalidate(a, { tag: 'early3' });
+    await invalidate(a, { path: '/page/early4' });
+    const copy = await app.copy('later');
+    await copy.edit('.next/BUILD_ID', (id) => id);
+    await using later = await Instance.start(copy, variables);
+    for (const path of ['/page/early3', '/route/early3', '/page/early4']) expect(await later.load(path)).toBe(1);
+  });
+
+  it('keeps a stale page while its origin is down', async () => {
+    const { name, path } = fresh('/page');
+    const first = await cached(path, 0, [a]);
+    await invalidate(a, { tag: name, profile: 'max' });
+    origin.isDown = true;
+    try {
+      await b.idle();
+      for (let visit = 0; visit < 3; visit++) expect(await b.load(path).finally(() => b.idle())).toBe(first);
+    } finally {
+      origin.isDown = false;
+    }
+  });
+
+  it('answers and renews a stale page that a navigation asks for', async () => {
+    const { name, path } = fresh('/isr');
+    const first = await cached(path);
+    await Promise.all([a.idle(), invalidate(b, { tag: name, profile: 'max' })]);
+    await a.text(path, { headers: { rsc: '1' } });
+    await a.idle();
+    await a.text(path);
+    await cached(path, first);
+  });
+
+  it('takes no header of a visitor for res.revalidate', async () => {
+    const { path } = fresh('/classic');
+    await using client = new Henge({ seeds: cluster.seeds, deadlineMs: 30_000 });
+    const before = await client.namespace('next').stamp();
+    await a.text(path, { headers: { 'x-prerender-revalidate': 'guess' } });
+    expect(await client.namespace('next').stamp()).toBe(before);
+  });
+
+  describe('in two releases with one build id', () => {
+    let releases: Instance[];
+
+    beforeAll(async () => {
+      const start = async (name: string) => {
+        const copy = await app.copy(name);
+        await copy.edit('.next/BUILD_ID', () => 'shop');
+        await copy.edit('.next/server/pages/built/early5.html', (html) => html.replace('<p>', `<p>${name} `));
+        return Instance.start(copy, { ...variables, HENGE_NAMESPACE: 'releases' });
+      };
+      releases = await Promise.all(['first', 'second'].map(start));
+    }, 120_000);
+
+    afterAll(() => Promise.all(releases.map((instance) => instance[Symbol.asyncDispose]())));
+
+    it('keeps their pages apart, and shares fetches', async () => {
+      const [first, second] = releases as [Instance, Instance];
+      expect(await first.text('/built/early5')).toContain('<p>first');
+      expect(await second.text('/built/early5')).toContain('<p>second');
+      const { path } = fresh('/classic');
+      const load = await cached(path, 0, [first]);
+      await cached(path, load, [second]);
+      expect(await first.load(path)).toBe(load);
+      await cached(fresh('/data/fetch').path, 0, releases);
+    });
+
+    it.each(['/classic/renewed', '/built/early6', '/isr/renewed'])(
+      'renews %s in both by res.revalidate',
+      async (path) => {
+        const [first, second] = releases as [Instance, Instance];
+        for (const instance of releases) await cached(path, -1, [instance]);
+        await first.text(`/api/revalidate?path=${path}`);
+        const renewed = await first.load(path);
+        expect(await second.load(path)).toBeGreaterThan(renewed);
+        expect(await first.load(path)).toBe(renewed);
+      },
+    );
+
+    it('publishes in both a page that the build did not find', async () => {
+      const [first, second] = releases as [Instance, Instance];
+      expect((await fetch(`${second.url}/built/unpublished`)).status).toBe(404);
+      await first.text('/api/revalidate?path=/built/unpublished');
+      expect(await second.load('/built/unpublished')).toBeGreaterThan(0);
+    });
   });
 
   it.skipIf(!hasChromium)('shows a server action of one instance on the other', async () => {
@@ -237,8 +363,8 @@ describe('a Next.js app', { timeout: 120_000 }, () => {
 
   it('runs standalone, and apart from an app with another namespace', async () => {
     using folder = scratch();
-    cpSync(join(APP, '.next/standalone'), folder.path, { recursive: true, verbatimSymlinks: true });
-    await using other = await Instance.start({ ...variables, HENGE_NAMESPACE: 'shop' }, join(folder.path, 'dist-next'));
+    cpSync(join(app.folder, '.next/standalone'), folder.path, { recursive: true, verbatimSymlinks: true });
+    await using other = await Instance.start(join(folder.path, 'dist-next'), { ...variables, HENGE_NAMESPACE: 'shop' });
     for (const kind of ['/isr', '/data/fetch']) {
       const { name, path } = fresh(kind);
       const ours = await cached(path);
@@ -252,16 +378,16 @@ describe('a Next.js app', { timeout: 120_000 }, () => {
   it.each([
     [{}, /nothing is cached. Set HENGE_URL/],
     [{ HENGE_URL: 'redis://cache' }, /HENGE_URL is wrong: a URL begins with henge:\/\//],
-  ])('runs without a cache and says why, given %o', async (settings, message) => {
-    await using instance = await Instance.start({ ORIGIN: origin.url, ...settings });
-    for (const kind of KINDS) expect(await instance.load(fresh(kind).path)).toBeGreaterThan(0);
+  ])('caches in its own memory and says why, given %o', async (settings, message) => {
+    await using instance = await Instance.start(app, { ORIGIN: origin.url, ...settings });
+    for (const kind of KINDS) expect(await cached(fresh(kind).path, 0, [instance])).toBe(1);
     expect(instance.notices).toEqual([expect.stringMatching(message)]);
   });
 
   it('starts before its cache, which is a single node', async () => {
     using folder = scratch();
     const address = await freeAddress();
-    await using instance = await Instance.start({ ORIGIN: origin.url, HENGE_SEEDS: address });
+    await using instance = await Instance.start(app, { ORIGIN: origin.url, HENGE_SEEDS: address });
     for (const kind of KINDS) await instance.text(fresh(kind).path);
     expect(instance.notices).toEqual([expect.stringContaining('the cache is unavailable')]);
     await using _node = await TestDaemon.start(folder.path, `--listen=${address}`);
@@ -307,18 +433,23 @@ describe('a Next.js app', { timeout: 120_000 }, () => {
       await Promise.all([a.text(path), b.text(path)]);
     }
     await Promise.all([a.text('/'), b.text('/')]);
+    expect(await cached(fresh('/isr').path, 0, [a])).toBe(1);
     await invalidate(b, { path: '/' });
     await b.stop();
     expect(b.notices.at(-1)).toContain('invalidations are lost');
   });
 
-  it('refuses a Next.js older than 16.5', () => {
+  it.each([
+    ['16.3.9', 1, [expect.stringContaining('henge/next needs Next.js 16.4 or later, but this is 16.3.9')]],
+    ['16.4.0', 0, []],
+    ['17.0.0', 0, [expect.stringContaining('henge/next: Next.js 17.0.0 is not supported')]],
+  ])('refuses, accepts or warns of Next.js %s', (version, expected, messages) => {
     using folder = scratch();
     mkdirSync(join(folder.path, 'node_modules/next'), { recursive: true });
-    writeFileSync(join(folder.path, 'node_modules/next/package.json'), '{ "version": "16.4.9" }');
+    writeFileSync(join(folder.path, 'node_modules/next/package.json'), JSON.stringify({ version }));
     writeFileSync(join(folder.path, 'server.cjs'), `require(${JSON.stringify(join(ROOT, 'dist-client/next.cjs'))});`);
     const { status, stderr } = spawnSync(process.execPath, ['server.cjs'], { cwd: folder.path, encoding: 'utf8' });
-    expect(stderr).toContain('henge/next needs Next.js 16.5 or later, but this is 16.4.9');
-    expect(status).toBe(1);
+    expect(stderr.split('\n').filter((line) => line.includes(version))).toEqual(messages);
+    expect(status).toBe(expected);
   });
 });

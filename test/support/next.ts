@@ -2,8 +2,9 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { cp, rm, writeFile } from 'node:fs/promises';
+import { cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { vi } from 'vitest';
@@ -11,33 +12,79 @@ import { ROOT } from '../../bench/paths.js';
 import { withoutHenge } from '../../bench/targets/daemon.js';
 import { freePort } from '../../bench/targets/process.js';
 
-/** Within the repository, because Turbopack follows no link to packages outside its root. */
-export const APP = join(ROOT, 'dist-next');
-const NEXT = join(ROOT, 'node_modules/next/dist/bin/next');
 const ENV = { ...withoutHenge(), NODE_ENV: 'production', NEXT_TELEMETRY_DISABLED: '1', NO_COLOR: '1' };
 export const PATIENCE = { timeout: 30_000, interval: 50 };
+const run = promisify(execFile);
 
-const CONFIG = `import example from './example.config.mjs';
-export default { ...example, output: 'standalone', images: { customCacheHandler: true } };`;
+/** The app in one folder. That lies within the repository, because Turbopack follows no link outside its root. */
+export class App {
+  readonly folder: string;
 
-/** Runs `next build`, and resolves to its output. */
-export async function buildApp(variables: NodeJS.ProcessEnv): Promise<string> {
-  await promisify(execFile)(process.execPath, [join(ROOT, 'scripts/client.mjs')]);
-  await rm(APP, { recursive: true, force: true });
-  const copies = {
-    'examples/next/app': 'app',
-    'examples/next/package.json': 'package.json',
-    'examples/next/next.config.mjs': 'example.config.mjs',
-    'test/adapters/next': '.',
-    'docs/dashboard.png': 'public/picture.png',
-    'dist-client': 'node_modules/henge/dist-client',
-    'package.json': 'node_modules/henge/package.json',
-  };
-  for (const [from, to] of Object.entries(copies)) await cp(join(ROOT, from), join(APP, to), { recursive: true });
-  await writeFile(join(APP, 'next.config.mjs'), CONFIG);
-  const options = { cwd: APP, env: { ...ENV, ...variables } };
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, [NEXT, 'build'], options);
-  return stdout + stderr;
+  /** The app uses the Next.js of the nearest node_modules above `folder`. */
+  constructor(folder: string) {
+    this.folder = folder;
+  }
+
+  get command(): string {
+    return createRequire(join(this.folder, 'package.json')).resolve('next/dist/bin/next');
+  }
+
+  /** Runs `next build`, and resolves to its output. `config` is added to that of the example. */
+  async build(variables: NodeJS.ProcessEnv, config: object = {}): Promise<string> {
+    await run(process.execPath, [join(ROOT, 'scripts/client.mjs')]);
+    await rm(this.folder, { recursive: true, force: true });
+    const copies = {
+      'examples/next/app': 'app',
+      'examples/next/package.json': 'package.json',
+      'examples/next/next.config.mjs': 'example.config.mjs',
+      'test/adapters/next': '.',
+      'docs/dashboard.png': 'public/picture.png',
+    };
+    for (const [from, to] of Object.entries(copies)) {
+      await cp(join(ROOT, from), join(this.folder, to), { recursive: true });
+    }
+    await this.install(ROOT);
+    const all = { images: { customCacheHandler: true }, turbopack: { root: ROOT }, ...config };
+    const text = `import example from './example.config.mjs';\nexport default { ...example, ...${JSON.stringify(all)} };`;
+    await writeFile(join(this.folder, 'next.config.mjs'), text);
+    await using origin = new Origin(false);
+    await origin.listen();
+    const options = { cwd: this.folder, env: { ...ENV, ORIGIN: origin.url, ...variables } };
+    const { stdout, stderr } = await run(process.execPath, [this.command, 'build'], options);
+    return stdout + stderr;
+  }
+
+  /** Installs the package henge of a built repository. */
+  async install(root: string): Promise<void> {
+    const target = join(this.folder, 'node_modules/henge');
+    await rm(target, { recursive: true, force: true });
+    for (const name of ['dist-client', 'package.json'])
+      await cp(join(root, name), join(target, name), { recursive: true });
+  }
+
+  /** A copy of the built app, beside it. A build takes much longer. */
+  async copy(name: string): Promise<App> {
+    const copy = new App(`${this.folder}-${name}`);
+    await rm(copy.folder, { recursive: true, force: true });
+    const filter = (path: string) => !/\/\.next\/(cache|standalone)$/.test(path);
+    await cp(this.folder, copy.folder, { recursive: true, preserveTimestamps: true, filter });
+    return copy;
+  }
+
+  /** A copy that runs with the cache of Next.js. */
+  async copyWithoutHenge(): Promise<App> {
+    const copy = await this.copy('own');
+    await copy.edit('example.config.mjs', (text) => text.replace(/^ *cacheHandlers?:.*\n/gm, ''));
+    await copy.edit('.next/required-server-files.json', (text) => {
+      const { config, ...rest } = JSON.parse(text);
+      return JSON.stringify({ ...rest, config: { ...config, cacheHandler: undefined, cacheHandlers: {} } });
+    });
+    return copy;
+  }
+
+  async edit(path: string, change: (text: string) => string): Promise<void> {
+    await writeFile(join(this.folder, path), change(await readFile(join(this.folder, path), 'utf8')));
+  }
 }
 
 export class Instance implements AsyncDisposable {
@@ -62,9 +109,10 @@ export class Instance implements AsyncDisposable {
   }
 
   /** Runs `next start`, or the standalone server in the given folder. */
-  static async start(variables: NodeJS.ProcessEnv, standalone?: string): Promise<Instance> {
-    const words = standalone ? ['server.js'] : [NEXT, 'start', '-H', '127.0.0.1'];
-    const instance = new Instance(words, standalone ?? APP, await freePort(), variables);
+  static async start(app: App | string, variables: NodeJS.ProcessEnv): Promise<Instance> {
+    const [words, cwd] =
+      app instanceof App ? [[app.command, 'start', '-H', '127.0.0.1'], app.folder] : [['server.js'], app];
+    const instance = new Instance(words, cwd, await freePort(), variables);
     await vi.waitFor(() => instance.text('/edge'), PATIENCE);
     return instance;
   }
@@ -91,6 +139,11 @@ export class Instance implements AsyncDisposable {
     await this.text('/invalidate', { method: 'POST', body: JSON.stringify(what) });
   }
 
+  /** Waits for the background work of the requests since the first call of this method. */
+  async idle(): Promise<void> {
+    await this.text('/idle', { method: 'POST' });
+  }
+
   /** Stops the server gracefully, so that it can log its last lines. */
   async stop(): Promise<void> {
     this.#child.kill('SIGTERM');
@@ -110,16 +163,26 @@ export const largeText = (): string =>
 /** Answers /NAME with `load-N`, where N counts the requests for that name. */
 export class Origin implements AsyncDisposable {
   url = '';
+  /** While true, every request fails. */
+  isDown = false;
+  readonly #isCounting: boolean;
   readonly #loads = new Map<string, number>();
   readonly #holds = new Map<string, Promise<void>>();
   readonly #server = createServer(async (request, response) => {
     const name = String(request.url).slice(1);
-    const count = this.loads(name) + 1;
+    const count = this.#isCounting ? this.loads(name) + 1 : 0;
     this.#loads.set(name, count);
     await this.#holds.get(name);
-    response.statusCode = name.startsWith('failing') ? 503 : 200;
-    response.end(`load-${count} ${name.startsWith('large') ? largeText() : ''}`);
+    // Next stores the headers of a fetch in its pages, which tests compare.
+    response.sendDate = false;
+    if (this.isDown || name.startsWith('failing')) response.writeHead(503).end(`load-${count} failed`);
+    else response.end(`load-${count} ${name.startsWith('large') ? largeText() : ''}`);
   });
+
+  /** The origin of a build does not count, so its pages show `load-0`. */
+  constructor(isCounting = true) {
+    this.#isCounting = isCounting;
+  }
 
   async listen(): Promise<void> {
     const port = await freePort();
@@ -129,6 +192,11 @@ export class Origin implements AsyncDisposable {
 
   loads(name: string): number {
     return this.#loads.get(name) ?? 0;
+  }
+
+  /** The number of requests for each name. */
+  get counts(): Record<string, number> {
+    return Object.fromEntries(this.#loads);
   }
 
   /** Holds the responses for a name back until the returned function is called. */

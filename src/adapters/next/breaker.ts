@@ -1,15 +1,14 @@
 /**
  * A circuit breaker, and the invalidations that the cluster has not confirmed yet. During an outage requests bypass the
- * cache, so that none waits for a deadline. The bypass ends only after every invalidation has been delivered.
+ * cluster, so that none waits for a deadline. The bypass ends only after every invalidation has been delivered.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { HengeError, type HengeErrorCode, type Keyspace } from '../../index.js';
+import { HengeError, type HengeErrorCode } from '../../index.js';
+import type { Journal } from './journal.js';
 import { type Log, reasonOf } from './log.js';
 import { ROOT_TAG, TAGS_MAX } from './tags.js';
 
 const RETRY_MS = 500;
-/** Requests wait for a delivery, so it does not wait out a failover. It is repeated in the background instead. */
-const DELIVERY_MS = 2_000;
 /** Beyond this many tags, the whole app is invalidated instead. */
 const PENDING_MAX = 10_000;
 /** These errors concern one entry, not the cluster. */
@@ -23,7 +22,7 @@ const ENTRY_ERRORS: readonly HengeErrorCode[] = [
 ];
 
 export class Breaker {
-  readonly #keys: Keyspace;
+  readonly #journal: Journal;
   readonly #log: Log;
   /** For each tag, how long its entries may be served stale. 0: not at all. */
   #pending = new Map<string, number>();
@@ -32,9 +31,10 @@ export class Breaker {
   #delivery: Promise<void> | undefined;
   #isCollecting = false;
   #isOpen = false;
+  #isPendingTold = false;
 
-  constructor(keys: Keyspace, log: Log) {
-    this.#keys = keys;
+  constructor(journal: Journal, log: Log) {
+    this.#journal = journal;
     this.#log = log;
     process.once('exit', () => {
       if (this.#pending.size + this.#sendingCount === 0) return;
@@ -66,9 +66,12 @@ export class Breaker {
     }
     await this.#delivery;
     if (!this.#isOpen) return;
-    const message =
-      'invalidations wait in this process until the cache is back; other instances may serve old entries.';
-    this.#log.tellRarely('pending', message);
+    if (!this.#isPendingTold) {
+      this.#log.tell(
+        'invalidations wait in this process until the cache is back; other instances may serve old entries.',
+      );
+    }
+    this.#isPendingTold = true;
   }
 
   #add(tag: string, staleMs: number): void {
@@ -92,10 +95,7 @@ export class Breaker {
         const tags = [...sending.keys()].filter((tag) => sending.get(tag) === staleMs);
         while (tags.length > 0) {
           const batch = tags.splice(0, TAGS_MAX);
-          await this.#keys.invalidateTags(batch, {
-            deadlineMs: DELIVERY_MS,
-            ...(staleMs > 0 && { staleFor: staleMs }),
-          });
+          await this.#journal.invalidate(batch, staleMs);
           for (const tag of batch) sending.delete(tag);
         }
       }
@@ -108,14 +108,14 @@ export class Breaker {
   #open(error: unknown): void {
     if (this.#isOpen) return;
     this.#isOpen = true;
-    const message = `the cache is unavailable, so pages are rendered without it: ${reasonOf(error)}`;
-    void this.#recover(this.#log.tellRarely('outage', message));
+    this.#log.warnings.failed(error);
+    void this.#recover();
   }
 
-  async #recover(isLogged: boolean): Promise<void> {
+  async #recover(): Promise<void> {
     for (;;) {
       try {
-        await this.#keys.stamp();
+        await this.#journal.sync();
         await this.#delivery;
         while (this.#pending.size > 0) await this.#deliver();
         break;
@@ -124,6 +124,7 @@ export class Breaker {
       }
     }
     this.#isOpen = false;
-    if (isLogged) this.#log.tell('the cache is back, and has every invalidation of this process.');
+    this.#isPendingTold = false;
+    this.#log.recovered();
   }
 }

@@ -1,9 +1,11 @@
-/** The parts of Next's cache interfaces that the handlers use (next/dist/server/lib, 16.5). Durations are seconds. */
+/** The parts of Next's cache interfaces that the handlers use (next/dist/server/lib, 16.4 and 16.5). Durations are seconds. */
 
 export type RequestHeaders = Readonly<Record<string, unknown>>;
 
 export interface ServerContext {
   readonly serverDistDir?: string | undefined;
+  /** `cacheMaxMemorySize` of the app, in bytes. */
+  readonly maxMemoryCacheSize?: number | undefined;
   /** The same object for all handlers that Next makes for one request. */
   readonly _requestHeaders?: RequestHeaders | undefined;
 }
@@ -22,7 +24,9 @@ export interface ReadContext {
   readonly kind: string;
   /** The key is that of a shell for all paths of a dynamic route. */
   readonly isFallback?: boolean | undefined;
-  readonly revalidate?: number | false | undefined;
+  readonly isRoutePPREnabled?: boolean | undefined;
+  /** The lifetime that a fetch asks for. Next reads it again after get(). */
+  revalidate?: number | false | undefined;
   readonly tags?: readonly string[] | undefined;
   /** The tags that stand for the path of the page that reads. */
   readonly softTags?: readonly string[] | undefined;

@@ -1,18 +1,18 @@
-/** Reads the settings from environment variables, and the identity of the build from its files. */
+/** Reads the settings from environment variables. */
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { Henge, type Keyspace } from '../../index.js';
 import { type Log, reasonOf } from './log.js';
 
 /** A render blocks the event loop, and an entry may have many megabytes: the client's default is too short. */
 const DEADLINE_MS = 2_000;
+const ALONE = 'this instance uses its own memory, and in Henge nothing is cached';
 
 /** The app's part of the cluster. Undefined: the settings are missing or wrong, which is logged. */
 export function connect(log: Log): Keyspace | undefined {
   const { HENGE_URL, HENGE_SEEDS, HENGE_NAMESPACE, HENGE_USER, HENGE_PASSWORD, HENGE_TLS_CA } = process.env;
   const [variable, seeds] = HENGE_URL ? ['HENGE_URL', HENGE_URL] : ['HENGE_SEEDS', HENGE_SEEDS];
   if (!seeds) {
-    log.tell('nothing is cached. Set HENGE_URL (henge://10.0.0.1:7411,10.0.0.2:7411) or HENGE_SEEDS.');
+    log.tell(`${ALONE}. Set HENGE_URL (henge://10.0.0.1:7411,10.0.0.2:7411) or HENGE_SEEDS.`);
     return undefined;
   }
   try {
@@ -31,15 +31,7 @@ export function connect(log: Log): Keyspace | undefined {
   } catch (error) {
     const others = Object.entries({ HENGE_USER, HENGE_PASSWORD, HENGE_TLS_CA }).filter(([, value]) => value);
     const suspects = [variable, ...others.map(([name]) => name)].join(' or ');
-    log.tell(`nothing is cached, because ${suspects} is wrong: ${reasonOf(error)}`);
+    log.tell(`${ALONE}, because ${suspects} is wrong: ${reasonOf(error)}`);
     return undefined;
   }
-}
-
-/** Identifies the build that serves pages. With a deployment id, Next gives every build the same build id. */
-export function buildOf(serverDistDir = '.next/server'): string {
-  const read = (name: string) => readFileSync(join(serverDistDir, '..', name), 'utf8');
-  const deploymentId =
-    process.env.NEXT_DEPLOYMENT_ID || JSON.parse(read('required-server-files.json')).config.deploymentId;
-  return JSON.stringify([read('BUILD_ID'), deploymentId || '']);
 }

@@ -1,24 +1,32 @@
-/** Next's `cacheHandlers`: results of `use cache` functions. Their keys identify the code already. */
+/** Next's `cacheHandlers`: results of `use cache` functions. */
+import type { Build } from './build.js';
 import type { FunctionEntry } from './contract.js';
+import type { Loads } from './loads.js';
+import { staleFunction } from './stale.js';
+import { now } from './stamps.js';
 import { keyOf, lifetimeMsOf, type Store } from './store.js';
 
 type Stored = Omit<FunctionEntry, 'value'> & { readonly bytes: Uint8Array };
 
 export class FunctionCache {
   readonly #store: Store;
+  readonly #loads: Loads;
+  readonly #build: () => Build | undefined;
   readonly #writes = new Map<string, Promise<void>>();
 
-  constructor(store: Store) {
+  constructor(store: Store, loads: Loads, build: () => Build | undefined) {
     this.#store = store;
+    this.#loads = loads;
+    this.#build = build;
   }
 
   async get(cacheKey: string, softTags: readonly string[]): Promise<FunctionEntry | undefined> {
-    const key = keyOf('function', cacheKey);
+    const { key, build } = this.#placeOf(cacheKey);
     await this.#writes.get(key);
     const dueAt = ({ timestamp, revalidate }: Stored) => timestamp + revalidate * 1_000;
-    const found = await this.#store.read(key, softTags, dueAt);
+    const found = await this.#store.read(key, { tags: softTags, build, load: this.#loads.current() }, dueAt);
     if (found === undefined) return undefined;
-    const { bytes, revalidate, ...rest } = found.value;
+    const { bytes, revalidate, tags, stale, timestamp, expire } = found.copy.value;
     const value = new ReadableStream<Uint8Array>({
       start(controller) {
         // React may take over the memory of a chunk, so it gets a copy.
@@ -26,18 +34,26 @@ export class FunctionCache {
         controller.close();
       },
     });
-    return { ...rest, value, revalidate: found.isStale ? -1 : revalidate };
+    const entry = { value, tags: [...tags], stale, timestamp, expire, revalidate };
+    return found.isStale || dueAt(found.copy.value) < now() ? staleFunction(entry) : entry;
   }
 
   async set(cacheKey: string, entry: Promise<FunctionEntry>): Promise<void> {
-    const key = keyOf('function', cacheKey);
-    const write = this.#write(key, entry);
+    const { key, build } = this.#placeOf(cacheKey);
+    const write = this.#write(key, entry, build);
     this.#writes.set(key, write);
     await write;
     if (this.#writes.get(key) === write) this.#writes.delete(key);
   }
 
-  async #write(key: string, entry: Promise<FunctionEntry>): Promise<void> {
+  /** A key has a hash of the function's code, or else the id of its build. Several builds may have that id. */
+  #placeOf(cacheKey: string): { key: string; build?: string } {
+    const build = this.#build();
+    if (!build?.isNamedIn(cacheKey)) return { key: keyOf('function', cacheKey) };
+    return { key: keyOf('function', build.scope + cacheKey), build: build.fingerprint };
+  }
+
+  async #write(key: string, entry: Promise<FunctionEntry>, build: string | undefined): Promise<void> {
     const stored = await entry
       .then((loaded) => {
         this.#store.stamps.endShared(loaded.timestamp);
@@ -47,7 +63,7 @@ export class FunctionCache {
       .catch(() => undefined);
     if (stored === undefined || stored.expire <= 0) return this.#store.decline(key);
     const { tags, timestamp: startedAt, expire } = stored;
-    await this.#store.write(key, stored, { tags, startedAt, ttlMs: lifetimeMsOf(expire) });
+    await this.#store.write(key, { ...stored, build }, { tags, startedAt, ttlMs: lifetimeMsOf(expire) });
   }
 }
 

@@ -1,13 +1,17 @@
 /** Makes the handlers, once for each process. */
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { Build } from './build.js';
 import type { Durations, ResponseEntry, ServerContext } from './contract.js';
-import { buildOf, connect } from './environment.js';
+import { connect } from './environment.js';
 import { FunctionCache } from './functions.js';
+import { Loads } from './loads.js';
 import { Log } from './log.js';
 import { ResponseCache } from './responses.js';
+import { Retries } from './retries.js';
 import { emptyShellOf } from './shells.js';
 import { now } from './stamps.js';
 import { lifetimeMsOf, Store } from './store.js';
+import { warnOfNewNext } from './version.js';
 
 export interface Handlers {
   readonly functions: FunctionCache;
@@ -18,7 +22,7 @@ export interface Handlers {
 /** Next may load this module several times. */
 const HANDLERS = Symbol.for('henge.next.handlers');
 
-/** Undefined: nothing is cached, during a build or without valid settings. */
+/** Undefined: nothing is cached, because this is a build. */
 export function handlersOfProcess(): Handlers | undefined {
   const global = globalThis as { [HANDLERS]?: Handlers | undefined };
   if (!(HANDLERS in global)) global[HANDLERS] = makeHandlers();
@@ -28,16 +32,28 @@ export function handlersOfProcess(): Handlers | undefined {
 function makeHandlers(): Handlers | undefined {
   if (process.env.NEXT_PHASE === 'phase-production-build') return undefined;
   const log = new Log();
-  const keyspace = connect(log);
-  if (keyspace === undefined) return undefined;
-  const store = new Store(keyspace, log, AsyncLocalStorage.snapshot());
-  let build: string | undefined;
+  warnOfNewNext(log.warnings);
+  const store = new Store(connect(log), log, AsyncLocalStorage.snapshot());
+  const [loads, retries] = [new Loads(), new Retries()];
+  let known: { readonly build: Build | undefined } | undefined;
+  const buildIn = (serverDistDir?: string) => {
+    known ??= { build: Build.in(serverDistDir ?? ownServerDistDir()) };
+    return known.build;
+  };
   return {
-    functions: new FunctionCache(store),
-    responsesFor: ({ serverDistDir, _requestHeaders = {} }, startedAt) =>
-      new ResponseCache(store, _requestHeaders, startedAt, () => (build ??= buildOf(serverDistDir))),
+    functions: new FunctionCache(store, loads, buildIn),
+    responsesFor({ serverDistDir, maxMemoryCacheSize, _requestHeaders = {} }, startedAt) {
+      // Next advises 0 for an app with a handler, to turn its own cache off.
+      if (maxMemoryCacheSize) store.local.bytesMax = maxMemoryCacheSize;
+      return new ResponseCache({ store, loads, retries, build: buildIn(serverDistDir) }, _requestHeaders, startedAt);
+    },
     invalidate: (tags, durations) => store.invalidate(tags, durations ? lifetimeMsOf(durations.expire) : 0),
   };
+}
+
+/** An app may set only `cacheHandlers`, which are told no folder. Next's own cache of pages knows it then. */
+function ownServerDistDir(): string {
+  return Reflect.get(globalThis, '__incrementalCache')?.cacheHandler?.serverDistDir ?? '.next/server';
 }
 
 /** Has an entry for each fallback shell of the build. */

@@ -8,9 +8,9 @@
 import type { Durations, FunctionEntry, ReadContext, ResponseEntry, ServerContext, WriteContext } from './contract.js';
 import type { Handlers } from './handlers.js';
 import type { ResponseCache } from './responses.js';
-import { checkVersionOfNext } from './version.js';
+import { refuseOldNext } from './version.js';
 
-if (process.env.NEXT_RUNTIME !== 'edge') checkVersionOfNext();
+if (process.env.NEXT_RUNTIME !== 'edge') refuseOldNext();
 
 const loaded = process.env.NEXT_RUNTIME === 'edge' ? Promise.resolve(undefined) : import('./handlers.js');
 const handlers: Promise<Handlers | undefined> = loaded.then((all) => all?.handlersOfProcess());
@@ -54,7 +54,7 @@ export default class HengeCacheHandler {
     await (await handlers)?.invalidate(tags, durations);
   }
 
-  /** There is no local copy of the tags: every read checks them in the cluster. */
+  /** Every read checks its tags in the cluster. */
   static async refreshTags(): Promise<void> {}
 
   /** Infinity makes Next pass the tags of the page to get(). */

@@ -1,14 +1,14 @@
 /**
- * Fill leases: of the instances that miss a key, one loads it, and the others wait briefly.
+ * Fill leases: of the requests that miss a key, one loads it, and the others wait briefly.
  *
  * Next may never store the key, as after a fetch that failed. So a lease lives much longer than anybody waits for it:
- * while it is there, nobody takes a new one, and such a key costs one wait a minute instead of one for each request.
+ * while it is there, nobody takes a new one, and the loads of such a key do not queue up behind each other.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Keyspace } from '../../index.js';
 
-const WAIT_MS = 3_000;
+export const WAIT_MS = 3_000;
 const LIFE_MS = 60_000;
 const POLL_MS_MIN = 5;
 const POLL_MS_MAX = 100;
@@ -21,17 +21,25 @@ export class Leases {
     this.#keys = keys;
   }
 
-  /** Takes the lease and resolves to true, or waits while another process holds a young one. */
-  async takeOrAwait(key: string): Promise<boolean> {
+  /**
+   * Takes the lease and resolves to true, or waits while a young one is held. The caller waits for this process only
+   * while `awaitsOwn` says so, because a load here may be waiting for the caller.
+   */
+  async takeOrAwait(key: string, awaitsOwn: () => boolean = () => false): Promise<boolean> {
     if (await this.#keys.set(key, this.#owner, { ifAbsent: true, ttl: LIFE_MS })) return true;
     const startedAt = performance.now();
     for (let waitedMs = 0; waitedMs < WAIT_MS; waitedMs = performance.now() - startedAt) {
       const lease = await this.#keys.getEntry(key);
-      // In this process, the load may be waiting for the caller.
-      if (lease === undefined || lease.value === this.#owner || lease.ttlMs <= LIFE_MS - WAIT_MS) break;
+      if (lease === undefined || lease.ttlMs <= LIFE_MS - WAIT_MS) break;
+      if (lease.value === this.#owner && !awaitsOwn()) break;
       await sleep(Math.min(Math.max(waitedMs / 8, POLL_MS_MIN), POLL_MS_MAX));
     }
     return false;
+  }
+
+  /** Takes the lease, whoever has it. */
+  async seize(key: string): Promise<void> {
+    await this.#keys.set(key, this.#owner, { ttl: LIFE_MS });
   }
 
   /** The key has a value. */

@@ -4,11 +4,12 @@
  */
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { pathOf } from './build.js';
 import type { ResponseEntry } from './contract.js';
 
-/** Undefined: the build has no empty shell for the key, which is `/route-cache/KIND/HASH/$/PATH`. */
+/** Undefined: the build has no empty shell for the key. */
 export function emptyShellOf(serverDistDir: string, cacheKey: string): ResponseEntry['value'] | undefined {
-  const path = join(serverDistDir, 'app', cacheKey.slice(cacheKey.indexOf('/$/') + '/$'.length));
+  const path = join(serverDistDir, 'app', pathOf(cacheKey));
   try {
     if (statSync(`${path}.html`).size > 0) return undefined;
     const { status, headers, postponed, routeCache } = JSON.parse(readFileSync(`${path}.meta`, 'utf8'));

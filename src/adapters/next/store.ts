@@ -1,13 +1,16 @@
-/** The app's entries in the cluster, for both handlers. No method rejects: a failure is a miss. */
-import type { Keyspace } from '../../index.js';
+/**
+ * The app's entries, for both handlers. They are in the cluster. While that is unavailable, or not configured, the
+ * process uses its local copies and the build's, unless it knows that they were invalidated. No method rejects.
+ */
+import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';
 import { Breaker } from './breaker.js';
-import { Leases } from './leases.js';
+import { Journal } from './journal.js';
+import { Ledger, rowOf, type Verdict, worstOf } from './ledger.js';
+import { type Copy, LocalCache } from './local.js';
 import type { Log } from './log.js';
+import { type Found, LIFETIME_MS_MAX, type Reading, SharedCache } from './shared.js';
 import { now, Stamps } from './stamps.js';
 import { ANY_TAG, hashOf, tagOf, tagsOf } from './tags.js';
-
-/** Next's "never" is 136 years. The pages of old builds should end much sooner. */
-const LIFETIME_MS_MAX = 30 * 86_400_000;
 
 /** Next's keys contain the arguments of functions, and may be longer than Henge allows. */
 export const keyOf = (kind: string, cacheKey: string): string => `${kind}:${hashOf(cacheKey)}`;
@@ -15,85 +18,134 @@ export const keyOf = (kind: string, cacheKey: string): string => `${kind}:${hash
 export const lifetimeMsOf = (seconds = Number.POSITIVE_INFINITY): number =>
   Math.max(0, Math.min(Math.ceil(seconds * 1_000), LIFETIME_MS_MAX));
 
-interface Found<T> {
-  readonly value: T;
-  readonly isStale: boolean;
+export interface Writing {
+  readonly ttlMs: number;
+  /** Undefined for a value that no invalidation ends. */
+  readonly tags?: readonly string[];
+  /** When the load began. */
+  readonly startedAt: number;
 }
 
-type Writing = { readonly ttlMs: number } & (
-  | { readonly tags: readonly string[]; readonly startedAt: number }
-  | { readonly tags?: undefined }
-);
+interface Cluster {
+  readonly journal: Journal;
+  readonly entries: SharedCache;
+  readonly breaker: Breaker;
+  readonly keys: Keyspace;
+}
 
 export class Store {
-  readonly #keys: Keyspace;
-  readonly #leases: Leases;
-  readonly #breaker: Breaker;
+  readonly #cluster: Cluster | undefined;
   readonly #outside: <T>(work: () => T) => T;
+  /** The invalidations of this process, by its own clock. The cluster may not have them yet. */
+  readonly #own = new Ledger();
   readonly stamps: Stamps = new Stamps();
+  readonly local: LocalCache = new LocalCache();
 
   /**
    * `outside` runs a function outside any request. Within a prerender, Next takes the client's use of the clock or of
    * random numbers for dynamic data, and fails the page.
    */
-  constructor(keys: Keyspace, log: Log, outside: <T>(work: () => T) => T) {
-    this.#keys = keys;
-    this.#leases = new Leases(keys.namespace('lease'));
-    this.#breaker = new Breaker(keys, log);
+  constructor(keys: Keyspace | undefined, log: Log, outside: <T>(work: () => T) => T) {
     this.#outside = outside;
+    if (keys === undefined) return;
+    const journal = new Journal(keys);
+    const entries = new SharedCache(keys, journal, (key) => void this.decline(key));
+    this.#cluster = { keys, journal, entries, breaker: new Breaker(journal, log) };
+    void journal.follow();
   }
 
-  /** `dueAt` tells when Next will load a value again. An entry without tags is read without `tags` and `dueAt`. */
-  read<T>(key: string, tags?: readonly string[], dueAt?: (value: T) => number): Promise<Found<T> | undefined> {
-    const find = async (): Promise<Found<T> | undefined> => {
-      const entry = await this.#keys.getEntry<T>(key, tags && { tags: tagsOf(tags), stale: true });
-      return entry && { value: entry.value, isStale: entry.isStale === true };
-    };
-    return this.#attempt(async () => {
-      let found = await find();
-      if (found === undefined) {
-        const isMine = await this.#leases.takeOrAwait(key);
-        // Even a free lease may have been released just now, by an instance that stored the value.
-        found = await find();
-        if (found !== undefined && isMine) await this.#leases.release(key);
-      }
-      const willLoad = dueAt && (found === undefined || found.isStale || dueAt(found.value) <= now());
-      if (willLoad) this.stamps.add(await this.#keys.stamp());
-      return found;
+  /** `dueAt` tells when Next will load a value again. It is not needed for a value without tags. */
+  async read<T extends object>(
+    key: string,
+    reading: Reading<T>,
+    dueAt?: (value: T) => number,
+  ): Promise<Found<T> | undefined> {
+    const answer = await this.#attempt(async ({ entries, keys }) => {
+      const found = await entries.read(key, reading);
+      this.local.set(key, found?.copy ?? null, found?.version);
+      const willLoad = dueAt && (found === undefined || found.isStale || dueAt(found.copy.value) <= now());
+      if (willLoad) this.stamps.add(await keys.stamp());
+      return { found };
     });
+    return answer ? answer.found : this.#outside(() => this.#readLocal(key, reading));
   }
 
-  async write(key: string, value: object, writing: Writing): Promise<void> {
-    const isStored = await this.#attempt(async () => {
-      if (writing.tags === undefined) await this.#keys.set(key, value, { ttl: writing.ttlMs });
-      else {
-        const stamp = this.stamps.before(writing.startedAt);
-        // The value cannot be stored safely, but it outdates the one that is there.
-        if (stamp === undefined) await this.#keys.delete(key);
-        else await this.#keys.set(key, value, { ttl: writing.ttlMs, tags: tagsOf(writing.tags), stamp });
-      }
-      await this.#leases.release(key);
-      return true;
-    });
-    if (!isStored) await this.decline(key);
+  write(key: string, value: object, writing: Writing): Promise<void> {
+    return this.#write(key, value, writing, this.stamps.before(writing.startedAt));
+  }
+
+  /** Stores a value, and ends all other values that have one of the tags in `renewed`. */
+  async renew(key: string, value: object, writing: Writing, renewed: readonly string[]): Promise<void> {
+    const { tags = [], startedAt } = writing;
+    const before = this.stamps.before(startedAt);
+    const sync = () => this.#attempt(({ journal }) => journal.sync());
+    const isFresh = (some: readonly string[]) =>
+      this.#judge({ tags: tagsOf(some), since: this.#sinceOf(before, startedAt), seenAt: startedAt }) === 'fresh';
+
+    await sync();
+    const wasFresh = isFresh(tags);
+    await this.#attempt(({ entries }) => entries.announce(key));
+    await this.invalidate(renewed, 0);
+    const [after, renewedAt] = [await sync(), now()];
+    // The value may take the stamp from after its own invalidation only if that hides no other.
+    const isCurrent = wasFresh && isFresh(tags.filter((tag) => !renewed.includes(tag)));
+    await this.#write(
+      key,
+      value,
+      isCurrent ? { ...writing, startedAt: renewedAt } : writing,
+      isCurrent ? after : before,
+    );
   }
 
   /** The load of a key has ended without a value to store. */
   async decline(key: string): Promise<void> {
-    await this.#attempt(() => this.#leases.abandon(key));
+    await this.#attempt(({ entries }) => entries.abandon(key));
   }
 
   /** A read has missed, but leaves the load to a later request. */
   async release(key: string): Promise<void> {
-    await this.#attempt(() => this.#leases.release(key));
+    await this.#attempt(({ entries }) => entries.release(key));
   }
 
   /** With a `staleMs` of 0 the entries end at once. */
   async invalidate(tags: readonly string[], staleMs: number): Promise<void> {
-    if (tags.length > 0) await this.#outside(() => this.#breaker.invalidate([...tags.map(tagOf), ANY_TAG], staleMs));
+    if (tags.length === 0) return;
+    const all = [...tags.map(tagOf), ANY_TAG];
+    for (const tag of all) this.#own.add(rowOf(tag, now(), staleMs));
+    await this.#outside(() => this.#cluster?.breaker.invalidate(all, staleMs));
   }
 
-  #attempt<T>(work: () => Promise<T>): Promise<T | undefined> {
-    return this.#outside(() => this.#breaker.attempt(work));
+  async #write(key: string, value: object, { ttlMs, tags, startedAt }: Writing, stamp?: Stamp): Promise<void> {
+    const since = this.#sinceOf(stamp, startedAt);
+    this.local.set(key, { value, tags: tags ? tagsOf(tags) : [], since, seenAt: startedAt, expiresAt: now() + ttlMs });
+    const isStored = await this.#attempt(({ entries }) =>
+      entries.write(key, value, ttlMs, tags, stamp).then(() => true),
+    );
+    if (!isStored) await this.decline(key);
+  }
+
+  async #readLocal<T>(key: string, { tags, built }: Reading<T>): Promise<Found<T> | undefined> {
+    const kept = this.local.get<T>(key);
+    const copy = kept === undefined ? await built?.() : kept;
+    if (!copy || copy.expiresAt <= now()) return undefined;
+    if (kept === undefined && this.local.get(key) === undefined) this.local.set(key, copy);
+    const verdict = tags ? this.#judge({ ...copy, tags: [...copy.tags, ...tagsOf(tags)] }) : 'fresh';
+    return verdict === 'dead' ? undefined : { copy, isStale: verdict === 'stale' };
+  }
+
+  #judge({ tags, since, seenAt }: Pick<Copy<unknown>, 'tags' | 'since' | 'seenAt'>): Verdict {
+    if (seenAt < this.#own.forgottenUntil) return 'dead';
+    return worstOf(this.#own.judge(tags, seenAt, now()), this.#cluster?.journal.judge(tags, since) ?? 'fresh');
+  }
+
+  /** A load in an outage has no new stamp, but follows all invalidations that the journal had seen by then. */
+  #sinceOf(stamp: Stamp | undefined, startedAt: number): number {
+    return Math.max(stamp ? timeOfStamp(stamp) : 0, this.#cluster?.journal.clockBefore(startedAt) ?? 0);
+  }
+
+  #attempt<T>(work: (cluster: Cluster) => Promise<T>): Promise<T | undefined> {
+    const cluster = this.#cluster;
+    if (cluster === undefined) return Promise.resolve(undefined);
+    return this.#outside(() => cluster.breaker.attempt(() => work(cluster)));
   }
 }

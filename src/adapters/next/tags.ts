@@ -20,3 +20,9 @@ export function tagsOf(tags: readonly string[]): string[] {
   const all = new Set([ROOT_TAG, ...tags]);
   return all.size > TAGS_MAX ? [ROOT_TAG, ANY_TAG] : [...all].map(tagOf);
 }
+
+/** Every build gives its page for a path this tag. */
+export const pageTagOf = (route: string): string => `_H_/page${route}`;
+
+/** The tag that `revalidatePath` invalidates. Next encodes what a header cannot hold. */
+export const pathTagOf = (route: string): string => `_N_T_${route.replace(/[^\t\x20-\x7e]+/g, encodeURIComponent)}`;

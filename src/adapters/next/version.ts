@@ -1,11 +1,21 @@
-/** Checks the version of Next. The edge runtime loads this file too, so it has no imports. */
+/** Checks the version of Next. The edge runtime loads this file too, so it imports none of Node's modules. */
+import { isBefore, type Supported } from '../base/versions.js';
+import type { Warnings } from '../base/warnings.js';
 
-/** Before 16.5 Next ignores stored lifetimes, and answers some misses with 404. @throws Error */
-export function checkVersionOfNext(): void {
+export const NEXT: Supported = { name: 'next', from: '16.4.0', below: '16.6.0' };
+
+/** Before 16.4 Next ignores stored lifetimes, and answers some misses with 404. @throws Error */
+export function refuseOldNext(): void {
   const version = versionOfNext();
-  const [major = 0, minor = 0] = version?.split('.').map(Number) ?? [];
-  if (version === undefined || major > 16 || (major === 16 && minor >= 5)) return;
-  throw new Error(`henge/next needs Next.js 16.5 or later, but this is ${version}. Run: npm install next@latest`);
+  if (version === undefined || !isBefore(version, NEXT.from)) return;
+  throw new Error(`henge/next needs Next.js 16.4 or later, but this is ${version}. Run: npm install next@latest`);
+}
+
+export function warnOfNewNext(warnings: Warnings): void {
+  const version = versionOfNext();
+  if (version === undefined || isBefore(version, NEXT.below)) return;
+  const advice = `use a version from ${NEXT.from} and below ${NEXT.below}`;
+  warnings.once('HENGE_UNSUPPORTED_VERSION', `Next.js ${version} is not supported and may not work; ${advice}`);
 }
 
 /** The main script is Next's command, one of its workers, or the app's own server. */

@@ -1,6 +1,6 @@
-import { load } from '../../../load.js';
+import { BUILT, load } from '../../../load.js';
 
-export const generateStaticParams = () => [{ name: 'built' }];
+export const generateStaticParams = () => ['built', ...BUILT].map((name) => ({ name }));
 
 export async function GET(_request, { params }) {
   const { name } = await params;

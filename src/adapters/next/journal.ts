@@ -1,0 +1,177 @@
+/**
+ * The app's recent invalidations, in one key of the cluster that every instance follows.
+ *
+ * The markers of tags judge only values that the cluster stores, and a new marker errs towards a miss. The journal
+ * judges the others: the pages of the build, and the local copies during an outage.
+ *
+ * It is text that grows by appends. A line is a row of a ledger, or a span of the namespace's clock for which the
+ * journal has every invalidation. An invalidation that is not in the journal leaves a gap between the spans, whether its
+ * process died, runs an older adapter, or the key was evicted. The journal vouches for nothing from before a gap.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';
+import { Ledger, type Row, rowOf, type Verdict } from './ledger.js';
+import { now } from './stamps.js';
+
+const KEY = 'journal';
+/** Longer than a build stays deployed. */
+const TTL_MS = 365 * 86_400_000;
+/** A longer journal is rewritten with one row for each tag. */
+const BYTES_MAX = 256 * 1_024;
+/** Requests wait for an invalidation, so it does not wait out a failover. The breaker repeats it instead. */
+const INVALIDATION_MS = 2_000;
+const APPEND_MS = 1_000;
+/** An instance misses the invalidations of this long before an outage. */
+const POLL_MS = 250;
+/** A younger gap may be an invalidation that is under way. A reader waits for it, at most this often. */
+const GAP_YOUNG_MS = 2_000;
+const GAP_WAITS_MAX = 10;
+const GAP_WAIT_MS = 25;
+/** The clocks of apps and nodes are expected to differ by less. */
+const SKEW_MS = 1_000;
+/** The least difference between the times of two stamps. */
+const STEP_MS = 1 / 2_048;
+
+type Span = readonly [from: number, to: number];
+
+export class Journal {
+  readonly #keys: Keyspace;
+  /** All rows that this process has read. They outlast a cluster that loses its data. */
+  readonly ledger: Ledger = new Ledger();
+  #text = '';
+  #spans: Span[] = [];
+  #reading: { readonly stamp: Stamp; readonly done: Promise<void> } | undefined;
+  /** The time of the latest stamp that this process has seen. 0: none yet. */
+  #clockMs = 0;
+  #clockSeenAt = 0;
+
+  constructor(keys: Keyspace) {
+    this.#keys = keys;
+  }
+
+  get isRead(): boolean {
+    return this.#clockMs > 0;
+  }
+
+  /** The time of a stamp that this process had seen by `time`, or 0. */
+  clockBefore(time: number): number {
+    return this.#clockSeenAt <= time ? this.#clockMs : 0;
+  }
+
+  /** Keeps the journal current for the life of the process. */
+  async follow(): Promise<never> {
+    for (;;) {
+      // Requests report an outage.
+      await this.sync().catch(() => undefined);
+      await sleep(POLL_MS, undefined, { ref: false });
+    }
+  }
+
+  /** Takes a stamp, and reads the invalidations up to it. */
+  async sync(): Promise<Stamp> {
+    const stamp = await this.#stamp();
+    if (this.#reading?.stamp !== stamp) this.#reading = { stamp, done: this.#readUpTo(stamp) };
+    await this.#reading.done;
+    return stamp;
+  }
+
+  /** The verdict on a value that was current at `since`, as of the last sync. */
+  judge(tags: readonly string[], since: number): Verdict {
+    return since >= this.#vouchesSince ? this.ledger.judge(tags, since, now()) : 'dead';
+  }
+
+  async invalidate(tags: readonly string[], staleMs: number): Promise<void> {
+    const from = timeOfStamp(await this.#stamp());
+    const rowsAt = (at: number) => tags.map((tag) => rowOf(tag, at, staleMs));
+    // The span of a concurrent invalidation may cover this one, so rows must be there before the clock moves.
+    await this.#append(rowsAt(Math.max(from + STEP_MS, Math.floor(now()) - SKEW_MS)));
+    await this.#keys.invalidateTags(tags, { deadlineMs: INVALIDATION_MS, ...(staleMs > 0 && { staleFor: staleMs }) });
+    const to = timeOfStamp(await this.#keys.stamp());
+    const rows = rowsAt(to);
+    for (const row of rows) this.ledger.add(row);
+    await this.#append([...rows, [from, to]]);
+  }
+
+  get #vouchesSince(): number {
+    return Math.max(completeSince(this.#spans, this.#clockMs), this.ledger.forgottenUntil);
+  }
+
+  async #stamp(): Promise<Stamp> {
+    return (await this.#keys.stamp({ create: false })) ?? this.#begin();
+  }
+
+  /** The namespace is new or has lost its data, so all that anybody can tell is what this process knows. */
+  async #begin(): Promise<Stamp> {
+    const from = this.#vouchesSince;
+    const stamp = await this.#keys.stamp();
+    await this.#append([...this.ledger.rows, [from, timeOfStamp(stamp)]]);
+    return stamp;
+  }
+
+  async #readUpTo(stamp: Stamp): Promise<void> {
+    const clockMs = timeOfStamp(stamp);
+    let isSettled = false;
+    try {
+      for (let waits = 0; !isSettled && waits <= GAP_WAITS_MAX; waits++) {
+        if (waits > 0) await sleep(GAP_WAIT_MS, undefined, { ref: false });
+        this.#take(await this.#keys.get(KEY));
+        isSettled = completeSince(this.#spans, clockMs) < now() - GAP_YOUNG_MS;
+      }
+    } finally {
+      if (clockMs > this.#clockMs) [this.#clockMs, this.#clockSeenAt] = [clockMs, now()];
+      if (!isSettled && this.#reading?.stamp === stamp) this.#reading = undefined;
+    }
+  }
+
+  #take(found: unknown): void {
+    const text = typeof found === 'string' ? found : '';
+    const spans = parseInto(this.ledger, text.startsWith(this.#text) ? text.slice(this.#text.length) : text);
+    this.#spans = joined([...this.#spans, ...spans]);
+    this.#text = text;
+  }
+
+  async #append(lines: readonly (Row | Span)[]): Promise<void> {
+    const options = { ttl: TTL_MS, deadlineMs: APPEND_MS };
+    try {
+      if ((await this.#keys.append(KEY, textOf(lines), options)) <= BYTES_MAX) return;
+      const entry = await this.#keys.getEntry<string>(KEY);
+      if (entry === undefined || !(await this.#keys.delete(KEY, { ifVersion: entry.version }))) return;
+      const ledger = new Ledger();
+      const spans = joined(parseInto(ledger, entry.value));
+      const kept = spans.map(([from, to]): Span => [Math.max(from, ledger.forgottenUntil), to]);
+      // A set would compress the text, and nothing could be appended to it.
+      await this.#keys.append(KEY, textOf([...ledger.rows, ...kept]), options);
+    } catch {
+      // This leaves a gap, which is safe. The invalidation itself must go on.
+    }
+  }
+}
+
+const textOf = (lines: readonly (Row | Span)[]): string => lines.map((line) => `${JSON.stringify(line)},\n`).join('');
+
+/** Adds the rows of a text to the ledger, and returns its spans. */
+function parseInto(ledger: Ledger, text: string): Span[] {
+  const spans: Span[] = [];
+  for (const line of JSON.parse(`[${text.slice(0, -',\n'.length)}]`) as (Row | Span)[]) {
+    if (line.length === 2) spans.push(line);
+    else ledger.add(line);
+  }
+  return spans;
+}
+
+/** Only the last spans matter. More than one is kept, since an invalidation under way may close a gap. */
+const SPANS_MAX = 64;
+
+function joined(spans: readonly Span[]): Span[] {
+  const result: Span[] = [];
+  for (const span of spans.toSorted((one, other) => one[0] - other[0])) {
+    const last = result.at(-1);
+    if (last !== undefined && span[0] <= last[1]) result[result.length - 1] = [last[0], Math.max(last[1], span[1])];
+    else result.push(span);
+  }
+  return result.slice(-SPANS_MAX);
+}
+
+/** The end of the last gap up to `clockMs`. */
+const completeSince = (spans: readonly Span[], clockMs: number): number =>
+  spans.find(([from, to]) => from <= clockMs && clockMs <= to)?.[0] ?? clockMs;

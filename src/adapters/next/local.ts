@@ -1,0 +1,66 @@
+/** The entries that this process used last, for the time of an outage. The least recently used one makes room. */
+
+/** The default of Next's own cache. */
+const BYTES_MAX = 50 * 1_024 * 1_024;
+/** Stands for the objects around a value, and for a number in it. */
+const ENTRY_BYTES = 256;
+const FIELD_BYTES = 16;
+
+/** A value from outside the cluster, with what it takes to judge it. */
+export interface Copy<T> {
+  readonly value: T;
+  readonly tags: readonly string[];
+  /** No invalidation up to this time of the namespace's clock concerns the value. */
+  readonly since: number;
+  /** The same by this process's clock, for its own invalidations. */
+  readonly seenAt: number;
+  readonly expiresAt: number;
+}
+
+interface Kept {
+  /** Null: the cluster had no valid entry, so the build's copy is outdated too. */
+  readonly copy: Copy<unknown> | null;
+  readonly bytes: number;
+  readonly version?: string | undefined;
+}
+
+export class LocalCache {
+  readonly #kept = new Map<string, Kept>();
+  #bytes = 0;
+  bytesMax: number = BYTES_MAX;
+
+  get<T>(key: string): Copy<T> | null | undefined {
+    const kept = this.#kept.get(key);
+    if (kept === undefined) return undefined;
+    this.#kept.delete(key);
+    this.#kept.set(key, kept);
+    return kept.copy as Copy<T> | null;
+  }
+
+  /** A value is not measured again while its `version` stays. */
+  set(key: string, copy: Copy<unknown> | null, version?: string): void {
+    const old = this.#kept.get(key);
+    const bytes = version !== undefined && old?.version === version ? old.bytes : ENTRY_BYTES + bytesOf(copy);
+    const kept = bytes <= this.bytesMax ? { copy, bytes, version } : { copy: null, bytes: ENTRY_BYTES };
+    this.#delete(key);
+    this.#kept.set(key, kept);
+    this.#bytes += kept.bytes;
+    for (const oldest of this.#kept.keys()) {
+      if (this.#bytes <= this.bytesMax) break;
+      this.#delete(oldest);
+    }
+  }
+
+  #delete(key: string): void {
+    this.#bytes -= this.#kept.get(key)?.bytes ?? 0;
+    this.#kept.delete(key);
+  }
+}
+
+function bytesOf(value: unknown): number {
+  if (typeof value === 'string' || value instanceof Uint8Array) return FIELD_BYTES + value.length;
+  if (typeof value !== 'object' || value === null) return FIELD_BYTES;
+  let bytes = FIELD_BYTES;
+  for (const part of value instanceof Map ? value.values() : Object.values(value)) bytes += bytesOf(part);
+  return bytes;
+}

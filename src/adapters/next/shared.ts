@@ -1,0 +1,156 @@
+/** The app's entries in the cluster. A failure rejects, and the breaker in front of these methods judges it. */
+import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';
+import type { Journal } from './journal.js';
+import { Leases, WAIT_MS } from './leases.js';
+import type { Load } from './loads.js';
+import type { Copy } from './local.js';
+import { now } from './stamps.js';
+import { tagsOf } from './tags.js';
+
+/** Next's "never" is 136 years. The pages of old builds should end much sooner. */
+export const LIFETIME_MS_MAX = 30 * 86_400_000;
+
+/** What the adapter adds to a value. Entries of older adapters have none of it. */
+export interface Marks {
+  /** The fingerprint of the build that made it, unless all builds may use it. */
+  readonly build?: string | undefined;
+  /** The time of its stamp. */
+  readonly since?: number | undefined;
+  /** When the build rendered it. */
+  readonly builtAt?: number | undefined;
+}
+
+export interface Reading<T> {
+  /** Tags that end the value besides its own. Undefined for a value that has no tags. */
+  readonly tags?: readonly string[] | undefined;
+  /** The fingerprint of the reader's build, if the value must be of that. */
+  readonly build?: string | undefined;
+  /** The build's copy. Its `since` is the time of the build. */
+  readonly built?: (() => Promise<Copy<T> | undefined>) | undefined;
+  /** Without it a miss takes no lease, and waits for none. */
+  readonly load?: Load | undefined;
+}
+
+export interface Found<T> {
+  readonly copy: Copy<T>;
+  readonly isStale: boolean;
+  readonly version?: string;
+}
+
+export class SharedCache {
+  readonly #keys: Keyspace;
+  readonly #journal: Journal;
+  readonly #leases: Leases;
+  readonly #decline: (key: string) => void;
+  /** The loads for which this process has a lease, while others may wait for it. */
+  readonly #held = new Map<string, Load>();
+  #builtAt: number | undefined;
+
+  /** `decline` is called for a key whose load has ended without a write. */
+  constructor(keys: Keyspace, journal: Journal, decline: (key: string) => void) {
+    this.#keys = keys;
+    this.#journal = journal;
+    this.#leases = new Leases(keys.namespace('lease'));
+    this.#decline = decline;
+  }
+
+  async read<T extends object>(key: string, reading: Reading<T>): Promise<Found<T> | undefined> {
+    // A read with tags would make the namespace's clock, and the journal could not tell that from an invalidation.
+    if (!this.#journal.isRead) await this.#journal.sync();
+    const { load } = reading;
+    const first = (await this.#find(key, reading)) ?? (await this.#vouched(key, reading));
+    if (first !== undefined || load === undefined) return first;
+    const isMine = await this.#leases.takeOrAwait(key, () => {
+      const holder = this.#held.get(key);
+      return holder?.isAwaited === true && holder.request !== load.request;
+    });
+    if (isMine) this.#hold(key, load);
+    // Even a free lease may have been released just now, by an instance that stored the value.
+    const found = await this.#find(key, reading);
+    if (found !== undefined && isMine) await this.release(key);
+    return found;
+  }
+
+  /** `stamp` is from before the value was loaded. A value with tags but without a stamp only ends the one that is there. */
+  async write(key: string, value: object, ttl: number, tags?: readonly string[], stamp?: Stamp): Promise<void> {
+    this.#held.delete(key);
+    if (tags === undefined) await this.#keys.set(key, value, { ttl });
+    else if (stamp === undefined) await this.#keys.delete(key);
+    else await this.#keys.set(key, { ...value, since: timeOfStamp(stamp) }, { ttl, tags: tagsOf(tags), stamp });
+    await this.#leases.release(key);
+  }
+
+  /** Makes the readers that miss a key wait for the next write. */
+  async announce(key: string): Promise<void> {
+    this.#hold(key, { request: {}, isAwaited: true, onEnd: () => {} });
+    await this.#leases.seize(key);
+  }
+
+  async release(key: string): Promise<void> {
+    this.#held.delete(key);
+    await this.#leases.release(key);
+  }
+
+  async abandon(key: string): Promise<void> {
+    this.#held.delete(key);
+    await this.#leases.abandon(key);
+  }
+
+  #hold(key: string, load: Load): void {
+    this.#held.set(key, load);
+    const isHeld = () => this.#held.get(key) === load;
+    setTimeout(() => isHeld() && this.#held.delete(key), WAIT_MS).unref();
+    load.onEnd(() => isHeld() && this.#decline(key));
+  }
+
+  async #find<T extends object>(key: string, { tags, build }: Reading<T>): Promise<Found<T> | undefined> {
+    const seenAt = now();
+    const entry = await this.#keys.getEntry<T & Marks>(key, tags && { tags: tagsOf(tags), stale: true });
+    if (entry === undefined || (entry.value.build ?? build) !== build) return undefined;
+    const { value, version, ttlMs, isStale = false } = entry;
+    const { since = 0, builtAt } = value;
+    // An instance that started after the cluster lost its data may know less than this one.
+    if (builtAt !== undefined && this.#journal.ledger.judge(entry.tags ?? [], builtAt, seenAt) === 'dead')
+      return undefined;
+    return { copy: { value, tags: entry.tags ?? [], since, seenAt, expiresAt: seenAt + ttlMs }, isStale, version };
+  }
+
+  /** After a miss, a value that only the journal can vouch for. */
+  async #vouched<T extends object>(key: string, reading: Reading<T>): Promise<Found<T> | undefined> {
+    const { tags = [], build } = reading;
+    if (tags.length === 0) return this.#adopt(key, await reading.built?.(), build);
+    // The marker of a path that is visited for the first time ends all older values that the page reads.
+    const found = await this.#find<T>(key, { tags: [], build });
+    if (found === undefined || found.copy.since === 0) return undefined;
+    await this.#journal.sync();
+    const verdict = this.#journal.judge(tagsOf([...found.copy.tags, ...tags]), found.copy.since);
+    return verdict === 'dead' ? undefined : { ...found, isStale: found.isStale || verdict === 'stale' };
+  }
+
+  /** Stores the build's copy of a page, unless it was invalidated. From then on the markers judge it. */
+  async #adopt<T extends object>(
+    key: string,
+    built: Copy<T> | undefined,
+    build?: string,
+  ): Promise<Found<T> | undefined> {
+    // An invalidated entry is still there. It may be newer than the build's copy, and have other tags.
+    if (built === undefined || (await this.#keys.touch(key, LIFETIME_MS_MAX))) return undefined;
+    this.#builtAt ??= await this.#earliest(`built:${build}`, built.since);
+    const stamp = await this.#journal.sync();
+    const verdict = this.#journal.judge(built.tags, this.#builtAt);
+    if (verdict === 'dead') return undefined;
+    if (verdict === 'stale') return { copy: { ...built, since: this.#builtAt }, isStale: true };
+    const since = timeOfStamp(stamp);
+    const value = { ...built.value, build, since, builtAt: this.#builtAt };
+    // If the page cannot be stored, it is read from the build again.
+    await this.#keys.set(key, value, { ttl: LIFETIME_MS_MAX, tags: built.tags, stamp, ifAbsent: true }).catch(() => {});
+    return { copy: { ...built, since }, isStale: false };
+  }
+
+  /** The copy of a build may have later file times than the build, so instances agree on the earliest. */
+  async #earliest(key: string, time: number): Promise<number> {
+    const earliest = Math.min(time, (await this.#keys.get<number>(key)) ?? time);
+    await this.#keys.set(key, earliest, { ttl: LIFETIME_MS_MAX }).catch(() => {});
+    return earliest;
+  }
+}
