@@ -6,7 +6,7 @@
 namespace henge {
 
 size_t Connection::bytes() const {
-  return backlog.heldBytes() + outbox.heldBytes() + unsent.heldBytes() + redis::bytesOf(longTasks) +
+  return backlog.heldBytes() + outbox.heldBytes() + unsent.heldBytes() + prefixBytes + redis::bytesOf(longTasks) +
          (redis != nullptr ? redis->bytes() : 0);
 }
 

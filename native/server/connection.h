@@ -80,6 +80,7 @@ struct Connection {
   Forwarding forwarding;
   bool isRefusing = false;              // a forwarder at a node that stops: its requests are answered with NOT_READY
   std::unique_ptr<Conversation> redis;  // nullptr: it speaks Henge's protocol
+  size_t prefixBytes = 0;              // that Watchers keeps for it
   redis::LongTasks longTasks;
   bool hasLargeTask = false;  // its first long task is the one of this worker that may grow large
   size_t countedBytes = 0;    // its part of ConnectionTable::heldBytes()
@@ -113,6 +114,7 @@ struct Connection {
 
   // All memory that it holds beyond that of an idle connection. Whatever it gets to keep must be added here.
   size_t bytes() const;
+  bool isOfNode() const { return node != 0 || isLink || gate.isForwarder; }
   bool isWaiting() const { return isHeld || epochAwaited != 0; }
   // Whether requests that it has sent are still to be run or answered.
   bool isOwedAnswers() const {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "../commands/redis/pipeline.h"
+#include "../protocol/resp/large_command.h"
 #include "../protocol/resp/parser.h"
 #include "waiting.h"
 
@@ -14,10 +15,13 @@ struct Conversation {
   bool isIdle() const { return pipeline.isEmpty() && !hasReplies() && !client.login; }
   bool hasReplies() const { return !result.empty() || !replies.isEmpty(); }
   bool accepts() const { return pipeline.accepts() && !client.login && !client.isClosing; }
-  size_t bytes() const { return client.bytes() + pipeline.bytes() + result.size() + replies.heldBytes(); }
+  size_t bytes() const {
+    return client.bytes() + large.bytes() + pipeline.bytes() + result.size() + replies.heldBytes();
+  }
 
   redis::Client client;
   resp::Progress progress;
+  resp::LargeCommand large;  // that is arriving
   bool hasSpoken = false;
   bool hasPipelined = false;  // it has sent a command without waiting for the reply to the one before
   redis::Pipeline pipeline;

@@ -19,6 +19,9 @@ constexpr size_t WAITING_BYTES_PAUSE = 64 * 1024;
 constexpr uint32_t STUCK_TICKS = ticks(200);
 // How often one connection runs in a row, as long as its socket takes all answers, before others get their turn.
 constexpr int TURNS_MAX = 16;
+// Rounds after which a slow connection of another node goes before slow clients. It carries heartbeats and the requests
+// of many, so it cannot wait for thousands of them.
+constexpr uint64_t NODE_ROUNDS_MAX = 8;
 // Connections that have not completed their HELLO. If there are more, and also more than clients are allowed, the
 // oldest are closed. Many are normal after a node's restart, when all clients come at once.
 constexpr uint32_t STRANGERS_MAX = 2'048;
@@ -170,6 +173,7 @@ void Engine::receive(int32_t number, std::string_view bytes) {
 
 bool Engine::hasTurn(const Connection& connection) {
   if (!connection.isSlow) return true;
+  if (connection.isOfNode() && round_ > connection.slowInRound + NODE_ROUNDS_MAX) return true;
   if (!hasRunSlow_ && (slowOfRound_ < 0 || slowOfRound_ == connection.number)) return true;
   const Connection* next = connections_.find(slowOfNextRound_);
   if (next == nullptr || connection.slowInRound < next->slowInRound) slowOfNextRound_ = connection.number;
@@ -281,10 +285,12 @@ void Engine::sendOwed() {
 }
 
 void Engine::tellWatchers() {
-  session_.watchers().tell(clock_(), [this](int32_t number, std::string frames) {
+  session_.tellWatchers([this](int32_t number, std::string frames) {
     Connection* connection = connections_.find(number);
     if (connection == nullptr || connection->isEnding) return false;
-    if (connection->unsent.bytes() > UNSENT_EVENTS_BYTES_MAX) return false;
+    // Events come to all watchers at once, so those that are behind lose them before memory runs short.
+    const bool isShort = connections_.heldBytes() > limits_.heldBytesMax / 2;
+    if (connection->unsent.bytes() > (isShort ? 0 : UNSENT_EVENTS_BYTES_MAX)) return false;
     write(*connection, std::make_shared<const std::string>(std::move(frames)));
     return true;
   });
@@ -357,7 +363,7 @@ bool Engine::settle() {
   hasRunSlow_ = false;
   slowOfRound_ = std::exchange(slowOfNextRound_, -1);
   round_++;
-  return !due_.empty() || connections_.hasResumed();
+  return !due_.empty() || connections_.hasResumed() || session_.watchers().isTelling();
 }
 
 void Engine::runDue(Connection& connection) {

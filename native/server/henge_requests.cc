@@ -223,9 +223,10 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
 
 void HengeRequests::runWatch(const Request& request, std::string_view prefixes) {
   uint64_t next = 0;
-  if (watchers_.set(chunk_.connection->number, prefixes, &next))
-    chunk_.out += encodeScan(chunk_.out, request.id, next, 0);
-  else refuse(request, "Watch fewer or shorter prefixes, or the empty one");
+  if (!watchers_.set(chunk_.connection->number, prefixes, &next))
+    return refuse(request, "Watch fewer or shorter prefixes, or the empty one");
+  chunk_.connection->prefixBytes = prefixes.size();
+  chunk_.out += encodeScan(chunk_.out, request.id, next, 0);
 }
 
 void HengeRequests::runWalk(const Request& request, const Operation& operation) {

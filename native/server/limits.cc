@@ -5,8 +5,7 @@
 namespace henge {
 
 size_t excessBytes(const Connection& connection) {
-  const bool isOfNode = connection.node != 0 || connection.isLink || connection.gate.isForwarder;
-  const bool isNeeded = isOfNode && connection.epochAwaited == 0;
+  const bool isNeeded = connection.isOfNode() && connection.epochAwaited == 0;
   if (connection.number < 0 || isNeeded) return 0;
   return connection.bytes() - (connection.hasLargeTask ? connection.longTasks.front().bytes() : 0);
 }
@@ -24,7 +23,8 @@ bool isOverdue(const Connection& connection, const EngineLimits& limits, uint32_
   if (!connection.unsent.isEmpty()) return tick - connection.sentAtTick > BLOCKED_TICKS_MAX;
   const uint32_t silentTicks = tick - connection.heardAtTick;
   if (connection.isPaused || (connection.redis != nullptr && !connection.redis->isIdle())) return false;
-  if (silentTicks > BLOCKED_TICKS_MAX && connection.backlog.size() > 0) return true;
+  const bool hasBegun = !connection.backlog.isEmpty() || (connection.redis && !connection.redis->large.isEmpty());
+  if (silentTicks > BLOCKED_TICKS_MAX && hasBegun) return true;
   return connection.isClient && limits.idleTicksMax != 0 && silentTicks > limits.idleTicksMax;
 }
 

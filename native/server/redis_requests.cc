@@ -14,8 +14,8 @@ namespace {
 
 using Kind = resp::Parsed::Kind;
 
-// A list of more words than this is freed after its command.
-constexpr size_t WORDS_KEPT_MAX = 4096;
+// Bytes of a large command that are read between two looks at the budget.
+constexpr size_t PART_BYTES = 128 * 1024;
 // Bytes of a reply that are encoded between two looks at the budget.
 constexpr size_t ENCODED_BYTES = 32 * 1024;
 
@@ -95,6 +95,8 @@ bool RedisRequests::encode(Conversation& conversation) {
 size_t RedisRequests::take(Conversation& conversation, std::string_view bytes) {
   redis::Client& client = conversation.client;
   const resp::Parsed first = parse(conversation, bytes, 0);
+  if (first.kind == Kind::PART) return takePart(conversation, first);
+  if (first.kind == Kind::BROKEN || first.kind == Kind::TOO_LARGE) std::exchange(conversation.large, {});
   if (first.kind == Kind::BROKEN) {
     worker_.counters().protocolErrors++;
     refuse(*chunk_.connection, first.error);
@@ -105,6 +107,7 @@ size_t RedisRequests::take(Conversation& conversation, std::string_view bytes) {
   if (first.kind != Kind::COMMAND && first.kind != Kind::LINE) return first.bytes;
   conversation.hasSpoken = true;
   if (first.bytes < bytes.size() || !conversation.isIdle()) conversation.hasPipelined = true;
+  if (!conversation.large.isEmpty()) return takePart(conversation, first);
   size_t count = 1;
   size_t operations = 0;
   commands_[0].end = first.bytes;
@@ -124,19 +127,30 @@ size_t RedisRequests::take(Conversation& conversation, std::string_view bytes) {
     chunk_.budget.spendRequest(commands_[done].end - (done == 0 ? 0 : commands_[done - 1].end));
     plan(conversation, commands_[done].words);
   }
-  for (size_t i = 0; i < std::min(count + 1, Chunk::BATCH); i++) {
-    if (commands_[i].words.capacity() > WORDS_KEPT_MAX) redis::Words().swap(commands_[i].words);
-  }
   node_.commands += done;
   chunk_.connection->requests += done;
   return commands_[done - 1].end;
+}
+
+// Takes a part of a large command, and plans the command after its last one. Returns the bytes that it used.
+size_t RedisRequests::takePart(Conversation& conversation, const resp::Parsed& part) {
+  const redis::Words& words = commands_[0].words;
+  conversation.large.add(words, static_cast<size_t>(conversation.progress.wordsLeft));
+  chunk_.budget.spendRequest(part.bytes);
+  chunk_.budget.spendWords(words.size());
+  if (part.kind == Kind::PART) return part.bytes;
+  resp::LargeCommand whole = std::exchange(conversation.large, {});
+  plan(conversation, whole.words(), whole.packed());
+  node_.commands++;
+  chunk_.connection->requests++;
+  return part.bytes;
 }
 
 // Only the first command of a batch may be left half read.
 resp::Parsed RedisRequests::parse(Conversation& conversation, std::string_view bytes, size_t index) {
   const size_t wordBytesMax = std::max(worker_.view().valueBytesMax, protocol::Limit::KEY_BYTES_MAX);
   const resp::Limits limits{wordBytesMax, redis::COMMAND_BYTES_MAX, !conversation.client.isAuthenticated,
-                            !conversation.hasSpoken};
+                            !conversation.hasSpoken, PART_BYTES};
   resp::Progress ahead;
   return resp::parse(bytes, limits, index == 0 ? &conversation.progress : &ahead, &commands_[index].words, &unquoted_);
 }
@@ -169,10 +183,10 @@ bool RedisRequests::runDirectly(size_t index, uint8_t version) {
   return true;
 }
 
-void RedisRequests::plan(Conversation& conversation, const redis::Words& words) {
+void RedisRequests::plan(Conversation& conversation, const redis::Words& words, std::string* packed) {
   redis::Client& client = conversation.client;
   chunk_.budget.spendWords(words.size());
-  redis::Plan plan = redis::planFor(client, node_, words);
+  redis::Plan plan = redis::planFor(client, node_, words, packed);
   if (!client.login) return conversation.pipeline.add(std::move(plan), client.version);
   Connection& connection = *chunk_.connection;
   parts_.control.add(connection, {connection.number, 0, 0, protocol::Opcode::LOGIN, "", client.login->user,

@@ -65,7 +65,8 @@ class RedisRequests final : private redis::Carrier {
   resp::Parsed parse(Conversation& conversation, std::string_view bytes, size_t index);
   bool readOperation(const redis::Client& client, size_t index);
   bool runDirectly(size_t index, uint8_t version);
-  void plan(Conversation& conversation, const redis::Words& words);
+  size_t takePart(Conversation& conversation, const resp::Parsed& part);
+  void plan(Conversation& conversation, const redis::Words& words, std::string* packed = nullptr);
   Sent carry(uint16_t node, uint64_t ticket, std::string* batch, std::string* outcomes) override;
   void setTimer(Connection& connection, uint64_t dueMs);
 

@@ -118,6 +118,12 @@ void Session::sendOwed(const std::function<void(int32_t, std::string_view)>& sen
   });
 }
 
+void Session::tellWatchers(const Watchers::Send& send) {
+  const uint64_t nowNs = chunk_.clock();
+  chunk_.budget.beginTurn(nowNs);
+  watchers_.tell(nowNs, chunk_.budget, send);
+}
+
 void Session::tick() {
   worker_.tick();
   const uint64_t nowNs = chunk_.clock();

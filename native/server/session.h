@@ -108,6 +108,9 @@ class Session {
   // Calls send(connection, frames) for every connection that is sent frames besides the answers of its own chunks.
   void sendOwed(const std::function<void(int32_t, std::string_view)>& send);
 
+  // Gives watchers their events, in a turn of their own.
+  void tellWatchers(const Watchers::Send& send);
+
   // Called about every 100 ms: does the store's background work, and ends requests that have waited too long.
   void tick();
 

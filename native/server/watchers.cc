@@ -68,6 +68,9 @@ bool Watchers::set(int32_t connection, std::string_view list, uint64_t* next) {
 void Watchers::remove(int32_t connection) {
   const auto watch = find(connection);
   if (watch == watches_.end()) return;
+  const auto at = static_cast<size_t>(watch - watches_.begin());
+  if (at < told_) told_--;
+  else if (at < told_ + untold_) untold_--;
   watches_.erase(watch);
   if (watches_.empty()) worker_.store().events().watch(false);
 }
@@ -78,15 +81,22 @@ uint64_t Watchers::idleNs(uint64_t nowNs) const {
   return passedNs >= pauseNs_ ? 0 : pauseNs_ - passedNs;
 }
 
-void Watchers::tell(uint64_t nowNs, const Send& send) {
-  const bool isPausing = nowNs - toldAtNs_ < pauseNs_;
-  if (watches_.empty() || isPausing || !(isTicked_ || worker_.store().events().areWaiting())) return;
-  isTicked_ = false;
-  toldAtNs_ = nowNs;
-  pauseNs_ = 0;
-  takeEvents();
-  for (Watch& watch : watches_) tellOne(&watch, send);
-  pauseNs_ = std::max(pauseNs_, PAUSE_NS_MIN);
+void Watchers::tell(uint64_t nowNs, Budget& budget, const Send& send) {
+  if (!isTelling()) {
+    const bool isPausing = nowNs - toldAtNs_ < pauseNs_;
+    if (watches_.empty() || isPausing || !(isTicked_ || worker_.store().events().areWaiting())) return;
+    isTicked_ = false;
+    toldAtNs_ = nowNs;
+    pauseNs_ = 0;
+    takeEvents();
+    told_ = 0;
+    untold_ = watches_.size();
+  }
+  do {
+    untold_--;
+    tellOne(&watches_[told_++], budget, send);
+  } while (isTelling() && !budget.isSpent());
+  if (!isTelling()) pauseNs_ = std::max(pauseNs_, PAUSE_NS_MIN);
 }
 
 void Watchers::takeEvents() {
@@ -104,12 +114,14 @@ void Watchers::takeEvents() {
 }
 
 // Sends a watcher its events. If it has too much to read already, it has lost them.
-void Watchers::tellOne(Watch* watch, const Send& send) {
+void Watchers::tellOne(Watch* watch, Budget& budget, const Send& send) {
   const uint64_t gaps = watch->hasLost ? 1 : 0;
   const uint64_t before = watch->next;
   std::string frames = framesFor(watch);
   const size_t bytes = frames.size();
   pauseNs_ += watch->prefixes.size() * PAUSE_NS_PREFIX;
+  budget.spendWords(watch->prefixes.size() + watch->next - before);
+  budget.spendRequest(bytes);
   if (bytes == 0) return;
   pauseNs_ += PAUSE_NS_EACH;
   watch->hasLost = !send(watch->connection, std::move(frames));

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "../commands/budget.h"
 #include "../commands/worker.h"
 
 namespace henge {
@@ -29,8 +30,10 @@ class Watchers {
   void remove(int32_t connection);
   size_t count() const { return watches_.size(); }
 
-  // Sends all new events, unless the pause since the last batch is not over.
-  void tell(uint64_t nowNs, const Send& send);
+  // Sends all new events, unless the pause since the last batch is not over. Many watchers take several turns.
+  void tell(uint64_t nowNs, Budget& budget, const Send& send);
+  // Some watchers have not got the present batch yet.
+  bool isTelling() const { return untold_ > 0; }
   // How long tell() has nothing to do; UINT64_MAX: until there are events.
   uint64_t idleNs(uint64_t nowNs) const;
   // Called about every 100 ms: the next tell() also tells watchers that lost events, if they read again.
@@ -46,7 +49,7 @@ class Watchers {
 
   std::vector<Watch>::iterator find(int32_t connection);
   void takeEvents();
-  void tellOne(Watch* watch, const Send& send);
+  void tellOne(Watch* watch, Budget& budget, const Send& send);
   std::vector<std::string_view> eventsFor(const Watch& watch);
   std::string framesFor(Watch* watch);
 
@@ -57,6 +60,8 @@ class Watchers {
   std::vector<std::string_view> byKey_;   // the same in the order of their keys; empty until somebody needs it
   uint64_t toldAtNs_ = 0;
   uint64_t pauseNs_ = 0;  // the pause after `toldAtNs_`
+  size_t told_ = 0;       // watches that have the present batch; the first ones
+  size_t untold_ = 0;     // those after them that are to get it
   bool isTicked_ = false;
 };
 

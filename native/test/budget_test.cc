@@ -279,6 +279,27 @@ TEST("pipelines of the largest requests of Henge's protocol keep to the budget o
   }
 }
 
+TEST("events reach many watchers in several turns, and those that do not read lose them and stay") {
+  constexpr size_t WATCHERS = 2'000;
+  Measured mesh;
+  Host& host = mesh.host(1);
+  host.engine.limit({UINT32_MAX, 0, 8 * MIB});
+  std::vector<Socket*> watchers;
+  for (size_t i = 0; i < WATCHERS; i++) {
+    watchers.push_back(&host.sockets[wire::greeted(host.engine, wire::hello(), protocol::Role::CLIENT)]);
+    watchers.back()->input = wire::encode({wire::WATCH, 1, "", "", wire::bytesOf(uint16_t{0})});
+  }
+  mesh.carry();
+  for (size_t i = 1; i < WATCHERS; i++) watchers[i]->room = 0;
+  RedisClient writer(mesh);
+  constexpr size_t WRITES = 6;
+  constexpr size_t KEY_BYTES = 1'500;
+  for (size_t i = 0; i < WRITES; i++, mesh.pass(120))
+    writer.call({"SET", mesh.tag + std::string(KEY_BYTES, 'k'), "1"});
+  CHECK(mesh.workNs < Budget::TURN_NS + KEY_BYTES && host.engine.counts().watchers == WATCHERS);
+  CHECK(watchers[0]->output.size() > WRITES * KEY_BYTES && host.engine.counts().heldBytes < 8 * MIB);
+}
+
 // ---- patterns ----
 
 // The definition of a match, for patterns without classes and escapes.
@@ -359,6 +380,25 @@ TEST("commands that pause at every chance give the same replies") {
   CHECK(heard[0] == heard[1] && !contains(heard[0], "-ERR"));
 }
 
+TEST("commands that arrive in parts and run in many turns keep their keys in order") {
+  Measured mesh;
+  Texts mset{"MSET"};
+  Texts mget{"MGET"};
+  std::string values;
+  for (int i = 0; i < 30'000; i++) {
+    mset.insert(mset.end(), {"key" + std::to_string(i), std::to_string(i)});
+    mget.push_back("key" + std::to_string(i));
+    values += (i == 0 ? "[" : ",") + std::to_string(i);
+  }
+  for (const size_t chunkBytes : {size_t{1'000}, MIB}) {
+    mesh.chunkBytes = chunkBytes;
+    RedisClient client(mesh);
+    client.send(commandsOf(chunkBytes == MIB ? "SELECT 0" : "SELECT 1") + commandOf(mset) + commandOf(mget) +
+                "MULTI\r\n" + commandOf(mget) + commandOf(mset) + "EXEC\r\n");
+    CHECK(client.heard() == joined({"+OK; +OK; ", values, "]; +OK; +QUEUED; +QUEUED; [", values, "],+OK]"}));
+  }
+}
+
 TEST("other clients are served during a long transaction, and see none of it before its end") {
   for (uint16_t node = 1; node <= 2; node++) {
     Measured mesh;
@@ -371,6 +411,21 @@ TEST("other clients are served during a long transaction, and see none of it bef
     mesh.carry();
     CHECK_TEXT(other.ask("GET " + mesh.tag), "20000");
   }
+}
+
+TEST("requests of another node do not wait for the turns of all heavy clients") {
+  constexpr size_t HEAVY = 60;
+  Measured mesh;
+  RedisClient forwarded(mesh, 2);
+  std::deque<RedisClient> heavy;
+  for (size_t i = 0; i < HEAVY; i++) heavy.emplace_back(mesh).socket().input = joined(Texts(100, "DBSIZE\r\n"));
+  // A step of a walk makes the forwarding connection a slow one.
+  forwarded.socket().input = commandsOf("DBSIZE");
+  while (forwarded.heard().empty()) mesh.turn();
+  forwarded.socket().input = commandsOf("GET " + mesh.tag);
+  size_t rounds = 0;
+  for (; forwarded.socket().output.empty(); rounds++) mesh.turn();
+  CHECK(rounds < HEAVY / 2 && heavy[0].replies().size() < 100);
 }
 
 TEST("a long transaction on a key that changes in every round succeeds, and loses no update") {
@@ -429,6 +484,7 @@ TEST("clients are closed for whatever they make the node keep, and one that keep
       commandOf({"WATCH", word + "1", word + "2", word + "3"}),
       "MULTI\r\n" + joined(Texts(3, commandOf({"ECHO", word}))),
       commandOf({"MGET", word, word, word, word}).substr(0, 3 * word.size()),
+      commandOf(Texts(20, word)).substr(0, 4 * word.size()),
   };
   for (const std::string& keeper : keepers) {
     Measured mesh;
@@ -451,10 +507,11 @@ TEST("clients are closed for whatever they make the node keep, and one that keep
 TEST("a few bytes behind a large command do not keep its memory") {
   Measured mesh;
   RedisClient client(mesh);
-  const std::string bytes = commandOf(Texts(60, std::string(100'000, 'w'))) + "*1\r\n";
+  const std::string bytes = commandOf(Texts(8, std::string(VALUE_BYTES_MAX, 'w'))) + "*1\r\n";
   const size_t heapBefore = heapBytes;
-  mesh.run(client.socket(), bytes);
-  CHECK(heapBytes < heapBefore + 2 * MIB);
+  client.send(bytes);
+  std::string().swap(client.socket().input);
+  CHECK(heapBytes < heapBefore + VALUE_BYTES_MAX);
 }
 
 }  // namespace

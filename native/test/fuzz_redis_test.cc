@@ -35,18 +35,22 @@ std::string parsedOf(std::string_view bytes, Random& random, uint32_t chunkBytes
   std::string unquoted;
   resp::Progress progress;
   redis::Words words;
+  resp::LargeCommand large;
   while (!bytes.empty()) {
     const std::string_view chunk = bytes.substr(0, 1 + random.below(chunkBytesMax));
     bytes.remove_prefix(chunk.size());
     for (waiting += chunk;;) {
       const std::vector<char> moved(waiting.begin(), waiting.end());
-      const resp::Limits limits{WORD_BYTES_MAX, 300, false, false};
+      const resp::Limits limits{WORD_BYTES_MAX, 300, false, false, 20};
       const resp::Parsed parsed = resp::parse({moved.data(), moved.size()}, limits, &progress, &words, &unquoted);
       if (parsed.kind == Kind::INCOMPLETE) break;
       if (parsed.kind == Kind::BROKEN) return found + "broken: " + std::string(parsed.error);
       CHECK(parsed.bytes > 0 && parsed.bytes <= waiting.size());
       if (parsed.kind == Kind::TOO_LARGE) found += "too large";
-      if (parsed.kind == Kind::COMMAND || parsed.kind == Kind::LINE) found += commandOf({words.begin(), words.end()});
+      const bool isWhole = parsed.kind == Kind::COMMAND || parsed.kind == Kind::LINE;
+      if (isWhole || parsed.kind == Kind::PART) large.add(words, static_cast<size_t>(progress.wordsLeft));
+      if (isWhole) found += commandOf({large.words().begin(), large.words().end()});
+      if (parsed.kind != Kind::PART) large = {};
       waiting.erase(0, parsed.bytes);
     }
   }
@@ -74,6 +78,7 @@ std::string streamOf(Random& random, std::string* expected) {
     if (kind == 0) words[random.below(static_cast<uint32_t>(words.size()))] = random.bytes(WORD_BYTES_MAX + 1);
     if (kind == 1) words.resize(30, "0123456789");
     if (kind == 2) bytes += pick(random, {"\r\n", "\n", "*0\r\n", "*-1\r\n", " \t\n"});
+    if (kind == 3) words.assign(12 + random.below(8), random.bytes(random.below(8)));
     bytes += kind > 5 ? lineOf(words) : commandOf(words);
     *expected += kind < 2 ? "too large" : commandOf(words);
   }

@@ -22,4 +22,11 @@ size_t Client::bytes() const {
   return bytes;
 }
 
+std::string Call::takePacked() {
+  if (packed != nullptr) return std::move(*std::exchange(packed, nullptr));
+  std::string copy;
+  appendWords(&copy, words);
+  return copy;
+}
+
 }  // namespace henge::redis

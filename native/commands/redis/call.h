@@ -82,8 +82,11 @@ struct Call {
   Client& client;
   Node& node;
   const Words& words;
+  std::string* packed = nullptr;  // the words as in words.h, if they are at hand
   Plan plan = {};
 
+  // The words as in words.h. Only one caller may take them.
+  std::string takePacked();
   Results results() { return Results(&plan.result); }
   void error(std::string_view text) { results().error(text); }
 };

@@ -7,8 +7,7 @@
 
 namespace henge::redis {
 
-Group::Group(const Command& command, const Call& call) {
-  appendWords(&words_, call.words);
+Group::Group(const Command& command, Call& call) : words_(call.takePacked()) {
   addSplit(command, words_, call.client.database, call.node.routes);
 }
 

@@ -13,7 +13,7 @@ class Group final : public Job {
  public:
   Group() = default;
   // A group of one command that is to be split.
-  Group(const Command& command, const Call& call);
+  Group(const Command& command, Call& call);
 
   // These add a command: one that has its result already, and one that is a task.
   void addResult(std::string result);

@@ -146,9 +146,9 @@ class Exec final : public Job {
 // Adds keys to those that the client watches, and fetches their versions.
 class Watch final : public Job {
  public:
-  explicit Watch(const Call& call) : client_(call.client), routes_(call.node.routes), first_(client_.watched.size()) {
-    appendWords(&words_, call.words);
-    rest_ = words_;
+  explicit Watch(Call& call)
+      : client_(call.client), routes_(call.node.routes), first_(client_.watched.size()), words_(call.takePacked()),
+        rest_(words_) {
     std::string_view name;
     takeCount(&rest_);
     takeWord(&rest_, &name);

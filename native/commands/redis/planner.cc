@@ -48,7 +48,8 @@ std::string refusalOf(const Client& client, const Command* command, const Words&
 
 void queue(Call& call) {
   Client& client = call.client;
-  if (!client.isMultiSpoilt) appendWords(&client.queued, call.words);
+  if (!client.isMultiSpoilt && client.queued.empty()) client.queued = call.takePacked();
+  else if (!client.isMultiSpoilt) appendWords(&client.queued, call.words);
   if (++client.queuedCount <= QUEUED_MAX && client.queued.size() <= COMMAND_BYTES_MAX)
     return call.results().status("QUEUED");
   std::string().swap(client.queued);
@@ -75,13 +76,14 @@ void planOnKeys(const Command& command, Call& call) {
     if (stored.empty()) stored = words;
     stored[i] = prefixed.emplace_front(scratch);
   }
-  call.plan.task = taskOf(command, stored.empty() ? words : stored, call.node.routes);
+  if (!stored.empty()) call.plan.task = taskOf(command, stored, call.node.routes);
+  else call.plan.task = Task{call.node.routes.slotOfKey(words[1]), 0, command.isWrite(), false, 0, call.takePacked()};
 }
 
 }  // namespace
 
-Plan planFor(Client& client, Node& node, const Words& words) {
-  Call call{client, node, words};
+Plan planFor(Client& client, Node& node, const Words& words, std::string* packed) {
+  Call call{client, node, words, packed};
   const Command* command = findCommand(words[0]);
   if (command != nullptr && command->isForNodes()) command = nullptr;
   if (const std::string refusal = refusalOf(client, command, words); !refusal.empty()) {

@@ -6,7 +6,8 @@
 
 namespace henge::redis {
 
-Plan planFor(Client& client, Node& node, const Words& words);
+// `packed` is as in Call.
+Plan planFor(Client& client, Node& node, const Words& words, std::string* packed);
 // The plan for a command that was too large to be read.
 Plan planTooLarge(Client& client, std::string_view error);
 // Whether a command that is one operation (direct.h) may run without a plan.

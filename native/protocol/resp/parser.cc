@@ -19,7 +19,8 @@ constexpr int64_t STRANGERS_WORDS_MAX = 10;
 constexpr int64_t STRANGERS_WORD_BYTES_MAX = 16 * 1024;
 constexpr size_t DIGITS_MAX = 18;
 constexpr size_t END_BYTES = 2;  // CR LF
-constexpr size_t EMPTY_WORD_BYTES = 6;
+// A SET is never given in parts, so that its value is not copied.
+constexpr int64_t WHOLE_WORDS_MAX = 8;
 
 Parsed broken(std::string_view error) { return {Kind::BROKEN, 0, error}; }
 
@@ -75,16 +76,22 @@ Parsed drop(std::string_view bytes, const Limits& limits, Progress* progress, st
   return {at == 0 ? Kind::INCOMPLETE : Kind::NOTHING, at, {}};
 }
 
+Parsed endPart(Progress* progress) {
+  progress->partsBytes += progress->checkedBytes;
+  return {Kind::PART, std::exchange(progress->checkedBytes, 0), {}};
+}
+
 // Reads the words of an array from *progress on.
 Parsed takeWords(std::string_view bytes, const Limits& limits, Progress* progress, redis::Words* words,
                  std::string* text) {
   for (; progress->wordsLeft > 0; progress->wordsLeft--) {
     size_t at = progress->checkedBytes;
+    if (at >= limits.partBytes && progress->wordsLeft > WHOLE_WORDS_MAX) return endPart(progress);
     size_t length = 0;
     const Parsed head = takeLength(bytes, limits, &at, &length, text);
     if (head.kind != Kind::NOTHING) return head;
     const size_t end = at + length + END_BYTES;
-    if (length > limits.wordBytesMax || end > limits.commandBytesMax) {
+    if (length > limits.wordBytesMax || progress->partsBytes + end > limits.commandBytesMax) {
       *progress = {0, progress->wordsLeft - 1, length + END_BYTES, true};
       const bool isLong = length > limits.wordBytesMax;
       return {Kind::TOO_LARGE, at, isLong ? redis::Error::TOO_LARGE : "ERR a command has at most 32 MiB"};
@@ -94,7 +101,7 @@ Parsed takeWords(std::string_view bytes, const Limits& limits, Progress* progres
     if (words != nullptr) words->emplace_back(bytes.data() + at, length);
     progress->checkedBytes = end;
   }
-  return {Kind::COMMAND, std::exchange(progress->checkedBytes, 0), {}};
+  return {Kind::COMMAND, std::exchange(*progress, {}).checkedBytes, {}};
 }
 
 }  // namespace
@@ -104,11 +111,15 @@ Parsed parse(std::string_view bytes, const Limits& limits, Progress* progress, r
   if (bytes.empty()) return {};
   if (progress->isDropping) return drop(bytes, limits, progress, unquoted);
   words->clear();
+  if (progress->partsBytes > 0) {
+    const Parsed next = takeWords(bytes, limits, progress, words, unquoted);
+    return next.kind == Kind::INCOMPLETE && !words->empty() ? endPart(progress) : next;
+  }
   if (bytes[0] != '*') return parseLine(bytes, limits, progress, words, unquoted);
   if (progress->wordsLeft > 0) {
-    // The earlier words may have moved in memory, so a command that is complete at last is read once more.
+    // The earlier words may have moved in memory, so a command or part that is complete at last is read once more.
     const Parsed rest = takeWords(bytes, limits, progress, nullptr, unquoted);
-    if (rest.kind != Kind::COMMAND) return rest;
+    if (rest.kind != Kind::COMMAND && rest.kind != Kind::PART) return rest;
   }
   size_t at = 0;
   int64_t count = 0;
@@ -119,7 +130,6 @@ Parsed parse(std::string_view bytes, const Limits& limits, Progress* progress, r
     return broken("ERR Protocol error: unauthenticated multibulk length");
   if (count <= 0) return {Kind::NOTHING, at, {}};
   *progress = {at, count, 0, false};
-  words->reserve(std::min(static_cast<size_t>(count), bytes.size() / EMPTY_WORD_BYTES));
   return takeWords(bytes, limits, progress, words, unquoted);
 }
 

@@ -3,7 +3,8 @@
 //
 // The caller keeps the bytes of an incomplete command, and gives them again with those that follow. Progress remembers
 // how far they were checked, so a large command is not read anew for each chunk. A command that is too large is refused
-// at the length that shows it, and its bytes are dropped as they come: the connection stays usable.
+// at the length that shows it, and its bytes are dropped as they come: the connection stays usable. A command
+// with many words and bytes is given in parts, which the caller collects (large_command.h).
 #pragma once
 
 #include <cstdint>
@@ -19,6 +20,7 @@ struct Limits {
   size_t commandBytesMax = 0;
   bool isStranger = false;  // not authenticated: it may send no more than a HELLO needs
   bool isFirst = false;     // the connection has sent no command yet
+  size_t partBytes = SIZE_MAX;
 };
 
 struct Progress {
@@ -26,12 +28,14 @@ struct Progress {
   int64_t wordsLeft = 0;    // behind these
   size_t dropBytes = 0;     // of a word that is being dropped
   bool isDropping = false;  // the rest of the command is dropped
+  size_t partsBytes = 0;    // of the command's earlier parts
 };
 
 struct Parsed {
   enum class Kind : uint8_t {
     INCOMPLETE,
     COMMAND,    // *words point into the bytes
+    PART,       // likewise, and the command goes on; its last part is a COMMAND
     LINE,       // a command too; *words point into *unquoted
     NOTHING,    // an empty command, or dropped bytes
     TOO_LARGE,  // to be answered with the error
