@@ -17,6 +17,8 @@ using protocol::Status;
 using State = Connection::State;
 
 constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
+// Memory of all connections up to which small long tasks run side by side.
+constexpr size_t SIDE_BY_SIDE_BYTES_MAX = 32 * 1024 * 1024;
 
 // Another node may have a higher --max-value. Its frames must not break the link; the store drops what is too large.
 size_t peerFrameBytesMax() {
@@ -187,14 +189,17 @@ void Session::runLongTask() {
   if (connection.isRefusing) runner_.giveUp(task);
   // Even a turn that only waits is a slow one, so that it comes once a round.
   if (!chunk_.budget.isLow()) chunk_.budget.spendStep();
+  if (!hasEnded && !mayGrow(connection)) task.putAside();
   if (!hasEnded) return;
   connection.longTasks.pop_front();
   connection.hasLargeTask = false;
 }
 
-// A task may hold 200 MiB, so large ones run one after the other. A client that does not read loses its place.
+// A task may hold 200 MiB, so large ones run one after the other, and small ones too while connections hold much. A
+// client that does not read loses its place.
 bool Session::mayGrow(Connection& connection) {
-  if (connection.hasLargeTask || !connection.longTasks.front().isLarge()) return true;
+  const bool isCrowded = connections_.heldBytes() > SIDE_BY_SIDE_BYTES_MAX;
+  if (connection.hasLargeTask || (!isCrowded && !connection.longTasks.front().isLarge())) return true;
   if (Connection* last = connections_.find(lastLarge_)) {
     if (last->hasLargeTask && !last->isWaiting()) return false;
     last->hasLargeTask = false;

@@ -466,16 +466,22 @@ TEST("an entry waits for a long task beyond the time for which a leader may be s
 
 // ---- memory ----
 
-TEST("large tasks of many clients run one after the other, so that none is closed for its memory") {
-  Measured mesh;
-  mesh.host(1).engine.limit({UINT32_MAX, 0, 64 * MIB});
-  RedisClient(mesh).call({"SET", mesh.tag, std::string(VALUE_BYTES_MAX, 'v')});
-  Texts words(100, mesh.tag);
-  words[0] = "MGET";
-  std::deque<RedisClient> clients;
-  for (int i = 0; i < 10; i++) clients.emplace_back(mesh).socket().input += commandOf(words);
-  mesh.carry();
-  for (RedisClient& client : clients) CHECK(client.heard().size() > 99 * size_t{VALUE_BYTES_MAX});
+TEST("long tasks of many clients run one after the other, so that none is closed for its memory") {
+  // The smaller tasks hold their values for several turns.
+  for (const size_t keys : {size_t{12}, size_t{30}}) {
+    Measured mesh;
+    mesh.host(1).engine.limit({UINT32_MAX, 0, 48 * MIB});
+    RedisClient(mesh).call({"SET", mesh.tag, std::string(VALUE_BYTES_MAX, 'v')});
+    Texts words(1 + keys, mesh.tag);
+    words[0] = "MGET";
+    Texts exists(12'000, mesh.tag);
+    exists[0] = "EXISTS";
+    const std::string transaction = "MULTI\r\n" + commandOf(words) + commandOf(exists) + "EXEC\r\n";
+    std::deque<RedisClient> clients;
+    for (int i = 0; i < 50; i++) clients.emplace_back(mesh).socket().input += transaction;
+    mesh.carry();
+    for (RedisClient& client : clients) CHECK(client.heard().size() > keys * VALUE_BYTES_MAX);
+  }
 }
 
 TEST("clients are closed for whatever they make the node keep, and one that keeps only a name is not") {

@@ -4,8 +4,10 @@ namespace henge::redis {
 
 namespace {
 
-// A short string lies within its object.
-size_t bytesOf(const std::string& text) { return text.size() < sizeof text / 2 ? 0 : text.size(); }
+// A string of this size lies within its object.
+constexpr size_t INLINE_BYTES = 15;
+
+size_t bytesOf(const std::string& text) { return text.size() <= INLINE_BYTES ? 0 : text.size(); }
 
 }  // namespace
 

@@ -36,13 +36,21 @@ struct LongTask {
     return outcomes.size() + words.capacity() * sizeof(std::string_view) + (attempt ? attempt->keys.bytes() : 0);
   }
   size_t bytes() const { return sizeof *this + commands.size() + workingBytes(); }
-  bool isLarge() const { return workingBytes() > SMALL_BYTES_MAX || tries >= PAUSING_TRIES; }
+  bool isLarge() const { return wasLarge || workingBytes() > SMALL_BYTES_MAX || tries >= PAUSING_TRIES; }
+  // Frees its values and results. It begins anew when it goes on.
+  void putAside() {
+    wasLarge = isLarge();
+    attempt.reset();
+    Words().swap(words);
+    std::string().swap(outcomes);
+  }
 
   Origin origin;
   uint8_t level = 0;
   uint16_t slot = 0;
   std::string commands;
   uint32_t tries = 0;  // that have failed
+  bool wasLarge = false;
   std::optional<Attempt> attempt;
   Words words;  // of the attempt's command
   std::string outcomes;
