@@ -1,10 +1,11 @@
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { chromium } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
 import { isInstalled } from '../../bench/targets/process.js';
+import { Build } from '../../src/adapters/next/build.js';
 import { emptyShellOf } from '../../src/adapters/next/shells.js';
 import { Henge, type Keyspace } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
@@ -12,6 +13,7 @@ import { scratch, TestDaemon } from '../support/daemon.js';
 import { freeAddress } from '../support/fixed-cluster.js';
 import { App, Instance, largeText, Origin, PATIENCE } from '../support/next.js';
 import { itAgreesWithNext } from '../support/next-parity.js';
+import { RELEASES } from '../support/releases/builds.js';
 
 const hasChromium = isInstalled('chromium');
 if (!hasChromium && process.env.CI === 'true') throw new Error('CI needs chromium: apt-get install chromium');
@@ -19,6 +21,9 @@ if (!hasChromium) console.warn('skipped: a server action in a browser, which is 
 
 /** A path for each kind of entry that has tags. A name at its end is the tag, and the name of the data. */
 const KINDS = ['/isr', '/route', '/data/fetch', '/data/unstable', '/data/cached', '/data/remote'];
+const releaseIn = (name: string) => join(ROOT, 'dist-releases', name);
+const WITH_ADAPTER = RELEASES.filter(({ name }) => existsSync(join(releaseIn(name), 'dist-client/next.cjs')));
+
 /** The kinds of which the build has rendered early0 to early7. */
 const BUILT_KINDS = ['/page', '/route', '/built'];
 /** What some pages add to the name of their data. */
@@ -288,6 +293,38 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     const before = await client.namespace('next').stamp();
     await a.text(path, { headers: { 'x-prerender-revalidate': 'guess' } });
     expect(await client.namespace('next').stamp()).toBe(before);
+  });
+
+  it.each(WITH_ADAPTER)('shares entries and invalidations with the adapter of $name', async ({ name: commit }) => {
+    const copy = await app.copy('released');
+    await copy.install(releaseIn(commit));
+    const settings = { ...variables, HENGE_NAMESPACE: commit };
+    await using old = await Instance.start(copy, settings);
+    const entries = [...KINDS, '/classic'].map((kind) => fresh(kind));
+    const loads = await Promise.all(entries.map(({ path }) => cached(path, 0, [old])));
+    await invalidate(old, { tag: 'early7' });
+
+    await using today = await Instance.start(app, settings);
+    expect(await today.load('/page/early7')).toBeGreaterThan(0);
+    expect(await Promise.all(entries.map(({ path }) => today.load(path)))).toEqual(loads);
+    for (const { name, path } of entries) {
+      for (const [one, other] of [
+        [old, today],
+        [today, old],
+      ] as const) {
+        const before = await cached(path, 0, [one, other]);
+        if (path.startsWith('/classic')) await one.text(`/api/revalidate?path=${path}`);
+        else await invalidate(one, { tag: name });
+        expect(await other.load(path)).toBeGreaterThan(before);
+      }
+    }
+  });
+
+  it('takes the standalone copy for the same build', () => {
+    const [whole, standalone] = ['.next', '.next/standalone/dist-next/.next'].map((path) =>
+      Build.in(join(app.folder, path, 'server')),
+    );
+    expect(standalone?.fingerprint).toEqual(String(whole?.fingerprint));
   });
 
   describe('in two releases with one build id', () => {

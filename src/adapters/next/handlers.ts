@@ -1,5 +1,6 @@
 /** Makes the handlers, once for each process. */
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { resolve } from 'node:path';
 import { Build } from './build.js';
 import type { Durations, ResponseEntry, ServerContext } from './contract.js';
 import { connect } from './environment.js';
@@ -35,10 +36,13 @@ function makeHandlers(): Handlers | undefined {
   warnOfNewNext(log.warnings);
   const store = new Store(connect(log), log, AsyncLocalStorage.snapshot());
   const [loads, retries] = [new Loads(), new Retries()];
-  let known: { readonly build: Build | undefined } | undefined;
+  const builds = new Map<string, Build | undefined>();
+  let lastDir: string | undefined;
   const buildIn = (serverDistDir?: string) => {
-    known ??= { build: Build.in(serverDistDir ?? ownServerDistDir()) };
-    return known.build;
+    lastDir = serverDistDir ?? lastDir;
+    const dir = resolve(lastDir ?? ownServerDistDir());
+    if (!builds.has(dir)) builds.set(dir, Build.in(dir));
+    return builds.get(dir);
   };
   return {
     functions: new FunctionCache(store, loads, buildIn),
