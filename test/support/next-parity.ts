@@ -5,11 +5,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { freeAddress } from './fixed-cluster.js';
-import { type App, Instance, Origin } from './next.js';
+import { type App, Instance, Origin, PATIENCE } from './next.js';
 
-const STEPS = Number(process.env.HENGE_STEPS ?? 100);
+const STEPS = Number(process.env.HENGE_STEPS ?? 80);
 const SEED = Number(process.env.HENGE_SEED ?? 1);
 
 const PAGES = ['/page', '/isr', '/mixed'];
@@ -44,14 +44,32 @@ function stepsOf(seed: number, withFailures: boolean): Step[] {
       weight: 2,
       arbitrary: fc.record({ revalidate: fc.oneof(paths(CLASSIC_PAGES), fc.constant('/built/unpublished')) }),
     },
-    { weight: withFailures ? 2 : 0, arbitrary: fc.record({ isOriginDown: fc.boolean() }) },
+    { weight: withFailures ? 3 : 0, arbitrary: fc.record({ failing: paths([...PAGES, ...CLASSIC_PAGES, ...ROUTES]) }) },
   );
+  return (fc.sample(step, { seed, numRuns: STEPS, unbiased: true }) as (Step | { failing: string })[]).flatMap(
+    expanded,
+  );
+}
+
+/** Adds the steps that keep timing out of a sequence. */
+function expanded(step: Step | { readonly failing: string }): Step[] {
+  if ('failing' in step) {
+    const visit: Step = { get: step.failing, as: 'html' };
+    const tag = STALE.find((name) => step.failing.endsWith(name)) ?? 'menu';
+    // Next tries a failed page again after 30 s, so the page is ended before that.
+    const end: Step = { invalidate: { path: step.failing } };
+    return [
+      { invalidate: { tag, profile: 'max' } },
+      { isOriginDown: true },
+      visit,
+      visit,
+      { isOriginDown: false },
+      end,
+    ];
+  }
   // A navigation to an outdated page of the App Router starts two renders that race, so a visit renews the page first.
-  return (fc.sample(step, { seed, numRuns: STEPS, unbiased: true }) as Step[]).flatMap((one): Step[] =>
-    'get' in one && one.as === 'data' && PAGES.some((kind) => one.get.startsWith(kind))
-      ? [{ ...one, as: 'html' }, one]
-      : [one],
-  );
+  const isNavigation = 'get' in step && step.as === 'data' && PAGES.some((kind) => step.get.startsWith(kind));
+  return isNavigation ? [{ ...step, as: 'html' }, step] : [step];
 }
 
 /**
@@ -81,7 +99,11 @@ class Side implements AsyncDisposable {
     await Promise.all(this.#instances.map((instance) => instance.idle()));
   }
 
-  /** What can be seen of a step. */
+  get loads(): Record<string, number> {
+    return this.#origin.counts;
+  }
+
+  /** What a visitor sees of a step. */
   async run(step: Step): Promise<object> {
     if ('isOriginDown' in step) {
       this.#origin.isDown = step.isOriginDown;
@@ -93,7 +115,7 @@ class Side implements AsyncDisposable {
     const text = await response.text();
     await instance.idle();
     const { date: _date, ...headers } = Object.fromEntries(response.headers);
-    return { status: response.status, ...comparable(headers, text), loads: this.#origin.counts };
+    return { status: response.status, ...comparable(headers, text) };
   }
 
   #requestOf(step: Exclude<Step, { isOriginDown: boolean }>): [string, RequestInit?] {
@@ -127,6 +149,8 @@ export function itAgreesWithNext(setup: () => { readonly app: App; readonly seed
       const [expected, seen] = await Promise.all([reference.run(step), henge.run(step)]);
       const history = steps.slice(0, index + 1).map((one) => JSON.stringify(one));
       expect(seen, history.join(' ')).toEqual(expected);
+      // A render that Next has given up may still be fetching.
+      await vi.waitFor(() => expect(henge.loads, history.join(' ')).toEqual(reference.loads), PATIENCE);
     }
   });
 }

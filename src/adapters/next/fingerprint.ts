@@ -3,11 +3,11 @@
  * copy of a build, also for the standalone one, which has only the chunks that a route's trace lists.
  */
 import { createHash } from 'node:crypto';
-import { type Dirent, readdirSync, readFileSync } from 'node:fs';
+import { type Dirent, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 
 const MANIFESTS = ['../build-manifest.json', '../prerender-manifest.json', 'server-reference-manifest.json'];
-const TRACE = '.js.nft.json';
+const TRACE = '.nft.json';
 /** Reading more would delay the first request by seconds. The prerender manifest has the sizes of the others. */
 const PAGES_MAX = 5_000;
 
@@ -15,7 +15,11 @@ export function fingerprintOf(serverDistDir: string, withPages: boolean): string
   const root = resolve(serverDistDir);
   const files = ['app', 'pages'].flatMap((name) => filesIn(join(root, name))).sort();
   const chunksDir = join(root, 'chunks');
-  const traces = files.filter((file) => file.endsWith(TRACE));
+  // The standalone copy also lacks the chunks of pages that only the build renders.
+  const traces = files.filter(
+    (file) =>
+      file.endsWith(`.js${TRACE}`) && existsSync(file.slice(0, -TRACE.length)) && !file.includes('_global-error'),
+  );
   const traced = new Set(traces.flatMap(tracedBy).filter((file) => file.startsWith(chunksDir)));
   const code = [...files, ...(traces.length > 0 ? traced : filesIn(chunksDir))].filter((file) => file.endsWith('.js'));
   const pages = withPages ? files.filter((file) => /\.(html|body)$/.test(file)).slice(0, PAGES_MAX) : [];
