@@ -1,39 +1,11 @@
 // What one client can cost the others: the work of a turn and the memory of a connection, for every command at its
 // largest allowed input. The engines' own counts are compared with what the allocator sees.
-#include <malloc.h>
-
-#include <new>
 #include <set>
 
 #include "../commands/redis/databases.h"
 #include "../commands/redis/hashes.h"
 #include "../commands/redis/pattern.h"
-#include "support/redis_client.h"
-
-namespace {
-
-constexpr size_t MIB = 1024 * 1024;
-// Larger blocks are reserved rather than used (commands/buffers.h).
-constexpr size_t BLOCK_BYTES_MAX = 64 * MIB;
-size_t heapBytes = 0;
-size_t allocations = 0;
-
-size_t usedBytesOf(void* block) { return malloc_usable_size(block) < BLOCK_BYTES_MAX ? malloc_usable_size(block) : 0; }
-
-}  // namespace
-
-void* operator new(size_t bytes, const std::nothrow_t&) noexcept {
-  void* const block = malloc(bytes);
-  heapBytes += usedBytesOf(block);
-  allocations++;
-  return block;
-}
-void* operator new(size_t bytes) { return operator new(bytes, std::nothrow); }
-void operator delete(void* block) noexcept {
-  heapBytes -= usedBytesOf(block);
-  free(block);
-}
-void operator delete(void* block, size_t) noexcept { operator delete(block); }
+#include "support/measured.h"
 
 namespace {
 
@@ -41,54 +13,6 @@ using namespace mesh;
 
 constexpr size_t WORDS_MAX = 1024 * 1024;
 constexpr size_t QUEUED_MAX = 65'536;
-
-// Two nodes whose rounds are measured. Node 1 leads the keys with the tag `tag`.
-struct Measured : Mesh {
-  Measured() : Mesh({2}), tag(key(0)) {
-    chunkBytes = MIB;
-    for (const Wire& wire : {way(1, 2), way(2, 1)})
-      host(wire.from).sockets[wire.here].room = host(wire.to).sockets[wire.there].room = MIB;
-    onReading = [this] {
-      for (uint16_t node = 1; node <= 2; node++)
-        workNs = std::max(workNs, host(node).engine.session().budget().spentNs());
-    };
-  }
-
-  size_t held() { return host(1).engine.counts().heldBytes + host(2).engine.counts().heldBytes; }
-
-  // Sends the bytes as fast as the node reads them. Returns the last bytes of the replies.
-  std::string run(Socket& socket, std::string_view bytes) {
-    constexpr size_t TAIL_BYTES = 100;
-    const size_t heapBefore = heapBytes;
-    std::string tail;
-    socket.room = MIB;
-    workNs = rounds = roundAllocations = heldMax = uncountedBytes = 0;
-    for (bool isBusy = true; isBusy || !bytes.empty(); rounds++) {
-      CHECK(isBusy || socket.input.empty());
-      if (socket.input.empty()) {
-        socket.input = bytes.substr(0, chunkBytes);
-        bytes.remove_prefix(socket.input.size());
-      }
-      const size_t allocationsBefore = allocations;
-      isBusy = turn() || socket.isWatched;
-      roundAllocations = std::max(roundAllocations, allocations - allocationsBefore);
-      tail += socket.output.substr(socket.output.size() - std::min(socket.output.size(), TAIL_BYTES));
-      tail.erase(0, tail.size() - std::min(tail.size(), TAIL_BYTES));
-      socket.output.clear();
-      heldMax = std::max({heldMax, host(1).engine.counts().heldBytes, host(2).engine.counts().heldBytes});
-      // Strings and lists have room for twice their size.
-      uncountedBytes = std::max(uncountedBytes, heapBytes - std::min(heapBytes, heapBefore + 2 * held()));
-    }
-    return tail;
-  }
-
-  const std::string tag;
-  uint64_t workNs = 0;  // of the longest turn
-  size_t rounds = 0;
-  size_t roundAllocations = 0;
-  size_t heldMax = 0;
-  size_t uncountedBytes = 0;
-};
 
 // ---- every command ----
 
@@ -217,12 +141,6 @@ TEST("at its largest input, every command keeps to the budget of each turn, and 
   }
 }
 
-std::string multiOf(size_t count, const std::function<Texts(size_t)>& make) {
-  std::string bytes = "MULTI\r\n";
-  for (size_t i = 0; i < count; i++) bytes += commandOf(make(i));
-  return bytes;
-}
-
 TEST("the largest transactions take many short turns, at the leader and through another node") {
   struct Case {
     size_t count;
@@ -341,183 +259,6 @@ TEST("a walk matches one of the longest keys in a step, and finds all of them") 
   CHECK(keys.size() == KEYS && std::set<std::string>(keys.begin(), keys.end()).size() == KEYS);
   CHECK(mesh.host(1).worker->counters().requests - stepsBefore >= KEYS);
   CHECK_TEXT(client.ask("DBSIZE"), ":40");
-}
-
-// ---- long tasks ----
-
-// Queues a transaction that adds 20,000 to the counter, and lets its task begin.
-void beginLongTask(Measured& mesh, RedisClient& client) {
-  client.send(multiOf(20'000, [&](size_t) { return Texts{"INCR", mesh.tag}; }));
-  client.replies();
-  client.socket().input += "EXEC\r\n";
-  const auto hasBegun = [](const Connection& one) { return !one.longTasks.empty() && one.longTasks.front().attempt; };
-  ConnectionTable& connections = mesh.host(1).engine.session().connections();
-  while (std::none_of(connections.begin(), connections.end(), hasBegun)) CHECK(mesh.turn());
-}
-
-TEST("commands that pause at every chance give the same replies") {
-  std::string heard[2];
-  for (const bool isPausing : {false, true}) {
-    Measured mesh;
-    mesh.readingNs = isPausing ? 3 * Budget::TURN_NS : 0;
-    std::string keys;
-    std::string pairs;
-    for (int i = 0; i < 300; i++) {
-      keys += " " + mesh.tag + std::to_string(i % 200);
-      pairs += " " + mesh.tag + std::to_string(i % 150) + " " + std::to_string(i);
-    }
-    const std::string h = " " + mesh.tag + "h";
-    const std::string script =
-        joined({"MSETNX", pairs, "; MSETNX", pairs, "; MGET a b", keys, "; EXISTS", keys, "; HSET", h, pairs,
-                "; HMGET", h, keys, "; HSCAN", h, " 0 MATCH *1?; HDEL", h, keys, "; DEL", keys, "; MSET", pairs,
-                "; SELECT 1; MGET", keys, "; SELECT 0; DEL", keys});
-    for (uint16_t node = 1; node <= 2; node++) {
-      RedisClient client(mesh, node);
-      heard[isPausing ? 1 : 0] += client.ask(script);
-      heard[isPausing ? 1 : 0] += client.ask(joined({"WATCH", keys, "; UNWATCH; MULTI; ", script, "; DBSIZE; EXEC"}));
-    }
-  }
-  CHECK(heard[0] == heard[1] && !contains(heard[0], "-ERR"));
-}
-
-TEST("commands that arrive in parts and run in many turns keep their keys in order") {
-  Measured mesh;
-  Texts mset{"MSET"};
-  Texts mget{"MGET"};
-  std::string values;
-  for (int i = 0; i < 30'000; i++) {
-    mset.insert(mset.end(), {"key" + std::to_string(i), std::to_string(i)});
-    mget.push_back("key" + std::to_string(i));
-    values += (i == 0 ? "[" : ",") + std::to_string(i);
-  }
-  for (const size_t chunkBytes : {size_t{1'000}, MIB}) {
-    mesh.chunkBytes = chunkBytes;
-    RedisClient client(mesh);
-    client.send(commandsOf(chunkBytes == MIB ? "SELECT 0" : "SELECT 1") + commandOf(mset) + commandOf(mget) +
-                "MULTI\r\n" + commandOf(mget) + commandOf(mset) + "EXEC\r\n");
-    CHECK(client.heard() == joined({"+OK; +OK; ", values, "]; +OK; +QUEUED; +QUEUED; [", values, "],+OK]"}));
-  }
-}
-
-TEST("other clients are served during a long transaction, and see none of it before its end") {
-  for (uint16_t node = 1; node <= 2; node++) {
-    Measured mesh;
-    RedisClient client(mesh, node);
-    RedisClient other(mesh, node);
-    beginLongTask(mesh, client);
-    other.socket().input += commandsOf("GET " + mesh.tag);
-    for (int i = 0; i < 4; i++) mesh.turn();
-    CHECK_TEXT(other.heard(), "(nil)");
-    mesh.carry();
-    CHECK_TEXT(other.ask("GET " + mesh.tag), "20000");
-  }
-}
-
-TEST("requests of another node do not wait for the turns of all heavy clients") {
-  constexpr size_t HEAVY = 60;
-  Measured mesh;
-  RedisClient forwarded(mesh, 2);
-  std::deque<RedisClient> heavy;
-  for (size_t i = 0; i < HEAVY; i++) heavy.emplace_back(mesh).socket().input = joined(Texts(100, "DBSIZE\r\n"));
-  // A step of a walk makes the forwarding connection a slow one.
-  forwarded.socket().input = commandsOf("DBSIZE");
-  while (forwarded.heard().empty()) mesh.turn();
-  forwarded.socket().input = commandsOf("GET " + mesh.tag);
-  size_t rounds = 0;
-  for (; forwarded.socket().output.empty(); rounds++) mesh.turn();
-  CHECK(rounds < HEAVY / 2 && heavy[0].replies().size() < 100);
-}
-
-TEST("a long transaction on a key that changes in every round succeeds, and loses no update") {
-  Measured mesh;
-  RedisClient client(mesh);
-  RedisClient other(mesh);
-  beginLongTask(mesh, client);
-  size_t increments = 0;
-  for (; client.socket().output.empty(); increments++, mesh.turn()) {
-    CHECK(increments < 1'000);
-    other.socket().input += commandsOf("INCR " + mesh.tag);
-  }
-  mesh.carry();
-  CHECK(beginsWith(client.heard(), "[:"));
-  CHECK_TEXT(client.ask("GET " + mesh.tag), std::to_string(20'000 + increments));
-}
-
-TEST("a leader that stops does not finish a long task, and its entry says that it was not applied") {
-  Measured mesh;
-  RedisClient client(mesh, 2);
-  beginLongTask(mesh, client);
-  mesh.host(1).engine.dismissClients();
-  mesh.pass(6'000);
-  CHECK(contains(client.heard(), "it was not applied") && mesh.writes() == 0);
-}
-
-TEST("an entry waits for a long task beyond the time for which a leader may be silent") {
-  Measured mesh;
-  RedisClient client(mesh, 2);
-  beginLongTask(mesh, client);
-  mesh.readingNs = 3 * Budget::TURN_NS;
-  size_t readings = 0;
-  mesh.onReading = [&] { readings++; };
-  while (mesh.turn()) mesh.host(2).engine.tick();
-  CHECK(readings * mesh.readingNs > 2 * Forwarder::SILENCE_MS_MAX * 1'000'000);
-  CHECK(beginsWith(client.heard(), "[:1,:2,"));
-}
-
-// ---- memory ----
-
-TEST("long tasks of many clients run one after the other, so that none is closed for its memory") {
-  // The smaller tasks hold their values for several turns.
-  for (const size_t keys : {size_t{12}, size_t{30}}) {
-    Measured mesh;
-    mesh.host(1).engine.limit({UINT32_MAX, 0, 48 * MIB});
-    RedisClient(mesh).call({"SET", mesh.tag, std::string(VALUE_BYTES_MAX, 'v')});
-    Texts words(1 + keys, mesh.tag);
-    words[0] = "MGET";
-    Texts exists(12'000, mesh.tag);
-    exists[0] = "EXISTS";
-    const std::string transaction = "MULTI\r\n" + commandOf(words) + commandOf(exists) + "EXEC\r\n";
-    std::deque<RedisClient> clients;
-    for (int i = 0; i < 50; i++) clients.emplace_back(mesh).socket().input += transaction;
-    mesh.carry();
-    for (RedisClient& client : clients) CHECK(client.heard().size() > keys * VALUE_BYTES_MAX);
-  }
-}
-
-TEST("clients are closed for whatever they make the node keep, and one that keeps only a name is not") {
-  const std::string word(60'000, 'w');
-  const std::string keepers[] = {
-      commandOf({"WATCH", word + "1", word + "2", word + "3"}),
-      "MULTI\r\n" + joined(Texts(3, commandOf({"ECHO", word}))),
-      commandOf({"MGET", word, word, word, word}).substr(0, 3 * word.size()),
-      commandOf(Texts(20, word)).substr(0, 4 * word.size()),
-  };
-  for (const std::string& keeper : keepers) {
-    Measured mesh;
-    Engine& engine = mesh.host(1).engine;
-    engine.limit({UINT32_MAX, 0, 4 * MIB});
-    RedisClient named(mesh);
-    named.call({"CLIENT", "SETNAME", std::string(1'000, 'n')});
-    mesh.pass(3'000);
-    const size_t heapBefore = heapBytes;
-    for (int i = 0; i < 100; i++) {
-      RedisClient client(mesh);
-      client.send(keeper);
-      std::string().swap(client.socket().input);
-    }
-    CHECK(engine.counts().refused > 70 && heapBytes < heapBefore + 10 * MIB);
-    CHECK_TEXT(named.ask("PING"), "+PONG");
-  }
-}
-
-TEST("a few bytes behind a large command do not keep its memory") {
-  Measured mesh;
-  RedisClient client(mesh);
-  const std::string bytes = commandOf(Texts(8, std::string(VALUE_BYTES_MAX, 'w'))) + "*1\r\n";
-  const size_t heapBefore = heapBytes;
-  client.send(bytes);
-  std::string().swap(client.socket().input);
-  CHECK(heapBytes < heapBefore + VALUE_BYTES_MAX);
 }
 
 }  // namespace
