@@ -16,8 +16,8 @@ const HEADER = new URL('../native/store/spec.h', import.meta.url);
 
 /** Closed sets of numbers: the compiler is to notice when a switch forgets one. */
 const ENUM_CLASSES = new Set(['Opcode', 'Status']);
-/** JavaScript negotiates versions and features. */
-const NOT_NATIVE = new Set(['Feature', 'PROTOCOL_VERSION_MIN']);
+/** JavaScript negotiates versions. */
+const NOT_NATIVE = new Set(['PROTOCOL_VERSION_MIN']);
 
 const spec = await importTypeScript(SPEC);
 const wanted = render(spec);

@@ -68,6 +68,11 @@ napi_value wholeSlots(const Call& call, WorkerBox& box) {
   return invoke(call, box.worker().wholeSlots(), Method);
 }
 
+template <auto Method>
+napi_value clearing(const Call& call, WorkerBox& box) {
+  return invoke(call, box.worker().clearing(), Method);
+}
+
 napi_value recordsIn(const Call& call, WorkerBox& box) {
   return invoke(call, box.worker().collector(), &Collector::recordsIn);
 }
@@ -132,6 +137,9 @@ std::vector<Method> slotMethods() {
       {"digest", locked<wholeSlots<&WholeSlots::digest>>},
       {"digestStep", locked<wholeSlots<&WholeSlots::digestStep>>},
       {"forgotten", locked<wholeSlots<&WholeSlots::forgotten>>},
+      {"drops", locked<clearing<&Clearing::drops>>},
+      {"discardedByClears", locked<clearing<&Clearing::discarded>>},
+      {"resendAfterClears", locked<clearing<&Clearing::resendAfterClears>>},
   };
 }
 

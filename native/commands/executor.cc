@@ -25,7 +25,7 @@ Pending pendingOf(const Operation& operation, const Asker& asker) {
 
 Executor::Executor(Worker& worker, LinkOutlet& links)
     : worker_(worker),
-      leader_(worker.store(), worker.copies(), worker.intake(), worker.collector(), links, *this) {}
+      leader_(worker.store(), worker.copies(), worker.intake(), worker.collector(), worker.clearing(), links, *this) {}
 
 bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char* out, Answer* answer) {
   *answer = leader_.isFull() ? answerOf(Status::BUSY) : worker_.execute(operation, out);
@@ -60,10 +60,10 @@ Status Executor::commit(std::vector<Change>* changes, uint8_t level, const Asker
 
 void Executor::confirmed(const Pending& pending) { tell(pending, pending.answer, pending.value); }
 
-// A read may be repeated. A write may have been applied.
+// A read or a clear may be repeated. A write may have been applied.
 void Executor::failed(const Pending& pending) {
-  const bool isRead = pending.kind == Pending::Kind::READ;
-  tell(pending, answerOf(isRead ? Status::NOT_READY : Status::NOT_ENOUGH_REPLICAS), {});
+  const bool isWrite = pending.kind == Pending::Kind::WRITE;
+  tell(pending, answerOf(isWrite ? Status::NOT_ENOUGH_REPLICAS : Status::NOT_READY), {});
 }
 
 void Executor::outdated(Pending pending) {

@@ -63,8 +63,9 @@ Entry FillLeases::findToken(const Operation& operation) const {
   if (!entry.exists() || Record(view_, entry.offset()).isExpired(store_.chunkMs())) return {};
   const Version version = Record(view_, entry.offset()).version();
   const uint32_t leaderEpoch = view_.slots[operation.slot].leaderEpoch;
-  const uint64_t clearedAt = view_.header->clearedAt[clearGroupOf(operation.key)].load();
-  const bool isGood = version.epoch >= leaderEpoch && version.time > clearedAt;
+  ClearMarks& marks = store_.clears();
+  const bool isCleared = marks.find(operation.key, version) != nullptr || !(marks.forgotten().version() < version);
+  const bool isGood = version.epoch >= leaderEpoch && !isCleared;
   return isGood ? entry : Entry();
 }
 

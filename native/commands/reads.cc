@@ -27,6 +27,8 @@ Answer Reads::get(const Operation& operation, char* out) {
     const bool isLacking = (answer.hints & protocol::Hint::LACKING) != 0;
     // An absent key may have had any version that its slot has forgotten (docs/replication.md, rule 11).
     if (isDegraded && !isLacking && answer.version.isZero()) answer.version = view_.slots[operation.slot].floor();
+    const ClearMark* mark = isDegraded ? store_.clears().find(operation.key, answer.version) : nullptr;
+    if (mark != nullptr) answer.version = mark->version();
     return answer;
   }
   const Record record(view_, entry.offset());

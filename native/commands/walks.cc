@@ -9,14 +9,13 @@ namespace henge {
 
 namespace {
 
-// The time that a step of a scan or clear may take, and the time that each part of it is taken to need. Counting
+// The time that a step of a scan may take, and the time that each part of it is taken to need. Counting
 // instead of measuring makes the simulator's runs repeatable.
 constexpr int32_t STEP_NS = 500'000;
 constexpr int32_t SEGMENT_NS = 25;
 constexpr int32_t HOME_NS = 35;
 constexpr uint32_t KEY_BYTES_PER_NS = 8;
 constexpr int32_t RECORD_NS = 130;
-constexpr int32_t DELETE_NS = 500;
 
 // A client's cursor: a segment and its cursor in one word, plus 1, since 0 means "from the beginning" and "at the end".
 struct Cursor {
@@ -47,7 +46,7 @@ uint64_t Walks::step(uint64_t cursor, Visit visit) {
   Cursor at = Cursor::from(cursor);
   for (int32_t leftNs = STEP_NS; leftNs > 0 && at.segment < view_.geometry.segments; leftNs -= SEGMENT_NS) {
     const uint64_t before = at.within;
-    const bool mayHaveItems = before > 0 || hasItems(at.segment);
+    const bool mayHaveItems = before > 0 || store_.hasItems(at.segment);
     if (mayHaveItems) leftNs -= HOME_NS * static_cast<int32_t>(HOMES_PER_LOCK);
     at.within = mayHaveItems ? visit(at.segment, before, &leftNs) : SEGMENT_END;
     if (at.within >= SEGMENT_END) {
@@ -59,11 +58,6 @@ uint64_t Walks::step(uint64_t cursor, Visit visit) {
   return at.segment < view_.geometry.segments ? at.word() : 0;
 }
 
-bool Walks::hasItems(uint32_t segment) {
-  const Guard guard(store_.locker(), &view_.segments[segment]);
-  return !guard.holds() || view_.segments[segment].items > 0;
-}
-
 uint64_t Walks::scan(uint64_t cursor, std::string_view prefix, KeyList* list) {
   std::string key;
   const uint64_t next = step(cursor, [&](uint32_t segment, uint64_t from, int32_t* leftNs) {
@@ -71,7 +65,7 @@ uint64_t Walks::scan(uint64_t cursor, std::string_view prefix, KeyList* list) {
     const auto add = [&](Index& index, const Entry& entry, const KeyPlace& place) {
       *leftNs -= RECORD_NS + static_cast<int32_t>(Record(view_, entry.offset()).keyBytes() / KEY_BYTES_PER_NS);
       const Record record(view_, entry.offset());
-      if (record.isExpired(store_.chunkMs()) || !begins(record, prefix, &key)) return true;
+      if (store_.isGone(record) || !begins(record, prefix, &key)) return true;
       // A cursor cannot tell keys of the same rank apart, so they belong together.
       const uint32_t rank = index.rankOf(place.hash);
       const bool isOther = std::exchange(last, rank) != rank;
@@ -83,75 +77,6 @@ uint64_t Walks::scan(uint64_t cursor, std::string_view prefix, KeyList* list) {
   });
   // Unless they are more than an answer holds: then the others are passed over.
   return next != 0 && next == cursor && list->keys > 0 ? next + CURSORS_PER_RANK : next;
-}
-
-// A time that no version here exceeds. It may be ahead of this node's clock, if a leader's clock was.
-uint64_t Walks::latestStamp() const {
-  uint64_t latest = store_.chunkMs() << 16 | 0xffff;
-  for (uint32_t i = 0; i < view_.geometry.segments; i++) {
-    const uint64_t clock = __atomic_load_n(&view_.segments[i].clock, __ATOMIC_RELAXED);
-    if (clock > latest) latest = clock;
-  }
-  return latest;
-}
-
-Cleared Walks::clear(uint64_t cursor, std::string_view prefix, uint64_t* horizon, uint64_t* next,
-                      const std::function<void(const Written&)>& sent,
-                     const std::function<bool(std::string_view key)>& isMeant) {
-  if (*horizon == 0) {
-    // Ends the fill leases of these keys: a value that is being loaded may be as old as those that this clear deletes,
-    // and would be stored with a version above the horizon.
-    const uint64_t clearedAt = latestStamp();
-    for (uint32_t group = 0; group < CLEAR_GROUPS; group++) {
-      if (prefix.size() < 2 || group == clearGroupOf(prefix)) view_.header->clearedAt[group].store(clearedAt);
-    }
-    store_.readClock();
-    *horizon = latestStamp();
-    // Watchers may remember items that were evicted. The clear finds nothing to delete for them, and notes no event.
-    if (store_.events().areWatched()) store_.events().note(EVENT_CLEARED, prefix);
-  }
-  Cleared cleared;
-  uint32_t frames = 0;
-  std::vector<std::string> keys;
-  std::string key;
-  *next = step(cursor, [&](uint32_t segment, uint64_t from, int32_t* leftNs) {
-    keys.clear();
-    const auto take = [&](Index& index, const Entry& entry, const KeyPlace& place) {
-      *leftNs -= RECORD_NS;
-      const Record record(view_, entry.offset());
-      if (!begins(record, prefix, &key) || record.version().time > *horizon) return true;
-      if (isMeant && !isMeant(key)) return true;
-      if (view_.slots[place.slot].state == static_cast<uint8_t>(SlotState::PRIMARY)) {
-        keys.push_back(key);  // deleted below: a tombstone is a write, which takes the lock itself
-      } else {
-        // The leader deletes what it has. It may have evicted this item, and would then send no tombstone for it.
-        view_.rememberVersion(place.hash, place.slot, record.version());
-        index.remove(entry);
-      }
-      return true;
-    };
-    const uint64_t to = store_.visitHomes(segment, from, HOMES_PER_LOCK, ALL_SLOTS, take);
-    for (const std::string& one : keys) {
-      Operation operation;
-      operation.opcode = protocol::Opcode::DELETE;
-      operation.key = one;
-      store_.prepare(&operation, 1);
-      writes_.forgetWritten();
-      *leftNs -= DELETE_NS;
-      const protocol::Status status = writes_.remove(operation).status;
-      if (status != protocol::Status::OK && status != protocol::Status::NOT_FOUND) {
-        cleared.status = status;
-        return from;
-      }
-      cleared.deleted += status == protocol::Status::OK ? 1 : 0;
-      if (writes_.written().linkCount == 0) continue;
-      sent(writes_.written());
-      // If the rings overflowed, the replicas would miss deletes and need catch-up.
-      if (++frames >= view_.ringEntries / 8) *leftNs = 0;
-    }
-    return to;
-  });
-  return cleared;
 }
 
 }  // namespace henge

@@ -1,9 +1,7 @@
-// Clients' walks through many items: scans and clears by prefix. Each call is one step, and returns a cursor.
+// Clients' scans through many items, by prefix. Each call is one step, and returns a cursor.
 #pragma once
 
-#include <functional>
-
-#include "writes.h"
+#include "../store/store.h"
 
 namespace henge {
 
@@ -31,33 +29,19 @@ struct KeyList {
   }
 };
 
-// The result of a step of a clear. The step ends before the first key that cannot be deleted now; `status` says why.
-struct Cleared {
-  uint32_t deleted = 0;
-  protocol::Status status = protocol::Status::OK;
-};
-
 class Walks {
  public:
-  Walks(Store& store, Writes& writes) : store_(store), view_(store.view()), writes_(writes) {}
+  explicit Walks(Store& store) : store_(store), view_(store.view()) {}
 
   // Adds keys with this prefix to the list until it has enough. Returns the next cursor, 0 at the end.
   uint64_t scan(uint64_t cursor, std::string_view prefix, KeyList* list);
-  // Deletes keys with this prefix that were written before the clear's first step. `sent` is called for every write
-  // that goes to replicas. `isMeant`, if given, may spare keys.
-  Cleared clear(uint64_t cursor, std::string_view prefix, uint64_t* horizon, uint64_t* next,
-                const std::function<void(const Written&)>& sent,
-                const std::function<bool(std::string_view key)>& isMeant = nullptr);
 
  private:
   template <typename Visit>
   uint64_t step(uint64_t cursor, Visit visit);
-  bool hasItems(uint32_t segment);
-  uint64_t latestStamp() const;
 
   Store& store_;
   View& view_;
-  Writes& writes_;
 };
 
 }  // namespace henge

@@ -4,11 +4,13 @@
 
 #include <memory>
 
+#include "../replication/clearing.h"
 #include "../replication/collector.h"
 #include "../replication/intake.h"
 #include "commits.h"
 #include "reads.h"
 #include "walks.h"
+#include "writes.h"
 
 namespace henge {
 
@@ -28,6 +30,7 @@ class Worker {
   const Copies& copies() const { return copies_; }
   Intake& intake() { return intake_; }
   Collector& collector() { return collector_; }
+  Clearing& clearing() { return clearing_; }
   WholeSlots& wholeSlots() { return wholeSlots_; }
   Walks& walks() { return walks_; }
   Commits& commits() { return commits_; }
@@ -47,11 +50,12 @@ class Worker {
   WholeSlots wholeSlots_{store_, copies_};
   Intake intake_{store_, copies_, wholeSlots_};
   Collector collector_{store_, copies_};
+  Clearing clearing_{store_, copies_};
   Admission admission_{store_, copies_};
   FillLeases leases_{store_};
   Reads reads_{store_, admission_, leases_};
   Writes writes_{store_, copies_, admission_, leases_};
-  Walks walks_{store_, writes_};
+  Walks walks_{store_};
   Commits commits_{store_, copies_, admission_};
 };
 

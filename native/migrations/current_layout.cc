@@ -43,6 +43,8 @@ class CurrentLayout final : public Source {
     return 0;
   }
 
+  const View* clearMarks() const override { return &view_; }
+
  private:
   Item itemOf(const Record& record) {
     const KeyPlace place = record.place();

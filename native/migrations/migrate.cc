@@ -103,7 +103,8 @@ uint64_t copyRecords(Source& source, Memory& memory) {
   Copies copies(view, store.locker());
   WholeSlots wholeSlots(store, copies);
   Intake intake(store, copies, wholeSlots);
-  uint64_t refused = 0;
+  // Marks come first, so that they keep their items out.
+  uint64_t refused = source.clearMarks() == nullptr || store.clears().copyFrom(*source.clearMarks()) ? 0 : 1;
   uint64_t count = 0;
   const uint64_t damaged = source.read([&](const Item& item) {
     if (count++ % ITEMS_PER_CHUNK == 0) store.beginChunk();

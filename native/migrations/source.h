@@ -16,6 +16,9 @@ struct Source {
   // the call. Returns the number of records that were damaged.
   virtual uint64_t read(const std::function<void(const Item&)>& visit) = 0;
 
+  // Null: the layout has no clear marks.
+  virtual const View* clearMarks() const { return nullptr; }
+
   Geometry geometry;
   HashSeed seed;
   std::string nodeName;

@@ -86,6 +86,7 @@ uint64_t Collector::collectItems(const Extract& wanted, uint64_t from, Collected
   const auto add = [&](Index& index, const Entry& entry, const KeyPlace& place) {
     const Record record(view_, entry.offset());
     if (record.version().time >> 16 < wanted.sinceMs) return true;
+    if (store_.isCleared(record)) return true;
     if (wanted.isHotOnly && Learner::isNew(record.head()->heat)) return true;
     Item item;
     store_.readItem(record, place, &item);
@@ -119,7 +120,7 @@ bool Collector::describe(const KeyPlace& place, int link, Written* out) {
   if (!entry.exists()) entry = index.findTombstone(place.hash, place.slot);
   if (!entry.exists()) return false;
   const Record record(view_, entry.offset());
-  if (record.isExpired(store_.chunkMs())) return false;
+  if (store_.isGone(record)) return false;
   *out = Written{};
   store_.readItem(record, place, out);
   // The record may be gone when the caller sends this.

@@ -1,7 +1,5 @@
 #include "installer.h"
 
-#include <time.h>
-
 #include <algorithm>
 
 #include "../store/evictor.h"
@@ -66,17 +64,6 @@ void setState(const View& view, uint16_t slot, const SlotMoment& moment) {
 }
 
 }  // namespace
-
-InstallLock::InstallLock(View& view, uint32_t place) : lock_(view.header->installLock) {
-  const uint32_t mine = lockWord(place, view.places[place].incarnation.load());
-  for (;;) {
-    uint32_t word = 0;
-    if (lock_.compare_exchange_strong(word, mine)) return;
-    if (isHolderDead(view, word) && lock_.compare_exchange_strong(word, mine)) return;
-    const timespec nap{0, static_cast<long>(SLEEP_NS)};
-    nanosleep(&nap, nullptr);
-  }
-}
 
 void putFirst(Row* row, uint32_t rank) {
   std::rotate(row->entries, row->entries + rank, row->entries + rank + 1);

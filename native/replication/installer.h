@@ -17,15 +17,9 @@
 namespace henge {
 
 // The lock for installing epochs, and for adding and removing peers in their table.
-class InstallLock {
+class InstallLock : WordLock {
  public:
-  InstallLock(View& view, uint32_t place);
-  ~InstallLock() { lock_.store(0, std::memory_order_release); }
-  InstallLock(const InstallLock&) = delete;
-  InstallLock& operator=(const InstallLock&) = delete;
-
- private:
-  std::atomic<uint32_t>& lock_;
+  InstallLock(View& view, uint32_t place) : WordLock(view, &view.header->installLock, Locker(view, place).word()) {}
 };
 
 class Installer {

@@ -121,6 +121,11 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
       result = Applied::STALE;
       break;
     }
+    if (!isTombstone && store_.clears().find(item.key, item.version) != nullptr) {
+      view_.header->clears.discarded.fetch_add(1, std::memory_order_relaxed);
+      result = Applied::REFUSED_GHOST;
+      break;
+    }
     Index index = store_.indexOf(place.slot);
     Entry entry =
         isTombstone ? index.findLiveHash(place.hash, place.slot) : index.find(place.hash, place.slot, item.key);

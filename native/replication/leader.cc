@@ -18,22 +18,22 @@ Status statusOf(const Reply& reply) { return static_cast<Status>(reply.status); 
 
 }  // namespace
 
-Leader::Leader(Store& store, Copies& copies, Intake& intake, Collector& collector, LinkOutlet& outlet,
-               Verdicts& verdicts)
+Leader::Leader(Store& store, Copies& copies, Intake& intake, Collector& collector, Clearing& clearing,
+               LinkOutlet& outlet, Verdicts& verdicts)
     : store_(store),
       copies_(copies),
       intake_(intake),
       collector_(collector),
+      clearing_(clearing),
       outlet_(outlet),
       verdicts_(verdicts),
       epoch_(copies.installedEpoch()) {}
 
-bool Leader::linkUp(int32_t connection, uint16_t node) {
-  const auto isThere = [node](const std::unique_ptr<Link>& link) { return link != nullptr && link->node() == node; };
-  if (std::any_of(links_.begin(), links_.end(), isThere)) return false;
+bool Leader::linkUp(int32_t connection, uint16_t node, uint32_t features) {
+  if (linkTo(node) != nullptr) return false;
   const int handle = copies_.openLink(node);
   if (handle < 0) return false;
-  links_[static_cast<size_t>(handle)] = std::make_unique<Link>(connection, node, handle);
+  links_[static_cast<size_t>(handle)] = std::make_unique<Link>(connection, node, handle, features);
   mustAskOthers_ = true;
   askAgainAtMs_ = 0;
   return true;
@@ -41,6 +41,14 @@ bool Leader::linkUp(int32_t connection, uint16_t node) {
 
 void Leader::linkDown(int32_t connection) {
   Link* found = linkOf(connection);
+  for (const uint64_t ticket : pendings_.tickets()) {
+    const Pending& pending = *pendings_.find(ticket);
+    if (pending.kind != Pending::Kind::CLEAR) continue;
+    // A caller that is gone may repeat its clear, and then write again before this one goes on. The next link may reach
+    // a process that has missed the earlier rounds.
+    const bool wasAsked = found != nullptr && pending.asked.test(static_cast<size_t>(found->handle()));
+    if (wasAsked || pending.asker.connection == connection) fail(pending);
+  }
   if (found == nullptr) return;
   const std::unique_ptr<Link> link = std::move(links_[static_cast<size_t>(found->handle())]);
   copies_.closeLink(link->handle());
@@ -51,6 +59,7 @@ void Leader::linkDown(int32_t connection) {
 uint32_t Leader::beginOwn(int32_t connection, size_t bytes, uint32_t handOverEpoch) {
   Link* link = linkOf(connection);
   if (link == nullptr || !link->mayBeginOwn()) return 0;
+  tellMarks(*link);
   const uint32_t id = link->takeId();
   link->beganOwn({id, static_cast<uint32_t>(bytes), handOverEpoch});
   weigh(*link);
@@ -66,6 +75,13 @@ uint32_t Leader::takeEpochAhead() {
 Link* Leader::linkOf(int32_t connection) {
   for (const std::unique_ptr<Link>& link : links_) {
     if (link != nullptr && link->connection() == connection) return link.get();
+  }
+  return nullptr;
+}
+
+Link* Leader::linkTo(uint16_t node) {
+  for (const std::unique_ptr<Link>& link : links_) {
+    if (link != nullptr && link->node() == node) return link.get();
   }
   return nullptr;
 }
@@ -113,6 +129,11 @@ bool Leader::hear(int32_t connection, const Reply& reply) {
       break;
     case UnderWay::Kind::USED:
       sendMissing(*link, reply.value);
+      break;
+    case UnderWay::Kind::CLEAR_ROUND:
+      hearRound(*request, reply);
+      break;
+    case UnderWay::Kind::CLEAR_MARKS:
       break;
   }
   weigh(*link);
@@ -213,14 +234,6 @@ void Leader::sendTo(Link& link, const Written& written, uint64_t ticket) {
         [&](uint32_t id) { return outlet_.sendWrite(link.connection(), id, written); });
 }
 
-// Begins a request on a link. `send` sends its frame, and returns its bytes.
-template <typename Send>
-void Leader::begin(Link& link, uint64_t ticket, UnderWay::Kind kind, Send send) {
-  const uint32_t id = link.takeId();
-  link.began({id, static_cast<uint32_t>(send(id)), ticket, kind});
-  weigh(link);
-}
-
 // Tells replicas which items clients read, so that they keep them when memory is full (docs/replication.md, rule 39).
 void Leader::sendUses() {
   for (const Use& use : store_.uses()) {
@@ -255,6 +268,7 @@ void Leader::read(Pending pending) {
   const Question question{copies_.installedEpoch(), opened->slot, opened->answer.version, opened->key};
   for (uint8_t i = 0; i < opened->answer.rowLinkCount; i++) {
     Link& link = *links_[opened->answer.rowLinks[i]];
+    tellMarks(link);
     begin(link, ticket, UnderWay::Kind::QUERY,
           [&](uint32_t id) { return outlet_.sendQuery(link.connection(), id, question); });
   }
@@ -274,6 +288,7 @@ void Leader::vote(int link, uint64_t ticket, bool isFor) {
   Pending* pending = pendings_.find(ticket);
   if (pending == nullptr) return;
   if (pending->kind == Pending::Kind::WRITE) return voteOnWrite(pending, static_cast<size_t>(link), isFor);
+  if (pending->kind == Pending::Kind::CLEAR) return fail(*pending);
   pending->outstanding--;
   if (isFor) pending->needed--;
   if (pending->needed == 0) confirm(*pending);
@@ -355,7 +370,8 @@ void Leader::look(uint64_t nowNs) {
       Pending* pending = pendings_.find(ticket);
       const bool isLed = copies_.leads(pending->slot);
       if (isLed && copies_.leaderEpochOf(pending->slot) == pending->leaderEpoch) pending->ledInEpoch = epoch_;
-      if (pending->kind == Pending::Kind::READ && !isLed) fail(*pending);
+      const bool isOfOldEpoch = pending->kind == Pending::Kind::CLEAR && pending->round.epoch != epoch_;
+      if (isOfOldEpoch || (pending->kind == Pending::Kind::READ && !isLed)) fail(*pending);
     }
   }
   if (mustAskOthers_ && nowMs >= askAgainAtMs_) askOthers(nowMs);

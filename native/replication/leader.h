@@ -9,6 +9,7 @@
 //      another node leads the slot now and has taken everything over ─▶ that node has the write
 //   quorum read: QUERY asks the replicas for the version that was read; the client's answer waits until enough have it.
 //      a replica has a newer version ─▶ this node takes it, and reads again
+//   clear: all present nodes answer each of its rounds (leader_clears.cc)
 //
 // The rings in shared memory and the queues of the links have the same writes in the same order. So after this
 // process's death, another one knows which writes may not have arrived. The leader knows no socket
@@ -50,12 +51,14 @@ class Leader {
   // epoch takes some tens of milliseconds.
   static constexpr uint64_t ASK_AGAIN_MS = 20;
 
-  Leader(Store& store, Copies& copies, Intake& intake, Collector& collector, LinkOutlet& outlet, Verdicts& verdicts);
+  Leader(Store& store, Copies& copies, Intake& intake, Collector& collector, Clearing& clearing, LinkOutlet& outlet,
+         Verdicts& verdicts);
 
   // ---- links ----
 
   // Makes the connection the link to a node. False: the node has a link already, or all links are taken.
-  bool linkUp(int32_t connection, uint16_t node);
+  // `features`: the bits of protocol::Feature that both nodes have.
+  bool linkUp(int32_t connection, uint16_t node, uint32_t features);
   // The connection ended: all its requests under way count as not answered.
   void linkDown(int32_t connection);
   // Notes a request of JavaScript, which the caller sends with the returned id. 0: there is no link, or it has too many
@@ -82,6 +85,9 @@ class Leader {
   void send(const Written& written, uint64_t ticket = 0);
   // Keeps a quorum read that has just run, until enough replicas have the version it read.
   void read(Pending pending);
+  // Marks the scope as cleared on all present nodes (clearing.h). No result: the request waits for them.
+  // *isEverywhere: no node needs a CLEAR of its own, as one of a release without marks does.
+  std::optional<protocol::Status> clear(const ClearScope& scope, uint8_t level, const Asker& asker, bool* isEverywhere);
 
   // Tells replicas which items were used. Ends requests whose deadline has passed, and reads of slots that another node
   // leads now. Sends writes to more replicas if too few were asked. Called once for each chunk; cheap when nothing
@@ -111,11 +117,16 @@ class Leader {
   void fail(const Pending& pending);
   void weigh(Link& link);
   void sendUses();
+  Link* linkTo(uint16_t node);
+  void tellMarks(Link& link);
+  std::optional<protocol::Status> runRounds(Pending* pending);
+  void hearRound(const UnderWay& request, const Reply& reply);
 
   Store& store_;
   Copies& copies_;
   Intake& intake_;
   Collector& collector_;
+  Clearing& clearing_;
   LinkOutlet& outlet_;
   Verdicts& verdicts_;
   std::array<std::unique_ptr<Link>, PEERS_MAX> links_;  // by the link's handle
@@ -126,5 +137,13 @@ class Leader {
   uint32_t epoch_ = 0;       // installed epoch at the last look()
   uint32_t epochHeard_ = 0;  // the newest epoch that a STALE has named since takeEpochAhead()
 };
+
+// Begins a request on a link. `send` sends its frame, and returns its bytes.
+template <typename Send>
+void Leader::begin(Link& link, uint64_t ticket, UnderWay::Kind kind, Send send) {
+  const uint32_t id = link.takeId();
+  link.began({id, static_cast<uint32_t>(send(id)), ticket, kind});
+  weigh(link);
+}
 
 }  // namespace henge

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "../store/replication.h"
+#include "clearing.h"
 
 namespace henge {
 
@@ -42,6 +43,8 @@ class LinkOutlet {
   virtual size_t sendWrite(int32_t connection, uint32_t id, const Written& written) = 0;
   virtual size_t sendQuery(int32_t connection, uint32_t id, const Question& question) = 0;
   virtual size_t sendUses(int32_t connection, uint32_t id, std::string_view uses) = 0;
+  virtual size_t sendRound(int32_t connection, uint32_t id, const ClearRound& round) = 0;
+  virtual size_t sendMarks(int32_t connection, uint32_t id, const MarksFrame& frame) = 0;
 
  protected:
   ~LinkOutlet() = default;
@@ -66,7 +69,7 @@ struct OwnRequest {
 };
 
 struct UnderWay {
-  enum class Kind : uint8_t { REPLICATE, QUERY, USED };
+  enum class Kind : uint8_t { REPLICATE, QUERY, USED, CLEAR_ROUND, CLEAR_MARKS };
   uint32_t id;
   uint32_t bytes;
   uint64_t ticket;  // of the client's request that waits for the answer (pending.h); 0: none
@@ -80,11 +83,15 @@ class Link {
   // Limit of JavaScript's requests under way. Ordinary traffic has some dozens.
   static constexpr size_t OWN_REQUESTS_MAX = 1024;
 
-  Link(int32_t connection, uint16_t node, int handle) : connection_(connection), node_(node), handle_(handle) {}
+  Link(int32_t connection, uint16_t node, int handle, uint32_t features)
+      : connection_(connection), node_(node), handle_(handle), features_(features) {}
 
   int32_t connection() const { return connection_; }
   uint16_t node() const { return node_; }
   int handle() const { return handle_; }
+  // Whether both nodes have this bit of protocol::Feature.
+  bool has(uint32_t feature) const { return (features_ & feature) != 0; }
+  MarksTold& marksTold() { return marksTold_; }
 
   // The next request's id: 1 or more.
   uint32_t takeId() {
@@ -134,6 +141,8 @@ class Link {
   const int32_t connection_;
   const uint16_t node_;
   const int handle_;
+  const uint32_t features_;
+  MarksTold marksTold_;
   uint32_t lastId_ = 0;
   size_t unansweredBytes_ = 0;
   std::deque<UnderWay> queue_;

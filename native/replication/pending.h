@@ -16,6 +16,7 @@
 
 #include "../store/layout.h"
 #include "../store/replication.h"
+#include "clearing.h"
 
 namespace henge {
 
@@ -43,7 +44,7 @@ struct Asker {
 };
 
 struct Pending {
-  enum class Kind : uint8_t { WRITE, READ };
+  enum class Kind : uint8_t { WRITE, READ, CLEAR };
 
   uint64_t ticket = 0;
   Kind kind = Kind::WRITE;
@@ -64,6 +65,9 @@ struct Pending {
   // WRITE, by link: the write is in flight; the replica has acknowledged it.
   std::bitset<PEERS_MAX> asked;
   std::bitset<PEERS_MAX> acknowledged;
+
+  // CLEAR: the round that is under way, without its prefix, which is in `key`.
+  ClearRound round;
 
   bool isMiss() const { return answer.status == protocol::Status::NOT_FOUND; }
 };

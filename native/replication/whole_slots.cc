@@ -60,7 +60,7 @@ Digest WholeSlots::digestStep(uint16_t slot, uint64_t cursor, uint32_t floorEpoc
   const auto add = [&](Index&, const Entry& entry, const KeyPlace& place) {
     const Record record(view_, entry.offset());
     if (addIfAbove(place.hash, record.version())) return;
-    if (record.kind() == RecordKind::ITEM && !record.isExpired(store_.chunkMs()))
+    if (record.kind() == RecordKind::ITEM && !store_.isGone(record))
       digest.liveSum += summandOf(place.hash, record.version());
   };
   int64_t leftNs = stepNs(view_);
@@ -91,7 +91,8 @@ Forgotten WholeSlots::forgotten(uint16_t slot) {
   const uint16_t local = view_.localSlot(slot);
   Segment* segment = &view_.segments[view_.segmentOf(local)];
   const Hold hold(store_.locker(), segment);
-  return {view_.slots[local].floor(), segment->hasGhosts != 0};
+  // A clear removes items without a trace, where another copy may keep the ghost of an item that it had evicted.
+  return {std::max(view_.slots[local].floor(), store_.clears().newest()), segment->hasGhosts != 0};
 }
 
 // The cursor is a segment and its cursor in one word, plus 1, since 0 means "from the beginning" and "at the end".

@@ -87,8 +87,8 @@ int32_t Engine::dialled() {
   return number;
 }
 
-bool Engine::linkUp(int32_t number, uint16_t node) {
-  return connections_.find(number) != nullptr && session_.linkUp(number, node);
+bool Engine::linkUp(int32_t number, uint16_t node, uint32_t features) {
+  return connections_.find(number) != nullptr && session_.linkUp(number, node, features);
 }
 
 void Engine::finished(int32_t number) {

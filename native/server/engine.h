@@ -103,7 +103,7 @@ class Engine final : public Inlet {
 
   // Adds a connection that this node opened. -1: there is no place for it.
   int32_t dialled();
-  bool linkUp(int32_t connection, uint16_t node);
+  bool linkUp(int32_t connection, uint16_t node, uint32_t features);
   // Accepts a connection's HELLO with `answer`; frames that came after the HELLO run then. False: there are as many
   // clients as allowed.
   bool greet(int32_t connection, uint8_t role, uint16_t node, std::string answer,

@@ -102,6 +102,29 @@ Follower::Ran Follower::used(const Request& request, std::string_view uses, char
   return Ran::DONE;
 }
 
+Follower::Ran Follower::clearRound(const Request& request, std::string_view prefix, char** out) {
+  ClearRound round;
+  if (!round.read(request.extras, prefix)) return Ran::BROKEN;
+  if (const Ran ran = await(round.epoch); ran != Ran::DONE) return ran;
+  acknowledge(out);
+  uint64_t time = 0;
+  const Status status = worker_.clearing().run(round, &time);
+  char value[sizeof time];
+  store(value, time);
+  *out += status == Status::STALE ? encodeStale(*out, request.id, worker_.copies().installedEpoch())
+                                  : encodeRecords(*out, request.id, status, {value, sizeof value});
+  return Ran::DONE;
+}
+
+Follower::Ran Follower::clearMarks(const Request& request, std::string_view marks, char** out) {
+  if (const Ran ran = await(load<uint32_t>(request.extras.data())); ran != Ran::DONE) return ran;
+  const Clearing::Taken taken = worker_.clearing().take(request.extras, marks);
+  if (taken != Clearing::Taken::ALL) return taken == Clearing::Taken::SOME ? Ran::UNFINISHED : Ran::BROKEN;
+  acknowledge(out);
+  *out += encodeStatus(*out, request.id, Status::OK);
+  return Ran::DONE;
+}
+
 // A frame of a later epoch is refused, not held back: clients may be waiting until the slots of a HANDOVER are led.
 Follower::Ran Follower::slots(const Request& request, const Operation& operation, uint16_t sender, char** out) {
   acknowledge(out);

@@ -32,6 +32,9 @@ class Follower {
   Ran items(const Request& request, std::string_view records, uint16_t sender, ItemsProgress* progress, char** out);
   Ran query(const Request& request, Operation* operation, uint16_t sender, char** out);
   Ran used(const Request& request, std::string_view uses, char** out);
+  Ran clearRound(const Request& request, std::string_view prefix, char** out);
+  // UNFINISHED: as for items().
+  Ran clearMarks(const Request& request, std::string_view marks, char** out);
   // SYNCED, HANDOVER and INHERITED: what the sender says of some slots, in the present epoch only.
   Ran slots(const Request& request, const Operation& operation, uint16_t sender, char** out);
   // Writes the acknowledgement that is due, if any: RESPONSE_HEADER_BYTES.

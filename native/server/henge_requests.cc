@@ -171,6 +171,8 @@ bool HengeRequests::runPeers(size_t index) {
     ran = follower_.items(request, operation.value, node, &chunk_.connection->itemsProgress, &chunk_.out);
   else if (operation.opcode == Opcode::QUERY) ran = follower_.query(request, &operation, node, &chunk_.out);
   else if (operation.opcode == Opcode::USED) ran = follower_.used(request, operation.value, &chunk_.out);
+  else if (operation.opcode == Opcode::CLEAR_ROUND) ran = follower_.clearRound(request, operation.key, &chunk_.out);
+  else if (operation.opcode == Opcode::CLEAR_MARKS) ran = follower_.clearMarks(request, operation.value, &chunk_.out);
   else ran = follower_.slots(request, operation, node, &chunk_.out);
   if (ran == Follower::Ran::BROKEN) breakOff(request.id, Status::PROTOCOL_ERROR, "This frame has an invalid record");
   if (ran == Follower::Ran::BEHIND) chunk_.flags |= OutputFlag::BEHIND;
@@ -239,15 +241,15 @@ void HengeRequests::runWalk(const Request& request, const Operation& operation) 
     chunk_.out += encodeScan(chunk_.out, request.id, next, list.bytes);
     return;
   }
-  ClearStep step{0, request.horizon, 0};
-  const auto send = [this](const Written& written) { executor_.leader().send(written); };
-  const Cleared cleared = worker_.walks().clear(request.cursor, prefix, &step.horizon, &step.next, send);
-  if (cleared.status != Status::OK && cleared.deleted == 0) {
-    // Not MOVED for a slot that was given away, or the client would ask another node: this node soon drops the key.
-    return answer(request, cleared.status == Status::MOVED ? Status::NOT_READY : cleared.status);
-  }
-  step.deleted = cleared.deleted;
-  chunk_.out += encodeClear(chunk_.out, request.id, step);
+  ClearStep step{request.cursor, request.horizon, 0};
+  const uint64_t waitMs = request.deadlineMs > 0 ? request.deadlineMs : Leader::WAIT_MS;
+  const Asker asker{&outboxes_, 0, chunk_.connection->number, request.id, chunk_.nowMs + waitMs, chunk_.beganNs,
+                    Timed::CLEAR};
+  const auto level = std::min<uint8_t>(operation.flags & protocol::RequestFlag::LEVEL_MASK, WriteLevel::ALL);
+  const std::optional<Status> status = runClearStep(executor_, {prefix}, level, asker, &step);
+  if (!status) chunk_.ran[static_cast<size_t>(Timed::CLEAR)]--;
+  else if (*status != Status::OK) answer(request, *status);
+  else chunk_.out += encodeClear(chunk_.out, request.id, step);
 }
 
 void HengeRequests::queueControl(const Request& request, const Operation& operation) {

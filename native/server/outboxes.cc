@@ -47,6 +47,18 @@ size_t Outboxes::sendUses(int32_t connection, uint32_t id, std::string_view uses
   return sendOnLink(connection, [&](std::string* outbox) { appendUsed(outbox, id, uses); });
 }
 
+size_t Outboxes::sendRound(int32_t connection, uint32_t id, const ClearRound& round) {
+  return sendOnLink(connection, [&](std::string* outbox) {
+    appendRequest(outbox, id, protocol::Opcode::CLEAR_ROUND, 0, round.extras(), round.scope.prefix, {});
+  });
+}
+
+size_t Outboxes::sendMarks(int32_t connection, uint32_t id, const MarksFrame& frame) {
+  return sendOnLink(connection, [&](std::string* outbox) {
+    appendRequest(outbox, id, protocol::Opcode::CLEAR_MARKS, 0, frame.extras, {}, frame.marks);
+  });
+}
+
 void Outboxes::answer(const Asker& asker, const Operation& operation, const Answer& answer, std::string_view value) {
   if (std::string* outbox = of(asker.connection)) appendAnswer(outbox, asker.requestId, operation, answer, value);
 }

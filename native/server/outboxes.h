@@ -20,6 +20,8 @@ class Outboxes final : public LinkOutlet, public Askers {
   size_t sendWrite(int32_t connection, uint32_t id, const Written& written) override;
   size_t sendQuery(int32_t connection, uint32_t id, const Question& question) override;
   size_t sendUses(int32_t connection, uint32_t id, std::string_view uses) override;
+  size_t sendRound(int32_t connection, uint32_t id, const ClearRound& round) override;
+  size_t sendMarks(int32_t connection, uint32_t id, const MarksFrame& frame) override;
   void answer(const Asker& asker, const Operation& operation, const Answer& answer, std::string_view value) override;
 
  private:

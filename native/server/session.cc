@@ -58,11 +58,11 @@ void Session::disconnect(int32_t number) {
   connections_.remove(number);
 }
 
-bool Session::linkUp(int32_t number, uint16_t node) {
+bool Session::linkUp(int32_t number, uint16_t node, uint32_t features) {
   Connection* connection = connections_.find(number);
   assert(connection != nullptr);
   if (connection->state != State::GREETING || !connection->backlog.isEmpty()) return false;
-  if (!leader().linkUp(number, node)) return false;
+  if (!leader().linkUp(number, node, features)) return false;
   connection->state = State::LINK;
   connection->node = node;
   return true;

@@ -61,7 +61,7 @@ class Session {
 
   // Makes a connection that this worker opened, and that the other node has accepted, the link to that node. False:
   // the node has a link already, there is no room for one, or the connection has received bytes before.
-  bool linkUp(int32_t connection, uint16_t node);
+  bool linkUp(int32_t connection, uint16_t node, uint32_t features);
   // Sends a request of JavaScript on a link; fills in and returns its id. 0: there is no link, or it has too many under
   // way.
   uint32_t request(int32_t connection, std::string frame);

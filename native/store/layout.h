@@ -312,6 +312,44 @@ struct alignas(CACHE_LINE) Counters {
   uint64_t sealedMicrosecondsMax;  // the longest that a slot took no writes because it was being handed over
 };
 
+// ---- clears (clear_marks.h) ----------------------------------------------------------------------------------------
+
+// Items whose keys have this prefix are deleted, up to this epoch and time.
+struct ClearMark {
+  uint64_t prefixHash = 0;
+  uint64_t time = 0;
+  uint32_t epoch = 0;
+  uint16_t prefixBytes = 0;
+  bool sparesDatabases = false;
+  bool isLocal = false;  // this node drops all its items up to there, and its peers keep theirs
+
+  static ClearMark local(const ClearMark& upTo) { return {0, upTo.time, upTo.epoch, 0, false, true}; }
+  Version version() const { return {epoch, time, UINT16_MAX}; }
+};
+
+struct ClearEntry {
+  ClearMark mark;
+  uint64_t sequence;  // in which the marks came to this node; 0: the entry is free
+  uint64_t sweptAt;   // ClearState::sweptSegments at which no item of the mark is left
+  uint32_t deleted;
+};
+static_assert(sizeof(ClearEntry) == 48, "");
+
+// Fields that are not atomic are under `lock`.
+struct alignas(CACHE_LINE) ClearState {
+  std::atomic<uint64_t> changes;     // tells workers that their copies of the table are outdated
+  std::atomic<uint32_t> entries;     // offset of the table; 0: not needed yet
+  std::atomic<uint32_t> knownEpoch;  // this node has missed no clear that succeeded in this epoch or before
+  std::atomic<uint32_t> drops;       // odd while there is a local mark
+  alignas(CACHE_LINE) std::atomic<uint32_t> lock;
+  std::atomic<uint32_t> discarded;   // items that marks have removed or refused
+  uint64_t sequence;
+  uint64_t sweptSegments;
+  uint64_t sweepCursor;
+  uint64_t allSweptAt;
+  ClearMark forgotten;               // the newest mark that has left the table
+};
+
 // ---- the header ----------------------------------------------------------------------------------------------------
 
 struct Geometry {
@@ -347,13 +385,6 @@ struct Constants : Shape {
   char nodeName[128] = {};
 };
 
-// Keys are grouped by their first two bytes, so that a clear() seldom ends the fill leases of other keys.
-constexpr uint32_t CLEAR_GROUPS = 256;
-inline uint32_t clearGroupOf(std::string_view key) {
-  const uint32_t second = key.size() > 1 ? static_cast<uint8_t>(key[1]) : 0;
-  return (static_cast<uint8_t>(key[0]) * 31 + second) % CLEAR_GROUPS;
-}
-
 struct alignas(4096) Header {
   Constants constants;
   char bootId[40];  // of the machine, when the arena was last opened
@@ -377,8 +408,7 @@ struct alignas(4096) Header {
   std::atomic<uint64_t> pageCursor;      // region << 32 | bytes taken, of the index region being cut into pages
   // Raised after each change of a slot's state or flags, so that readers need not look at all slots again and again.
   alignas(CACHE_LINE) std::atomic<uint64_t> slotChanges;
-  // Hybrid time at which the last clear() of such keys began: no older lease holds.
-  std::atomic<uint64_t> clearedAt[CLEAR_GROUPS];
+  uint64_t unused[256];  // older releases write here
   // Counters of rare events, for all places. The first two are part of Counters::evictions.
   alignas(CACHE_LINE) std::atomic<uint64_t> evictionsForIndex;  // the index was full, and had no memory to grow
   std::atomic<uint64_t> evictionsOnArrival;                     // another node streamed an item that found no room
@@ -388,6 +418,7 @@ struct alignas(4096) Header {
   std::atomic<uint64_t> protectedBytesMax;   // set at every start
   std::atomic<uint64_t> protectionsRefused;  // clients' writes beyond the limit
   std::atomic<uint64_t> protectionsLost;     // items that were to be protected here, and are not
+  ClearState clears;  // zeros in an arena of an older release
 };
 static_assert(sizeof(Header) == 4096, "a page");
 

@@ -79,4 +79,15 @@ bool Locker::acquireSlow(Segment* segment) {
   }
 }
 
+WordLock::WordLock(const View& view, std::atomic<uint32_t>* lock, uint32_t mine) : lock_(lock) {
+  for (uint32_t spins = 0;; spins++) {
+    uint32_t word = 0;
+    if (lock->compare_exchange_strong(word, mine)) return;
+    if (spins < SPINS_MAX) continue;
+    if (isHolderDead(view, word) && lock->compare_exchange_strong(word, mine)) return;
+    const timespec nap{0, static_cast<long>(SLEEP_NS)};
+    nanosleep(&nap, nullptr);
+  }
+}
+
 }  // namespace henge

@@ -74,6 +74,18 @@ class Hold : public Guard {
   }
 };
 
+// Holds a lock that is a single word, for the length of a block. Waits while its holder lives; repairs nothing.
+class WordLock {
+ public:
+  WordLock(const View& view, std::atomic<uint32_t>* lock, uint32_t mine);
+  ~WordLock() { lock_->store(0, std::memory_order_release); }
+  WordLock(const WordLock&) = delete;
+  WordLock& operator=(const WordLock&) = delete;
+
+ private:
+  std::atomic<uint32_t>* lock_;
+};
+
 // Whether no living process has the place: it is free or marked as dead, or its pid belongs to a younger process.
 bool placeIsDead(const Place& place);
 // Whether the holder of this lock word is dead. Its place may have been taken by another process since.

@@ -229,6 +229,7 @@ bool Memory::adopt(const MemoryOptions& options, Failure* failure) {
   // Older releases would misread the index once its order has changed, so they must refuse the file from here on.
   view_.header->constants.layoutVersion = LAYOUT_VERSION;
   view_.header->installLock.store(0);
+  view_.header->clears.lock.store(0);
   view_.header->fenceAtMs.store(0);
   view_.header->watchingPlaces.store(0);
   origin_ = isClean ? Origin::WARM : Origin::SCRUBBED;

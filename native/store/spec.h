@@ -5,6 +5,8 @@
 
 namespace henge::protocol {
 
+constexpr uint32_t CLEAR_MARK_BYTES = 24;
+constexpr uint32_t CLEAR_ROUND_BYTES = 18;
 constexpr uint32_t FIRST_PEER_OPCODE = 64;
 constexpr uint32_t HELLO_ANSWER_BYTES = 16;
 constexpr uint32_t HELLO_BYTES = 12;
@@ -42,12 +44,26 @@ constexpr uint8_t DELETED = 0x01;
 constexpr uint8_t EXPIRED = 0x02;
 }  // namespace EventKind
 
+namespace Feature {
+constexpr uint8_t PROTECT = 0x01;
+constexpr uint8_t CENSUS = 0x02;
+constexpr uint8_t CLUSTER_ID = 0x04;
+constexpr uint8_t CERTIFICATE_BINDING = 0x08;
+constexpr uint8_t FORWARD = 0x10;
+constexpr uint8_t CLEAR_MARKS = 0x20;
+}  // namespace Feature
+
 namespace Hint {
 constexpr uint8_t DEGRADED = 0x08;
 constexpr uint8_t LACKING = 0x10;
 constexpr uint8_t FAREWELL = 0x20;
 constexpr uint8_t LOADING = 0x40;
 }  // namespace Hint
+
+namespace Horizon {
+constexpr uint8_t ALL_MARKED = 0x01;
+constexpr uint8_t SOME_MARKED = 0x02;
+}  // namespace Horizon
 
 namespace ItemFlag {
 constexpr uint8_t PROTECTED = 0x01;
@@ -108,6 +124,8 @@ enum class Opcode : uint8_t {
   USED = 0x4a,
   CENSUS = 0x4b,
   TASKS = 0x4c,
+  CLEAR_ROUND = 0x4d,
+  CLEAR_MARKS = 0x4e,
 };
 
 namespace RequestFlag {

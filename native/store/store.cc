@@ -9,6 +9,17 @@ namespace {
 constexpr uint32_t HOMES_PER_SWEEP = 256;
 constexpr uint32_t SWEEPS_MAX = 8;
 
+// The time of a step of sweepCleared(), and the time that each part of it is taken to need. Counting instead of
+// measuring makes the simulator's runs repeatable.
+constexpr int64_t CLEAR_STEP_NS = 500'000;
+constexpr int64_t SEGMENT_NS = 60;
+constexpr int64_t LOCK_NS = 35 * HOMES_PER_LOCK;
+constexpr int64_t RECORD_NS = 130;
+constexpr int64_t PREFIX_BYTE_NS = 3;
+constexpr int64_t REMOVE_NS = 120;
+// Keys with a longer prefix take so long to hash that the lock is given up after each home.
+constexpr uint32_t LONG_PREFIX_BYTES = 256;
+
 }  // namespace
 
 Store::Store(Memory& memory, uint32_t place)
@@ -18,6 +29,7 @@ Store::Store(Memory& memory, uint32_t place)
       locker_(view_, place),
       writer_(view_, locker_, nowMs_),
       events_(view_, place),
+      clears_(view_, locker_),
       random_(view_.seed.second ^ place) {
   beginChunk();
 }
@@ -79,9 +91,52 @@ void Store::prepare(Operation* operations, size_t count) {
 
 Entry Store::findLiving(Index* index, const Operation& operation) {
   const Entry entry = index->find(operation.hash, operation.slot, operation.key);
-  if (!entry.exists() || !Record(view_, entry.offset()).isExpired(nowMs_)) return entry;
+  const bool mayBeCleared = clears_.hasUnswept();
+  if (!entry.exists()) return entry;
+  if (!Record(view_, entry.offset()).isExpired(nowMs_))
+    return mayBeCleared && removeIfCleared(index, entry, operation.slot) ? Entry() : entry;
   expire(index, entry, KeyPlace{operation.hash, operation.slot});
   return {};
+}
+
+// Leaves no ghost, since the mark keeps older versions out.
+bool Store::removeIfCleared(Index* index, const Entry& entry, uint16_t slot) {
+  const Record record(view_, entry.offset());
+  const ClearMark* mark = clears_.find(record);
+  if (mark == nullptr) return false;
+  if (leads(slot) && !record.isExpired(nowMs_)) {
+    clears_.countDeleted(*mark);
+    counters().deletes++;
+    if (events_.areWatched()) noteEvent(protocol::EventKind::DELETED, record);
+  }
+  view_.header->clears.discarded.fetch_add(1, std::memory_order_relaxed);
+  index->remove(entry);
+  return true;
+}
+
+void Store::sweepCleared() {
+  SweepPosition at = clears_.position();
+  for (int64_t leftNs = CLEAR_STEP_NS; leftNs > 0 && clears_.hasUnswept(); leftNs -= SEGMENT_NS) {
+    const auto segment = static_cast<uint32_t>(at.segments % view_.geometry.segments);
+    const uint32_t prefixBytes = clears_.prefixBytesMax();
+    const auto visit = [&](Index& index, const Entry& entry, const KeyPlace& place) {
+      leftNs -= RECORD_NS + PREFIX_BYTE_NS * std::min(prefixBytes, Record(view_, entry.offset()).keyBytes());
+      if (removeIfCleared(&index, entry, place.slot)) leftNs -= REMOVE_NS;
+      return true;
+    };
+    uint64_t next = SEGMENT_END;
+    if (hasItems(segment)) {
+      next = visitHomes(segment, at.cursor, prefixBytes > LONG_PREFIX_BYTES ? 1 : HOMES_PER_LOCK, ALL_SLOTS, visit);
+      // Without progress, the time went into waiting for another worker's lock.
+      leftNs -= next == at.cursor ? CLEAR_STEP_NS : LOCK_NS;
+    }
+    at = clears_.advance(at, next, next >= SEGMENT_END);
+  }
+}
+
+bool Store::hasItems(uint32_t segment) {
+  const Guard guard(locker_, &view_.segments[segment]);
+  return !guard.holds() || view_.segments[segment].items > 0;
 }
 
 // The last known version of a key that is not here, for callers that compare it with other copies.
@@ -117,6 +172,8 @@ Version Store::stamp(Segment* segment, uint16_t slot, uint64_t hash, const Versi
   const Version ghost = view_.versionGhostsOf(view_.segmentOf(slot)).find(hash);
   if (time <= ghost.time) time = ghost.time + 1;
   if (time <= word.floorTime) time = word.floorTime + 1;
+  // These are the marks that findLiving() has just applied, so a write that builds on an item is never above its mark.
+  if (time <= clears_.latestTime()) time = clears_.latestTime() + 1;
   segment->clock = time;
   return Version{word.epoch, time, view_.nodeNumber};
 }
@@ -176,6 +233,7 @@ void Store::tick() {
   beginChunk();
   Memory::slewClock(view_);
   sweep();
+  if (clears_.hasUnswept()) sweepCleared();
   writer_.tick();
 }
 

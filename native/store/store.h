@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "clear_marks.h"
 #include "events.h"
 #include "memory.h"
 #include "writer.h"
@@ -30,6 +31,7 @@ class Store {
   Locker& locker() { return locker_; }
   Writer& writer() { return writer_; }
   Events& events() { return events_; }
+  ClearMarks& clears() { return clears_; }
   Counters& counters() { return view_.counters[place_]; }
   // The uses that replicas have yet to hear of. The caller sends and clears them.
   std::vector<Use>& uses() { return uses_; }
@@ -43,15 +45,22 @@ class Store {
   void prepare(Operation* operations, size_t count);
   // Background work of about a millisecond: expiry, eviction ahead of need, the clock.
   void tick();
+  // One step of removing the items that clear marks cover: about half a millisecond.
+  void sweepCleared();
 
   Segment* segmentOf(uint16_t slot) { return &view_.segments[view_.segmentOf(slot)]; }
   Index indexOf(uint16_t slot) { return Index(view_, view_.segmentOf(slot), place_); }
   bool leads(uint16_t slot) const { return view_.slots[slot].state == static_cast<uint8_t>(SlotState::PRIMARY); }
+  // True also if another worker holds the segment's lock for long.
+  bool hasItems(uint32_t segment);
   // The walk through a segment (visit.h).
   template <typename Visit>
   uint64_t visitHomes(uint32_t segment, uint64_t from, uint32_t homes, uint32_t mask, Visit visit);
 
   // --- under the lock of the key's segment ---
+  bool isCleared(const Record& record) { return clears_.hasUnswept() && clears_.find(record) != nullptr; }
+  // Whether the record is still in the index, but must not be shown.
+  bool isGone(const Record& record) { return record.isExpired(nowMs_) || isCleared(record); }
   Entry findLiving(Index* index, const Operation& operation);
   Version versionOfGone(const Index& index, const Operation& operation) const;
   // Gives a client's write its version and heat. `entry` is the key's record, if any. Returns that one's version.
@@ -62,6 +71,7 @@ class Store {
 
  private:
   void expire(Index* index, const Entry& entry, const KeyPlace& place);
+  bool removeIfCleared(Index* index, const Entry& entry, uint16_t slot);
   Version stamp(Segment* segment, uint16_t slot, uint64_t hash, const Version& before);
   Heat heatOfNew(uint32_t segment, uint64_t hash);
   void sweep();
@@ -73,6 +83,7 @@ class Store {
   Locker locker_;
   Writer writer_;
   Events events_;
+  ClearMarks clears_;
   uint64_t random_;
   std::vector<Use> uses_;
   uint32_t sweepSegment_ = 0;

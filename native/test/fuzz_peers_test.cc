@@ -127,7 +127,7 @@ class Fuzzer {
   void linkUp(Peer& peer) {
     peer.asked.clear();
     peer.link = node_.session().connect();
-    CHECK(node_.session().linkUp(peer.link, peer.node));
+    CHECK(node_.session().linkUp(peer.link, peer.node, UINT32_MAX));
   }
 
   void reopen(Peer& peer) {
@@ -182,10 +182,22 @@ class Fuzzer {
     execute(peer.inbound, bytes, [&peer, this] { reopen(peer); });
   }
 
+  std::string clearFrame(uint32_t id) {
+    const auto mark = [this] {
+      const henge::Version version = anyVersion();
+      return random_.bytes(8) + bytesOf(version.time) + bytesOf(version.epoch) + random_.bytes(4);
+    };
+    const std::string epochs = bytesOf(anyEpoch()) + bytesOf(anyEpoch());
+    if (random_.below(2) == 0) return encode({0x4e, id, epochs + mark(), "", mark() + mark()});
+    const std::string round = bytesOf(anyVersion().time) + bytesOf(static_cast<uint16_t>(random_.below(4)));
+    return encode({0x4d, id, epochs + round, key()});
+  }
+
   std::string frame(Peer& peer) {
     const uint32_t id = peer.nextId++;
     const std::string name = key();
     std::string bytes;
+    if (random_.below(200) == 0) return clearFrame(id);
     switch (random_.below(8)) {
       case 0: {
         std::string records;

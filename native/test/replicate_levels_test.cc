@@ -237,23 +237,6 @@ TEST("a conditional write that fails is answered without waiting for copies") {
   CHECK(cluster.take(1, 2).empty());
 }
 
-TEST("clear deletes its keys on the copies too") {
-  Synced cluster(2);
-  std::string writes;
-  for (uint32_t id = 1; id <= 50; id++) writes += set(id, "k" + std::to_string(id), "v");
-  cluster.ask(writes);
-  std::string cursors(16, 0);
-  do {
-    const std::vector<Response> answers = cluster.ask(encode({CLEAR, 1, cursors}));
-    CHECK(answers.size() == 1);
-    cursors = answers[0].extras.substr(0, 16);
-  } while (henge::load<uint64_t>(cursors.data()) != 0);
-  for (uint32_t id = 1; id <= 50; id++) {
-    onlyOf(cluster.ask(2, get(id, "k" + std::to_string(id), NEAREST)), Status::NOT_FOUND, id);
-  }
-  CHECK(!isAnyMissed(cluster, 2));
-}
-
 TEST("a quorum read is answered when a majority has the returned version") {
   Synced cluster(3);
   cluster.ask(set(1, "k", "v"));

@@ -91,44 +91,6 @@ TEST("a change of expiry is applied only to the same version of the item") {
   CHECK(pair.copy.act(Opcode::GET, "key", ReadLevel::NEAREST | Flag::WANT_META).ttlMs == 1000);
 }
 
-TEST("clearing by prefix sends a tombstone for every key") {
-  Pair pair;
-  for (int i = 0; i < 500; i++) {
-    pair.set("a:" + std::to_string(i), "v");
-    pair.set("b:" + std::to_string(i), "v");
-    pair.link.deliverAll();
-  }
-  pair.advance(5);
-  uint64_t cursor = 0;
-  uint64_t horizon = 0;
-  uint32_t deleted = 0;
-  do {
-    deleted += pair.leader.worker().walks().clear(cursor, "a:", &horizon, &cursor,
-                                          [&](const Written& written) { pump(written, {&pair.link}); }).deleted;
-    pair.link.deliverAll();
-  } while (cursor != 0);
-  CHECK(deleted == 500);
-  CHECK(pair.copy.memory->stats().items == 500 && pair.copy.memory->stats().tombstones == 500);
-  CHECK(isEmpty(pair.leader.copies().peerBits(2).missed));
-}
-
-TEST("a clear removes the keys from replicas too, because their leader may have evicted them") {
-  Pair pair;
-  pair.set("a:1", "v");
-  pair.set("b:1", "v");
-  pair.link.deliverAll();
-  uint64_t horizon = 0;
-  uint64_t next = 0;
-  CHECK(pair.copy.worker().walks().clear(0, "a:", &horizon, &next, [](const Written&) { CHECK(false); }).deleted == 0);
-  CHECK(next == 0 && pair.copy.memory->stats().items == 1);
-  // A key that was written after the clear began stays.
-  pair.advance(5);
-  pair.set("a:2", "v");
-  pair.link.deliverAll();
-  pair.copy.worker().walks().clear(0, "a:", &horizon, &next, [](const Written&) { CHECK(false); });
-  CHECK(pair.copy.memory->stats().items == 2);
-}
-
 TEST("writes that a full or broken link does not carry count as missed, and catch-up sends exactly these") {
   Pair pair;
   for (int i = 0; i < 50; i++) pair.set("old" + std::to_string(i), "v");

@@ -127,27 +127,13 @@ TEST("clearing by prefix keeps other keys, and keys written after it began") {
   CHECK(world.get("a:late7") == "v" && world.get("a:7") == "(none)" && world.get("b:7") == "v");
 }
 
-TEST("a clear stops before a key that cannot be deleted while its slot is sealed, and goes on there later") {
+TEST("a scan does not show cleared keys that are not swept yet") {
   World world(16 << 20);
-  for (int i = 0; i < 100; i++) world.set("key" + std::to_string(i), "v");
-  world.advance(5);
-  const View& view = world.memory->view();
-  const uint16_t slot = view.localSlot(slotOf("key50"));
+  for (int i = 0; i < 20'000; i++) world.set("key" + std::to_string(i), "v");
   uint64_t cursor = 0;
   uint64_t horizon = 0;
-  uint32_t deleted = 0;
-  const auto clear = [&] {
-    Cleared step;
-    do {
-      step = world.worker->walks().clear(cursor, "", &horizon, &cursor, [](const Written&) {});
-      deleted += step.deleted;
-    } while (cursor != 0 && step.status == protocol::Status::OK);
-    return step.status;
-  };
-  changeFlags(view, slot, 0, SlotFlag::SEALED);
-  CHECK(clear() == protocol::Status::NOT_READY && deleted < 100 && world.get("key50") == "v");
-  changeFlags(view, slot, SlotFlag::SEALED, 0);
-  CHECK(clear() == protocol::Status::OK && deleted == 100);
+  world.clearStep("", &cursor, &horizon);
+  CHECK(world.memory->stats().items > 0 && scanAll(world).keys.empty());
 }
 
 }  // namespace

@@ -199,7 +199,8 @@ TEST("a clear that can delete nothing now answers why") {
   const std::string clear = encode({CLEAR, 2, std::string(16, 0)});
   onlyOf(node.ask(client, clear), Status::NOT_READY, 2);
   node.memory().setFence(0);
-  const std::vector<Response> answers = node.ask(client, clear);
+  const std::string next = node.ask(client, clear).at(0).extras.substr(0, 16);
+  const std::vector<Response> answers = node.ask(client, encode({CLEAR, 3, next}));
   CHECK(answers.size() == 1 && answers[0].extras.substr(16) == bytesOf(uint32_t{1}));
 }
 

@@ -21,11 +21,13 @@ import {
   putVersion,
   TTL_AT,
 } from './calls/extras.js';
+import { clearWithChunks } from './clear.js';
 import { HengeError, wrongArgument } from './errors.js';
 import { getStream, type Space, setStream } from './large/calls.js';
 import type { ByteSource } from './large/write-stream.js';
 import { checkKey, joinKeys } from './node/frame-writer.js';
 import {
+  ackFlags,
   type CallOptions,
   type ClientSettings,
   type ConditionalSetOptions,
@@ -55,7 +57,7 @@ import { setTagged } from './tags/tagged-set.js';
 import { encodeValue, kindOf } from './values/codec.js';
 import type { Flights, Loader } from './values/flight.js';
 import { isForNear, type Near } from './values/near.js';
-import { clearWithChunks, type FoundKey, nodesOf, pairsOf, scanAll, skipHash } from './walk.js';
+import { type FoundKey, pairsOf, scanAll, skipHash } from './walk.js';
 import { type KeyEvent, KeyWatch } from './watch.js';
 
 export class Keyspace {
@@ -379,8 +381,11 @@ export class Keyspace {
       yield* values ? pairsOf(keys, await this.#fleet.goOn(() => inBatches(this.#fleet, keys, read))) : keys;
   }
 
-  /** Deletes every key (of the namespace) except those written meanwhile; resolves to how many there were. */
-  async clear(options: CallOptions = {}): Promise<number> {
+  /**
+   * Deletes every key (of the namespace), with the promise of a delete at the level `ack`; resolves to how many there
+   * were. A key that is written meanwhile may stay.
+   */
+  async clear(options: WriteOptions = {}): Promise<number> {
     // Ignoring a prefix would delete every key.
     if ((options as ScanOptions)?.prefix !== undefined) throw wrongArgument('clear() has no prefix: use a namespace');
     const deadlineMs = deadlineOf(options, this.#settings.deadlineMs);
@@ -388,13 +393,15 @@ export class Keyspace {
     this.#fleet.endSharing();
     this.#near?.clear();
     this.#flights.forgetAll(this.#prefix);
-    const walk = { prefix: this.#prefix, deadlineMs, signal: options.signal };
+    const level = ackFlags(options.ack, this.#settings.ackFlags);
     if (!this.#shared.order.isEmpty) await this.#shared.order.passedOn();
-    const nodes = await nodesOf(this.#fleet, deadlineMs);
-    const cleared = await Promise.all(nodes.map((node) => clearWithChunks(this.#fleet, node, walk)));
-    this.#near?.clear();
-    this.#flights.forgetAll(this.#prefix);
-    return cleared.reduce((sum, count) => sum + count, 0);
+    const clear = { prefix: this.#prefix, deadlineMs, signal: options.signal, ackFlags: level };
+    try {
+      return await clearWithChunks(this.#fleet, clear);
+    } finally {
+      this.#near?.clear();
+      this.#flights.forgetAll(this.#prefix);
+    }
   }
 
   /**

@@ -1,19 +1,16 @@
-/** Steps through a node's keys: to list them, or to delete them by prefix. */
+/** Steps through the keys of nodes, and lists them. */
 
 import { isUtf8 } from 'node:buffer';
 import { Limit, Opcode, RequestFlag, type ResponseFrame } from '../protocol/index.js';
 import { abortError } from './abort.js';
 import { type Draft, rawDraft } from './calls/call.js';
 import { HengeError } from './errors.js';
-import { spreadOf } from './large/keys.js';
 import type { Key } from './options.js';
 import { isHidden } from './reserved.js';
 import type { Fleet } from './routes/fleet.js';
 
 const CURSOR_AT = 0;
 const WANTED_AT = 8;
-const HORIZON_AT = 8;
-const DELETED_AT = 16;
 
 /** A key as a scan gives it: a Buffer if it is not UTF-8. */
 export type FoundKey = string | Buffer;
@@ -28,7 +25,7 @@ export interface Walk {
   readonly values: boolean;
 }
 
-type Step = Pick<Walk, 'prefix' | 'deadlineMs' | 'signal'>;
+export type Step = Pick<Walk, 'prefix' | 'deadlineMs' | 'signal'>;
 
 /** The members that can be asked for their keys. */
 export async function nodesOf(fleet: Fleet, deadlineMs: number): Promise<string[]> {
@@ -67,7 +64,7 @@ async function* scanNode(
   walk: Walk,
   isWanted: (key: Buffer) => boolean,
 ): AsyncGenerator<FoundKey[]> {
-  const steps = stepsOf(fleet, node, Opcode.SCAN, walk, (draft) => {
+  const steps = stepsOf(fleet, node, walk, (draft) => {
     draft.flags = walk.values ? RequestFlag.FOR_VALUES : 0;
     draft.extrasBytes = 10;
     draft.extrasView.setUint16(WANTED_AT, Limit.SCAN_KEYS_MAX, true);
@@ -85,52 +82,33 @@ export function skipHash(error: unknown): undefined {
   if (!(error instanceof HengeError) || error.code !== 'WRONG_TYPE') throw error;
 }
 
-/** Like `clearNode`, and also deletes the chunks that ignore a hash tag in the prefix. */
-export async function clearWithChunks(fleet: Fleet, node: string, walk: Step): Promise<number> {
-  const prefix = spreadOf(walk.prefix);
-  const clearing = prefix === undefined ? undefined : clearNode(fleet, node, { ...walk, prefix });
-  await clearing?.catch((error: HengeError) => {
-    // A user without a right to such chunks has written none.
-    if (error.code !== 'REFUSED') throw error;
-  });
-  return clearNode(fleet, node, walk);
-}
-
-/** Deletes the node's keys that begin with the prefix and existed at the start; resolves to how many. */
-async function clearNode(fleet: Fleet, node: string, walk: Step): Promise<number> {
-  let horizon = 0n;
-  let deleted = 0;
-  const steps = stepsOf(fleet, node, Opcode.CLEAR, walk, (draft) => {
-    draft.extrasBytes = 16;
-    draft.extrasView.setBigUint64(HORIZON_AT, horizon, true);
-  });
-  for await (const { extras } of steps) {
-    horizon = extras.readBigUInt64LE(HORIZON_AT);
-    deleted += extras.readUInt32LE(DELETED_AT);
-  }
-  return deleted;
-}
-
-/** Asks a node for one step after the other, until its cursor is 0. `fill` writes what follows the cursor. */
-async function* stepsOf(
-  fleet: Fleet,
-  node: string,
-  opcode: number,
-  { prefix, deadlineMs, signal }: Step,
-  fill: (draft: Draft) => void,
-): AsyncGenerator<ResponseFrame> {
+/** Asks a node for one step after the other, until its cursor is 0. */
+async function* stepsOf(fleet: Fleet, node: string, step: Step, fill: Fill): AsyncGenerator<ResponseFrame> {
   let cursor = 0n;
   do {
-    if (signal?.aborted) throw abortError(signal, opcode === Opcode.CLEAR && cursor !== 0n);
-    const draft = rawDraft(opcode, deadlineMs);
-    draft.key = prefix;
-    draft.extrasView.setBigUint64(CURSOR_AT, cursor, true);
-    fill(draft);
-    const answer = (await fleet.goOn(() => fleet.issueTo(node, draft))) as ResponseFrame | undefined;
-    if (answer === undefined) throw new HengeError('PROTOCOL', `node '${node}' gave no answer to a step of a walk`);
+    if (step.signal?.aborted) throw abortError(step.signal, false);
+    const answer = await askForStep(fleet, node, { ...step, opcode: Opcode.SCAN, cursor }, fill);
     cursor = answer.extras.readBigUInt64LE(CURSOR_AT);
     yield answer;
   } while (cursor !== 0n);
+}
+
+/** Writes the flags of a step, and what follows its cursor. */
+type Fill = (draft: Draft) => void;
+
+export async function askForStep(
+  fleet: Fleet,
+  node: string,
+  { opcode, cursor, prefix, deadlineMs }: Step & { readonly opcode: number; readonly cursor: bigint },
+  fill: Fill,
+): Promise<ResponseFrame> {
+  const draft = rawDraft(opcode, deadlineMs);
+  draft.key = prefix;
+  draft.extrasView.setBigUint64(CURSOR_AT, cursor, true);
+  fill(draft);
+  const answer = (await fleet.goOn(() => fleet.issueTo(node, draft))) as ResponseFrame | undefined;
+  if (answer === undefined) throw new HengeError('PROTOCOL', `node '${node}' gave no answer to a step of a walk`);
+  return answer;
 }
 
 function* keysOf(list: Buffer, { prefix, skipped }: Walk, isWanted: (key: Buffer) => boolean): Generator<FoundKey> {

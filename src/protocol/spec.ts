@@ -23,6 +23,8 @@ export const Feature = {
   CERTIFICATE_BINDING: 0x08,
   /** The opcode FORWARD and the status IN_DOUBT; between nodes, the role FORWARDER and the opcode TASKS. */
   FORWARD: 0x10,
+  /** Between nodes: the opcodes CLEAR_ROUND and CLEAR_MARKS. */
+  CLEAR_MARKS: 0x20,
 } as const;
 /** First four bytes of a hello's extras: 'HNGE'. A peer that is not Henge is recognised by the first frame. */
 export const PROTOCOL_MAGIC = 0x45474e48;
@@ -116,12 +118,23 @@ export const Opcode = {
   USED: 0x4a,
   /**
    * "How many records do you hold?" Extras: u32 epoch. Value: pairs of a u16 segment and a u16 mask of its slots.
-   * Answer's extras: u32 items and tombstones in these slots, u32 the node's count of expirations, u8 its memory is
-   * full, u8 x 3 zero. STALE.
+   * Answer's extras: u32 items and tombstones in these slots, u32 the node's count of expired and cleared items, u8
+   * its memory is full, u8 x 3 zero. STALE.
    */
   CENSUS: 0x4b,
   /** Commands of Redis clients for the leader of their slot, from a FORWARDER: native/protocol/peer/tasks.h. */
   TASKS: 0x4c,
+  /**
+   * A round of a clear: native/replication/clearing.h. Extras: u32 epoch, u32 known epoch (as in CLEAR_MARKS), u64
+   * time, u8 round, u8 the Redis databases from 1 on are spared. Key: the prefix. Answer's value: u64 time of the asked
+   * node's mark. NOT_READY, STALE.
+   */
+  CLEAR_ROUND: 0x4d,
+  /**
+   * The sender's clear marks that this link has not carried yet. Extras: u32 epoch, u32 the epoch up to which the
+   * sender has missed no clear, and the newest mark that it has forgotten. Value: marks, the oldest first.
+   */
+  CLEAR_MARKS: 0x4e,
 } as const;
 export type Opcode = (typeof Opcode)[keyof typeof Opcode];
 
@@ -217,6 +230,11 @@ export const UserRole = { READ: 0x01, WRITE: 0x02, ADMIN: 0x04 } as const;
  * the epoch in which it was stamped.
  */
 export const REPLICATE_BYTES = 40;
+export const CLEAR_ROUND_BYTES = 18;
+/** A clear mark: u64 hash of the prefix, u64 time, u32 epoch, u16 length of the prefix, u16 as in CLEAR_ROUND. */
+export const CLEAR_MARK_BYTES = 24;
+/** Horizons with a meaning, in the answer to the first step of a CLEAR: docs/protocol.md, section 4. */
+export const Horizon = { ALL_MARKED: 1, SOME_MARKED: 2 } as const;
 /** Bytes of each item in a USED frame. */
 export const USE_BYTES = 16;
 export const ItemKind = {

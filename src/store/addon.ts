@@ -227,7 +227,7 @@ export interface NativeWorker extends NativeForwarding {
    * slots that this node leads go out on it, and answers come in. False: the connection is gone, or there is a link to
    * that node.
    */
-  linkUp(connection: number, nodeNumber: number): boolean;
+  linkUp(connection: number, nodeNumber: number, features: number): boolean;
   /**
    * Sends a request from JavaScript on a link. `frame` is a whole frame; it is copied, and gets the next id of the
    * link, which is returned. takeAnswers() has the answer later. 0: the link is gone, or too many requests are under
@@ -339,6 +339,12 @@ export interface NativeWorker extends NativeForwarding {
   digest(slot: number): Digest;
   /** The slot's floor, and whether its segment has evicted items. */
   forgotten(slot: number): { readonly floorEpoch: number; readonly floorMs: number; readonly hasEvicted: boolean };
+  /** Grows when this node begins or ends dropping its items, because it has missed clears that its peers forgot. */
+  drops(): number;
+  /** Items that were removed or refused because of a clear, modulo 2^32. */
+  discardedByClears(): number;
+  /** Makes a peer without Feature.CLEAR_MARKS drop these slots and get them again. False: there never was a clear. */
+  resendAfterClears(nodeNumber: number, slots: SlotBits): boolean;
   /** Whether this is the live worker with the lowest place, which does the node's background work. */
   isSteward(): boolean;
 

@@ -25,10 +25,10 @@ async function requestsOf(command: 'scan' | 'clear', run: () => Promise<unknown>
   return (await count()) - before;
 }
 
-// A step of a scan has at most 1,000 keys, and one of a clear deletes some hundred items.
+// A step of a scan has at most 1,000 keys, and one of a clear removes some thousand items. Its first step marks them.
 it.each([
-  { items: 0, scan: 1, clear: 1 },
-  { items: 10, scan: 1, clear: 1 },
+  { items: 0, scan: 1, clear: 2 },
+  { items: 10, scan: 1, clear: 2 },
   { items: 100_000, scan: 110, clear: 250 },
 ])('with $items items a scan takes at most $scan requests, and a clear $clear', async ({ items, scan, clear }) => {
   await client.setMany(Array.from({ length: items }, (_, i) => [`key:${i}`, i] as const));

@@ -1,6 +1,5 @@
 #include "databases.h"
 
-#include "../../store/hash.h"
 #include "words.h"
 
 namespace henge::redis {
@@ -9,11 +8,6 @@ namespace {
 
 constexpr std::string_view RESERVED{"\0henge:", 7};
 constexpr std::string_view NOT_32_BITS = "ERR value is out of range, value must between -2147483648 and 2147483647";
-
-bool hasPrefix(std::string_view key) {
-  return key.size() >= PREFIX_BYTES && key[0] == '\xff' && key[1] >= 'a' && key[1] < 'a' + DATABASES &&
-         crc16::of(key.data(), PREFIX_BYTES) == 0;
-}
 
 }  // namespace
 
@@ -33,17 +27,15 @@ std::string prefixOf(int database) {
   return prefix + static_cast<char>(crc >> 8) + static_cast<char>(crc & 0xff);
 }
 
-int databaseOf(std::string_view stored) { return hasPrefix(stored) ? stored[1] - 'a' : 0; }
-
 std::string_view storedKey(int database, std::string_view key, std::string* scratch) {
-  if (database == 0 && !key.empty() && !hasPrefix(key)) return key;
+  if (database == 0 && !key.empty() && !hasDatabasePrefix(key)) return key;
   return scratch->assign(prefixOf(database)).append(key);
 }
 
 bool visibleKey(std::string_view stored, std::string_view* key) {
-  const bool isPrefixed = hasPrefix(stored);
-  *key = stored.substr(isPrefixed ? PREFIX_BYTES : 0);
-  const bool isNeedless = isPrefixed && stored[1] == 'a' && !key->empty() && !hasPrefix(*key);
+  const bool isPrefixed = hasDatabasePrefix(stored);
+  *key = stored.substr(isPrefixed ? DATABASE_PREFIX_BYTES : 0);
+  const bool isNeedless = isPrefixed && stored[1] == 'a' && !key->empty() && !hasDatabasePrefix(*key);
   return !isNeedless && key->find(RESERVED) == std::string_view::npos;
 }
 

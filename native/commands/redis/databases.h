@@ -10,20 +10,17 @@
 #include <string>
 #include <string_view>
 
+#include "../../store/databases.h"
 #include "../../store/spec.h"
 #include "results.h"
 
 namespace henge::redis {
 
-constexpr int DATABASES = 16;
-constexpr size_t PREFIX_BYTES = 4;
-constexpr size_t KEY_BYTES_MAX = protocol::Limit::KEY_BYTES_MAX - PREFIX_BYTES;
+constexpr size_t KEY_BYTES_MAX = protocol::Limit::KEY_BYTES_MAX - DATABASE_PREFIX_BYTES;
 
 // False: it gave an error.
 bool readDatabase(std::string_view word, int* database, Results results);
 std::string prefixOf(int database);
-// The database of a stored key.
-int databaseOf(std::string_view stored);
 // The key under which the store has a database's key. It points into `key` or *scratch.
 std::string_view storedKey(int database, std::string_view key, std::string* scratch);
 // The reverse. False: Redis clients do not see this key, such as a marker of a tag or a chunk of a large value.

@@ -145,7 +145,9 @@ std::optional<Status> TaskRunner::runTask(uint16_t slot, std::string_view comman
     status = scanStep(worker_, words_, Results(outcomes_));
   } else if (words_[0] == ".clear") {
     asker_.timed = Timed::CLEAR;
-    status = clearStep(worker_, executor_.leader(), words_, Results(outcomes_));
+    const std::optional<Status> cleared = clearStep(executor_, words_, level_, asker_, Results(outcomes_));
+    if (!cleared) writes_++;
+    status = cleared.value_or(Status::OK);
   } else if (words_.size() > 1) {
     Operation sampled;
     sampled.key = words_[1];
@@ -235,7 +237,7 @@ Status TaskRunner::refuse(std::string_view error) {
 void TaskRunner::answer(const Asker& asker, const Operation&, const Answer& answer, std::string_view) {
   const auto found = waiting_.find(asker.ticket);
   Waiting& waiting = found->second;
-  if (answer.status == Status::NOT_ENOUGH_REPLICAS)
+  if (answer.status == Status::NOT_ENOUGH_REPLICAS || answer.status == Status::NOT_READY)
     waiting.outcomes[asker.requestId] = static_cast<char>(answer.status);
   if (--waiting.writes > 0) return;
   waitingBytes_ -= waiting.outcomes.size();

@@ -151,16 +151,15 @@ class Census final : public Counting {
   std::string text_;
 };
 
-// Clears every node. While the cluster changes, a key may move from a node that is not cleared yet to one that is. So
-// all nodes are then cleared again, up to the same horizons, until a pass deletes nothing.
+// Asks one node to mark the keys as deleted in the whole cluster, and then drives the sweeps of all nodes. Nodes of a
+// release without marks clear themselves one by one.
 class Flush final : public Job {
  public:
   Flush(Routes& routes, int database) : routes_(routes), database_(std::to_string(database)) {}
 
   void next(std::vector<Task>* tasks) override {
     if (!result.empty()) return;
-    const auto isOpen = [](const Walk& walk) { return !walk.isDone; };
-    if (std::none_of(walks_.begin(), walks_.end(), isOpen) && !beginPass()) return Results(&result).ok();
+    if (walks_.empty()) walks_.push_back({routes_.self()});
     asked_.clear();
     for (size_t i = 0; i < walks_.size(); i++) {
       if (walks_[i].isDone) continue;
@@ -171,27 +170,30 @@ class Flush final : public Job {
       appendWords(&task.commands, {".clear", database_, numbers[0], numbers[1]});
       asked_.push_back(i);
     }
+    if (!asked_.empty()) return;
+    if (hasOtherBegun_ || isMarked_) Results(&result).ok();
+    else fail();
   }
 
   void take(size_t index, bool, std::string_view results) override {
     Walk& walk = walks_[asked_[index]];
-    walk.isDone = results.empty();  // the node is away
-    if (walk.isDone) return;
     Part parts[4];
+    const bool isAway = results.empty();
     const auto takeOne = [&results](Part& part) { return takePart(&results, &part); };
-    if (!std::all_of(std::begin(parts), std::end(parts), takeOne)) {
-      result = errorOf("ERR A node could not be cleared, and the command may have been applied in part");
-      return;
-    }
+    walk.isDone = !std::all_of(std::begin(parts), std::end(parts), takeOne);
+    // A node that has the mark sweeps by itself.
+    if (walk.isDone && !isAway && !isMarked_) fail();
+    if (walk.isDone) return;
+    const bool isFirst = walk.horizon == 0;
     walk.cursor = parts[1].number;
     walk.horizon = parts[2].number;
     walk.isDone = walk.cursor == 0;
-    hasDeleted_ = hasDeleted_ || parts[3].number > 0;
+    if (!isFirst) return;
+    if (asked_[index] == 0) addOthers();
+    else hasOtherBegun_ = true;
   }
 
  private:
-  static constexpr uint32_t PASSES_MAX = 4;
-
   struct Walk {
     uint16_t node = 0;
     int64_t cursor = 0;
@@ -199,29 +201,22 @@ class Flush final : public Job {
     bool isDone = false;
   };
 
-  // False: no further pass is needed.
-  bool beginPass() {
-    const bool wasQuiet = !routes_.isChanging() && routes_.epoch() == epoch_;
-    const bool isClean = passes_ > 1 && !hasDeleted_;
-    if (passes_ == PASSES_MAX || (passes_ > 0 && (wasQuiet || isClean))) return false;
-    passes_++;
-    epoch_ = routes_.epoch();
-    hasDeleted_ = false;
-    const std::vector<Walk> before = std::exchange(walks_, {});
+  void addOthers() {
+    const Walk own = walks_[0];
+    isMarked_ = own.horizon == protocol::Horizon::ALL_MARKED;
     for (const uint16_t node : routes_.nodes()) {
-      const auto last = std::find_if(before.begin(), before.end(), [&](const Walk& one) { return one.node == node; });
-      walks_.push_back({node, 0, last == before.end() ? 0 : last->horizon, false});
+      if (node != own.node) walks_.push_back(isMarked_ ? Walk{node, own.cursor, own.horizon} : Walk{node});
     }
-    return true;
   }
+
+  void fail() { result = errorOf("ERR A node could not be cleared, and the command may have been applied in part"); }
 
   Routes& routes_;
   const std::string database_;
-  std::vector<Walk> walks_;
+  std::vector<Walk> walks_;    // this node's first
   std::vector<size_t> asked_;  // the walk of each task
-  uint32_t passes_ = 0;
-  uint32_t epoch_ = 0;
-  bool hasDeleted_ = false;
+  bool isMarked_ = false;      // on all nodes, by this node's first step
+  bool hasOtherBegun_ = false;
 };
 
 }  // namespace

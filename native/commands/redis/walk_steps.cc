@@ -145,7 +145,7 @@ class Scan {
   void add(const Entry& entry, uint16_t slot, uint64_t rank) {
     const Record record(view_, entry.offset());
     leftNs_ -= RECORD_NS + record.keyBytes();
-    if (record.kind() != RecordKind::ITEM || record.isExpired(store_.chunkMs())) return;
+    if (record.kind() != RecordKind::ITEM || store_.isGone(record)) return;
     char head[TYPE_BYTES];
     const auto headBytes = static_cast<uint32_t>(std::min<size_t>(record.valueBytes(), sizeof head));
     record.copy(record.keyBytes(), headBytes, head);
@@ -184,11 +184,6 @@ class Scan {
   bool hasLongKeys_ = false;
 };
 
-bool isTakingOver(const View& view) {
-  const auto takesOver = [](const Slot& slot) { return slot.state == static_cast<uint8_t>(SlotState::TAKING_OVER); };
-  return std::any_of(view.slots, view.slots + view.slotCount(), takesOver);
-}
-
 }  // namespace
 
 Status scanStep(Worker& worker, const Words& words, Results results) {
@@ -198,29 +193,23 @@ Status scanStep(Worker& worker, const Words& words, Results results) {
   return Status::OK;
 }
 
-Status clearStep(Worker& worker, Leader& leader, const Words& words, Results results) {
+std::optional<Status> clearStep(Executor& executor, const Words& words, uint8_t level, const Asker& asker,
+                                Results results) {
   int64_t database = 0;
-  uint64_t cursor = 0;
-  uint64_t horizon = 0;
-  const bool isRead = words.size() == 4 && readInteger(words[1], &database) && readCursor(words[2], &cursor) &&
-                      readCursor(words[3], &horizon);
+  ClearStep step;
+  const bool isRead = words.size() == 4 && readInteger(words[1], &database) && readCursor(words[2], &step.next) &&
+                      readCursor(words[3], &step.horizon);
   if (!isRead || database >= DATABASES) {
     results.error(Error::SYNTAX);
     return Status::OK;
   }
-  // A take-over would bring back items from a node that is stopping, which nobody clears.
-  if (horizon == 0 && isTakingOver(worker.view())) return Status::NOT_READY;
   const std::string prefix = database > 0 ? prefixOf(static_cast<int>(database)) : "";
-  const auto send = [&](const Written& written) { leader.send(written); };
-  const auto isMeant = [&](std::string_view key) { return database < 0 || databaseOf(key) == database; };
-  const Cleared cleared = worker.walks().clear(cursor, prefix, &horizon, &cursor, send, isMeant);
-  if (cleared.status == Status::OUT_OF_MEMORY && cleared.deleted == 0) return cleared.status;
-  if (cleared.status != Status::OK && cleared.deleted == 0) return Status::NOT_READY;
+  const std::optional<Status> status = runClearStep(executor, {prefix, database == 0}, level, asker, &step);
   results.array(3);
-  results.count(cursor);
-  results.count(horizon);
-  results.count(cleared.deleted);
-  return Status::OK;
+  results.count(step.next);
+  results.count(step.horizon);
+  results.count(step.deleted);
+  return status;
 }
 
 }  // namespace henge::redis

@@ -15,8 +15,8 @@
 // for the key: its database, and 1 if it expires.
 #pragma once
 
-#include "../../replication/leader.h"
-#include "../worker.h"
+#include "../clears.h"
+#include "../executor.h"
 #include "results.h"
 #include "words.h"
 
@@ -28,6 +28,8 @@ constexpr uint64_t slotAt(uint64_t position) { return position >> WITHIN_SLOT_BI
 
 // Each returns OK, or why it did nothing.
 protocol::Status scanStep(Worker& worker, const Words& words, Results results);
-protocol::Status clearStep(Worker& worker, Leader& leader, const Words& words, Results results);
+// No result: the asker gets the status later, and the results count only if that is OK.
+std::optional<protocol::Status> clearStep(Executor& executor, const Words& words, uint8_t level, const Asker& asker,
+                                          Results results);
 
 }  // namespace henge::redis

@@ -89,6 +89,8 @@ void appendAnswer(std::string* to, uint32_t id, const Operation& operation, cons
   const size_t at = to->size();
   to->resize(at + protocol::RESPONSE_HEADER_BYTES + protocol::Limit::EXTRAS_BYTES_MAX + value.size());
   char* const out = to->data() + at;
+  if (operation.opcode == protocol::Opcode::CLEAR && answer.status == Status::OK)
+    return to->resize(at + encodeClear(out, id, markedStep(answer.number)));
   value.copy(valuePlace(out, operation), value.size());
   to->resize(at + encodeAnswer(out, id, operation, answer));
 }

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "../../commands/clears.h"
 #include "../../store/spec.h"
 #include "../../store/types.h"
 
@@ -43,11 +44,6 @@ size_t encodeRecords(char* out, uint32_t id, protocol::Status status, std::strin
 inline char* keysPlace(char* out) { return out + SCAN_OVERHEAD_BYTES; }
 size_t encodeScan(char* out, uint32_t id, uint64_t next, size_t keysBytes);
 
-struct ClearStep {
-  uint64_t next;
-  uint64_t horizon;
-  uint32_t deleted;
-};
 size_t encodeClear(char* out, uint32_t id, const ClearStep& step);
 
 }  // namespace henge

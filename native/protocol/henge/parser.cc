@@ -47,7 +47,7 @@ constexpr Shapes makeShapes() {
   set(Opcode::INCREMENT, {Kind::OPERATION, 24, Part::ALWAYS, Part::NEVER, CREATE});
   set(Opcode::APPEND,    {Kind::OPERATION,  8, Part::ALWAYS, Part::MAYBE, CREATE});
   set(Opcode::SCAN,      {Kind::WALK,      10, Part::MAYBE,  Part::NEVER, Flag::FOR_VALUES});
-  set(Opcode::CLEAR,     {Kind::WALK,      16, Part::MAYBE,  Part::NEVER, 0});
+  set(Opcode::CLEAR,     {Kind::WALK,      16, Part::MAYBE,  Part::NEVER, Flag::LEVEL_MASK});
   set(Opcode::HELLO,     {Kind::CONTROL, protocol::HELLO_BYTES, Part::MAYBE, Part::MAYBE, 0});
   set(Opcode::TOPOLOGY,  {Kind::CONTROL,    0, Part::NEVER,  Part::NEVER, 0});
   set(Opcode::SUBSCRIBE, {Kind::CONTROL,    0, Part::NEVER,  Part::NEVER, 0});
@@ -69,6 +69,8 @@ constexpr Shapes makeShapes() {
   set(Opcode::DIGESTS,   {Kind::CONTROL,    4, Part::NEVER,  Part::MAYBE, 0});
   set(Opcode::CENSUS,    {Kind::CONTROL,    4, Part::NEVER,  Part::MAYBE, 0});
   set(Opcode::INHERITED, {Kind::NODES,      4, Part::NEVER,  Part::MAYBE, 0});
+  set(Opcode::CLEAR_ROUND, {Kind::NODES, protocol::CLEAR_ROUND_BYTES, Part::MAYBE, Part::NEVER, 0});
+  set(Opcode::CLEAR_MARKS, {Kind::NODES, 8 + protocol::CLEAR_MARK_BYTES, Part::NEVER, Part::MAYBE, 0});
   return shapes;
 }
 

@@ -250,7 +250,7 @@ class Mesh {
     const std::string proof = isLink ? wire::encode({wire::AUTHENTICATE, 2, "", "", "proof"}) : "";
     Engine& engine = host(from).engine;
     const int32_t here = engine.dialled();
-    CHECK(isLink ? engine.linkUp(here, to) : engine.session().forwardUp(here, to));
+    CHECK(isLink ? engine.linkUp(here, to, UINT32_MAX) : engine.session().forwardUp(here, to));
     return {from, to, here, wire::greeted(host(to).engine, wire::hello(role) + proof, role, isLink ? from : 0)};
   }
 

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "../../commands/clears.h"
 #include "../../commands/worker.h"
 #include "../../replication/installer.h"
 #include "check.h"
@@ -101,7 +102,14 @@ struct World {
   Answer append(std::string_view key, std::string_view value) { return run(operation(Opcode::APPEND, key, value)); }
   // Runs one step of a clear, or all of them; returns how many keys were deleted.
   uint32_t clearStep(std::string_view prefix, uint64_t* cursor, uint64_t* horizon) {
-    return worker->walks().clear(*cursor, prefix, horizon, cursor, [](const Written&) {}).deleted;
+    uint64_t time = 0;
+    const ClearRound round{ClearRound::Kind::MARK, worker->copies().installedEpoch(), 0, 0, {prefix}};
+    if (*horizon == 0) CHECK(worker->clearing().run(round, &time) == protocol::Status::OK);
+    ClearStep step{*cursor, *horizon, 0};
+    sweepStep(worker->store(), {prefix}, &step);
+    *cursor = step.next;
+    *horizon = step.horizon;
+    return step.deleted;
   }
   uint32_t clear(std::string_view prefix = "") {
     uint64_t cursor = 0;

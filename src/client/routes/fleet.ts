@@ -119,6 +119,11 @@ export class Fleet {
     return this.#map.routes?.topology;
   }
 
+  /** Whether a request for this node would probably wait. */
+  isDoubtful(nodeName: string): boolean {
+    return this.#map.linkNamed(nodeName)?.isDoubtful === true;
+  }
+
   addressOf(key: Key): string | undefined {
     return this.#map.leaderOf(slotOf(key))?.address;
   }

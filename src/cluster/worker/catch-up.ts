@@ -17,6 +17,7 @@
  * (docs/replication.md, rule 26).
  */
 
+import { Feature } from '../../protocol/index.js';
 import { RowRole } from '../../ring/index.js';
 import { type PeerBits, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import { Census, type Shortfall } from './census.js';
@@ -78,6 +79,8 @@ export class CatchUp {
   readonly #hotSent = new Map<number, SlotBits>();
   /** How often in a row each peer's leg was sent again for a shortfall. */
   readonly #resends = new Map<number, number>();
+  /** The slots that a peer of an older release was made to drop. */
+  readonly #resent = new WeakMap<Link, SlotBits>();
   #movedBytes = 0;
   /** A leg has ended, and another one may begin. */
   isDue = false;
@@ -111,6 +114,7 @@ export class CatchUp {
     if (survey.layout.view.next === undefined) this.#movedBytes = 0;
     for (const { stream } of [...this.#legs.values()]) stream.pump();
     for (const number of this.peers.linked) {
+      this.#resendToOldRelease(survey, number);
       if (!this.#declareComplete(survey, number)) continue;
       for (let legs = 0; !this.#legs.has(number) && legs < EMPTY_LEGS_MAX; legs++) {
         if (!this.#beginLeg(survey, number)) break;
@@ -158,6 +162,17 @@ export class CatchUp {
     const leg = this.#legs.get(number);
     const idle = leg === undefined || leg.isHotOnly ? wanted : withoutBits(wanted, leg.slots);
     return isNoSlot(idle) ? idle : withoutBits(idle, this.parts.merges.unmerged(survey, number));
+  }
+
+  /** A returning member of a release without clear marks cannot be told which clears it has missed. */
+  #resendToOldRelease(survey: Survey, number: number): void {
+    const link = this.peers.linkTo(number);
+    if (link === undefined || link.has(Feature.CLEAR_MARKS)) return;
+    if (!survey.layout.view.members.some((member) => member.number === number && member.state === 'returning')) return;
+    const before = this.#resent.get(link) ?? noSlots(this.env.arena.slots);
+    const slots = withoutBits(this.#lacking(survey, number, this.env.native.peerBits(number)), before);
+    this.#resent.set(link, eitherBits(before, slots));
+    if (!isNoSlot(slots) && this.env.native.resendAfterClears(number, slots)) this.parts.holdings.doubt(slots, 0);
   }
 
   /** Declares the slots in which the peer lacks nothing. False: it is known to have every slot that it should have. */

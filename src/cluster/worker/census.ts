@@ -3,9 +3,9 @@
  * handed over (docs/replication.md, rule 40). An acknowledged batch only shows that the records arrived.
  *
  * The receiver counts the entries of its index for the slots. A write replaces or adds an entry, and a delete leaves a
- * tombstone, so the count falls below the number sent only by expiry or by a loss. The sender therefore reads the
- * receiver's counter of expirations before and after the leg. Expirations in other slots and new keys can hide a small
- * loss, but cannot fake one. Evictions are reported exactly by the receiver itself (dropped-items.ts).
+ * tombstone, so the count falls below the number sent only by expiry, a clear or a loss. The sender therefore reads the
+ * receiver's count of expired and cleared items before and after the leg. Those of other slots and new keys can hide a
+ * small loss, but cannot fake one. Evictions are reported exactly by the receiver itself (dropped-items.ts).
  */
 import { Feature, responseFrame, Status, textFrame } from '../../protocol/index.js';
 import type { ControlFrame, SlotBits } from '../../store/index.js';
@@ -41,7 +41,7 @@ export function answerCensus({ arena, native }: WorkerEnv, { requestId: id, extr
   const { expirations, memory, memoryLimit } = arena.stats();
   const answer = Buffer.alloc(ANSWER_BYTES);
   answer.writeUInt32LE(records % U32_VALUES, 0);
-  answer.writeUInt32LE(expirations % U32_VALUES, 4);
+  answer.writeUInt32LE((expirations + native.discardedByClears()) % U32_VALUES, 4);
   answer[8] = Number(memory.free + memory.dead < memoryLimit * FREE_SHARE_MIN);
   return responseFrame({ status: Status.OK, id, extras: answer });
 }

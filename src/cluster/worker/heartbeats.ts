@@ -127,10 +127,16 @@ export class Heartbeats {
     this.#sets = SlotSets.read(this.env.native, this.#sets);
     return heartbeatAnswer(frame.requestId, {
       epoch: this.env.arena.epoch(),
-      incarnation: this.env.self.incarnation,
+      incarnation: this.#ownIncarnation(),
       isLacking: !isNoSlot(this.#sets.lacking),
       clocks: this.clocks.read(),
     });
+  }
+
+  /** A memory that has dropped its items counts as another one, so leaders send it everything (rule 46). */
+  #ownIncarnation(): string {
+    const incarnation = BigInt(`0x${this.env.self.incarnation}`) ^ BigInt(this.env.native.drops());
+    return incarnation.toString(16).padStart(16, '0');
   }
 
   #beatOf(number: number, link: Link): Beat {
@@ -147,7 +153,7 @@ export class Heartbeats {
     const { native } = this.env;
     const frame = heartbeatFrame({
       epoch: this.env.arena.epoch(),
-      incarnation: this.env.self.incarnation,
+      incarnation: this.#ownIncarnation(),
       clocks: this.clocks.read(),
       watermarkMs: native.watermarkMs(number),
       hasAllBefore: native.hasAllBefore(number),

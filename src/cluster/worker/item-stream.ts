@@ -108,6 +108,14 @@ export class ItemStream {
     if (this.#isWalked() && this.#collectedBytes + this.#underWay === 0) this.#end('done');
   }
 
+  /**
+   * Lets the stream end only after the receiver has answered a frame, even if there is no item to send. The receiver
+   * then has this node's clear marks, which go ahead of that frame (docs/replication.md, rule 45).
+   */
+  confirm(): void {
+    this.#probe();
+  }
+
   /** Stops without calling `onEnd`. */
   stop(): void {
     this.#isEnded = true;

@@ -149,7 +149,7 @@ export class Peers {
       this.env.native.hangUp(connection);
       return;
     }
-    if (!this.env.native.linkUp(connection, number)) {
+    if (!this.env.native.linkUp(connection, number, features)) {
       this.env.native.hangUp(connection);
       this.dialFailed(number, `${peer.member.address}: ${NO_ROOM}`);
       return;

@@ -1,0 +1,176 @@
+#include "clearing.h"
+
+#include <algorithm>
+
+#include "../store/bytes.h"
+#include "installer.h"
+
+namespace henge {
+
+namespace {
+
+using protocol::Status;
+
+void appendMark(std::string* to, const ClearMark& mark) {
+  char bytes[protocol::CLEAR_MARK_BYTES];
+  char* at = store(store(bytes, mark.prefixHash), mark.time);
+  at = store(store(at, mark.epoch), mark.prefixBytes);
+  store(at, static_cast<uint16_t>(mark.sparesDatabases ? 1 : 0));
+  to->append(bytes, sizeof bytes);
+}
+
+ClearMark readMark(const char* at) {
+  return {load<uint64_t>(at), load<uint64_t>(at + 8), load<uint32_t>(at + 16), load<uint16_t>(at + 20),
+          (load<uint16_t>(at + 22) & 1) != 0};
+}
+
+// A mark of a later epoch, or of an impossible time, would hide all that is written from now on.
+bool isPossible(const ClearMark& mark, uint32_t epoch) {
+  return mark.epoch <= epoch && mark.time >> 16 < SINCE_NOTHING;
+}
+
+}  // namespace
+
+std::string ClearRound::extras() const {
+  std::string bytes(protocol::CLEAR_ROUND_BYTES, 0);
+  char* at = store(store(store(bytes.data(), epoch), knownEpoch), time);
+  store(store(at, static_cast<uint8_t>(kind)), static_cast<uint8_t>(scope.sparesDatabases ? 1 : 0));
+  return bytes;
+}
+
+bool ClearRound::read(std::string_view extras, std::string_view prefix) {
+  epoch = load<uint32_t>(extras.data());
+  knownEpoch = load<uint32_t>(extras.data() + 4);
+  time = load<uint64_t>(extras.data() + 8);
+  kind = static_cast<Kind>(extras[16]);
+  scope = {prefix, extras[17] != 0};
+  return kind <= Kind::RAISE && time >> 16 < SINCE_NOTHING;
+}
+
+const Holders* Clearing::holders() {
+  const uint32_t epoch = copies_.installedEpoch();
+  if (holders_.epoch == epoch) return epoch == 0 ? nullptr : &holders_;
+  Holders found{epoch, {}, false, false};
+  for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
+    const Hold hold(store_.locker(), store_.segmentOf(static_cast<uint16_t>(slot)));
+    if (view_.slots[slot].epoch != epoch) return nullptr;
+    const Row& row = view_.row(slot);
+    for (uint32_t i = 0; i < row.length; i++) {
+      const uint16_t node = view_.nodeOf(row.entries[i]);
+      if (roleOf(row.entries[i].role) == RowRole::AWAY) found.isAnyAway = true;
+      else if (node == view_.nodeNumber) found.hasSelf = true;
+      else if (std::count(found.others.begin(), found.others.end(), node) == 0) found.others.push_back(node);
+    }
+  }
+  holders_ = std::move(found);
+  return &holders_;
+}
+
+// A node that stops gracefully acknowledges writes of its last epoch until its slots are taken over. A mark of this
+// epoch would delete them, even if they were made after the clear.
+bool Clearing::isSettled(uint32_t epoch) const {
+  const auto isUnsettled = [epoch](const Slot& slot) {
+    return slot.epoch != epoch || slot.state == static_cast<uint8_t>(SlotState::TAKING_OVER);
+  };
+  return !store_.memory().isFenced() && std::none_of(view_.slots, view_.slots + view_.slotCount(), isUnsettled);
+}
+
+bool Clearing::prepare() {
+  return store_.clears().prepare() || (store_.writer().makeFree(1) && store_.clears().prepare());
+}
+
+// The machine's clock plays no part: if it were far ahead, all nodes would have to stamp above it from then on.
+uint64_t Clearing::latestStamp() {
+  uint64_t latest = store_.clears().newest().time;
+  for (uint32_t i = 0; i < view_.geometry.segments; i++)
+    latest = std::max(latest, __atomic_load_n(&view_.segments[i].clock, __ATOMIC_RELAXED));
+  return latest;
+}
+
+void Clearing::raiseKnownEpoch(uint32_t epoch) {
+  std::atomic<uint32_t>& known = view_.header->clears.knownEpoch;
+  for (uint32_t before = known.load(); before < epoch && !known.compare_exchange_weak(before, epoch);) {
+  }
+}
+
+Status Clearing::run(const ClearRound& round, uint64_t* time) {
+  if (round.epoch != copies_.installedEpoch()) return Status::STALE;
+  if (!prepare()) return Status::NOT_READY;
+  ClearMarks& marks = store_.clears();
+  if (round.kind == ClearRound::Kind::CHECK) {
+    // The sender's marks have come before this round. If it lacks none that anybody knows, nobody does.
+    const bool lacksMarks = round.knownEpoch < knownEpoch() && knownEpoch() != round.epoch;
+    if (lacksMarks || !isSettled(round.epoch)) return Status::NOT_READY;
+    if (marks.hasRoom()) return Status::OK;
+    store_.sweepCleared();
+    return Status::NOT_READY;
+  }
+  *time = round.kind == ClearRound::Kind::MARK ? latestStamp() + 1 : round.time;
+  if (!marks.add(marks.markOf(round.scope, round.epoch, *time))) return Status::NOT_READY;
+  raiseKnownEpoch(round.epoch);
+  // Watchers may remember items that were evicted, of which the sweep tells nothing.
+  if (store_.events().areWatched()) store_.events().note(EVENT_CLEARED, round.scope.prefix);
+  // In a later epoch this node may have answered a take-over already, without the mark.
+  return round.epoch == copies_.installedEpoch() ? Status::OK : Status::STALE;
+}
+
+bool Clearing::tell(MarksTold* told, MarksFrame* frame) {
+  // Read before the marks, for which it vouches.
+  const uint32_t known = knownEpoch();
+  const std::vector<ClearMark> marks = store_.clears().since(&told->sequence);
+  if (marks.empty() && known == told->knownEpoch) return false;
+  told->knownEpoch = known;
+  frame->extras.resize(2 * sizeof(uint32_t));
+  store(store(frame->extras.data(), copies_.installedEpoch()), known);
+  appendMark(&frame->extras, store_.clears().forgotten());
+  for (const ClearMark& mark : marks) appendMark(&frame->marks, mark);
+  return true;
+}
+
+Clearing::Taken Clearing::take(std::string_view extras, std::string_view bytes) {
+  const auto epoch = load<uint32_t>(extras.data());
+  const auto theirKnownEpoch = load<uint32_t>(extras.data() + sizeof epoch);
+  const ClearMark forgotten = readMark(extras.data() + 2 * sizeof epoch);
+  const size_t count = bytes.size() / protocol::CLEAR_MARK_BYTES;
+  const bool isWhole = bytes.size() % protocol::CLEAR_MARK_BYTES == 0 && count <= ClearMarks::MARKS_MAX + 1;
+  if (!isWhole || theirKnownEpoch > epoch || !isPossible(forgotten, epoch)) return Taken::INVALID;
+  ClearMarks& marks = store_.clears();
+  const auto sweep = [this] {
+    store_.sweepCleared();
+    return Taken::SOME;
+  };
+  if (!prepare()) return Taken::SOME;
+
+  // The sender has forgotten clears of an epoch in which this node was away, so any older item may be deleted.
+  const ClearMark drop = ClearMark::local(forgotten);
+  if (marks.sweptAt(drop) != 0) return sweep();
+  if (forgotten.epoch > knownEpoch() && marks.forgotten().version() < forgotten.version()) {
+    if (!marks.hasRoom()) return sweep();
+    Installer(view_, store_.place()).resume(false);
+    marks.add(drop);
+    return sweep();
+  }
+
+  for (size_t i = 0; i < count; i++) {
+    const ClearMark mark = readMark(bytes.data() + i * protocol::CLEAR_MARK_BYTES);
+    if (!isPossible(mark, epoch)) return Taken::INVALID;
+    if (marks.isForgotten(mark)) continue;
+    if (!marks.add(mark)) return sweep();
+  }
+  raiseKnownEpoch(theirKnownEpoch);
+  return Taken::ALL;
+}
+
+bool Clearing::resendAfterClears(uint16_t node, std::string_view slots) {
+  const Version newest = store_.clears().newest();
+  if (newest.isZero()) return false;
+  for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
+    if (!hasSlot(slots, slot)) continue;
+    const Hold hold(store_.locker(), store_.segmentOf(static_cast<uint16_t>(slot)));
+    if (copies_.leads(static_cast<uint16_t>(slot))) view_.slots[slot].raiseFloor(newest);
+  }
+  copies_.failCatchUp(node, slots, 0);
+  return true;
+}
+
+}  // namespace henge

@@ -1,0 +1,92 @@
+// One node's part in the clears of the cluster (docs/replication.md, rules 44 to 46).
+//
+// The node that a client asks takes all present nodes through three rounds, in one epoch (leader_clears.cc):
+//
+//   CHECK   everybody is in this epoch and has finished its take-overs. Nothing is deleted if a node is unreachable
+//   MARK    each node marks the prefix up to its own latest stamp, so no later write builds on an old value
+//   RAISE   each node raises its mark to the latest of these stamps, so all copies agree on what is deleted
+//
+// Nodes that were away get the marks from their peers: a link carries new marks ahead of every other request.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "../store/store.h"
+#include "copies.h"
+
+namespace henge {
+
+// The content of a CLEAR_ROUND.
+struct ClearRound {
+  enum class Kind : uint8_t { CHECK, MARK, RAISE };
+
+  Kind kind = Kind::CHECK;
+  uint32_t epoch = 0;
+  uint32_t knownEpoch = 0;  // ClearState::knownEpoch of the sender
+  uint64_t time = 0;        // RAISE: of the mark
+  ClearScope scope;
+
+  std::string extras() const;
+  // False: they are invalid.
+  bool read(std::string_view extras, std::string_view prefix);
+};
+
+// The content of a CLEAR_MARKS.
+struct MarksFrame {
+  std::string extras;
+  std::string marks;
+};
+
+// How much of this node's marks a link has carried.
+struct MarksTold {
+  uint64_t sequence = 0;
+  uint32_t knownEpoch = 0;
+};
+
+// The nodes that have a copy of a slot in an epoch, or are to get one.
+struct Holders {
+  uint32_t epoch = 0;
+  std::vector<uint16_t> others;  // those that are not away, without this node
+  bool hasSelf = false;
+  bool isAnyAway = false;
+};
+
+class Clearing {
+ public:
+  enum class Taken : uint8_t { ALL, SOME, INVALID };
+
+  Clearing(Store& store, Copies& copies) : store_(store), view_(store.view()), copies_(copies) {}
+
+  // Null while an epoch is being installed.
+  const Holders* holders();
+  uint32_t knownEpoch() const { return view_.header->clears.knownEpoch.load(); }
+  // Runs a round on this node. *time gets that of its mark. NOT_READY, STALE: the clear must begin again.
+  protocol::Status run(const ClearRound& round, uint64_t* time);
+
+  // The frame for a link that has carried `told`, which is moved on. False: there is nothing new.
+  bool tell(MarksTold* told, MarksFrame* frame);
+  // Takes a peer's marks. SOME: a step of the sweep was needed, and the frame must be taken again.
+  Taken take(std::string_view extras, std::string_view marks);
+
+  // Makes a peer of a release without marks drop what it has of these slots, if a clear may have deleted some of it.
+  // The slots are then sent again as a whole. False: there never was a clear.
+  bool resendAfterClears(uint16_t node, std::string_view slots);
+  // Changes when this node begins or ends dropping its items. It is part of the incarnation that peers hear.
+  uint32_t drops() const { return view_.header->clears.drops.load(); }
+  // Items that were removed or refused because of marks, modulo 2^32.
+  uint32_t discarded() const { return view_.header->clears.discarded.load(); }
+
+ private:
+  bool isSettled(uint32_t epoch) const;
+  bool prepare();
+  uint64_t latestStamp();
+  void raiseKnownEpoch(uint32_t epoch);
+
+  Store& store_;
+  View& view_;
+  Copies& copies_;
+  Holders holders_;
+};
+
+}  // namespace henge

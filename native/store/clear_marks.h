@@ -1,0 +1,107 @@
+// Clear marks: range tombstones. A mark says that all items with a prefix are deleted, up to a version
+// (docs/replication.md, rules 44 to 46). A covered item is invisible at once, and a sweep removes it later.
+//
+// The marks are a table in shared memory, under a lock of their own that may be taken under a segment's. Each worker
+// looks keys up in a sorted copy. A mark has the hash and length of its prefix, so all marks have one size, and one
+// pass over a key finds every mark that covers it.
+//
+// One sweep serves all marks. It goes round the segments and counts them; a mark is swept when the sweep has gone round
+// once after the mark came. A full table forgets its oldest swept mark.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "lock.h"
+#include "record.h"
+
+namespace henge {
+
+// The keys that a clear is meant for.
+struct ClearScope {
+  std::string_view prefix;
+  bool sparesDatabases = false;  // keys of the Redis databases from 1 on stay
+};
+
+struct SweepPosition {
+  uint64_t segments = 0;  // swept so far, in all rounds
+  uint64_t cursor = 0;    // within the next one (visit.h)
+};
+
+class ClearMarks {
+ public:
+  static constexpr uint32_t MARKS_MAX = 1'024;
+
+  ClearMarks(View& view, const Locker& locker);
+
+  ClearMark markOf(const ClearScope& scope, uint32_t epoch, uint64_t time) const;
+
+  // --- lookups; a returned mark is valid until the next call ---
+  // Whether the store may have covered items. HOT: once for each operation; one load while no mark changes.
+  bool hasUnswept() { return copy().hasUnswept; }
+  // No mark, remembered or forgotten, has a higher version or a later time.
+  Version newest() { return copy().newest; }
+  uint64_t latestTime() const { return copy_.latestTime; }
+  // The newest mark of this key, if it covers the version.
+  const ClearMark* find(std::string_view key, const Version& version);
+  const ClearMark* find(const Record& record);
+  uint32_t prefixBytesMax() { return copy().marks.empty() ? 0 : copy_.marks.back().prefixBytes; }
+  bool isForgotten(const ClearMark& mark);
+  ClearMark forgotten() { return copy().forgotten; }
+  // Marks that came after the one with this sequence number, oldest version first. Moves *sequence on.
+  std::vector<ClearMark> since(uint64_t* sequence);
+
+  // --- changes ---
+  // Makes the table. False: the pool has no room for it.
+  bool prepare();
+  bool hasRoom();
+  // Needs the table. False: it is full of marks that are not swept yet.
+  bool add(const ClearMark& mark);
+  // Takes all marks of another arena, for a migration. False: the pool has no room for them.
+  bool copyFrom(const View& source);
+
+  // --- the sweep ---
+  SweepPosition position();
+  // Publishes how far a worker got in the segment of `from`. Returns where the sweep stands.
+  SweepPosition advance(const SweepPosition& from, uint64_t cursor, bool isSegmentDone);
+  // The count of segments at which this scope's mark is swept; 0: it has none.
+  uint64_t sweptAt(const ClearMark& scope);
+  // Items that were deleted for this scope on their leader, and that no client has been told of.
+  void countDeleted(const ClearMark& scope);
+  uint32_t takeDeleted(const ClearMark& scope);
+
+ private:
+  struct Copy {
+    uint64_t changes = 0;
+    std::vector<ClearMark> marks;  // by length and hash
+    ClearMark forgotten;
+    Version newest;
+    uint64_t latestTime = 0;
+    uint64_t sequence = 0;
+    bool hasUnswept = false;
+  };
+
+  const Copy& copy() {
+    if (__builtin_expect(state_.changes.load(std::memory_order_acquire) != copy_.changes, 0)) refresh();
+    return copy_;
+  }
+  void refresh();
+  uint32_t capacity() const;
+  ClearEntry* begin() const;
+  ClearEntry* end() const { return begin() == nullptr ? nullptr : begin() + capacity() + 1; }
+  ClearEntry* entryOf(const ClearMark& scope);
+  ClearEntry* oldestSwept() const;
+  uint32_t used() const;
+  void forget(ClearEntry* entry);
+  uint64_t extend(uint64_t hash, std::string_view bytes) const;
+
+  View& view_;
+  ClearState& state_;
+  const uint32_t place_;
+  const uint32_t lockWord_;
+  Copy copy_;
+  uint32_t lastFound_ = 0;  // where entryOf() looks first
+  std::string key_;
+};
+
+}  // namespace henge

@@ -1,0 +1,101 @@
+/**
+ * Deletes keys by prefix. One node marks them as deleted in the whole cluster. Then all nodes sweep them out of their
+ * memory, and count them. Nodes of a release without marks are cleared one by one.
+ */
+
+import { Horizon, Opcode } from '../protocol/index.js';
+import { abortError } from './abort.js';
+import { HengeError } from './errors.js';
+import { spreadOf } from './large/keys.js';
+import type { Fleet } from './routes/fleet.js';
+import { askForStep, nodesOf, type Step } from './walk.js';
+
+const CURSOR_AT = 0;
+const HORIZON_AT = 8;
+const DELETED_AT = 16;
+const EXTRAS_BYTES = 16;
+
+export interface Clear extends Step {
+  /** The level, as in the flags of a write. */
+  readonly ackFlags: number;
+}
+
+/** How far a node has come. */
+interface Progress {
+  readonly cursor: bigint;
+  readonly horizon: bigint;
+  readonly deleted: number;
+}
+
+const START: Progress = { cursor: 0n, horizon: 0n, deleted: 0 };
+
+/** Also deletes the chunks that ignore a hash tag in the prefix. Resolves to the number of keys. */
+export async function clearWithChunks(fleet: Fleet, clear: Clear): Promise<number> {
+  const prefix = spreadOf(clear.prefix);
+  const clearing = prefix === undefined ? undefined : clearAll(fleet, { ...clear, prefix });
+  await clearing?.catch((error: HengeError) => {
+    // A user without a right to such chunks has written none.
+    if (error.code !== 'REFUSED') throw error;
+  });
+  return clearAll(fleet, clear);
+}
+
+async function clearAll(fleet: Fleet, clear: Clear): Promise<number> {
+  const nodes = await nodesOf(fleet, clear.deadlineMs);
+  if (clear.signal?.aborted) throw abortError(clear.signal, false);
+  try {
+    const [first, begun] = await begin(fleet, nodes, clear);
+    const isMarked = begun.horizon === BigInt(Horizon.ALL_MARKED);
+    // The first step may have waited for a failover, of which this client has not heard yet.
+    if (nodes.some((node) => fleet.isDoubtful(node))) await fleet.fetchTopology();
+    const finishing = (await nodesOf(fleet, clear.deadlineMs)).map((node) =>
+      finish(fleet, node, clear, isMarked || node === first ? begun : START).catch(async (error: HengeError) => {
+        // A node that has the mark sweeps by itself, and one that is away gets it later. Only their counts are missing.
+        if (error.retryable && (isMarked || !(await nodesOf(fleet, clear.deadlineMs)).includes(node))) return 0;
+        throw error;
+      }),
+    );
+    return (await Promise.all(finishing)).reduce((sum, count) => sum + count, 0);
+  } catch (error) {
+    // A step is repeated like a read, so its errors do not know that a part of the keys may be gone.
+    if (!(error instanceof HengeError) || !error.retryable) throw error;
+    const message = `the clear did not end, and may have deleted keys: ${error.message}`;
+    throw new HengeError(error.code, message, { maybeApplied: true, cause: error });
+  }
+}
+
+/** Sends the first step to a node, and to another one if that node goes away meanwhile. */
+async function begin(fleet: Fleet, nodes: readonly string[], clear: Clear): Promise<[node: string, Progress]> {
+  const node = nodes.find((one) => !fleet.isDoubtful(one)) ?? nodes[0];
+  if (node === undefined) throw new HengeError('UNREACHABLE', 'no member of the cluster is present');
+  try {
+    return [node, await advance(fleet, node, clear, START)];
+  } catch (error) {
+    const present = await nodesOf(fleet, clear.deadlineMs);
+    if (present.includes(node)) throw error;
+    const others = nodes.filter((other) => present.includes(other));
+    return begin(fleet, others, clear);
+  }
+}
+
+async function finish(fleet: Fleet, node: string, clear: Clear, from: Progress): Promise<number> {
+  let progress = from;
+  while (progress === START || progress.cursor !== 0n) {
+    if (clear.signal?.aborted) throw abortError(clear.signal, true);
+    progress = await advance(fleet, node, clear, progress);
+  }
+  return progress.deleted;
+}
+
+async function advance(fleet: Fleet, node: string, clear: Clear, from: Progress): Promise<Progress> {
+  const { extras } = await askForStep(fleet, node, { ...clear, opcode: Opcode.CLEAR, cursor: from.cursor }, (draft) => {
+    draft.flags = clear.ackFlags;
+    draft.extrasBytes = EXTRAS_BYTES;
+    draft.extrasView.setBigUint64(HORIZON_AT, from.horizon, true);
+  });
+  return {
+    cursor: extras.readBigUInt64LE(CURSOR_AT),
+    horizon: extras.readBigUInt64LE(HORIZON_AT),
+    deleted: from.deleted + extras.readUInt32LE(DELETED_AT),
+  };
+}
