@@ -1,7 +1,7 @@
 /** Planted bugs: the simulator must catch each of them within its first seeds. */
 import { type RunOptions, simulate } from './run.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
-import { FORWARDING_WORLDS, tagWorldOf, WORLDS, withForwarding } from './worlds.js';
+import { clearWorldOf, FORWARDING_WORLDS, tagWorldOf, WORLDS, withForwarding } from './worlds.js';
 
 /** Worlds for bugs that the usual ones rarely show. */
 const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
@@ -33,6 +33,8 @@ export async function firstProblem(mutation: Mutation): Promise<string | undefin
 
 function worldFor(mutation: Mutation, seed: number): Omit<RunOptions, 'seed'> {
   const [world, description] = [WORLD_OF[mutation], MUTATIONS[mutation]];
+  if (mutation === 'clearsUntold' || mutation === 'forgottenClearsIgnored')
+    return clearWorldOf(seed, mutation !== 'clearsUntold');
   if (description.startsWith('forwarding:')) {
     return withForwarding(world ?? FORWARDING_WORLDS['whose connections break'], seed);
   }

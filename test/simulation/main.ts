@@ -46,6 +46,8 @@ const STATES = [
   'a machine died for good during a change',
   'a member has left',
   'a memory was lost',
+  'a node dropped its items after forgotten clears',
+  'a node missed a clear',
   'a node missed an epoch',
   'a node stopped as planned',
   'a node went down',

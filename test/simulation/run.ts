@@ -5,6 +5,7 @@
 import { slotOf } from '../../src/ring/index.js';
 import { checkCounters } from './check/counters.js';
 import { checkDeletes } from './check/deletes.js';
+import { checkErasures } from './check/erasures.js';
 import type { Operation } from './check/history.js';
 import { checkLeaders } from './check/leaders.js';
 import { checkMemory } from './check/memory.js';
@@ -15,9 +16,11 @@ import { checkStops } from './check/stops.js';
 import { checkTags, type TagCounts } from './check/tag-faults.js';
 import { checkVersions } from './check/versions.js';
 import { checkZones } from './check/zones.js';
+import { Absences } from './world/absences.js';
 import { replaceTimers } from './world/application.js';
 import { Bulk, type BulkOptions } from './world/bulk.js';
 import { SimClient } from './world/client.js';
+import { ErasureWorkload } from './world/erasure-workload.js';
 import { Faults } from './world/faults.js';
 import type { Mutations } from './world/mutations.js';
 import type { WorldOptions } from './world/parts.js';
@@ -46,6 +49,10 @@ export interface RunOptions {
   readonly bulk?: BulkOptions;
   /** The applications use tagged values instead of the usual keys. */
   readonly hasTags?: boolean;
+  /** Whether clears are so frequent that nodes forget them; if undefined, they are in every 23rd seed. */
+  readonly hasClearStorm?: boolean;
+  /** Nodes go away in turn (absences.ts). Only erasure-workload.ts has keys, so its clears may take everything. */
+  readonly hasAbsences?: boolean;
   readonly world?: Partial<WorldOptions>;
   readonly mutations?: Mutations;
 }
@@ -104,6 +111,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
   let lost: readonly string[] = [];
   let tagged: TagWorkload | undefined;
   let redis: RedisWorkload | undefined;
+  let erasures: ErasureWorkload | undefined;
   try {
     try {
       for (const node of world.nodes) node.start();
@@ -117,10 +125,18 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
       history = workload.history;
       const { redisAck: level } = world.options;
       const isCalm = faults.names.every((name) => HARMLESS.has(name)) || isQuiet;
-      if (level !== undefined)
+      const isAlone = options.hasAbsences === true;
+      if (level !== undefined && !isAlone)
         redis = new RedisWorkload(world, random.fork(), { level, isCalm, history: workload.history });
+      const hasStorm = options.hasClearStorm ?? options.seed % 23 === 3;
+      if (!tagged)
+        erasures = new ErasureWorkload(world, new Random(options.seed ^ 0xe7a5e), { isCalm, hasStorm, isAlone });
       await live(world, {
-        workload: redis ? together(workload, redis) : workload,
+        workload: together(isAlone ? undefined : workload, [
+          redis,
+          erasures,
+          isAlone ? new Absences(world, random.fork()) : undefined,
+        ]),
         faults,
         safetyMs: options.safetyMs ?? SAFETY_MS,
       });
@@ -139,9 +155,14 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
     const commands = (redis?.commands ?? []).filter((command) => !mayLoseMore || isJudged(command));
     const isLost = (slot: number): boolean => mayLoseMore && world.reportedLosses.has(slot);
     const tags = tagged && checkTags(tagged, (tag) => tagSlotsOf(tag).some(isLost));
+    const erased = checkErasures(erasures?.effects ?? [], erasures?.sightings ?? [], {
+      mayBeLost: (key) => world.options.isFull || isLost(slotOf(key)),
+      hasHandOvers: world.reached.has('worker.handed-over'),
+    });
+    const ofCalls = [...judge(judged, world), ...checkTokens(commands), ...erased, ...(tags?.problems ?? [])];
     return {
       seed: options.seed,
-      problems: [...world.violations, ...judge(judged, world), ...checkTokens(commands), ...(tags?.problems ?? [])],
+      problems: [...world.violations, ...ofCalls],
       counts: tags?.counts,
       reached: world.reached,
       faults: faults.names,
@@ -171,18 +192,18 @@ function faultsOf(
 
 type Work = Pick<Workload, 'load' | 'start' | 'stop' | 'readAll' | 'open'>;
 
-function together(workload: Work, redis: RedisWorkload): Work {
-  const onBoth = (step: 'start' | 'stop' | 'readAll') => (): void => {
-    workload[step]();
-    redis[step]();
+function together(first: Work | undefined, others: readonly (Omit<Work, 'load'> | undefined)[]): Work {
+  const all = [first, ...others].filter((work) => work !== undefined);
+  const onAll = (step: 'start' | 'stop' | 'readAll') => (): void => {
+    for (const work of all) work[step]();
   };
   return {
-    load: (keys, withinMs) => workload.load(keys, withinMs),
-    start: onBoth('start'),
-    stop: onBoth('stop'),
-    readAll: onBoth('readAll'),
+    load: (keys, withinMs) => first?.load(keys, withinMs),
+    start: onAll('start'),
+    stop: onAll('stop'),
+    readAll: onAll('readAll'),
     get open() {
-      return workload.open + redis.open;
+      return all.reduce((sum, { open }) => sum + open, 0);
     },
   };
 }

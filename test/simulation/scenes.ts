@@ -38,6 +38,8 @@ const BUGS: readonly Mutation[] = [
   'forgetInFlight',
   'countReceivers',
   'refuseMoved',
+  'clearsUntold',
+  'forgottenClearsIgnored',
   'missingIsValid',
   'stampAfterLoad',
   'entryRepeats',

@@ -129,9 +129,22 @@ export function withForwarding(options: WorldOf, seed: number): RunOptions {
   return { ...options, seed, world: { ...options.world, forward, dropsPackets, redisAck } };
 }
 
+/** One seed of so many is about nodes that miss clears. The number shares no factor with the others. */
+const CLEAR_SEEDS = 13;
+
+/** Nodes miss clears of both ports, which may take whole databases, and return with their memories. */
+export const clearWorldOf = (seed: number, hasClearStorm = seed % 2 === 0): RunOptions => ({
+  seed,
+  faults: seed % 3 === 0 ? ['connection reset', 'clogged', 'worker killed'] : ['application still', 'clogged'],
+  safetyMs: 4_500,
+  world: { ttlMs: 600, graceMs: 30_000, redisAck: 'quorum' },
+  hasAbsences: true,
+  hasClearStorm,
+});
+
 /** The world of an ordinary seed. */
 export function worldOf(seed: number): RunOptions {
-  if (seed % FORWARDING_SEEDS !== 0) return { seed };
+  if (seed % FORWARDING_SEEDS !== 0) return seed % CLEAR_SEEDS === 0 ? clearWorldOf(seed) : { seed };
   const worlds: readonly WorldOf[] = Object.values(FORWARDING_WORLDS);
   return withForwarding(worlds[(seed / FORWARDING_SEEDS) % worlds.length] ?? {}, seed);
 }

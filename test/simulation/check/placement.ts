@@ -4,7 +4,7 @@
  */
 import { hasSlot } from '../../../src/cluster/worker/slot-bits.js';
 import { RowRole } from '../../../src/ring/index.js';
-import { SlotState } from '../../../src/store/index.js';
+import { type NativeWorker, SlotState } from '../../../src/store/index.js';
 import { SLOTS } from '../world/node.js';
 import type { World } from '../world/world.js';
 import type { Complaint } from './history.js';
@@ -16,16 +16,33 @@ interface Copy {
 }
 
 export function checkPlacement(world: World): Complaint[] {
-  const nodes = world.nodes.filter(({ isUp }) => isUp).map((node) => ({ node, states: node.states() }));
+  const nodes = world.nodes
+    .filter(({ isUp }) => isUp)
+    .map((node) => ({ node, native: node.workers.find(({ isDead }) => !isDead)?.native, states: node.states() }));
   return Array.from({ length: SLOTS }, (_, slot) => {
-    const held = nodes.flatMap(({ node, states }): Copy[] => {
-      const digest = node.workers.find(({ isDead }) => !isDead)?.native.digest(slot);
-      const text = digest === undefined ? '' : `${digest.items} items, ${digest.sum.toString(16)}`;
-      const isHeld = states[slot] !== SlotState.NONE || (digest?.items ?? 0) > 0;
-      return isHeld ? [{ name: node.name, state: states[slot] as number, digest: text }] : [];
+    const floor = nodes.flatMap(({ native }) => native?.forgotten(slot) ?? []).reduce(higher, NO_FLOOR);
+    const held = nodes.flatMap(({ node, native, states }): Copy[] => {
+      const isHeld = states[slot] !== SlotState.NONE || (native?.digest(slot).items ?? 0) > 0;
+      if (!isHeld) return [];
+      return [{ name: node.name, state: states[slot] as number, digest: native ? digestOf(native, slot, floor) : '' }];
     });
     return checkSlot(world, slot, held);
   }).flat();
+}
+
+type Floor = Pick<ReturnType<NativeWorker['forgotten']>, 'floorEpoch' | 'floorMs'>;
+
+const NO_FLOOR: Floor = { floorEpoch: 0, floorMs: 0 };
+const higher = (a: Floor, b: Floor): Floor => ((a.floorEpoch - b.floorEpoch || a.floorMs - b.floorMs) >= 0 ? a : b);
+
+/** Up to the floor only live items count: a copy may keep an old tombstone where another one's item was cleared. */
+function digestOf(native: NativeWorker, slot: number, { floorEpoch, floorMs }: Floor): string {
+  let [sum, liveSum, items, cursor] = [0n, 0n, 0, 0];
+  do {
+    const step = native.digestStep(slot, cursor, floorEpoch, floorMs);
+    [sum, liveSum, items, cursor] = [sum + step.sum, liveSum + step.liveSum, items + step.items, step.next];
+  } while (cursor !== 0);
+  return `${items} recent records, ${[sum, liveSum].map((one) => BigInt.asUintN(64, one).toString(16))}`;
 }
 
 function checkSlot({ layout, options }: World, slot: number, held: readonly Copy[]): Complaint[] {

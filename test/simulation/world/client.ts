@@ -3,6 +3,7 @@ import { AnswerKind, copyOfDraft, type Draft } from '../../../src/client/calls/c
 import { Henge, HengeError } from '../../../src/client/index.js';
 import type { ClientSettings } from '../../../src/client/options.js';
 import { Fleet, type FleetEvents } from '../../../src/client/routes/fleet.js';
+import { askForStep, nodesOf } from '../../../src/client/walk.js';
 import { Opcode, RequestFlag } from '../../../src/protocol/index.js';
 import { Application } from './application.js';
 import { BALANCER, routesOf } from './balancer.js';
@@ -29,6 +30,7 @@ export type Ended<T> = { readonly outcome: 'ok'; readonly result: T } | { readon
 export class SimClient {
   readonly application: Application;
   readonly #henge: Henge;
+  #fleet: Fleet | undefined;
 
   constructor(
     private readonly world: World,
@@ -45,8 +47,10 @@ export class SimClient {
       isSecure: false,
     });
     const clock = (): number => Math.floor(schedule.nowMs);
-    const makeFleet = (settings: ClientSettings, events: FleetEvents): Fleet =>
-      new SimFleet({ mutations, random }, { ...settings, dial }, events, clock, () => random.next());
+    const makeFleet = (settings: ClientSettings, events: FleetEvents): Fleet => {
+      this.#fleet = new SimFleet({ mutations, random }, { ...settings, dial }, events, clock, () => random.next());
+      return this.#fleet;
+    };
     const seeds = forward === undefined ? view.members.map(({ address }) => address) : [BALANCER];
     const options = { seeds, name, deadlineMs: mutations.has('noDeadline') ? NO_DEADLINE_MS : deadlineMs };
     this.application = application;
@@ -58,6 +62,23 @@ export class SimClient {
   /** Tells of invalidations that only the leaders have. */
   onUnconfirmed(listener: (tags: readonly string[]) => void): void {
     this.#henge.on('unconfirmed', listener);
+  }
+
+  /** Clears as released clients do: every present node from its first step on, without a level. */
+  async clearNodeByNode(prefix: string): Promise<void> {
+    const [fleet, { deadlineMs }] = [this.#fleet as Fleet, this];
+    const clearNode = async (node: string): Promise<void> => {
+      let [cursor, horizon] = [0n, 0n];
+      do {
+        const step = { opcode: Opcode.CLEAR, cursor, prefix, deadlineMs, signal: undefined };
+        const { extras } = await askForStep(fleet, node, step, (draft) => {
+          draft.extrasBytes = 16;
+          draft.extrasView.setBigUint64(8, horizon, true);
+        });
+        [cursor, horizon] = [extras.readBigUInt64LE(0), extras.readBigUInt64LE(8)];
+      } while (cursor !== 0n);
+    };
+    await Promise.all((await nodesOf(fleet, deadlineMs)).map(clearNode));
   }
 
   /** Makes a call. Only for code of the client's application. */

@@ -209,7 +209,7 @@ export class ControlProcess {
       },
       { value: TopologyRecord.parse(topology.value), revision: topology.revision },
     );
-    for (const [key, stored] of members) this.#plane.onRecord(recordOf(key, stored));
+    this.#plane.load(members.map(([key, stored]) => recordOf(key, stored)));
     const isFounding =
       (own.incarnation === '' && this.#plane.view.epoch === 1) || node.world.mutations.has('coldIsWarm');
     node.setClock();

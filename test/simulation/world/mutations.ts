@@ -55,6 +55,8 @@ export const MUTATIONS = {
   refuseMoved: 'no request fails in a planned change: the former leader refuses requests for good',
   keepDropped: 'copies are where the table says: nodes keep the items of slots that moved away',
   shrunkList: 'rule 19: rows are those of the shorter list, whose first member is taken to have everything',
+  clearsUntold: 'rule 45: a node that was away is not told of the clears that it missed, so their keys come back',
+  forgottenClearsIgnored: 'rule 46: a node keeps its items although it missed clears that the others have forgotten',
   missingIsValid: 'tags: a missing marker means that the tag was never invalidated',
   stampAfterLoad: 'tags: the stamp of a value is taken after its load',
   groupKept: "tags: an invalidation leaves the group's marker, from which the tag's is refilled",
@@ -74,6 +76,8 @@ export type Mutation = keyof typeof MUTATIONS;
 export type Mutations = ReadonlySet<Mutation>;
 
 const STATUS_AT = 4;
+/** Offset in the extras of CLEAR_MARKS. */
+const FORGOTTEN_AT = 8;
 
 /** Rewrites a client's requests before the node gets them. */
 export function mutatedRequests(bytes: Buffer, mutations: Mutations): Buffer {
@@ -95,6 +99,19 @@ function mutatedRequest(bytes: Buffer, mutations: Mutations): Buffer {
   }
   if ((isWrite || isRead) && mutations.has('noDeadline')) return requestFrame({ ...frame, deadlineMs: 0 });
   return bytes;
+}
+
+/** Rewrites a peer's requests before the node gets them. */
+export function mutatedPeerRequests(bytes: Buffer, mutations: Mutations): Buffer {
+  const isUntold = mutations.has('clearsUntold');
+  if (!isUntold && !mutations.has('forgottenClearsIgnored')) return bytes;
+  const mutated = framesOf(bytes).map((one) => {
+    const frame = readRequest(one, 0);
+    if (frame.opcode !== Opcode.CLEAR_MARKS) return one;
+    const extras = Buffer.from(frame.extras).fill(0, FORGOTTEN_AT);
+    return requestFrame({ ...frame, extras, ...(isUntold && { value: Buffer.alloc(0) }) });
+  });
+  return Buffer.concat(mutated);
 }
 
 /** Rewrites the native code's responses to a client. */

@@ -21,6 +21,8 @@ const EXPECTED = /^ERR No node |may have been applied/;
 /** Commands that are sent together and end together, such as a transaction. Only the last reply counts. */
 export interface Call {
   readonly commands: readonly (readonly string[])[];
+  /** The error that the key is missing is an ordinary reply. */
+  readonly mayLackKey?: boolean;
   ended(ended: Ended<Reply>, sent: Sent): void;
 }
 
@@ -76,7 +78,7 @@ export class RedisClient {
     this.#connection.send(calls.map((call) => this.#groupOf(call)));
   }
 
-  #groupOf({ commands, ended }: Call): Group {
+  #groupOf({ commands, mayLackKey, ended }: Call): Group {
     const { schedule } = this.world;
     const sent = { order: this.run.tickets.calls++, connection: this.#number, beganMs: schedule.nowMs };
     this.open++;
@@ -85,7 +87,10 @@ export class RedisClient {
       const text = `${this.name} at ${this.#entry?.name}: ${commands.map((words) => words.join(' ')).join('; ')}`;
       this.world.note(`redis ${text} -> ${replies.join('; ')}`);
       const isAnswered = replies.length === commands.length;
-      const outcome = isAnswered ? this.#answered(replies, text) : this.#unanswered(sent.beganMs, text);
+      const last = replies.at(-1);
+      const lacksKey = mayLackKey && last instanceof Error && last.message === 'ERR no such key';
+      const answered = (): Ended<Reply> => (lacksKey ? { outcome: 'failed' } : this.#answered(replies, text));
+      const outcome = isAnswered ? answered() : this.#unanswered(sent.beganMs, text);
       ended(outcome, { ...sent, endedMs: schedule.nowMs, isUnread: !isAnswered && this.run.isCalm });
     };
     return { commands, done };

@@ -28,6 +28,7 @@ import {
   mutatedAnswers,
   mutatedCore,
   mutatedNative,
+  mutatedPeerRequests,
   mutatedReplies,
   mutatedRequests,
   mutatedTold,
@@ -323,7 +324,7 @@ export class SimWorker {
     const { isGreeted, number } = socket.guest;
     const bytes = isGreeted ? mutatedRequests(arrived, this.#mutations) : this.#bugs.received(socket, arrived);
     if (this.#mutations.has('undoubled') && number !== 0) this.#takeUndoubled(connection, bytes);
-    else this.#execute(connection, bytes);
+    else this.#execute(connection, number === 0 ? bytes : mutatedPeerRequests(bytes, this.#mutations));
     if (number !== 0) this.#node.world.moves.answered(this.#node, this.native, bytes);
     this.#settle();
   }

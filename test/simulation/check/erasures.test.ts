@@ -1,0 +1,46 @@
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { REDIS_FIRST, REDIS_NEXT } from '../world/erasure-steps.js';
+import { checkErasures, type Effect } from './erasures.js';
+
+const at = (ms: number) => ({ beganMs: ms, endedMs: ms + 1 });
+const effect = (ms: number, more: Partial<Effect>): Effect => ({
+  name: 'call',
+  key: 'a:1',
+  outcome: 'ok',
+  isDurable: true,
+  ...at(ms),
+  ...more,
+});
+const set = (ms: number, more = {}) => effect(ms, { adds: 't', erases: 'key', ...more });
+const clear = (ms: number, more = {}) => effect(ms, { key: 'a:', erases: 'prefix', ...more });
+const judge = (effects: Effect[], tokens: string[]) =>
+  checkErasures(effects, [{ key: 'a:1', tokens, ...at(20) }], { mayBeLost: () => false, hasHandOvers: false });
+
+it.each([
+  ['a cleared key that is gone', [set(0), clear(5)], []],
+  ['a key that was written during a clear and stays', [set(5), clear(5)], ['t']],
+  ['a key that was written during a clear and is gone', [set(5), clear(5)], []],
+  ['a key that a failed clear has left', [set(0), clear(5, { outcome: 'unknown' })], ['t']],
+  ['a key that a failed clear has deleted late', [clear(0, { outcome: 'unknown' }), set(5)], []],
+])('accepts %s', (_, effects, tokens) => {
+  expect(judge(effects, tokens)).toEqual([]);
+});
+
+it.each([
+  ['a cleared key is back', [set(0, { isDurable: false }), clear(5)], ['t']],
+  ['a deleted key is back', [set(0), effect(5, { erases: 'key' })], ['t']],
+  ['it is lost', [clear(0), set(5)], []],
+  ['it is lost', [set(0), clear(5, { key: 'b:' })], []],
+  ['surely failed', [set(0, { outcome: 'failed' })], ['t']],
+])('complains: %s', (complaint, effects, tokens) => {
+  expect(judge(effects, tokens)).toEqual([expect.stringContaining(complaint)]);
+});
+
+it('the workload has every Redis command that writes or deletes', () => {
+  const table = readFileSync('native/commands/redis/table.cc', 'utf8');
+  const writing = [...table.matchAll(/^ +\{"(\w+)", -?\d+, (?:R \| )?W,/gm)].map(([, name]) => name?.toUpperCase());
+  const used = [...REDIS_FIRST, ...REDIS_NEXT].map(({ words }) => words.split(' ')[0]);
+  expect(writing.length).toBeGreaterThan(30);
+  expect(writing.filter((name) => !used.includes(name))).toEqual(['FLUSHDB', 'FLUSHALL']);
+});

@@ -1,0 +1,103 @@
+/**
+ * Judges every operation that writes or deletes. A write adds a token to a key, and may erase the tokens before it. A
+ * delete erases the tokens of one key, and a clear those of a group of keys. A read shows which tokens are there:
+ *
+ * - An erased token never comes back.
+ * - An acknowledged token stays until something may have erased it.
+ * - A token whose write surely failed is never seen.
+ */
+import type { Complaint } from './history.js';
+
+export interface Span {
+  readonly beganMs: number;
+  readonly endedMs: number;
+}
+
+export interface Effect extends Span {
+  /** The operation, for complaints. */
+  readonly name: string;
+  /** A key, or for a clear the prefix of its keys. */
+  readonly key: string;
+  readonly adds?: string | undefined;
+  readonly erases?: 'key' | 'prefix' | undefined;
+  readonly outcome: 'ok' | 'failed' | 'unknown';
+  /** The level of the operation promises that it survives the faults of this run. */
+  readonly isDurable: boolean;
+}
+
+export interface Sighting extends Span {
+  readonly key: string;
+  readonly tokens: readonly string[];
+}
+
+export interface ErasureRules {
+  /** Eviction, or a reported loss, may explain a missing token or a lost delete of this key. */
+  readonly mayBeLost: (key: string) => boolean;
+  /** Slots were handed over. A key that is written during a clear may then keep its older tokens. */
+  readonly hasHandOvers: boolean;
+}
+
+export function checkErasures(
+  effects: readonly Effect[],
+  sightings: readonly Sighting[],
+  rules: ErasureRules,
+): Complaint[] {
+  const clears = effects.filter(({ erases }) => erases === 'prefix');
+  const byKey = new Map<string, Effect[]>();
+  for (const effect of effects) byKey.set(effect.key, [...(byKey.get(effect.key) ?? []), effect]);
+  const complaints = sightings.flatMap((sighting) => {
+    const own = byKey.get(sighting.key) ?? [];
+    const erasers = [
+      ...own.filter(({ erases }) => erases),
+      ...clears.filter(({ key }) => sighting.key.startsWith(key)),
+    ];
+    const history = { own, erasers };
+    return [
+      ...checkShown(sighting, history, rules),
+      ...(rules.mayBeLost(sighting.key) ? [] : checkKept(sighting, history)),
+    ];
+  });
+  return [...new Set(complaints)];
+}
+
+interface KeyHistory {
+  readonly own: readonly Effect[];
+  readonly erasers: readonly Effect[];
+}
+
+function checkShown(sighting: Sighting, { own, erasers }: KeyHistory, rules: ErasureRules): Complaint[] {
+  return sighting.tokens.flatMap((token) => {
+    const write = own.find(({ adds }) => adds === token);
+    if (write === undefined) return [`${token} was read from ${sighting.key} and never written`];
+    if (write.outcome === 'failed') return [`applied although it surely failed: ${describe(write)}`];
+    const isBinding = (eraser: Effect): boolean => {
+      if (eraser.erases === 'key') return write.isDurable && !rules.mayBeLost(sighting.key);
+      return !rules.hasHandOvers || !own.some((other) => other.erases === undefined && mayOverlap(other, eraser));
+    };
+    const eraser = erasers.find(
+      (one) => one.isDurable && isBefore(write, one) && isBefore(one, sighting) && isBinding(one),
+    );
+    if (eraser === undefined) return [];
+    const how = eraser.erases === 'key' ? 'deleted' : 'cleared';
+    return [`a ${how} key is back: ${describe(write)} after ${describe(eraser)}`];
+  });
+}
+
+function checkKept(sighting: Sighting, { own, erasers }: KeyHistory): Complaint[] {
+  const mayHaveErased = (write: Effect, eraser: Effect): boolean =>
+    eraser !== write && eraser.outcome !== 'failed' && !isBefore(eraser, write) && eraser.beganMs <= sighting.endedMs;
+  return own
+    .filter((write) => write.adds !== undefined && write.isDurable && isBefore(write, sighting))
+    .filter((write) => !sighting.tokens.includes(write.adds as string))
+    .filter((write) => !erasers.some((eraser) => mayHaveErased(write, eraser)))
+    .map((write) => `nothing deleted it, and it is lost: ${describe(write)}`);
+}
+
+/** An operation of unknown outcome may take effect at any later time, so it is before nothing. */
+const isBefore = (first: Effect, second: Span): boolean => first.outcome === 'ok' && first.endedMs < second.beganMs;
+
+const mayOverlap = (write: Effect, clear: Effect): boolean =>
+  write.outcome !== 'failed' && !isBefore(write, clear) && write.beganMs <= clear.endedMs;
+
+const describe = ({ name, key, adds = '', outcome, beganMs, endedMs }: Effect): string =>
+  `${name} ${key} ${adds} (${outcome}) at ${beganMs.toFixed(3)}-${endedMs.toFixed(3)} ms`;
