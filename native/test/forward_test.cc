@@ -361,6 +361,7 @@ TEST("a walk fails rather than leave out the slots of a node that cannot be reac
   Mesh mesh({2});
   RedisClient client(mesh);
   mesh.cut(mesh.way(1, 2));
+  mesh.cut(mesh.link(1, 2));
   CHECK(contains(client.ask("INFO"), "redis_version"));
   for (const char* walk : {"KEYS *", "FLUSHDB"}) {
     client.ask(walk);

@@ -179,7 +179,7 @@ export class ErasureWorkload {
     const isReleased = this.random.chance(0.3);
     const ack = isReleased ? 'one' : this.#level();
     const beganMs = this.world.schedule.nowMs;
-    const { outcome } = await this.#client.call((henge) => {
+    const { outcome } = await this.#client.call<unknown>((henge) => {
       if (isReleased) return this.#client.clearNodeByNode(prefix);
       return (prefix === '' ? henge : henge.namespace(prefix.slice(0, -1))).clear({
         ack,
