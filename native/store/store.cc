@@ -17,6 +17,8 @@ constexpr int64_t LOCK_NS = 35 * HOMES_PER_LOCK;
 constexpr int64_t RECORD_NS = 130;
 constexpr int64_t PREFIX_BYTE_NS = 3;
 constexpr int64_t REMOVE_NS = 120;
+// No client drives the sweep of a node that was away. This takes 2 % of a worker's time until it is done.
+constexpr uint32_t CLEAR_STEPS_PER_TICK = 4;
 // Keys with a longer prefix take so long to hash that the lock is given up after each home.
 constexpr uint32_t LONG_PREFIX_BYTES = 256;
 
@@ -233,7 +235,7 @@ void Store::tick() {
   beginChunk();
   Memory::slewClock(view_);
   sweep();
-  if (clears_.hasUnswept()) sweepCleared();
+  for (uint32_t i = 0; i < CLEAR_STEPS_PER_TICK && clears_.hasUnswept(); i++) sweepCleared();
   writer_.tick();
 }
 

@@ -76,6 +76,7 @@ test('a node that missed more clears than are remembered gets the other keys aga
   await cluster.startNode(TODAY, 'c');
   await cluster.settles();
   await expectOnlyKept(client);
+  expect(cluster.node('c').log).toContainEqual(expect.objectContaining({ event: 'clears-missed' }));
   await cluster.stopNode('a');
   await expectOnlyKept(client);
 });

@@ -61,6 +61,8 @@ export class Steward {
   /** Writes that copies had refused at the last log line, and the earliest time of the next line. */
   #refusals: number;
   #refusalsAtMs = 0;
+  /** NativeWorker.drops() at the last look. */
+  #dropCount: number;
 
   constructor(
     private readonly env: WorkerEnv,
@@ -69,6 +71,7 @@ export class Steward {
     private readonly clocks: Clocks,
   ) {
     this.#refusals = env.arena.refusals();
+    this.#dropCount = env.native.drops();
     this.pace = new Pace(env);
     this.#holdings = new Holdings(env, heartbeats);
     this.digests = new Digests(env, peers, this.#holdings);
@@ -162,6 +165,7 @@ export class Steward {
 
   #work(): void {
     this.#tellOfRefusals();
+    this.#tellOfMissedClears();
     this.#dropped.tell();
     const others = (this.#view as TopologyView).members.map(({ number }) => number);
     this.heartbeats.detachSilent(others.filter((number) => number !== this.env.self.number));
@@ -190,6 +194,14 @@ export class Steward {
     this.env.log('copies-refuse', { writes: refusals - this.#refusals });
     this.#refusals = refusals;
     this.#refusalsAtMs = nowMs + REFUSALS_TOLD_MS;
+  }
+
+  /** The count is odd while the node drops. A new, empty node drops too, and has nothing to tell. */
+  #tellOfMissedClears(): void {
+    const count = this.env.native.drops();
+    if (count === this.#dropCount || count % 2 === 1) return;
+    this.#dropCount = count;
+    if (this.env.native.discardedByClears() > 0) this.env.log('clears-missed', {});
   }
 
   /** Reports at once what other nodes wait for, and the rest, which changes all the time, once a second. */

@@ -49,6 +49,10 @@ const LINES: Readonly<Record<string, Line>> = {
   'catch-up-failed': ['info', 'another node could not be sent all the items that it lacks'],
   'copy-incomplete': ['warn', 'a node with free memory lacks items that it was sent; they are sent up to three times'],
   'items-dropped': ['warn', 'this node dropped items during a rebalance: see henge_evicted_items_total for the reason'],
+  'clears-missed': [
+    'warn',
+    'this node missed clears that the others have forgotten: it drops any older items, and is sent what remains',
+  ],
   pulled: ['debug', 'another node has fetched items from this one'],
   'handed-over': ['info', 'other nodes now lead slots that this one handed over'],
   'take-over': ['info', 'this node begins to take over slots'],
