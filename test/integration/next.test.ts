@@ -93,6 +93,26 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
 
   itAgreesWithNext(() => ({ app, seeds: cluster.seeds.join(',') }));
 
+  // These two come before the test that invalidates the whole app.
+  it('serves the pages of the build while their origin is down, whatever else was invalidated', async () => {
+    await invalidate(b, { tag: 'unrelated' });
+    origin.isDown = true;
+    try {
+      for (const kind of BUILT_KINDS) expect(await cached(`${kind}/early2`, -1)).toBe(0);
+    } finally {
+      origin.isDown = false;
+    }
+  });
+
+  it('serves no page of the build that was invalidated, also not in a later copy of the build', async () => {
+    await invalidate(a, { tag: 'early3' });
+    await invalidate(a, { path: '/page/early4' });
+    const copy = await app.copy('later');
+    await copy.edit('.next/BUILD_ID', (id) => id);
+    await using later = await Instance.start(copy, variables);
+    for (const path of ['/page/early3', '/route/early3', '/page/early4']) expect(await later.load(path)).toBe(1);
+  });
+
   it.each(KINDS)('shares %s, and ends it by a tag and by its path', async (kind) => {
     const { name, path } = fresh(kind);
     const first = await cached(path);
@@ -243,25 +263,6 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
       expect(taken).not.toEqual([]);
       await vi.waitFor(async () => expect((await versions()).filter((one) => held.includes(one))).toEqual([]), 5_000);
     }, PATIENCE);
-  });
-
-  it('serves the pages of the build while their origin is down, whatever else was invalidated', async () => {
-    await invalidate(b, { tag: 'unrelated' });
-    origin.isDown = true;
-    try {
-      for (const kind of BUILT_KINDS) expect(await cached(`${kind}/early2`, -1)).toBe(0);
-    } finally {
-      origin.isDown = false;
-    }
-  });
-
-  it('serves no page of the build that was invalidated, also not in a later copy of the build', async () => {
-    await invalidate(a, { tag: 'early3' });
-    await invalidate(a, { path: '/page/early4' });
-    const copy = await app.copy('later');
-    await copy.edit('.next/BUILD_ID', (id) => id);
-    await using later = await Instance.start(copy, variables);
-    for (const path of ['/page/early3', '/route/early3', '/page/early4']) expect(await later.load(path)).toBe(1);
   });
 
   it('keeps a stale page while its origin is down', async () => {

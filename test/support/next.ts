@@ -126,7 +126,7 @@ export class Instance implements AsyncDisposable {
   async text(path: string, init?: RequestInit): Promise<string> {
     const response = await fetch(this.url + path, init);
     const text = await response.text();
-    if (response.status !== 200) throw new Error(`${path} answered ${response.status}:\n${this.output}`);
+    if (response.status !== 200) throw new Error(`${path} answered ${response.status}:\n${this.output.slice(-2_000)}`);
     return text;
   }
 
