@@ -114,9 +114,18 @@ Status Clearing::run(const ClearRound& round, uint64_t* time) {
   return round.epoch == copies_.installedEpoch() ? Status::OK : Status::STALE;
 }
 
-bool Clearing::tell(MarksTold* told, MarksFrame* frame) {
-  // Read before the marks, for which it vouches.
+// A node that is away may have links, as one that stops gracefully does. Later clears of this epoch do not wait for it.
+uint32_t Clearing::knownEpochFor(uint16_t node) {
   const uint32_t known = knownEpoch();
+  if (known == 0 || known < copies_.installedEpoch()) return known;
+  const Holders* now = holders();
+  const bool isPresent = now != nullptr && std::count(now->others.begin(), now->others.end(), node) > 0;
+  return isPresent ? known : known - 1;
+}
+
+bool Clearing::tell(uint16_t node, MarksTold* told, MarksFrame* frame) {
+  // Read before the marks, for which it vouches.
+  const uint32_t known = knownEpochFor(node);
   const std::vector<ClearMark> marks = store_.clears().since(&told->sequence);
   if (marks.empty() && known == told->knownEpoch) return false;
   told->knownEpoch = known;

@@ -64,8 +64,8 @@ class Clearing {
   // Runs a round on this node. *time gets that of its mark. NOT_READY, STALE: the clear must begin again.
   protocol::Status run(const ClearRound& round, uint64_t* time);
 
-  // The frame for a link that has carried `told`, which is moved on. False: there is nothing new.
-  bool tell(MarksTold* told, MarksFrame* frame);
+  // The frame for the link to `node`, which has carried `told`. Moves that on. False: there is nothing new.
+  bool tell(uint16_t node, MarksTold* told, MarksFrame* frame);
   // Takes a peer's marks. SOME: a step of the sweep was needed, and the frame must be taken again.
   Taken take(std::string_view extras, std::string_view marks);
 
@@ -79,6 +79,7 @@ class Clearing {
 
  private:
   bool isSettled(uint32_t epoch) const;
+  uint32_t knownEpochFor(uint16_t node);
   bool prepare();
   uint64_t latestStamp();
   void raiseKnownEpoch(uint32_t epoch);

@@ -20,7 +20,7 @@ ClearRound::Kind nextOf(ClearRound::Kind kind) {
 // or is asked for its items (docs/replication.md, rule 45).
 void Leader::tellMarks(Link& link) {
   MarksFrame frame;
-  if (!link.has(protocol::Feature::CLEAR_MARKS) || !clearing_.tell(&link.marksTold(), &frame)) return;
+  if (!link.has(protocol::Feature::CLEAR_MARKS) || !clearing_.tell(link.node(), &link.marksTold(), &frame)) return;
   begin(link, NO_TICKET, UnderWay::Kind::CLEAR_MARKS,
         [&](uint32_t id) { return outlet_.sendMarks(link.connection(), id, frame); });
 }

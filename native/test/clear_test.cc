@@ -108,16 +108,34 @@ TEST("a node that was away loses the cleared keys when it returns, and keeps the
   CHECK(!has(cluster, 3, "a:1") && has(cluster, 3, "b:1") && cluster.node(3).worker().clearing().drops() == 0);
 }
 
+void clearMany(Cluster& cluster) {
+  for (uint32_t i = 0; i < ClearMarks::MARKS_MAX + 8; i++) {
+    onlyOf(cluster.ask(firstStep("other" + std::to_string(i))), Status::OK, 1);
+    for (uint16_t node = 1; node <= 3 && i % 256 == 0; node++) cluster.node(node).wait(1);
+  }
+}
+
+TEST("a node that hears of a clear while it is away does not count on having the later ones") {
+  Synced cluster(3);
+  cluster.ask(set(1, "a:1", "v"));
+  cluster.installAll(2, "1 2 3-", false);
+  clear(cluster, "heard");
+  CHECK(cluster.node(1).session().request(cluster.linkOf(1, 3), encode({0x44, 0, bytesOf(uint32_t{2})})) != 0);
+  cluster.carry();
+  cluster.cut(1, 3);
+  clear(cluster, "a:");
+  clearMany(cluster);
+  meetThird(cluster);
+  CHECK(!has(cluster, 3, "a:1"));
+}
+
 TEST("a node drops its items only if it has missed clears that are forgotten") {
   for (const bool isMissed : {true, false}) {
     Synced cluster(3);
     cluster.ask(set(1, "a:1", "v") + set(2, "b:1", "v"));
     if (isMissed) loseThird(cluster);
     clear(cluster, "a:");
-    for (uint32_t i = 0; i < ClearMarks::MARKS_MAX + 8; i++) {
-      onlyOf(cluster.ask(firstStep("other" + std::to_string(i))), Status::OK, 1);
-      for (uint16_t node = 1; node <= 3 && i % 256 == 0; node++) cluster.node(node).wait(1);
-    }
+    clearMany(cluster);
     if (!isMissed) loseThird(cluster);
     meetThird(cluster);
     CHECK(!has(cluster, 3, "a:1") && has(cluster, 3, "b:1") == !isMissed && has(cluster, 2, "b:1"));

@@ -132,7 +132,8 @@ export const Opcode = {
   CLEAR_ROUND: 0x4d,
   /**
    * The sender's clear marks that this link has not carried yet. Extras: u32 epoch, u32 the epoch up to which the
-   * sender has missed no clear, and the newest mark that it has forgotten. Value: marks, the oldest first.
+   * receiver then has missed no clear, and the newest mark that the sender has forgotten.
+   * Value: marks, the oldest first.
    */
   CLEAR_MARKS: 0x4e,
 } as const;
