@@ -136,7 +136,7 @@ bool Clearing::tell(uint16_t node, MarksTold* told, MarksFrame* frame) {
   return true;
 }
 
-Clearing::Taken Clearing::take(std::string_view extras, std::string_view bytes) {
+Clearing::Taken Clearing::take(std::string_view extras, std::string_view bytes, Version* heard) {
   const auto epoch = load<uint32_t>(extras.data());
   const auto theirKnownEpoch = load<uint32_t>(extras.data() + sizeof epoch);
   const ClearMark forgotten = readMark(extras.data() + 2 * sizeof epoch);
@@ -163,6 +163,7 @@ Clearing::Taken Clearing::take(std::string_view extras, std::string_view bytes) 
   for (size_t i = 0; i < count; i++) {
     const ClearMark mark = readMark(bytes.data() + i * protocol::CLEAR_MARK_BYTES);
     if (!isPossible(mark, epoch)) return Taken::INVALID;
+    *heard = std::max(*heard, mark.version());
     if (marks.isForgotten(mark)) continue;
     if (!marks.add(mark)) return sweep();
   }

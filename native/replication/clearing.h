@@ -67,7 +67,13 @@ class Clearing {
   // The frame for the link to `node`, which has carried `told`. Moves that on. False: there is nothing new.
   bool tell(uint16_t node, MarksTold* told, MarksFrame* frame);
   // Takes a peer's marks. SOME: a step of the sweep was needed, and the frame must be taken again.
-  Taken take(std::string_view extras, std::string_view marks);
+  // Raises *heard to the newest of them.
+  Taken take(std::string_view extras, std::string_view marks, Version* heard);
+  // Whether a forgotten mark may cover an item that another node sent when it had the marks up to `heard`.
+  bool mayBeForgotten(const Version& item, const Version& heard) {
+    const ClearMark& forgotten = store_.clears().forgotten();
+    return forgotten.epoch != 0 && heard < forgotten.version() && !(forgotten.version() < item);
+  }
 
   // Makes a peer of a release without marks drop what it has of these slots, if a clear may have deleted some of it.
   // The slots are then sent again as a whole. False: there never was a clear.

@@ -185,9 +185,10 @@ void Leader::sendAgain(Link& link, uint64_t ticket) {
 }
 
 void Leader::mergeNewer(Link& link, uint64_t ticket, std::string_view record) {
-  if (pendings_.find(ticket) == nullptr) return;
+  const Pending* pending = pendings_.find(ticket);
+  if (pending == nullptr) return;
   Item item;
-  if (!decodeItemRecord(&record, &item)) {
+  if (!decodeItemRecord(&record, &item) || clearing_.mayBeForgotten(item.version, pending->marksTold)) {
     vote(link.handle(), ticket, false);
     return;
   }
@@ -263,6 +264,7 @@ void Leader::read(Pending pending) {
   pending.kind = Pending::Kind::READ;
   pending.outstanding = pending.answer.rowLinkCount;
   pending.rounds++;
+  pending.marksTold = store_.clears().newest();
   const uint64_t ticket = pendings_.open(std::move(pending));
   const Pending* opened = pendings_.find(ticket);
   const Question question{copies_.installedEpoch(), opened->slot, opened->answer.version, opened->key};

@@ -66,6 +66,8 @@ struct Pending {
   std::bitset<PEERS_MAX> asked;
   std::bitset<PEERS_MAX> acknowledged;
 
+  // READ: the newest clear mark that the replicas had when they were asked.
+  Version marksTold;
   // CLEAR: the round that is under way, without its prefix, which is in `key`.
   ClearRound round;
 

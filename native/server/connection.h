@@ -77,6 +77,7 @@ struct Connection {
   size_t heldBytes = 0;
   uint64_t heldSinceMs = 0;
   ItemsProgress itemsProgress;  // of the first frame of the backlog
+  Version marksHeard;           // of a peer: it had the clear marks up to here when it sent its next frame
   Forwarding forwarding;
   bool isRefusing = false;              // a forwarder at a node that stops: its requests are answered with NOT_READY
   std::unique_ptr<Conversation> redis;  // nullptr: it speaks Henge's protocol

@@ -18,15 +18,22 @@ bool tookEffect(Applied applied) {
 
 }  // namespace
 
-Follower::Ran Follower::replicate(const Request& request, const Operation& operation, uint16_t sender, char** out) {
+// A frame may be on its way for so long that the mark which covers its item is forgotten.
+bool Follower::mayBeCleared(const Item& item, const Connection& peer) {
+  return item.kind == protocol::ItemKind::ITEM && worker_.clearing().mayBeForgotten(item.version, peer.marksHeard);
+}
+
+Follower::Ran Follower::replicate(const Request& request, const Operation& operation, const Connection& peer,
+                                  char** out) {
   Written written;
   written.key = operation.key;
   written.value = operation.value;
   written.encoding = operation.encoding;
   if (!decodeReplicateExtras(request.extras, &written)) return Ran::BROKEN;
   if (const Ran ran = await(written.epoch); ran != Ran::DONE) return ran;
+  if (mayBeCleared(written, peer)) return Ran::OUTDATED;
   const Version* base = written.kind == protocol::ItemKind::EXPIRY ? &written.base : nullptr;
-  const Applied applied = worker_.intake().apply(written, sender, written.epoch, base);
+  const Applied applied = worker_.intake().apply(written, peer.node, written.epoch, base);
   if (tookEffect(applied)) {
     acknowledgedId_ = request.id;
     return Ran::DONE;
@@ -37,8 +44,8 @@ Follower::Ran Follower::replicate(const Request& request, const Operation& opera
 }
 
 // Takes all records of the frame, even if one is refused: the sender then repeats the whole frame, which does no harm.
-Follower::Ran Follower::items(const Request& request, std::string_view records, uint16_t sender,
-                              ItemsProgress* progress, char** out) {
+Follower::Ran Follower::items(const Request& request, std::string_view records, Connection& peer, char** out) {
+  const uint16_t sender = peer.node;
   const auto epoch = load<uint32_t>(request.extras.data());
   if (const Ran ran = await(epoch); ran != Ran::DONE) return ran;
   if (records.empty()) {
@@ -46,16 +53,17 @@ Follower::Ran Follower::items(const Request& request, std::string_view records, 
     *out += encodeLoad(*out, request.id);
     return Ran::DONE;
   }
-  auto [doneBytes, floorCursor, worst] = std::exchange(*progress, {});
+  auto [doneBytes, floorCursor, worst] = std::exchange(peer.itemsProgress, {});
   Item item;
   for (std::string_view left = records.substr(doneBytes); !left.empty(); doneBytes = records.size() - left.size()) {
     if (!decodeItemRecord(&left, &item)) return Ran::BROKEN;
+    if (mayBeCleared(item, peer)) return Ran::OUTDATED;
     const std::optional<Applied> merged =
         item.kind == protocol::ItemKind::FLOOR
             ? worker_.wholeSlots().mergeFloor(item, {sender, epoch, true, nullptr}, &floorCursor)
             : worker_.intake().merge(item, sender, epoch);
     if (!merged) {
-      *progress = {doneBytes, floorCursor, worst};
+      peer.itemsProgress = {doneBytes, floorCursor, worst};
       return Ran::UNFINISHED;
     }
     floorCursor = 0;
@@ -116,9 +124,9 @@ Follower::Ran Follower::clearRound(const Request& request, std::string_view pref
   return Ran::DONE;
 }
 
-Follower::Ran Follower::clearMarks(const Request& request, std::string_view marks, char** out) {
+Follower::Ran Follower::clearMarks(const Request& request, std::string_view marks, Connection& peer, char** out) {
   if (const Ran ran = await(load<uint32_t>(request.extras.data())); ran != Ran::DONE) return ran;
-  const Clearing::Taken taken = worker_.clearing().take(request.extras, marks);
+  const Clearing::Taken taken = worker_.clearing().take(request.extras, marks, &peer.marksHeard);
   if (taken != Clearing::Taken::ALL) return taken == Clearing::Taken::SOME ? Ran::UNFINISHED : Ran::BROKEN;
   acknowledge(out);
   *out += encodeStatus(*out, request.id, Status::OK);

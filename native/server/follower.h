@@ -19,22 +19,23 @@ namespace henge {
 
 class Follower {
  public:
-  enum class Ran : uint8_t { DONE, BEHIND, UNFINISHED, BROKEN };
+  enum class Ran : uint8_t { DONE, BEHIND, UNFINISHED, BROKEN, OUTDATED };
 
   explicit Follower(Worker& worker) : worker_(worker) {}
   // `busyNs` tells for how long the thread that runs the frames has been busy. Senders of ITEMS set their pace by it.
   void useBusyClock(std::function<uint64_t()> busyNs) { busyNs_ = std::move(busyNs); }
 
-  // Each runs one frame of the node `sender`, which is not 0, and writes the answer, if there is one now, at *out.
+  // Each runs one frame of another node, and writes the answer, if there is one now, at *out.
   // BEHIND: the frame's epoch is not installed here. HOT: replicate() runs once for each write; no allocation.
-  Ran replicate(const Request& request, const Operation& operation, uint16_t sender, char** out);
-  // UNFINISHED: the frame must run again, with the same `progress`, after other connections had their turn.
-  Ran items(const Request& request, std::string_view records, uint16_t sender, ItemsProgress* progress, char** out);
+  // OUTDATED: the connection must end, so that the sender sends again what it still has (docs/replication.md, rule 46).
+  Ran replicate(const Request& request, const Operation& operation, const Connection& peer, char** out);
+  // UNFINISHED: the frame must run again, after other connections had their turn.
+  Ran items(const Request& request, std::string_view records, Connection& peer, char** out);
   Ran query(const Request& request, Operation* operation, uint16_t sender, char** out);
   Ran used(const Request& request, std::string_view uses, char** out);
   Ran clearRound(const Request& request, std::string_view prefix, char** out);
   // UNFINISHED: as for items().
-  Ran clearMarks(const Request& request, std::string_view marks, char** out);
+  Ran clearMarks(const Request& request, std::string_view marks, Connection& peer, char** out);
   // SYNCED, HANDOVER and INHERITED: what the sender says of some slots, in the present epoch only.
   Ran slots(const Request& request, const Operation& operation, uint16_t sender, char** out);
   // Writes the acknowledgement that is due, if any: RESPONSE_HEADER_BYTES.
@@ -45,6 +46,7 @@ class Follower {
 
  private:
   Ran await(uint32_t epoch);
+  bool mayBeCleared(const Item& item, const Connection& peer);
   size_t encodeRefusal(char* out, uint32_t id, Applied applied) const;
   size_t encodeLoad(char* out, uint32_t id) const;
 

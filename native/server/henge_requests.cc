@@ -165,16 +165,18 @@ bool HengeRequests::runPeers(size_t index) {
     breakOff(request.id, Status::PROTOCOL_ERROR, "Only a frame with items may be this long");
     return true;
   }
+  Connection& peer = *chunk_.connection;
   Follower::Ran ran = Follower::Ran::BROKEN;
-  if (operation.opcode == Opcode::REPLICATE) ran = follower_.replicate(request, operation, node, &chunk_.out);
-  else if (operation.opcode == Opcode::ITEMS)
-    ran = follower_.items(request, operation.value, node, &chunk_.connection->itemsProgress, &chunk_.out);
+  if (operation.opcode == Opcode::REPLICATE) ran = follower_.replicate(request, operation, peer, &chunk_.out);
+  else if (operation.opcode == Opcode::ITEMS) ran = follower_.items(request, operation.value, peer, &chunk_.out);
   else if (operation.opcode == Opcode::QUERY) ran = follower_.query(request, &operation, node, &chunk_.out);
   else if (operation.opcode == Opcode::USED) ran = follower_.used(request, operation.value, &chunk_.out);
   else if (operation.opcode == Opcode::CLEAR_ROUND) ran = follower_.clearRound(request, operation.key, &chunk_.out);
-  else if (operation.opcode == Opcode::CLEAR_MARKS) ran = follower_.clearMarks(request, operation.value, &chunk_.out);
+  else if (operation.opcode == Opcode::CLEAR_MARKS)
+    ran = follower_.clearMarks(request, operation.value, peer, &chunk_.out);
   else ran = follower_.slots(request, operation, node, &chunk_.out);
   if (ran == Follower::Ran::BROKEN) breakOff(request.id, Status::PROTOCOL_ERROR, "This frame has an invalid record");
+  if (ran == Follower::Ran::OUTDATED) breakOff(request.id, Status::BUSY, "This frame is older than forgotten clears");
   if (ran == Follower::Ran::BEHIND) chunk_.flags |= OutputFlag::BEHIND;
   if (ran == Follower::Ran::UNFINISHED) chunk_.flags |= OutputFlag::MORE;
   return ran != Follower::Ran::BEHIND && ran != Follower::Ran::UNFINISHED;

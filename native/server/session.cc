@@ -40,6 +40,7 @@ void Session::greet(int32_t number, uint8_t role, uint16_t node, std::shared_ptr
   connection->gate.frameBytesMax = connection->gate.isPeer ? peerFrameBytesMax() : chunk_.frameBytesMax;
   connection->gate.isForwarder = role == protocol::Role::FORWARDER;
   if (connection->gate.isForwarder) connection->gate.frameBytesMax = FORWARDED_BYTES_MAX;
+  connection->marksHeard = worker_.store().clears().newest();
   connection->rights = std::move(rights);
   connection->node = connection->gate.isPeer ? node : uint16_t{0};
 }

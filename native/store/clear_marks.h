@@ -47,7 +47,7 @@ class ClearMarks {
   const ClearMark* find(const Record& record);
   uint32_t prefixBytesMax() { return copy().marks.empty() ? 0 : copy_.marks.back().prefixBytes; }
   bool isForgotten(const ClearMark& mark);
-  ClearMark forgotten() { return copy().forgotten; }
+  const ClearMark& forgotten() { return copy().forgotten; }
   // Marks that came after the one with this sequence number, oldest version first. Moves *sequence on.
   std::vector<ClearMark> since(uint64_t* sequence);
 

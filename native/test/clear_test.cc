@@ -2,6 +2,7 @@
 #include <map>
 
 #include "../commands/redis/databases.h"
+#include "../protocol/peer/requests.h"
 #include "replicate_support.h"
 
 namespace {
@@ -126,6 +127,26 @@ TEST("a node that hears of a clear while it is away does not count on having the
   clear(cluster, "a:");
   clearMany(cluster);
   meetThird(cluster);
+  CHECK(!has(cluster, 3, "a:1"));
+}
+
+TEST("a write that is on its way until its clear is forgotten ends the link instead of coming back") {
+  Synced cluster(3);
+  cluster.ask(set(1, "a:1", "v"));
+  henge::Written written;
+  henge::Operation key = check::operation(henge::protocol::Opcode::GET, "a:1");
+  cluster.node(1).worker().prepare(&key, 1);
+  written.key = key.key;
+  written.value = "v";
+  written.slot = key.slot;
+  written.epoch = 1;
+  written.version = {1, check::START_MS << 16, 1};
+  std::string late;
+  henge::appendReplicate(&late, 1, written);
+  const int32_t slow = cluster.node(3).openPeer(1);
+  clear(cluster, "a:");
+  clearMany(cluster);
+  onlyOf(cluster.node(3).ask(slow, late), Status::BUSY, 1);
   CHECK(!has(cluster, 3, "a:1"));
 }
 
