@@ -5,7 +5,8 @@
 
 import { Horizon, Opcode } from '../protocol/index.js';
 import { abortError } from './abort.js';
-import { HengeError } from './errors.js';
+import { rawDraft } from './calls/call.js';
+import { HengeError, type HengeErrorCode } from './errors.js';
 import { spreadOf } from './large/keys.js';
 import type { Fleet } from './routes/fleet.js';
 import { askForStep, nodesOf, type Step } from './walk.js';
@@ -44,10 +45,11 @@ async function clearAll(fleet: Fleet, clear: Clear): Promise<number> {
   const nodes = await nodesOf(fleet, clear.deadlineMs);
   if (clear.signal?.aborted) throw abortError(clear.signal, false);
   try {
+    await passEarlierWrites(fleet, nodes, clear);
     const [first, begun] = await begin(fleet, nodes, clear);
     const isMarked = begun.horizon === BigInt(Horizon.ALL_MARKED);
     // The first step may have waited for a failover, of which this client has not heard yet.
-    if (nodes.some((node) => fleet.isDoubtful(node))) await fleet.fetchTopology();
+    if (nodes.some((node) => isDoubtful(fleet, node))) await fleet.fetchTopology();
     const finishing = (await nodesOf(fleet, clear.deadlineMs)).map((node) =>
       finish(fleet, node, clear, isMarked || node === first ? begun : START).catch(async (error: HengeError) => {
         // A node that has the mark sweeps by itself, and one that is away gets it later. Only their counts are missing.
@@ -59,14 +61,31 @@ async function clearAll(fleet: Fleet, clear: Clear): Promise<number> {
   } catch (error) {
     // A step is repeated like a read, so its errors do not know that a part of the keys may be gone.
     if (!(error instanceof HengeError) || !error.retryable) throw error;
-    const message = `the clear did not end, and may have deleted keys: ${error.message}`;
-    throw new HengeError(error.code, message, { maybeApplied: true, cause: error });
+    const [code, reason] = error.code === 'NOT_READY' ? whyNotReady(clear) : [error.code, error.message];
+    const message = `the clear did not end, and may have deleted keys: ${reason}`;
+    throw new HengeError(code, message, { maybeApplied: true, cause: error });
   }
+}
+
+const isDoubtful = (fleet: Fleet, node: string): boolean => fleet.linkNamed(node)?.isDoubtful === true;
+
+const whyNotReady = ({ ackFlags }: Clear): [HengeErrorCode, string] =>
+  ackFlags === 0
+    ? ['NOT_READY', 'a node was out of reach or taking over until the deadline']
+    : ['NOT_ENOUGH_REPLICAS', 'a node was out of reach until the deadline, or too few are present for this level'];
+
+/** A clear comes after the writes that were called before it. A node runs the requests of a connection in order. */
+async function passEarlierWrites(fleet: Fleet, nodes: readonly string[], { deadlineMs }: Clear): Promise<void> {
+  const awaited = nodes.filter((node) => fleet.linkNamed(node)?.pipeline.inFlight && !isDoubtful(fleet, node));
+  // If a node does not answer, the first step finds that out.
+  await Promise.allSettled(
+    awaited.map((node) => fleet.goOn(() => fleet.issueTo(node, rawDraft(Opcode.NOOP, deadlineMs)))),
+  );
 }
 
 /** Sends the first step to a node, and to another one if that node goes away meanwhile. */
 async function begin(fleet: Fleet, nodes: readonly string[], clear: Clear): Promise<[node: string, Progress]> {
-  const node = nodes.find((one) => !fleet.isDoubtful(one)) ?? nodes[0];
+  const node = nodes.find((one) => !isDoubtful(fleet, one)) ?? nodes[0];
   if (node === undefined) throw new HengeError('UNREACHABLE', 'no member of the cluster is present');
   try {
     return [node, await advance(fleet, node, clear, START)];

@@ -127,6 +127,23 @@ test('no clear fails, leaves a key or takes a later one while nodes restart and 
   expect(rounds).toBeGreaterThan(1);
 });
 
+test('a clear comes after the writes that were sent before it, on both ports', SLOW, async () => {
+  await using cluster = await MixedCluster.start(TODAY, 'abc', { config: { redis: '127.0.0.1:0' } });
+  await using client = await cluster.connect(TODAY);
+  const redis = new Redis(cluster.redisUrl('a'));
+  const some = KEYS.slice(0, 300);
+  try {
+    for (let round = 0; round < 30; round++) {
+      await Promise.all([...some.map((key) => client.set(key, 'old')), client.clear()]);
+      expect(await redis.exists(some)).toBe(0);
+      await Promise.all([...some.map((key) => redis.set(key, 'old')), redis.flushdb(), redis.set('later', 'new')]);
+      expect([await redis.exists(some), await redis.get('later')]).toEqual([0, 'new']);
+    }
+  } finally {
+    redis.disconnect();
+  }
+});
+
 describe.for(LAST_RELEASE)('beside nodes of $name', (release) => {
   test('a clear reaches old nodes that are present, and one that returns', SLOW, async () => {
     await using cluster = await MixedCluster.start(TODAY, 'ab', { hasUsers: false });

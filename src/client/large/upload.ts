@@ -151,7 +151,7 @@ export const evictedError = (): HengeError =>
   new HengeError(
     'OUT_OF_MEMORY',
     'a node lost chunks of a large value before all were written, so the value was not stored. ' +
-      'If the nodes are full, raise --memory or --max-protected',
+      'A clear may have deleted them. If the nodes are full, raise --memory or --max-protected',
   );
 
 /** The error of a step before the head was written: whatever became of that step, the key has its old value. */

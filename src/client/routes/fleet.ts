@@ -119,9 +119,8 @@ export class Fleet {
     return this.#map.routes?.topology;
   }
 
-  /** Whether a request for this node would probably wait. */
-  isDoubtful(nodeName: string): boolean {
-    return this.#map.linkNamed(nodeName)?.isDoubtful === true;
+  linkNamed(nodeName: string): Link | undefined {
+    return this.#map.linkNamed(nodeName);
   }
 
   addressOf(key: Key): string | undefined {
