@@ -96,7 +96,7 @@ it.each(['a', 'abc'])(
   },
 );
 
-it('spends no protection on empty sessions, nor under a flood on the tombstones of missing ones', async () => {
+it('spends no protection on empty sessions, nor under a flood on the tombstones of missing or empty ones', async () => {
   await using cluster = await TestCluster.start('a', '--max-protected=20kb', '--workers=1');
   await using henge = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
   const store = storeOn(henge);
@@ -107,6 +107,7 @@ it('spends no protection on empty sessions, nor under a flood on the tombstones 
   const before = await protectedBytes();
 
   await store.destroy('missing');
+  await store.destroy('empty');
 
   expect(await protectedBytes()).toBe(before);
   expect(await henge.has('session:missing')).toBe(true);

@@ -122,10 +122,9 @@ export class SessionRecords {
   destroy(id: string): Promise<void> {
     return this.#inTurn(id, async (ack) => {
       const options = { ttl: TOMBSTONE_MS, ack, deadlineMs: this.#settings.deadlineMs };
-      // Every login ends a session, and most of those were never stored. A flood of them must not fill the share.
       const isCrowded = this.#settings.protect && !this.#share.canSpare(id.length + TOMBSTONE.length);
-      if (isCrowded && (await this.#keys.set(id, TOMBSTONE, { ...options, ifAbsent: true })) !== undefined) return;
-      await this.#set(id, { value: TOMBSTONE, unprotected: TOMBSTONE }, { ...options, protect: true });
+      const protect = !isCrowded || this.#wasInUse(await this.#read(id, options.deadlineMs));
+      await this.#set(id, { value: TOMBSTONE, unprotected: TOMBSTONE }, { ...options, protect });
     });
   }
 
@@ -176,6 +175,17 @@ export class SessionRecords {
     for (const endAt = performance.now() + deadlineMs; performance.now() < endAt; ) {
       yield await this.#read(id, deadlineMs);
     }
+  }
+
+  /**
+   * Whether a tombstone deserves protection in a crowded share. Every login ends a session, and passport's logout
+   * stores and ends an empty one for any visitor. A flood of those must not fill the share.
+   */
+  #wasInUse(stored: Stored | undefined): boolean {
+    if (stored === undefined) return false;
+    if (isProtected(stored)) return true;
+    const data = parse(stored.value);
+    return !(data instanceof HengeError) && hasData(data) && this.#share.hasRoom(TOMBSTONE.length);
   }
 
   /** Whether a session that is missing has expired, or may have had a tombstone that was evicted. */
