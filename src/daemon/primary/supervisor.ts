@@ -228,7 +228,9 @@ export class Supervisor {
       }
     });
     worker.on('error', (error) => {
-      this.parts.log.error({ event: 'worker-error', err: error }, 'worker channel failed');
+      // A worker that has just ended cannot take a message. Its exit is reported anyway.
+      const level = (error as NodeJS.ErrnoException).code === 'EPIPE' ? 'debug' : 'error';
+      this.parts.log[level]({ event: 'worker-error', err: error }, 'worker channel failed');
       // Node reports no exit of a process that it could not start, for example for want of file descriptors.
       if (worker.process.pid === undefined) worker.process.emit('exit', 1, null);
     });
