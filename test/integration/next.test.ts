@@ -12,6 +12,7 @@ import { TestCluster } from '../support/cluster.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 import { freeAddress } from '../support/fixed-cluster.js';
 import { App, Instance, largeText, Origin, PATIENCE } from '../support/next.js';
+import { describeRollingDeployment } from '../support/next-deployment.js';
 import { itAgreesWithNext } from '../support/next-parity.js';
 import { RELEASES } from '../support/releases/builds.js';
 
@@ -248,7 +249,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
   it.each(['/data/fetch', '/page', '/built'])('lets nobody wait for a %s whose load has failed', async (kind) => {
     await using client = new Henge({ seeds: cluster.seeds, deadlineMs: 30_000 });
     const leases = client.namespace('next').namespace('lease');
-    // A lease that is left behind ages by itself, so the test looks at how it was written. A busy machine may miss that.
+    // A forgotten lease ages by itself, so the test looks at how it was written. A busy machine may miss that.
     await vi.waitFor(async () => {
       const { name, path } = fresh(kind, 'failing');
       const before = new Set(await keysOf(leases));
@@ -328,51 +329,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     expect(standalone?.fingerprint).toEqual(String(whole?.fingerprint));
   });
 
-  describe('in two releases with one build id', () => {
-    let releases: Instance[];
-
-    beforeAll(async () => {
-      const start = async (name: string) => {
-        const copy = await app.copy(name);
-        await copy.edit('.next/BUILD_ID', () => 'shop');
-        await copy.edit('.next/server/pages/built/early5.html', (html) => html.replace('<p>', `<p>${name} `));
-        return Instance.start(copy, { ...variables, HENGE_NAMESPACE: 'releases' });
-      };
-      releases = await Promise.all(['first', 'second'].map(start));
-    }, 120_000);
-
-    afterAll(() => Promise.all(releases.map((instance) => instance[Symbol.asyncDispose]())));
-
-    it('keeps their pages apart, and shares fetches', async () => {
-      const [first, second] = releases as [Instance, Instance];
-      expect(await first.text('/built/early5')).toContain('<p>first');
-      expect(await second.text('/built/early5')).toContain('<p>second');
-      const { path } = fresh('/classic');
-      const load = await cached(path, 0, [first]);
-      await cached(path, load, [second]);
-      expect(await first.load(path)).toBe(load);
-      await cached(fresh('/data/fetch').path, 0, releases);
-    });
-
-    it.each(['/classic/renewed', '/built/early6', '/isr/renewed'])(
-      'renews %s in both by res.revalidate',
-      async (path) => {
-        const [first, second] = releases as [Instance, Instance];
-        for (const instance of releases) await cached(path, -1, [instance]);
-        await first.text(`/api/revalidate?path=${path}`);
-        const renewed = await first.load(path);
-        expect(await second.load(path)).toBeGreaterThan(renewed);
-        expect(await first.load(path)).toBe(renewed);
-      },
-    );
-
-    it('publishes in both a page that the build did not find', async () => {
-      const [first, second] = releases as [Instance, Instance];
-      expect((await fetch(`${second.url}/built/unpublished`)).status).toBe(404);
-      await first.text('/api/revalidate?path=/built/unpublished');
-      expect(await second.load('/built/unpublished')).toBeGreaterThan(0);
-    });
-  });
+  describeRollingDeployment({ app, variables: () => variables, cached, fresh });
 
   it.skipIf(!hasChromium)('shows a server action of one instance on the other', async () => {
     // Chromium's sandbox does not work for root, and the page is our own.

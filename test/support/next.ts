@@ -45,7 +45,8 @@ export class App {
     }
     await this.install(ROOT);
     const all = { images: { customCacheHandler: true }, turbopack: { root: ROOT }, ...config };
-    const text = `import example from './example.config.mjs';\nexport default { ...example, ...${JSON.stringify(all)} };`;
+    const text = `import example from './example.config.mjs';
+export default { ...example, ...${JSON.stringify(all)} };`;
     await writeFile(join(this.folder, 'next.config.mjs'), text);
     await using origin = new Origin(false);
     await origin.listen();

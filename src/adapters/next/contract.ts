@@ -1,4 +1,4 @@
-/** The parts of Next's cache interfaces that the handlers use (next/dist/server/lib, 16.4 and 16.5). Durations are seconds. */
+/** What the handlers use of Next's cache interfaces (next/dist/server/lib, 16.4 and 16.5). Durations are seconds. */
 
 export type RequestHeaders = Readonly<Record<string, unknown>>;
 

@@ -1,6 +1,6 @@
 /**
- * A hash of what a build serves: its code, the names of its scripts, and its prerendered pages. It is the same for every
- * copy of a build, also for the standalone one, which has only the chunks that a route's trace lists.
+ * A hash of what a build serves: its code, the names of its scripts, and its prerendered pages. It is the same for
+ * every copy of a build, also for the standalone one, which has only the chunks that a route's trace lists.
  */
 import { createHash } from 'node:crypto';
 import { type Dirent, existsSync, readdirSync, readFileSync } from 'node:fs';

@@ -5,8 +5,8 @@
  * judges the others: the pages of the build, and the local copies during an outage.
  *
  * It is text that grows by appends. A line is a row of a ledger, or a span of the namespace's clock for which the
- * journal has every invalidation. An invalidation that is not in the journal leaves a gap between the spans, whether its
- * process died, runs an older adapter, or the key was evicted. The journal vouches for nothing from before a gap.
+ * journal has every invalidation. An invalidation that is not in the journal leaves a gap between the spans, whether
+ * its process died, runs an older adapter, or the key was evicted. The journal vouches for nothing from before a gap.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';

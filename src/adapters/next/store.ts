@@ -4,11 +4,11 @@
  */
 import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';
 import { Breaker } from './breaker.js';
+import { ClusterCache, type Found, LIFETIME_MS_MAX, type Reading } from './cluster-cache.js';
 import { Journal } from './journal.js';
 import { Ledger, rowOf, type Verdict, worstOf } from './ledger.js';
 import { type Copy, LocalCache } from './local.js';
 import type { Log } from './log.js';
-import { type Found, LIFETIME_MS_MAX, type Reading, SharedCache } from './shared.js';
 import { now, Stamps } from './stamps.js';
 import { ANY_TAG, hashOf, tagOf, tagsOf } from './tags.js';
 
@@ -28,7 +28,7 @@ export interface Writing {
 
 interface Cluster {
   readonly journal: Journal;
-  readonly entries: SharedCache;
+  readonly entries: ClusterCache;
   readonly breaker: Breaker;
   readonly keys: Keyspace;
 }
@@ -49,7 +49,7 @@ export class Store {
     this.#outside = outside;
     if (keys === undefined) return;
     const journal = new Journal(keys);
-    const entries = new SharedCache(keys, journal, (key) => void this.decline(key));
+    const entries = new ClusterCache(keys, journal, (key) => void this.decline(key));
     this.#cluster = { keys, journal, entries, breaker: new Breaker(journal, log) };
     void journal.follow();
   }

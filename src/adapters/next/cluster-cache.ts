@@ -37,7 +37,7 @@ export interface Found<T> {
   readonly version?: string;
 }
 
-export class SharedCache {
+export class ClusterCache {
   readonly #keys: Keyspace;
   readonly #journal: Journal;
   readonly #leases: Leases;
@@ -71,7 +71,7 @@ export class SharedCache {
     return found;
   }
 
-  /** `stamp` is from before the value was loaded. A value with tags but without a stamp only ends the one that is there. */
+  /** `stamp` is from before the value was loaded. A value with tags and no stamp only ends the stored one. */
   async write(key: string, value: object, ttl: number, tags?: readonly string[], stamp?: Stamp): Promise<void> {
     this.#held.delete(key);
     if (tags === undefined) await this.#keys.set(key, value, { ttl });
