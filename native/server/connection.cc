@@ -7,7 +7,7 @@ namespace henge {
 
 size_t Connection::bytes() const {
   return backlog.heldBytes() + outbox.heldBytes() + unsent.heldBytes() + prefixBytes + redis::bytesOf(longTasks) +
-         (redis != nullptr ? redis->bytes() : 0);
+         forwarding.queuedBytes + (redis != nullptr ? redis->bytes() : 0);
 }
 
 int32_t ConnectionTable::add() {
@@ -25,12 +25,14 @@ void ConnectionTable::remove(int32_t number) {
   const Connection* connection = find(number);
   if (connection == nullptr) return;
   heldBytes_ -= connection->countedBytes;
+  freedBytes_ += connection->countedBytes;
   connections_.remove(number);
   free_.push_back((static_cast<uint32_t>(number) + CONNECTIONS_MAX) & INT32_MAX);
 }
 
 void ConnectionTable::count(Connection& connection) {
   const size_t bytes = connection.bytes();
+  freedBytes_ += connection.countedBytes - std::min(connection.countedBytes, bytes);
   heldBytes_ = heldBytes_ - std::exchange(connection.countedBytes, bytes) + bytes;
 }
 

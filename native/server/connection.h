@@ -49,6 +49,9 @@ struct Forwarding {
   size_t requests = 0;  // under way
   size_t bytes = 0;
   Window window;
+  // These two are for Redis clients too.
+  size_t queuedBytes = 0;           // that wait in the forwarder's lanes
+  size_t answerBytes = 256 * 1024;  // expected of its next answer; a new client may ask for anything
 
   bool hasRoom() const { return requests < window.requestsMax() && bytes < Window::BYTES_MAX; }
 };
@@ -194,6 +197,9 @@ class ConnectionTable {
   // The sum of Connection::bytes(), as of each connection's last count().
   size_t heldBytes() const { return heldBytes_; }
   void count(Connection& connection);
+  // The sum of all that heldBytes() has lost since the last forgetFreed().
+  size_t freedBytes() const { return freedBytes_; }
+  void forgetFreed() { freedBytes_ = 0; }
   // The clients that have sent most requests since the last call, at most `count` of them.
   std::vector<Busy> takeBusiest(size_t count);
 
@@ -201,6 +207,7 @@ class ConnectionTable {
   ByConnection<Connection, &Connection::number> connections_;
   std::vector<int32_t> resumed_;
   size_t heldBytes_ = 0;
+  size_t freedBytes_ = 0;
   uint32_t places_ = 0;
   std::vector<uint32_t> free_;  // the next number of each free place
 };

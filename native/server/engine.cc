@@ -29,6 +29,9 @@ constexpr uint32_t STRANGERS_MAX = 2'048;
 constexpr size_t UNSENT_EVENTS_BYTES_MAX = 1024 * 1024;
 // A connection that holds no more than a name or a few watched keys is not closed for its memory, however silent it is.
 constexpr size_t HARMLESS_BYTES = 16 * 1024;
+// The part of the connections' budget by which a burst may exceed it until the next tick. As much again may be freed
+// and not yet returned to the system.
+constexpr size_t SLACK_PARTS = 32;
 
 // When to close a dismissed Redis client that does not close by itself. A client that pipelines may write before it
 // reads. If it stands still until the close, that write fails, it drops its unread replies, and it sends their commands
@@ -121,6 +124,21 @@ void Engine::drop(int32_t number) {
   lost(number);
 }
 
+bool Engine::isOverBudget() const {
+  return connections_.heldBytes() > limits_.heldBytesMax + neededBytes_ + limits_.heldBytesMax / SLACK_PARTS;
+}
+
+// Freed memory is used again by ordinary traffic, so it is returned only once a second, unless the budget is at stake.
+bool Engine::takeFreed() {
+  const size_t freedBytes = connections_.freedBytes();
+  const bool isAtStake = connections_.heldBytes() + freedBytes > limits_.heldBytesMax;
+  const bool isDue = isAtStake || tick_ - freedAtTick_ >= LOOK_TICKS;
+  if (!isDue || freedBytes < limits_.heldBytesMax / SLACK_PARTS) return false;
+  connections_.forgetFreed();
+  freedAtTick_ = tick_;
+  return true;
+}
+
 // Memory that closing would not free leaves less for clients, but at least half.
 void Engine::dropGreediest() {
   size_t excess = 0;
@@ -129,6 +147,7 @@ void Engine::dropGreediest() {
     excess += excessBytes(connection);
   }
   const size_t excessMax = limits_.heldBytesMax - std::min(connections_.heldBytes() - excess, limits_.heldBytesMax / 2);
+  neededBytes_ = std::max(connections_.heldBytes() - excess + excessMax, limits_.heldBytesMax) - limits_.heldBytesMax;
   if (excess <= excessMax) return;
   const size_t harmlessBytes = std::min(HARMLESS_BYTES, excessMax / counts_.open);
   std::vector<std::pair<double, int32_t>> greedy;
@@ -165,7 +184,9 @@ void Engine::receive(int32_t number, std::string_view bytes) {
   if (connection->isDismissed && connection->redis) connection->endsAtTick = NEVER;  // it is not idle, and will close
   if (connection->isDismissed || connection->isEnding) return;
   if (connection->isStranger && connection->redis && connection->redis->client.isAuthenticated) admitRedis(*connection);
-  if (!connection->isDue && hasTurn(*connection)) return run(*connection, bytes);
+  // One round may bring requests for large values from thousands of clients. Only settle() can make room for them.
+  const bool hasRoom = !isOverBudget() || connection->isOfNode() || connection->isStranger;
+  if (!connection->isDue && hasRoom && hasTurn(*connection)) return run(*connection, bytes);
   session_.hold(number, bytes);
   runLater(*connection);
   watch(*connection);
@@ -351,12 +372,13 @@ bool Engine::settle() {
     runLater(connection);
   });
   for (const int32_t number : std::exchange(due_, {})) {
+    if (isOverBudget()) dropGreediest();
     if (Connection* connection = connections_.find(number)) runDue(*connection);
   }
   for (const int32_t number : std::exchange(hungUp_, {})) drop(number);
   dropOldestStrangers();
-  // A burst may pass before the next tick, but it must not grow until then.
-  if (connections_.heldBytes() > limits_.heldBytesMax + limits_.heldBytesMax / 8) dropGreediest();
+  if (connections_.heldBytes() <= limits_.heldBytesMax) neededBytes_ = 0;
+  if (isOverBudget()) dropGreediest();
   // The end of a link may have answered requests that waited for it.
   sendOwed();
   tellWatchers();

@@ -96,6 +96,8 @@ class Engine final : public Inlet {
   bool settle();
   // After settle(): how long there is nothing to tell watchers, and no task to repeat; UINT64_MAX: until bytes come.
   uint64_t idleNs() const;
+  // After settle(). True: connections have freed so much memory that the allocator should return it to the system.
+  bool takeFreed();
   // Whether other workers of this node may pass connections on to this one.
   void showConnections(bool isServing);
 
@@ -134,6 +136,7 @@ class Engine final : public Inlet {
   };
 
   int32_t open();
+  bool isOverBudget() const;
   bool hasTurn(const Connection& connection);
   bool admit(Connection& connection);
   void admitRedis(Connection& connection);
@@ -176,6 +179,8 @@ class Engine final : public Inlet {
   int32_t slowOfNextRound_ = -1; // the slow connection that has waited longest
   uint64_t toldAtNs_ = 0;  // since when news wait for JavaScript; 0: there are none
   uint32_t tick_ = 1;
+  uint32_t freedAtTick_ = 0;  // of the last takeFreed() that was true
+  size_t neededBytes_ = 0;    // above the budget, which the last dropGreediest() could not free
   uint64_t requestsAtTick_ = 0;  // that this worker had served at the last tick
   uint32_t epoch_ = 0;  // the installed epoch that connections were last released for
 };

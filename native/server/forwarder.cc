@@ -11,6 +11,21 @@ namespace henge {
 
 using protocol::Status;
 
+namespace {
+
+// The bytes of a request, and of its answer if that is like the client's recent ones.
+size_t bytesOf(const Awaited& awaited, const Connection& client) {
+  const bool hasSmallAnswer = awaited.isWrite && !awaited.isBatch;
+  return awaited.bytes + (hasSmallAnswer ? 0 : client.forwarding.answerBytes);
+}
+
+// Small requests have some room left when large ones have none.
+bool isFull(size_t wayBytes, size_t requestBytes) {
+  return wayBytes >= Forwarder::BYTES_MAX + (requestBytes < Forwarder::COST_MIN ? Forwarder::BYTES_MAX / 2 : 0);
+}
+
+}  // namespace
+
 // A linear search will do: there are as many ways as other nodes.
 template <typename Field>
 Forwarder::Way* Forwarder::find(Field Way::*field, Field value) {
@@ -38,13 +53,13 @@ uint32_t Forwarder::begin(Way& way, const Awaited& awaited, uint64_t nowMs) {
 Status Forwarder::relay(Connection& client, const Relayed& request, uint64_t nowMs) {
   Way* way = find(&Way::node, request.node);
   if (way == nullptr) return Status::NOT_READY;
-  if (way->bytes >= BYTES_MAX) return Status::BUSY;
-  const auto clientsId = load<uint32_t>(request.frame.data() + ID_AT);
   const size_t bytes = request.frame.size();
-  const uint64_t overdueMs = nowMs + request.deadlineMs;
-  const Awaited awaited{client.number, clientsId, overdueMs, bytes, request.slot, false, request.isWrite};
-  const uint32_t id = begin(*way, awaited, nowMs);
-  appendRelayed(outboxes_.of(way->connection), request.frame, id, request.flags, request.deadlineMs);
+  if (isFull(way->bytes, bytes)) return Status::BUSY;
+  const auto clientsId = load<uint32_t>(request.frame.data() + ID_AT);
+  Awaited awaited{client.number, clientsId, nowMs + request.deadlineMs, bytes, request.slot, false, request.isWrite};
+  awaited.flags = request.flags;
+  awaited.hasDeadline = request.deadlineMs != 0;
+  submit(*way, client, awaited, request.frame, nowMs);
   client.forwarding.requests++;
   client.forwarding.bytes += bytes;
   relayed_++;
@@ -54,10 +69,62 @@ Status Forwarder::relay(Connection& client, const Relayed& request, uint64_t now
 bool Forwarder::sendTasks(int32_t client, uint64_t ticket, uint16_t node, uint8_t level, std::string_view batch,
                           uint64_t nowMs) {
   Way* way = find(&Way::node, node);
-  if (way == nullptr || way->bytes >= BYTES_MAX) return false;
-  const uint32_t id = begin(*way, {client, ticket, nowMs, batch.size(), 0, true, true}, nowMs);
-  appendTasks(outboxes_.of(way->connection), id, level, batch);
+  if (way == nullptr || isFull(way->bytes, batch.size())) return false;
+  submit(*way, *connections_.find(client), {client, ticket, nowMs, batch.size(), 0, true, true, level}, batch, nowMs);
   return true;
+}
+
+void Forwarder::submit(Way& way, Connection& client, const Awaited& awaited, std::string_view bytes, uint64_t nowMs) {
+  const size_t cost = bytesOf(awaited, client);
+  if (way.lanes.isEmpty() && way.aheadBytes < AHEAD_BYTES_MAX) return send(way, awaited, bytes, cost, nowMs);
+  way.lanes.add({awaited, std::string(bytes), cost});
+  way.bytes += awaited.bytes;
+  client.forwarding.queuedBytes += sizeof(Queued) + awaited.bytes;
+  sendProbe(way, nowMs);
+}
+
+void Forwarder::send(Way& way, const Awaited& awaited, std::string_view bytes, size_t cost, uint64_t nowMs) {
+  const uint32_t id = begin(way, awaited, nowMs);
+  way.ahead.push_back({id, std::max(cost, COST_MIN)});
+  way.aheadBytes += way.ahead.back().cost;
+  std::string* const outbox = outboxes_.of(way.connection);
+  if (awaited.isBatch) return appendTasks(outbox, id, awaited.flags, bytes);
+  const auto deadlineMs = static_cast<uint16_t>(awaited.hasDeadline ? awaited.overdueMs - nowMs : 0);
+  appendRelayed(outbox, bytes, id, awaited.flags, deadlineMs);
+}
+
+void Forwarder::sendQueued(Way& way, uint64_t nowMs) {
+  while (!way.lanes.isEmpty() && way.aheadBytes < AHEAD_BYTES_MAX) {
+    const Queued request = way.lanes.take();
+    const Awaited& awaited = request.awaited;
+    const size_t cost = bytesOf(awaited, unqueue(way, request));
+    if (awaited.hasDeadline && awaited.overdueMs <= nowMs) {
+      fail(awaited, Status::EXPIRED);
+      continue;
+    }
+    way.lanes.charge(std::max(cost, COST_MIN));
+    // A client with a pipeline may have turned to large values, like those before it.
+    send(way, awaited, request.bytes, std::max(cost, way.lanes.has(awaited.client) ? way.answerBytes : 0), nowMs);
+  }
+  if (!way.lanes.isEmpty()) sendProbe(way, nowMs);
+}
+
+// Returns the request's client.
+Connection& Forwarder::unqueue(Way& way, const Queued& request) {
+  Connection& client = *connections_.find(request.awaited.client);
+  client.forwarding.queuedBytes -= sizeof(Queued) + request.awaited.bytes;
+  way.bytes -= request.awaited.bytes;
+  return client;
+}
+
+void Forwarder::forget(const Connection& client) {
+  if (client.forwarding.queuedBytes == 0) return;
+  for (Way& way : ways_) {
+    for (const Queued& request : way.lanes.remove(client.number)) {
+      unqueue(way, request);
+      if (!request.awaited.isBatch) relayed_--;
+    }
+  }
 }
 
 bool Forwarder::hear(int32_t connection, const Reply& reply, std::string_view frame, uint64_t nowMs) {
@@ -71,7 +138,12 @@ bool Forwarder::hear(int32_t connection, const Reply& reply, std::string_view fr
   way->bytes -= awaited.bytes;
   way->quietSinceMs = nowMs;
   const auto status = static_cast<Status>(reply.status);
-  const Connection* client = connections_.find(awaited.client);
+  // Requests begin in order. Earlier ones without an answer wait for replicas, or are long tasks, and delay nobody.
+  for (; !way->ahead.empty() && static_cast<int32_t>(reply.id - way->ahead.front().id) >= 0; way->ahead.pop_front())
+    way->aheadBytes -= way->ahead.front().cost;
+  way->answerBytes = std::max(frame.size(), way->answerBytes - way->answerBytes / 16);
+  Connection* client = connections_.find(awaited.client);
+  if (client != nullptr) client->forwarding.answerBytes = std::max(frame.size(), client->forwarding.answerBytes / 2);
   if (awaited.isBatch) {
     tasksEnded_(awaited.client, awaited.ticket, status, reply.value);
   } else if (status == Status::MOVED && client != nullptr && client->forwarding.target == 0) {
@@ -82,13 +154,14 @@ bool Forwarder::hear(int32_t connection, const Reply& reply, std::string_view fr
   } else if (std::string* outbox = end(awaited, frame.size())) {
     appendRelayedAnswer(outbox, frame, static_cast<uint32_t>(awaited.ticket));
   }
+  sendQueued(*way, nowMs);
   return true;
 }
 
 void Forwarder::close(int32_t connection, Status ofWrites) {
   Way* found = find(&Way::connection, connection);
   if (found == nullptr) return;
-  const Way way = std::move(*found);
+  Way way = std::move(*found);
   ways_.erase(ways_.begin() + (found - ways_.data()));
   std::vector<std::pair<uint32_t, Awaited>> open(way.awaited.begin(), way.awaited.end());
   // The oldest first, since clients repeat requests in the order of their refusals.
@@ -97,12 +170,17 @@ void Forwarder::close(int32_t connection, Status ofWrites) {
   for (const auto& [id, awaited] : open) {
     const Status status = awaited.isWrite ? ofWrites : Status::NOT_READY;
     if (status == Status::IN_DOUBT) inDoubt_++;
-    if (awaited.isBatch) tasksEnded_(awaited.client, awaited.ticket, status, {});
-    else fail(awaited, status);
+    fail(awaited, status);
+  }
+  while (!way.lanes.isEmpty()) {
+    const Queued request = way.lanes.take();
+    unqueue(way, request);
+    fail(request.awaited, Status::NOT_READY);
   }
 }
 
 void Forwarder::fail(const Awaited& awaited, Status status) {
+  if (awaited.isBatch) return tasksEnded_(awaited.client, awaited.ticket, status, {});
   char frame[protocol::RESPONSE_HEADER_BYTES];
   encodeStatus(frame, static_cast<uint32_t>(awaited.ticket), status);
   if (std::string* outbox = end(awaited, sizeof frame)) outbox->append(frame, sizeof frame);
@@ -120,17 +198,22 @@ std::string* Forwarder::end(const Awaited& awaited, size_t answerBytes) {
   return outboxes_.of(awaited.client);
 }
 
-// A probe is like a batch of a client that is gone.
 void Forwarder::probe(uint64_t nowMs) {
   const auto isBatch = [](const auto& one) { return one.second.isBatch; };
   for (Way& way : ways_) {
-    if (nowMs < way.quietSinceMs + PROBE_MS || way.awaited.count(way.probeId) != 0) continue;
-    if (std::none_of(way.awaited.begin(), way.awaited.end(), isBatch)) continue;
-    way.probeId = begin(way, {-1, 0, nowMs, 0, 0, true, false}, nowMs);
-    sent_--;
-    appendRequest(outboxes_.of(way.connection), way.probeId, protocol::Opcode::NOOP, protocol::Encoding::BYTES, {}, {},
-                  {});
+    const bool isQuiet = nowMs >= way.quietSinceMs + PROBE_MS;
+    if (isQuiet && std::any_of(way.awaited.begin(), way.awaited.end(), isBatch)) sendProbe(way, nowMs);
   }
+}
+
+// A probe is like a batch of a client that is gone. Its answer shows that the node lives, and has begun all earlier
+// requests.
+void Forwarder::sendProbe(Way& way, uint64_t nowMs) {
+  if (way.awaited.count(way.probeId) != 0) return;
+  way.probeId = begin(way, {-1, 0, nowMs, 0, 0, true, false}, nowMs);
+  sent_--;
+  appendRequest(outboxes_.of(way.connection), way.probeId, protocol::Opcode::NOOP, protocol::Encoding::BYTES, {}, {},
+                {});
 }
 
 std::vector<int32_t> Forwarder::silent(uint64_t nowMs) const {

@@ -5,16 +5,21 @@
 // Links cannot do this work: their answers come in order, one OK covers many, and a full link makes replicas miss
 // writes.
 //
+// All clients share a connection, and its answers come one after the other. So only a few megabytes of requests and
+// expected answers are ahead on it; further requests wait in their clients' lanes (lanes.h).
+//
 // The forwarder repeats nothing. Every request ends once: with its answer, with NOT_READY if it certainly did not run,
 // or with IN_DOUBT.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <memory>
 #include <unordered_map>
 #include <vector>
 
 #include "../commands/routes.h"
+#include "lanes.h"
 #include "outboxes.h"
 
 namespace henge {
@@ -36,8 +41,12 @@ class Forwarder {
   static constexpr uint64_t SILENCE_MS_MAX = 6'000;
   // A node that is silent for so long gets a NOOP, because it may be working on a long task.
   static constexpr uint64_t PROBE_MS = 2'000;
-  // Bytes of requests under way to one node, above which further ones are BUSY.
+  // Bytes of requests that wait for one node or are under way to it, above which further ones are BUSY.
   static constexpr size_t BYTES_MAX = 64 * 1024 * 1024;
+  // Cost of the requests that the other node has not come to yet, above which further ones wait here.
+  static constexpr size_t AHEAD_BYTES_MAX = 8 * 1024 * 1024;
+  // The least cost of a request, since any answer may be larger than expected. It allows 512 requests ahead.
+  static constexpr size_t COST_MIN = 16 * 1024;
 
   using TasksEnded = std::function<void(int32_t client, uint64_t ticket, protocol::Status status, std::string_view)>;
 
@@ -48,6 +57,8 @@ class Forwarder {
   // False: there is a connection to this node already.
   bool up(int32_t connection, uint16_t node);
   void down(int32_t connection) { close(connection, protocol::Status::IN_DOUBT); }
+  // Drops the waiting requests of a client that is gone.
+  void forget(const Connection& client);
   // Takes an answer; `frame` is all of it. False: the connection is to be closed.
   bool hear(int32_t connection, const Reply& reply, std::string_view frame, uint64_t nowMs);
   // Called about every 100 ms.
@@ -66,14 +77,9 @@ class Forwarder {
   uint64_t inDoubt() const { return inDoubt_; }
 
  private:
-  struct Awaited {
-    int32_t client = -1;
-    uint64_t ticket = 0;  // the request's id, or the batch's ticket
-    uint64_t overdueMs = 0;
-    size_t bytes = 0;
-    uint16_t slot = 0;
-    bool isBatch = false;
-    bool isWrite = false;
+  struct Ahead {
+    uint32_t id;
+    size_t cost;
   };
   struct Way {
     int32_t connection = -1;
@@ -83,11 +89,20 @@ class Forwarder {
     uint64_t quietSinceMs = 0;
     uint32_t probeId = 0;  // of the last NOOP
     std::unordered_map<uint32_t, Awaited> awaited;
+    std::deque<Ahead> ahead;  // requests after the last one that was answered
+    size_t aheadBytes = 0;
+    size_t answerBytes = 0;  // the largest of the recent answers
+    Lanes lanes;
   };
 
   template <typename Field>
   Way* find(Field Way::*field, Field value);
   uint32_t begin(Way& way, const Awaited& awaited, uint64_t nowMs);
+  void submit(Way& way, Connection& client, const Awaited& awaited, std::string_view bytes, uint64_t nowMs);
+  void send(Way& way, const Awaited& awaited, std::string_view bytes, size_t cost, uint64_t nowMs);
+  void sendQueued(Way& way, uint64_t nowMs);
+  void sendProbe(Way& way, uint64_t nowMs);
+  Connection& unqueue(Way& way, const Queued& request);
   void close(int32_t connection, protocol::Status ofWrites);
   void fail(const Awaited& awaited, protocol::Status status);
   std::string* end(const Awaited& awaited, size_t answerBytes);

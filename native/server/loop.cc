@@ -17,6 +17,9 @@
 
 #include "precedence.h"
 
+// Glibc keeps freed memory that lies between used blocks until it is asked to return it. Musl has no such function.
+extern "C" int malloc_trim(size_t keptBytes) noexcept __attribute__((weak));
+
 namespace henge {
 
 namespace {
@@ -182,6 +185,7 @@ void Loop::run() {
 int Loop::endRound() {
   int waitMs = 0;
   bool hasNews = false;
+  bool hasFreed = false;
   uint32_t sleepers = 0;
   {
     const Turn turn(engine_, lock_);
@@ -191,10 +195,12 @@ int Loop::endRound() {
     if (encryption_ != nullptr) encryption_->goOn();
     if (!engine_.settle()) waitMs = idleMs(nowMs);
     hasNews = engine_.tellsNews();
+    hasFreed = engine_.takeFreed();
     sleepers = engine_.worker().store().events().takeSleepers();
   }
   neighbours_.wake(sleepers);
   if (hasNews) onNews_();
+  if (hasFreed && malloc_trim != nullptr) malloc_trim(0);
   return waitMs;
 }
 

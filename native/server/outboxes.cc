@@ -7,6 +7,13 @@
 
 namespace henge {
 
+namespace {
+
+// The memory of an empty outbox is not counted, and there may be thousands of clients.
+constexpr size_t CLIENT_KEPT_BYTES_MAX = 4096;
+
+}  // namespace
+
 std::string* Outboxes::of(int32_t number) {
   Connection* connection = connections_.find(number);
   if (connection == nullptr) return nullptr;
@@ -21,7 +28,8 @@ void Outboxes::take(const std::function<void(int32_t, std::string_view)>& send) 
     if (connection == nullptr) continue;
     connection->isOwed = false;
     send(number, connection->outbox.view());
-    connection->outbox.clear();
+    if (connection->isOfNode()) connection->outbox.clear();
+    else connection->outbox.clear(CLIENT_KEPT_BYTES_MAX);
     connections_.count(*connection);
   }
 }

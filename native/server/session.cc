@@ -54,6 +54,7 @@ void Session::disconnect(int32_t number) {
     forwarder_.down(number);
   }
   if (connection->redis != nullptr) redis_.close(*connection);
+  forwarder_.forget(*connection);
   watchers_.remove(number);
   control_.forget(*connection);
   connections_.remove(number);

@@ -14,14 +14,21 @@ void Waiting::consume(size_t count) {
   if (begin_ >= bytes_.size()) return clear();
   if (begin_ < bytes_.size() / 2) return;
   // A few bytes behind a large request must not keep its memory.
-  if (bytes_.capacity() > std::max(keptBytesMax_, 4 * size())) std::string(view()).swap(bytes_);
-  else bytes_.erase(0, begin_);
+  if (bytes_.capacity() > std::max(keptBytesMax_, 4 * size())) {
+    std::string(view()).swap(bytes_);
+    touchedBytes_ = 0;
+  } else {
+    touchedBytes_ = heldBytes();
+    bytes_.erase(0, begin_);
+  }
   begin_ = 0;
 }
 
-void Waiting::clear() {
-  begin_ = 0;
-  if (bytes_.capacity() > keptBytesMax_) std::string().swap(bytes_);
+void Waiting::clear() { clear(keptBytesMax_); }
+
+void Waiting::clear(size_t keptBytesMax) {
+  begin_ = touchedBytes_ = 0;
+  if (bytes_.capacity() > keptBytesMax) std::string().swap(bytes_);
   else bytes_.clear();
 }
 

@@ -2,6 +2,7 @@
 // are empty.
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 
@@ -15,7 +16,7 @@ class Waiting {
   bool isEmpty() const { return begin_ == bytes_.size(); }
   size_t size() const { return bytes_.size() - begin_; }
   // With those that were consumed and are still in memory.
-  size_t heldBytes() const { return bytes_.size(); }
+  size_t heldBytes() const { return std::max(bytes_.size(), touchedBytes_); }
   std::string_view view() const { return std::string_view(bytes_).substr(begin_); }
   // To be appended to.
   std::string* bytes() { return &bytes_; }
@@ -23,11 +24,14 @@ class Waiting {
   // Somebody may have taken the memory of bytes() meanwhile.
   void consume(size_t count);
   void clear();
+  // Frees the memory too, if it is more than this.
+  void clear(size_t keptBytesMax);
 
  private:
   size_t keptBytesMax_;
   std::string bytes_;
   size_t begin_ = 0;
+  size_t touchedBytes_ = 0;  // the size that the string had before its bytes were moved to the front
 };
 
 }  // namespace henge

@@ -1,49 +1,12 @@
-// What forwarding between engines promises: the order within a slot, no write twice, graceful stops, walks that miss
-// nothing, and bounded memory.
+// What forwarding between engines promises: the order within a slot, no write twice, graceful stops, and walks that
+// miss nothing.
 #include <set>
 
-#include "support/redis_client.h"
+#include "support/henge_client.h"
 
 namespace {
 
 using namespace mesh;
-
-// A client of Henge's protocol whose requests node 1 forwards to `target`; 0: to their keys' leaders.
-class HengeClient {
- public:
-  HengeClient(Mesh& mesh, uint16_t target, std::shared_ptr<const Rights> rights = nullptr)
-      : mesh_(mesh), connection_(mesh.host(1).engine.accept()) {
-    send(wire::hello());
-    mesh.host(1).engine.greet(connection_, protocol::Role::CLIENT, 0, "", std::move(rights));
-    mesh.host(1).engine.session().forward(connection_, target);
-  }
-
-  Socket& socket() { return mesh_.host(1).sockets[connection_]; }
-  void send(const std::string& bytes) {
-    socket().input += bytes;
-    mesh_.carry();
-  }
-  // Takes the answers that have come, each as `id:status`.
-  std::string heard() {
-    std::string all;
-    for (const wire::Response& one : wire::responses(std::exchange(socket().output, {})))
-      all += answer(one.id, static_cast<Status>(one.status));
-    return all;
-  }
-  static std::string answer(uint32_t id, Status status) {
-    return std::to_string(id) + ":" + std::to_string(static_cast<int>(status)) + " ";
-  }
-
- private:
-  Mesh& mesh_;
-  const int32_t connection_;
-};
-
-constexpr auto answer = HengeClient::answer;
-
-std::string append(uint32_t id, const std::string& key) {
-  return wire::encode({wire::APPEND, id, wire::bytesOf(uint64_t{0}), key, "x"});
-}
 
 std::string onlySlot(uint32_t slot) {
   std::string bits(SLOTS / 8, 0);
@@ -368,50 +331,6 @@ TEST("a walk fails rather than leave out the slots of a node that cannot be reac
     mesh.pass(5'500);
     CHECK(beginsWith(client.heard(), "-"));
   }
-}
-
-// ---- back-pressure ----
-
-TEST("clients that do not read hold bounded memory, delay nobody, and get every answer later") {
-  Mesh mesh({2});
-  RedisClient redis(mesh);
-  HengeClient henge(mesh, 0);
-  const std::string value = check::valueOf(1, 100'000);
-  constexpr uint32_t READS = 400;
-  CHECK_TEXT(redis.call({"SET", mesh.key(1), value}), "+OK");
-  redis.socket().room = henge.socket().room = 0;
-  for (uint32_t id = 1; id <= READS; id++) {
-    redis.socket().input += commandsOf("GET " + mesh.key(1));
-    henge.socket().input += wire::get(id, mesh.key(1));
-  }
-  mesh.carry();
-  Engine& entry = mesh.host(1).engine;
-  CHECK(entry.counts().heldBytes < (20 << 20));
-  CHECK(!redis.socket().isReadable && !henge.socket().isReadable);
-  CHECK_TEXT(RedisClient(mesh).ask("INCR " + mesh.key(3)), ":1");
-  redis.socket().room = henge.socket().room = SIZE_MAX;
-  mesh.carry();
-  CHECK(redis.replies() == Texts(READS, value));
-  const std::vector<wire::Response> answers = wire::responses(henge.socket().output);
-  CHECK(answers.size() == READS && answers.back().value == value);
-}
-
-TEST("the entry stops reading from clients whose leader takes nothing, and goes on when it does") {
-  Mesh mesh({2});
-  RedisClient redis(mesh);
-  HengeClient henge(mesh, 2);
-  mesh.way(1, 2).holdsRequests = true;
-  const std::string value(20'000, 'v');
-  constexpr uint32_t WRITES = 200;
-  for (uint32_t id = 1; id <= WRITES; id++) {
-    redis.send(commandOf({"SET", mesh.key(1 + id % 4 * 2), value}));
-    henge.send(wire::set(id, mesh.key(1), value));
-  }
-  CHECK(redis.socket().input.size() > (2 << 20) && henge.socket().input.size() > (2 << 20));
-  mesh.way(1, 2).holdsRequests = false;
-  mesh.carry();
-  CHECK(redis.replies() == Texts(WRITES, "+OK"));
-  CHECK(wire::responses(henge.socket().output).size() == WRITES && mesh.writes() == 2 * WRITES);
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
 // What commands promise that take many turns, and what happens to clients that make a worker keep too much.
+#include "../commands/redis/hashes.h"
 #include "support/measured.h"
 
 namespace {
@@ -170,6 +171,50 @@ TEST("clients are closed for whatever they make the node keep, and one that keep
     CHECK(engine.counts().refused > 70 && heapBytes < heapBefore + 10 * MIB);
     CHECK_TEXT(named.ask("PING"), "+PONG");
   }
+}
+
+TEST("a burst of clients that do not read keeps to the budget within its round, and its memory is returned") {
+  constexpr size_t BUDGET_BYTES = 8 * MIB;
+  for (uint16_t node = 1; node <= 2; node++) {
+    Measured mesh;
+    Engine& engine = mesh.host(node).engine;
+    engine.limit({UINT32_MAX, 0, BUDGET_BYTES});
+    RedisClient(mesh).call({"SET", mesh.tag, std::string(VALUE_BYTES_MAX, 'v')});
+    std::deque<RedisClient> clients;
+    for (int i = 0; i < 300; i++) clients.emplace_back(mesh, node).socket().room = 0;
+    for (RedisClient& client : clients) client.socket().input = commandOf({"GET", mesh.tag});
+    CHECK(!engine.takeFreed());
+    size_t heldMax = 0;
+    mesh.onReading = [&] { heldMax = std::max(heldMax, engine.counts().heldBytes); };
+    mesh.carry();
+    CHECK(heldMax > BUDGET_BYTES && heldMax < BUDGET_BYTES + 2 * MIB);
+    CHECK(engine.takeFreed() && !engine.takeFreed());
+    for (const RedisClient& client : clients) engine.lost(client.connection);
+    mesh.pass(1'000);
+    CHECK(engine.takeFreed());
+  }
+}
+
+TEST("bytes that have left a buffer count while it keeps their memory") {
+  Waiting waiting(4096);
+  waiting.append(std::string(MIB, 'v'));
+  waiting.consume(MIB / 2 + 1);
+  CHECK(waiting.heldBytes() == MIB);
+  waiting.consume(waiting.size());
+  CHECK(waiting.heldBytes() == 0);
+}
+
+TEST("one command reads every field of the fullest hash") {
+  Measured mesh;
+  Texts set{"HSET", mesh.tag};
+  Texts get{"HMGET", mesh.tag};
+  for (size_t i = 0; i < redis::FIELDS_MAX; i++) {
+    set.insert(set.end(), {std::to_string(i), "v"});
+    get.push_back(std::to_string(i));
+  }
+  RedisClient client(mesh);
+  CHECK_TEXT(client.call(set), ":8192");
+  CHECK(split(client.call(get), ',').size() == redis::FIELDS_MAX);
 }
 
 TEST("a few bytes behind a large command do not keep its memory") {

@@ -37,12 +37,12 @@ const Held* loadHash(Transaction& keys, std::string_view key, Results results) {
 }
 
 std::optional<Field> find(Transaction& keys, const Held& hash, std::string_view name) {
-  if (!keys.spend(hash.fields)) return std::nullopt;
-  keys.spendCopied(std::min(hash.bytes.size(), hash.fields * name.size()) / 8);  // names that are compared
   Field field;
-  for (std::string_view rest = hash.bytes; takeField(&rest, &field);) {
-    if (field.name == name) return field;
-  }
+  bool isFound = false;
+  size_t visits = 0;
+  for (std::string_view rest = hash.bytes; !isFound && takeField(&rest, &field); visits++) isFound = field.name == name;
+  keys.spendCopied(std::min(hash.bytes.size(), visits * name.size()) / 8);  // names that were compared
+  if (keys.spend(visits) && isFound) return field;
   return std::nullopt;
 }
 

@@ -1,0 +1,63 @@
+// The requests that wait for room on one forwarding connection. Each client has a lane, which keeps its order.
+//
+// Half of the bytes go to the lanes in turn, so that none starves. The other half goes to the lane that is expected to
+// cost least in all, so that a small request does not wait for one large answer to each of a thousand clients.
+#pragma once
+
+#include <cstdint>
+#include <list>
+#include <map>
+#include <set>
+#include <string>
+
+namespace henge {
+
+// A forwarded request that has no answer yet.
+struct Awaited {
+  int32_t client = -1;
+  uint64_t ticket = 0;  // the request's id, or the batch's ticket
+  uint64_t overdueMs = 0;
+  size_t bytes = 0;
+  uint16_t slot = 0;
+  bool isBatch = false;
+  bool isWrite = false;
+  uint8_t flags = 0;  // of a batch: its write level
+  bool hasDeadline = false;
+};
+
+struct Queued {
+  Awaited awaited;
+  std::string bytes;
+  size_t cost = 0;  // its bytes, and those expected of its answer
+};
+
+class Lanes {
+ public:
+  bool isEmpty() const { return lanes_.empty(); }
+  bool has(int32_t client) const { return lanes_.count(client) != 0; }
+  void add(Queued request);
+  // Takes the request whose turn it is. There must be one.
+  Queued take();
+  // After take(): what that request is expected to cost by now.
+  void charge(size_t cost);
+  // Takes all requests of a client, the oldest first.
+  std::list<Queued> remove(int32_t client);
+
+ private:
+  struct Lane {
+    std::list<Queued> requests;
+    size_t cost = 0;
+    uint64_t turn = 0;
+  };
+
+  void enter(int32_t client, const Lane& lane);
+  void leave(int32_t client, const Lane& lane);
+
+  std::map<int32_t, Lane> lanes_;  // by client; none is empty
+  std::set<std::pair<uint64_t, int32_t>> byTurn_;
+  std::set<std::pair<size_t, int32_t>> byCost_;
+  uint64_t turns_ = 0;
+  int64_t cheapBytes_ = 0;  // that the cheapest lanes may still take; none: the next lane in turn goes
+};
+
+}  // namespace henge
