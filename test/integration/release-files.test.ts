@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import type { Henge } from '../../src/client/index.js';
 import { henge } from '../support/command.js';
 import { scratch } from '../support/daemon.js';
-import { type Build, RELEASES, TODAY } from '../support/releases/builds.js';
+import { type Build, PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster, REGISTRY_KINDS } from '../support/releases/mixed-cluster.js';
 import { expectNone, inBatches, noise, Stock } from '../support/releases/stock.js';
 
@@ -45,6 +45,12 @@ idleTimeout: 0
 io: epoll
 logLevel: warn
 insecure: true
+`;
+
+const LATER_CONFIG = `
+redis: 0.0.0.0:7005
+redisAck: quorum
+maxProtected: 8mb
 `;
 
 async function keysOf(client: Henge): Promise<string[]> {
@@ -136,7 +142,7 @@ describe.for(RELEASES)('what $name stored', (release) => {
       expect(printed).toMatchObject({ status: 0, stderr: '' });
       return printed.stdout.split('\n').map((line) => line.replace(/ +#/, ' #'));
     };
-    writeFileSync(file, CONFIG);
+    writeFileSync(file, PLAIN_RELEASES.includes(release) ? CONFIG : CONFIG + LATER_CONFIG);
     const released = await settingsOf(release);
     expect(released.filter((line) => line.endsWith('# default'))).toEqual([]);
     expect(await settingsOf(TODAY)).toEqual(expect.arrayContaining(released));

@@ -8,7 +8,7 @@ import { Redis } from 'ioredis';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
 import type { HengeSessionStore } from '../../src/adapters/session/index.js';
-import { type Build, RELEASES, TODAY } from '../support/releases/builds.js';
+import { type Build, PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { noise } from '../support/releases/stock.js';
 
@@ -18,7 +18,7 @@ const SESSION = { user: 'ada', cookie: { originalMaxAge: 3_600_000, httpOnly: tr
 
 const adapterOf = ({ main }: Build, name: string): string => join(main, '../../../dist-client', `${name}.cjs`);
 
-describe.for(RELEASES.filter(({ name }) => name !== '82fccb06'))('what the apps of $name stored', (release) => {
+describe.for(RELEASES.filter((one) => !PLAIN_RELEASES.includes(one)))('what the apps of $name stored', (release) => {
   let cluster: MixedCluster;
 
   async function withRedis<T>(use: (redis: Redis) => Promise<T>): Promise<T> {

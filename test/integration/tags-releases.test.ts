@@ -1,6 +1,6 @@
 /** Tagged and chunked values with the clients and the nodes of releases. */
 import { beforeAll, describe, expect, test } from 'vitest';
-import { FIRST_RELEASE, RELEASES, TODAY } from '../support/releases/builds.js';
+import { FIRST_RELEASE, PLAIN_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { noise } from '../support/releases/stock.js';
 
@@ -13,7 +13,7 @@ describe("released clients on today's node", () => {
     return () => cluster[Symbol.asyncDispose]();
   });
 
-  test.for([...RELEASES, ...(FIRST_RELEASE === undefined ? [] : [FIRST_RELEASE])])(
+  test.for([...PLAIN_RELEASES, ...(FIRST_RELEASE === undefined ? [] : [FIRST_RELEASE])])(
     '$name cannot read a tagged or a chunked value, but can replace and delete it',
     async (release) => {
       await using today = await cluster.connect(TODAY, { largeValues: true });
@@ -30,20 +30,23 @@ describe("released clients on today's node", () => {
     },
   );
 
-  test.for(RELEASES)("getOrSet of $name drops a value's tags, so a call with tags loads again", async (release) => {
-    await using today = await cluster.connect(TODAY);
-    await using old = await cluster.connect(release);
-    const options = { tags: ['shared'] };
-    await today.getOrSet('shared', () => 'first', options);
-    expect(await old.getOrSet('shared', () => 'untagged')).toBe('untagged');
-    await today.invalidateTags('shared');
-    expect(await today.get('shared')).toBe('untagged');
-    expect(await today.get('shared', options)).toBeUndefined();
-    expect(await today.getOrSet('shared', () => 'second', options)).toBe('second');
-  });
+  test.for(PLAIN_RELEASES)(
+    "getOrSet of $name drops a value's tags, so a call with tags loads again",
+    async (release) => {
+      await using today = await cluster.connect(TODAY);
+      await using old = await cluster.connect(release);
+      const options = { tags: ['shared'] };
+      await today.getOrSet('shared', () => 'first', options);
+      expect(await old.getOrSet('shared', () => 'untagged')).toBe('untagged');
+      await today.invalidateTags('shared');
+      expect(await today.get('shared')).toBe('untagged');
+      expect(await today.get('shared', options)).toBeUndefined();
+      expect(await today.getOrSet('shared', () => 'second', options)).toBe('second');
+    },
+  );
 });
 
-test.for(RELEASES)("today's client uses tags on nodes of $name, whose HTTP port serves none", async (release) => {
+test.for(PLAIN_RELEASES)("today's client uses tags on nodes of $name, whose HTTP port serves none", async (release) => {
   await using cluster = await MixedCluster.start(release, 'ab', { hasUsers: false });
   await using writer = await cluster.connect(TODAY);
   await using reader = await cluster.connect(TODAY);

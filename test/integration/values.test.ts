@@ -8,7 +8,7 @@ import { fakeHenge } from '../../src/client/testing/index.js';
 import { henge } from '../support/command.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 import { anyValue, EDGE_VALUES } from '../support/encoded.js';
-import { RELEASES, TODAY } from '../support/releases/builds.js';
+import { PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 
 class Decimal {
@@ -173,10 +173,12 @@ describe.for(RELEASES)('the client of $name', (release) => {
     for (const [name, value] of Object.entries(EDGE_VALUES)) expect(await isReadAlike(value), name).toBe(true);
   });
 
-  test('reports an instance of a registered class as an error', async () => {
+  test('reads an instance of an unknown class as today does, or fails if it has no classes', async () => {
     await using today = await cluster.connect(TODAY, { classes });
     await using released = await cluster.connect(release);
+    await using unknowing = await cluster.connect(TODAY);
     await today.set('price', new Decimal('1'));
-    await expect(released.get('price')).rejects.toMatchObject({ code: 'CORRUPT_VALUE' });
+    const read = await released.get('price').catch((error) => error.code);
+    expect(read).toEqual(PLAIN_RELEASES.includes(release) ? 'CORRUPT_VALUE' : await unknowing.get('price'));
   });
 });

@@ -46,5 +46,7 @@ const listed = JSON.parse(readFileSync(join(ROOT, 'test/releases.json'), 'utf8')
 const ALL_RELEASES = listed.flatMap(load);
 /** The releases from which a rolling upgrade leads to today's build. */
 export const RELEASES = ALL_RELEASES.filter(({ isRolling }) => isRolling);
+/** The one of them without tags, classes, chunks, protection, adapters and the Redis port; or none. */
+export const PLAIN_RELEASES = RELEASES.filter(({ name }) => name === '82fccb06');
 /** Undefined if this clone's history lacks it. */
 export const FIRST_RELEASE = ALL_RELEASES.find(({ name }) => name === 'ddd0d02');
