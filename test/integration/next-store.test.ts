@@ -1,9 +1,9 @@
 /** The handlers of henge/next on a real node, without Next.js. Each `instance()` stands for a process of an app. */
-import { mkdirSync, utimesSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { Build } from '../../src/adapters/next/build.js';
+import { Build, noteTimeOfBuild } from '../../src/adapters/next/build.js';
 import { FunctionCache } from '../../src/adapters/next/functions.js';
 import { Loads } from '../../src/adapters/next/loads.js';
 import { Log } from '../../src/adapters/next/log.js';
@@ -157,7 +157,86 @@ describe('the handlers of henge/next', () => {
     });
   });
 
+  describe('when the cluster has lost its data', () => {
+    /** The file of an instance that has invalidated /one, and has ended. */
+    async function historyFile(): Promise<string> {
+      const [a, path] = [instance(), join(folder.path, namespace, 'history.json')];
+      await a.store.invalidate(['one'], 0);
+      a.store.keepHistoryIn(path);
+      await a.disconnect();
+      await vi.waitFor(() => expect(existsSync(path)).toBe(true), PATIENCE);
+      await keys.clear();
+      return path;
+    }
+
+    it('learn of invalidations from their folder, and tell an instance that knew less', async () => {
+      const path = await historyFile();
+      const other = instance();
+      expect(await other.show('one')).toBe('built');
+      const restarted = instance();
+      restarted.store.keepHistoryIn(path);
+      expect([await restarted.show('one'), await restarted.show('two')]).toEqual([undefined, 'built']);
+      await vi.waitFor(async () => expect(await other.show('one')).toBeUndefined(), PATIENCE);
+    });
+
+    it('learn of them from their folder in an outage too', async () => {
+      const path = await historyFile();
+      const a = instance();
+      await a.disconnect();
+      a.store.keepHistoryIn(path);
+      expect([await a.show('one'), await a.show('two')]).toEqual([undefined, 'built']);
+      await a.render('one', 'rendered');
+      expect(await a.show('one')).toBe('rendered');
+    });
+
+    it.each(['', '/below'])('work with a damaged file, or a path that cannot be written: "%s"', async (rest) => {
+      const [a, path] = [instance(), join(folder.path, `${namespace}.json`)];
+      writeFileSync(path, '{"since":0,"rows":[["x"]]}');
+      a.store.keepHistoryIn(path + rest);
+      await a.store.invalidate(['one'], 0);
+      expect([await a.show('one'), await a.show('two')]).toEqual([undefined, 'built']);
+    });
+
+    it('serve and share their valid copies, even if another instance went back to the build', async () => {
+      const [a, b] = [instance(), instance()];
+      const names = ['one', 'two', 'seen', 'ended'];
+      for (const name of names) await a.render(name, 'rendered');
+      await keys.clear();
+      await b.show('two');
+      await b.store.invalidate(['ended'], 0);
+      for (const { show } of [a, b]) {
+        expect(await Promise.all(names.map(show))).toEqual(['rendered', 'rendered', 'rendered', undefined]);
+      }
+    });
+  });
+
+  it('take the time of a build from what it noted, not from the files of a copy', async () => {
+    buildOf({}, Date.now() + 60_000);
+    const server = join(folder.path, `build${count}/server`);
+    noteTimeOfBuild(server);
+    await instance().store.invalidate(['one'], 0);
+    const copy = instance(Build.in(server));
+    expect([await copy.show('one'), await copy.show('two')]).toEqual([undefined, 'built']);
+  });
+
   describe('in an outage', () => {
+    it('serve what they have followed or checked through more invalidations than the journal holds', async () => {
+      const a = instance();
+      for (const name of ['seen', 'ended']) await a.render(name, 'before');
+      await a.store.invalidate(['ended', 'one'], 0);
+      for (let round = 0; round < 10; round++) {
+        const tags = Array.from({ length: 500 }, (_, index) => `tag${round}.${index}`);
+        await a.store.invalidate(tags, 0);
+      }
+      expect(await a.show('two')).toBe('built');
+      const later = instance();
+      await later.show('seen');
+      await Promise.all([a.disconnect(), later.disconnect()]);
+      const shown = await Promise.all(['one', 'two', 'seen', 'ended'].map(a.show));
+      expect(shown).toEqual([undefined, 'built', 'before', undefined]);
+      expect([await later.show('seen'), await later.show('one')]).toEqual(['before', undefined]);
+    });
+
     it('serve the pages of the build, those that they have seen and new ones', async () => {
       const [a, b] = [instance(), instance()];
       await a.render('seen', 'before');

@@ -326,7 +326,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     const [whole, standalone] = ['.next', '.next/standalone/dist-next/.next'].map((path) =>
       Build.in(join(app.folder, path, 'server')),
     );
-    expect(standalone?.fingerprint).toEqual(String(whole?.fingerprint));
+    expect(standalone).toMatchObject({ fingerprint: String(whole?.fingerprint), madeAt: whole?.madeAt });
   });
 
   describeRollingDeployment({ app, variables: () => variables, cached, fresh });

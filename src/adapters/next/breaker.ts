@@ -44,6 +44,10 @@ export class Breaker {
     });
   }
 
+  get isOpen(): boolean {
+    return this.#isOpen;
+  }
+
   /** Runs work on the cache, after this process's earlier invalidations. Undefined: it failed, or was not tried. */
   async attempt<T>(work: () => Promise<T>): Promise<T | undefined> {
     await this.#delivery;

@@ -1,5 +1,5 @@
 /** The build that this process serves: what tells it from other builds, and the pages that it rendered. */
-import { statSync } from 'node:fs';
+import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { CacheControl, ReadContext, RequestHeaders, ResponseEntry } from './contract.js';
@@ -10,6 +10,25 @@ import { hashOf } from './tags.js';
 const RANDOM_ID = /^(?=.*[a-z])(?=.*[A-Z])[\w-]{21}$/;
 /** Marks the request of `res.revalidate`, which renders even a fresh page. */
 const REVALIDATE_HEADER = 'x-prerender-revalidate';
+
+/** These hold the time of the build. A standalone copy gets only the folders of the routers whole. */
+const TIME_FILES = ['app/henge-built-at', 'pages/henge-built-at'];
+
+/** Called in `next build`, since a copy may not keep the times of files. The first worker's start counts. */
+export function noteTimeOfBuild(serverDistDir: string): void {
+  for (const file of TIME_FILES.map((name) => join(serverDistDir, name))) {
+    try {
+      if (!existsSync(file)) writeFileSync(file, String(Math.floor(performance.timeOrigin)), { flag: 'wx' });
+    } catch {
+      // The app does not use this router, or another worker was first.
+    }
+  }
+}
+
+function timeOfBuild(serverDistDir: string): number {
+  const noted = TIME_FILES.map((name) => Number(String(contentOf(join(serverDistDir, name))))).filter((at) => at > 0);
+  return noted.length > 0 ? Math.min(...noted) : statSync(join(serverDistDir, '../BUILD_ID')).mtimeMs;
+}
 
 /** The path in a page's key, which is `/route-cache/KIND/HASH/$/PATH`. That of the root is `/index`. */
 export const pathOf = (cacheKey: string): string => cacheKey.slice(cacheKey.indexOf('/$/') + '/$'.length);
@@ -34,7 +53,7 @@ export class Build {
   readonly fingerprint: string;
   /** Separates the keys of builds. An id that the app chose, or a deployment id, may be the same for many. */
   readonly scope: string;
-  /** When the build began to render. In a copy that did not keep the times of files, when that was made. */
+  /** When the build began to render. If it did not note that, the time of its file BUILD_ID. */
   readonly madeAt: number;
   readonly #serverDistDir: string;
   readonly #ids: readonly string[];
@@ -56,7 +75,7 @@ export class Build {
     this.#ids = [id, deploymentId || ''];
     this.fingerprint = hashOf(this.#ids + fingerprintOf(serverDistDir, !isRandom));
     this.scope = isRandom ? '' : this.fingerprint;
-    this.madeAt = statSync(join(serverDistDir, '../BUILD_ID')).mtimeMs;
+    this.madeAt = timeOfBuild(serverDistDir);
     this.#previewId = read('preview-props.json').previewModeId;
 
     const { routes = {}, dynamicRoutes = {}, notFoundRoutes }: Prerenders = read('../prerender-manifest.json');

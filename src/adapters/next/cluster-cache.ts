@@ -1,5 +1,5 @@
 /** The app's entries in the cluster. A failure rejects, and the breaker in front of these methods judges it. */
-import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';
+import { type Keyspace, type Stamp, timeOfStamp, type Version } from '../../index.js';
 import type { Journal } from './journal.js';
 import { Leases, WAIT_MS } from './leases.js';
 import type { Load } from './loads.js';
@@ -34,8 +34,10 @@ export interface Reading<T> {
 export interface Found<T> {
   readonly copy: Copy<T>;
   readonly isStale: boolean;
-  readonly version?: string;
+  readonly version?: Version;
 }
+
+const isBuilt = ({ value, expiresAt }: Copy<Marks>): boolean => value.builtAt !== undefined || expiresAt === Infinity;
 
 export class ClusterCache {
   readonly #keys: Keyspace;
@@ -54,11 +56,14 @@ export class ClusterCache {
     this.#decline = decline;
   }
 
-  async read<T extends object>(key: string, reading: Reading<T>): Promise<Found<T> | undefined> {
+  /** `kept` is the local copy of the value. */
+  async read<T extends object>(key: string, reading: Reading<T>, kept?: Copy<T>): Promise<Found<T> | undefined> {
     // A read with tags would make the namespace's clock, and the journal could not tell that from an invalidation.
     if (!this.#journal.isRead) await this.#journal.sync();
     const { load } = reading;
-    const first = (await this.#find(key, reading)) ?? (await this.#vouched(key, reading));
+    const stored = await this.#find(key, reading);
+    const restored = kept && (await this.#restore(key, reading, kept, stored));
+    const first = restored ?? stored ?? (await this.#vouched(key, reading));
     if (first !== undefined || load === undefined) return first;
     const isMine = await this.#leases.takeOrAwait(key, () => {
       const holder = this.#held.get(key);
@@ -105,6 +110,7 @@ export class ClusterCache {
 
   async #find<T extends object>(key: string, { tags, build }: Reading<T>): Promise<Found<T> | undefined> {
     const seenAt = now();
+    const clockMs = this.#journal.clockBefore(seenAt);
     const entry = await this.#keys.getEntry<T & Marks>(key, tags && { tags: tagsOf(tags), stale: true });
     if (entry === undefined || (entry.value.build ?? build) !== build) return undefined;
     const { value, version, ttlMs, isStale = false } = entry;
@@ -112,7 +118,31 @@ export class ClusterCache {
     // An instance that started after the cluster lost its data may know less than this one.
     if (builtAt !== undefined && this.#journal.ledger.judge(entry.tags ?? [], builtAt, seenAt) === 'dead')
       return undefined;
-    return { copy: { value, tags: entry.tags ?? [], since, seenAt, expiresAt: seenAt + ttlMs }, isStale, version };
+    const times = { since, checkedAt: isStale ? 0 : clockMs, seenAt, expiresAt: seenAt + ttlMs };
+    return { copy: { value, tags: entry.tags ?? [], ...times }, isStale, version };
+  }
+
+  /** The local copy of a value that the cluster has lost. Another instance may have put the build's page there. */
+  async #restore<T extends object>(
+    key: string,
+    { tags }: Reading<T>,
+    kept: Copy<T>,
+    stored: Found<T> | undefined,
+  ): Promise<Found<T> | undefined> {
+    if (isBuilt(kept) || (stored !== undefined && !isBuilt(stored.copy))) return undefined;
+    const stamp = await this.#journal.sync();
+    const verdict = tags ? this.#journal.judge(tagsOf([...kept.tags, ...tags]), kept.since, kept.checkedAt) : 'fresh';
+    const ttl = Math.floor(kept.expiresAt - now());
+    if (verdict === 'dead' || ttl <= 0) return undefined;
+    // An invalidated entry is still there. It may be newer than the copy, and have other tags.
+    if (stored === undefined && (await this.#keys.touch(key, ttl))) return undefined;
+    // Only pages are stored again. A new stamp would hide the invalidations of other paths that read a value.
+    if (verdict === 'fresh' && tags?.length === 0) {
+      const condition = stored?.version === undefined ? { ifAbsent: true as const } : { ifVersion: stored.version };
+      const value = { ...kept.value, since: timeOfStamp(stamp) };
+      await this.#keys.set(key, value, { ttl, tags: kept.tags, stamp, ...condition }).catch(() => {});
+    }
+    return { copy: kept, isStale: verdict === 'stale' };
   }
 
   /** After a miss, a value that only the journal can vouch for. */

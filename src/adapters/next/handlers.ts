@@ -1,9 +1,9 @@
 /** Makes the handlers, once for each process. */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { resolve } from 'node:path';
-import { Build } from './build.js';
+import { join, resolve } from 'node:path';
+import { Build, noteTimeOfBuild } from './build.js';
 import type { Durations, ResponseEntry, ServerContext } from './contract.js';
-import { connect } from './environment.js';
+import { connect, placeOfApp } from './environment.js';
 import { FunctionCache } from './functions.js';
 import { Loads } from './loads.js';
 import { Log } from './log.js';
@@ -12,6 +12,7 @@ import { Retries } from './retries.js';
 import { emptyShellOf } from './shells.js';
 import { now } from './stamps.js';
 import { lifetimeMsOf, Store } from './store.js';
+import { hashOf } from './tags.js';
 import { warnOfNewNext } from './version.js';
 
 export interface Handlers {
@@ -41,8 +42,13 @@ function makeHandlers(): Handlers | undefined {
   const buildIn = (serverDistDir?: string) => {
     lastDir = serverDistDir ?? lastDir;
     const dir = resolve(lastDir ?? ownServerDistDir());
-    if (!builds.has(dir)) builds.set(dir, Build.in(dir));
-    return builds.get(dir);
+    if (builds.has(dir)) return builds.get(dir);
+    const build = Build.in(dir);
+    if (build && ![...builds.values()].some(Boolean)) {
+      store.keepHistoryIn(join(dir, `../cache/henge-${hashOf(placeOfApp()).slice(0, 16)}.json`));
+    }
+    builds.set(dir, build);
+    return build;
   };
   return {
     functions: new FunctionCache(store, loads, buildIn),
@@ -53,6 +59,11 @@ function makeHandlers(): Handlers | undefined {
     },
     invalidate: (tags, durations) => store.invalidate(tags, durations ? lifetimeMsOf(durations.expire) : 0),
   };
+}
+
+/** Next makes a handler before it renders a page of a build. */
+export function noteBuild({ serverDistDir }: ServerContext): void {
+  if (serverDistDir && process.env.NEXT_PHASE === 'phase-production-build') noteTimeOfBuild(serverDistDir);
 }
 
 /** An app may set only `cacheHandlers`, which are told no folder. Next's own cache of pages knows it then. */

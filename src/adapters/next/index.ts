@@ -23,6 +23,7 @@ export default class HengeCacheHandler {
   constructor(context: ServerContext = {}) {
     const startedAt = performance.timeOrigin + performance.now();
     this.#context = context;
+    void loaded.then((all) => all?.noteBuild(context));
     this.#responses = handlers.then((all) => all?.responsesFor(context, startedAt));
   }
 

@@ -10,8 +10,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';
-import { Ledger, type Row, rowOf, type Verdict } from './ledger.js';
+import { Ledger, type Row, rowOf, timeOfRow, type Verdict } from './ledger.js';
 import { now } from './stamps.js';
+import { ANY_TAG } from './tags.js';
 
 const KEY = 'journal';
 /** Longer than a build stays deployed. */
@@ -34,6 +35,12 @@ const STEP_MS = 1 / 2_048;
 
 type Span = readonly [from: number, to: number];
 
+/** What a process can pass on: all invalidations that it knows of after the time `since`. */
+export interface History {
+  readonly since: number;
+  readonly rows: readonly Row[];
+}
+
 export class Journal {
   readonly #keys: Keyspace;
   /** All rows that this process has read. They outlast a cluster that loses its data. */
@@ -44,6 +51,10 @@ export class Journal {
   /** The time of the latest stamp that this process has seen. 0: none yet. */
   #clockMs = 0;
   #clockSeenAt = 0;
+  /** The times at which the history of an earlier process begins and ends. */
+  #inherited: Span = [0, 0];
+  /** The key may lack rows that this process has: it was written anew, or they are from an earlier process. */
+  #mayLackRows = false;
 
   constructor(keys: Keyspace) {
     this.#keys = keys;
@@ -55,14 +66,25 @@ export class Journal {
 
   /** The time of a stamp that this process had seen by `time`, or 0. */
   clockBefore(time: number): number {
-    return this.#clockSeenAt <= time ? this.#clockMs : 0;
+    return Math.max(this.#clockSeenAt <= time ? this.#clockMs : 0, this.#inherited[1]);
+  }
+
+  /** The rows of the ledger have every invalidation after this time. */
+  get rowsSince(): number {
+    return Math.max(this.#vouchesSince, this.ledger.forgottenUntil);
+  }
+
+  inherit({ since, rows }: History): void {
+    for (const row of rows) this.ledger.add(row);
+    this.#inherited = [since, Math.max(since, ...rows.map(timeOfRow))];
+    this.#mayLackRows = true;
   }
 
   /** Keeps the journal current for the life of the process. */
   async follow(): Promise<never> {
     for (;;) {
       // Requests report an outage.
-      await this.sync().catch(() => undefined);
+      await this.#poll().catch(() => undefined);
       await sleep(POLL_MS, undefined, { ref: false });
     }
   }
@@ -75,9 +97,9 @@ export class Journal {
     return stamp;
   }
 
-  /** The verdict on a value that was current at `since`, as of the last sync. */
-  judge(tags: readonly string[], since: number): Verdict {
-    return since >= this.#vouchesSince ? this.ledger.judge(tags, since, now()) : 'dead';
+  /** The verdict on a value that was current at `since`, as of the last sync. A gap up to `checkedAt` is harmless. */
+  judge(tags: readonly string[], since: number, checkedAt = 0): Verdict {
+    return Math.max(since, checkedAt) >= this.#vouchesSince ? this.ledger.judge(tags, since, now()) : 'dead';
   }
 
   async invalidate(tags: readonly string[], staleMs: number): Promise<void> {
@@ -93,7 +115,26 @@ export class Journal {
   }
 
   get #vouchesSince(): number {
-    return Math.max(completeSince(this.#spans, this.#clockMs), this.ledger.forgottenUntil);
+    return Math.max(completeSince(this.#spans, this.#clockMs), this.#inherited[0]);
+  }
+
+  /** The first request begins a journal, because only that tells the app's folder with its history. */
+  async #poll(): Promise<void> {
+    if (this.isRead || (await this.#keys.stamp({ create: false }))) await this.sync();
+    if (this.#mayLackRows) await this.#complete();
+  }
+
+  /** Adds the rows that the key lacks for the time for which it vouches. An instance that knew less has begun it. */
+  async #complete(): Promise<void> {
+    const listed = new Ledger();
+    const [first] = joined(parseInto(listed, this.#text));
+    if (first === undefined) return;
+    this.#mayLackRows = false;
+    const lacking = this.ledger.rows.filter((row) => timeOfRow(row) > first[0] && !listed.has(row));
+    if (lacking.length === 0) return;
+    await this.#append(lacking);
+    // Instances read the key only after the clock has moved.
+    await this.invalidate([ANY_TAG], 0);
   }
 
   async #stamp(): Promise<Stamp> {
@@ -102,7 +143,7 @@ export class Journal {
 
   /** The namespace is new or has lost its data, so all that anybody can tell is what this process knows. */
   async #begin(): Promise<Stamp> {
-    const from = this.#vouchesSince;
+    const from = this.rowsSince;
     const stamp = await this.#keys.stamp();
     await this.#append([...this.ledger.rows, [from, timeOfStamp(stamp)]]);
     return stamp;
@@ -125,7 +166,9 @@ export class Journal {
 
   #take(found: unknown): void {
     const text = typeof found === 'string' ? found : '';
-    const spans = parseInto(this.ledger, text.startsWith(this.#text) ? text.slice(this.#text.length) : text);
+    const hasGrown = text.startsWith(this.#text);
+    this.#mayLackRows ||= !hasGrown;
+    const spans = parseInto(this.ledger, hasGrown ? text.slice(this.#text.length) : text);
     this.#spans = joined([...this.#spans, ...spans]);
     this.#text = text;
   }
@@ -136,6 +179,7 @@ export class Journal {
       if ((await this.#keys.append(KEY, textOf(lines), options)) <= BYTES_MAX) return;
       const entry = await this.#keys.getEntry<string>(KEY);
       if (entry === undefined || !(await this.#keys.delete(KEY, { ifVersion: entry.version }))) return;
+      this.#take(entry.value);
       const ledger = new Ledger();
       const spans = joined(parseInto(ledger, entry.value));
       const kept = spans.map(([from, to]): Span => [Math.max(from, ledger.forgottenUntil), to]);

@@ -1,4 +1,4 @@
-/** The entries that this process used last, for the time of an outage. The least recently used one makes room. */
+/** The entries that this process used last, for an outage or a loss of data. The least recently used one makes room. */
 
 /** The default of Next's own cache. */
 const BYTES_MAX = 50 * 1_024 * 1_024;
@@ -12,7 +12,9 @@ export interface Copy<T> {
   readonly tags: readonly string[];
   /** No invalidation up to this time of the namespace's clock concerns the value. */
   readonly since: number;
-  /** The same by this process's clock, for its own invalidations. */
+  /** The cluster found the value valid after this time of that clock. */
+  readonly checkedAt?: number;
+  /** `since` by this process's clock, for its own invalidations. */
   readonly seenAt: number;
   readonly expiresAt: number;
 }

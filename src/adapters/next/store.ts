@@ -5,6 +5,7 @@
 import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';
 import { Breaker } from './breaker.js';
 import { ClusterCache, type Found, LIFETIME_MS_MAX, type Reading } from './cluster-cache.js';
+import { HistoryFile } from './history.js';
 import { Journal } from './journal.js';
 import { Ledger, rowOf, type Verdict, worstOf } from './ledger.js';
 import { type Copy, LocalCache } from './local.js';
@@ -54,6 +55,12 @@ export class Store {
     void journal.follow();
   }
 
+  /** Reads the invalidations that an earlier process left in a file, and keeps those of this one there. */
+  keepHistoryIn(path: string): void {
+    const journal = this.#cluster?.journal;
+    if (journal !== undefined) void this.#outside(() => new HistoryFile(path, journal, this.#own).keep());
+  }
+
   /** `dueAt` tells when Next will load a value again. It is not needed for a value without tags. */
   async read<T extends object>(
     key: string,
@@ -61,7 +68,7 @@ export class Store {
     dueAt?: (value: T) => number,
   ): Promise<Found<T> | undefined> {
     const answer = await this.#attempt(async ({ entries, keys }) => {
-      const found = await entries.read(key, reading);
+      const found = await entries.read(key, reading, this.local.get<T>(key) ?? undefined);
       this.local.set(key, found?.copy ?? null, found?.version);
       const willLoad = dueAt && (found === undefined || found.isStale || dueAt(found.copy.value) <= now());
       if (willLoad) this.stamps.add(await keys.stamp());
@@ -116,7 +123,9 @@ export class Store {
   }
 
   async #write(key: string, value: object, { ttlMs, tags, startedAt }: Writing, stamp?: Stamp): Promise<void> {
-    const since = this.#sinceOf(stamp, startedAt);
+    // While the cluster answers, the copy must not outlast an invalidation that ends the entry.
+    const isConnected = this.#cluster?.breaker.isOpen === false;
+    const since = isConnected ? (stamp ? timeOfStamp(stamp) : 0) : this.#sinceOf(stamp, startedAt);
     this.local.set(key, { value, tags: tags ? tagsOf(tags) : [], since, seenAt: startedAt, expiresAt: now() + ttlMs });
     const isStored = await this.#attempt(({ entries }) =>
       entries.write(key, value, ttlMs, tags, stamp).then(() => true),
@@ -133,9 +142,11 @@ export class Store {
     return verdict === 'dead' ? undefined : { copy, isStale: verdict === 'stale' };
   }
 
-  #judge({ tags, since, seenAt }: Pick<Copy<unknown>, 'tags' | 'since' | 'seenAt'>): Verdict {
-    if (seenAt < this.#own.forgottenUntil) return 'dead';
-    return worstOf(this.#own.judge(tags, seenAt, now()), this.#cluster?.journal.judge(tags, since) ?? 'fresh');
+  #judge({ tags, since, checkedAt, seenAt }: Omit<Copy<unknown>, 'value' | 'expiresAt'>): Verdict {
+    return worstOf(
+      this.#own.judge(tags, seenAt, now()),
+      this.#cluster?.journal.judge(tags, since, checkedAt) ?? 'fresh',
+    );
   }
 
   /** A load in an outage has no new stamp, but follows all invalidations that the journal had seen by then. */
