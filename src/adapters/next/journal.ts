@@ -154,7 +154,7 @@ export class Journal {
     let isSettled = false;
     try {
       for (let waits = 0; !isSettled && waits <= GAP_WAITS_MAX; waits++) {
-        if (waits > 0) await sleep(GAP_WAIT_MS, undefined, { ref: false });
+        if (waits > 0) await sleep(GAP_WAIT_MS);
         this.#take(await this.#keys.get(KEY));
         isSettled = completeSince(this.#spans, clockMs) < now() - GAP_YOUNG_MS;
       }
