@@ -51,6 +51,19 @@ bool losesCopy(const Row& old, const Row& next) {
   return false;
 }
 
+// Up to which moment a replica has the writes to a slot. The slot may have been handed over without its knowledge, and
+// the former leader's watermark goes on rising then. So the goal's counts too (docs/replication.md, rule 38).
+uint64_t watermarkOf(const View& view, const Row& row) {
+  uint64_t lowest = SINCE_NOTHING;
+  for (uint32_t i = 0; i < row.length && i < ROW_MAX; i++) {
+    const RowEntry& entry = row.entries[i];
+    const bool mayLead = i == 0 || (entry.role & RowMark::GOAL) != 0;
+    if (mayLead && entry.peer < PEERS_MAX)
+      lowest = std::min(lowest, view.peers[entry.peer].watermark.load() & SINCE_NOTHING);
+  }
+  return lowest;
+}
+
 // One store: if the process dies, the state is the old one or the new one.
 void setState(const View& view, uint16_t slot, const SlotMoment& moment) {
   Slot fresh = view.slots[slot];
@@ -239,7 +252,7 @@ void Installer::noteReign(Row* row, const SlotMoment& before, const SlotMoment& 
   const uint32_t leader = Peers(view_).find(before.leader);
   if (before.state == SlotState::PRIMARY) row->heldUntilMs = SINCE_NOTHING;
   if (before.state == SlotState::REPLICA && leader != NO_PEER)
-    row->heldUntilMs = view_.peers[leader].watermark.load() & SINCE_NOTHING;
+    row->heldUntilMs = watermarkOf(view_, old) & SINCE_NOTHING;
 }
 
 // A replica that has everything up to `heldUntilMs` is sent only what is younger. So new versions must be above that

@@ -68,6 +68,19 @@ TEST("a slot can be handed over only when all copies are in sync") {
   CHECK(nodes.three.set("new", "after").status == Status::OK);
 }
 
+TEST("a replica that has not heard of a hand-over relies on the lower watermark of the two nodes") {
+  for (const uint64_t ofGoal : {500U, 1'500U}) {
+    Trio nodes;
+    nodes.sync();
+    CHECK(nodes.handOver() == ALL);
+    nodes.two.copies().heard(1, 1, 900);
+    nodes.two.copies().heard(3, 1, ofGoal);
+    nodes.two.install(3, 2, "2 1-");
+    CHECK(nodes.two.state(0) == SlotState::TAKING_OVER);
+    CHECK(nodes.two.memory->view().row(0).heldUntilMs == std::min<uint64_t>(ofGoal, 900));
+  }
+}
+
 TEST("a slot is handed over only when a stand-in is in sync that will keep its copy") {
   Trio nodes;
   rows::Epoch next = changing(3);
