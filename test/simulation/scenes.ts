@@ -14,7 +14,7 @@ import { firstProblem } from './bugs.js';
 import { type RunOptions, simulate } from './run.js';
 import type { Mutation } from './world/mutations.js';
 import { STRIKES, type Strike, strikeState } from './world/strikes.js';
-import { stopsWith, tagWorldOf, UNEVEN_WORLDS, WORLDS } from './worlds.js';
+import { stopsWith, tagWorldOf, UNEVEN_WORLDS, WORLDS, worldOf } from './worlds.js';
 
 /** Plays the scene and returns the problems found. */
 type Scene = () => Promise<readonly string[]>;
@@ -50,8 +50,14 @@ const BUGS: readonly Mutation[] = [
   'hastyStop',
 ];
 
-/** An epoch's number was used twice, after the registry had lost its records. */
-const FOUND: readonly number[] = [91_771_846];
+const FOUND: readonly number[] = [
+  // An epoch's number was used twice, after the registry had lost its records.
+  91_771_846,
+  // A replica that had not heard of a hand-over took the slot over without the new leader's writes.
+  31_252_314,
+  // A take-over's timer fired early, and the next try waited for a tick.
+  31_252_915,
+];
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
 
@@ -77,7 +83,7 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     ]),
   ),
   ...upTo(TAG_SEEDS).map((seed): [string, Scene] => [`tags: seed ${seed}`, () => problems(tagWorldOf(seed))]),
-  ...FOUND.map((seed): [string, Scene] => [`found: seed ${seed}`, () => problems({ seed })]),
+  ...FOUND.map((seed): [string, Scene] => [`found: seed ${seed}`, () => problems(worldOf(seed))]),
   ...[2, 3].flatMap((rf) =>
     upTo(STOP_SEEDS).map((seed): [string, Scene] => [
       `stops with ${rf} copies, seed ${seed}`,

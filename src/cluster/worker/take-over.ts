@@ -234,7 +234,11 @@ export class TakeOvers {
 
   #askLater(ask: Ask): void {
     ask.askAtMs = this.env.monoMs() + ask.pauseMs;
-    this.env.later(ask.pauseMs, () => this.#goOn());
+    this.env.later(ask.pauseMs, () => {
+      // A timer may fire a little before the clock says so. The next try would then wait for a tick.
+      ask.askAtMs = 0;
+      this.#goOn();
+    });
     ask.pauseMs = Math.min(ask.pauseMs * 2, RETRY_MS_MAX);
   }
 
