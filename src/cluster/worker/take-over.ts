@@ -234,11 +234,8 @@ export class TakeOvers {
 
   #askLater(ask: Ask): void {
     ask.askAtMs = this.env.monoMs() + ask.pauseMs;
-    this.env.later(ask.pauseMs, () => {
-      // A timer may fire a little before the clock says so. The next try would then wait for a tick.
-      ask.askAtMs = 0;
-      this.#goOn();
-    });
+    // A timer may fire a little before the clock says so. The next try would then wait for a tick.
+    this.env.later(ask.pauseMs + 1, () => this.#goOn());
     ask.pauseMs = Math.min(ask.pauseMs * 2, RETRY_MS_MAX);
   }
 
