@@ -28,9 +28,9 @@ void Leader::tellMarks(Link& link) {
 std::optional<Status> Leader::clear(const ClearScope& scope, uint8_t level, const Asker& asker, bool* isEverywhere) {
   const Holders* holders = clearing_.holders();
   if (holders == nullptr) return Status::NOT_READY;
-  // A node that is away or has left has no say. The caller clears the others too.
+  // A node that is away or has left has no say. The caller clears the others too, so there must be one.
   *isEverywhere = holders->hasSelf;
-  if (!holders->hasSelf) return Status::OK;
+  if (!holders->hasSelf) return holders->others.empty() ? Status::NOT_READY : Status::OK;
   if (holders->isAnyAway && holders->others.size() < copies_.acksFor(level)) return Status::NOT_READY;
   if (pendings_.isFull()) return Status::BUSY;
   Pending pending;

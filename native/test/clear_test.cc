@@ -109,6 +109,12 @@ TEST("a node that was away loses the cleared keys when it returns, and keeps the
   CHECK(!has(cluster, 3, "a:1") && has(cluster, 3, "b:1") && cluster.node(3).worker().clearing().drops() == 0);
 }
 
+TEST("a clear fails while all members are away") {
+  Synced cluster(3);
+  cluster.installAll(2, "1- 2- 3-", false);
+  onlyOf(cluster.ask(firstStep("a:")), Status::NOT_READY, 1);
+}
+
 void clearMany(Cluster& cluster) {
   for (uint32_t i = 0; i < ClearMarks::MARKS_MAX + 8; i++) {
     onlyOf(cluster.ask(firstStep("other" + std::to_string(i))), Status::OK, 1);

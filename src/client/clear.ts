@@ -50,7 +50,9 @@ async function clearAll(fleet: Fleet, clear: Clear): Promise<number> {
     const isMarked = begun.horizon === BigInt(Horizon.ALL_MARKED);
     // The first step may have waited for a failover, of which this client has not heard yet.
     if (nodes.some((node) => isDoubtful(fleet, node))) await fleet.fetchTopology();
-    const finishing = (await nodesOf(fleet, clear.deadlineMs)).map((node) =>
+    const present = await nodesOf(fleet, clear.deadlineMs);
+    if (!isMarked && present.length === 0) throw nobodyPresent();
+    const finishing = present.map((node) =>
       finish(fleet, node, clear, isMarked || node === first ? begun : START).catch(async (error: HengeError) => {
         // A node that has the mark sweeps by itself, and one that is away gets it later. Only their counts are missing.
         if (error.retryable && (isMarked || !(await nodesOf(fleet, clear.deadlineMs)).includes(node))) return 0;
@@ -66,6 +68,8 @@ async function clearAll(fleet: Fleet, clear: Clear): Promise<number> {
     throw new HengeError(code, message, { maybeApplied: true, cause: error });
   }
 }
+
+const nobodyPresent = (): HengeError => new HengeError('UNREACHABLE', 'no member of the cluster is present');
 
 const isDoubtful = (fleet: Fleet, node: string): boolean => fleet.linkNamed(node)?.isDoubtful === true;
 
@@ -86,7 +90,7 @@ async function passEarlierWrites(fleet: Fleet, nodes: readonly string[], { deadl
 /** Sends the first step to a node, and to another one if that node goes away meanwhile. */
 async function begin(fleet: Fleet, nodes: readonly string[], clear: Clear): Promise<[node: string, Progress]> {
   const node = nodes.find((one) => !isDoubtful(fleet, one)) ?? nodes[0];
-  if (node === undefined) throw new HengeError('UNREACHABLE', 'no member of the cluster is present');
+  if (node === undefined) throw nobodyPresent();
   try {
     return [node, await advance(fleet, node, clear, START)];
   } catch (error) {

@@ -57,6 +57,8 @@ const FOUND: readonly number[] = [
   31_252_314,
   // A take-over's timer fired early, and the next try waited for a tick.
   31_252_915,
+  // All members were away, and a clear succeeded without a mark.
+  42_471_549,
 ];
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
