@@ -48,8 +48,9 @@ async function clearAll(fleet: Fleet, clear: Clear): Promise<number> {
     await passEarlierWrites(fleet, nodes, clear);
     const [first, begun] = await begin(fleet, nodes, clear);
     const isMarked = begun.horizon === BigInt(Horizon.ALL_MARKED);
-    // The first step may have waited for a failover, of which this client has not heard yet.
-    if (nodes.some((node) => isDoubtful(fleet, node))) await fleet.fetchTopology();
+    // The first step may have waited for a failover, of which this client has not heard yet. A node that is away
+    // leaves the mark to the present ones, which this client must then know.
+    if (!isMarked || nodes.some((node) => isDoubtful(fleet, node))) await fleet.fetchTopology();
     const present = await nodesOf(fleet, clear.deadlineMs);
     if (!isMarked && present.length === 0) throw nobodyPresent();
     const finishing = present.map((node) =>
