@@ -9,7 +9,8 @@
  *   node scripts/native.mjs build           native/build/henge.node, if missing or out of date
  *   node scripts/native.mjs test [NAME...]  native/test/NAME_test.cc (default: all), under AddressSanitizer and UBSan
  *
- * Tests that start threads also run under ThreadSanitizer. With HENGE_RESULTS=FILE the totals are also written there.
+ * Tests that start threads also run under ThreadSanitizer. `--sanitizer address` or `--sanitizer thread` runs only one
+ * of the two kinds. With HENGE_RESULTS=FILE the totals are also written there.
  */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -18,6 +19,7 @@ import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { parseArgs } from 'node:util';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const NATIVE = join(ROOT, 'native');
@@ -93,14 +95,16 @@ const CLANG_FLAGS = ['-Wno-error', '-Wno-sign-conversion'];
 /** Our own headers are included in quotes, by their path from the including file. */
 const QUOTED_INCLUDE = /^[ \t]*#[ \t]*include[ \t]*"([^"]+)"/gm;
 
+const USAGE = 'Usage: node scripts/native.mjs build | test [--sanitizer address|thread] [NAME...]';
+
 export class BuildError extends Error {}
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  const [command, ...names] = process.argv.slice(2);
+  const [command, ...words] = process.argv.slice(2);
   try {
     if (command === 'build') await buildAddon();
-    else if (command === 'test') process.exitCode = await testNative(names);
-    else throw new BuildError('Usage: node scripts/native.mjs build | test [NAME...]');
+    else if (command === 'test') process.exitCode = await testNative(readTestArguments(words));
+    else throw new BuildError(USAGE);
   } catch (error) {
     if (!(error instanceof BuildError)) throw error;
     console.error(error.message);
@@ -136,8 +140,20 @@ function compileAddon(release) {
   return compileAll([...sourcesOf('addon'), ...sourcesOf('core')], release);
 }
 
+function readTestArguments(args) {
+  try {
+    const options = { sanitizer: { type: 'string' } };
+    const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
+    const { sanitizer } = values;
+    if (![undefined, 'address', 'thread'].includes(sanitizer)) throw new Error(`There is no sanitizer '${sanitizer}'`);
+    return { names: positionals, sanitizer };
+  } catch (error) {
+    throw new BuildError(`${error.message}\n${USAGE}`);
+  }
+}
+
 /** Builds and runs the native tests; returns the exit status. */
-export async function testNative(names) {
+async function testNative({ names, sanitizer }) {
   const tests = sourcesOf('test').filter((path) => path.endsWith('_test.cc'));
   const chosen = tests.filter((path) => names.length === 0 || names.includes(basename(path, '_test.cc')));
   if (chosen.length === 0) throw new BuildError(`No native test is called ${names.join(' or ')}`);
@@ -146,7 +162,11 @@ export async function testNative(names) {
   // Not imported above: the server's package has this file alone, to build the addon.
   const { describeTotals, sumOf } = await import('./totals.mjs');
   const threaded = chosen.filter((path) => STARTS_THREADS.test(readFileSync(path, 'utf8')));
-  const sum = sumOf([...(await runTests(chosen, SANITIZED)), ...(await runThreadedTests(threaded))]);
+  if (sanitizer === 'thread' && threaded.length === 0) throw new BuildError('None of these tests starts a thread');
+  const sum = sumOf([
+    ...(sanitizer === 'thread' ? [] : await runTests(chosen, SANITIZED)),
+    ...(sanitizer === 'address' ? [] : await runThreadedTests(threaded)),
+  ]);
   if (process.env.HENGE_RESULTS) await writeFile(process.env.HENGE_RESULTS, JSON.stringify(sum));
   console.log(describeTotals(sum));
   return sum.failed === 0 ? 0 : 1;
