@@ -1,10 +1,10 @@
 /**
  * `npm run bench -- diff BASE.json HEAD.json`: what became faster or slower between two runs.
  *
- * It uses the rule of the verdict. Two runs do not alternate, so a machine that changed its speed looks like a change
+ * It uses the verdict's intervals. Two runs do not alternate, so a machine that changed its speed looks like a change
  * in the code; the peers reveal that, since their code is the same in both runs.
  */
-import { formatFigure, formatMachine, formatSpread, ReportError, RULE } from '../src/bench/report/index.js';
+import { formatFigure, formatMachine, formatSpread, ReportError, UNPAIRED_RULE } from '../src/bench/report/index.js';
 import { differs, ROUNDS_MIN } from '../src/bench/report/statistics.js';
 import { columns, counted, printableLines, section } from '../src/bench/report/wording.js';
 import { type Entry, type Run, readRun } from './diff/run.js';
@@ -40,7 +40,7 @@ export async function diffFiles(basePath: string, headPath: string): Promise<str
     ...section('Only in base', onlyIn(base, head)),
     ...section('Only in head', onlyIn(head, base)),
     ...section('Peers that changed', table(peers)),
-    ...section('Rule', RULE.split(/(?<=\.) /)),
+    ...section('Rule', UNPAIRED_RULE.split(/(?<=\.) /)),
     ...section('Warnings', [
       ...mismatches(base, head),
       ...(peers.length > 0 ? ['Peers changed too, so the machine may have caused the differences.'] : []),

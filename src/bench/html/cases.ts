@@ -17,7 +17,7 @@ const LEAD = 'A bar is the median of the rounds. The thin line on it runs from t
 
 /** By metric. The cases of all metrics without a title of their own are under `other`. */
 export function caseSections(report: Report, verdict: Verdict): Map<string, Section> {
-  const findings = [...verdict.losses, ...verdict.ties, ...verdict.wins];
+  const findings = [...verdict.losses, ...verdict.ties, ...verdict.wins, ...verdict.inconclusive];
   const groups = grouped(report.cases, ({ metric }) => (TITLES.has(metric) ? metric : 'other'));
   const card = (shown: Case) => {
     const outcome = findings.find((finding) => finding.case.id === shown.id)?.outcome;

@@ -7,17 +7,19 @@ export const OUTCOMES: Readonly<Record<Finding['outcome'], string>> = {
   loss: '▼ Henge is behind',
   win: '▲ Henge is ahead',
   tie: '= No difference',
+  inconclusive: '? Inconclusive',
   unjudged: 'Not judged',
 };
 
 export const anchorOf = ({ cases }: Report, { id }: Case): string =>
   `case-${cases.findIndex((other) => other.id === id)}`;
 
-export function verdictPart(report: Report, { headline, warnings, losses, wins, ties, unjudged }: Verdict): Markup {
+export function verdictPart(report: Report, verdict: Verdict): Markup {
+  const { headline, warnings, losses, wins, ties, inconclusive, unjudged } = verdict;
   const entry = ({ case: shown, text, peer, outcome }: Finding) => {
     // The sentence of a case with a peer begins with its result.
     const [, result, figures = text] = (peer && /^(.+?): (.*)$/s.exec(text)) ?? [];
-    const label = outcome !== 'tie' && result;
+    const label = outcome !== 'tie' && outcome !== 'inconclusive' && result;
     return html`<li><a href="#${anchorOf(report, shown)}">${shown.title}</a><b>${label}</b><p>${figures}</p></li>`;
   };
   const list = (
@@ -26,7 +28,7 @@ export function verdictPart(report: Report, { headline, warnings, losses, wins, 
   ) => html`<div class="card findings ${outcome}">
     <h3><span>${OUTCOMES[outcome]}</span><span>${findings.length}</span></h3>
     ${findings.length > 0 ? html`<ul>${findings.map(entry)}</ul>` : html`<p>In no case.</p>`}</div>`;
-  const isJudged = losses.length + wins.length + ties.length > 0;
+  const isJudged = losses.length + wins.length + ties.length + inconclusive.length > 0;
   const tile = ({ case: shown, text }: Finding) =>
     html`<a class="card" href="#${anchorOf(report, shown)}"><small>${shown.title}</small>${text}</a>`;
   return html`<section id="verdict">
@@ -35,7 +37,8 @@ export function verdictPart(report: Report, { headline, warnings, losses, wins, 
     ${
       isJudged
         ? html`<div class="outcomes">${list('loss', losses)}${list('win', wins)}
-          ${ties.length > 0 && list('tie', ties)}${unjudged.length > 0 && list('unjudged', unjudged)}</div>
+          ${ties.length > 0 && list('tie', ties)}${inconclusive.length > 0 && list('inconclusive', inconclusive)}
+          ${unjudged.length > 0 && list('unjudged', unjudged)}</div>
           <p class="lead">${RULE}</p>`
         : html`<div class="tiles">${unjudged.map(tile)}</div>`
     }</section>`;

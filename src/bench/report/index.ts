@@ -2,7 +2,26 @@
 export { describeMachine, type Machine } from './machine.js';
 export * from './model.js';
 export { ReportError, readReport } from './read.js';
-export { median, RULE, type Summary, summarize } from './statistics.js';
+export {
+  judge,
+  marginOf,
+  median,
+  pairedRatio,
+  ROUNDS_MIN,
+  RULE,
+  type Summary,
+  summarize,
+  UNPAIRED_RULE,
+} from './statistics.js';
 export { renderText } from './text.js';
 export * from './verdict.js';
-export { formatFigure, formatMachine, formatNumber, formatRatio, formatSpread, printable } from './wording.js';
+export {
+  formatFigure,
+  formatInterval,
+  formatMachine,
+  formatNumber,
+  formatRatio,
+  formatSettings,
+  formatSpread,
+  printable,
+} from './wording.js';

@@ -8,6 +8,7 @@ import {
   formatMachine,
   formatNumber,
   formatRatio,
+  formatSettings,
   formatSpread,
   printableLines,
   section,
@@ -18,7 +19,7 @@ export function renderText(report: Report): string {
     report.command,
     `${report.at}, ${formatMachine(report.machine)}`,
     ...section('Versions', columns(Object.entries(report.versions), 2)),
-    ...section('Settings', columns(Object.entries(report.settings), 2)),
+    ...section('Settings', columns(formatSettings(report.settings), 2)),
     ...section('Medians', medians(report)),
     ...section('Membership changes', changes(report)),
     ...section('Drift', drifts(report)),
@@ -74,17 +75,18 @@ function titled(titles: readonly string[], rows: readonly (readonly string[])[])
 }
 
 function verdictLines(report: Report): string[] {
-  const { headline, warnings, losses, ties, wins, unjudged } = verdictOf(report);
+  const { headline, warnings, losses, ties, wins, inconclusive, unjudged } = verdictOf(report);
   const list = (findings: readonly Finding[]) =>
     columns(
       findings.map((finding) => [finding.case.title, finding.text]),
       2,
     );
-  const isJudged = losses.length + ties.length + wins.length > 0;
+  const isJudged = losses.length + ties.length + wins.length + inconclusive.length > 0;
   return [
     ...section('Henge loses', list(losses)),
     ...section('No difference', list(ties)),
     ...section('Henge wins', list(wins)),
+    ...section('Inconclusive', list(inconclusive)),
     ...section('No verdict', list(unjudged.filter(({ peer }) => peer !== undefined))),
     ...section('Rule', isJudged ? RULE.split(/(?<=\.) /) : []),
     ...section('Warnings', warnings),

@@ -1,14 +1,16 @@
 /**
  * Derives the verdict from a report's rounds: where Henge loses, ties and wins against the best peer of each case.
  *
- * Doubt goes against Henge. It loses a case if any peer beats it, even when a noisier peer has the best median, and it
- * wins none in a workload in which its calls failed. The strings are raw text: renderers escape them.
+ * Henge is compared with each peer, so that picking the best cannot flatter it. It loses a case if any peer beats it,
+ * and wins only if it beats every peer that ran to the end. It wins none in a workload in which its calls failed. The
+ * strings are raw text: renderers escape them.
  */
 import type { Case, Contender, ContenderId, Report, Timeline } from './model.js';
-import { differs, ROUNDS_MIN, type Summary, summarize } from './statistics.js';
-import { counted, formatFigure, formatRatio } from './wording.js';
+import { type Estimate, type Interval, judge, pairedRatio, ROUNDS_MIN, type Summary, summarize } from './statistics.js';
+import { counted, formatFigure, formatInterval, formatRatio } from './wording.js';
 
-const WIDE_TIE_RATIO = 1.5;
+const SLOW_JOIN_RATIO = 1.5;
+const OUTCOME_OF = { above: 'win', below: 'loss', equal: 'tie', inconclusive: 'inconclusive' } as const;
 
 export interface Verdict {
   readonly headline: string;
@@ -18,11 +20,13 @@ export interface Verdict {
   readonly losses: readonly Finding[];
   readonly ties: readonly Finding[];
   readonly wins: readonly Finding[];
+  /** The interval allows both a difference and none. */
+  readonly inconclusive: readonly Finding[];
   /** Cases without a peer, with too few rounds, or won with failed calls. */
   readonly unjudged: readonly Finding[];
 }
 
-export type Outcome = 'loss' | 'tie' | 'win' | 'unjudged';
+export type Outcome = 'loss' | 'tie' | 'win' | 'inconclusive' | 'unjudged';
 
 export interface Standing extends Summary {
   readonly contender: Contender;
@@ -35,8 +39,10 @@ export interface Finding {
   readonly peer?: Standing;
   /** All contenders of the case, the best first. */
   readonly standings: readonly Standing[];
-  /** Ratio of the medians, above 1 if Henge is better. It is missing without a peer, or if a median is not positive. */
+  /** Median of the paired ratios, above 1 if Henge is better. Missing without a peer, or if a median is 0 or less. */
   readonly advantage?: number;
+  /** Confidence interval of the advantage. An exact figure has none. */
+  readonly interval?: Interval;
   /** The result in a few words: `1.50 × worse`, `no difference`. */
   readonly result: string;
   /** The result in one sentence, without the case's title. */
@@ -50,11 +56,12 @@ export function verdictOf(report: Report): Verdict {
     losses: those('loss').sort((a, b) => (a.advantage ?? 0) - (b.advantage ?? 0)),
     ties: those('tie'),
     wins: those('win'),
+    inconclusive: those('inconclusive'),
     unjudged: those('unjudged'),
   };
   return {
     headline: headlineOf(report, groups),
-    warnings: [...warningsOf(report), ...noiseWarnings(groups.ties)],
+    warnings: warningsOf(report),
     ...groups,
   };
 }
@@ -91,32 +98,63 @@ function findingOf(report: Report, measured: Case): Finding | undefined {
   const lead = (a: Summary, b: Summary) => (measured.better === 'higher' ? a.median - b.median : b.median - a.median);
   const standings = listed.toSorted((a, b) => lead(b, a));
   const peers = standings.filter((other) => other !== henge && (isAgainstItself || !other.contender.isHenge));
-  const isJudged = (other: Standing) => measured.isExact === true || Math.min(henge.rounds, other.rounds) >= ROUNDS_MIN;
-  const winner = peers.find((other) => isJudged(other) && lead(other, henge) > 0 && differs(henge, other));
-  const peer = winner ?? peers[0];
+  const duel = decisive(peers.map((other) => duelOf(measured, henge, other)));
   const ours = formatFigure(henge.median, measured.unit);
-  if (peer === undefined)
+  if (duel === undefined)
     return { case: measured, outcome: 'unjudged', henge, standings, result: 'no peer', text: ours };
 
-  const [above, below] = measured.better === 'higher' ? [henge, peer] : [peer, henge];
-  const advantage = above.median > 0 && below.median > 0 ? above.median / below.median : undefined;
+  const { peer, ratio, low, high } = duel;
+  const hasRatio = henge.median > 0 && peer.median > 0;
+  const hasInterval = hasRatio && duel.pairs >= ROUNDS_MIN;
+  const isVoid = duel.outcome === 'win' && hasFailed(report, measured, henge.contender.id);
+  const factor = hasRatio ? `${formatRatio(Math.max(ratio, 1 / ratio))} ` : '';
+  const results: Record<Outcome, string> = {
+    loss: `${factor}worse`,
+    win: isVoid ? 'calls failed' : `${factor}better`,
+    tie: 'no difference',
+    inconclusive: 'inconclusive',
+    unjudged: 'too few rounds',
+  };
+  const result = results[duel.outcome];
   const figures = `${ours} against ${formatFigure(peer.median, measured.unit)} for ${peer.contender.name}`;
-  const factor = advantage === undefined ? '' : `${formatRatio(Math.max(advantage, 1 / advantage))} `;
-  const finding = (outcome: Outcome, result: string): Finding => ({
+  return {
     case: measured,
-    outcome,
+    outcome: isVoid ? 'unjudged' : duel.outcome,
     henge,
     peer,
     standings,
-    ...(advantage === undefined ? {} : { advantage }),
+    ...(hasRatio && { advantage: ratio }),
+    ...(hasInterval && { interval: { low, high } }),
     result,
-    text: `${result}: ${figures}`,
-  });
-  if (winner !== undefined) return finding('loss', `${factor}worse`);
-  if (!isJudged(peer)) return finding('unjudged', 'too few rounds');
-  if (!differs(henge, peer)) return finding('tie', 'no difference');
-  if (hasFailed(report, measured, henge.contender.id)) return finding('unjudged', 'calls failed');
-  return finding('win', `${factor}better`);
+    text: `${result}: ${figures}${hasInterval ? `; ratio ${formatInterval(ratio, duel)}` : ''}`,
+  };
+}
+
+/** Henge against one peer. */
+interface Duel extends Estimate {
+  readonly peer: Standing;
+  readonly pairs: number;
+  readonly outcome: Outcome;
+}
+
+function duelOf({ rounds, better, isExact }: Case, henge: Standing, peer: Standing): Duel {
+  const [ours = [], theirs = []] = [henge, peer].map(({ contender }) => rounds[contender.id]);
+  const estimate = better === 'higher' ? pairedRatio(ours, theirs) : pairedRatio(theirs, ours);
+  const pairs = Math.min(henge.rounds, peer.rounds);
+  const isJudged = isExact === true || pairs >= ROUNDS_MIN;
+  return { ...estimate, peer, pairs, outcome: isJudged ? OUTCOME_OF[judge(estimate)] : 'unjudged' };
+}
+
+/** A peer that left early was slower than another, so its wide interval alone does not stand in the way of a win. */
+function decisive(duels: readonly Duel[]): Duel | undefined {
+  const sorted = duels.toSorted((a, b) => a.ratio - b.ratio);
+  const pairsMax = Math.max(...duels.map(({ pairs }) => pairs));
+  const finalists = sorted.filter(({ pairs, ratio }) => pairs === pairsMax || (ratio < 1 && pairs < ROUNDS_MIN));
+  return (
+    sorted.find(({ outcome }) => outcome === 'loss') ??
+    finalists.find(({ outcome }) => outcome !== 'win') ??
+    finalists[0]
+  );
 }
 
 function hasFailed({ cases }: Report, { workload, copies }: Case, id: ContenderId): boolean {
@@ -125,14 +163,18 @@ function hasFailed({ cases }: Report, { workload, copies }: Case, id: ContenderI
   );
 }
 
-function headlineOf(report: Report, { losses, ties, wins, unjudged }: Omit<Verdict, 'headline' | 'warnings'>): string {
-  const judged = losses.length + ties.length + wins.length;
+function headlineOf(report: Report, groups: Omit<Verdict, 'headline' | 'warnings'>): string {
+  const { losses, ties, wins, inconclusive, unjudged } = groups;
+  const judged = losses.length + ties.length + wins.length + inconclusive.length;
   if (judged === 0) {
     if (report.kind === 'soak') return 'A soak of Henge alone, with no peer to compare with.';
     if (report.kind === 'cluster') return 'One running cluster, with no peer to compare with.';
     return 'No verdict: no case has a peer and enough rounds.';
   }
-  const rest = unjudged.length === 0 ? '' : ` No verdict on ${counted(unjudged.length, 'other case')}.`;
+  const open = inconclusive.length;
+  const rest =
+    (open === 0 ? '' : ` The other ${open === 1 ? 'one is' : `${open} are`} inconclusive.`) +
+    (unjudged.length === 0 ? '' : ` No verdict on ${counted(unjudged.length, 'other case')}.`);
   if (ties.length === judged) return `No difference from the best peer in ${counted(judged, 'case')}.${rest}`;
   return (
     `Against the best peer of each case, Henge loses ${losses.length} of ${counted(judged, 'case')}, ` +
@@ -140,18 +182,9 @@ function headlineOf(report: Report, { losses, ties, wins, unjudged }: Omit<Verdi
   );
 }
 
-/** A tie between medians that are far apart says more about the machine than about the contenders. */
-function noiseWarnings(ties: readonly Finding[]): string[] {
-  const wide = ties.filter(({ advantage = 1 }) => Math.max(advantage, 1 / advantage) >= WIDE_TIE_RATIO);
-  if (wide.length === 0) return [];
-  return [
-    `In ${counted(wide.length, 'case')} with no difference, the medians are ${WIDE_TIE_RATIO} × or more apart. ` +
-      'The rounds vary too much to tell; a quieter machine may show a difference.',
-  ];
-}
-
-/** A join is a single event and gets no verdict, but a much slower one is a loss that readers must see. */
+/** Some reports have the join only as a single event. That gets no verdict, but readers must see a much slower one. */
 function slowJoinWarnings(report: Report, isHenge: (id: ContenderId) => boolean): string[] {
+  if (report.cases.some(({ id }) => id === 'join/duration')) return [];
   const joins = report.timelines
     .filter(({ event }) => event === 'join')
     .map(({ contender, marks }) => {
@@ -162,7 +195,7 @@ function slowJoinWarnings(report: Report, isHenge: (id: ContenderId) => boolean)
     .sort((a, b) => a.seconds - b.seconds);
   const ours = joins.find(({ contender }) => isHenge(contender));
   const best = joins.find(({ contender }) => !isHenge(contender));
-  if (ours === undefined || best === undefined || ours.seconds < WIDE_TIE_RATIO * best.seconds) return [];
+  if (ours === undefined || best === undefined || ours.seconds < SLOW_JOIN_RATIO * best.seconds) return [];
   return [
     `Henge is slower in the join: its slots moved for ${formatFigure(ours.seconds, 's')}, against ` +
       `${formatFigure(best.seconds, 's')} for ${nameOf(report, best.contender)}.`,

@@ -1,6 +1,6 @@
 /** Numbers, names and tables as text. The terminal, the HTML report and the docs write a figure the same way. */
 import type { Machine } from './machine.js';
-import type { Summary } from './statistics.js';
+import type { Interval, Summary } from './statistics.js';
 
 /** Formats whole numbers in full and others with about four digits. Thousands are grouped. */
 export function formatNumber(value: number): string {
@@ -17,6 +17,20 @@ export function formatFigure(value: number, unit = ''): string {
 
 export function formatRatio(ratio: number): string {
   return `${ratio.toFixed(ratio < 10 ? 2 : 1)} ×`;
+}
+
+/** `1.50 (1.41 to 1.62)`, or the ratio alone. */
+export function formatInterval(ratio: number, interval?: Interval): string {
+  const digits = (value: number) => (value >= 0.1 && value < 10 ? value.toFixed(2) : formatFigure(value));
+  return digits(ratio) + (interval === undefined ? '' : ` (${digits(interval.low)} to ${digits(interval.high)})`);
+}
+
+/** Settings for readers. A list of cores is stored as bare numbers, and `0` would read as a count. */
+export function formatSettings(settings: Readonly<Record<string, string>>): [name: string, value: string][] {
+  return Object.entries(settings).map(([name, value]) => {
+    const isCores = name.startsWith('Cores of ') && /^\d+(, \d+)*$/.test(value);
+    return [name, isCores ? `core number${value.includes(',') ? 's' : ''} ${value}` : value];
+  });
 }
 
 /** A single round has no spread, which is not the same as a spread of 0. */

@@ -1,5 +1,13 @@
 import { describe, expect, test } from 'vitest';
-import { type Case, renderText, verdictOf } from '../../../src/bench/report/index.js';
+import {
+  type Case,
+  type Finding,
+  findingsOf,
+  type Outcome,
+  pairedRatio,
+  renderText,
+  verdictOf,
+} from '../../../src/bench/report/index.js';
 import { around, contender, rateCase, reportOf, timeline } from '../../support/bench-report.js';
 import { seededRandom } from '../../support/seeded-random.js';
 
@@ -9,12 +17,16 @@ const verdictOn = (rounds: Case['rounds'], changes: Partial<Case> = {}) =>
 describe('a verdict', () => {
   test('compares with the best peer, not with the one that flatters', () => {
     const { losses } = verdictOn({ henge: around(100), slow: around(20), fast: around(150) });
-    expect(losses.map(({ text }) => text)).toEqual(['1.50 × worse: 100 calls/s against 150 calls/s for fast']);
+    expect(losses.map(({ text }) => text)).toEqual([
+      '1.50 × worse: 100 calls/s against 150 calls/s for fast; ratio 0.67 (0.67 to 0.67)',
+    ]);
   });
 
   test('takes the lowest as the best where lower is better', () => {
     const { wins } = verdictOn({ henge: around(1), slow: around(9), fast: around(2) }, { better: 'lower', unit: 'ms' });
-    expect(wins.map(({ text }) => text)).toEqual(['2.00 × better: 1 ms against 2 ms for fast']);
+    expect(wins.map(({ text }) => text)).toEqual([
+      '2.00 × better: 1 ms against 2 ms for fast; ratio 2.00 (2.00 to 2.00)',
+    ]);
   });
 
   test('is a loss if a steady peer wins, even when a noisy one has the best median', () => {
@@ -26,19 +38,35 @@ describe('a verdict', () => {
     expect(verdictOn({ henge: around(100), 'henge-tuned': around(400), peer: around(200) }).losses).toHaveLength(1);
   });
 
-  test.each([
-    ['the rounds overlap', [100, 200, 200, 200, 200], [100, 100, 100, 100, 101]],
-    ['the medians are closer than the spread', [111, 112, 115, 140, 150], [90, 95, 100, 105, 110]],
-    ['the medians are within 5 %', [104, 104, 104, 104, 104], [100, 100, 100, 100, 100]],
-    ['three rounds are closer than both spreads together', [120, 130, 140], [90, 100, 110]],
-    ['both sides are at zero', [0, 0, 0], [0, 0, 0]],
-  ])('is no difference in either direction if %s', (_, a, b) => {
-    expect([...verdictOn({ henge: a, peer: b }).ties, ...verdictOn({ henge: b, peer: a }).ties]).toHaveLength(2);
+  test('finds a lead in paired rounds while the machine slows down fourfold', () => {
+    const { wins } = verdictOn({ henge: [159, 143, 130, 75.7, 40.2], peer: [56, 47.1, 47, 44.4, 18.2] });
+    expect(wins.map(({ result }) => result)).toEqual(['2.77 × better']);
   });
 
-  test('warns if noise may hide a large difference', () => {
-    const { warnings } = verdictOn({ henge: [50, 50, 200], peer: around(100) });
-    expect(warnings).toEqual([expect.stringContaining('In 1 case with no difference')]);
+  test.each([
+    ['tie', 'the interval is narrow and covers 1', [100, 103, 98, 101, 99], [101, 100, 100, 99, 100]],
+    ['tie', 'the ratio is within 5 %', [104, 104, 104, 104, 104], [100, 100, 100, 100, 100]],
+    ['tie', 'both sides are at zero', [0, 0, 0], [0, 0, 0]],
+    ['inconclusive', 'the medians are equal and the rounds vary', [50, 100, 200, 100, 70], [100, 100, 100, 100, 100]],
+    ['inconclusive', 'three rounds disagree on the size of a lead', [120, 130, 190], [100, 100, 100]],
+    ['inconclusive', 'small counts vary', [0, 0, 3], [2, 8, 0]],
+  ])('is a %s in either direction if %s', (outcome, _, a, b) => {
+    const verdicts = [verdictOn({ henge: a, peer: b }), verdictOn({ henge: b, peer: a })];
+    const found = verdicts.flatMap(({ ties, inconclusive }) => [...ties, ...inconclusive]);
+    expect(found.map((finding) => finding.outcome)).toEqual([outcome, outcome]);
+  });
+
+  test('is no win unless Henge beats every peer that ran to the end', () => {
+    const rounds = { henge: around(200), steady: around(100) };
+    expect(verdictOn({ ...rounds, noisy: [40, 90, 90, 300, 60] }).inconclusive).toHaveLength(1);
+    expect(verdictOn({ ...rounds, dropped: [40, 90, 20] }).wins).toHaveLength(1);
+  });
+
+  test('counts inconclusive cases apart', () => {
+    const cases = [around(2), [9, 1, 1]].map((peer, at) => rateCase({ henge: around(1), peer }, { id: `${at}` }));
+    const text = renderText(reportOf(cases));
+    expect(text).toMatch(/^Inconclusive\n.*1 +inconclusive: .*; ratio 1.00 \(/m);
+    expect(text).toMatch(/loses 1 of 2 cases, shows no difference in 0 and wins 0\. The other one is inconclusive\.$/);
   });
 
   test('needs three rounds, unless the figure is exact', () => {
@@ -93,41 +121,65 @@ describe('a verdict', () => {
   });
 });
 
+// The ranks are those of the tables of the sign test at 99 %.
+test.each([
+  [8, 1],
+  [12, 2],
+  [20, 4],
+  [30, 8],
+  [100, 37],
+  [2_000, 942],
+])('the interval of %i rounds begins at rank %i', (rounds, rank) => {
+  const ranks = Array.from({ length: rounds }, (_, at) => at + 1);
+  const { low, high } = pairedRatio(ranks, new Array(rounds).fill(1));
+  expect([low, high].map(Math.round)).toEqual([rank, rounds + 1 - rank]);
+});
+
 describe('under seeded noise', () => {
   const SEED = 32;
-  const REPORTS = 100;
-  const CASES = 36;
+  const CASES = 2_000;
 
   /** Rounds vary by `noise`, both sides share slow periods, and a neighbour disturbs one round in twenty. */
-  function verdicts(rounds: number, noise: number, factor: number) {
+  function verdict(rounds: number, noise: number, factor: number) {
     const random = seededRandom(SEED);
     const normal = () => Math.sqrt(-2 * Math.log(1 - random())) * Math.cos(2 * Math.PI * random());
-    const noisyCase = (_: unknown, at: number) => {
-      const periods = Array.from({ length: rounds }, () => Math.exp((noise / 2) * normal()));
+    const findings = Array.from({ length: CASES }, () => {
+      const periods = Array.from({ length: rounds }, () => Math.exp(0.4 * normal()));
       const side = (speed: number) =>
         periods.map((period) => speed * period * Math.exp(noise * normal()) * (random() < 0.05 ? 0.7 : 1));
-      return rateCase({ henge: side(1000 * factor), 'henge-again': side(1000) }, { id: String(at) });
+      return findingsOf(reportOf([rateCase({ henge: side(1000 * factor), 'henge-again': side(1000) })]));
+    }).flat();
+    const share = (isMeant: (finding: Finding) => boolean) => findings.filter(isMeant).length / CASES;
+    return {
+      share: (...outcomes: Outcome[]) => share(({ outcome }) => outcomes.includes(outcome)),
+      coverage: share(({ interval }) => interval !== undefined && interval.low <= factor && factor <= interval.high),
     };
-    return Array.from({ length: REPORTS }, () => verdictOf(reportOf(Array.from({ length: CASES }, noisyCase))));
   }
 
   test.each([
-    [3, 0.03, 0.75],
-    [4, 0.1, 0.9],
-    [5, 0.1, 0.9],
-    [7, 0.2, 0.97],
-  ])(
-    `Henge against itself is no difference in all cases: %d rounds, noise %d (seed ${SEED})`,
-    (rounds, noise, share) => {
-      const clean = verdicts(rounds, noise, 1).filter(({ ties }) => ties.length === CASES);
-      expect(clean.length / REPORTS).toBeGreaterThanOrEqual(share);
-    },
-  );
+    [3, 0.03],
+    [3, 0.5],
+    [5, 0.1],
+    [8, 0.2],
+    [15, 0.6],
+    [40, 0.1],
+  ])(`Henge against itself neither wins nor loses: %d rounds, noise %d (seed ${SEED})`, (rounds, noise) => {
+    const { share, coverage } = verdict(rounds, noise, 1);
+    expect(share('win', 'loss')).toBeLessThan(0.01);
+    expect(coverage).toBeGreaterThan(0.98);
+  });
 
-  test(`half the speed is found, and never called a win (seed ${SEED})`, () => {
-    const all = verdicts(5, 0.1, 0.5);
-    expect(all.flatMap(({ losses }) => losses).length / (REPORTS * CASES)).toBeGreaterThan(0.9);
-    expect(all.flatMap(({ wins }) => wins)).toEqual([]);
+  test(`with enough rounds, Henge against itself is no difference (seed ${SEED})`, () => {
+    expect(verdict(40, 0.1, 1).share('tie')).toBeGreaterThan(0.98);
+  });
+
+  test.each([
+    [5, 0.5],
+    [30, 0.75],
+  ])(`%d rounds find a ratio of %d, and never call it a tie or a win (seed ${SEED})`, (rounds, factor) => {
+    const { share } = verdict(rounds, 0.1, factor);
+    expect(share('loss')).toBeGreaterThan(0.9);
+    expect(share('win', 'tie')).toBe(0);
   });
 });
 
@@ -139,6 +191,11 @@ describe('the text of a report', () => {
       /Henge loses\n.*d +3.00 × worse.*\n.*c +1.50 × worse.*\n\nNo difference\n.*b .*\n\nHenge wins/,
     );
     expect(text).toMatch(/loses 2 of 4 cases, shows no difference in 1 and wins 1\.$/);
+  });
+
+  test('names cores by their numbers', () => {
+    const text = renderText(reportOf([], { settings: { 'Cores of the load': '0', 'Cores of the servers': '1, 2' } }));
+    expect(text).toMatch(/load +core number 0\n.*servers +core numbers 1, 2\n/);
   });
 
   test('spells out escape sequences and line breaks in names', () => {
