@@ -30,16 +30,42 @@ async function published(report: Report): Promise<void> {
   await publish(join(root, 'run.json'), root);
 }
 
-test('the page and the README have the losses before the wins, and the lost writes', async () => {
+test('the page has the losses before the wins, their intervals, and the lost writes', async () => {
   await published(REPORT);
-  for (const page of [read('docs/performance.md'), read('README.md')]) {
-    expect(page).toMatch(
-      /4 ms \| redis \| 2 ms \| 2.00 × worse.*3,000 calls\/s \| redis \| 1,000 calls\/s \| 3.00 × b/s,
-    );
-    expect(page).toContain('| kill | henge | 0 | 0 | 12 | 2 ms | 5 ms (2.50 ×) |');
-  }
-  expect(read('docs/performance.md')).toContain('memcached: 700');
-  expect(read('docs/performance.svg')).toMatch(/<rect class="loss".*2.00 × worse.*<rect class="win"/s);
+  const page = read('docs/performance.md');
+  expect(page).toMatch(/4 ms \| 2, redis \| 0.50 \(0.50 to 0.50\).*3,000 calls\/s \| 1,000, redis \| 3.00 \(/s);
+  expect(page).toContain('| kill | henge | 0 | 0 | 12 | 2 ms | 5 ms |');
+  expect(read('docs/performance.svg')).toMatch(/<g class="loss".*2.00 × worse.*<g class="win"/s);
+});
+
+test('the README has one table: the failed reads of a kill first, a win, and the worst loss', async () => {
+  const failedReads = { id: 'kill/failedReads', title: 'failed reads', unit: '', better: 'lower' } as const;
+  const kill = rateCase({ henge: [0, 0, 0, 0, 2], redis: around(4000) }, failedReads);
+  const rate = rateCase({ henge: around(3), redis: around(1) }, { id: 'sessions/1x1/rate', title: 'rate' });
+  await published({ ...REPORT, cases: [...REPORT.cases, rate, kill] });
+  const block = /<!-- Generated.*end -->/s.exec(read('README.md'))?.[0] ?? '';
+  expect(block.match(/^\|.*/gm)?.slice(2)).toEqual([
+    '| failed reads | 0 (at most 2) | 4,000, redis | better |',
+    '| rate | 3 calls/s | 1 calls/s, redis | 3.00 × better |',
+    '| sessions: p99 | 4 ms | 2 ms, redis | 2.00 × worse |',
+  ]);
+});
+
+test('curves are drawn, even with a point that a logarithmic axis has no place for', async () => {
+  const points = [0, 1, 30].map((ms, step) => [1_000 * step, ms] as const);
+  const axes = { x: { label: 'Load', unit: 'calls/s' }, y: { label: 'p99', unit: 'ms', scale: 'log' } } as const;
+  const curve = { id: 'load', kind: 'load', title: 'load', ...axes, series: [{ contender: 'henge', points }] } as const;
+  await published({ ...REPORT, curves: [curve] });
+  expect(read('docs/performance.md').match(/performance-\w+\.svg/g)).toEqual(['performance-load.svg']);
+  expect(read('docs/performance-load.svg')).toMatch(/<polyline [^>]*points="\d+,\d+ \d+,\d+"\/>\n<circle/);
+});
+
+test('the page names a core by its number, and a build by its version alone', async () => {
+  const henge = contender('henge', { server: 'Henge 0.1.0 (88f6375b)', settings: { 'Cores of the servers': '0' } });
+  const contenders = [henge, ...REPORT.contenders.slice(1)];
+  await published({ ...REPORT, contenders, versions: { henge: '0.1.0 (88f6375b)' } });
+  expect(read('docs/performance.md')).toContain('cores of the servers: core number 0');
+  expect(read('docs/performance.md') + read('README.md')).not.toContain('88f6375b');
 });
 
 test('the README keeps all its other text', async () => {
@@ -55,7 +81,7 @@ test('the stored result is the run without the paths of its output', async () =>
 
 test('an edited page is outdated until it is generated again', async () => {
   await published(REPORT);
-  writeFileSync(join(root, 'README.md'), read('README.md').replace('2.00 × worse', '2.00 × better'));
+  writeFileSync(join(root, 'README.md'), read('README.md').replace('| 2.00 × worse', '| 2.00 × better'));
   expect(await outdatedFiles(root)).toEqual(['README.md']);
   await publish(undefined, root);
   expect(await outdatedFiles(root)).toEqual([]);
