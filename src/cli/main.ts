@@ -1,58 +1,13 @@
 #!/usr/bin/env node
-/** The `henge` command: a list of its subcommands, and of the files that define them. command.ts says how they end. */
+/** The `henge` command: runs one of subcommands.ts. command.ts says how they end. */
 import { Command, CommanderError } from 'commander';
 import { withoutPassword } from '../client/arguments.js';
 import { harmless } from '../daemon/json.js';
 import { surviveClosedTerminal } from '../daemon/system/closed-terminal.js';
 import { VERSION } from '../daemon/version.js';
 import { UsageError } from './command.js';
-import { define as defineKeys } from './keys.js';
+import { COMMANDS } from './subcommands.js';
 
-/** Loads the file of a subcommand. Its `define` gives the command its arguments, options, action and examples. */
-type Load = () => Promise<{ readonly define: (command: Command) => void }>;
-
-/** Part of this file's bundle, because scripts run these commands, and every further file takes them a millisecond. */
-const keys: Load = async () => ({ define: defineKeys });
-const ring: Load = () => import('./ring.js');
-const members: Load = () => import('./members.js');
-
-/** All subcommands, in the order of the help. The help needs none of their files, and `henge get` only its own. */
-const COMMANDS: Readonly<Record<string, readonly [description: string, load: Load]>> = {
-  serve: ['run a node of the cluster', () => import('./serve.js')],
-  dev: ['run a cluster of several nodes on this machine', () => import('./dev.js')],
-  get: ['print the value of a key; if it is missing, print nothing and exit with status 1', keys],
-  set: ['store a value', keys],
-  delete: ['delete keys and print how many existed', keys],
-  invalidate: ['invalidate all values that have one of these tags', () => import('./tags.js')],
-  incr: ['add to a counter and print its new value; a missing counter is created', keys],
-  ttl: ["print the milliseconds until a key expires, or 'none' if it does not expire", keys],
-  touch: ['set a new time to live for a key; if it is missing, print nothing and exit with status 1', keys],
-  scan: ['print the keys that begin with a prefix, in no particular order', keys],
-  doctor: ['check this machine and the cluster; exit with status 1 if there is a problem', () => import('./doctor.js')],
-  status: ['show the nodes of the cluster; exit with status 1 unless all of them serve', () => import('./status.js')],
-  ring: ['draw the share of the slots that each node leads', ring],
-  where: ['show the slot of a key and the node that leads it; the key need not exist', ring],
-  top: ['watch the nodes: operations a second, hit ratio, memory; q quits', () => import('./top.js')],
-  drain: ['ask a node to leave, and wait until other nodes have all its data', members],
-  remove: ['remove dead nodes at once, and wait until other nodes hold their copies', members],
-  weight: ["change a node's share of the slots, and wait until the data has moved", members],
-  rebalance: [
-    'watch data move while nodes join or leave; pause, resume, limit or cancel the change',
-    () => import('./rebalance.js'),
-  ],
-  plan: [
-    'show what would move if nodes joined, left, or changed weight or zone; changes nothing',
-    () => import('./plan.js'),
-  ],
-  user: ['add, list and remove users of nodes with --users', () => import('./user.js')],
-  cert: ['make a certificate for a node or a client, and an authority that signs it', () => import('./cert.js')],
-  verify: [
-    'write known keys, read them back, and report lost or stale values and failed or slow calls',
-    () => import('./verify.js'),
-  ],
-  bench: ['put load on the cluster and print rates and latencies', () => import('./bench.js')],
-  completion: ['print a script that completes this command in a shell', () => import('./completion.js')],
-};
 const NAMES = Object.keys(COMMANDS);
 
 /** Adds all subcommands, and defines the one that the command line uses, or all for the completion script. */
