@@ -9,11 +9,13 @@ const SUPPORTED = { name: 'bentocache', from: '1.0.0', below: '2.0.0' };
 
 /** The options of the client that the driver makes, or a `client` to share. */
 export interface HengeDriverOptions extends Omit<ConnectOptions, 'ttl'> {
+  /** A client to share, or a URL. The driver closes only a client that it made. */
   readonly client?: ClientSource | undefined;
   /** Keeps this driver's keys apart from those of other drivers in the same cluster. Default: bentocache's prefix. */
   readonly prefix?: string | undefined;
 }
 
+/** The driver, as bentocache calls it. */
 export interface HengeDriver {
   readonly type: 'l2';
   namespace(name: string): HengeDriver;
@@ -30,6 +32,7 @@ export interface HengeDriver {
   disconnect(): Promise<void>;
 }
 
+/** The argument of `useL2Layer`. */
 export interface HengeLayer {
   readonly options: { prefix?: string };
   factory(config: { prefix?: string | undefined }): HengeDriver;

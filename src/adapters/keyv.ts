@@ -35,6 +35,7 @@ abstract class Store extends Emitter {
   readonly #connection: Connection;
   #isChecked = false;
 
+  /** Without a `source`, the store finds its cluster by HENGE_URL or HENGE_SEEDS. */
   constructor(source?: ClientSource) {
     super();
     this.#connection = connectionOf('keyv', source);

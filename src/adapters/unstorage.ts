@@ -9,6 +9,7 @@ const SUPPORTED = { name: 'unstorage', from: '1.0.0', below: '2.0.0' };
 
 /** The options of the client that the driver makes, or a `client` to share. */
 export interface HengeDriverOptions extends Omit<ConnectOptions, 'ttl'> {
+  /** A client to share, or a URL. The driver closes only a client that it made. */
   readonly client?: ClientSource | undefined;
   /** Keeps this driver's keys apart from those of other drivers in the same cluster. */
   readonly base?: string | undefined;
@@ -18,12 +19,14 @@ export interface HengeDriverOptions extends Omit<ConnectOptions, 'ttl'> {
   readonly driver?: string | undefined;
 }
 
+/** The last argument of `setItem`. */
 export interface ItemOptions {
   /** Lifetime of the item, in seconds. 0: it never expires. */
   readonly ttl?: number | undefined;
   readonly [other: string]: unknown;
 }
 
+/** The driver, as unstorage calls it. */
 export interface HengeDriver {
   readonly name: string;
   readonly options: HengeDriverOptions;
@@ -41,6 +44,7 @@ export interface HengeDriver {
   dispose(): Promise<void>;
 }
 
+/** For `createStorage({ driver: hengeDriver({ url }) })`. */
 export default function hengeDriver(given?: HengeDriverOptions | ClientOrUrl): HengeDriver {
   const options = optionsWithClient<HengeDriverOptions>(given);
   const { client, base, ttl, driver: _, ...connectOptions } = options;

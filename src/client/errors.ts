@@ -69,7 +69,9 @@ const IS_RETRYABLE = {
  */
 export type HengeErrorCode = keyof typeof IS_RETRYABLE;
 
+/** The error of every call that fails. Only a loader's own error passes through unchanged. */
 export class HengeError extends Error {
+  /** The same in all copies of this class that a bundler makes. */
   override readonly name = 'HengeError';
   /** The same call may succeed later. Look at `maybeApplied` before repeating a write. */
   readonly retryable: boolean;
@@ -77,6 +79,7 @@ export class HengeError extends Error {
   readonly maybeApplied: boolean;
 
   constructor(
+    /** What went wrong. Codes are stable, and messages are not. */
     readonly code: HengeErrorCode,
     message: string,
     options: { maybeApplied?: boolean; cause?: unknown } = {},

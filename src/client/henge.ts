@@ -85,6 +85,7 @@ function connectedFleet(settings: ClientSettings, events: FleetEvents): Fleet {
   return new Fleet(settings, events, () => Math.floor(performance.now() - startedAt), Math.random);
 }
 
+/** A client of one cluster. Use one for each process. */
 export class Henge extends Keyspace implements AsyncDisposable {
   readonly #fleet: Fleet;
   readonly #settings: ClientSettings;
@@ -165,7 +166,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
     return { ...this.#counts, near: { ...this.#nearCounts }, connections, calls: this.#meter.calls };
   }
 
-  /** Warns of an event that never comes, such as 'error'. */
+  /** Adds a listener for one of `HengeEvents`. Warns of an event that never comes, such as 'error'. */
   on<E extends keyof HengeEvents>(event: E, listener: (...values: HengeEvents[E]) => void): this {
     if (!Object.hasOwn(EVENTS, event)) {
       const explain = () => `a client has no event '${event}'; it has ${Object.keys(EVENTS).join(', ')}`;
@@ -175,6 +176,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
     return this;
   }
 
+  /** Removes a listener. */
   off<E extends keyof HengeEvents>(event: E, listener: (...values: HengeEvents[E]) => void): this {
     this.#events.off(event, listener as never);
     return this;
@@ -217,6 +219,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
     return this.#closing;
   }
 
+  /** Closes the client at the end of an `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

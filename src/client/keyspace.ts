@@ -60,6 +60,7 @@ import { isForNear, type Near } from './values/near.js';
 import { type FoundKey, pairsOf, scanAll, skipHash } from './walk.js';
 import { type KeyEvent, KeyWatch } from './watch.js';
 
+/** The methods on keys that a client and its namespaces have. A missing key is undefined, never an error. */
 export class Keyspace {
   readonly #shared: Shared;
   readonly #fleet: Fleet;
@@ -105,8 +106,9 @@ export class Keyspace {
     return this.#fleet.addressOf(joinKeys(this.#prefix, key));
   }
 
-  /** The value, or undefined if the key is missing. Hot path without options: see Fleet.issue. */
+  /** The value, or undefined if the key is missing. */
   get<T = unknown>(key: Key, options?: GetOptions): Promise<T | undefined> {
+    // Hot path without options: see Fleet.issue.
     try {
       if (options?.tags !== undefined) return this.#requests.open(key, 0, AnswerKind.VALUE, options);
       const near =

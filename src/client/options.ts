@@ -3,35 +3,24 @@
 import { isVersion, Limit, type Version } from '../protocol/index.js';
 import { parseAddressMap } from './address-map.js';
 import { checkOptions, shown, warnOfSurplus } from './arguments.js';
+import type { AckLevel, ConnectOptions, ReadLevel, Ttl } from './connect-options.js';
 import { millisecondsOf } from './duration.js';
 import { wrongArgument } from './errors.js';
-import { type ForwardMode, parseForward } from './forward-mode.js';
+import { parseForward } from './forward-mode.js';
 import { largeSettingsOf } from './large/settings.js';
 import { Credentials } from './node/credentials.js';
-import { dialOf, type TlsOptions } from './node/secure.js';
+import { dialOf } from './node/secure.js';
 import { type ClusterLocation, isUrl, locationIn, SEEDS_DEFAULT } from './seeds.js';
 import type { StampOptions, TagOptions } from './tags/options.js';
 import type { Compression } from './values/compression.js';
-import { type ValueOptions, valueSettingsOf } from './values/settings.js';
+import { valueSettingsOf } from './values/settings.js';
+
+export type { AckLevel, ConnectOptions, ReadLevel, Ttl };
 
 /** 1 to 65,535 bytes. They need not be UTF-8. */
 export type Key = string | Uint8Array;
 
-/**
- * Time to live: milliseconds, as a number or as digits ('60000'), or text with units: '500ms', '90s', '5 min', '1h30m',
- * '7d'. 0 or Infinity: never expires.
- */
-export type Ttl = number | string;
-
-/** Copies that must acknowledge a write before its promise resolves: the leader ('one'), a majority, or all. */
-export type AckLevel = 'one' | 'quorum' | 'all';
-
-/**
- * Copies that answer a read: the leader ('primary'), any copy in sync ('nearest'), or the newest of a majority
- * ('quorum').
- */
-export type ReadLevel = 'primary' | 'nearest' | 'quorum';
-
+/** Options that every call takes. */
 export interface CallOptions {
   /** Longest time that the call may take, including retries, in milliseconds. Default 1,000. */
   readonly deadlineMs?: number | undefined;
@@ -39,14 +28,19 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Options of a read. */
 export interface ReadOptions extends CallOptions {
+  /** Copies that answer. Default: the client's `read`. A read with this option bypasses the near cache. */
   readonly read?: ReadLevel | undefined;
 }
 
+/** Options of a write. */
 export interface WriteOptions extends CallOptions {
+  /** Copies that must acknowledge the write. Default: the client's `ack`. */
   readonly ack?: AckLevel | undefined;
 }
 
+/** Options of `set`, `setMany` and `setStream`. */
 export interface SetOptions extends WriteOptions, StampOptions {
   /** Time to live. Default: the client's `ttl`; without one the item never expires. */
   readonly ttl?: Ttl | undefined;
@@ -66,11 +60,13 @@ export interface SetOptions extends WriteOptions, StampOptions {
 /** Options of a conditional set, whose promise tells whether the value was stored. */
 export type ConditionalSetOptions = SetOptions & ({ readonly ifAbsent: true } | { readonly ifVersion: Version });
 
+/** Options of `delete`. */
 export interface DeleteOptions extends WriteOptions {
   /** Deletes the item only if it still has this version. */
   readonly ifVersion?: Version | undefined;
 }
 
+/** Options of `append` and of the counters, which create a missing key. */
 export interface CreateOptions extends WriteOptions {
   /** Time to live if the key is created. An existing key keeps its own. */
   readonly ttl?: Ttl | undefined;
@@ -80,17 +76,21 @@ export interface CreateOptions extends WriteOptions {
   readonly create?: boolean | undefined;
 }
 
+/** Options of `increment`, `incrementEntry` and `decrement`. */
 export interface IncrementOptions<N extends number | bigint> extends CreateOptions {
   /** Value of a missing key before the increment. Default 0. */
   readonly initial?: N | undefined;
 }
 
+/** Options of `scan`. */
 export interface ScanOptions extends CallOptions {
+  /** Yields only the keys that begin with this. */
   readonly prefix?: Key | undefined;
   /** Yields `[key, value]` pairs instead of keys. */
   readonly values?: boolean | undefined;
 }
 
+/** Options of `getOrSet`. Its `deadlineMs` holds for each request, and not for the loader. */
 export interface GetOrSetOptions<T = unknown> extends CallOptions, TagOptions {
   /**
    * How long a loaded value is fresh, or a function of the value that returns it. If it returns 0 or less, the value is
@@ -111,81 +111,10 @@ export interface GetOrSetOptions<T = unknown> extends CallOptions, TagOptions {
   readonly onCacheError?: 'load' | 'stale' | 'throw' | undefined;
   /** Longest time that the loader may take, in milliseconds. Default: the client's `loadDeadlineMs`. */
   readonly loadDeadlineMs?: number | undefined;
+  /** Level of the read. Default: the client's `read`. */
   readonly read?: ReadLevel | undefined;
+  /** Level at which a loaded value is written. Default: the client's `ack`. */
   readonly ack?: WriteOptions['ack'];
-}
-
-export interface ConnectOptions extends ValueOptions {
-  /** Seeds, user and password in one text: 'henge://user:password@a:7411,b:7411', or 'henges://...' for TLS. */
-  readonly url?: string | undefined;
-  /**
-   * Data ports of some nodes, as 'HOST:PORT', 'HOST' (port 7411) or 'unix:/path'. One that answers is enough. Default
-   * 127.0.0.1:7411.
-   */
-  readonly seeds?: string | readonly string[] | undefined;
-  /** Where this process reaches nodes, by advertised address or node name: `{ '10.0.0.1:7411': '127.0.0.1:9001' }`. */
-  readonly addressMap?: Readonly<Record<string, string>> | ReadonlyMap<string, string> | undefined;
-  /**
-   * When a seed forwards requests to other nodes. 'auto' (the default): for nodes that this process cannot reach.
-   * 'always': the client connects only to its seeds. 'never'. Forwarded nodes send no events to `watch` and `near`.
-   */
-  readonly forward?: ForwardMode | undefined;
-  /** User name, for nodes that require one (`henge serve --users`). */
-  readonly user?: string | undefined;
-  /** The user's password. The client proves that it knows the password without sending it. */
-  readonly password?: string | undefined;
-  /** Uses TLS for all nodes. True: an authority that Node trusts has signed their certificates. */
-  readonly tls?: boolean | TlsOptions | undefined;
-  /** Name of this client in the nodes' logs. At most 255 bytes. */
-  readonly name?: string | undefined;
-  /** How long connect() waits for a seed to answer, in milliseconds. Default 5,000. */
-  readonly connectDeadlineMs?: number | undefined;
-  /** Default deadline of this client's calls, in milliseconds. */
-  readonly deadlineMs?: number | undefined;
-  /** Default time to live of items that this client stores. */
-  readonly ttl?: Ttl | undefined;
-  /** Default level of this client's writes. */
-  readonly ack?: AckLevel | undefined;
-  /** Default level of this client's reads. */
-  readonly read?: ReadLevel | undefined;
-  /** Zone in which this process runs. A `nearest` read prefers copies in the same zone. */
-  readonly zone?: string | undefined;
-  /**
-   * A node that owes an answer and has sent nothing for this long is suspect: reads go to other copies, and unsent
-   * requests wait. Milliseconds; default 250.
-   */
-  readonly suspectAfterMs?: number | undefined;
-  /**
-   * Asks a second copy when a read takes longer than 95 % (or another percentile) of the node's reads, and takes the
-   * first answer. The consistency is then that of `nearest`. At most a tenth of the reads are repeated. Off by default.
-   */
-  readonly hedge?: boolean | { readonly percentile: number } | undefined;
-  /** Most requests in flight to one node; further calls fail with QUEUE_FULL. At most 65,536, the default. */
-  readonly inFlightMax?: number | undefined;
-  /** Most bytes waiting to be written to one node; further calls fail with QUEUE_FULL. Default 64 MiB. */
-  readonly unsentBytesMax?: number | undefined;
-  /** Most loaders of getOrSet that run at once. Default 100. */
-  readonly loadsMax?: number | undefined;
-  /** Longest time that a loader of getOrSet may take, in milliseconds. Default 30,000. */
-  readonly loadDeadlineMs?: number | undefined;
-  /**
-   * Near cache: keeps values that this process has read in its memory until they change. `items` limits their number
-   * (default 10,000), `ttl` how long each is kept (default a minute). With `prefixes`, only keys that begin with one of
-   * them are kept and watched. Off by default.
-   */
-  readonly near?:
-    | boolean
-    | {
-        readonly items?: number | undefined;
-        readonly ttl?: Ttl | undefined;
-        readonly prefixes?: readonly string[] | undefined;
-      }
-    | undefined;
-  /**
-   * Answers the keys that this client reads most from its own memory. Such a read misses other clients' writes for at
-   * most `ttl` (default 100 ms). Off by default.
-   */
-  readonly hotKeys?: boolean | { readonly ttl?: Ttl | undefined } | undefined;
 }
 
 /** ConnectOptions with every default filled in. */

@@ -15,6 +15,7 @@ export type Version = string & { readonly [versionBrand]: 'Version' };
 const HEX_DIGITS = 28;
 const HEX_PATTERN = /^[0-9a-f]{28}$/;
 
+/** Whether a text from outside, such as a header, has the form of a version. */
 export const isVersion = (text: unknown): text is Version => typeof text === 'string' && HEX_PATTERN.test(text);
 
 const scratch = Buffer.alloc(HEX_DIGITS / 2);

@@ -15,6 +15,7 @@ if (process.env.NEXT_RUNTIME !== 'edge') refuseOldNext();
 const loaded = process.env.NEXT_RUNTIME === 'edge' ? Promise.resolve(undefined) : import('./handlers.js');
 const handlers: Promise<Handlers | undefined> = loaded.then((all) => all?.handlersOfProcess());
 
+/** The `cacheHandler` and the `cacheHandlers` of next.config. Only Next.js calls it; see docs/next.md. */
 export default class HengeCacheHandler {
   readonly #context: ServerContext;
   readonly #responses: Promise<ResponseCache | undefined>;

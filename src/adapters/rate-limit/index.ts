@@ -11,6 +11,7 @@ const FASTIFY = { name: '@fastify/rate-limit', from: '7.0.0', below: '12.0.0' };
 /** The default of @fastify/rate-limit. */
 const WINDOW_MS_DEFAULT = 60_000;
 
+/** Options of every store for rate limits. */
 export interface RateLimitOptions {
   /** Limiters with the same name share their counts, in all processes. Give each limiter a name of its own. */
   readonly name: string;
@@ -18,6 +19,7 @@ export interface RateLimitOptions {
   readonly protect?: boolean | undefined;
 }
 
+/** A key's count, as express-rate-limit wants it. */
 export interface ExpressHits {
   totalHits: number;
   resetTime: Date;
@@ -31,6 +33,7 @@ export class HengeRateLimitStore {
   readonly #options: RateLimitOptions;
   #window: { readonly ms: number; readonly counters: Counters } | undefined;
 
+  /** Without a `source`, the store finds its cluster by HENGE_URL or HENGE_SEEDS. */
   constructor(source: ClientSource | undefined, options: RateLimitOptions) {
     checkOptions('HengeRateLimitStore', options);
     this.prefix = `${encodeURIComponent(options.name)}:`;
@@ -63,6 +66,7 @@ export class HengeRateLimitStore {
     await counters.refund(key).catch(() => {});
   }
 
+  /** Forgets the hits of one key. */
   resetKey(key: string): Promise<void> {
     return droppable(async () => this.#initialized().counters.reset(key));
   }
@@ -95,8 +99,10 @@ const forExpress = ({ current, ttl }: Hits): ExpressHits => ({
   resetTime: new Date(Date.now() + ttl),
 });
 
+/** Gets a key's count, and the milliseconds until its window ends. */
 export type FastifyCallback = (error: Error | null, hits?: { current: number; ttl: number }) => void;
 
+/** The store, as @fastify/rate-limit calls it. */
 export interface FastifyStore {
   incr(key: string, callback: FastifyCallback, timeWindow: number, max: number): void;
   read(key: string, callback: FastifyCallback): void;
@@ -104,6 +110,7 @@ export interface FastifyStore {
   child(settings: object): FastifyStore;
 }
 
+/** The result of `fastifyRateLimitStore`. */
 export interface FastifyStoreClass {
   new (settings: object): FastifyStore;
   /** Closes the client if the store made it. */

@@ -13,8 +13,9 @@ import { Emitter } from './emitter.js';
 import { type ExpressRequest, ExpressSessions, type Generate } from './express.js';
 import { SessionRecords, type Standing, type Stored } from './records.js';
 
+/** Options of `HengeSessionStore`. */
 export interface SessionStoreOptions {
-  /** Apps with different names have separate sessions. */
+  /** Apps with different names have separate sessions, under the keys `session/NAME:ID`. */
   readonly name?: string | undefined;
   /** Milliseconds that an unused session lives if its cookie has no expiry. Default: a day. */
   readonly ttl?: number | undefined;
@@ -23,12 +24,13 @@ export interface SessionStoreOptions {
    * lifetime, and a minute at most. With 0 every request renews it.
    */
   readonly touchAfter?: number | undefined;
-  /** With false, a full node evicts sessions like other items. */
+  /** With false, a full node evicts sessions like other items. Default: true. */
   readonly protect?: boolean | undefined;
-  /** How long a write may wait for a failover. Default: 6,000. */
+  /** Milliseconds that a write waits for a failover, or for a cluster that it cannot reach. Default: 6,000. */
   readonly deadlineMs?: number | undefined;
 }
 
+/** The callback of a store's method. */
 export type SessionCallback<T = void> = (error: Error | null, result?: T) => void;
 
 /** What the store knows of a session object that it has loaded or saved. */
@@ -58,7 +60,7 @@ const DEADLINE_MS = 6_000;
 const TOUCH_AFTER_SHARE = 0.01;
 const TOUCH_AFTER_MS_MAX = 60_000;
 
-/** Every method takes a callback, and also returns a promise. */
+/** The `store` of express-session and @fastify/session. Every method takes a callback, and also returns a promise. */
 export class HengeSessionStore extends Emitter {
   readonly #warnings = new Warnings('henge/session');
   readonly #connection: Connection;
@@ -70,6 +72,7 @@ export class HengeSessionStore extends Emitter {
   #express: ExpressSessions | undefined;
   #hasMetFastify = false;
 
+  /** Without a `source`, the store finds its cluster by HENGE_URL or HENGE_SEEDS. */
   constructor(source?: ClientSource, options: SessionStoreOptions = {}) {
     super();
     checkSettings('HengeSessionStore', options, RULES);

@@ -28,7 +28,9 @@ import type { CopyAnswer } from './copy-read.js';
 
 /** A value with its version and remaining time to live. */
 export interface Entry<T> {
+  /** The stored value. */
   readonly value: T;
+  /** The version of its last write, for `ifVersion`. */
   readonly version: Version;
   /** Milliseconds left; Infinity when it does not expire. */
   readonly ttlMs: number;
@@ -45,7 +47,9 @@ export interface Entry<T> {
 
 /** The result of an increment, with the key's version and remaining time to live. */
 export interface Count<N extends number | bigint> {
+  /** The number after the increment. */
   readonly value: N;
+  /** The version of this write, for `ifVersion`. */
   readonly version: Version;
   /** Milliseconds left; Infinity when the key does not expire. */
   readonly ttlMs: number;

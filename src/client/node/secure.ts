@@ -17,8 +17,9 @@ export interface TlsOptions {
    * Certificate authorities, one of which must have signed each node's certificate. Default: those that Node trusts.
    */
   readonly ca?: Pem | readonly Pem[] | undefined;
-  /** The client's own certificate and its key, for nodes that ask for one. */
+  /** The client's own certificate, for nodes that ask for one. */
   readonly cert?: Pem | undefined;
+  /** The private key of `cert`. */
   readonly key?: Pem | undefined;
   /** A name that all nodes' certificates contain, checked instead of each node's address. */
   readonly servername?: string | undefined;

@@ -7,6 +7,7 @@ import { Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { rawDraft } from '../calls/call.js';
 import type { Fleet } from './fleet.js';
 
+/** The result of `health()`. */
 export interface Health {
   /** Reads and writes of every key can be served. */
   readonly ok: boolean;

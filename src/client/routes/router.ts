@@ -26,11 +26,17 @@ import {
 } from '../../ring/index.js';
 import type { Quota } from '../calls/copy-read.js';
 
+/** A node as the topology lists it. */
 export interface RouteMember {
+  /** The node's identity, which decides its slots. */
   readonly name: string;
+  /** The number that the cluster gave the node when it joined. */
   readonly number: number;
+  /** HOST:PORT of the node's data port. */
   readonly address: string;
+  /** The node's failure domain. */
   readonly zone: string;
+  /** The node's share of the slots, relative to the others. */
   readonly weight: number;
   /** 'away': missing for now. 'returning': back, but not yet in sync. Members in any other state take part as usual. */
   readonly state: string;
@@ -46,7 +52,9 @@ export interface RouteMember {
 
 /** A client's view of the cluster. */
 export interface Topology {
+  /** The number of this topology. A newer one has a higher number. */
   readonly epoch: number;
+  /** The replication factor. */
   readonly rf: number;
   /** Sorted by name. */
   readonly members: readonly RouteMember[];
@@ -54,6 +62,7 @@ export interface Topology {
   readonly gone?: readonly string[];
   /** While the list of members changes: the new list. Slots are handed over to its members one by one. */
   readonly next?: readonly RingMember[];
+  /** An operator has cancelled the membership change that is under way. */
   readonly isCancelled?: boolean;
   /** The most members that the cluster had before it shrank. */
   readonly sizeMax?: number;

@@ -2,6 +2,7 @@
 
 import { CALL_OPTIONS, type CallOptions, type ReadOptions, type Ttl } from '../options.js';
 
+/** Options of `get`, `getMany`, `getStream`, `has` and `ttl`. */
 export interface GetOptions extends ReadOptions {
   /**
    * Tags that end the value besides its own. Their markers are read together with the value, which saves a round trip.
@@ -10,11 +11,13 @@ export interface GetOptions extends ReadOptions {
   readonly tags?: readonly string[] | undefined;
 }
 
+/** Options of `getEntry`. */
 export interface EntryOptions extends GetOptions {
   /** Returns a stale value too, with `isStale: true`. */
   readonly stale?: boolean | undefined;
 }
 
+/** Options of `invalidateTags`. */
 export interface InvalidateOptions extends CallOptions {
   /** For this long at most the values are stale, not missing: `getOrSet` returns them while it loads new ones. */
   readonly staleFor?: Ttl | undefined;

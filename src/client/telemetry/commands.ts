@@ -19,6 +19,7 @@ export interface HengeCommand {
   readonly keyCount: number | undefined;
   /** Address of the key's leader; undefined for several keys, and while the topology is unknown. */
   readonly address: string | undefined;
+  /** The client that makes the call. */
   readonly client: Keyspace;
   /** Start time, as of performance.now(). */
   readonly startedAt: number;

@@ -9,6 +9,7 @@ export interface CallCounts {
   readonly command: string;
   /** 'ok'; 'miss' for a read of one key that found nothing; or the code of the error. */
   readonly result: string;
+  /** Number of these calls. */
   readonly count: number;
   /** Total duration of these calls. */
   readonly seconds: number;

@@ -16,6 +16,7 @@ import {
 import { endpointOf } from '../address.js';
 import { errorTypeOf, type HengeCommand, watchCommands } from './commands.js';
 
+/** Where `instrument` sends spans and metrics. */
 export interface InstrumentOptions {
   /** Default: the globally registered provider. */
   readonly tracerProvider?: TracerProvider | undefined;

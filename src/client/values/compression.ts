@@ -4,6 +4,7 @@ import * as zlib from 'node:zlib';
 import { Encoding, Limit } from '../../protocol/index.js';
 import { HengeError } from '../errors.js';
 
+/** An algorithm for the option `compression`. */
 export type CompressionMethod = 'deflate' | 'brotli';
 
 export interface Compression {

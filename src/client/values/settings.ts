@@ -8,17 +8,23 @@ import type { MessagePackForm, ValueSettings } from './codec.js';
 import type { CompressionMethod } from './compression.js';
 
 export interface ValueOptions {
-  /** Compresses values of at least `bytesMin` bytes (default 4,096). Off by default. */
+  /** Compresses values of at least `bytesMin` bytes (default 4,096). Every client can read them. Off by default. */
   readonly compression?:
     | false
     | CompressionMethod
     | { readonly method: CompressionMethod; readonly bytesMin?: number | undefined }
     | undefined;
-  /** Stores values beyond the nodes' `--max-value` in chunks, up to `bytesMax` (default 256 MiB). Off by default. */
+  /**
+   * `true` or `{ bytesMax, readBytesMax }`: stores values beyond the nodes' `--max-value` in chunks, up to `bytesMax`
+   * (default 256 MiB). Off by default. See docs/large-values.md.
+   */
   readonly largeValues?: LargeValuesOption | undefined;
   /** Classes whose instances come back as instances, by the names under which they are stored: `{ Decimal }`. */
   readonly classes?: StoredClasses | undefined;
-  /** `plain` writes standard MessagePack, for readers in other languages. The default, `compact`, is faster to read. */
+  /**
+   * 'plain' writes standard MessagePack, for readers in other languages. The default, 'compact', is smaller and faster
+   * to read.
+   */
   readonly messagePack?: MessagePackForm | undefined;
 }
 
