@@ -26,6 +26,7 @@ const CHECKS = {
   'native-layers': () => run(process.execPath, 'scripts/native-layers.mjs'),
   dead: () => npx('knip', '--no-progress'),
   header: () => run(process.execPath, 'scripts/protocol-header.mjs', '--check'),
+  references: () => run(process.execPath, 'scripts/references.mjs', '--check'),
   package: checkPackage,
   native: checkNative,
 };

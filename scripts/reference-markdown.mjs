@@ -1,0 +1,13 @@
+/** The pieces of GitHub's Markdown that the references share. */
+
+/** @param {string} text */
+export const code = (text) => `\`${text}\``;
+
+/**
+ * @param {string[]} titles
+ * @param {string[][]} rows
+ */
+export function table(titles, rows) {
+  const cell = (text) => text.replace(/\s*\n\s*/g, ' ').replaceAll('|', '\\|');
+  return [titles, titles.map(() => '---'), ...rows].map((row) => `| ${row.map(cell).join(' | ')} |`).join('\n');
+}
