@@ -11,6 +11,7 @@ import { chmod, readFile, readlink, rm, symlink, writeFile } from 'node:fs/promi
 import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { stampCommit } from './commit.mjs';
 import { buildPages } from './pages.mjs';
 import { installNpmPackages } from './setup.mjs';
 import { filesIn, makeIfStale } from './stamp.mjs';
@@ -27,7 +28,7 @@ const COMMAND = join(TARGET, 'cli/main.js');
 const COMMAND_LINK = join(ROOT, 'node_modules/.bin/henge');
 
 // The addon comes last: the commands that talk to a cluster work without it.
-const isBuilt = installNpmPackages() && (await buildTypeScript()) && (await buildNative());
+const isBuilt = installNpmPackages() && (await buildTypeScript()) && stampCommit(ROOT, TARGET) && (await buildNative());
 if (isBuilt) await linkCommand();
 process.exitCode = isBuilt ? 0 : 1;
 
@@ -53,6 +54,8 @@ async function buildTypeScript() {
       input: Object.fromEntries(ENTRIES.map((name) => [name, join(SOURCE, `${name}.ts`)])),
       platform: 'node',
       transform: { target: 'node20' },
+      // Its `main` is a UMD module, whose imports a bundler cannot follow.
+      resolve: { alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' } },
       plugins: [placesOfSources()],
       // Warnings about the code of packages are left out, because we cannot mend it.
       onLog: (level, log, show) => log.id?.includes('node_modules') || show(level, log),

@@ -1,6 +1,6 @@
 # The image of a Henge node. Build it from the root of a clone:
 #
-#   docker build --file deploy/container/Dockerfile --tag henge .
+#   docker build --file deploy/container/Dockerfile --build-arg HENGE_COMMIT=$(git rev-parse HEAD) --tag henge .
 #
 # Any image with Node.js will do for RUN_IMAGE, with glibc or musl. BUILD_IMAGE also needs g++.
 ARG BUILD_IMAGE=docker.io/library/node:22-bookworm
@@ -9,6 +9,8 @@ ARG RUN_IMAGE=docker.io/library/node:22-alpine
 FROM ${BUILD_IMAGE} AS build
 WORKDIR /source
 COPY . .
+# The commit that `henge --version` shows. The build cannot find it out, because .git is not copied.
+ARG HENGE_COMMIT
 # Builds and installs the same packages as npm would: the server, and its native part for this processor.
 RUN npm run package \
   && npm install --prefix /henge --omit=optional --no-audit --no-fund ./dist-packages/henge-server-*.tgz
