@@ -21,6 +21,7 @@ import { type ClusterOptions, clusterCommand, Failure, jsonOption, printResult }
 import { CLOCK_ERROR_SHOWN_MS, type ClusterReport, readCluster } from './report.js';
 import { withCluster } from './session.js';
 import { bytes, type Colour, duration } from './terminal.js';
+import { versionsOf } from './versions.js';
 
 interface Finding {
   readonly level: 'ok' | 'warning' | 'problem';
@@ -140,9 +141,9 @@ const CLUSTER: readonly ((report: ClusterReport) => readonly Finding[])[] = [
     return [expected(nodes.length >= rf, text, 'Start another node: until then a node that dies takes items with it.')];
   },
   function versions({ nodes }) {
-    const versions = new Set(nodes.filter(({ isAnswering }) => isAnswering).map(({ version }) => version));
-    const text = `the nodes run different versions: ${[...versions].join(', ')}`;
-    return versions.size <= 1 ? [] : [{ level: 'warning', text, remedy: 'Finish the upgrade.' }];
+    const found = versionsOf(nodes);
+    const remedy = 'Finish the upgrade: restart the remaining nodes with the new version, one at a time.';
+    return found === undefined ? [] : [expected(!found.isMixed, found.text, remedy)];
   },
   function clocks({ nodes }) {
     const off = nodes.filter(({ clockAheadMs }) => Math.abs(clockAheadMs) >= CLOCK_ERROR_SHOWN_MS);

@@ -4,7 +4,8 @@ import { Command, CommanderError } from 'commander';
 import { withoutPassword } from '../client/arguments.js';
 import { harmless } from '../daemon/json.js';
 import { surviveClosedTerminal } from '../daemon/system/closed-terminal.js';
-import { VERSION } from '../daemon/version.js';
+import { COMMIT, VERSION } from '../daemon/version.js';
+import { versionText } from '../daemon/wording.js';
 import { UsageError } from './command.js';
 import { COMMANDS } from './subcommands.js';
 
@@ -45,7 +46,7 @@ async function main(given: readonly string[]): Promise<number> {
   const words = commandFirst(given);
   const program = new Command('henge')
     .description('A sharded, replicated cache cluster')
-    .version(VERSION)
+    .version(versionText({ version: VERSION, commit: COMMIT }), '-V, --version', 'print the version and the commit')
     // Commander quotes arguments that it does not know, and one of them may be a URL.
     .configureOutput({ outputError: (text, write) => write(text.replace(/henges?:\/\/\S+/gi, withoutPassword)) })
     .exitOverride()

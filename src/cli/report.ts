@@ -11,6 +11,7 @@ import { NO_NODE, SLOTS, slotOf } from '../ring/index.js';
 /** What a node tells of itself, with the values that stand for a node that does not answer. */
 const SILENT = {
   version: '',
+  commit: '',
   /** Why the node does not serve, in its own words, or why it cannot be reached. */
   reasons: [] as readonly string[],
   /** Problems that the node reports although it serves. */

@@ -1,6 +1,7 @@
 /** `henge status`: the nodes of the cluster, and what each holds. */
 import { styleText } from 'node:util';
 import type { Command } from 'commander';
+import { versionText } from '../daemon/wording.js';
 import { type Redundancy, redundancyOf } from '../ring/index.js';
 import { MEMORY_KINDS } from '../store/index.js';
 import { type ClusterOptions, clusterCommand, Failure, jsonOption, printResult, quietOption } from './command.js';
@@ -21,6 +22,7 @@ import {
   percent,
   table,
 } from './terminal.js';
+import { versionsOf } from './versions.js';
 
 interface Options extends ClusterOptions {
   readonly memory?: boolean;
@@ -70,6 +72,7 @@ const COLUMNS = [
   ...numbers('items', 'bytes', 'memory'),
   { title: 'hit ratio', align: 'right', isSpare: true },
   { title: 'up', align: 'right', isSpare: true },
+  { title: 'version', isSpare: true },
 ] as const;
 
 function draw(report: ClusterReport & Redundancy): string[] {
@@ -77,10 +80,15 @@ function draw(report: ClusterReport & Redundancy): string[] {
   const copies = copiesMin < rf && rf > 1 ? `${copiesMin} of ${rf} copies` : copyCount(rf);
   const items = nodes.reduce((sum, node) => sum + node.items, 0);
   const held = nodes.reduce((sum, node) => sum + node.bytes, 0);
+  const lines = table(COLUMNS, nodes.map(row));
+  const versions = versionsOf(nodes);
+  if (versions?.isMixed) lines.push(styleText('yellow', versions.text));
+  // A narrow terminal has no room for the column.
+  else if (versions && !lines[0]?.includes('version')) lines.push(styleText('dim', versions.text));
   return [
     `epoch ${epoch}, ${nodeCount(nodes.length)}, ${copies}, ${itemCount(items)} counting copies, ${bytes(held)}`,
     '',
-    ...table(COLUMNS, nodes.map(row)),
+    ...lines,
     ...warnings(report),
   ];
 }
@@ -112,6 +120,7 @@ function row(node: NodeReport, index: number): string[] {
           `${bytes(node.memoryUsed)} of ${bytes(node.memoryLimit)}`,
           percent(node.hits, node.hits + node.misses),
           duration(node.uptimeMs),
+          versionText(node),
         ]
       : []),
   ];

@@ -85,3 +85,9 @@ export function limitOf(bytesPerSecond: number): string {
     ? 'each node sends as much as it can'
     : `each node sends at most ${bytes(bytesPerSecond)} a second`;
 }
+
+/** `0.2.0 (1a2b3c4d)`. The version comes first, for scripts. A node may report no commit, or neither. */
+export function versionText({ version, commit }: { readonly version?: string; readonly commit?: string }): string {
+  if (!version) return 'unknown';
+  return commit ? `${version} (${commit})` : version;
+}

@@ -116,7 +116,9 @@ describe.for(FIRST_RELEASE ? [FIRST_RELEASE] : [])('release $name', (release) =>
     await using cluster = await MixedCluster.start(release, 'a', { registry, config: { leaseTtl: '2s' } });
     const words = [`--config=${cluster.path('henge.json')}`, '--listen=127.0.0.1:0', '--http=127.0.0.1:0'];
     const { status, stdout, stderr } = await henge(['serve', '--name=b', ...words]);
-    expect(`${status} ${stdout}${stderr}`).toMatch(/^2 [\s\S]*ddd0d02 still run in .* \(a\): stop all of them/);
+    expect(`${status} ${stdout}${stderr}`).toMatch(
+      /^2 [\s\S]*first build of 0\.1\.0 still run in .* \(a\): stop all of them/,
+    );
     await expect(cluster.connect(TODAY, { connectDeadlineMs: 2_000 })).rejects.toThrow('upgrade the nodes first');
     expect(cluster.node('a').log.filter(({ event }) => event === 'lease-lost')).toEqual([]);
     await cluster.stopNode('a');

@@ -1,7 +1,8 @@
 /** Puts a run of `henge bench` into the report model that `npm run bench` writes too. */
 import type { LoadResult } from '../../bench/load/index.js';
 import { type Case, type Curve, describeMachine, FORMAT, type Report } from '../../bench/report/index.js';
-import { VERSION } from '../../daemon/version.js';
+import { COMMIT, VERSION } from '../../daemon/version.js';
+import { versionText } from '../../daemon/wording.js';
 import type { ClusterReport, NodeReport } from '../report.js';
 import { bytes, copyCount, count, duration, itemCount, latency, nodeCount, percent } from '../terminal.js';
 import type { Job, Options } from './job.js';
@@ -13,7 +14,8 @@ export function reportOf(measured: Measured, job: Job, options: Options): Report
   const { nodes } = measured.before;
   const each = (of: (node: NodeReport) => string) =>
     [...new Set(nodes.filter(({ isAnswering }) => isAnswering).map(of))].join(', ') || 'unknown';
-  const server = each(({ version }) => version);
+  const server = each(versionText);
+  const client = versionText({ version: VERSION, commit: COMMIT });
   const memory = each(({ memoryLimit }) => bytes(memoryLimit));
   return {
     format: FORMAT,
@@ -22,7 +24,7 @@ export function reportOf(measured: Measured, job: Job, options: Options): Report
     command: commandOf(job, options),
     isQuick: false,
     machine: describeMachine(),
-    versions: { 'Henge nodes': server, 'Henge client': VERSION, 'Node.js': process.versions.node },
+    versions: { 'Henge nodes': server, 'Henge client': client, 'Node.js': process.versions.node },
     settings: {
       Workload: [job.workload.name, job.workload.description].filter(Boolean).join(': '),
       Keys: `${count(job.keys)}${options.fill ? '' : ', not filled'}`,
@@ -38,7 +40,7 @@ export function reportOf(measured: Measured, job: Job, options: Options): Report
         name: 'Henge',
         isHenge: true,
         server: `Henge ${server}`,
-        client: `henge ${VERSION}`,
+        client: `henge ${client}`,
         nodes: nodes.length,
         copies: copiesOf(measured),
         settings: {

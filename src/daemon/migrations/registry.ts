@@ -92,8 +92,8 @@ async function refuseUnknownRecords(registry: Registry): Promise<void> {
   for (const { key, value } of await registry.list('')) {
     if (KNOWN[key.split('/', 1)[0] as string]?.safeParse(value).success !== false) continue;
     throw new ConfigError(
-      `the record ${key} in ${registry.location} is damaged or has an unknown format, so this registry of release ` +
-        'ddd0d02 cannot be migrated: restore it from a backup, or start with an empty registry',
+      `the record ${key} in ${registry.location} is damaged or has an unknown format, so this registry of the ` +
+        'first build of 0.1.0 cannot be migrated: restore it from a backup, or start with an empty registry',
     );
   }
 }
@@ -108,7 +108,7 @@ async function refuseOldNodes(registry: Registry, leaseTtl: number): Promise<voi
   };
   if (await until(areStopped, POLL_MS, leaseTtl + 2 * LAPSE_SLACK_MS)) return;
   throw new ConfigError(
-    `nodes of release ddd0d02 still run in ${registry.location} (${names.sort().join(', ')}): ` +
+    `nodes of the first build of 0.1.0 still run in ${registry.location} (${names.sort().join(', ')}): ` +
       'stop all of them, then start this version, which migrates the registry',
   );
 }

@@ -10,7 +10,7 @@ import { redundancyOf } from '../../ring/index.js';
 import { type Durations, type NativeStats, TIMED } from '../../store/index.js';
 import type { WorkerReport } from '../messages.js';
 import { examine, type NodeFacts } from '../primary/health.js';
-import { VERSION } from '../version.js';
+import { COMMIT, VERSION } from '../version.js';
 import { DEPRECATED_METRICS } from './deprecated-metrics.js';
 import { EventLoopLag, LAG_STATISTICS, NO_LAG } from './event-loop-lag.js';
 
@@ -234,9 +234,9 @@ export class Metrics {
     new Gauge({
       name: 'henge_build_info',
       help: 'Always 1; the labels say what runs',
-      labelNames: ['version', 'node', 'node_version'],
+      labelNames: ['version', 'node', 'node_version', 'commit'],
       registers,
-    }).set({ version: VERSION, node: this.#figures.name, node_version: process.version }, 1);
+    }).set({ version: VERSION, node: this.#figures.name, node_version: process.version, commit: COMMIT }, 1);
 
     const figures = (): NodeFigures => this.#figures;
     for (const [name, help, reading, label] of METRICS) {

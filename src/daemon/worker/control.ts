@@ -36,7 +36,7 @@ import { checkPeer, peerChallenge } from '../auth/peer-secret.js';
 import type { Rights, UserDoor } from '../auth/users.js';
 import type { WorkerBoot } from '../messages.js';
 import type { HealthReport } from '../primary/health.js';
-import { VERSION } from '../version.js';
+import { COMMIT, VERSION } from '../version.js';
 
 export interface ControlAnswer {
   readonly frame: Buffer;
@@ -236,6 +236,7 @@ export class Control {
       name: self.name,
       number: self.number,
       version: VERSION,
+      commit: COMMIT,
       epoch: this.arena.epoch(),
       workers: config.workers,
       uptimeMs: Date.now() - startedAtMs,

@@ -51,7 +51,7 @@ const REQUESTS = [
 ];
 
 /** The values of these labels depend on the run. */
-const OPEN_LABELS = ['le', 'version', 'node_version'];
+const OPEN_LABELS = ['le', 'version', 'node_version', 'commit'];
 
 /** The subcommands of a command with their flags, variables and choices, from `--help`. */
 export async function commandSurface(words: readonly string[] = []): Promise<string[]> {

@@ -15,6 +15,7 @@ import {
   limitOf,
   nodeCount,
   percent,
+  versionText,
   whatChanges,
 } from '../../wording.ts';
 import { drawCurves } from './curves.js';
@@ -76,7 +77,7 @@ function drawNode(node) {
   if (http) facts.dashboard = element('a', { href: `${location.protocol}//${http}/`, textContent: http });
   if (stats) {
     Object.assign(facts, {
-      version: stats.version,
+      version: versionText(stats),
       'running for': duration(stats.uptimeMs),
       workers: stats.workers,
       'slots it leads': count(stats.slots),
@@ -154,6 +155,7 @@ function rowOf({ name, address, zone, state, stats }, ops) {
       cell(element('progress', { max, value, style: `color: ${nodeColor(name)}` })),
       cell(`${bytes(value)} of ${bytes(max)}`, 'wide'),
       cell(duration(stats.uptimeMs), 'number wide'),
+      cell(versionText(stats), 'wide'),
     );
   }
   return element('tr', {}, cells);
