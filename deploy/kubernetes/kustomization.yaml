@@ -7,7 +7,7 @@ namespace: henge
 resources: [namespace.yaml, etcd.yaml, henge.yaml]
 images:
   - name: henge
-    newTag: latest
+    newTag: 0.2.0
 secretGenerator:
   - name: henge-identity
     files: [identity/secret, identity/ca.crt, identity/node.crt, identity/node.key]

@@ -1,5 +1,5 @@
 # The image that deploy/container/Dockerfile builds, in a registry that your machines can reach.
-image: henge:latest
+image: henge:0.2.0
 
 # Number of nodes. When you reduce it, the nodes that go first hand all their data over.
 replicas: 3
@@ -19,7 +19,7 @@ settings:
   registry: etcd:http://etcd:2379
 
 # Whether Redis clients are served, at the Service RELEASE-redis on port 6379. They need TLS and a certificate, like all
-# clients. Turn this on only when all pods run an image that has the option --redis.
+# clients.
 redis: false
 
 # What a pod gets. The memory must be at least `settings.memory` and 512 MiB for each worker.

@@ -1,0 +1,44 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { parse } from 'yaml';
+import { ROOT } from '../../../bench/paths.js';
+import { versionsOf } from '../../../src/cli/versions.js';
+import { VERSION } from '../../../src/daemon/version.js';
+
+const node = (name: string, version: string, commit = '') => ({ name, version, commit, isAnswering: true });
+const read = (path: string) => readFileSync(join(ROOT, path), 'utf8');
+
+test('nodes of other versions, other commits or no version are named', () => {
+  const nodes = [node('a', '0.2.0', 'aa'), node('b', '0.1.0'), node('c', '0.2.0', 'bb'), node('d', ''), node('e', '')];
+  expect(versionsOf(nodes)).toEqual({
+    isMixed: true,
+    text: 'the nodes run different versions: 0.2.0 (aa) on a; 0.1.0 on b; 0.2.0 (bb) on c; unknown on d, e',
+  });
+});
+
+test('a node that does not answer makes no cluster mixed', () => {
+  const silent = { ...node('b', ''), isAnswering: false };
+  expect(versionsOf([node('a', '0.2.0', 'aa'), silent])).toEqual({
+    isMixed: false,
+    text: 'the nodes that answer run version 0.2.0 (aa)',
+  });
+  expect(versionsOf([silent])).toBeUndefined();
+});
+
+test('the chart, the manifests and the changelog have the version of package.json', () => {
+  expect(parse(read('deploy/helm/henge/Chart.yaml'))).toMatchObject({ version: VERSION, appVersion: VERSION });
+  expect(parse(read('deploy/helm/henge/values.yaml')).image).toBe(`henge:${VERSION}`);
+  expect(parse(read('deploy/kubernetes/kustomization.yaml')).images).toEqual([{ name: 'henge', newTag: VERSION }]);
+  expect(read('deploy/kubernetes/henge.yaml').match(/(?<=image: ).*/g)).toEqual([`henge:${VERSION}`]);
+  expect(/^## (\d\S+)/m.exec(read('CHANGELOG.md'))?.[1]).toBe(VERSION);
+});
+
+test('the upgrade page, the alerts and the Grafana dashboard recommend no deprecated metric', () => {
+  const deprecated = read('docs/metrics.md').match(/(?<=^\| `)\w+(?=`.*Deprecated)/gm) ?? [];
+  expect(deprecated).toContain('henge_commands_total');
+  // The first column of a table names what is replaced.
+  const advice = read('docs/upgrading.md').replace(/^\|[^|]*/gm, '');
+  const names = [advice, read('deploy/monitoring/alerts.yaml'), read('deploy/monitoring/grafana.json')].join(' ');
+  expect(names.match(/\w+/g)?.filter((name) => deprecated.some((each) => each === name))).toEqual([]);
+});
