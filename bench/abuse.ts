@@ -14,8 +14,7 @@ import { type User, userWith, writeUsers } from '../src/daemon/index.js';
 import { type Files, TestAuthority } from '../test/support/certificates.js';
 import { Abuser, type Aim, KIND_NAMES, type Kind } from './load/abuser.js';
 import { PacedProcess } from './load/paced-process.js';
-import type { Measurement } from './report/figure.js';
-import type { Context, Suite } from './suite.js';
+import type { Context, Measurement, Suite } from './suite.js';
 import { CORES, installed, start } from './targets/targets.js';
 
 const LOAD = { ratePerSecond: 2_000, writeShare: 0.2, ack: 'one', keys: 10_000, writeDeadlineMs: 5_000 } as const;

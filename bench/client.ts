@@ -7,17 +7,17 @@
  * on the other, in a fresh process for each round. With --kill the suite instead measures what callers notice when
  * workers are killed (load/kill.ts).
  */
+
+import { formatNumber, median } from '../src/bench/report/index.js';
 import type { ClosedResult } from './load/closed.js';
 import type { DriverName } from './load/driver.js';
 import { killFigures } from './load/kill.js';
 import { runRound } from './load/round.js';
 import { compiledScript } from './paths.js';
-import { type Measurement, median } from './report/figure.js';
-import { packageVersion } from './report/report.js';
-import { formatNumber } from './report/table.js';
-import { alternate, type Context, type Suite } from './suite.js';
+import { alternate, type Context, type Measurement, type Suite } from './suite.js';
 import { freePort, launch } from './targets/process.js';
 import { CORES, installed, start, type TargetName } from './targets/targets.js';
+import { packageVersion } from './versions.js';
 
 const KEYS = 100_000;
 

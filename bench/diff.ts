@@ -4,28 +4,41 @@
  * It uses the verdict's intervals. Two runs do not alternate, so a machine that changed its speed looks like a change
  * in the code; the peers reveal that, since their code is the same in both runs.
  */
-import { formatFigure, formatMachine, formatSpread, ReportError, UNPAIRED_RULE } from '../src/bench/report/index.js';
-import { differs, ROUNDS_MIN } from '../src/bench/report/statistics.js';
+import {
+  formatFigure,
+  formatMachine,
+  formatSpread,
+  median,
+  type Report,
+  ReportError,
+  readReport,
+  summarize,
+  UNPAIRED_RULE,
+  verdictOf,
+} from '../src/bench/report/index.js';
+import { differs, judge, ROUNDS_MIN, unpairedRatio } from '../src/bench/report/statistics.js';
 import { columns, counted, printableLines, section } from '../src/bench/report/wording.js';
-import { type Entry, type Run, readRun } from './diff/run.js';
+import { type Entry, entriesOf } from './diff/entries.js';
 
 interface Pair {
   readonly base: Entry;
   readonly head: Entry;
-  readonly change: 'worse' | 'better' | 'changed' | 'unsure' | 'none';
+  readonly change: 'worse' | 'better' | 'changed' | 'unsure' | 'inconclusive' | 'none';
 }
 
 /** Throws a ReportError if a file is no report, or if the two have no figure in common. */
 export async function diffFiles(basePath: string, headPath: string): Promise<string> {
-  const base = await readRun(basePath);
-  const head = await readRun(headPath);
-  const pairs = base.entries.flatMap((before): Pair[] => {
-    const after = head.entries.find((entry) => isSame(entry, before));
+  const base = await readReport(basePath);
+  const head = await readReport(headPath);
+  const [inBase, inHead] = [entriesOf(base), entriesOf(head)];
+  const pairs = inBase.flatMap((before): Pair[] => {
+    const after = inHead.find((entry) => isSame(entry, before));
     return after === undefined ? [] : [{ base: before, head: after, change: changeOf(before, after) }];
   });
   const ours = pairs.filter((pair) => !pair.head.isPeer);
   if (ours.length === 0) {
-    throw new ReportError(headPath, `this run of ${head.kind} has no figure in common with ${basePath} (${base.kind})`);
+    const cause = `this run of ${kindOf(head)} has no figure in common with ${basePath} (${kindOf(base)})`;
+    throw new ReportError(headPath, cause);
   }
   const those = (change: Pair['change']) => ours.filter((pair) => pair.change === change);
   const peers = pairs.filter(({ head: { isPeer }, change }) => isPeer && (change === 'better' || change === 'worse'));
@@ -36,16 +49,17 @@ export async function diffFiles(basePath: string, headPath: string): Promise<str
     ...section('Faster or better', table(those('better'))),
     ...section('Changed, neither better nor worse', table(those('changed'))),
     ...section(`Cannot tell: fewer than ${ROUNDS_MIN} rounds`, table(those('unsure'))),
+    ...section('Inconclusive: the rounds vary too much', table(those('inconclusive'))),
     ...section('No difference', table(those('none'))),
-    ...section('Only in base', onlyIn(base, head)),
-    ...section('Only in head', onlyIn(head, base)),
+    ...section('Only in base', onlyIn(inBase, inHead)),
+    ...section('Only in head', onlyIn(inHead, inBase)),
     ...section('Peers that changed', table(peers)),
     ...section('Rule', UNPAIRED_RULE.split(/(?<=\.) /)),
     ...section('Warnings', [
       ...mismatches(base, head),
       ...(peers.length > 0 ? ['Peers changed too, so the machine may have caused the differences.'] : []),
-      ...base.warnings.map((warning) => `base: ${warning}`),
-      ...head.warnings.map((warning) => `head: ${warning}`),
+      ...warningsOf(base).map((warning) => `base: ${warning}`),
+      ...warningsOf(head).map((warning) => `head: ${warning}`),
     ]),
     '',
     `${counted(ours.length, 'figure')}: ${those('worse').length} slower or worse, ` +
@@ -54,32 +68,57 @@ export async function diffFiles(basePath: string, headPath: string): Promise<str
   ]);
 }
 
-const isOpen = ({ change }: Pair) => change === 'unsure' || change === 'changed';
+const isOpen = ({ change }: Pair) => ['unsure', 'inconclusive', 'changed'].includes(change);
 const isSame = (a: Entry, b: Entry) => a.key === b.key && a.unit === b.unit;
 
 function changeOf(base: Entry, head: Entry): Pair['change'] {
-  const isJudged = head.isExact || Math.min(base.summary.rounds, head.summary.rounds) >= ROUNDS_MIN;
-  if (!isJudged && base.summary.median !== head.summary.median) return 'unsure';
-  if (!differs(base.summary, head.summary)) return 'none';
-  if (head.better === undefined) return 'changed';
-  return head.summary.median > base.summary.median === (head.better === 'higher') ? 'better' : 'worse';
+  const [before, after] = [summarize(base.rounds), summarize(head.rounds)];
+  if (before.median === after.median) return 'none';
+  if (!head.isExact && Math.min(before.rounds, after.rounds) < ROUNDS_MIN) return 'unsure';
+  if (!differs(before, after)) {
+    const interval = intervalOf(base, head);
+    const isEqual = interval === undefined ? head.isExact : judge(interval) === 'equal';
+    return isEqual ? 'none' : 'inconclusive';
+  }
+  if (head.better === 'neither') return 'changed';
+  return after.median > before.median === (head.better === 'higher') ? 'better' : 'worse';
 }
 
-function describe(path: string, { kind, at, versions }: Run): string {
-  return [path, kind, at, versions.henge && `Henge ${versions.henge}`].filter(Boolean).join(', ');
+/** The confidence interval of head / base; undefined with too few rounds, or if one is not positive. */
+function intervalOf(base: Entry, head: Entry) {
+  const hasOne = [base, head].every(({ rounds }) => rounds.length >= ROUNDS_MIN && rounds.every((value) => value > 0));
+  return hasOne ? unpairedRatio(summarize(head.rounds), summarize(base.rounds)) : undefined;
+}
+
+const kindOf = ({ kind, suite }: Report): string => suite ?? (kind === 'cluster' ? 'henge bench' : kind);
+
+function describe(path: string, report: Report): string {
+  const { at, versions } = report;
+  return [path, kindOf(report), at, versions.henge && `Henge ${versions.henge}`].filter(Boolean).join(', ');
+}
+
+/** The notes of a suite tell which figures or rounds are missing. */
+function warningsOf(report: Report): string[] {
+  return [...verdictOf(report).warnings, ...(report.kind === 'suite' ? (report.notes ?? []) : [])];
 }
 
 function table(pairs: readonly Pair[]): string[] {
   if (pairs.length === 0) return [];
   const rows = pairs.map(({ base, head, change }) => [
     head.title,
-    formatFigure(base.summary.median, base.unit),
-    formatFigure(head.summary.median, head.unit),
-    change === 'none' ? 'none' : percent(base.summary.median, head.summary.median),
-    formatSpread(base.summary),
-    formatSpread(head.summary),
+    formatFigure(median(base.rounds), base.unit),
+    formatFigure(median(head.rounds), head.unit),
+    change === 'none' ? 'none' : percent(median(base.rounds), median(head.rounds)),
+    formatInterval(base, head),
+    formatSpread(summarize(base.rounds)),
+    formatSpread(summarize(head.rounds)),
   ]);
-  return columns([['figure', 'base', 'head', 'change', 'base spread', 'head spread'], ...rows]);
+  return columns([['figure', 'base', 'head', 'change', 'interval', 'base spread', 'head spread'], ...rows]);
+}
+
+function formatInterval(base: Entry, head: Entry): string {
+  const interval = intervalOf(base, head);
+  return interval === undefined ? '-' : `${percent(1, interval.low)} to ${percent(1, interval.high)}`;
 }
 
 function percent(base: number, head: number): string {
@@ -87,22 +126,29 @@ function percent(base: number, head: number): string {
   return `${head > base ? '+' : '-'}${Math.abs(((head - base) / base) * 100).toFixed(0)} %`;
 }
 
-function onlyIn(run: Run, other: Run): string[] {
-  return run.entries
-    .filter((entry) => !entry.isPeer && !other.entries.some((candidate) => isSame(candidate, entry)))
-    .map(({ title, summary, unit }) => `${title}: ${formatFigure(summary.median, unit)}`);
+function onlyIn(entries: readonly Entry[], others: readonly Entry[]): string[] {
+  return entries
+    .filter((entry) => !entry.isPeer && !others.some((other) => isSame(other, entry)))
+    .map(({ title, rounds, unit }) => `${title}: ${formatFigure(median(rounds), unit)}`);
+}
+
+function settingsOf({ kind, isQuick, settings, contenders }: Report): Record<string, string> {
+  const ofContenders = (kind === 'suite' ? [] : contenders).flatMap(({ id, nodes, copies, settings: own }) =>
+    Object.entries({ nodes, copies, ...own }).map(([name, value]) => [`${name} of ${id}`, String(value)]),
+  );
+  return { '--quick': String(isQuick), ...settings, ...Object.fromEntries(ofContenders) };
 }
 
 /** Everything that differs between the runs apart from Henge's own version. */
-function mismatches(base: Run, head: Run): string[] {
-  const factsOf = ({ kind, machine, versions, settings }: Run) =>
+function mismatches(base: Report, head: Report): string[] {
+  const factsOf = (report: Report) =>
     new Map([
-      ['The benchmark', kind],
-      ['The machine', machine === undefined ? 'unknown' : formatMachine(machine)],
-      ...Object.entries(versions)
+      ['The benchmark', kindOf(report)],
+      ['The machine', formatMachine(report.machine)],
+      ...Object.entries(report.versions)
         .filter(([name]) => name.toLowerCase() !== 'henge')
         .map(([name, version]) => [`The version of ${name}`, version] as const),
-      ...Object.entries(settings).map(([name, value]) => [`The setting "${name}"`, value] as const),
+      ...Object.entries(settingsOf(report)).map(([name, value]) => [`The setting "${name}"`, value] as const),
     ]);
   const [before, after] = [factsOf(base), factsOf(head)];
   return [...new Set([...before.keys(), ...after.keys()])]

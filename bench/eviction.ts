@@ -7,14 +7,14 @@
  * `failover`: an app reads through two nodes whose memory is full, and one of them is killed. The same reads are made
  * before and after, without setting what is missing, so the figures tell what the replicas had kept.
  */
+
 import { inLanes } from '../src/bench/load/index.js';
+import { formatNumber } from '../src/bench/report/index.js';
 import { whereIs } from '../src/cli/report.js';
 import { Henge } from '../src/index.js';
 import { keyOf } from './load/closed.js';
 import { fill, type LoadResult, load } from './load/native.js';
-import type { Measurement } from './report/figure.js';
-import { formatNumber } from './report/table.js';
-import { alternate, type Context, measureCases, type Suite } from './suite.js';
+import { alternate, type Context, type Measurement, measureCases, type Suite } from './suite.js';
 import { BenchCluster } from './targets/cluster.js';
 import type { Target } from './targets/process.js';
 import { CORES, start } from './targets/targets.js';

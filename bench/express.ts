@@ -8,12 +8,12 @@
  * Node.js, Express and its middleware take most of the app's time, so the stores in memory show the most that any store
  * can gain.
  */
+
 import autocannon from 'autocannon';
+import { formatNumber } from '../src/bench/report/index.js';
 import type { StoreKind } from './load/express-app.js';
 import { compiledScript } from './paths.js';
-import type { Measurement } from './report/figure.js';
-import { formatNumber } from './report/table.js';
-import { alternate, type Context, type Suite } from './suite.js';
+import { alternate, type Context, type Measurement, type Suite } from './suite.js';
 import { freePort, launch } from './targets/process.js';
 import { CORES, installed, start } from './targets/targets.js';
 

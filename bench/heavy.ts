@@ -6,8 +6,7 @@
 import { HENGE, startServers } from './compare/contenders/index.js';
 import { PacedProcess } from './load/paced-process.js';
 import { HEAVY_COMMANDS, type HeavyCommand, sendToEnd } from './redis/heavy-commands.js';
-import type { Measurement } from './report/figure.js';
-import { type Context, measureCases, type Suite } from './suite.js';
+import { type Context, type Measurement, measureCases, type Suite } from './suite.js';
 import type { BenchCluster } from './targets/cluster.js';
 
 const SHAPE = { nodes: 2, copies: 1, memoryBytes: 512 * 2 ** 20 };

@@ -11,13 +11,13 @@
  * most in a small memory. The same traces chose the store's learned values: LRU, (uses + 1) / age and S3-FIFO in the
  * same regions all missed more often, most of all when the popular items change.
  */
+
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { formatNumber } from '../src/bench/report/index.js';
 import { replay } from './load/native.js';
-import { geometricMean, type Measurement } from './report/figure.js';
-import { formatNumber } from './report/table.js';
-import type { Context, Suite } from './suite.js';
+import type { Context, Measurement, Suite } from './suite.js';
 import { installed, start, type TargetName } from './targets/targets.js';
 import { lruMisses } from './traces/lru.js';
 import { readTraces, syntheticTraces, type Trace } from './traces/trace.js';
@@ -137,4 +137,9 @@ function figures(id: string, cells: readonly Misses[]): Measurement[] {
       .filter((peer) => against(peer).length > 0)
       .map((peer) => ratio(`${id}.${peer}`, geometricMean(against(peer)), peer)),
   ];
+}
+
+/** The geometric mean, for ratios: it treats half and double alike. */
+export function geometricMean(values: readonly number[]): number {
+  return Math.exp(values.reduce((sum, value) => sum + Math.log(value), 0) / values.length);
 }

@@ -6,8 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { generate } from '../src/bench/load/index.js';
 import { Henge } from '../src/index.js';
-import type { Measurement } from './report/figure.js';
-import type { Suite } from './suite.js';
+import type { Measurement, Suite } from './suite.js';
 import { BenchCluster } from './targets/cluster.js';
 
 const KEYS = 10_000;

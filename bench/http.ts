@@ -3,11 +3,11 @@
  * at full speed. At the fixed rate latency is measured from the time at which a request was due (autocannon's
  * `overallRate`).
  */
+
 import autocannon from 'autocannon';
+import { formatNumber } from '../src/bench/report/index.js';
 import { compiledScript } from './paths.js';
-import type { Measurement } from './report/figure.js';
-import { formatNumber } from './report/table.js';
-import { alternate, type Context, type Suite } from './suite.js';
+import { alternate, type Context, type Measurement, type Suite } from './suite.js';
 import { freePort, launch } from './targets/process.js';
 import { CORES, installed, start } from './targets/targets.js';
 

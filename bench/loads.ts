@@ -1,7 +1,6 @@
 /** The CPU time of a hit of getOrSet compared with `get`, in a process that has run loaders. */
 import { Henge } from '../src/index.js';
-import type { Measurement } from './report/figure.js';
-import { alternate, type Suite } from './suite.js';
+import { alternate, type Measurement, type Suite } from './suite.js';
 import { BenchCluster } from './targets/cluster.js';
 
 const KEYS = Array.from({ length: 2_000 }, (_, i) => `key:${i}`);

@@ -1,7 +1,7 @@
 /** The benchmark harness, which puts the same load on Henge and on other servers in one run. */
+
 import { existsSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
-import { ReportError } from '../src/bench/report/index.js';
+import { describeMachine, ReportError } from '../src/bench/report/index.js';
 import { PRESETS, WorkloadError } from '../src/bench/workload/index.js';
 import { abuseSuite } from './abuse.js';
 import { clientSuite } from './client.js';
@@ -27,9 +27,6 @@ import { publish } from './publish.js';
 import { rebalanceSuite } from './rebalance.js';
 import { redisSuite } from './redis.js';
 import { replicationSuite } from './replication.js';
-import { toFigure } from './report/figure.js';
-import { describeMachine, type Report } from './report/report.js';
-import { renderTable } from './report/table.js';
 import { ringSuite } from './ring.js';
 import { withContext } from './run.js';
 import { scaleSuite } from './scale.js';
@@ -37,6 +34,7 @@ import { hasFailed, runSoak } from './soak.js';
 import { stampedeSuite } from './stampede.js';
 import { strainSuite } from './strain.js';
 import type { Suite } from './suite.js';
+import { reportOf } from './suite-report.js';
 import { tagsSuite } from './tags.js';
 import { tlsSuite } from './tls.js';
 import { valuesSuite } from './values.js';
@@ -86,7 +84,7 @@ npm run bench -- compare [--quick] [--html FILE] [--json FILE] [--workload PRESE
 npm run bench -- soak [--minutes N] [--quick] [--html FILE] [--json FILE]
 npm run bench -- diff BASE.json HEAD.json
 npm run bench -- publish [RESULT.json]         generates docs/performance.md and the README's figures
-npm run bench -- SUITE [--quick] [--json FILE] [--traces DIR] [--kill] [--only CASE] [--offline]
+npm run bench -- SUITE [--quick] [--html FILE] [--json FILE] [--traces DIR] [--kill] [--only CASE] [--offline]
 
 compare runs the same workloads on Henge and its peers, in about 15 minutes, or 4 with --quick.
   --workload  ${PRESETS.join(', ')}, or a file (docs/benchmarks.md); all presets by default
@@ -128,7 +126,7 @@ const COMMANDS = new Map<string, Command>([
   ['publish', { flags: [], words: [0, 1], run: ([result]) => print(publish(result)) }],
   ...SUITES.map((suite): [string, Command] => [
     suite.name,
-    { flags: ['quick', 'json', 'traces', 'kill', 'only', 'offline'], run: () => runSuite(suite) },
+    { flags: ['quick', 'html', 'json', 'traces', 'kill', 'only', 'offline'], run: () => runSuite(suite) },
   ]),
 ]);
 
@@ -188,12 +186,11 @@ async function runSuite(suite: Suite): Promise<number> {
   checkOutputs();
   putOnPath(PEERS_OF.get(suite) ?? [], { isOffline });
   const at = new Date().toISOString();
-  const report = await withContext(choices, async (context, versions): Promise<Report> => {
-    const figures = (await suite.run(context)).map((measurement) => toFigure(measurement, command));
-    return { suite: suite.name, at, machine: describeMachine(), versions, figures };
+  const report = await withContext(choices, async (context, versions) => {
+    const run = { suite: suite.name, at, command, isQuick: context.isQuick, machine: describeMachine(), versions };
+    return reportOf(run, await suite.run(context));
   });
-  console.log(renderTable(report.figures));
-  if (values.json !== undefined) await writeFile(values.json, `${JSON.stringify(report, null, 2)}\n`);
+  await writeReport(report, values);
   return 0;
 }
 

@@ -7,8 +7,7 @@
  */
 import { MEMBERS_MAX } from '../src/cluster/index.js';
 import type { Counts } from '../test/simulation/census.js';
-import type { Measurement } from './report/figure.js';
-import { type Context, measureCases, type Suite } from './suite.js';
+import { type Context, type Measurement, measureCases, type Suite } from './suite.js';
 
 const SIZES = [10, 30, 100, 300];
 const QUICK_SIZES = [10, 30];

@@ -3,10 +3,9 @@
  * from /proc (proportional set size of the process and its children), so headers, index, allocator overhead and
  * half-empty pages all count. Henge reserves its memory when it starts, so what its metrics call free does not count.
  */
+import { formatNumber } from '../src/bench/report/index.js';
 import { fill, load } from './load/native.js';
-import type { Measurement } from './report/figure.js';
-import { formatNumber } from './report/table.js';
-import type { Context, Suite } from './suite.js';
+import type { Context, Measurement, Suite } from './suite.js';
 import { installed, start, type TargetName } from './targets/targets.js';
 
 const ITEMS = 1_000_000;

@@ -5,8 +5,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { Henge } from '../src/index.js';
 import { PacedProcess } from './load/paced-process.js';
-import type { Measurement } from './report/figure.js';
-import { alternate, type Context, type Suite } from './suite.js';
+import { alternate, type Context, type Measurement, type Suite } from './suite.js';
 import { BenchCluster } from './targets/cluster.js';
 
 const KEY = 'watched';

@@ -6,10 +6,9 @@
  * The generator never sleeps for long: the server's core would have to wake it, which it need not do for callers on
  * other machines. With few requests in flight the kernel takes most of every server's time, so the ratios are near 1.
  */
+import { formatNumber } from '../src/bench/report/index.js';
 import { fill, type LoadResult, load } from './load/native.js';
-import type { Measurement } from './report/figure.js';
-import { formatNumber } from './report/table.js';
-import { alternate, type Context, type Suite } from './suite.js';
+import { alternate, type Context, type Measurement, type Suite } from './suite.js';
 import type { Target } from './targets/process.js';
 import { CORES, installed, start, type TargetName } from './targets/targets.js';
 

@@ -8,8 +8,7 @@
  */
 import { CALLS, HENGE, NODES, PEERS, type Side } from './outage/sides.js';
 import { fill, watch } from './outage/watch.js';
-import type { Measurement } from './report/figure.js';
-import { type Context, measureCases, type Suite } from './suite.js';
+import { type Context, type Measurement, measureCases, type Suite } from './suite.js';
 import { isInstalled } from './targets/process.js';
 
 const SECONDS = [1, 5, 30];

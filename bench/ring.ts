@@ -8,8 +8,7 @@
  */
 
 import { buildSlotTable, NO_NODE, planMovement, type RingMember, type SlotTable, slotOf } from '../src/ring/index.js';
-import type { Measurement } from './report/figure.js';
-import type { Context, Suite } from './suite.js';
+import type { Context, Measurement, Suite } from './suite.js';
 
 /** Numbers of members for which tables are built. */
 const SIZES = [4, 8, 16, 32, 64, 100] as const;

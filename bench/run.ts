@@ -1,8 +1,9 @@
 /** Runs a command of the harness with its context, and stops its servers however it ends. */
+
 import { constants } from 'node:os';
 import { CleanUps } from './clean-ups.js';
-import { hengeVersion } from './report/report.js';
 import type { Context } from './suite.js';
+import { hengeVersion } from './versions.js';
 
 export type Choices = Pick<Context, 'isQuick' | 'tracesFolder' | 'isKilling' | 'only'>;
 

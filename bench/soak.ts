@@ -2,6 +2,7 @@
  * A long run of mixed, checked calls while the members keep changing (soak/mix.ts, soak/changes.ts). No call may fail.
  * After each cycle of changes the cluster rests, and memory and latency are read (soak/drift.ts).
  */
+
 import { readFileSync, statfsSync } from 'node:fs';
 import { mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,7 +10,6 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeMachine, FORMAT, median, type Report, type Timeline } from '../src/bench/report/index.js';
 import { Henge } from '../src/index.js';
-import { hengeVersion } from './report/report.js';
 import { cycleOf, LASTING, RF, settled } from './soak/changes.js';
 import { type Failure, RATE, SAMPLE_MS, SoakClient, type Totals } from './soak/client.js';
 import { driftCases, driftCurves, driftNotes, type Reading } from './soak/drift.js';
@@ -18,6 +18,7 @@ import type { Context } from './suite.js';
 import { BenchCluster } from './targets/cluster.js';
 import { total } from './targets/copies.js';
 import { descendants } from './targets/process.js';
+import { hengeVersion } from './versions.js';
 
 const MIB = 1024 * 1024;
 const MEMORY_MIB = 64;

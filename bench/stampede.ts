@@ -4,8 +4,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Asked, AskingProcess, CALLERS, LOAD_MS } from './load/asking-process.js';
-import type { Measurement } from './report/figure.js';
-import type { Context, Suite } from './suite.js';
+import type { Context, Measurement, Suite } from './suite.js';
 import { BenchCluster } from './targets/cluster.js';
 
 const PROCESSES = 4;

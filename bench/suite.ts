@@ -5,7 +5,9 @@
  * warm or busy slows both. The suite returns its measurements; the report computes medians and ratios and checks the
  * goals.
  */
-import type { Measurement } from './report/figure.js';
+import type { Measurement } from '../src/bench/report/index.js';
+
+export type { Measurement };
 
 export interface Suite {
   readonly name: string;

@@ -6,9 +6,9 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { generate } from '../src/bench/load/index.js';
+import { median } from '../src/bench/report/index.js';
 import { type ConnectOptions, Henge } from '../src/index.js';
-import { type Measurement, median } from './report/figure.js';
-import { alternate, type Context, measureCases, type Suite } from './suite.js';
+import { alternate, type Context, type Measurement, measureCases, type Suite } from './suite.js';
 import { BenchCluster } from './targets/cluster.js';
 
 const VALUE = 'v'.repeat(100);

@@ -3,16 +3,16 @@
  * Henge's client and 64 calls in flight. The other is the native load generator with 50 connections and 1 or 32
  * requests in flight on each, which also measures redis-server.
  */
+
 import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { formatNumber } from '../src/bench/report/index.js';
 import { fill, load } from './load/native.js';
 import { runRound } from './load/round.js';
 import { MAIN } from './paths.js';
-import type { Measurement } from './report/figure.js';
-import { formatNumber } from './report/table.js';
-import { alternate, type Context, type Suite } from './suite.js';
+import { alternate, type Context, type Measurement, type Suite } from './suite.js';
 import type { Target } from './targets/process.js';
 import { CORES, installed, start, type TlsFiles } from './targets/targets.js';
 

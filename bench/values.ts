@@ -6,13 +6,14 @@
  * The fastest peer is chosen for each case. Henge has its default options, without compression. Each round is a fresh
  * process that runs all cases in turn. The suite uses the `node` and the `redis-server` in PATH.
  */
+
+import { median } from '../src/bench/report/index.js';
 import type { DriverName } from './load/driver.js';
 import { runValueRound, type ValueCase } from './load/value-round.js';
-import { type Measurement, median } from './report/figure.js';
-import { packageVersion } from './report/report.js';
-import { alternate, type Context, type Suite } from './suite.js';
+import { alternate, type Context, type Measurement, type Suite } from './suite.js';
 import { versionOf } from './targets/process.js';
 import { CORES, installed, start } from './targets/targets.js';
+import { packageVersion } from './versions.js';
 
 /** Keys far outnumber the calls in flight, so that few reads of one key can share a request. */
 const CASES: readonly ValueCase[] = [

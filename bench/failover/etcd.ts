@@ -6,8 +6,7 @@
  */
 import type { Phase } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
-import type { Measurement } from '../report/figure.js';
-import type { Context } from '../suite.js';
+import type { Context, Measurement } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import { logged } from '../targets/daemon.js';
 import { startEtcd } from '../targets/etcd.js';

@@ -8,8 +8,7 @@
 import type { Verdict } from '../load/ledger.js';
 import type { Phase } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
-import type { Measurement } from '../report/figure.js';
-import type { Context } from '../suite.js';
+import type { Context, Measurement } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import { startEtcd } from '../targets/etcd.js';
 import { figure, LOAD, ratePerSecond, sleep, sum, tell, tellOfEpochs, WARM_UP_MS } from './load.js';

@@ -1,8 +1,7 @@
 /** The load that all cases of this suite use, and the functions that report and sum up its phases. */
+import { formatNumber } from '../../src/bench/report/index.js';
 import type { PacedOptions, Phase } from '../load/paced.js';
-import type { Measurement } from '../report/figure.js';
-import { formatNumber } from '../report/table.js';
-import type { Context } from '../suite.js';
+import type { Context, Measurement } from '../suite.js';
 import type { BenchCluster } from '../targets/cluster.js';
 
 export const LEASE_MS = 3_000;

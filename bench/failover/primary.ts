@@ -3,8 +3,7 @@
  * daemon takes over their memory. Callers must notice nothing.
  */
 import { PacedProcess } from '../load/paced-process.js';
-import type { Measurement } from '../report/figure.js';
-import type { Context } from '../suite.js';
+import type { Context, Measurement } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import { figure, LEASE_MS, LOAD, ratePerSecond, sleep, sum, tell, WARM_UP_MS } from './load.js';
 

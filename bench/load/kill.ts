@@ -7,8 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { generate, inLanes } from '../../src/bench/load/index.js';
 import { Henge, HengeError } from '../../src/index.js';
-import type { Measurement } from '../report/figure.js';
-import type { Context } from '../suite.js';
+import type { Context, Measurement } from '../suite.js';
 import { type start, start as startTarget } from '../targets/targets.js';
 
 /** Several clients, so that every worker has connections when it is killed. */

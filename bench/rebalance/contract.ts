@@ -11,14 +11,13 @@
  * The client is a real-time process where it may be one, like a client with a machine of its own. The mixed load runs
  * again as `ordinary`, from a client without priority that competes with the nodes for the cores.
  */
+import { formatNumber } from '../../src/bench/report/index.js';
 import { failed, figure, ratePerSecond, sleep, sum, tell } from '../failover/load.js';
 import type { Verdict } from '../load/ledger.js';
 import type { PacedOptions, Phase } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
 import { runRound } from '../load/round.js';
-import type { Measurement } from '../report/figure.js';
-import { formatNumber } from '../report/table.js';
-import type { Context } from '../suite.js';
+import type { Context, Measurement } from '../suite.js';
 import type { BenchCluster } from '../targets/cluster.js';
 import { begun, ended, filledCluster } from './change.js';
 import { copiesMoved, KINDS, type Kind, movingSlots, RF } from './kinds.js';

@@ -5,12 +5,11 @@
  * No call may fail, reads must find as much as before, and nodes must only be sent what was written while they were
  * away.
  */
+import { formatNumber } from '../../src/bench/report/index.js';
 import { failed, figure, sleep, sum, tell, WARM_UP_MS } from '../failover/load.js';
 import type { PacedOptions, Phase } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
-import type { Measurement } from '../report/figure.js';
-import { formatNumber } from '../report/table.js';
-import type { Context } from '../suite.js';
+import type { Context, Measurement } from '../suite.js';
 import type { BenchCluster } from '../targets/cluster.js';
 import { total, wholeAgain } from '../targets/copies.js';
 import type { LogLine } from '../targets/daemon.js';

@@ -7,14 +7,13 @@
  * The result counts the items that the new node has at the end.
  */
 
+import { formatNumber } from '../../src/bench/report/index.js';
 import { sleep, tell, WARM_UP_MS } from '../failover/load.js';
 import { keyOf } from '../load/closed.js';
 import { VALUE_BYTES } from '../load/driver.js';
 import type { PacedOptions } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
-import type { Measurement } from '../report/figure.js';
-import { formatNumber } from '../report/table.js';
-import type { Context } from '../suite.js';
+import type { Context, Measurement } from '../suite.js';
 import { isInstalled, versionOf } from '../targets/process.js';
 import { RedisCluster } from '../targets/redis-cluster.js';
 import { begun, ended, filledCluster } from './change.js';

@@ -1,7 +1,6 @@
 /** `redis-benchmark -t set,get,incr -c 50` on one node and on Redis, under the equal conditions of `compare`. */
 import { findProgram, HENGE, INSTALL, startServers } from '../compare/contenders/index.js';
-import type { Measurement } from '../report/figure.js';
-import type { Case } from '../suite.js';
+import type { Case, Measurement } from '../suite.js';
 import { freePort, isInstalled } from '../targets/process.js';
 import { match, type Side, TESTS } from './redis-benchmark.js';
 

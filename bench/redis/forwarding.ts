@@ -2,14 +2,14 @@
  * The same pipelined load at the leader of its keys, and at another node that forwards it. The entry has so little
  * weight that it leads almost no slot. On a machine with two cores both nodes share one.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { formatNumber } from '../../src/bench/report/index.js';
 import { Henge } from '../../src/index.js';
 import { SLOTS } from '../../src/ring/index.js';
 import { HENGE, startServers } from '../compare/contenders/index.js';
 import { runRound } from '../load/round.js';
-import type { Measurement } from '../report/figure.js';
-import { formatNumber } from '../report/table.js';
-import { alternate, type Case, type Context } from '../suite.js';
+import { alternate, type Case, type Context, type Measurement } from '../suite.js';
 import type { BenchCluster } from '../targets/cluster.js';
 import { total } from '../targets/copies.js';
 import type { Node } from '../targets/node.js';

@@ -1,10 +1,10 @@
 /** Runs Redis' own load generator, and compares two sides under it in alternating rounds. */
+
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
+import { formatNumber } from '../../src/bench/report/index.js';
 import { loadCommand, type Servers } from '../compare/contenders/index.js';
-import type { Measurement } from '../report/figure.js';
-import { formatNumber } from '../report/table.js';
-import { alternate, type Context } from '../suite.js';
+import { alternate, type Context, type Measurement } from '../suite.js';
 
 export const TESTS = ['set', 'get', 'incr'] as const;
 

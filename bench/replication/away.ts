@@ -6,6 +6,7 @@
  * size of what it missed: the newest version of each of its keys that was written meanwhile. New writes during the
  * catch-up reach it as usual, and do not count on either side.
  */
+import { formatNumber } from '../../src/bench/report/index.js';
 import { whereIs } from '../../src/cli/report.js';
 import { Henge } from '../../src/index.js';
 import { ITEM_RECORD_BYTES } from '../../src/protocol/index.js';
@@ -14,9 +15,7 @@ import { VALUE_BYTES } from '../load/driver.js';
 import { keyName, type PacedOptions } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
 import { sentSince } from '../rebalance/restart.js';
-import type { Measurement } from '../report/figure.js';
-import { formatNumber } from '../report/table.js';
-import type { Context } from '../suite.js';
+import type { Context, Measurement } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import { total } from '../targets/copies.js';
 import { type LogLine, logged } from '../targets/daemon.js';

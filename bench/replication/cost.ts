@@ -2,12 +2,11 @@
  * The cost of copies: CPU time of the client and of the leader, and the time of a write. The load is a closed loop of
  * writes with 100-byte values.
  */
+import { formatNumber } from '../../src/bench/report/index.js';
 import type { AckLevel } from '../../src/index.js';
 import type { ClosedResult } from '../load/closed.js';
 import { type Round, runRound } from '../load/round.js';
-import type { Measurement } from '../report/figure.js';
-import { formatNumber } from '../report/table.js';
-import { alternate, type Context } from '../suite.js';
+import { alternate, type Context, type Measurement } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import { CORES } from '../targets/targets.js';
 

@@ -2,11 +2,10 @@
  * A fourth node joins under 5,000 calls a second: how fast its copies arrive, and what callers notice. The time runs
  * from the publishing of the change to its end. The p99 of that time is compared with the seconds before it.
  */
+import { formatNumber } from '../../src/bench/report/index.js';
 import { failed, figure, sleep, sum, tell, WARM_UP_MS } from '../failover/load.js';
 import { begun } from '../rebalance/change.js';
-import type { Measurement } from '../report/figure.js';
-import { formatNumber } from '../report/table.js';
-import type { Context } from '../suite.js';
+import type { Context, Measurement } from '../suite.js';
 import { total } from '../targets/copies.js';
 import { delayedNetwork } from './delay.js';
 import { KeySet } from './keys.js';

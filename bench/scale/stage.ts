@@ -1,11 +1,12 @@
 /** A filled cluster under a light load, and what the cases of the suite do with it. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { formatNumber } from '../../src/bench/report/index.js';
 import { Henge } from '../../src/index.js';
 import { sum } from '../failover/load.js';
 import type { PacedOptions } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
 import { ended } from '../rebalance/change.js';
-import { formatNumber } from '../report/table.js';
 import type { Context } from '../suite.js';
 import { BenchCluster, type ClusterOptions } from '../targets/cluster.js';
 import { total, wholeAgain } from '../targets/copies.js';

@@ -10,10 +10,9 @@
  *
  * All keys were acknowledged by both copies, so not even the kill may lose one.
  */
+import { formatNumber } from '../../src/bench/report/index.js';
 import { failed, figure, tell } from '../failover/load.js';
-import type { Measurement } from '../report/figure.js';
-import { formatNumber } from '../report/table.js';
-import type { Context } from '../suite.js';
+import type { Context, Measurement } from '../suite.js';
 import { KeySet } from './keys.js';
 import { Stage, since } from './stage.js';
 

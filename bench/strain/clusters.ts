@@ -2,11 +2,11 @@
  * One Node client on three nodes of Henge, and on a Redis Cluster of three masters. Values have 100 bytes. Each figure
  * compares Henge with the client of Redis that was fastest.
  */
+
 import type { LoadResult } from '../../src/bench/load/index.js';
+import { formatNumber, median } from '../../src/bench/report/index.js';
 import { Henge } from '../../src/index.js';
-import { type Measurement, median } from '../report/figure.js';
-import { formatNumber } from '../report/table.js';
-import { alternate, type Context } from '../suite.js';
+import { alternate, type Context, type Measurement } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import { wholeAgain } from '../targets/copies.js';
 import { onCore } from '../targets/process.js';

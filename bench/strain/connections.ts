@@ -2,11 +2,11 @@
  * One node with 10,000 connections, each with one request in flight, under the native load generator: 90 % gets and
  * 10 % sets of 100-byte values. Every server has one worker thread.
  */
+
 import { readFileSync } from 'node:fs';
+import { formatNumber } from '../../src/bench/report/index.js';
 import { fill, type LoadResult, load } from '../load/native.js';
-import type { Measurement } from '../report/figure.js';
-import { formatNumber } from '../report/table.js';
-import { alternate, type Context } from '../suite.js';
+import { alternate, type Context, type Measurement } from '../suite.js';
 import { freePort, launch, type Target } from '../targets/process.js';
 import { CORES, installed, start, type TargetName } from '../targets/targets.js';
 

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findProgram, PEERS } from '../../bench/compare/contenders/index.js';
 import { fill } from '../../bench/load/native.js';
 import { compiledScript } from '../../bench/paths.js';
-import type { Report } from '../../bench/report/report.js';
+import type { SuiteReport } from '../../bench/suite-report.js';
 import { descendants } from '../../bench/targets/process.js';
 import { readReport } from '../../src/bench/report/index.js';
 import { TestAuthority } from '../support/certificates.js';
@@ -35,7 +35,7 @@ test('a suite prints a table and writes its figures as JSON', { timeout: RUN_MS_
 
   const { stdout } = await bench('ring', '--quick', '--json', file);
 
-  const report = JSON.parse(await readFile(file, 'utf8')) as Report;
+  const report = JSON.parse(await readFile(file, 'utf8')) as SuiteReport;
   expect(report).toMatchObject({
     suite: 'ring',
     at: expect.stringMatching(/^\d{4}-\d{2}-\d{2}T[\d:.]+Z$/),
@@ -63,7 +63,7 @@ test('the slot table meets its goals for evenness and movement', { timeout: RUN_
 
   await bench('ring', '--quick', '--json', file);
 
-  const { figures } = JSON.parse(await readFile(file, 'utf8')) as Report;
+  const { figures } = JSON.parse(await readFile(file, 'utf8')) as SuiteReport;
   const exact = figures.filter(({ id }) => ['ring.peakToMean', 'ring.joinMoves32', 'ring.joinMoves100'].includes(id));
   expect(exact.map(({ isHeld }) => isHeld)).toEqual([true, true, true]);
 });
@@ -125,7 +125,7 @@ describe('the compiled harness', () => {
     [['compare', '--html', 'no/such/report.html'], 'there is no folder no/such'],
     [['soak', '--minutes', 'ten'], '--minutes takes a number'],
     [['diff', 'one.json'], 'diff takes 2 arguments'],
-    [['ring', '--html', 'ring.html'], 'ring does not take --html'],
+    [['ring', '--minutes', '1'], 'ring does not take --minutes'],
   ])('refuses %j before it runs', async (words, problem) => {
     const running = promisify(execFile)(process.execPath, [main, ...words], { cwd: folder });
     await expect(running).rejects.toMatchObject({ code: 2, stderr: expect.stringContaining(problem) });

@@ -1,9 +1,10 @@
 /** Finds the server programs: the newest of each product on PATH and in node_modules/.cache. */
+
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { MAIN, ROOT } from '../../paths.js';
-import { hengeVersion } from '../../report/report.js';
+import { hengeVersion } from '../../versions.js';
 
 export const PEERS = ['redis', 'valkey', 'memcached'] as const;
 export type Peer = (typeof PEERS)[number];

@@ -1,6 +1,7 @@
 /** The parts that measure rate, latency and CPU time: every workload on one node, and on three with two copies. */
+
 import { formatNumber } from '../../../src/bench/report/index.js';
-import { packageVersion } from '../../report/report.js';
+import { packageVersion } from '../../versions.js';
 import { CLIENTS, canRun, clientsOf, coresFor, type Shape } from '../contenders/index.js';
 import { type CompareContext, type Part, type PartResult, within } from '../part.js';
 import { type Match, playMatch } from './match.js';

@@ -8,6 +8,7 @@ import { type Report, verdictOf } from '../report/index.js';
 import { caseSections } from './cases.js';
 import { curveSections } from './curves.js';
 import type { Section } from './figure.js';
+import { goalSections } from './goals.js';
 import { html, Markup } from './markup.js';
 import { methodSection } from './method.js';
 import { timelineSections } from './timelines.js';
@@ -17,6 +18,7 @@ const TITLES: Readonly<Record<Report['kind'], string>> = {
   compare: 'Henge against its peers',
   cluster: 'Benchmark of a Henge cluster',
   soak: 'Soak test of Henge',
+  suite: 'Benchmark suite of Henge',
 };
 
 /** Metrics of cases and kinds of curves, in the order of their sections. */
@@ -26,6 +28,7 @@ export function renderHtml(report: Report): string {
   const verdict = verdictOf(report);
   const figures = new Map([...caseSections(report, verdict), ...curveSections(report)]);
   const sections = [
+    ...goalSections(report),
     ...ORDER.flatMap((key) => figures.get(key) ?? []),
     ...timelineSections(report),
     methodSection(report),

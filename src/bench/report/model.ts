@@ -1,5 +1,5 @@
 /**
- * The report of a benchmark, as plain JSON. `npm run bench -- compare`, `soak` and `henge bench` all write it.
+ * The report of a benchmark, as plain JSON. Every command of `npm run bench` and `henge bench` write it.
  *
  * A report holds what was measured, round by round, and no conclusion: readers derive the verdict from the rounds.
  * Every string may come from a user's file, so each renderer escapes it for its own medium.
@@ -11,7 +11,9 @@ export const FORMAT = 1;
 export interface Report {
   readonly format: typeof FORMAT;
   /** `cluster` is the report of `henge bench`. */
-  readonly kind: 'compare' | 'cluster' | 'soak';
+  readonly kind: 'compare' | 'cluster' | 'soak' | 'suite';
+  /** The name of a suite, as it was asked for. */
+  readonly suite?: string;
   /** ISO 8601, UTC. */
   readonly at: string;
   readonly command: string;
@@ -38,7 +40,10 @@ export interface Contender {
   /** Short, and different for each contender of a case: `Redis 8.8 with ioredis`. */
   readonly name: string;
   readonly isHenge: boolean;
+  /** A yardstick and no rival, such as the same node without TLS. It has no part in the verdict. */
+  readonly isBaseline?: boolean;
   readonly server: string;
+  /** In a suite these vary from case to case: the client is empty, and nodes and copies are 0. */
   readonly client: string;
   readonly nodes: number;
   readonly copies: number;
@@ -66,7 +71,8 @@ export interface Case {
   readonly metric: Metric;
   /** Follows the number: `calls/s`, `ms`, `µs`, `bytes`. */
   readonly unit: string;
-  readonly better: 'higher' | 'lower';
+  /** `neither` is for a figure that only informs, such as a number of attempts. */
+  readonly better: 'higher' | 'lower' | 'neither';
   readonly copies: number;
   /** Finite values, one per round. Round i of all contenders ran back to back. */
   readonly rounds: Readonly<Record<ContenderId, readonly number[]>>;
@@ -74,6 +80,10 @@ export interface Case {
   readonly isExact?: boolean;
   /** Failed calls in all rounds. Only one of the cases that share their rounds has them. */
   readonly failures?: Readonly<Record<ContenderId, number>>;
+  /** The two sides of a suite's ratio. `rounds` has the ratios of a converted file, which lacks one side's rounds. */
+  readonly ratio?: { readonly of: ContenderId; readonly to: ContenderId; readonly rounds?: readonly number[] };
+  /** A bound on the median of the first contender in `rounds`, or on the ratio: `at most 20`, `at least 1.5 x`. */
+  readonly goal?: string;
 }
 
 export interface Axis {

@@ -1,6 +1,7 @@
 /** Reads a report from a file, and checks all of it, so that renderers can trust its shape. */
 import { readFile } from 'node:fs/promises';
 import { z } from 'zod';
+import { FIGURES, MACHINE, TOTALS } from './convert.js';
 import { FORMAT, type Report } from './model.js';
 import { printable } from './wording.js';
 
@@ -17,7 +18,7 @@ export async function readReport(path: string): Promise<Report> {
   return parseReport(await readJson(path), path);
 }
 
-export async function readJson(path: string): Promise<unknown> {
+async function readJson(path: string): Promise<unknown> {
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     throw new ReportError(path, error.code === 'ENOENT' ? 'there is no such file' : `cannot read it: ${error.message}`);
   });
@@ -31,6 +32,16 @@ export async function readJson(path: string): Promise<unknown> {
 
 /** Fields that this version does not know are ignored. `path` names the source in errors. */
 export function parseReport(json: unknown, path: string): Report {
+  const report = shaped(json, path);
+  const flaw = flawOf(report);
+  if (flaw !== undefined) throw new ReportError(path, `the report is damaged: ${flaw}`);
+  return report;
+}
+
+function shaped(json: unknown, path: string): Report {
+  const has = (field: string) => typeof json === 'object' && json !== null && field in json;
+  if (!has('format') && has('suite')) return checked(FIGURES, json, path);
+  if (!has('format') && has('perSecond')) return checked(TOTALS, json, path);
   const format = z.object({ format: z.number() }).safeParse(json).data?.format;
   if (format === undefined) {
     throw new ReportError(path, 'this is not a benchmark report; the option --json of a benchmark writes one');
@@ -39,14 +50,11 @@ export function parseReport(json: unknown, path: string): Report {
     throw new ReportError(path, `the report has format ${format}, and this version of Henge reads format ${FORMAT}`);
   }
   // The types differ only in that zod lets an optional field be undefined, which JSON cannot express.
-  const report = checked(REPORT, json, path) as Report;
-  const flaw = flawOf(report);
-  if (flaw !== undefined) throw new ReportError(path, `the report is damaged: ${flaw}`);
-  return report;
+  return checked(REPORT, json, path) as Report;
 }
 
 /** Throws a ReportError that names the first wrong field. */
-export function checked<Value>(schema: z.ZodType<Value>, json: unknown, path: string): Value {
+function checked<Value>(schema: z.ZodType<Value>, json: unknown, path: string): Value {
   const result = schema.safeParse(json);
   if (result.success) return result.data;
   const [first] = result.error.issues.map((issue) => `${z.core.toDotPath(issue.path)}: ${issue.message}`);
@@ -73,11 +81,10 @@ const count = z.number().nonnegative();
 const words = z.record(text, text);
 const axis = z.object({ label: text, unit: text, scale: z.enum(['linear', 'log']).optional() });
 
-export const MACHINE = z.object({ cpu: text, cores: count, memoryBytes: count, system: text });
-
 const REPORT = z.object({
   format: z.literal(FORMAT),
-  kind: z.enum(['compare', 'cluster', 'soak']),
+  kind: z.enum(['compare', 'cluster', 'soak', 'suite']),
+  suite: text.optional(),
   at: text,
   command: text,
   isQuick: z.boolean(),
@@ -89,6 +96,7 @@ const REPORT = z.object({
       id: text,
       name: text,
       isHenge: z.boolean(),
+      isBaseline: z.boolean().optional(),
       server: text,
       client: text,
       nodes: count,
@@ -104,11 +112,13 @@ const REPORT = z.object({
       title: text,
       metric: text,
       unit: text,
-      better: z.enum(['higher', 'lower']),
+      better: z.enum(['higher', 'lower', 'neither']),
       copies: count,
       rounds: z.record(text, z.array(number)),
       isExact: z.boolean().optional(),
       failures: z.record(text, count).optional(),
+      ratio: z.object({ of: text, to: text, rounds: z.array(number).optional() }).optional(),
+      goal: text.optional(),
     }),
   ),
   curves: z.array(

@@ -1,4 +1,5 @@
 /** A report for the terminal: the figures first and the verdict last, where the eye is when the run ends. */
+import { GOAL_TITLES, goalRows } from './figures.js';
 import type { Case, Report } from './model.js';
 import { RULE } from './statistics.js';
 import { type Finding, nameOf, standingsOf, timelineName, verdictOf } from './verdict.js';
@@ -21,6 +22,7 @@ export function renderText(report: Report): string {
     ...section('Versions', columns(Object.entries(report.versions), 2)),
     ...section('Settings', columns(formatSettings(report.settings), 2)),
     ...section('Medians', medians(report)),
+    ...section('Ratios and goals', titled(GOAL_TITLES, goalRows(report.cases), 3)),
     ...section('Membership changes', changes(report)),
     ...section('Drift', drifts(report)),
     ...section('Notes', report.notes ?? []),
@@ -70,8 +72,8 @@ function drifts(report: Report): string[] {
   return titled(['curve', 'series', 'first', 'last', 'lowest', 'highest'], rows);
 }
 
-function titled(titles: readonly string[], rows: readonly (readonly string[])[]): string[] {
-  return rows.length === 0 ? [] : columns([titles, ...rows], 2);
+function titled(titles: readonly string[], rows: readonly (readonly string[])[], textColumns = 2): string[] {
+  return rows.length === 0 ? [] : columns([titles, ...rows], textColumns);
 }
 
 function verdictLines(report: Report): string[] {

@@ -90,7 +90,7 @@ export function timelineName(report: Report, { contender, label }: Timeline): st
 }
 
 function findingOf(report: Report, measured: Case): Finding | undefined {
-  const listed = standingsOf(report, measured);
+  const listed = standingsOf(report, measured).filter(({ contender }) => contender.isBaseline !== true);
   // The first Henge is judged, never the best of several. Another one is a peer only if the report has no other.
   const henge = listed.find(({ contender }) => contender.isHenge);
   if (henge === undefined) return undefined;

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
 import { diffFiles } from '../../../bench/diff.js';
-import { type Measurement, toFigure } from '../../../bench/report/figure.js';
-import { ReportError, readReport, renderText } from '../../../src/bench/report/index.js';
+import { reportOf as suiteOf } from '../../../bench/suite-report.js';
+import { type Measurement, ReportError, readReport, renderText } from '../../../src/bench/report/index.js';
 import { parseReport } from '../../../src/bench/report/read.js';
 import { around, rateCase, reportOf, timeline } from '../../support/bench-report.js';
 
@@ -98,6 +98,11 @@ describe('a diff', () => {
     expect(text).toMatch(/3 figures: 1 slower or worse, 1 faster or better, 1 with no difference\.$/);
   });
 
+  test('calls a change inconclusive if its interval is wide', async () => {
+    const noisy = (rate: number) => reportOf([rateCase({ henge: [rate / 2, rate, rate * 2] })]);
+    expect(sectionOf(await diff(noisy(100), noisy(150)), 'Inconclusive')).toMatch(/\+50 % +-\d+ % to \+\d+ %/);
+  });
+
   test('warns of another machine, other settings and versions, and peers that changed too', async () => {
     const at = (speed: number) => [rateCase({ henge: around(speed), peer: around(speed) })];
     const changes = {
@@ -117,10 +122,11 @@ describe('a diff', () => {
     expect(sectionOf(text, 'Cannot tell')).toMatch(/lost writes +0 +9/);
   });
 
-  const suite = (measurements: Measurement[], isReleased = false) => ({
-    ...{ suite: 'node', at: REPORT.at, machine: REPORT.machine, versions: {} },
-    figures: measurements.map((one) => ({ ...toFigure(one, 'node'), ...(isReleased && { values: undefined }) })),
-  });
+  const suite = (measurements: Measurement[], isReleased = false) => {
+    const run = { suite: 'node', at: REPORT.at, machine: REPORT.machine, versions: {} };
+    const report = suiteOf({ ...run, command: 'node', isQuick: false }, measurements);
+    return isReleased ? { ...run, figures: report.figures.map((one) => ({ ...one, values: undefined })) } : report;
+  };
   const against = { name: 'redis', values: around(10) };
   const node = (rate: number, cpu: number): Measurement[] => [
     { id: 'node.depth1', unit: 'ops/s', values: around(rate), against },

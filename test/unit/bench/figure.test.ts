@@ -1,6 +1,14 @@
 import { describe, expect, test } from 'vitest';
-import { geometricMean, median, spread, toFigure } from '../../../bench/report/figure.js';
-import { goalOf } from '../../../bench/report/goals.js';
+import { goalOf } from '../../../bench/goals.js';
+import { geometricMean } from '../../../bench/hits.js';
+import { reportOf } from '../../../bench/suite-report.js';
+import { describeMachine, type Figure, type Measurement } from '../../../src/bench/report/index.js';
+import { median, spread } from '../../../src/bench/report/statistics.js';
+
+function toFigure(measurement: Measurement, command: string): Figure {
+  const run = { suite: 'node', at: '', command, isQuick: false, machine: describeMachine(), versions: {} };
+  return reportOf(run, [measurement]).figures[0] as Figure;
+}
 
 describe('the numbers of a report', () => {
   test('the median is the middle value, whatever the order', () => {
@@ -69,7 +77,7 @@ describe('a figure', () => {
   });
 
   test('it is compared with the goal of its id', () => {
-    expect(toFigure(measurement, 'command')).toMatchObject({ goal: goalOf(measurement.id)?.text, isHeld: false });
+    expect(toFigure(measurement, 'command')).toMatchObject({ goal: goalOf(measurement.id), isHeld: false });
     const faster = { ...measurement, values: [10_000, 20_000, 30_000] };
     expect(toFigure(faster, 'command').isHeld).toBe(true);
   });

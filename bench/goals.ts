@@ -1,10 +1,8 @@
 /** The goals by the figures' ids; each suite explains its figures. A figure without a goal only informs. */
-import { HEAVY_COMMANDS } from '../redis/heavy-commands.js';
+import { HEAVY_COMMANDS } from './redis/heavy-commands.js';
 
-export interface Goal {
-  readonly text: string;
-  isHeldBy(value: number, ratio: number | null): boolean;
-}
+/** A bound on a figure's value, or with ` x` on its ratio. */
+type Goal = `at ${'least' | 'most'} ${string}`;
 
 const GOALS: ReadonlyMap<string, Goal> = new Map([
   ['client.inflight64', ratioAtLeast(3.5)],
@@ -152,7 +150,7 @@ function scaleGoals(): [string, Goal][] {
     counts.map((count): [string, Goal] => [`scale.${name}.${count}`, valueAtMost(0)]);
   return [
     ...['join', 'delayed'].flatMap((name): [string, Goal][] => [
-      [`scale.${name}.speed`, { text: 'at least 150,000', isHeldBy: (value) => value >= 150_000 }],
+      [`scale.${name}.speed`, 'at least 150,000'],
       [`scale.${name}.p99`, ratioAtMost(2)],
       ...none(name, ['failed', 'missing']),
     ]),
@@ -169,13 +167,13 @@ function outageGoals(): [string, Goal][] {
 }
 
 function ratioAtLeast(limit: number): Goal {
-  return { text: `at least ${limit} x`, isHeldBy: (_value, ratio) => ratio !== null && ratio >= limit };
+  return `at least ${limit} x`;
 }
 
 function ratioAtMost(limit: number): Goal {
-  return { text: `at most ${limit} x`, isHeldBy: (_value, ratio) => ratio !== null && ratio <= limit };
+  return `at most ${limit} x`;
 }
 
 function valueAtMost(limit: number): Goal {
-  return { text: `at most ${limit}`, isHeldBy: (value) => value <= limit };
+  return `at most ${limit}`;
 }

@@ -1,22 +1,8 @@
-/** The whole result of a suite: the figures, the machine, and the versions of all programs. */
+/** The versions of Henge and of npm packages, for a report. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describeMachine, type Machine } from '../../src/bench/report/machine.js';
-import { ROOT } from '../paths.js';
-import type { Figure } from './figure.js';
-
-export { describeMachine };
-
-export interface Report {
-  readonly suite: string;
-  /** ISO 8601, UTC. */
-  readonly at: string;
-  readonly machine: Machine;
-  /** Versions of all programs, Node and Henge included. Programs that are not installed are left out. */
-  readonly versions: Readonly<Record<string, string>>;
-  readonly figures: readonly Figure[];
-}
+import { ROOT } from './paths.js';
 
 /** Version of an installed npm package; undefined if it is not installed. */
 export function packageVersion(name: string): string | undefined {

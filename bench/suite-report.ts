@@ -1,0 +1,20 @@
+/** The report of a suite: its measurements as cases with their goals, and as `figures` for scripts. */
+import { caseOf, type Figure, figureOf, type Report, type SuiteRun, suiteReport } from '../src/bench/report/index.js';
+import { goalOf } from './goals.js';
+import type { Measurement } from './suite.js';
+
+export interface SuiteReport extends Report {
+  readonly figures: readonly Figure[];
+}
+
+/** Throws a RangeError if a side has no rounds or the sides differ in their number, which is a bug in the suite. */
+export function reportOf(run: SuiteRun, measurements: readonly Measurement[]): SuiteReport {
+  for (const { id, values, against } of measurements) {
+    if (values.length === 0) throw new RangeError(`${id} was measured in no round`);
+    if (against !== undefined && against.values.length !== values.length) {
+      throw new RangeError(`${id} has ${values.length} rounds of ours and ${against.values.length} of theirs`);
+    }
+  }
+  const cases = measurements.map((measurement) => caseOf(measurement, goalOf(measurement.id)));
+  return { ...suiteReport(run, cases), figures: cases.map((measured) => figureOf(measured, run.command)) };
+}
