@@ -74,7 +74,7 @@ async function demonstrate(cluster: DemoCluster, stopped: AbortSignal): Promise<
   const frame = await show.end();
   const judged = await verification.end();
 
-  const verdict = await verify(cluster.client, traffic.acknowledged, traffic.visited);
+  const verdict = await verify(cluster.client, traffic);
   const { nodes } = await readCluster(cluster.client);
   const memory = {
     items: nodes.reduce((sum, node) => sum + node.items, 0),

@@ -5,7 +5,9 @@
  * there at the end, whatever died meanwhile. A write whose connection broke may have been applied, so the client does
  * not repeat it by itself. This application may repeat it, because the same signature twice is still one signature.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Ledger } from '../src/bench/ledger/index.js';
 import { Latencies } from '../src/bench/load/latencies.js';
 import { type Henge, HengeError } from '../src/index.js';
 import { weightedDraw } from './draw.js';
@@ -22,7 +24,7 @@ const LOOKUPS_PER_SIGNATURE = 20;
 const WRITES_MAX = 20;
 const WRITE_PAUSE_MS = 100;
 
-export interface Signature {
+interface Signature {
   readonly number: number;
   readonly city: string;
 }
@@ -63,8 +65,9 @@ export class Traffic {
   readonly latencies = new Latencies();
   readonly hitLatencies = new Latencies();
   readonly missLatencies = new Latencies();
-  /** Signatures that the cluster has acknowledged. */
-  readonly acknowledged: Signature[] = [];
+  /** All signatures by their numbers, and which of them the cluster has acknowledged. */
+  readonly signatures: Signature[] = [];
+  readonly ledger = new Ledger();
   /** Cities that were looked up, by index. */
   readonly visited = new Set<number>();
 
@@ -72,7 +75,6 @@ export class Traffic {
   private readonly origin: Origin;
   private readonly drawCity = weightedDraw(POPULATIONS, Math.random);
   private readonly loading = new Set<number>();
-  private signaturesBegun = 0;
   private isWatched: (key: string) => boolean = () => false;
   private longestMs = 0;
 
@@ -135,20 +137,27 @@ export class Traffic {
   }
 
   private async sign(city: CityRecord): Promise<void> {
-    const signature: Signature = { number: this.signaturesBegun++, city: city.name };
+    const signature: Signature = { number: this.signatures.length, city: city.name };
     const key = signatureKey(signature.number);
     const begin = performance.now();
+    this.signatures.push(signature);
+    try {
+      await this.ledger.write(signature.number, 'set', () => this.writePatiently(key, signature));
+      this.tally.signatures++;
+      if (this.isWatched(key)) this.longestMs = Math.max(this.longestMs, performance.now() - begin);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  private async writePatiently(key: string, signature: Signature): Promise<void> {
     for (let writes = 1; ; writes++) {
       try {
-        await this.cluster.set(key, signature);
-        this.tally.signatures++;
-        this.acknowledged.push(signature);
-        if (this.isWatched(key)) this.longestMs = Math.max(this.longestMs, performance.now() - begin);
-        return;
+        return await this.cluster.set(key, signature);
       } catch (error) {
         if (!(error instanceof HengeError && error.retryable) || writes === WRITES_MAX) {
-          this.fail(error);
-          return;
+          // Even if this attempt was refused, an earlier one may have been applied.
+          throw writes === 1 ? error : new Error((error as Error).message, { cause: error });
         }
         this.tally.repeats++;
         await sleep(WRITE_PAUSE_MS);

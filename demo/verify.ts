@@ -7,7 +7,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Henge } from '../src/index.js';
 import { cityAt } from './origin.js';
-import { cityKey, type Signature, signatureKey } from './traffic.js';
+import { cityKey, signatureKey, type Traffic } from './traffic.js';
 
 /** Keys read by one getMany. */
 const BATCH_KEYS = 500;
@@ -23,39 +23,26 @@ export interface Verdict {
   absentCities: number;
 }
 
-export async function verify(
-  cluster: Henge,
-  signatures: readonly Signature[],
-  cities: Iterable<number>,
-): Promise<Verdict> {
+export async function verify(cluster: Henge, { ledger, signatures, visited }: Traffic): Promise<Verdict> {
   const verdict: Verdict = { right: 0, lost: 0, wrong: 0, absentCities: 0 };
-  await compare(
-    cluster,
-    signatures,
-    (signature) => signatureKey(signature.number),
-    (signature, found) => {
-      if (found === undefined) verdict.lost++;
-      else if (isDeepStrictEqual(found, signature)) verdict.right++;
-      else verdict.wrong++;
-    },
-  );
-  await compare(cluster, [...cities], cityKey, (index, found) => {
-    if (found === undefined) verdict.absentCities++;
-    else if (isDeepStrictEqual(found, cityAt(index))) verdict.right++;
-    else verdict.wrong++;
+  const { lost, foreign } = await ledger.audit(async (number) => {
+    const found = await cluster.get(signatureKey(number));
+    if (found === undefined) return undefined;
+    if (!isDeepStrictEqual(found, signatures[number])) return Number.NaN;
+    verdict.right++;
+    return ledger.historyOf(number).lastNumber;
   });
-  return verdict;
-}
-
-async function compare<T>(
-  cluster: Henge,
-  expected: readonly T[],
-  keyOf: (item: T) => string,
-  judge: (item: T, found: unknown) => void,
-): Promise<void> {
-  for (let first = 0; first < expected.length; first += BATCH_KEYS) {
-    const batch = expected.slice(first, first + BATCH_KEYS);
-    const found = await cluster.getMany(batch.map(keyOf));
-    for (const [at, item] of batch.entries()) judge(item, found[at]);
+  verdict.lost += lost.length;
+  verdict.wrong += foreign.length;
+  const cities = [...visited];
+  for (let first = 0; first < cities.length; first += BATCH_KEYS) {
+    const batch = cities.slice(first, first + BATCH_KEYS);
+    const found = await cluster.getMany(batch.map(cityKey));
+    for (const [at, index] of batch.entries()) {
+      if (found[at] === undefined) verdict.absentCities++;
+      else if (isDeepStrictEqual(found[at], cityAt(index))) verdict.right++;
+      else verdict.wrong++;
+    }
   }
+  return verdict;
 }

@@ -5,7 +5,7 @@
  * Two times describe the slots that the dead node led. `resumed` is the longest time without an acknowledged write.
  * `slowest` is the longest time that an acknowledged write took, which includes waiting for the next epoch.
  */
-import type { Verdict } from '../load/ledger.js';
+import type { Audit } from '../../src/bench/ledger/index.js';
 import type { Phase } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
 import type { Context, Measurement } from '../suite.js';
@@ -28,7 +28,7 @@ interface Round {
 
 interface Killed {
   readonly phase: Phase;
-  readonly verdict: Verdict;
+  readonly verdict: Audit;
   readonly resumedMs: number;
   readonly slowestMs: number;
 }

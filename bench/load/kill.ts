@@ -1,10 +1,12 @@
 /**
  * What callers notice when workers are killed under load.
  *
- * Each lane owns one key and counts it up with set and get. It knows the last acknowledged number and the numbers that
- * may have been written since, so it can judge every get:
+ * Each lane owns one key and counts it up with set and get, and the key's history judges every get. `lost` counts those
+ * that found too old a value, and `mismarked` those that found a write which was reported as not applied.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { KeyHistory } from '../../src/bench/ledger/index.js';
 import { generate, inLanes } from '../../src/bench/load/index.js';
 import { Henge, HengeError } from '../../src/index.js';
 import type { Context, Measurement } from '../suite.js';
@@ -33,9 +35,7 @@ interface Counts {
 interface Lane {
   readonly client: Henge;
   readonly key: string;
-  readonly ledger: Ledger;
-  /** The last number that was tried. */
-  number: number;
+  readonly history: KeyHistory;
 }
 
 type Server = Awaited<ReturnType<typeof start>>;
@@ -49,9 +49,9 @@ export async function killFigures(context: Context): Promise<Measurement[]> {
     const client = await Henge.connect({ seeds: [`${server.host}:${server.port}`], deadlineMs: DEADLINE_MS });
     context.defer(() => client.close());
     for (let lane = 0; lane < LANES_PER_CLIENT; lane++)
-      lanes.push({ client, key: `kill:${index}:${lane}`, ledger: new Ledger(), number: 0 });
+      lanes.push({ client, key: `kill:${index}:${lane}`, history: new KeyHistory('register') });
   }
-  await inLanes(lanes, lanes.length, (lane) => run.begin(lane));
+  await inLanes(lanes, lanes.length, (lane) => run.write(lane));
   const stop = new AbortController();
   await Promise.all([
     generate({
@@ -86,21 +86,23 @@ class KilledRun {
 
   constructor(readonly counts: Counts) {}
 
-  async begin({ client, key }: Lane): Promise<void> {
-    await this.settle(() => client.set(key, '0'));
+  async write({ client, key, history }: Lane): Promise<void> {
+    const change = { kind: 'set', number: history.nextNumber() } as const;
+    const outcome = await this.settle(() => client.set(key, String(change.number)));
+    if (outcome.kind === 'done') history.acknowledged(change);
+    else if (outcome.kind === 'hung' || outcome.maybeApplied) history.maybeApplied(change);
   }
 
   async step(lane: Lane): Promise<void> {
-    const number = ++lane.number;
-    lane.ledger.wrote(number, await this.settle(() => lane.client.set(lane.key, String(number))));
+    await this.write(lane);
     await this.readBack(lane);
   }
 
-  async readBack({ client, key, ledger }: Lane): Promise<void> {
+  async readBack({ client, key, history }: Lane): Promise<void> {
     const found = await this.settle(() => client.get<string>(key));
     if (found.kind !== 'done') return;
-    const verdict = ledger.judge(found.value === undefined ? undefined : Number(found.value));
-    if (verdict !== 'right') this.counts[verdict] += 1;
+    const judgement = history.judge(found.value === undefined ? undefined : Number(found.value));
+    if (judgement !== 'right') this.counts[judgement === 'foreign' ? 'mismarked' : 'lost'] += 1;
   }
 
   private async settle<T>(call: () => Promise<T>): Promise<Outcome<T>> {
@@ -139,28 +141,4 @@ function outcomeOf<T>(call: Promise<T>): Promise<Outcome<T>> {
 async function hang<T>(): Promise<Outcome<T>> {
   await sleep(DEADLINE_MS + HANG_MS, undefined, { ref: false });
   return { kind: 'hung' };
-}
-
-/** The numbers that a lane may find in its key. */
-class Ledger {
-  private acknowledged = 0;
-  /** Numbers written after the last acknowledged one, without an acknowledgement. */
-  private readonly perhaps = new Set<number>();
-  private readonly surelyNot = new Set<number>();
-
-  wrote(number: number, outcome: Outcome<unknown>): void {
-    if (outcome.kind === 'done') {
-      this.acknowledged = number;
-      this.perhaps.clear();
-    } else if (outcome.kind === 'failed' && !outcome.maybeApplied) {
-      this.surelyNot.add(number);
-    } else {
-      this.perhaps.add(number);
-    }
-  }
-
-  judge(found: number | undefined): 'right' | 'lost' | 'mismarked' {
-    if (found !== undefined && this.surelyNot.has(found)) return 'mismarked';
-    return found === this.acknowledged || (found !== undefined && this.perhaps.has(found)) ? 'right' : 'lost';
-  }
 }

@@ -5,13 +5,13 @@
 import { type ChildProcess, fork, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
+import type { Audit } from '../../src/bench/ledger/index.js';
 import { whereIs } from '../../src/cli/report.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import { compiledScript } from '../paths.js';
 import type { Context } from '../suite.js';
 import { pinned } from '../targets/process.js';
 import { type CallersName, connectCallers } from './callers.js';
-import type { Verdict } from './ledger.js';
 import { keyNames, PacedLoad, type PacedOptions, type Phase } from './paced.js';
 
 interface Order {
@@ -23,7 +23,7 @@ interface Order {
 
 type Answer = { readonly kind: 'begun'; readonly leaders: readonly string[] } | Marked | Judged;
 type Marked = { readonly kind: 'marked'; readonly phase: Phase };
-type Judged = { readonly kind: 'judged'; readonly phase: Phase; readonly verdict: Verdict };
+type Judged = { readonly kind: 'judged'; readonly phase: Phase; readonly verdict: Audit };
 type Wish = 'mark' | 'stop';
 
 export class PacedProcess {
@@ -57,7 +57,7 @@ export class PacedProcess {
   }
 
   /** Ends the load and reads all keys. */
-  async stop(): Promise<{ readonly phase: Phase; readonly verdict: Verdict }> {
+  async stop(): Promise<{ readonly phase: Phase; readonly verdict: Audit }> {
     const answer = await this.#ask('stop');
     if (answer.kind !== 'judged') throw new Error(`the load answered ${answer.kind}`);
     return answer;

@@ -6,12 +6,13 @@
  * mark to the next. For each group of keys a phase also tells when the first and the last write was acknowledged, and
  * the longest time without one.
  */
+
+import { type Audit, Ledger, type State } from '../../src/bench/ledger/index.js';
 import { generate, inLanes, Latencies, type Outcome } from '../../src/bench/load/index.js';
 import type { AckLevel } from '../../src/index.js';
 import { slotOf } from '../../src/ring/index.js';
 import type { Callers } from './callers.js';
 import { VALUE_BYTES } from './driver.js';
-import { Ledger, type Verdict } from './ledger.js';
 
 /** Requests are issued in batches, one every PORTION_MS. */
 const PORTION_MS = 2;
@@ -50,7 +51,7 @@ export interface Phase {
   readonly failedWrites: number;
   /** Reads that replicas answered, because the leader did not. */
   readonly degraded: number;
-  /** Reads that found no value, or one older than the last write acknowledged before they began. */
+  /** Reads whose value the ledger rules out: none, an older one than was acknowledged, or one that nobody wrote. */
   readonly staleReads: number;
   readonly readMs: { readonly p50: number; readonly p99: number; readonly max: number };
   readonly writeMs: { readonly p50: number; readonly p99: number; readonly max: number };
@@ -110,7 +111,7 @@ export class PacedLoad {
   constructor(client: Callers, options: PacedOptions, groupOf: (name: string) => number) {
     this.#client = client;
     this.#options = options;
-    this.#ledger = new Ledger(options.keys);
+    this.#ledger = new Ledger((key) => this.#isCounter(key));
     this.#names = keyNames(options);
     this.#groups = this.#names.map(groupOf);
     this.#groupCount = this.#groups.reduce((most, group) => Math.max(most, group + 1), 0);
@@ -152,13 +153,17 @@ export class PacedLoad {
   }
 
   /** Reads every key and compares it with the acknowledged writes. */
-  judge(): Promise<Verdict> {
-    return this.#ledger.judge(async (key) => {
+  judge(): Promise<Audit> {
+    return this.#ledger.audit(async (key) => {
       const found = await this.#client.get(this.#names[key] ?? '', {
         deadlineMs: this.#options.writeDeadlineMs,
       });
-      return found === undefined ? undefined : Number(found);
+      return stateOf(found);
     });
+  }
+
+  #isCounter(key: number): boolean {
+    return this.#options.hasCounters === true && key % COUNTER_EVERY === 0;
   }
 
   #newRecorder(): Recorder {
@@ -178,21 +183,15 @@ export class PacedLoad {
   }
 
   async #write(key: number): Promise<void> {
-    const number = this.#ledger.begin(key);
     const begunAtMs = performance.now();
     this.#isWriting[key] = 1;
     this.#open++;
-    const { ack, writeDeadlineMs, hasCounters } = this.#options;
+    const { ack, writeDeadlineMs } = this.#options;
     const name = this.#names[key] ?? '';
     const options = { ack, deadlineMs: writeDeadlineMs };
     try {
-      if (hasCounters === true && key % COUNTER_EVERY === 0) {
-        await this.#client.increment(name, 1, options);
-        this.#ledger.counted(key);
-      } else {
-        await this.#client.set(name, `${number}`.padEnd(VALUE_BYTES), options);
-        this.#ledger.acknowledged(key, number);
-      }
+      if (this.#isCounter(key)) await this.#ledger.write(key, 'add', () => this.#client.increment(name, 1, options));
+      else await this.#ledger.write(key, 'set', (number) => this.#client.set(name, valueFor(number), options));
       this.#recorder.wrote(key, this.#groups[key] ?? 0, performance.now() - begunAtMs);
     } catch (error) {
       this.#recorder.failedWrites++;
@@ -204,12 +203,12 @@ export class PacedLoad {
 
   async #read(key: number): Promise<void> {
     const begunAtMs = performance.now();
-    const oldest = this.#ledger.acknowledgedOf(key);
+    const judge = this.#ledger.beginRead(key);
     this.#open++;
     try {
       const found = await this.#client.get(this.#names[key] ?? '');
       if (found === undefined) this.#recorder.misses++;
-      this.#recorder.read(performance.now() - begunAtMs, Number(found ?? 0) < oldest);
+      this.#recorder.read(performance.now() - begunAtMs, judge(stateOf(found)) !== 'right');
     } catch (error) {
       this.#recorder.failedReads++;
       this.#recorder.met('read', error);
@@ -217,6 +216,9 @@ export class PacedLoad {
     this.#open--;
   }
 }
+
+const valueFor = (number: number): string => `${number}`.padEnd(VALUE_BYTES);
+const stateOf = (found: unknown): State => (found === undefined ? undefined : Number(found));
 
 interface GroupTimes {
   firstMs: number;

@@ -11,9 +11,10 @@
  * The client is a real-time process where it may be one, like a client with a machine of its own. The mixed load runs
  * again as `ordinary`, from a client without priority that competes with the nodes for the cores.
  */
+
+import type { Audit } from '../../src/bench/ledger/index.js';
 import { formatNumber } from '../../src/bench/report/index.js';
 import { failed, figure, ratePerSecond, sleep, sum, tell } from '../failover/load.js';
-import type { Verdict } from '../load/ledger.js';
 import type { PacedOptions, Phase } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
 import { runRound } from '../load/round.js';
@@ -62,7 +63,7 @@ interface Outcome {
   readonly before: Phase;
   readonly during: Phase;
   readonly phases: readonly Phase[];
-  readonly verdict: Verdict;
+  readonly verdict: Audit;
   readonly seconds: number;
   readonly sealedMs: number;
   readonly moved: { readonly moved: number; readonly ideal: number };

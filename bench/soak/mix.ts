@@ -2,7 +2,9 @@
  * The calls of a soak, each checked against what was acknowledged before it began. A wrong answer throws an error with
  * the code WRONG_VALUE, so it counts as a failed call. The state has a fixed size, however long the load runs.
  */
+
 import { isDeepStrictEqual } from 'node:util';
+import { type Judgement, Ledger, type State } from '../../src/bench/ledger/index.js';
 import { inLanes, type Outcome } from '../../src/bench/load/index.js';
 import type { Keyspace } from '../../src/index.js';
 
@@ -26,40 +28,11 @@ export const MIX =
 
 type Cache = Pick<Keyspace, 'get' | 'getMany' | 'set' | 'delete' | 'increment' | 'getOrSet' | 'invalidateTags'>;
 
-/** For each key, the numbers of the last write that was begun and of the last one that was acknowledged. */
-class Writes {
-  readonly begun: Uint32Array;
-  readonly acknowledged: Uint32Array;
-
-  constructor(keys: number) {
-    this.begun = new Uint32Array(keys);
-    this.acknowledged = new Uint32Array(keys);
-  }
-
-  begin(key: number): number {
-    this.begun[key] = this.latest(key) + 1;
-    return this.latest(key);
-  }
-
-  acknowledge(key: number, number: number): void {
-    this.acknowledged[key] = Math.max(this.oldest(key), number);
-  }
-
-  /** The oldest number that a call which begins now may find. */
-  oldest(key: number): number {
-    return this.acknowledged[key] ?? 0;
-  }
-
-  latest(key: number): number {
-    return this.begun[key] ?? 0;
-  }
-}
-
 export class Mix {
   failedWrites = 0;
-  readonly #values = new Writes(VALUES);
-  readonly #counters = new Writes(COUNTERS);
-  readonly #tags = new Writes(TAGS);
+  readonly #values = new Ledger();
+  readonly #counters = new Ledger(() => true);
+  readonly #tags = new Ledger();
   /** A key has one write at a time, so that its numbers only grow. */
   readonly #writing = new Set<number>();
   readonly #expiring: { readonly key: string; readonly sentAtMs: number; readonly storedAtMs: number }[] = [];
@@ -107,47 +80,38 @@ export class Mix {
 
   async #write(key: number): Promise<Outcome> {
     if (this.#writing.has(key)) return this.#read(key);
-    const number = this.#values.begin(key);
+    const isDelete = (this.#values.historyOf(key).lastNumber + 1) % DELETE_EVERY === 0;
     this.#writing.add(key);
     try {
-      if (number % DELETE_EVERY === 0) await this.cache.delete(`value:${key}`);
-      else await this.cache.set(`value:${key}`, valueFor(key, number));
+      if (isDelete) await this.#values.write(key, 'delete', () => this.cache.delete(`value:${key}`));
+      else await this.#values.write(key, 'set', (number) => this.cache.set(`value:${key}`, valueFor(key, number)));
     } finally {
       this.#writing.delete(key);
     }
-    this.#values.acknowledge(key, number);
     return 'written';
   }
 
   async #read(key: number): Promise<Outcome> {
-    const oldest = this.#values.oldest(key);
+    const judge = this.#values.beginRead(key);
     const found = await this.cache.get<Value>(`value:${key}`);
-    this.#check(key, oldest, found);
+    checkValue(key, found, judge);
     return found === undefined ? 'miss' : 'hit';
   }
 
   async #readMany(): Promise<Outcome> {
     const keys = Array.from({ length: MANY }, () => this.#pick(VALUES));
-    const oldest = keys.map((key) => this.#values.oldest(key));
+    const reads = keys.map((key) => ({ key, judge: this.#values.beginRead(key) }));
     const found = await this.cache.getMany<Value>(keys.map((key) => `value:${key}`));
-    for (const [index, key] of keys.entries()) this.#check(key, oldest[index] ?? 0, found[index]);
+    for (const [index, { key, judge }] of reads.entries()) checkValue(key, found[index], judge);
     const hits = found.filter((value) => value !== undefined).length;
     return { hits, misses: MANY - hits };
   }
 
-  #check(key: number, oldest: number, found: Value | undefined): void {
-    const number = found?.number ?? Math.ceil(oldest / DELETE_EVERY) * DELETE_EVERY;
-    const name = found === undefined ? `value:${key} is missing, so its write` : `the write of value:${key}`;
-    expectBetween(name, number, oldest, this.#values.latest(key));
-    if (found !== undefined && !isDeepStrictEqual(found, valueFor(key, number))) throw wrong(`value:${key} is damaged`);
-  }
-
   async #count(key: number): Promise<Outcome> {
-    const oldest = this.#counters.oldest(key);
-    this.#counters.begin(key);
-    const count = await this.cache.increment(`counter:${key}`);
-    this.#counters.acknowledge(key, this.#counters.oldest(key) + 1);
-    expectBetween(`counter:${key}`, count, oldest + 1, this.#counters.latest(key));
+    const judge = this.#counters.beginRead(key);
+    const count = await this.#counters.write(key, 'add', () => this.cache.increment(`counter:${key}`));
+    // The counts before and after this increment must both be possible.
+    for (const state of [count, count - 1]) expectRight(`counter:${key}`, count, judge(state));
     return 'written';
   }
 
@@ -175,25 +139,28 @@ export class Mix {
   /** A page holds its tag's number at the time of its load. The tag is invalidated whenever that number grows. */
   async #load(page: number): Promise<Outcome> {
     const tag = page % TAGS;
-    const oldest = this.#tags.oldest(tag);
+    const judge = this.#tags.beginRead(tag);
     let outcome: Outcome = 'hit';
     const load = () => {
       outcome = 'miss';
-      return valueFor(page, this.#tags.latest(tag));
+      return valueFor(page, this.#tags.historyOf(tag).lastNumber);
     };
     const found = await this.cache.getOrSet(`page:${page}`, load, {
       ttl: '20s',
       tags: [`${tag}`],
       onCacheError: 'throw',
     });
-    expectBetween(`the load of page:${page}`, found.number, oldest, this.#tags.latest(tag));
+    expectRight(`the load of page:${page}`, found.number, judge(found.number || undefined));
     return outcome;
   }
 
   async #invalidate(tag: number): Promise<Outcome> {
-    const number = this.#tags.begin(tag);
+    // A page may be loaded with the number of an invalidation that is refused later, so none counts as refused.
+    const history = this.#tags.historyOf(tag);
+    const change = { kind: 'set', number: history.nextNumber() } as const;
+    history.maybeApplied(change);
     await this.cache.invalidateTags(`${tag}`);
-    this.#tags.acknowledge(tag, number);
+    history.acknowledged(change);
     return 'written';
   }
 }
@@ -208,8 +175,15 @@ function valueFor(key: number, number: number): Value {
   return { number, text: ''.padEnd(bytes, `${key}.${number} `) };
 }
 
-function expectBetween(name: string, found: number, least: number, most: number): void {
-  if (!(found >= least && found <= most)) throw wrong(`${name} is number ${found}, not from ${least} to ${most}`);
+function checkValue(key: number, found: Value | undefined, judge: (found: State) => Judgement): void {
+  expectRight(`value:${key}`, found?.number, judge(found?.number));
+  if (found !== undefined && !isDeepStrictEqual(found, valueFor(key, found.number))) {
+    throw wrong(`value:${key} is damaged`);
+  }
+}
+
+function expectRight(name: string, found: State, judgement: Judgement): void {
+  if (judgement !== 'right') throw wrong(`${name} is ${judgement}: it has ${found ?? 'nothing'}`);
 }
 
 const wrong = (message: string): Error => Object.assign(new Error(message), { code: 'WRONG_VALUE' });

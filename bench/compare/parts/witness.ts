@@ -7,10 +7,10 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { Ledger, type State } from '../../../src/bench/ledger/index.js';
 import { type Driver, inLanes, Latencies, type Outcome, runOperation } from '../../../src/bench/load/index.js';
 import type { Timeline } from '../../../src/bench/report/index.js';
 import { seededRandom } from '../../../src/bench/workload/index.js';
-import { Ledger } from '../../load/ledger.js';
 import { answerOf } from '../../load/paced-process.js';
 import { compiledScript } from '../../paths.js';
 import type { Context } from '../../suite.js';
@@ -75,7 +75,7 @@ interface Call {
 
 /** The calls of the load, and what became of them. */
 export class Calls {
-  readonly #ledger: Ledger;
+  readonly #ledger = new Ledger();
   readonly #random = seededRandom(1);
   #calls: Call[] = [];
   #writes = 0;
@@ -83,13 +83,11 @@ export class Calls {
 
   constructor(
     private readonly driver: Pick<Driver, 'get' | 'set'>,
-    keys: number,
-  ) {
-    this.#ledger = new Ledger(keys);
-  }
+    private readonly keys: number,
+  ) {}
 
   fill(): Promise<void> {
-    return inLanes(new Array(this.#ledger.keys).keys(), FILL_IN_FLIGHT, (key) => this.#write(key));
+    return inLanes(new Array(this.keys).keys(), FILL_IN_FLIGHT, (key) => this.#write(key));
   }
 
   /** Forgets the calls so far, except in the ledger. */
@@ -99,7 +97,7 @@ export class Calls {
   }
 
   readonly make = async (dueAtMs: number): Promise<Outcome> => {
-    const { keys } = this.#ledger;
+    const { keys } = this;
     const call: Call = { dueAtMs, isWrite: this.#calls.length % WRITE_EVERY === 0, tookMs: undefined, isDone: false };
     this.#calls.push(call);
     try {
@@ -116,7 +114,7 @@ export class Calls {
     const failed = this.#calls.filter(({ isDone }) => !isDone);
     const failedWrites = failed.filter(({ isWrite }) => isWrite).length;
     const p99s = { quietP99Ms: this.#p99Ms(quiet), changeP99Ms: this.#p99Ms(change) };
-    const { lostWrites } = await this.#ledger.judge((key) => this.#readPatiently(key));
+    const { lostWrites } = await this.#ledger.audit((key) => this.#readPatiently(key));
     return { failedReads: failed.length - failedWrites, failedWrites, lostWrites, ...p99s };
   }
 
@@ -129,16 +127,15 @@ export class Calls {
     return latencies.percentile(99) / 1_000;
   }
 
-  async #write(key: number): Promise<void> {
-    const number = this.#ledger.begin(key);
-    await this.driver.set(nameOf(key), `${number}`.padEnd(VALUE_BYTES), 0);
-    this.#ledger.acknowledged(key, number);
+  #write(key: number): Promise<unknown> {
+    return this.#ledger.write(key, 'set', (number) => this.driver.set(nameOf(key), `${number}`.padEnd(VALUE_BYTES), 0));
   }
 
-  async #readPatiently(key: number): Promise<number> {
+  async #readPatiently(key: number): Promise<State> {
     for (const untilMs = performance.now() + RECOVERY_MS_MAX; ; await sleep(RETRY_MS)) {
       try {
-        return Number((await this.driver.get(nameOf(key))) ?? 0);
+        const found = await this.driver.get(nameOf(key));
+        return found === undefined || found === null ? undefined : Number(found);
       } catch (error) {
         if (performance.now() > untilMs) throw error;
       }

@@ -3,12 +3,13 @@
  * finds.
  *
  * Half of its turns read a key; the other half change a key and then read it. After a change of unknown outcome the key
- * is only read until that change can no longer run: key-history.ts relies on it. A wrong value is read again a few
+ * is only read until that change can no longer run: its history relies on it. A wrong value is read again a few
  * times: if it becomes right it was stale, otherwise it is lost. Time, random numbers and the clients are passed in.
  */
+
+import { type Change, type Judgement, KeyHistory, type State } from '../../bench/ledger/index.js';
 import { type Henge, HengeError, type SetOptions } from '../../client/index.js';
 import type { Findings, WrongValue } from './findings.js';
-import { type Change, type Judgement, KeyHistory, type State } from './key-history.js';
 import { EVEN, type Shape } from './shape.js';
 
 /**

@@ -1,34 +1,107 @@
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Ledger } from '../../../bench/load/ledger.js';
 import { keyNames } from '../../../bench/load/paced.js';
 import { KINDS, movingSlots } from '../../../bench/rebalance/kinds.js';
+import { Ledger, type State } from '../../../src/bench/ledger/index.js';
 import { buildSlotTable, type SlotTable, slotOf } from '../../../src/ring/index.js';
+
+const done = async () => undefined;
+const failure = (maybeApplied: boolean) => Object.assign(new Error('failed'), { maybeApplied });
 
 describe('a ledger', () => {
   it('finds the increments that a counter has lost, and those that counted twice', async () => {
-    const ledger = new Ledger(3);
-    for (const key of [0, 1, 2]) {
-      for (let times = 0; times < 5; times++) {
-        ledger.begin(key);
-        ledger.counted(key);
-      }
-    }
+    const ledger = new Ledger(() => true);
+    for (const key of [0, 1, 2]) for (let times = 0; times < 5; times++) await ledger.write(key, 'add', done);
     const found = [5, 3, 6];
-    const verdict = await ledger.judge(async (key) => found[key]);
-    expect(verdict).toMatchObject({ lost: [1], lostWrites: 2, foreign: [2] });
+    expect(await ledger.audit(async (key) => found[key])).toEqual({ lost: [1], lostWrites: 2, foreign: [2] });
   });
 
   it('accepts an increment of unknown outcome, whether it counted or not', async () => {
-    const ledger = new Ledger(2);
+    const ledger = new Ledger(() => true);
     for (const key of [0, 1]) {
-      ledger.begin(key);
-      ledger.counted(key);
-      ledger.begin(key);
+      await ledger.write(key, 'add', done);
+      await expect(ledger.write(key, 'add', () => Promise.reject(new Error('reset')))).rejects.toThrow('reset');
     }
-    const verdict = await ledger.judge(async (key) => key + 1);
-    expect(verdict).toMatchObject({ lost: [], foreign: [] });
+    expect(await ledger.audit(async (key) => key + 1)).toMatchObject({ lost: [], foreign: [] });
+  });
+
+  it('finds a lost write, a lost delete and a refused write that was applied', async () => {
+    const ledger = new Ledger();
+    for (const key of [0, 1, 2, 3]) await ledger.write(key, 'set', done);
+    await ledger.write(1, 'delete', done);
+    await ledger.write(2, 'set', () => Promise.reject(failure(false))).catch(done);
+    const found = [undefined, 1, 2, 1];
+    expect(await ledger.audit(async (key) => found[key])).toEqual({ lost: [0, 1], lostWrites: 2, foreign: [2] });
   });
 });
+
+/** A step of a schedule: a write begins, one of the open writes ends, or a read begins. */
+const STEP = fc.oneof(
+  fc.record({ begin: fc.constantFrom('set' as const, 'set' as const, 'delete' as const) }),
+  fc.record({ end: fc.nat(), outcome: fc.constantFrom('acknowledged', 'acknowledged', 'refused', 'unknown') }),
+  fc.constant({ read: true }),
+);
+
+interface Write {
+  readonly state: State;
+  outcome: string;
+  /** Ends the write, and resolves when the ledger knows. */
+  end(): Promise<unknown>;
+}
+
+/** The states that a read may find, by the definition: `settled` are the writes acknowledged before it began. */
+function possible(writes: readonly Write[], settled: readonly Write[], isCounter: boolean): State[] {
+  const applicable = writes.filter(({ outcome }) => outcome !== 'refused');
+  if (isCounter) {
+    const counts = Array.from({ length: applicable.length + 1 }, (_, count) => count).slice(settled.length);
+    return settled.length === 0 ? [undefined, ...counts] : counts;
+  }
+  const newest = applicable.findLastIndex((write) => settled.includes(write));
+  return [undefined, ...applicable.map(({ state }) => state)].slice(newest + 1);
+}
+
+it.each(['register', 'counter'])('a %s allows the possible values and no other (seed 37)', async (kind) => {
+  const isCounter = kind === 'counter';
+  const property = fc.asyncProperty(fc.array(STEP, { maxLength: 30, size: 'max' }), async (steps) => {
+    const ledger = new Ledger(() => isCounter);
+    const writes: Write[] = [];
+    const those = (outcome: string) => writes.filter((write) => write.outcome === outcome);
+    const reads = [{ judge: ledger.beginRead(0), settled: those('acknowledged') }];
+    for (const step of steps) {
+      if ('read' in step) reads.push({ judge: ledger.beginRead(0), settled: those('acknowledged') });
+      if ('begin' in step) writes.push(begin(ledger, isCounter ? 'add' : step.begin, writes.length + 1));
+      const ending = 'end' in step && those('open')[step.end % those('open').length];
+      if (ending) await Object.assign(ending, { outcome: step.outcome }).end();
+    }
+    // Every other value is a planted fault: a lost write, a lost delete, a refused write, or one that nobody made.
+    const candidates = [undefined, Number.NaN, ...Array.from({ length: writes.length + 2 }, (_, number) => number)];
+    for (const { judge, settled } of reads) {
+      const allowed = new Set(candidates.filter((found) => judge(found) === 'right'));
+      expect(allowed).toEqual(new Set(possible(writes, settled, isCounter)));
+    }
+  });
+  await fc.assert(property, { seed: 37, numRuns: 400 });
+});
+
+function begin(ledger: Ledger, kind: 'set' | 'delete' | 'add', number: number): Write {
+  let answer = (): void => undefined;
+  const send = async () => {
+    await new Promise<void>((resolve) => {
+      answer = resolve;
+    });
+    if (write.outcome !== 'acknowledged') throw failure(write.outcome === 'unknown');
+  };
+  const ended = ledger.write(0, kind, send).catch(done);
+  const write: Write = {
+    state: kind === 'set' ? number : undefined,
+    outcome: 'open',
+    end: () => {
+      answer();
+      return ended;
+    },
+  };
+  return write;
+}
 
 describe('the keys of a load that writes only to moving slots', () => {
   it('have other leaders after the change', () => {

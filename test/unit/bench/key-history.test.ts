@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { KeyHistory } from '../../../src/cli/verify/key-history.js';
+import { KeyHistory } from '../../../src/bench/ledger/index.js';
 
 function register(): KeyHistory {
   return new KeyHistory('register');
