@@ -3,15 +3,16 @@
  * at full speed. At the fixed rate latency is measured from the time at which a request was due (autocannon's
  * `overallRate`).
  */
-
-import autocannon from 'autocannon';
+import autocannon, { type Options } from 'autocannon';
 import { formatNumber } from '../src/bench/report/index.js';
 import { compiledScript } from './paths.js';
 import { alternate, type Context, type Measurement, type Suite } from './suite.js';
 import { freePort, launch } from './targets/process.js';
 import { CORES, installed, start } from './targets/targets.js';
 
-const CONNECTIONS = 20;
+export const CONNECTIONS = 20;
+export const PATH = '/v1/cache/bench';
+export const BARE_SCRIPT = compiledScript('load/bare-http');
 /** Well below the capacity of a bare server on one core, so that latency does not measure a queue. */
 const RATE = 2_000;
 
@@ -34,8 +35,8 @@ export const httpSuite: Suite = {
     const samples = new Map(sides.map(({ name }): [string, Samples] => [name, { p99Ms: [], requestsPerSecond: [] }]));
     const [rounds, seconds] = context.isQuick ? [3, 2] : [5, 8];
     await alternate(sides, rounds, async (side, round) => {
-      const paced = await shoot(side, seconds, RATE);
-      const free = await shoot(side, seconds, undefined);
+      const paced = await shoot(side, seconds, { overallRate: RATE });
+      const free = await shoot(side, seconds);
       samples.get(side.name)?.p99Ms.push(paced.latency.p99);
       samples.get(side.name)?.requestsPerSecond.push(free.requests.average);
       const speed = `${formatNumber(free.requests.average)} requests/s`;
@@ -63,22 +64,30 @@ function figures(samples: ReadonlyMap<string, Samples>): Measurement[] {
 
 async function startHenge(context: Context): Promise<Side> {
   const { host, httpPort } = await start(context, 'henge', { core: CORES.server });
-  const url = `http://${host}:${httpPort}/v1/cache/bench`;
+  const url = `http://${host}:${httpPort}${PATH}`;
+  await store(url);
+  return { name: 'henge', url };
+}
+
+/** Stores the bytes that the bare server sends. */
+export async function store(url: string): Promise<void> {
   const { ok, status } = await fetch(url, { method: 'PUT', body: 'v'.repeat(100) });
   if (!ok) throw new Error(`PUT ${url} was answered with ${status}`);
-  return { name: 'henge', url };
 }
 
 async function startBare(context: Context): Promise<Side> {
   const port = await freePort();
-  const words = [compiledScript('load/bare-http'), String(port)];
+  const words = [BARE_SCRIPT, String(port)];
   const server = await launch({ name: 'node:http', command: process.execPath, words, port, core: CORES.server });
   context.defer(() => server.stop());
-  return { name: 'node:http', url: `http://${server.host}:${port}/v1/cache/bench` };
+  return { name: 'node:http', url: `http://${server.host}:${port}${PATH}` };
 }
 
-async function shoot({ name, url }: Side, seconds: number, overallRate: number | undefined) {
-  const pace = overallRate === undefined ? {} : { overallRate };
+export async function shoot(
+  { name, url }: Side,
+  seconds: number,
+  pace: Pick<Options, 'overallRate' | 'sampleInt'> = {},
+) {
   const result = await autocannon({ url, connections: CONNECTIONS, duration: seconds, ...pace });
   const failed = result.errors + result.non2xx;
   if (failed > 0) throw new Error(`${failed} requests to ${name} failed`);

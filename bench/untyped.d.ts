@@ -7,6 +7,8 @@ declare module 'autocannon' {
     readonly duration: number;
     /** Requests per second over all connections; as fast as possible by default. */
     readonly overallRate?: number;
+    /** Milliseconds between two samples; 1,000 by default. */
+    readonly sampleInt?: number;
     /** Called for each connection. */
     readonly setupClient?: (client: { setHeaders(headers: Record<string, string>): void }) => void;
   }
@@ -16,6 +18,8 @@ declare module 'autocannon' {
     readonly latency: { readonly p50: number; readonly p99: number; readonly max: number };
     readonly errors: number;
     readonly non2xx: number;
+    readonly start: Date;
+    readonly finish: Date;
   }
   export default function autocannon(options: Options): Promise<Result>;
 }

@@ -4,7 +4,8 @@ import { loadWorkload, PRESETS, type Workload } from '../../src/bench/workload/i
 import { UsageError } from '../command-line.js';
 import type { Context } from '../suite.js';
 import { HENGE, INSTALL, isOutdated, NEWEST, PEERS, type Program, provideProgram, TWIN } from './contenders/index.js';
-import { type CompareContext, type Part, type PartResult, within } from './part.js';
+import { runLimited } from './limit.js';
+import { type CompareContext, type Part, type PartResult, shareOf } from './part.js';
 import { PARTS } from './parts/index.js';
 import { Progress } from './progress.js';
 import { SPEED_PARTS } from './speed/index.js';
@@ -12,6 +13,11 @@ import { SPEED_PARTS } from './speed/index.js';
 export const ALL_PARTS: readonly Part[] = [...SPEED_PARTS, ...PARTS];
 /** `henge` is Henge's twin. */
 export const OPPONENTS = [...PEERS, 'henge'] as const;
+
+/** A run ends after this time whatever happens, unless it has so many workloads that its plan needs more. */
+const RUN_MS_MAX = 19.25 * 60_000;
+const PLAN_SLACK = 1.08;
+const TINY_PART_SECONDS = 3;
 
 export interface Comparison {
   readonly parts: readonly Part[];
@@ -58,10 +64,14 @@ export async function compare(
 ): Promise<{ readonly report: Omit<Report, 'versions'>; readonly isComplete: boolean }> {
   const at = new Date().toISOString();
   const { programs, skipped, notes } = gather(outer, opponents, isOffline);
-  const silent: CompareContext = { ...outer, programs, workloads, isTiny, progress: () => undefined };
-  const progress = new Progress(parts.map((part) => part.seconds(silent)));
+  const silent: CompareContext = { ...outer, programs, workloads, isTiny, untilMs: 0, progress: () => undefined };
+  const plan = parts.map((part) => (isTiny ? TINY_PART_SECONDS : part.seconds(silent)));
+  const secondsFrom = (index: number) => plan.slice(index).reduce((sum, seconds) => sum + seconds, 0);
+  const progress = new Progress(plan);
+  const limitMs = performance.now() + Math.max(RUN_MS_MAX, PLAN_SLACK * secondsFrom(0) * 1_000);
   const context: CompareContext = {
     ...silent,
+    untilMs: performance.now() + secondsFrom(0) * 1_000,
     note: (line) => progress.note(line),
     progress: (label, share) => progress.show(label, share),
   };
@@ -75,11 +85,11 @@ export async function compare(
 
   const results: PartResult[] = [{ notes }];
   let isComplete = true;
-  for (const part of parts) {
+  for (const [index, part] of parts.entries()) {
     if (isInterrupted) break;
     progress.beginPart(part.name);
     try {
-      results.push(await within(context, (scope) => part.run(scope)));
+      results.push(await runLimited(part, shareOf(context, 1 - secondsFrom(index + 1) / secondsFrom(index)), limitMs));
     } catch (error) {
       const note = `The part "${part.name}" failed and is missing: ${(error as Error).message}`;
       progress.note(note);

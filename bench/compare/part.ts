@@ -8,7 +8,7 @@ import type { Program } from './contenders/index.js';
 export interface Part {
   /** The name for `--only`. */
   readonly name: string;
-  /** The expected duration in seconds, for the time that is left. */
+  /** The planned duration in seconds. The parts divide the time of a run in this proportion. */
   seconds(context: CompareContext): number;
   run(context: CompareContext): Promise<PartResult>;
 }
@@ -19,12 +19,20 @@ export interface CompareContext extends Context {
   readonly workloads: readonly Workload[];
   /** The smallest sizes that still run everything, for tests. `isQuick` is true as well. */
   readonly isTiny: boolean;
-  /** Shows what runs at the moment, and the share of this part that is done, from 0 to 1. */
+  /** The end of this part's time, by `performance.now()`. Only its fewest rounds may go beyond. */
+  readonly untilMs: number;
+  /** Shows what runs at the moment, and the share of this part that is done: by default, that of its time. */
   progress(label: string, share?: number): void;
 }
 
 /** A part's share of the report. Contenders with the same id are merged. */
 export type PartResult = Partial<Pick<Report, 'contenders' | 'cases' | 'curves' | 'timelines' | 'settings' | 'notes'>>;
+
+/** The context with a share of the time that it has left. */
+export function shareOf(context: CompareContext, share: number): CompareContext {
+  const nowMs = performance.now();
+  return { ...context, untilMs: nowMs + Math.max(0, context.untilMs - nowMs) * share };
+}
 
 /** Runs `work` with clean-ups of its own, so that its servers stop when it ends and not with the whole run. */
 export async function within<C extends Context, T>(context: C, work: (scope: C) => Promise<T>): Promise<T> {

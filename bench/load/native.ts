@@ -56,7 +56,7 @@ export async function fill(target: Place, keys: number, more: Options = {}): Pro
   if (failed > 0) throw new Error(`${failed} of ${keys} sets failed while ${target.name} was filled`);
 }
 
-export async function load(target: Target, options: Options): Promise<LoadResult> {
+export async function load(target: Place, options: Options): Promise<LoadResult> {
   const result = (await generate('load', target, options)) as LoadResult;
   if (result.failed > 0) throw new Error(`${result.failed} requests to ${target.name} failed or were answered wrongly`);
   return result;

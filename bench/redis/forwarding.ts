@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { formatNumber } from '../../src/bench/report/index.js';
 import { Henge } from '../../src/index.js';
 import { SLOTS } from '../../src/ring/index.js';
-import { HENGE, startServers } from '../compare/contenders/index.js';
+import { HENGE, type Program, startServers } from '../compare/contenders/index.js';
 import { runRound } from '../load/round.js';
 import { alternate, type Case, type Context, type Measurement } from '../suite.js';
 import type { BenchCluster } from '../targets/cluster.js';
@@ -17,8 +17,8 @@ import { isInstalled } from '../targets/process.js';
 import { match, type Side, TESTS } from './redis-benchmark.js';
 
 const SHAPE = { nodes: 2, copies: 1, memoryBytes: 256 * 2 ** 20 };
-const KEYS = 100_000;
-const DEPTH = 16;
+export const KEYS = 100_000;
+export const DEPTH = 16;
 const IN_FLIGHT = 512;
 const ENTRY_WEIGHT = 0.001;
 const ENTRY_SLOTS_MAX = SLOTS / 200;
@@ -28,10 +28,7 @@ const POLL_MS = 50;
 export const forwarding: Case = {
   name: 'forwarding',
   async measure(context) {
-    const servers = await startServers(context, HENGE, SHAPE, { henge: ['--redis=127.0.0.1:0'] });
-    const cluster = servers.henge as BenchCluster;
-    const [entry, leader] = [cluster.node('a'), cluster.node('b')];
-    await moveSlotsFrom(entry, cluster);
+    const { servers, entry, leader } = await startForwarding(context, HENGE);
     const measurements = [await matchClients(context, entry, leader)];
     if (!isInstalled('redis-benchmark')) {
       context.note('redis-benchmark is not installed: skipped');
@@ -49,6 +46,14 @@ export const forwarding: Case = {
     return measurements;
   },
 };
+
+export async function startForwarding(context: Context, program: Program) {
+  const servers = await startServers(context, program, SHAPE, { henge: ['--redis=127.0.0.1:0'] });
+  const cluster = servers.henge as BenchCluster;
+  const [entry, leader] = [cluster.node('a'), cluster.node('b')];
+  await moveSlotsFrom(entry, cluster);
+  return { servers, entry, leader };
+}
 
 async function moveSlotsFrom(entry: Node, cluster: BenchCluster): Promise<void> {
   await using client = await Henge.connect({ seeds: [...cluster.seeds] });

@@ -21,14 +21,16 @@ export interface Load {
   readonly depth: number;
   /** Number of random keys; by default redis-benchmark uses one key. */
   readonly keys?: number;
+  /** The path of redis-benchmark; by default it is found on PATH. */
+  readonly generator?: string;
 }
 
-interface Round {
+export interface Round {
   readonly perSecond: number;
   readonly cpuMicroseconds: number;
 }
 
-const CONNECTIONS = 50;
+export const CONNECTIONS = 50;
 /** The requests of the warm-up, whose rate decides how many fill a round. */
 const WARM_UP_REQUESTS = 10_000;
 
@@ -64,10 +66,11 @@ export async function match(
 }
 
 /** redis-benchmark ends with an error if a reply is one. */
-async function runRound({ address, servers }: Side, { test, depth, keys }: Load, requests: number): Promise<Round> {
+export async function runRound({ address, servers }: Side, load: Load, requests: number): Promise<Round> {
+  const { test, depth, keys, generator = 'redis-benchmark' } = load;
   const [host = '', port = ''] = address.split(':');
   const shape = ['-t', test, '-c', CONNECTIONS, '-P', depth, '-n', requests, ...(keys ? ['-r', keys] : [])].map(String);
-  const [program, ...words] = loadCommand(['redis-benchmark', '-h', host, '-p', port, ...shape, '--csv']);
+  const [program, ...words] = loadCommand([generator, '-h', host, '-p', port, ...shape, '--csv']);
   const cpuBefore = servers.cpuSeconds();
   const { stdout } = await promisify(execFile)(program, words);
   const perSecond = Number(new RegExp(`^"${test}","([\\d.]+)"`, 'im').exec(stdout)?.[1]);

@@ -10,10 +10,10 @@ import { alternate, type Context, type Measurement } from '../suite.js';
 import { freePort, launch, type Target } from '../targets/process.js';
 import { CORES, installed, start, type TargetName } from '../targets/targets.js';
 
-const CONNECTIONS = 10_000;
-const KEYS = 100_000;
+export const CONNECTIONS = 10_000;
+export const KEYS = 100_000;
 /** With room for a server's own connections and files. */
-const LIMIT = CONNECTIONS + 1_000;
+export const LIMIT = CONNECTIONS + 1_000;
 const REDIS = ['--bind', '127.0.0.1', '--save', '', '--maxclients', `${LIMIT}`, '--tcp-backlog', '4096', '--port'];
 /** memcached refuses to run as root unless it is told which user to become. */
 const USER = process.getuid?.() === 0 ? ['-u', 'nobody'] : [];
@@ -30,9 +30,9 @@ interface Side {
 }
 
 export async function connectionsFigures(context: Context): Promise<Measurement[]> {
-  const filesMax = Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1]);
-  if (filesMax < 2 * CONNECTIONS) {
-    context.note(`connections: skipped, since a process may open ${filesMax} files; use ulimit -n ${2 * CONNECTIONS}`);
+  const lack = lackOfFiles();
+  if (lack !== undefined) {
+    context.note(`connections: skipped, since ${lack}`);
     return [];
   }
   const sides: Side[] = [];
@@ -52,6 +52,14 @@ export async function connectionsFigures(context: Context): Promise<Measurement[
   return ours?.target.name === 'henge' ? others.flatMap((theirs) => figures(ours, theirs)) : [];
 }
 
+/** Says why this process cannot have so many connections; undefined if it can. */
+export function lackOfFiles(): string | undefined {
+  const filesMax = Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1]);
+  return filesMax < 2 * CONNECTIONS
+    ? `a process may open ${filesMax} files; use ulimit -n ${2 * CONNECTIONS}`
+    : undefined;
+}
+
 async function startRoomy(context: Context, name: TargetName): Promise<Target> {
   const core = CORES.server;
   if (name === 'henge') return start(context, name, { core, more: ['--max-connections', `${LIMIT}`] });
@@ -61,8 +69,8 @@ async function startRoomy(context: Context, name: TargetName): Promise<Target> {
   return target;
 }
 
-const rateOf = ({ operations, seconds }: LoadResult): number => operations / seconds;
-const p99Of = ({ p99 }: LoadResult): number => p99 / 1_000;
+export const rateOf = ({ operations, seconds }: LoadResult): number => operations / seconds;
+export const p99Of = ({ p99 }: LoadResult): number => p99 / 1_000;
 
 function figures(ours: Side, { target: { name }, results }: Side): Measurement[] {
   const versus = (id: string, unit: string, pick: (result: LoadResult) => number): Measurement => ({

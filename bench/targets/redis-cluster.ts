@@ -17,7 +17,7 @@ import { freePort, launch, type Target } from './process.js';
 const HOST = '127.0.0.1';
 const CREATE_MS_MAX = 30_000;
 const MIGRATION_MS_MAX = 120_000;
-const POLL_MS = 50;
+const POLL_MS = 20;
 const LAUNCHES_MAX = 3;
 /** SETs that are written to a server at once. */
 const PIPELINE = 1_000;
@@ -36,6 +36,15 @@ export interface RedisClusterOptions {
   readonly settings?: Readonly<Record<string, string | number>>;
 }
 
+/** A move of slots to the added master. It ends when that master's replicas have the keys too. */
+export interface Move {
+  readonly way: string;
+  readonly keysMoved: number;
+  /** Keys on the added master and on its replicas. */
+  readonly copiesMoved: number;
+  readonly seconds: number;
+}
+
 interface SlotRange {
   /** The port of the master that has these slots. */
   readonly port: number;
@@ -49,6 +58,7 @@ export class RedisCluster {
   readonly #servers: Target[] = [];
   /** The servers that began as masters. */
   readonly #masters: Target[] = [];
+  #addedReplicas: readonly Target[] = [];
 
   private constructor(context: Context, options: RedisClusterOptions) {
     this.#context = context;
@@ -97,37 +107,36 @@ export class RedisCluster {
       await this.#until(replica, ['cluster', 'nodes'], (nodes) => nodes.includes(id));
       await this.#ask(replica, 'cluster', 'replicate', id);
     }
+    this.#addedReplicas = replicas;
     await this.#agreed();
   }
 
-  /** Spreads the keys over all masters with redis-cli's fastest settings. Resolves to the time that it took. */
-  async rebalance(): Promise<{ readonly keysMoved: number; readonly seconds: number }> {
-    const words = ['--cluster', 'rebalance', addressOf(this.#first)];
-    const begunAtMs = performance.now();
-    await this.#cli(...words, '--cluster-use-empty-masters', '--cluster-pipeline', '100');
-    const seconds = (performance.now() - begunAtMs) / 1_000;
-    return { keysMoved: Number(await this.#ask(this.#added, 'dbsize')), seconds };
+  /** Spreads the keys over all masters with redis-cli's fastest settings. */
+  rebalance(): Promise<Move> {
+    const words = ['--cluster', 'rebalance', addressOf(this.#first), '--cluster-use-empty-masters'];
+    return this.#timed('redis-cli --cluster rebalance', () => this.#cli(...words, '--cluster-pipeline', '100'));
   }
 
   /**
    * Gives the added master its share of the slots in the best way that the server has: atomic slot migration (from
-   * Redis 8.4 and Valkey 9.0 on), or else key by key. Resolves to the name of the way.
+   * Redis 8.4 and Valkey 9.0 on), or else key by key.
    */
-  async migrate(): Promise<string> {
+  async migrate(): Promise<Move> {
     const added = this.#added;
     const help = await this.#ask(added, 'cluster', 'help');
     const command = ['MIGRATESLOTS', 'MIGRATION'].find((name) => new RegExp(`^${name} `, 'm').test(help));
-    if (command === undefined) return this.rebalance().then(() => 'redis-cli --cluster rebalance');
-    const id = await this.#ask(added, 'cluster', 'myid');
-    for (const range of await this.#ranges()) {
-      const { first } = range;
-      const last = first + Math.floor((range.last - first) / this.#masters.length);
-      if (command === 'MIGRATION') await this.#ask(added, 'cluster', command, 'import', first, last);
-      else await this.#ask(range, 'cluster', command, 'slotsrange', first, last, 'node', id);
-      const isMoved = (nodes: string) => rangesOf(nodes).some((one) => one.port === added.port && one.last === last);
-      for (const asked of [added, range]) await this.#until(asked, ['cluster', 'nodes'], isMoved, MIGRATION_MS_MAX);
-    }
-    return `atomic slot migration (CLUSTER ${command})`;
+    if (command === undefined) return this.rebalance();
+    const [id, ranges] = [await this.#ask(added, 'cluster', 'myid'), await this.#ranges()];
+    return this.#timed(`atomic slot migration (CLUSTER ${command})`, async () => {
+      for (const range of ranges) {
+        const { first } = range;
+        const last = first + Math.floor((range.last - first) / this.#masters.length);
+        if (command === 'MIGRATION') await this.#ask(added, 'cluster', command, 'import', first, last);
+        else await this.#ask(range, 'cluster', command, 'slotsrange', first, last, 'node', id);
+        const isMoved = (nodes: string) => rangesOf(nodes).some((one) => one.port === added.port && one.last === last);
+        for (const asked of [added, range]) await this.#until(asked, ['cluster', 'nodes'], isMoved, MIGRATION_MS_MAX);
+      }
+    });
   }
 
   /** Kills this many masters at once with SIGKILL. */
@@ -145,6 +154,22 @@ export class RedisCluster {
 
   get #added(): Target {
     return this.#masters.at(-1) as Target;
+  }
+
+  /** Replication is asynchronous, so the time runs until the replicas have all that the master had after the move. */
+  async #timed(way: string, move: () => Promise<unknown>): Promise<Move> {
+    const begunAtMs = performance.now();
+    await move();
+    const offsetIn = (info: string) => Number(/^master_repl_offset:(\d+)/m.exec(info)?.[1]);
+    for (const replica of this.#addedReplicas) {
+      const offset = offsetIn(await this.#ask(this.#added, 'info', 'replication'));
+      const isInSync = (info: string) => info.includes('master_link_status:up') && offsetIn(info) >= offset;
+      await this.#until(replica, ['info', 'replication'], isInSync, MIGRATION_MS_MAX);
+    }
+    const seconds = (performance.now() - begunAtMs) / 1_000;
+    const sizeOf = async (server: Target) => Number(await this.#ask(server, 'dbsize'));
+    const sizes = await Promise.all([this.#added, ...this.#addedReplicas].map(sizeOf));
+    return { way, keysMoved: sizes[0] ?? 0, copiesMoved: sizes.reduce((sum, size) => sum + size, 0), seconds };
   }
 
   /** Starts a server and introduces it to all others, which is faster than waiting for gossip. */

@@ -1,4 +1,5 @@
 /** The peers' drivers do the work that they are timed for, on real servers that run under Henge's conditions. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CleanUps } from '../../bench/clean-ups.js';
 import {
@@ -14,10 +15,17 @@ import {
   startServers,
 } from '../../bench/compare/contenders/index.js';
 import type { Context } from '../../bench/suite.js';
+import type { Target } from '../../bench/targets/process.js';
+import type { RedisCluster } from '../../bench/targets/redis-cluster.js';
+import { slotOf } from '../../src/ring/index.js';
 
 const MIB = 2 ** 20;
 const OF_REDIS = ['ioredis', 'ioredis-auto', 'iovalkey-auto', 'node-redis', 'glide'] as const;
 const VALUES = { json: { id: 7, tags: ['é'] }, text: '<p>é</p>', bytes: Buffer.from([0xff, 0, 0xc3]) } as const;
+/** A key in the first slot of each of three masters. */
+const FIRST_KEYS = [0, 5_461, 10_923].map((slot) => {
+  for (let key = 0; ; key++) if (slotOf(`${key}`) === slot) return `${key}`;
+});
 const LONG_MS = 600_000;
 
 const { defer, undo } = new CleanUps();
@@ -69,6 +77,38 @@ describe.each([
 
       const read = () => driver.getMany([count, set, touched, counted]);
       await expect.poll(read, { timeout: 20_000 }).toEqual([2, undefined, undefined, undefined]);
+    });
+
+    if (copies === 1) return;
+    test('a join lasts until the new replica has the keys too', { timeout: 120_000 }, async () => {
+      const cluster = peer.redis as RedisCluster;
+      await cluster.fill(
+        Array.from({ length: 1_000 }, (_, index) => `join:${index}`),
+        'value',
+      );
+      await cluster.add();
+      const replica = (cluster.servers.at(-1) as Target).pid;
+      const master = await openDriver({ client: 'ioredis', seeds: cluster.seeds.slice(-2, -1), isCluster: false });
+      defer(() => master.close());
+      // Each master gives up its first slots, one master after the other.
+      const hasAllSlots = () =>
+        Promise.all(FIRST_KEYS.map((key) => master.get(key))).then(
+          () => true,
+          () => false,
+        );
+
+      process.kill(replica, 'SIGSTOP');
+      const moving = cluster.migrate();
+      try {
+        await expect.poll(hasAllSlots, { timeout: 60_000 }).toBe(true);
+        expect(await Promise.race([moving, sleep(300, 'waiting')])).toBe('waiting');
+      } finally {
+        process.kill(replica, 'SIGCONT');
+      }
+
+      const { keysMoved, copiesMoved } = await moving;
+      expect(keysMoved).toBeGreaterThan(200);
+      expect(copiesMoved).toBe(2 * keysMoved);
     });
   });
 });

@@ -109,6 +109,9 @@ test('compare runs every part on the installed peers, and names the others', { t
     }
   }
   expect(report.cases.map(({ metric }) => metric)).toContain('bytesPerItem');
+  const ids = ['kill/failedReads', 'join/duration', 'join/p99', 'connections/rate', 'http/rate'];
+  if (!missing.includes('redis')) ids.push('forwarding/get');
+  expect(report.cases.map(({ id }) => id)).toEqual(expect.arrayContaining(ids));
   expect(new Set(report.curves.map(({ kind }) => kind))).toEqual(new Set(['percentiles', 'load', 'hitRatio']));
   expect(new Set(report.timelines.map(({ event }) => event))).toEqual(new Set(['join', 'kill']));
   expect(report.notes?.join('\n')).not.toMatch(/NOT equal|dropped out/);

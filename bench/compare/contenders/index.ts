@@ -7,4 +7,13 @@ export { coresFor, loadCommand } from './conditions.js';
 export { type Access, openDriver, type ValueFormat } from './drivers.js';
 export { type Conditions, describeConditions, differencesOf, inspect } from './inspection.js';
 export * from './programs.js';
-export { accessOf, canRun, contenderOf, type Servers, type Shape, startServers } from './servers.js';
+export {
+  accessOf,
+  canRun,
+  contenderOf,
+  placeOf,
+  type Servers,
+  type Shape,
+  startScript,
+  startServers,
+} from './servers.js';

@@ -44,6 +44,8 @@ export interface Tuning {
   readonly henge?: readonly string[];
   /** Further settings of Redis and Valkey. */
   readonly redis?: Readonly<Record<string, string | number>>;
+  /** Further arguments of memcached. */
+  readonly memcached?: readonly string[];
 }
 
 type Started = Pick<Servers, 'seeds' | 'henge' | 'redis' | 'stop'> & { roots(): number[] };
@@ -73,6 +75,23 @@ export async function startServers(
     pids,
     cpuSeconds: () => sumOf(cpuSecondsOfThreads),
     memoryBytes: () => sumOf(memoryBytesOf),
+  };
+}
+
+/** Starts `node SCRIPT PORT` under the conditions of a single server. */
+export async function startScript(context: Context, script: string): Promise<Pick<Servers, 'seeds' | 'cpuSeconds'>> {
+  const program = { name: script, server: process.execPath };
+  const { seeds, roots } = await startAlone(context, program, (port) => [script, String(port)]);
+  return { seeds, cpuSeconds: () => roots().reduce((sum, pid) => sum + cpuSecondsOfThreads(pid), 0) };
+}
+
+/** The address of the first server for the native load generator, which picks its dialect by the name. */
+export function placeOf({ program: { product }, seeds }: Servers): Pick<Target, 'name' | 'host' | 'port'> {
+  const [host = '', port] = seeds[0]?.split(':') ?? [];
+  return {
+    name: product === 'redis' || product === 'valkey' ? `${product}-server` : product,
+    host,
+    port: Number(port),
   };
 }
 
@@ -143,14 +162,19 @@ async function startRedis(context: Context, { program, shape, tuning }: Order): 
   );
 }
 
-function startMemcached(context: Context, { program, shape }: Order): Promise<Started> {
+function startMemcached(context: Context, { program, shape, tuning }: Order): Promise<Started> {
   // memcached refuses to run as root unless it is told a user. A change of user would cancel the parent-death signal.
   const user = process.getuid?.() === 0 ? ['-u', 'root'] : [];
   const size = ['-t', '1', '-m', String(Math.floor(shape.memoryBytes / MIB))];
-  return startAlone(context, program, (port) => ['-l', '127.0.0.1', '-p', String(port), '-U', '0', ...size, ...user]);
+  const words = ['-U', '0', ...size, ...user, ...(tuning.memcached ?? [])];
+  return startAlone(context, program, (port) => ['-l', '127.0.0.1', '-p', String(port), ...words]);
 }
 
-async function startAlone(context: Context, program: Program, wordsOf: (port: number) => string[]): Promise<Started> {
+async function startAlone(
+  context: Context,
+  program: Pick<Program, 'name' | 'server'>,
+  wordsOf: (port: number) => string[],
+): Promise<Started> {
   const port = await freePort();
   const [command = '', ...words] = [...serverPrefix(1, { needsSession: true }), program.server, ...wordsOf(port)];
   const target: Target = await launch({ name: program.name, command, words, port });

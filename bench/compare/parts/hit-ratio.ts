@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import type { Case, Series } from '../../../src/bench/report/index.js';
 import { planOf, type Workload } from '../../../src/bench/workload/index.js';
 import { replay } from '../../load/native.js';
-import { contenderOf, type Program, startServers } from '../contenders/index.js';
+import { contenderOf, type Program, placeOf, startServers } from '../contenders/index.js';
 import { type CompareContext, type Part, type PartResult, within } from '../part.js';
 import { MIB, meanOf, OVERHEAD_BYTES, residentBytes, valueSizes } from './footprint.js';
 
@@ -23,7 +23,6 @@ type Size = (typeof SIZES)['full'];
 /** The least that a node of Henge accepts, and the most that a laptop spares. */
 const LIMIT_MIB = { min: 8, max: 2_048 };
 const REQUESTS_MIN = 20_000;
-const TARGETS = { henge: 'henge', redis: 'redis-server', valkey: 'valkey-server', memcached: 'memcached' } as const;
 /** Redis's LRU has a clock of whole seconds, so it would evict at random in a replay that takes a few of them. */
 const TUNING = { redis: { 'maxmemory-policy': 'allkeys-lfu' } };
 
@@ -104,8 +103,7 @@ interface Measured extends Point {
 
 async function measure(context: CompareContext, program: Program, limitMib: number, files: Halves): Promise<Measured> {
   const servers = await startServers(context, program, { nodes: 1, copies: 1, memoryBytes: limitMib * MIB }, TUNING);
-  const [host = '', port] = servers.seeds[0]?.split(':') ?? [];
-  const place = { name: TARGETS[program.product], host, port: Number(port) };
+  const place = placeOf(servers);
   const emptyMib = residentBytes(servers) / MIB;
   await replay(place, files[0]);
   const { hits, requests, refused } = await replay(place, files[1]);

@@ -1,16 +1,18 @@
 /**
  * What an ordinary client sees while a node joins, and while one is killed: Henge beside Redis Cluster with replicas.
- * Both have three nodes or masters, two copies, and the same data, memory, cores and rate of calls.
+ * Both have three nodes or masters, two copies, and the same data, memory, cores and rate of calls. Each round
+ * starts fresh clusters.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Timeline } from '../../../src/bench/report/index.js';
+import { formatFigure, type Timeline } from '../../../src/bench/report/index.js';
 import { Henge } from '../../../src/index.js';
 import { LEASE_MS } from '../../failover/load.js';
 import { begun, ended } from '../../rebalance/change.js';
 import type { BenchCluster } from '../../targets/cluster.js';
-import { wholeAgain } from '../../targets/copies.js';
-import { accessOf, contenderOf, type Program, type Servers, startServers } from '../contenders/index.js';
+import { total, wholeAgain } from '../../targets/copies.js';
+import { accessOf, canRun, contenderOf, type Program, type Servers, startServers } from '../contenders/index.js';
 import { type CompareContext, type Part, within } from '../part.js';
+import { contest, type Figure } from './contest.js';
 import { MIB } from './footprint.js';
 import { VALUE_BYTES, Witness, WRITE_EVERY } from './witness.js';
 
@@ -22,8 +24,8 @@ const TUNING = {
 };
 /** `killMs` is how long a kill is watched: longer than the failover of any contender. */
 const SIZES = {
-  full: { keys: 100_000, rate: 5_000, warmUpMs: 3_000, quietMs: 4_000, killMs: 8_000, afterMs: 2_000 },
-  quick: { keys: 20_000, rate: 5_000, warmUpMs: 1_000, quietMs: 1_500, killMs: 7_000, afterMs: 500 },
+  full: { keys: 100_000, rate: 5_000, warmUpMs: 1_500, quietMs: 1_500, killMs: 8_000, afterMs: 500 },
+  quick: { keys: 20_000, rate: 5_000, warmUpMs: 1_000, quietMs: 1_000, killMs: 7_000, afterMs: 250 },
   tiny: { keys: 500, rate: 500, warmUpMs: 50, quietMs: 250, killMs: 500, afterMs: 0 },
 };
 type Size = (typeof SIZES)['full'];
@@ -38,80 +40,166 @@ interface Scene {
   readonly size: Size;
   /** Labels this moment, and returns it. */
   mark(label: string): number;
-  note(sentence: string): void;
 }
 
-/** Makes a change. Resolves to the span in which its p99 is taken. */
-type Change = (scene: Scene) => Promise<readonly [fromMs: number, toMs: number]>;
+interface Change {
+  /** The span in which its p99 is taken. */
+  readonly span: readonly [fromMs: number, toMs: number];
+  /** The work that was done, in words. */
+  readonly work?: string;
+}
 
-const join: Change = async ({ servers: { henge, redis, program }, mark, note }) => {
-  const sinceMs = performance.now();
-  mark('node starts');
-  if (henge !== undefined) {
-    const moving = begun(henge, sinceMs).then(() => mark('slots move'));
-    const [fromMs] = await Promise.all([moving, henge.join('d')]);
-    await ended(henge, sinceMs, 'abcd');
-    return [fromMs, mark('done')];
-  }
-  await redis?.add();
-  const fromMs = mark('slots move');
-  note(`In the join, ${program.name} gets a master and its replica, and moves slots by ${await redis?.migrate()}.`);
-  return [fromMs, mark('done')];
+type Round = Omit<Timeline, 'id' | 'event' | 'contender'> & Change;
+
+interface Event {
+  readonly name: 'join' | 'kill';
+  readonly label: string;
+  readonly change: (scene: Scene) => Promise<Change>;
+  readonly figures: readonly Figure<Round>[];
+  readonly notes: (size: Size) => string[];
+}
+
+const count = (metric: 'failedReads' | 'failedWrites' | 'lostWrites', words: string): Figure<Round> => ({
+  metric,
+  words,
+  unit: '',
+  better: 'lower',
+  of: (round) => round[metric],
+});
+const P99: Figure<Round> = {
+  metric: 'p99',
+  words: 'p99 latency',
+  unit: 'ms',
+  better: 'lower',
+  of: (round) => round.changeP99Ms,
+};
+const DURATION: Figure<Round> = {
+  metric: 'duration',
+  words: 'time to move the data',
+  unit: 's',
+  better: 'lower',
+  of: ({ span: [fromMs, toMs] }) => (toMs - fromMs) / 1_000,
 };
 
-const kill: Change = async ({ servers: { henge, redis }, size, mark }) => {
+export const joinPart = partOf({
+  name: 'join',
+  label: 'a node joins',
+  change: (scene) => (scene.servers.henge === undefined ? joinRedis(scene) : joinHenge(scene, scene.servers.henge)),
+  figures: [DURATION, P99],
+  notes: () => [
+    'A join lasts from the first move of a slot until both copies of every key are in sync. Henge gets a node, and ' +
+      'Redis Cluster a master and its replica, on the cores of the old servers. Its p99 covers that time.',
+  ],
+});
+
+export const killPart = partOf({
+  name: 'kill',
+  label: 'a node dies',
+  change: kill,
+  figures: [
+    count('failedReads', 'failed reads'),
+    count('failedWrites', 'failed writes'),
+    count('lostWrites', 'lost writes'),
+    P99,
+  ],
+  notes: ({ killMs }) => [
+    `The p99 of a kill is that of all calls of the next ${killMs / 1_000} s, the failed ones included. Henge loses its ` +
+      'coordinator, with a third of the leaders and of the replicas; Redis Cluster loses one master and no replica. ' +
+      'A lost write was acknowledged and is gone afterwards.',
+    'Henge also notices a killed process by its closed port, before the lease ends, which Redis Cluster does not. If a ' +
+      "machine falls silent instead, Henge's writes wait for the whole lease too.",
+    'In a failover each client keeps its defaults. The client of Henge reads from replicas and gives up a call after ' +
+      '1 s; ioredis reads from masters only and gives up after 16 attempts.',
+  ],
+});
+
+async function joinHenge({ mark }: Scene, henge: BenchCluster): Promise<Change> {
+  await using client = await Henge.connect({ seeds: [...henge.seeds], deadlineMs: 30_000 });
+  const sinceMs = performance.now();
+  mark('node starts');
+  const moving = begun(henge, sinceMs).then(() => mark('slots move'));
+  const [fromMs, added] = await Promise.all([moving, henge.join('d')]);
+  await ended(henge, sinceMs, 'abcd');
+  const wholeAtMs = await wholeAgain(client, henge.nodes, SHAPE.copies);
+  if (!Number.isFinite(wholeAtMs)) throw new Error('the replicas are not in sync');
+  return { span: [fromMs, mark('done')], work: `${formatFigure(await total(client, [added], 'items'))} copies` };
+}
+
+async function joinRedis({ servers: { redis }, mark }: Scene): Promise<Change> {
+  if (redis === undefined) throw new Error('only a cluster can be joined');
+  mark('node starts');
+  await redis.add();
+  const fromMs = mark('slots move');
+  const { way, copiesMoved, seconds } = await redis.migrate();
+  mark('done');
+  // The marks include the questions before and after the move.
+  return { span: [fromMs, fromMs + seconds * 1_000], work: `${formatFigure(copiesMoved)} copies by ${way}` };
+}
+
+async function kill({ servers: { henge, redis }, size, mark }: Scene): Promise<Change> {
   const fromMs = mark('kill -9');
   const coordinator = henge?.nodes.find(({ log }) => log.some(({ event }) => event === 'coordinator'));
   if (henge !== undefined && coordinator === undefined) throw new Error('no node coordinates');
   coordinator?.abandon();
   redis?.kill(1);
   await sleep(size.killMs);
-  return [fromMs, fromMs + size.killMs];
-};
+  return { span: [fromMs, fromMs + size.killMs] };
+}
 
-export const joinPart = partOf('join', join, () => [
-  'The p99 of a join is that of the calls that were due while slots moved. The new servers share the cores of the old.',
-]);
-
-export const killPart = partOf('kill', kill, ({ killMs }) => [
-  `The p99 of a kill is that of all calls of the next ${killMs / 1_000} s, the failed ones included. Henge loses its ` +
-    'coordinator, with a third of the leaders and of the replicas; Redis Cluster loses one master and no replica.',
-  'Henge also notices a killed process by its closed port, before the lease ends, which Redis Cluster does not. If a ' +
-    "machine falls silent instead, Henge's writes wait for the whole lease too.",
-  'In a failover each client keeps its defaults. The client of Henge reads from replicas and gives up a call after ' +
-    '1 s; ioredis reads from masters only and gives up after 16 attempts.',
-]);
-
-function partOf(event: 'join' | 'kill', change: Change, notesOf: (size: Size) => string[]): Part {
+function partOf({ name, label, change, figures, notes }: Event): Part {
   return {
-    name: event,
-    seconds: (context) => programsOf(context).length * (context.isQuick ? 13 : 23),
+    name,
+    seconds: ({ isQuick }) => (isQuick ? 70 : 170),
     async run(context) {
-      const [programs, size] = [programsOf(context), sizeOf(context)];
-      const notes = notesOf(size);
-      const timelines: Timeline[] = [];
-      for (const [index, program] of programs.entries()) {
-        context.progress(`${event}: ${program.name}`, index / programs.length);
-        const contender = contenderOf({ program, shape: SHAPE }, clientOf(program)).id;
-        const seen = await within(context, (scope) => watch(scope, program, change, notes));
-        timelines.push({ id: `${event}/${contender}`, event, contender, ...seen });
-      }
-      const contenders = programs.map((program) => contenderOf({ program, shape: SHAPE }, clientOf(program)));
-      return { contenders, timelines, notes, settings: settingsOf(size) };
+      const size = sizeOf(context);
+      const entrants = programsOf(context).map((program) => ({
+        contender: contenderOf({ program, shape: SHAPE }, clientOf(program)),
+        play: () => within(context, (scope) => watch(scope, program, change)),
+      }));
+      const rounds = context.isTiny ? { min: 1, max: 1 } : { min: 3, max: 12 };
+      const order = { workload: name, copies: SHAPE.copies, label, entrants, figures, rounds };
+      const { results, cases, contenders } = await contest(context, order);
+      const worst = [...results].flatMap(([{ contender }, all]) =>
+        all
+          .toSorted(byHarm)
+          .slice(0, 1)
+          .map((round) => ({ contender, round })),
+      );
+      const timelines = worst.map(
+        ({ contender: { id }, round: { span, work, ...seen } }): Timeline => ({
+          id: `${name}/${id}`,
+          event: name,
+          contender: id,
+          ...seen,
+        }),
+      );
+      const works = worst.flatMap(({ contender, round: { work } }) =>
+        work ? [`${contender.name} moved ${work}`] : [],
+      );
+      return {
+        contenders,
+        cases,
+        timelines,
+        settings: settingsOf(size),
+        notes: [...notes(size), ...(works.length > 0 ? [`${works.join('; ')}.`] : []), WORST],
+      };
     },
   };
 }
 
+const WORST =
+  "The timeline of a join or a kill is that of the contender's worst round, by lost writes and failed calls.";
+const failedIn = ({ failedReads, failedWrites }: Round): number => failedReads + failedWrites;
+const byHarm = (a: Round, b: Round): number => b.lostWrites - a.lostWrites || failedIn(b) - failedIn(a);
+
 /** A quick run has time for one peer. A tiny one has none: a Redis Cluster takes seconds to form. */
 function programsOf({ programs, isQuick, isTiny }: CompareContext): readonly Program[] {
-  const clusters = programs.filter(({ id }) => ['henge', 'redis', 'valkey'].includes(id));
-  return clusters.slice(0, isTiny ? 1 : isQuick ? 2 : undefined);
+  return programs.filter((program) => canRun(program, SHAPE)).slice(0, isTiny ? 1 : isQuick ? 2 : undefined);
 }
 
-async function watch(context: CompareContext, program: Program, change: Change, notes: string[]) {
+async function watch(context: CompareContext, program: Program, change: Event['change']): Promise<Round> {
   const size = sizeOf(context);
   const servers = await startServers(context, program, SHAPE, TUNING);
-  if (servers.henge !== undefined) await whole(servers.henge);
   const witness = await Witness.start(context, { access: accessOf(servers, clientOf(program)), ...size });
   await sleep(size.quietMs);
   const quiet = [0, witness.elapsedMs] as const;
@@ -121,15 +209,9 @@ async function watch(context: CompareContext, program: Program, change: Change, 
     marks.push({ atMs, label });
     return atMs;
   };
-  const span = await change({ servers, size, mark, note: (sentence) => notes.push(sentence) });
+  const changed = await change({ servers, size, mark });
   await sleep(size.afterMs);
-  return { marks, ...(await witness.stop({ quiet, change: span })) };
-}
-
-/** Nodes that start together serve before all their replicas are in sync. */
-async function whole({ seeds, nodes }: BenchCluster): Promise<void> {
-  await using client = await Henge.connect({ seeds: [...seeds], deadlineMs: 30_000 });
-  if (!Number.isFinite(await wholeAgain(client, nodes, SHAPE.copies))) throw new Error('the replicas are not in sync');
+  return { marks, ...changed, ...(await witness.stop({ quiet, change: changed.span })) };
 }
 
 function settingsOf({ keys, rate }: Size): Record<string, string> {

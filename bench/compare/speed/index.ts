@@ -1,12 +1,10 @@
 /** The parts that measure rate, latency and CPU time: every workload on one node, and on three with two copies. */
-
-import { formatNumber } from '../../../src/bench/report/index.js';
 import { packageVersion } from '../../versions.js';
-import { CLIENTS, canRun, clientsOf, coresFor, type Shape } from '../contenders/index.js';
-import { type CompareContext, type Part, type PartResult, within } from '../part.js';
+import { CLIENTS, canRun, coresFor, type Shape } from '../contenders/index.js';
+import { type CompareContext, type Part, type PartResult, shareOf, within } from '../part.js';
 import { type Match, playMatch } from './match.js';
 import { labelOf, resultOf } from './results.js';
-import { scheduleOf, secondsOf } from './schedule.js';
+import { scheduleOf } from './schedule.js';
 
 /** Every preset fits, so that no product evicts. */
 const MEMORY_BYTES = 256 * 1024 * 1024;
@@ -17,12 +15,12 @@ export const SPEED_PARTS: readonly Part[] = [
 ];
 
 const METHOD = [
-  'Each peer counts with its best client: the fastest of a qualifying round for rate and CPU time, and the one with ' +
-    'the lowest p50 for latency. Every client has a process of its own, and all are warmed for the same time.',
-  'The qualifying round is short, so noise may pick the second-best of two close clients. That can only favour Henge.',
+  'Every client of every peer takes part, in a process of its own and after the same warm-up. Slow ones leave after a ' +
+    'few rounds, so noise may drop the better of two close clients. That can only favour Henge.',
   'The peers store objects as JSON, and Henge in its own encoding. Both count as CPU time of the client. CPU per ' +
     'call is that of the client and of all server processes, at the highest rate.',
-  'Latency counts from the intended start of a call, and includes up to 1 ms of lateness of the timer on every side.',
+  'Latency counts from the intended start of a call, and includes up to 1 ms of lateness of the timer on every side. ' +
+    'The median p99 of short rounds does not show pauses that are rarer than one in two rounds.',
   "Henge's engine raises its own priority if it may, so no server has that right here. It still asks Linux for short " +
     'time slices, which needs no right and gives it no larger share of a core.',
   'Henge runs with its defaults: no near cache and no compression. On every side, a write is acknowledged before a ' +
@@ -33,14 +31,10 @@ const METHOD = [
     'of such calls gets the worst latency of that round.',
 ];
 
-function speedPart(name: string, shape: Shape): Part {
+function speedPart(name: 'single' | 'replicated', shape: Shape): Part {
   return {
     name,
-    seconds: (context) =>
-      context.programs
-        .filter((program) => canRun(program, shape))
-        .map(({ product }) => secondsOf(scheduleOf(context), clientsOf(product).length))
-        .reduce((sum, seconds) => sum + seconds * context.workloads.length, 0),
+    seconds: (context) => scheduleOf(context).seconds[name] * context.workloads.length,
     run: (context) => measure(context, shape),
   };
 }
@@ -48,16 +42,11 @@ function speedPart(name: string, shape: Shape): Part {
 async function measure(context: CompareContext, shape: Shape): Promise<PartResult> {
   const matches: Match[] = [];
   for (const [index, workload] of context.workloads.entries()) {
-    const progress: CompareContext['progress'] = (label, share) =>
-      context.progress(
-        `${labelOf({ workload, shape })}: ${label}`,
-        share === undefined ? undefined : (index + share) / context.workloads.length,
-      );
-    const match = await within({ ...context, progress }, (scope) => playMatch(scope, workload, shape));
-    context.note(qualifyingOf(match));
-    matches.push(match);
+    const progress = (label: string) => context.progress(`${labelOf({ workload, shape })}: ${label}`);
+    const share = shareOf({ ...context, progress }, 1 / (context.workloads.length - index));
+    matches.push(await within(share, (scope) => playMatch(scope, workload, shape)));
   }
-  for (const { client } of matches.flatMap(({ qualifying }) => [...qualifying.keys()])) {
+  for (const { client } of matches.flatMap(({ closed }) => [...closed.keys()])) {
     const name = CLIENTS[client].package;
     if (name !== undefined) context.version(name === 'redis' ? 'node-redis' : name, packageVersion(name) ?? 'unknown');
   }
@@ -73,24 +62,16 @@ async function measure(context: CompareContext, shape: Shape): Promise<PartResul
       ...METHOD,
       ...absent.map(({ name }) => `${name} has no replication, so it runs with one copy only.`),
       idleOf(matches, shape),
-      ...matches.map(qualifyingOf),
     ],
   };
 }
 
 function settingsOf(context: CompareContext, { nodes }: Shape): Record<string, string> {
-  const { rounds, closedMs, openMs } = scheduleOf(context);
+  const { closedMs, openMs } = scheduleOf(context);
   return {
-    Rounds: `${rounds} in turns, of ${closedMs} ms for rate and ${openMs} ms for latency, after a warm-up`,
+    Rounds: `${closedMs} ms for rate and ${openMs} ms for latency, until the intervals are narrow or the time is up`,
     'Cores of the load': coresFor(nodes).load.join(', '),
   };
-}
-
-function qualifyingOf(match: Match): string {
-  const rates = [...match.qualifying].map(
-    ([{ contender }, [closed]]) => `${contender.name} ${formatNumber(Math.round(closed?.perSecond ?? 0))}`,
-  );
-  return `Calls per second in the qualifying round of "${labelOf(match)}": ${rates.join('; ')}.`;
 }
 
 function idleOf(matches: readonly Match[], { nodes }: Shape): string {

@@ -2,7 +2,7 @@
 import { type Case, type Curve, formatNumber, median } from '../../../src/bench/report/index.js';
 import { describeConditions, differencesOf } from '../contenders/index.js';
 import type { PartResult } from '../part.js';
-import type { Match, Rounds } from './match.js';
+import { bestOfEach, type Match, type Rounds } from './match.js';
 import { hitRatioOf, type Score, scoresOf } from './scores.js';
 import type { Round, Side } from './side.js';
 
@@ -66,15 +66,18 @@ function casesOf(match: Match): Case[] {
 }
 
 function scored({ workload: { mix } }: Match, results: Rounds): Map<Side, Score[]> {
-  const all = [...results.values()];
   const areMissesCheap = Boolean(mix.get || mix.getMany);
-  const byRound = (all[0] ?? []).map((_, round) =>
-    scoresOf(
-      all.flatMap((rounds) => rounds[round] ?? []),
+  const scores = new Map([...results.keys()].map((side): [Side, Score[]] => [side, []]));
+  const roundsMax = Math.max(...[...results.values()].map(({ length }) => length));
+  for (let round = 0; round < roundsMax; round++) {
+    const present = [...results].filter(([, rounds]) => round < rounds.length);
+    const ofRound = scoresOf(
+      present.flatMap(([, rounds]) => rounds[round] ?? []),
       areMissesCheap,
-    ),
-  );
-  return new Map([...results.keys()].map((side, index) => [side, byRound.flatMap((scores) => scores[index] ?? [])]));
+    );
+    for (const [index, [side]] of present.entries()) scores.get(side)?.push(...ofRound.slice(index, index + 1));
+  }
+  return scores;
 }
 
 function curvesOf(match: Match): Curve[] {
@@ -99,7 +102,10 @@ function curvesOf(match: Match): Curve[] {
       title: `${label}: latency at ${formatNumber(match.rate)} calls/s`,
       x: { label: 'Percentile', unit: '%' },
       y: { label: 'Latency', unit: 'ms', scale: 'log' },
-      series: seriesOf(match.open, percentiles),
+      series: seriesOf(
+        bestOfEach(match.open, (rounds) => -median(rounds.map(({ latencyMs }) => latencyMs.p50))),
+        percentiles,
+      ),
     },
     {
       id: idOf(match, 'load'),

@@ -1,0 +1,66 @@
+/** A race between servers whose rounds become cases directly, one for each figure. */
+import type { Case, Contender } from '../../../src/bench/report/index.js';
+import { contenderOf, type Servers } from '../contenders/index.js';
+import type { CompareContext } from '../part.js';
+import { type Measure, type RoundLimits, race } from '../race.js';
+
+export interface Figure<Result> extends Measure<Result>, Pick<Case, 'metric' | 'unit'> {
+  /** The end of the case's id; the metric by default. */
+  readonly name?: string;
+  /** The end of its title. */
+  readonly words: string;
+}
+
+export interface Contest<Result> extends Pick<Case, 'workload' | 'copies'> {
+  /** The beginning of the cases' titles. */
+  readonly label: string;
+  /** Henge first. */
+  readonly entrants: readonly Entrant<Result>[];
+  readonly figures: readonly Figure<Result>[];
+  readonly rounds: RoundLimits;
+}
+
+export interface Entrant<Result> {
+  readonly contender: Contender;
+  play(round: number): Promise<Result>;
+}
+
+export async function contest<Result>(context: CompareContext, order: Contest<Result>) {
+  const { workload, copies, label, entrants, figures, rounds } = order;
+  const results = await race({
+    sides: entrants,
+    measures: figures,
+    rounds,
+    untilMs: context.untilMs,
+    play: (entrant, round) => {
+      context.progress(`${label}: round ${round + 1}, ${entrant.contender.name}`);
+      return entrant.play(round);
+    },
+  });
+  const cases = figures.map(({ metric, name = metric, words, unit, better, of }): Case => {
+    const rounded = (result: Result) => Number(of(result).toPrecision(5));
+    const values = Object.fromEntries([...results].map(([{ contender }, all]) => [contender.id, all.map(rounded)]));
+    return {
+      id: `${workload}/${name}`,
+      workload,
+      title: `${label}: ${words}`,
+      metric,
+      unit,
+      better,
+      copies,
+      rounds: values,
+    };
+  });
+  return { results, cases, contenders: entrants.map(({ contender }) => contender) };
+}
+
+/** The report's entry for servers under a load generator that is no Node client. */
+export function contenderUnder(generator: string, { program, shape }: Pick<Servers, 'program' | 'shape'>): Contender {
+  const id = `${program.id}/${generator}/${shape.nodes}x${shape.copies}`;
+  return { ...contenderOf({ program, shape }), id, name: program.name, client: generator };
+}
+
+/** The limits for rounds of about a second. */
+export function shortRounds({ isTiny }: CompareContext): RoundLimits {
+  return isTiny ? { min: 3, max: 3 } : { min: 4, max: 60 };
+}
