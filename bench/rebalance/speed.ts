@@ -1,10 +1,10 @@
 /**
  * How fast items reach a joining node: the time from the publishing of the change to its end, with doubled writes,
  * catch-up and hand-over of every slot. In the same rounds Redis Cluster's own tool moves the same items to an empty
- * master; only that command is timed. Both are timed without callers, and again under the same load of reads and
- * writes, whose p99 is reported too.
+ * master with as many copies; that command is timed until the master's replica has them too. Both are timed without
+ * callers, and again under the same load of reads and writes, whose p99 is reported too.
  *
- * The result counts the items that the new node has at the end.
+ * The result counts the copies that the new servers have at the end.
  */
 
 import { formatNumber } from '../../src/bench/report/index.js';
@@ -51,14 +51,14 @@ export async function speedFigures(context: Context): Promise<Measurement[]> {
   if (hasRedis) context.version('redis-server', versionOf('redis-server') ?? '');
   else context.note('redis-server and redis-cli are not installed: nothing to compare the speed with');
   const ours = new Map<Kind, Move[]>(KINDS.map((kind) => [kind, []]));
-  const theirs = { quiet: [] as Move[], loaded: [] as Move[] };
+  const theirs = new Map<Kind, Move[]>(KINDS.map((kind) => [kind, []]));
   for (let round = 0; round < rounds; round++) {
-    for (const [kind, moves] of ours) moves.push(await join(context, kind, keys));
-    if (!hasRedis) continue;
-    theirs.quiet.push(await spread(context, keys));
-    theirs.loaded.push(await spread(context, keys, LOAD));
+    for (const [kind, moves] of ours) {
+      moves.push(await join(context, kind, keys));
+      if (hasRedis) theirs.get(kind)?.push(await spread(context, kind, keys));
+    }
   }
-  return [...ours].flatMap(([kind, moves]) => figuresOf(kind, moves, kind.load ? theirs.loaded : theirs.quiet));
+  return [...ours].flatMap(([kind, moves]) => figuresOf(kind, moves, theirs.get(kind) ?? []));
 }
 
 function figuresOf({ name, load }: Kind, ours: readonly Move[], theirs: readonly Move[]): Measurement[] {
@@ -91,8 +91,8 @@ async function join(context: Context, { name, rf, load }: Kind, keys: number): P
   return { perSecond: items / seconds, p99Ms: phase?.callMs.p99 ?? Number.NaN };
 }
 
-async function spread(context: Context, keys: number, load?: PacedOptions): Promise<Move> {
-  const cluster = await RedisCluster.start(context, MASTERS);
+async function spread(context: Context, { rf, load }: Kind, keys: number): Promise<Move> {
+  const cluster = await RedisCluster.start(context, MASTERS, { replicas: rf - 1 });
   await cluster.fill(
     Array.from({ length: keys }, (_, index) => keyOf(index)),
     'v'.repeat(VALUE_BYTES),
@@ -101,11 +101,11 @@ async function spread(context: Context, keys: number, load?: PacedOptions): Prom
   const paced = load && (await PacedProcess.start(context, cluster.seeds, load, 'redis-cluster'));
   if (paced !== undefined) await sleep(context.isQuick ? 1_000 : WARM_UP_MS);
   await paced?.mark();
-  const { keysMoved, seconds } = await cluster.rebalance();
+  const { copiesMoved, seconds } = await cluster.rebalance();
   const phase = await paced?.mark();
   if (phase !== undefined) tell(context, 'redis-cli rebalance: meanwhile', phase);
   await paced?.stop();
   await cluster.stop();
-  context.note(`redis-cli rebalance: ${formatNumber(keysMoved)} keys in ${seconds.toFixed(2)} s`);
-  return { perSecond: keysMoved / seconds, p99Ms: phase?.callMs.p99 ?? Number.NaN };
+  context.note(`redis-cli rebalance: ${formatNumber(copiesMoved)} copies in ${seconds.toFixed(2)} s`);
+  return { perSecond: copiesMoved / seconds, p99Ms: phase?.callMs.p99 ?? Number.NaN };
 }
