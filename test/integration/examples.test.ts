@@ -1,4 +1,4 @@
-/** Runs the examples of docs/client.md that import more than the client, exactly as they are printed there. */
+/** Runs the examples of the client's pages that import more than the client, exactly as they are printed there. */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { ROOT } from '../../bench/paths.js';
 const run = promisify(execFile);
 const BUILD_TIMEOUT_MS = 300_000;
 const CLIENT = "import { fakeHenge } from 'henge/testing';\nconst cache = fakeHenge();";
-const text = readFileSync(join(ROOT, 'docs/client.md'), 'utf8');
+const text = ['testing', 'client-metrics'].map((page) => readFileSync(join(ROOT, `docs/${page}.md`), 'utf8')).join('');
 const examples = Array.from(text.matchAll(/^```ts\n(.*?)^```/gms), ([, code = '']) => code);
 
 beforeAll(() => run(process.execPath, [join(ROOT, 'scripts/client.mjs')]), BUILD_TIMEOUT_MS);

@@ -1,4 +1,4 @@
-/** The install commands of README.md, read from that file and run outside the checkout, with the real npm. */
+/** The install commands of README.md and docs/install.md, run outside the checkout, with the real npm. */
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { ROOT } from '../../bench/paths.js';
 import { scratch } from '../support/daemon.js';
 
 const INSTALL_TIMEOUT_MS = 900_000;
-const README = readFileSync(join(ROOT, 'README.md'), 'utf8');
+const README = ['README.md', 'docs/install.md'].map((page) => readFileSync(join(ROOT, page), 'utf8')).join('\n');
 
 const folder = scratch();
 const repository = join(folder.path, 'repository');

@@ -9,36 +9,64 @@ import { scratch, TestDaemon } from '../support/daemon.js';
 const read = (page: string): string => readFileSync(join(ROOT, page), 'utf8');
 const matchesOf = (text: string, pattern: RegExp): string[] =>
   Array.from(text.matchAll(pattern), ([, one = '']) => one);
-const DOCS = readdirSync(join(ROOT, 'docs')).filter((name) => name.endsWith('.md'));
-const PAGES = ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', ...DOCS.map((name) => `docs/${name}`)];
+const filesBelow = (folder: string): string[] =>
+  readdirSync(join(ROOT, folder), { withFileTypes: true })
+    .filter(({ name }) => !/^(\.|node_modules$|dist)/.test(name))
+    .flatMap((entry) => (entry.isDirectory() ? filesBelow(join(folder, entry.name)) : [join(folder, entry.name)]));
+const isPage = (path: string) => path.endsWith('.md');
+const DOCS = filesBelow('docs').filter(isPage);
+const PAGES = [...readdirSync(ROOT), ...['docs', 'examples', 'deploy'].flatMap(filesBelow)].filter(isPage);
+const proseOf = (page: string) => read(page).replace(/^ *```.*?^ *```/gms, '');
+
+/** The anchors that GitHub gives a page's headings. Equal ones are numbered. */
+function anchorsOf(page: string): string[] {
+  const plain = matchesOf(proseOf(page), /^#+ (.+)$/gm).map((heading) =>
+    heading
+      .toLowerCase()
+      .replace(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
+  );
+  return plain.map((anchor, at) => {
+    const earlier = plain.slice(0, at).filter((other) => other === anchor).length;
+    return earlier === 0 ? anchor : `${anchor}-${earlier}`;
+  });
+}
 
 function exists(page: string, link: string): boolean {
   const [file, anchor] = link.split('#');
   const target = file ? join(dirname(page), file) : page;
-  if (!existsSync(join(ROOT, target))) return false;
-  const anchorOf = (heading: string) =>
-    heading
-      .toLowerCase()
-      .replace(/[^\w -]/g, '')
-      .replaceAll(' ', '-');
-  return (
-    anchor === undefined ||
-    matchesOf(read(target), /^#+ (.+)$/gm)
-      .map(anchorOf)
-      .includes(anchor)
-  );
+  return existsSync(join(ROOT, target)) && (anchor === undefined || anchorsOf(target).includes(anchor));
 }
 
 test('every link leads to a page and a heading', () => {
   const links = PAGES.flatMap((page) =>
-    matchesOf(read(page), /\]\((?!https?:)([^)\s]+)\)/g).map((link) => ({ page, link })),
+    matchesOf(proseOf(page), /\]\((?!https?:)([^)\s]+)\)/g).map((link) => ({ page, link })),
   );
-  expect(links.length).toBeGreaterThan(50);
+  expect(links.length).toBeGreaterThan(300);
   expect(links.filter(({ page, link }) => !exists(page, link))).toEqual([]);
 });
 
+test('every page that the code names exists', () => {
+  const sources = ['src', 'scripts', 'deploy', 'demo'].flatMap(filesBelow);
+  const named = sources.flatMap((file) =>
+    matchesOf(read(file), /\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)/g).map((link) => ({ file, link })),
+  );
+  expect(named.length).toBeGreaterThan(20);
+  expect(named.filter(({ link }) => !exists('README.md', link))).toEqual([]);
+});
+
 test('the README lists every page', () => {
-  expect(DOCS.filter((name) => !read('README.md').includes(`(docs/${name})`))).toEqual([]);
+  expect(DOCS.filter((page) => !read('README.md').includes(`(${page})`))).toEqual([]);
+});
+
+test("the client's page names every method and option of the reference", () => {
+  const sections = read('docs/reference/api.md').split('\n### ');
+  const names = sections
+    .filter((section) => /^(Henge|Keyspace|(?!Tls|Instrument|Invalidate)\w+Options)\n/.test(section))
+    .flatMap((section) => matchesOf(section, /^(?:#### |\| `)(\w+)(?:\(|\?`)/gm));
+  expect(names).toEqual(expect.arrayContaining(['getOrSet', 'seeds', 'keepTtl']));
+  // `operate` is for the command, and `connect` is named with its class.
+  expect(names.filter((name) => !read('docs/client.md').includes(`\`${name}\``))).toEqual(['connect', 'operate']);
 });
 
 test('every error code is explained', () => {
@@ -55,11 +83,16 @@ test('every metric of a node is listed', async () => {
   expect(names.filter((name) => !read('docs/metrics.md').includes(`\`${name}\``))).toEqual([]);
 });
 
-test('the recipe for a lock works on a single default node', async () => {
+test('the example of the README and the recipe for a lock work on a single default node', async () => {
   using folder = scratch();
   await using node = await TestDaemon.start(folder.path);
   await using cache = await Henge.connect({ seeds: node.address });
-  const recipe = matchesOf(read('docs/client.md'), /^```ts\n(.*?)^```/gms).find((code) => code.includes('makeReport'));
+  const [example = ''] = matchesOf(read('README.md'), /^```ts\nimport .*?\n(.*?)^```/gms);
+  const body = `${example.replace('127.0.0.1:7411', node.address)} await cache.close(); return [user, visits];`;
+  const run = new Function('Henge', 'database', `return (async () => { ${body} })()`);
+  expect(await run(Henge, { user: (id: number) => ({ id }) })).toEqual([{ id: 42 }, 1]);
+
+  const recipe = matchesOf(read('docs/writing.md'), /^```ts\n(.*?)^```/gms).find((code) => code.includes('makeReport'));
   const follow = new Function('cache', 'makeReport', `return (async () => { ${recipe} })()`);
   const holders: unknown[] = [];
   await follow(cache, async () => holders.push(await cache.get('lock:report')));

@@ -147,7 +147,7 @@ export class ClusterMap {
 
   /**
    * Whether a call would wait in vain for this long: no node can be reached that leads the slot, or will lead it in
-   * time (docs/client.md, "When the cache is down").
+   * time (docs/outages.md, "When the cache is down").
    */
   isVain(link: Link | undefined, deadlineMs: number): boolean {
     if (link !== undefined) return link.pipeline.isGivenUp(deadlineMs) || (link.isBarred && !this.#isFailoverLikely);

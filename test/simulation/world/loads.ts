@@ -1,6 +1,6 @@
 /**
  * Applications that cache rows of a database by `getOrSet`. They change the database first, and then delete the key. So
- * once that delete is acknowledged, the cache must never return a value from before the change (docs/client.md).
+ * once that delete is acknowledged, the cache must never return a value from before the change (docs/get-or-set.md).
  */
 import type { SimClient } from './client.js';
 import type { Random } from './random.js';
