@@ -198,10 +198,11 @@ describe('the handlers of henge/next', () => {
     });
 
     it('serve and share their valid copies, even if another instance went back to the build', async () => {
-      const [a, b] = [instance(), instance()];
+      const a = instance();
       const names = ['one', 'two', 'seen', 'ended'];
       for (const name of names) await a.render(name, 'rendered');
       await keys.clear();
+      const b = instance();
       await b.show('two');
       await b.store.invalidate(['ended'], 0);
       for (const { show } of [a, b]) {
