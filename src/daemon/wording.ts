@@ -4,10 +4,12 @@
  */
 import type { RebalanceStatus } from '../cluster/index.js';
 
-const COUNT_FORMAT = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
+/** Made at first use: the first formatter costs 15 ms, and most processes that load this file need none. */
+let countFormat: Intl.NumberFormat | undefined;
 
 export function count(value: number): string {
-  return COUNT_FORMAT.format(value);
+  countFormat ??= new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
+  return countFormat.format(value);
 }
 
 export const nodeCount = (nodes: number): string => (nodes === 1 ? '1 node' : `${count(nodes)} nodes`);
