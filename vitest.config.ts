@@ -1,13 +1,33 @@
 /**
- * Two groups of tests, one after the other: unit tests, as many files at once as there are cores, and then integration
- * tests. Each of those starts daemons of its own and mostly waits for them, so two files at once leave a small machine
- * calm enough; the scenarios of chaos take longest, and begin.
+ * Two groups of tests, one after the other: unit tests, and then integration tests, which start daemons of their own.
+ * Both keep the processor busy, so each runs as many files at once as there are cores.
+ *
+ * scripts/test.mjs names a tier in HENGE_TIER, and chooses the tests by the tag `slow`. Files without a test of the tier
+ * are left out here, since loading a file costs half a second.
  */
+import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 
-const CHAOS = 'test/integration/chaos.test.ts';
-const INTEGRATION = { testTimeout: 60_000, hookTimeout: 60_000, maxWorkers: 2, sequence: { groupOrder: 1 } };
+/** With one file at a time, a machine with one core would idle whenever a test waits. */
+const WORKERS = Math.max(2, availableParallelism());
+const SLOW_FILE = /@module-tag slow\b/;
+const SOME_SLOW = /@module-tag slow\b|'slow'|describeBuilds/;
+
+function filesIn(...folders: string[]): string[] {
+  const isInTier = (path: string): boolean => {
+    const tier = process.env.HENGE_TIER;
+    if (tier === undefined) return true;
+    const text = readFileSync(join(import.meta.dirname, path), 'utf8');
+    return tier === 'slow' ? SOME_SLOW.test(text) : !SLOW_FILE.test(text);
+  };
+  const below = (folder: string) =>
+    readdirSync(join(import.meta.dirname, folder), { recursive: true }).map((path) => `${folder}/${path}`);
+  return folders.flatMap(below).filter((path) => path.endsWith('.test.ts') && isInTier(path));
+}
+
+const tags = [{ name: 'slow', description: 'old releases, other runtimes and versions, long runs: npm run test:slow' }];
 
 export default defineConfig({
   test: {
@@ -16,20 +36,26 @@ export default defineConfig({
       {
         test: {
           name: 'unit',
-          include: ['test/unit/**/*.test.ts', 'test/simulation/**/*.test.ts'],
+          include: filesIn('test/unit', 'test/simulation'),
+          tags,
           // For tests that hang: a property over many slot tables takes seconds, and ten times as long on a busy machine.
           testTimeout: 120_000,
-          // One fewer, which vitest would choose, is one at a time on a small machine.
-          maxWorkers: availableParallelism(),
+          maxWorkers: WORKERS,
           // A process for each file would load the same modules again, which takes longer than most of the files.
           isolate: false,
           sequence: { groupOrder: 0 },
         },
       },
-      // Of a group, projects run in the order of their names.
-      { test: { name: 'chaos', include: [CHAOS], ...INTEGRATION } },
       {
-        test: { name: 'integration', include: ['test/integration/**/*.test.ts'], exclude: [CHAOS], ...INTEGRATION },
+        test: {
+          name: 'integration',
+          include: filesIn('test/integration'),
+          tags,
+          testTimeout: 60_000,
+          hookTimeout: 60_000,
+          maxWorkers: WORKERS,
+          sequence: { groupOrder: 1 },
+        },
       },
     ],
   },

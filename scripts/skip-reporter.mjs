@@ -4,6 +4,9 @@
  */
 import { writeFileSync } from 'node:fs';
 
+/** Vitest also counts the tests of other tiers as skipped. */
+const isInTier = (test) => test.tags.includes('slow') === (process.env.HENGE_TIER === 'slow');
+
 export default class SkipReporter {
   /** The printed reasons, by the id of the test file. */
   #printed = new Map();
@@ -18,7 +21,7 @@ export default class SkipReporter {
     const reasons = files.flatMap((file) => {
       const fallback = file.state() === 'failed' ? 'its file failed' : 'see the condition in its file';
       const printed = this.#printed.get(file.id)?.join('; ') ?? `${fallback} (${file.relativeModuleId})`;
-      return [...file.children.allTests('skipped')].map((test) => test.result().note ?? printed);
+      return [...file.children.allTests('skipped')].filter(isInTier).map((test) => test.result().note ?? printed);
     });
     writeFileSync(process.env.HENGE_SKIPPED, JSON.stringify(reasons));
   }

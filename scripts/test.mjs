@@ -1,11 +1,11 @@
 /**
- * `npm test`: installs packages in a fresh clone, builds, and runs every test. The tests of vitest often wait for
- * processes and leave the processor idle, so the native tests and then the simulator run beside them. The last line is
- * `N skipped, N passed, N failed`, after the reasons to skip. The exit status is 0 only if some test passed and none
- * failed.
+ * Runs a tier of tests, after installing and building what a fresh clone lacks for it.
  *
- * With HENGE_RESULTS=FILE the totals are also written there as JSON (totals.mjs). Uses plain Node, since it runs
- * before any package is installed.
+ *   node scripts/test.mjs unit|main|slow [WORD...]   the words go to vitest, and then nothing else runs
+ *
+ * The last line is `N skipped, N passed, N failed`, after the reasons to skip. The exit status is 0 only if some test
+ * passed and none failed. With HENGE_RESULTS=FILE the totals are also written there as JSON (totals.mjs). Uses plain
+ * Node, since it runs before any package is installed.
  */
 import { spawn } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
@@ -13,21 +13,37 @@ import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { setPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { installFrameworks } from './frameworks.mjs';
-import {
-  installDebianPackages,
-  installDjango,
-  installKernelHeaders,
-  installKubernetes,
-  installNodes,
-  installNpmPackages,
-  installRedis,
-  installRuntimes,
-  TEST_PACKAGES,
-} from './setup.mjs';
+import { installNpmPackages } from './setup.mjs';
 import { describeTotals, sumOf } from './totals.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
+
+/**
+ * `setUp` has lists of scripts that run side by side: downloads wait while the compiler works. The client is built here
+ * because several test files need it, and must not build it at the same time.
+ *
+ * `background` needs much processor time but has no deadlines, so it runs beside vitest at a low priority.
+ */
+const BUILD = [['scripts/build.mjs'], ['scripts/client.mjs']];
+const TIERS = {
+  unit: { setUp: [[['scripts/build.mjs']]], vitest: ['--project=unit', '--tagsFilter=!slow'], background: {} },
+  main: {
+    setUp: [BUILD, [['scripts/programs.mjs', 'main']]],
+    vitest: ['--tagsFilter=!slow'],
+    background: {
+      'native tests': ['scripts/native.mjs', 'test', '--sanitizer', 'address'],
+      'simulated scenes': ['scripts/simulate.mjs', '--scenes'],
+    },
+  },
+  slow: {
+    setUp: [[...BUILD, ['scripts/releases.mjs']], [['scripts/programs.mjs', 'slow']]],
+    vitest: ['--tagsFilter=slow'],
+    background: {
+      ThreadSanitizer: ['scripts/native.mjs', 'test', '--sanitizer', 'thread'],
+      'simulated seeds': ['scripts/simulate.mjs', '--start', '1'],
+    },
+  },
+};
 
 /** A step that ends without having said how many failed counts as this. */
 const FAILED_WHOLE = { passed: 0, failed: 1 };
@@ -39,45 +55,41 @@ const BACKGROUND_NICE = 14;
 const OUTPUT_KEPT_CHARACTERS = 4_096;
 
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
+const [tierName, ...words] = process.argv.slice(2);
+if (!Object.hasOwn(TIERS, tierName)) {
+  console.error(`Usage: node scripts/test.mjs ${Object.keys(TIERS).join('|')} [WORD...]`);
+  process.exit(2);
+}
 const reports = await mkdtemp(join(tmpdir(), 'henge-test-'));
 process.once('exit', () => rmSync(reports, { recursive: true, force: true }));
-const sum = await testAll();
+const sum = await testTier(TIERS[tierName]);
 if (process.env.HENGE_RESULTS) await writeFile(process.env.HENGE_RESULTS, JSON.stringify(sum));
 console.log(`\n${describeTotals(sum)}`);
 process.exitCode = sum.failed === 0 && sum.passed > 0 ? 0 : 1;
 
-async function testAll() {
-  if (!installNpmPackages()) return FAILED_WHOLE;
-  installDebianPackages(TEST_PACKAGES);
-  installNodes();
-  installRedis();
-  installRuntimes();
-  installKubernetes();
-  installDjango();
-  installKernelHeaders();
-  if (!(await installFrameworks())) return FAILED_WHOLE;
-  if ((await run(['scripts/build.mjs'])).status !== 0) return FAILED_WHOLE;
-  // Several test files need the packaged client, and must not build it at the same time.
-  if ((await run(['scripts/client.mjs'])).status !== 0) return FAILED_WHOLE;
-  if ((await run(['scripts/releases.mjs'])).status !== 0) return FAILED_WHOLE;
-
-  const [[native, seeds], typescript] = await Promise.all([testInBackground(), testTypeScript()]);
-  const [nativeText, seedsText, typescriptText] = [native, seeds, typescript].map(describe);
-  console.log(`\nnative tests: ${nativeText}; simulated runs: ${seedsText}; TypeScript tests: ${typescriptText}`);
-  return sumOf([native, seeds, typescript]);
+async function testTier({ setUp, vitest, background }) {
+  if (!installNpmPackages() || (await Promise.all(setUp.map(runInTurn))).includes(false)) return FAILED_WHOLE;
+  const setUpLine = `set-up: done after ${elapsed()}`;
+  const parts = await Promise.all([testTypeScript(vitest), testInBackground(words.length > 0 ? {} : background)]);
+  console.log(['', setUpLine, ...parts.flat().map(describe)].join('\n'));
+  return sumOf(parts.flat());
 }
 
-/** The native tests and the simulator. They need much processor time, but have no deadlines, unlike tests of vitest. */
-async function testInBackground() {
-  const native = await countsOfScript(['scripts/native.mjs', 'test'], { HENGE_RESULTS: join(reports, 'native.json') });
-  const { skipped } = await readReport('native.json', {});
-  return [{ ...native, skipped }, await countsOfScript(['scripts/simulate.mjs'])];
+/** Resolves to whether all scripts succeeded. */
+async function runInTurn(scripts) {
+  for (const script of scripts) if ((await run(script)).status !== 0) return false;
+  return true;
 }
 
-/** Runs a script whose last line says how many passed and failed. */
-async function countsOfScript(script, env) {
-  const { status, output } = await run(script, { isInBackground: true, env });
-  return countsIn(output, status);
+/** Runs scripts whose last line says how many passed and failed. Those that skip tests leave the reasons in a file. */
+async function testInBackground(scripts) {
+  const parts = [];
+  for (const [name, script] of Object.entries(scripts)) {
+    const { status, output } = await run(script, { isInBackground: true, env: { HENGE_RESULTS: join(reports, name) } });
+    const { skipped } = await readReport(name, {});
+    parts.push({ ...countsIn(output, status), skipped, name, endedAfter: elapsed() });
+  }
+  return parts;
 }
 
 function countsIn(output, status) {
@@ -86,14 +98,13 @@ function countsIn(output, status) {
   return withStatus({ passed: Number(counts[1]), failed: Number(counts[2]) }, status);
 }
 
-async function testTypeScript() {
+async function testTypeScript(selection) {
   const reporters = ['default', 'json', './scripts/skip-reporter.mjs'].map((name) => `--reporter=${name}`);
-  const { status } = await run(
-    ['node_modules/vitest/vitest.mjs', 'run', ...reporters, `--outputFile.json=${join(reports, 'vitest.json')}`],
-    { env: { HENGE_SKIPPED: join(reports, 'skipped.json') } },
-  );
+  const options = [...selection, ...reporters, `--outputFile.json=${join(reports, 'vitest.json')}`];
+  const env = { HENGE_TIER: tierName, HENGE_SKIPPED: join(reports, 'skipped.json') };
+  const { status } = await run(['node_modules/vitest/vitest.mjs', 'run', ...words, ...options], { env });
   const counts = withStatus(countsOf(await readReport('vitest.json', {})), status);
-  return { ...counts, skipped: await readReport('skipped.json', []) };
+  return { ...counts, skipped: await readReport('skipped.json', []), name: 'TypeScript tests', endedAfter: elapsed() };
 }
 
 /** A step that crashed has left no report. */
@@ -114,8 +125,13 @@ function withStatus({ passed, failed }, status) {
   return { passed, failed: status !== 0 && failed === 0 ? 1 : failed };
 }
 
-function describe({ passed, failed }) {
-  return `${passed} passed, ${failed} failed`;
+function describe({ name, passed, failed, endedAfter }) {
+  return `${name}: ${passed} passed and ${failed} failed after ${endedAfter}`;
+}
+
+function elapsed() {
+  const seconds = Math.round(process.uptime());
+  return `${Math.floor(seconds / 60)} min ${String(seconds % 60).padStart(2, '0')} s`;
 }
 
 /** Runs a script with this Node; its output is shown as it comes, and its end kept. */

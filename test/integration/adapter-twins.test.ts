@@ -132,7 +132,12 @@ beforeAll(async () => {
   };
 }, BUILD_TIMEOUT_MS);
 
-describe.for(VERSIONS)('%s with the set %s and its %s', ([app, set, name]) => {
+for (const [app, set, name] of VERSIONS) {
+  const tier = set === 'newest' ? {} : { tags: ['slow'] };
+  describe(`${app} with the set ${set} and its ${name}`, tier, () => describeTwins(app, set, name));
+}
+
+function describeTwins(app: App, set: string, name: string): void {
   const runtime = name === 'keyv6' ? NODE_22 : process.execPath;
   const canRun = existsSync(runtime);
   if (!canRun) console.warn('skipped: Keyv 6, which needs Node 22; npm test installs that with micromamba only');
@@ -188,4 +193,4 @@ describe.for(VERSIONS)('%s with the set %s and its %s', ([app, set, name]) => {
       expect.stringMatching(/\[HENGE_OUTAGE\] Warning: henge\/[a-z-]+: the cache is unavailable/),
     ]);
   });
-});
+}

@@ -21,7 +21,7 @@ function incarnationsOf(cluster: MixedCluster, name: string): number {
   return new Set(opened.map(({ incarnation }) => incarnation)).size;
 }
 
-describe.runIf(FIRST_RELEASE)('a stopped cluster of the release ddd0d02', () => {
+describe.runIf(FIRST_RELEASE)('a stopped cluster of the release ddd0d02', { tags: ['slow'] }, () => {
   test('starts with all its items, and without the keys that were deleted while a node was away', SLOW, async () => {
     const release = FIRST_RELEASE ?? TODAY;
     await using cluster = await MixedCluster.start(release, 'ab');

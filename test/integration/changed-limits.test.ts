@@ -57,7 +57,7 @@ test('a stopped cluster starts with higher ones', SLOW, async () => {
 
 test.for(PLAIN_RELEASES)(
   'a cluster that fences takes a longer lease only after $name is gone',
-  SLOW,
+  { ...SLOW, tags: ['slow'] },
   async (release) => {
     await using cluster = await MixedCluster.start(release, 'a', { config: { onPartition: 'fence' }, hasUsers: false });
     const words = [`--config=${cluster.path('henge.json')}`, '--listen=127.0.0.1:0', '--http=127.0.0.1:0'];

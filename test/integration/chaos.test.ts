@@ -1,4 +1,5 @@
 /** The short selection of `npm run chaos`: real daemons under load and faults, judged by what callers saw. */
+// @module-tag slow
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -2,7 +2,7 @@
 import { Redis } from 'ioredis';
 import { describe, expect, test, vi } from 'vitest';
 import type { Henge, Keyspace } from '../../src/client/index.js';
-import { type Build, RELEASES, TODAY } from '../support/releases/builds.js';
+import { type Build, describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { inBatches } from '../support/releases/stock.js';
 
@@ -42,18 +42,16 @@ async function clearWithoutC(cluster: MixedCluster, build: Build, ack: 'one' | '
   return client;
 }
 
-test.for([TODAY, ...LAST_RELEASE])(
-  'a clear by the client of $name holds when a dead node returns',
-  SLOW,
-  async (build) => {
+describeBuilds([TODAY, ...LAST_RELEASE], 'a clear by the client of', (build) => {
+  test('holds when a dead node returns', SLOW, async () => {
     await using cluster = await MixedCluster.start(TODAY, 'abc', { hasUsers: false, config: { workers: 2 } });
     await using client = await clearWithoutC(cluster, build);
 
     expect(await cluster.startNode(TODAY, 'c')).not.toBe('new');
     await cluster.settles();
     await expectOnlyKept(client);
-  },
-);
+  });
+});
 
 test('with one copy, a returning node loses the cleared keys only, also in a migrated arena', SLOW, async () => {
   await using cluster = await MixedCluster.start(TODAY, 'abc', { hasUsers: false, config: { rf: 1 } });
@@ -144,7 +142,7 @@ test('a clear comes after the writes that were sent before it, on both ports', S
   }
 });
 
-describe.for(LAST_RELEASE)('beside nodes of $name', (release) => {
+describe.for(LAST_RELEASE)('beside nodes of $name', { tags: ['slow'] }, (release) => {
   test('a clear reaches old nodes that are present, and one that returns', SLOW, async () => {
     await using cluster = await MixedCluster.start(TODAY, 'ab', { hasUsers: false });
     await cluster.startNode(release, 'c');

@@ -32,7 +32,7 @@ test.runIf(isEtcdInstalled).each(['an ordinary node', 'the coordinator'])(
 
 test.runIf(isEtcdInstalled).for(RELEASES)(
   'a coordinator of $name replaces a killed node whose lease a newer peer has ended',
-  { timeout: 240_000 },
+  { timeout: 240_000, tags: ['slow'] },
   async (release) => {
     await using cluster = await MixedCluster.start(release, 'a', { registry: 'etcd', config: { leaseTtl: '1m' } });
     await Promise.all([...'bc'].map((name) => cluster.startNode(TODAY, name)));

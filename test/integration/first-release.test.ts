@@ -2,6 +2,7 @@
  * Release ddd0d02 has no rolling upgrade. Its client, command and configuration work with today's nodes, and its
  * registry is migrated once all its nodes are stopped.
  */
+// @module-tag slow
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';

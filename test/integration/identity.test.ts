@@ -1,9 +1,9 @@
 /** A client stays with its cluster when addresses are reused, and moves to a new one only when the old one is gone. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { describe, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import { FixedCluster } from '../support/fixed-cluster.js';
-import { RELEASES, TODAY } from '../support/releases/builds.js';
+import { describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
 
 const KEYS = Array.from({ length: 60 }, (_, index) => `k${index}`);
 const PATIENT = { deadlineMs: 10_000 };
@@ -29,7 +29,7 @@ async function observed(seeds: readonly string[], options: ConnectOptions = {}) 
   return { client, replaced, [Symbol.asyncDispose]: () => client.close() };
 }
 
-describe.for([TODAY, ...RELEASES])('nodes of $name', (build) => {
+describeBuilds([TODAY, ...RELEASES], 'nodes of', (build) => {
   test("a node of another cluster with a dead node's name, number and address is not used", async () => {
     await using own = await FixedCluster.start(build, 'ab');
     await using app = await observed(own.seeds, { deadlineMs: 1_000 });
@@ -126,16 +126,20 @@ test('seeds that lead to two clusters give a client of one of them', async () =>
   expect(app.client.metrics().connections).toBe(1);
 });
 
-test.for(RELEASES)('nodes of $name and of today are one cluster, whichever is the seed', async (release) => {
-  await using cluster = await FixedCluster.start(release, 'ab');
-  await using before = await observed(cluster.seeds);
-  await cluster.startNode('b', undefined, TODAY);
-  await isHealthy(before.client);
+test.for(RELEASES)(
+  'nodes of $name and of today are one cluster, whichever is the seed',
+  { tags: ['slow'] },
+  async (release) => {
+    await using cluster = await FixedCluster.start(release, 'ab');
+    await using before = await observed(cluster.seeds);
+    await cluster.startNode('b', undefined, TODAY);
+    await isHealthy(before.client);
 
-  for (const seeds of [cluster.seeds.slice(0, 1), cluster.seeds.slice(1), cluster.seeds]) {
-    await using app = await observed(seeds);
-    for (const name of 'ab') expect(await app.client.stats(name)).toMatchObject({ name });
-  }
-  expect(await before.client.stats('b')).toMatchObject({ name: 'b' });
-  expect(before.replaced).not.toHaveBeenCalled();
-});
+    for (const seeds of [cluster.seeds.slice(0, 1), cluster.seeds.slice(1), cluster.seeds]) {
+      await using app = await observed(seeds);
+      for (const name of 'ab') expect(await app.client.stats(name)).toMatchObject({ name });
+    }
+    expect(await before.client.stats('b')).toMatchObject({ name: 'b' });
+    expect(before.replaced).not.toHaveBeenCalled();
+  },
+);

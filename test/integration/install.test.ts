@@ -1,4 +1,5 @@
 /** The install commands of README.md and docs/install.md, run outside the checkout, with the real npm. */
+// @module-tag slow
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';

@@ -110,7 +110,7 @@ test('concurrent writers leave the chunks of one value, and readers get whole va
 
 test.for(RELEASES.filter(({ name }) => name === '82fccb06'))(
   'large values work with a node of $name, with prefixes, and through a kill',
-  { timeout: 120_000 },
+  { timeout: 120_000, tags: ['slow'] },
   async (release) => {
     const config = { maxValue: '16kb', rf: 2 };
     await using cluster = await MixedCluster.start(release, 'a', { config, hasUsers: true });

@@ -1,9 +1,9 @@
 /** A call of getOrSet gets no value from before a change: with today's nodes, those of the releases, and the fake. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { beforeAll, describe, expect, test, vi } from 'vitest';
+import { beforeAll, expect, test, vi } from 'vitest';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import type { Henge } from '../../src/index.js';
-import { RELEASES, TODAY } from '../support/releases/builds.js';
+import { describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { until } from '../support/steady-time.js';
 
@@ -51,7 +51,7 @@ async function changeDuringLoad(cache: Henge, other: Henge, { name, change, stat
   expect(await other.get(key)).toBe('new');
 }
 
-describe.for([TODAY, ...RELEASES])('nodes of $name', (nodes) => {
+describeBuilds([TODAY, ...RELEASES], 'nodes of', (nodes) => {
   let cluster: MixedCluster;
   beforeAll(async () => {
     cluster = await MixedCluster.start(nodes, 'ab');

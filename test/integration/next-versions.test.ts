@@ -2,6 +2,7 @@
  * Compares Henge with the cache of Next.js, for what the build of next.test.ts does not cover. A build is slow, so only
  * HENGE_NEXT=all makes every combination.
  */
+// @module-tag slow
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';

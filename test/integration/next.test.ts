@@ -297,30 +297,34 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     expect(await client.namespace('next').stamp()).toBe(before);
   });
 
-  it.each(WITH_ADAPTER)('shares entries and invalidations with the adapter of $name', async ({ name: commit }) => {
-    const copy = await app.copy('released');
-    await copy.install(releaseIn(commit));
-    const settings = { ...variables, HENGE_NAMESPACE: commit };
-    await using old = await Instance.start(copy, settings);
-    const entries = [...KINDS, '/classic'].map((kind) => fresh(kind));
-    const loads = await Promise.all(entries.map(({ path }) => cached(path, 0, [old])));
-    await invalidate(old, { tag: 'early7' });
+  it.for(WITH_ADAPTER)(
+    'shares entries and invalidations with the adapter of $name',
+    { tags: ['slow'] },
+    async ({ name: commit }) => {
+      const copy = await app.copy('released');
+      await copy.install(releaseIn(commit));
+      const settings = { ...variables, HENGE_NAMESPACE: commit };
+      await using old = await Instance.start(copy, settings);
+      const entries = [...KINDS, '/classic'].map((kind) => fresh(kind));
+      const loads = await Promise.all(entries.map(({ path }) => cached(path, 0, [old])));
+      await invalidate(old, { tag: 'early7' });
 
-    await using today = await Instance.start(app, settings);
-    expect(await today.load('/page/early7')).toBeGreaterThan(0);
-    expect(await Promise.all(entries.map(({ path }) => today.load(path)))).toEqual(loads);
-    for (const { name, path } of entries) {
-      for (const [one, other] of [
-        [old, today],
-        [today, old],
-      ] as const) {
-        const before = await cached(path, 0, [one, other]);
-        if (path.startsWith('/classic')) await one.text(`/api/revalidate?path=${path}`);
-        else await invalidate(one, { tag: name });
-        expect(await other.load(path)).toBeGreaterThan(before);
+      await using today = await Instance.start(app, settings);
+      expect(await today.load('/page/early7')).toBeGreaterThan(0);
+      expect(await Promise.all(entries.map(({ path }) => today.load(path)))).toEqual(loads);
+      for (const { name, path } of entries) {
+        for (const [one, other] of [
+          [old, today],
+          [today, old],
+        ] as const) {
+          const before = await cached(path, 0, [one, other]);
+          if (path.startsWith('/classic')) await one.text(`/api/revalidate?path=${path}`);
+          else await invalidate(one, { tag: name });
+          expect(await other.load(path)).toBeGreaterThan(before);
+        }
       }
-    }
-  });
+    },
+  );
 
   it('takes the standalone copy for the same build', () => {
     const [whole, standalone] = ['.next', '.next/standalone/dist-next/.next'].map((path) =>

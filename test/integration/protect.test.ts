@@ -86,7 +86,7 @@ test('protection reaches a replica and a node that joins', { timeout: 120_000 },
 
 test.for(RELEASES.filter(({ name }) => name === '82fccb06'))(
   'a node of $name gets copies of protected items, and a write that it would have to protect fails',
-  { timeout: 120_000 },
+  { timeout: 120_000, tags: ['slow'] },
   async (release) => {
     await using cluster = await MixedCluster.start(release, 'a', { config: CONFIG });
     await cluster.startNode(TODAY, 'b');

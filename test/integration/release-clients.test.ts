@@ -1,4 +1,5 @@
 /** The client and the command of a release work with today's nodes, and today's with the nodes of a release. */
+// @module-tag slow
 import { beforeAll, describe, expect, test, vi } from 'vitest';
 import type { Version } from '../../src/client/index.js';
 import { RELEASES, TODAY } from '../support/releases/builds.js';

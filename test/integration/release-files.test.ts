@@ -1,4 +1,5 @@
 /** Today's nodes open everything that a release has stored: arenas, registries, users and configuration. */
+// @module-tag slow
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';

@@ -1,4 +1,5 @@
 /** Tags, chunks, hashes, sessions and Next.js entries that a release stored are whole after an upgrade. */
+// @module-tag slow
 import { execFile } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';

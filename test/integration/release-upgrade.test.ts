@@ -1,4 +1,5 @@
 /** Nodes of a release and today's nodes work in one cluster. */
+// @module-tag slow
 import { rm } from 'node:fs/promises';
 import { Redis } from 'ioredis';
 import { describe, expect, test } from 'vitest';

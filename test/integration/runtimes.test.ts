@@ -1,4 +1,5 @@
 /** The packaged client in Bun and Deno, against real nodes with and without TLS and users. */
+// @module-tag slow
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -26,7 +27,7 @@ const { programOf } = (await import(new URL('../../scripts/setup.mjs', import.me
 const WORDS = { bun: ['--no-install'], deno: ['run', '--no-remote', '--allow-net', '--allow-env', '--allow-read'] };
 const RUNTIMES = (['bun', 'deno'] as const).filter((runtime) => {
   const isThere = existsSync(programOf(runtime));
-  if (!isThere) console.warn(`skipped: the client in ${runtime}, which npm test could not install from npm`);
+  if (!isThere) console.warn(`skipped: the client in ${runtime}, which npm run test:slow could not install from npm`);
   return isThere;
 });
 

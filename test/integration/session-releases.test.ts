@@ -1,4 +1,5 @@
 /** Sessions in a rolling upgrade: today's store on released nodes, and beside the released stores. */
+// @module-tag slow
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';

@@ -1,4 +1,5 @@
 /** Tagged and chunked values with the clients and the nodes of releases. */
+// @module-tag slow
 import { beforeAll, describe, expect, test } from 'vitest';
 import { FIRST_RELEASE, PLAIN_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';

@@ -159,7 +159,7 @@ test.for([
   expect(() => fakeHenge(options as ConnectOptions)).toThrow(message);
 });
 
-describe.for(RELEASES)('the client of $name', (release) => {
+describe.for(RELEASES)('the client of $name', { tags: ['slow'] }, (release) => {
   test.for([false, 'deflate', 'brotli'] as const)("and today's read each other's values (%s)", async (method) => {
     const compression = method && { method, bytesMin: 1 };
     await using today = await cluster.connect(TODAY, { compression });

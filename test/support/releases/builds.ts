@@ -1,11 +1,13 @@
 /**
- * Today's build and the released ones (test/releases.json), each with its command and its client. `npm test` builds the
- * releases beforehand. A test file that runs alone builds them here, while it is loaded and no timeout runs.
+ * Today's build and the released ones (test/releases.json), each with its command and its client. Tests that use a
+ * release belong to the slow tier, which builds the releases beforehand. A test file that runs alone builds them here,
+ * while it is loaded and no timeout runs.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { describe } from 'vitest';
 import { MAIN, ROOT } from '../../../bench/paths.js';
 import { Henge } from '../../../src/client/index.js';
 
@@ -21,7 +23,9 @@ export interface Build {
 
 export const TODAY: Build = { name: 'today', main: MAIN, Henge, isRolling: true };
 
-execFileSync(process.execPath, [join(ROOT, 'scripts/releases.mjs')], { stdio: 'inherit' });
+const HAS_RELEASES = [undefined, 'slow'].includes(process.env.HENGE_TIER);
+
+if (HAS_RELEASES) execFileSync(process.execPath, [join(ROOT, 'scripts/releases.mjs')], { stdio: 'inherit' });
 
 interface Listed extends Pick<Build, 'isRolling'> {
   readonly commit: string;
@@ -30,6 +34,7 @@ interface Listed extends Pick<Build, 'isRolling'> {
 }
 
 function load({ commit, client, isRolling }: Listed): Build[] {
+  if (!HAS_RELEASES) return [unbuilt(commit, isRolling)];
   const folder = join(ROOT, 'dist-releases', commit);
   if (existsSync(folder)) {
     const loaded = createRequire(import.meta.url)(join(folder, client)) as Pick<Build, 'Henge'>;
@@ -38,6 +43,15 @@ function load({ commit, client, isRolling }: Listed): Build[] {
   if (process.env.CI === 'true') throw new Error(`CI needs commit ${commit} in the git history: git fetch --unshallow`);
   console.warn(`skipped: tests against release ${commit}, which is not in the git history (git fetch --unshallow)`);
   return [];
+}
+
+/** Fails a test that lacks its tag, which would otherwise run in no tier. */
+function unbuilt(name: string, isRolling: boolean): Build {
+  const refuse = (): never => {
+    throw new Error(`a test that uses release ${name} needs the tag 'slow'`);
+  };
+  // Not enumerable, since vitest prints the cases of a test.
+  return Object.defineProperties({ name, isRolling }, { main: { get: refuse }, Henge: { get: refuse } }) as Build;
 }
 
 const listed = JSON.parse(readFileSync(join(ROOT, 'test/releases.json'), 'utf8')) as Listed[];
@@ -50,3 +64,10 @@ export const RELEASES = ALL_RELEASES.filter(({ isRolling }) => isRolling);
 export const PLAIN_RELEASES = RELEASES.filter(({ name }) => name === '82fccb06');
 /** Undefined if this clone's history lacks it. */
 export const FIRST_RELEASE = ALL_RELEASES.find(({ name }) => name === 'ddd0d02');
+
+/** A suite for each build, whose name ends the title. Those of releases are in the slow tier. */
+export function describeBuilds(builds: readonly Build[], title: string, body: (build: Build) => void): void {
+  for (const build of builds) {
+    describe(`${title} ${build.name}`, build === TODAY ? {} : { tags: ['slow'] }, () => body(build));
+  }
+}

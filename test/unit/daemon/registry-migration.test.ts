@@ -57,23 +57,27 @@ async function expectMigratedOnce(): Promise<void> {
   ]);
 }
 
-test.for(FIRST_RELEASE ? [FIRST_RELEASE] : [])('every slot stays on the nodes that $name chose', async ({ name }) => {
-  const old = createRequire(import.meta.url)(join(ROOT, 'dist-releases', name, 'dist/ring/table.js')) as {
-    readonly buildSlotTable: typeof buildSlotTable;
-  };
-  await store();
-  await migrate();
-  const { table, nextTable = { id: '', rows: '' } } = await topology();
-  for (const [list, published] of [
-    [base, table],
-    [next, nextTable],
-  ] as const) {
-    const { members, rows } = old.buildSlotTable(list, config.rf);
-    const numbers = members.map((one) => list.find((member) => member.name === one)?.number);
-    const copies = readTable(published).filter((_, at) => at % TABLE_RANKS < config.rf);
-    expect(copies.join()).toBe(Array.from(rows, (index) => numbers[index]).join());
-  }
-});
+test.for(FIRST_RELEASE ? [FIRST_RELEASE] : [])(
+  'every slot stays on the nodes that $name chose',
+  { tags: ['slow'] },
+  async ({ name }) => {
+    const old = createRequire(import.meta.url)(join(ROOT, 'dist-releases', name, 'dist/ring/table.js')) as {
+      readonly buildSlotTable: typeof buildSlotTable;
+    };
+    await store();
+    await migrate();
+    const { table, nextTable = { id: '', rows: '' } } = await topology();
+    for (const [list, published] of [
+      [base, table],
+      [next, nextTable],
+    ] as const) {
+      const { members, rows } = old.buildSlotTable(list, config.rf);
+      const numbers = members.map((one) => list.find((member) => member.name === one)?.number);
+      const copies = readTable(published).filter((_, at) => at % TABLE_RANKS < config.rf);
+      expect(copies.join()).toBe(Array.from(rows, (index) => numbers[index]).join());
+    }
+  },
+);
 
 test('nodes that start together migrate once', async () => {
   await store();

@@ -1,0 +1,23 @@
+/**
+ * Installs the servers, runtimes and old frameworks that a tier of tests runs. It is a process of its own, so that the
+ * downloads go on while the addon compiles.
+ *
+ *   node scripts/programs.mjs main|slow
+ */
+import { installFrameworks } from './frameworks.mjs';
+import {
+  installDebianPackages,
+  installDjango,
+  installKernelHeaders,
+  installKubernetes,
+  installNodes,
+  installRedis,
+  installRuntimes,
+  TEST_PACKAGES,
+} from './setup.mjs';
+
+const ONLY_FOR = { main: [installKubernetes, installDjango], slow: [installRuntimes, installKernelHeaders] };
+
+installDebianPackages(TEST_PACKAGES);
+for (const install of [installNodes, installRedis, ...ONLY_FOR[process.argv[2]]]) install();
+process.exitCode = (await installFrameworks()) ? 0 : 1;
