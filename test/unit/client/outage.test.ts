@@ -10,7 +10,7 @@ import { PORT, ReferenceServer } from '../../support/client-server.js';
 import { pass, until, useSteadyTime } from '../../support/steady-time.js';
 
 const DEADLINE_MS = 10_000;
-/** A call that takes less than this did not wait. The tests' time stops while the process is paused. */
+/** A call that ends before the fake clock has moved this far did not wait for its deadline. */
 const AT_ONCE_MS = DEADLINE_MS / 10;
 
 let cluster: ReferenceCluster;
@@ -43,11 +43,9 @@ const revive = (name: string): Promise<void> => {
 };
 
 /** The outcome of a call that must not wait: its value, or its error's code. */
-async function atOnce(call: () => Promise<unknown>): Promise<unknown> {
-  const beganAt = performance.now();
-  const outcome = await call().catch((error: unknown) => (error instanceof HengeError ? error.code : error));
-  expect(performance.now() - beganAt).toBeLessThan(AT_ONCE_MS);
-  return outcome;
+function atOnce(call: () => Promise<unknown>): Promise<unknown> {
+  const outcome = call().catch((error: unknown) => (error instanceof HengeError ? error.code : error));
+  return Promise.race([outcome, pass(AT_ONCE_MS).then(() => 'the call waited')]);
 }
 
 describe.each([

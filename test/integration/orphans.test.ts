@@ -2,13 +2,13 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { loadConfig } from '../../../src/daemon/config/config.js';
-import { type Footprint, FootprintFile } from '../../../src/daemon/primary/footprint.js';
-import { Orphans } from '../../../src/daemon/primary/orphans.js';
-import { bootId, isRunning, type ProcessMark, processMark } from '../../../src/daemon/system/processes.js';
-import { createLog } from '../../../src/daemon/telemetry/log.js';
-import { loadAddon } from '../../../src/store/index.js';
-import { scratch } from '../../support/daemon.js';
+import { loadConfig } from '../../src/daemon/config/config.js';
+import { type Footprint, FootprintFile } from '../../src/daemon/primary/footprint.js';
+import { Orphans } from '../../src/daemon/primary/orphans.js';
+import { bootId, isRunning, type ProcessMark, processMark } from '../../src/daemon/system/processes.js';
+import { createLog } from '../../src/daemon/telemetry/log.js';
+import { loadAddon } from '../../src/store/index.js';
+import { scratch } from '../support/daemon.js';
 
 const MIB = 2 ** 20;
 const log = createLog({}, 'silent');
@@ -17,7 +17,7 @@ const children: ChildProcess[] = [];
 
 /** Starts a process that runs `code` with the variables `addon` and `path`, and waits for its first line of output. */
 async function child(code: string, path = ''): Promise<{ readonly process: ChildProcess; readonly said: string }> {
-  const library = new URL('../../../native/build/henge.node', import.meta.url).pathname;
+  const library = new URL('../../native/build/henge.node', import.meta.url).pathname;
   const script = `const addon = require(${JSON.stringify(library)}); const path = ${JSON.stringify(path)}; ${code}`;
   const started = spawn(process.execPath, ['-e', `${script}; setInterval(() => {}, 1000)`], {
     stdio: ['ignore', 'pipe', 'inherit'],
