@@ -100,9 +100,13 @@ export class Daemon implements AsyncDisposable {
   }
 }
 
-/** The environment without HENGE_ variables: those of this process must not configure the daemons that it starts. */
+/**
+ * The environment without HENGE_ variables: those of this process must not configure the daemons that it starts. Extra
+ * certificates go too, since Node parses them at every start: a system's bundle takes it twice as long as all the rest.
+ */
 export function withoutHenge(): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('HENGE_')));
+  const isKept = (name: string): boolean => !name.startsWith('HENGE_') && name !== 'NODE_EXTRA_CA_CERTS';
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => isKept(name)));
 }
 
 /** Waits for the first log line that matches, from the line `from` on. Resolves to undefined after `waitMs`. */
