@@ -49,7 +49,7 @@ jobs:
           name: ${{ matrix.name }}
           path: |
             /tmp/results
-            /tmp/henge-chaos-*/**/*.log
+            /tmp/henge-chaos
           if-no-files-found: ignore
 
   # New C libraries and compilers add symbols that the published addon must not need.
