@@ -8,7 +8,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { FORWARD_MODES, type ForwardMode } from '../client/forward-mode.js';
 import { locationOf } from '../client/seeds.js';
-import { parseSize, parseDuration as parseTime } from '../daemon/config/units.js';
+import { parseSize, parseDuration as parseTime, sizeAdvice, ungrouped } from '../daemon/config/units.js';
 
 /** The command could not do what was asked. The message is one sentence for a person. */
 export class Failure extends Error {}
@@ -159,13 +159,15 @@ export function warnOfBareNumber(text: string, meaning: string, unit: string): v
 /** `100`, `4k`, `16MiB`, `1g`: bytes, in powers of 1,024. Above 0. */
 export function parseBytes(text: string): number {
   const bytes = parseSize(text);
+  const advice = sizeAdvice(text);
+  if (advice !== undefined) throw new InvalidArgumentError(`In this size ${advice}.`);
   if (bytes === undefined || bytes < 1)
     throw new InvalidArgumentError('Give bytes, or a number with a unit: 100, 4k, 16m, 1g.');
   return bytes;
 }
 
 export function parseCount(text: string): number {
-  const value = Number(text.replaceAll('_', ''));
+  const value = Number(ungrouped(text).replaceAll('_', ''));
   if (!Number.isSafeInteger(value) || value < 1) throw new InvalidArgumentError('Give a whole number above 0.');
   return value;
 }

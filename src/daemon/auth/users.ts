@@ -5,7 +5,7 @@
  * The file is read again when it changes. Users whose rights or passwords have changed lose their connections.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import { type StatsListener, watchFile } from 'node:fs';
+import { existsSync, type StatsListener, watchFile } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import {
@@ -23,6 +23,7 @@ import {
   type Verifier,
   verifierOf,
 } from '../../protocol/index.js';
+import { withEntry, withoutComments } from '../config/comments.js';
 import { type Config, ConfigError } from '../config/config.js';
 import { networkOf } from '../config/units.js';
 import { replaceFile } from '../system/files.js';
@@ -60,7 +61,7 @@ export type Users = z.infer<typeof Users>;
 /** @throws Error with a sentence */
 export function readUsers(file: string): Users {
   try {
-    return Users.parse(JSON.parse(readText(file)));
+    return Users.parse(JSON.parse(withoutComments(readText(file))));
   } catch (cause) {
     const why = cause instanceof z.ZodError ? z.prettifyError(cause) : (cause as Error).message;
     throw new Error(`${file} cannot be used: ${why}`, { cause });
@@ -76,9 +77,18 @@ export function httpUsers({ users }: Config, log: Logger): UserDoor | undefined 
   }
 }
 
-/** @throws Error */
+/** A file with comments is edited instead of written anew, so that they stay. @throws Error */
 export function writeUsers(file: string, users: Users): void {
-  replaceFile(file, `${JSON.stringify(z.encode(Users, users), undefined, 2)}\n`);
+  const encoded = z.encode(Users, users);
+  let text = existsSync(file) ? readText(file) : '';
+  if (text === withoutComments(text)) text = `${JSON.stringify(encoded, undefined, 2)}\n`;
+  else {
+    const before = readUsers(file);
+    for (const name of Object.keys({ ...before, ...users })) {
+      if (!isDeepStrictEqual(before[name], users[name])) text = withEntry(text, name, encoded[name]);
+    }
+  }
+  replaceFile(file, text);
 }
 
 export function userWith(password: string, { roles, prefixes }: Pick<User, 'roles' | 'prefixes'>): User {

@@ -18,7 +18,16 @@ import { ConfigError } from './error.js';
 import { readConfigFile } from './file.js';
 import { memoryLimit, processorLimit, reachableAddress } from './machine.js';
 import { isOneEditApart, suggestionFor } from './spelling.js';
-import { formatHostPort, isLoopback, isWildcard, parseDuration, parseHostPort, parseSize } from './units.js';
+import {
+  formatHostPort,
+  isLoopback,
+  isWildcard,
+  parseDuration,
+  parseHostPort,
+  parseSize,
+  sizeAdvice,
+  ungrouped,
+} from './units.js';
 import { isVerbatim, plainValue, variableValue } from './values.js';
 
 export { ConfigError };
@@ -38,14 +47,17 @@ const converted = <T>(parse: (value: string) => T | undefined, what: string) =>
   z.coerce.string().transform((value, context): T => {
     const result = parse(value);
     if (result !== undefined) return result;
-    context.addIssue({ code: 'custom', message: what });
+    context.addIssue({ code: 'custom', message: [what, sizeAdvice(value)].filter(Boolean).join('; ') });
     return z.NEVER;
   });
 const size = converted(parseSize, 'is not a size; write for instance 512mb, 1gb or a number of bytes');
 const duration = converted(parseDuration, 'is not a duration; write for instance 500ms, 90s, 5m or 1h');
 const hostPort = converted(parseHostPort, 'is not an address; write HOST:PORT, for instance 127.0.0.1:7411');
 const count = (what: string) =>
-  converted((value) => (/^\d+$/.test(value) ? Number(value) : undefined), `is not a number of ${what}`);
+  converted(
+    (value) => (/^\d+$/.test(ungrouped(value)) ? Number(ungrouped(value)) : undefined),
+    `is not a number of ${what}`,
+  );
 const yesNo = converted(
   (value) => (/^(true|yes|y|on|1)$/.test(value) ? true : /^(false|no|n|off|0)$/.test(value) ? false : undefined),
   'is neither true nor false',
@@ -261,7 +273,17 @@ function settingsInFile(file: string): Setting[] {
     if (values.some((value) => typeof value === 'object') || (values.length > 1 && option !== 'registry')) {
       throw new ConfigError(`${place}: takes one value, not a list or a mapping`);
     }
-    return [{ option, argument, text: String(isVerbatim(argument) ? verbatim : typed), source: `file ${file}`, place }];
+    // YAML reads 10.000 as 10, where its writer may mean ten thousand.
+    const isDoubtful = (argument === 'SIZE' || option === 'maxConnections') && sizeAdvice(String(verbatim));
+    return [
+      {
+        option,
+        argument,
+        text: String(isVerbatim(argument) || isDoubtful ? verbatim : typed),
+        source: `file ${file}`,
+        place,
+      },
+    ];
   });
 }
 

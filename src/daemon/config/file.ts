@@ -1,7 +1,8 @@
-/** Reads a configuration file, YAML or JSON, into its entries. It knows nothing of the options. */
+/** Reads a configuration file, YAML or JSON with comments, into its entries. It knows nothing of the options. */
 import { createRequire } from 'node:module';
 import type Yaml from 'yaml';
 import { readText } from '../system/text.js';
+import { withoutComments } from './comments.js';
 import { ConfigError } from './error.js';
 
 export interface FileEntry {
@@ -20,7 +21,8 @@ export function readConfigFile(path: string): readonly FileEntry[] {
   let verbatim: Record<string, unknown>;
   try {
     // Text that is pasted from a web page has no-break spaces.
-    const text = readText(path).replace(/(?<=^[\w-]+:)\u00a0/gm, ' ');
+    const text = withoutComments(readText(path)).replace(/(?<=^[\w-]+:)\u00a0/gm, ' ');
+    if (text.startsWith('```')) throw new Error('remove the Markdown fence (```)');
     typed = yaml.parse(text) ?? {};
     verbatim = yaml.parse(text, { schema: 'failsafe', logLevel: 'error' });
   } catch (cause) {

@@ -2,6 +2,8 @@
 
 /** ` (did you mean "name"?)`, or nothing if no name is near. */
 export function suggestionFor(key: string, names: readonly string[]): string {
+  // In braces, the comma of 2,048 ends the entry, and the rest looks like a name.
+  if (/^\d{2,3}(?!\d)/.test(key)) return ' (is it the end of a number with a comma? Put that number in quotes)';
   const plain = key.toLowerCase().replace(/[^a-z]/g, '');
   const near =
     names.find((name) => name.toLowerCase() === plain) ??

@@ -91,7 +91,7 @@ describe('a configuration file', () => {
   });
 
   test.each<[string | Buffer, RegExp]>([
-    ['memory: 1,5gb', /henge.yaml, key memory: "1,5gb" is not a size/],
+    ['memory: 1,5,0gb', /henge.yaml, key memory: "1,5,0gb" is not a size/],
     ['arena: { path: a }', /henge.yaml, key arena: takes one value/],
     ['insecure: constructor', /neither true nor false/],
     ['max-value: 1mb\nmaxValue: 2mb', /key max-value and .* key maxValue give one option different values/],

@@ -1,0 +1,57 @@
+/** Lets the JSON that people write have `//` and block comments. */
+import { applyEdits, createScanner, modify, type ParseError, parse, parseTree } from 'jsonc-parser';
+
+/** A comment that cannot be part of a plain YAML value stands at the start of its line, or after one of these. */
+const BEFORE_COMMENT = /^$|[,{}[\]"]$/;
+
+/**
+ * The text with spaces in place of its comments, so that errors keep their lines and columns. YAML stays as it is,
+ * although it may have `//` outside of quotes, as in `{ registry: etcd:http://etcd }`.
+ */
+export function withoutComments(text: string): string {
+  if (!/\/[/*]/.test(text)) return text;
+  const errors: ParseError[] = [];
+  parse(text, errors, { allowTrailingComma: true });
+  const isJson = errors.length === 0;
+  const scanner = createScanner(text);
+  const parts: string[] = [];
+  /** The last token of the present line. */
+  let previous = '';
+  let isOpened = isJson;
+  for (let start = 0; start < text.length; start = scanner.getPosition()) {
+    scanner.scan();
+    const token = text.slice(start, scanner.getPosition());
+    const isComment = /^(\/\/|\/\*.*\*\/$)/s.test(token) && (isJson || BEFORE_COMMENT.test(previous));
+    parts.push(isComment ? token.replace(/[^\n]/g, ' ') : token);
+    if (token === '\n') previous = '';
+    if (isComment || token.trim() === '') continue;
+    if (!isOpened && token !== '{' && token !== '[') return text;
+    isOpened = true;
+    previous = token;
+  }
+  return parts.join('');
+}
+
+/** Sets an entry of a JSON object, or removes it if `value` is undefined. The comments around it stay. */
+export function withEntry(text: string, name: string, value: unknown): string {
+  const formattingOptions = { insertSpaces: true, tabSize: 2 };
+  const entries = parseTree(text)?.children ?? [];
+  const [entry, twin] = entries.filter(({ children }) => children?.[0]?.value === name);
+  // JSON allows a name twice, and readers take the last. So all others go first.
+  if (value !== undefined && twin === undefined)
+    return applyEdits(text, modify(text, [name], value, { formattingOptions }));
+  if (entry === undefined) return text;
+  // `modify` would also remove the comments before the next entry.
+  const { offset, length } = entry;
+  const plain = withoutComments(text);
+  const comma = entry === entries.at(-1) ? plain.lastIndexOf(',', offset) : plain.indexOf(',', offset + length);
+  const cuts = [{ offset, length }, ...(comma < 0 ? [] : [{ offset: comma, length: 1 }])];
+  return withEntry(
+    applyEdits(
+      text,
+      cuts.map((cut) => ({ ...cut, content: '' })),
+    ),
+    name,
+    value,
+  );
+}
