@@ -16,6 +16,8 @@ export interface Trace {
   readonly items: Uint32Array;
   /** Size of each item's value. */
   readonly valueBytes: Uint32Array;
+  /** Says how a file was read. */
+  readonly note?: string;
 }
 
 /**
@@ -23,16 +25,23 @@ export interface Trace {
  */
 const VALUE_BYTES_MEAN = 8_192;
 
-const TRACE_ENDING = /\.(u32be|csv)(\.gz)?$/i;
+const TRACE_ENDING = /\.(u32be|csv|tsv)(\.gz)?$/i;
 
 /** Reads the traces of a folder, up to `requestsMax` requests of each. */
 export async function readTraces(folder: string, requestsMax: number): Promise<Trace[]> {
   const traces: Trace[] = [];
   for (const file of readdirSync(folder).sort()) {
     if (!TRACE_ENDING.test(file)) continue;
-    const { items, valueBytes, hasSizes } = await readTrace(join(folder, file), requestsMax);
+    const {
+      items,
+      valueBytes,
+      hasSizes,
+      columns = '32-bit keys',
+      warnings,
+    } = await readTrace(join(folder, file), requestsMax);
     const sizes = hasSizes ? valueBytes : valueBytes.map((_, item) => sizeFromId(item));
-    traces.push({ name: file.replace(TRACE_ENDING, ''), items, valueBytes: sizes });
+    const note = `${file}: ${[hasSizes ? columns : `${columns}, made-up sizes`, ...warnings].join('. Warning: ')}`;
+    traces.push({ name: file.replace(TRACE_ENDING, ''), items, valueBytes: sizes, note });
   }
   return traces;
 }

@@ -10,7 +10,7 @@ import { writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { renderHtml } from '../bench/html/index.js';
-import type { Report } from '../bench/report/index.js';
+import { printable, type Report } from '../bench/report/index.js';
 import { PRESETS, type Preset, presetText } from '../bench/workload/index.js';
 import { reportOf } from './bench/cluster-report.js';
 import { IN_FLIGHT_CLOSED, IN_FLIGHT_OPEN, jobOf, KEYS, NAMESPACE, type Options } from './bench/job.js';
@@ -103,6 +103,7 @@ async function bench(options: Options): Promise<void> {
   }
   const files = filesOf(options);
   const job = await jobOf(options);
+  for (const note of job.workload.traceNotes ?? []) process.stderr.write(`${printable(note)}.\n`);
   using interruption = new Interruption();
   const { isClean, ...measured } = await withCluster(options, (cluster) =>
     new Measurement(cluster, job, options, interruption.signal).run(),

@@ -5,7 +5,7 @@ import { Field } from './field.js';
 import { madeUpSamples } from './made-up.js';
 import { PRESETS } from './presets.js';
 import { readSamples } from './samples.js';
-import { readTrace } from './trace.js';
+import { type RecordedTrace, readTrace } from './trace.js';
 import {
   type Distribution,
   type Mix,
@@ -17,10 +17,10 @@ import {
 
 const NAMES = [
   ...['name', 'description', 'keys', 'distribution', 'mix', 'batch'],
-  ...['ttl', 'rate', 'inFlight', 'values', 'trace', 'requests'],
+  ...['ttl', 'rate', 'inFlight', 'values', 'trace', 'requests', 'columns'],
 ] as const;
 type Fields = Partial<Record<(typeof NAMES)[number], Field>>;
-type Calls = Pick<Workload, 'keys' | 'mix' | 'batch' | 'distribution' | 'values'>;
+type Calls = Pick<Workload, 'keys' | 'mix' | 'batch' | 'distribution' | 'values' | 'traceNotes'>;
 
 /** Keys have eight digits. */
 const KEYS_MAX = 100_000_000;
@@ -43,12 +43,12 @@ export async function parseWorkload(source: string, text: string): Promise<Workl
     ...(fields.inFlight && { inFlight: fields.inFlight.count(1_000_000) }),
   };
   const calls = fields.trace ? await tracedCalls(fields.trace, fields, folder) : drawnCalls(fields, folder);
-  const notes = [fields.description?.optionalText(), replayNote(calls.distribution)];
+  const notes = [fields.description?.optionalText(), ...(calls.traceNotes ?? [])];
   return { ...settings, ...calls, description: notes.filter((note) => note !== undefined).join('. ') };
 }
 
 function drawnCalls(fields: Fields, folder: string): Calls {
-  fields.requests?.refuse('applies only to a trace');
+  (fields.requests ?? fields.columns)?.refuse('applies only to a trace');
   const mix = fields.mix ? mixOf(fields.mix) : { get: 0.9, set: 0.1 };
   if (!mix.getMany) fields.batch?.refuse('applies only to a mix with getMany');
   const isWritten = Boolean(mix.set || mix.getOrSet);
@@ -70,20 +70,30 @@ async function tracedCalls(field: Field, fields: Fields, folder: string): Promis
   const values = fields.values && valuesOf(fields.values, folder);
   if (values?.kind === 'counters') fields.values?.refuse('a trace cannot be replayed on counters');
   const requestsMax = fields.requests?.count(REQUESTS_MAX) ?? DEFAULT_REQUESTS;
-  const { items, isCut, valueBytes, hasSizes } = await readTrace(pathOf(field, folder), requestsMax, VALUE_BYTES_MAX);
+  const { key, size } = fields.columns?.fields(['key', 'size']) ?? {};
+  if (key?.text().toLowerCase() === 'none') key.refuse('a trace needs keys');
+  if (values) size?.refuse('cannot be combined with values, which replace the sizes');
+  const columns = { key: key?.text(), size: values ? 'none' : size?.text() };
+  const trace = await readTrace(pathOf(field, folder), requestsMax, { sizeMax: VALUE_BYTES_MAX, columns });
+  const { items, isCut, valueBytes, hasSizes } = trace;
+  if (trace.columns === undefined) fields.columns?.refuse('applies only to a trace in CSV');
   return {
     keys: valueBytes.length,
     mix: { getOrSet: 1 },
     batch: 1,
     distribution: { kind: 'trace', items, isCut },
     values: values ?? (hasSizes ? { kind: 'traced', bytes: valueBytes } : DEFAULT_VALUES),
+    traceNotes: notesOn(trace, values !== undefined),
   };
 }
 
-function replayNote(distribution: Distribution): string | undefined {
-  if (distribution.kind !== 'trace') return undefined;
-  const requests = distribution.items.length.toLocaleString('en-US');
-  return `Replays ${distribution.isCut ? 'the first' : 'all'} ${requests} requests of a trace as cache-aside`;
+function notesOn({ items, isCut, columns, hasSizes, warnings }: RecordedTrace, hasValues: boolean): string[] {
+  const requests = `${isCut ? 'the first' : 'all'} ${items.length.toLocaleString('en-US')} requests`;
+  return [
+    `Replays ${requests} of a trace as cache-aside${columns === undefined ? '' : `: ${columns}`}`,
+    ...(hasSizes || hasValues ? [] : ['No sizes were read, so every value has 1 KiB']),
+    ...warnings.map((warning) => `Warning: ${warning}`),
+  ];
 }
 
 /** Percentages that add up to 100, or fractions that add up to 1. Three times 33.3% is close enough. */

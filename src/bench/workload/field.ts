@@ -1,11 +1,12 @@
 /**
- * One value in a workload file, YAML or JSON. A field knows its line, so each of its readers can refuse it with file,
- * line and cause. Scalars are read as they were written: `1.000` does not silently become 1.
+ * One value in a workload file, YAML or JSON with comments. A field knows its line, so its readers can refuse it with
+ * file, line and cause. Scalars are read as they were written: `1.000` does not silently become 1.
  */
 import { createRequire } from 'node:module';
 import type Yaml from 'yaml';
+import { withoutComments } from '../../daemon/config/comments.js';
 import { suggestionFor } from '../../daemon/config/spelling.js';
-import { parseDuration, parseSize } from '../../daemon/config/units.js';
+import { parseDuration, parseSize, sizeAdvice } from '../../daemon/config/units.js';
 import { type Range, WorkloadError } from './workload.js';
 
 interface Origin {
@@ -26,7 +27,7 @@ export class Field {
     const yaml = createRequire(import.meta.url)('yaml') as typeof Yaml;
     const lines = new yaml.LineCounter();
     // Text that is pasted from a web page has no-break spaces.
-    const plain = text.replace(/[\u00a0\u202f]/g, ' ');
+    const plain = withoutComments(text.replace(/[\u00a0\u202f]/g, ' '));
     const { contents, errors } = yaml.parseDocument(plain, {
       schema: 'failsafe',
       lineCounter: lines,
@@ -123,13 +124,15 @@ export class Field {
   }
 
   private isNot(expected: string): never {
-    return this.refuse(`${JSON.stringify(this.text())} is not ${expected}`);
+    const advice = this.text().split('..').map(sizeAdvice).find(Boolean);
+    return this.refuse(`${JSON.stringify(this.text())} is not ${expected}${advice ? `; ${advice}` : ''}`);
   }
 }
 
 function syntaxCause(error: Yaml.YAMLError, line: string): string {
   if (line.startsWith('```')) return 'remove the Markdown fence (```)';
-  if (/^\s*\/[/*]/.test(line)) return 'a comment starts with #';
+  if (/^\s*\/\*(?!.*\*\/)/.test(line)) return 'this comment has no end, or is in YAML, where a comment starts with #';
+  if (/^\s*\/[/*]/.test(line)) return 'in YAML a comment starts with #';
   return error.code === 'MULTIPLE_DOCS' ? 'a second document starts here; keep one' : error.message;
 }
 

@@ -4,6 +4,7 @@
  */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { withoutComments } from '../../daemon/config/comments.js';
 import { readWhole, unreadable } from './input.js';
 import { jsonFault } from './json-fault.js';
 import { WorkloadError } from './workload.js';
@@ -39,8 +40,11 @@ function listIn(file: string): unknown[] {
   return values.length === 1 && Array.isArray(values[0]) && !JSON_LINES.test(file) ? values[0] : values;
 }
 
+/** Large exports have URLs and no comments, and scanning them for comments would take seconds. */
+const uncommented = (text: string): string => (/\/\*|(?<!:)\/\//.test(text) ? withoutComments(text) : text);
+
 function valuesIn(file: string): unknown[] {
-  const text = readWhole(file, BYTES_MAX);
+  const text = uncommented(readWhole(file, BYTES_MAX));
   const lines = text.split('\n').flatMap((json, index) => (json.trim() === '' ? [] : [{ json, line: index + 1 }]));
   // Exports often call JSON Lines `.json`. A document of several lines never has a whole value in its first.
   const first = lines[0]?.json.trim() ?? '';

@@ -1,115 +1,97 @@
 /**
- * Reads the requests of a trace in CSV, as programs and spreadsheets write it. A header names the columns; without one
- * they are `size,id`. Ids stay text, because 64-bit ids do not fit a number. A row that cannot be read is an error.
+ * Reads the requests of a trace in CSV, as programs, logs and spreadsheets write it, and says which columns it used
+ * (trace-layout.ts). Ids stay text, because 64-bit ids do not fit a number. A row that cannot be read is an error.
  */
+import { sizeAdvice } from '../../daemon/config/units.js';
+import { CsvError, type Row, rowsOf, widthOf } from './csv.js';
+import { doubtsAbout } from './trace-doubts.js';
+import { type Columns, HOW_TO_CHOOSE, type Layout, layoutOf, NO_COLUMN } from './trace-layout.js';
+import { bytesOf, EXPONENT, isMissing, plainKeyColumns, plainName, plainSizeColumn, unitOf } from './trace-names.js';
 
 export interface Request {
   readonly id: string;
-  /** Undefined if the trace has no sizes. */
+  /** Undefined if the trace has no sizes, or none in this row. */
   readonly size: number | undefined;
 }
 
-interface Row {
-  readonly line: number;
-  readonly fields: readonly string[];
+export interface CsvOptions {
+  readonly sizeMax?: number | undefined;
+  readonly columns?: Columns | undefined;
 }
 
-interface Layout {
-  readonly delimiter: string;
-  readonly headerLine: number;
-  readonly idColumn: number;
-  readonly sizeColumn: number;
+export interface CsvTrace extends Iterable<Request> {
+  /** Such as `keys from column "url", sizes from column "bytes"`. */
+  readonly columns: string;
+  readonly warnings: readonly string[];
 }
 
-const DELIMITERS = ['\t', ';', ',', '|'];
-const ID_NAME = /^((obj|object|item|block|cache)?(id|key)|lbn|lba|url)$/;
-const SIZE_NAME = /^(obj|object|item|value)?(size|bytes|length|len)(b|bytes)?$/;
-const EXPONENT = /^\d(\.\d+)?E\+\d+$/i;
-/** A title and notes may stand above the header. */
-const ROWS_BEFORE_HEADER_MAX = 10;
 const SIZE_MAX = 2 ** 32 - 1;
 
-export class CsvError extends Error {
-  constructor(
-    readonly line: number,
-    override readonly cause: string,
-  ) {
-    super(`line ${line}: ${cause}`);
-  }
-}
-
-/** @throws CsvError */
-export function* csvRequests(text: string, sizeMax = SIZE_MAX): Generator<Request> {
-  const layout = layoutOf(text);
-  for (const row of rowsOf(text, layout.delimiter)) {
-    const isRepeatedHeader = layout.headerLine > 0 && headerOf(row)?.sizeColumn === layout.sizeColumn;
-    if (row.line <= layout.headerLine || isRepeatedHeader) continue;
-    const request = requestOf(row, layout);
-    if ((request.size ?? 0) > sizeMax)
-      throw new CsvError(row.line, `the size ${request.size} is above the limit of ${sizeMax} bytes`);
-    yield request;
-  }
-}
-
-function layoutOf(text: string): Layout {
-  const candidates = DELIMITERS.map((delimiter) => ({ delimiter, rows: firstRows(text, delimiter) }));
-  const headed = candidates.flatMap(({ delimiter, rows }) => {
-    // A row of data ends the search: a key may be named "key".
-    const row = rows.find((each) => headerOf(each) !== undefined || isData(each));
-    const header = row && headerOf(row);
-    return header ? [{ delimiter, ...header }] : [];
-  });
-  const header = headed.find(({ sizeColumn }) => sizeColumn >= 0) ?? headed[0];
-  if (header !== undefined) return header;
-  const delimiter = candidates.find(({ rows }) => rows.some(isData))?.delimiter ?? ',';
-  return { delimiter, headerLine: 0, sizeColumn: 0, idColumn: 1 };
-}
-
-const isData = ({ fields }: Row): boolean => fields.length > 1 && /^\d+(\.0+)?$/.test(fields[0] ?? '');
-
-function headerOf({ line, fields }: Row): Omit<Layout, 'delimiter'> | undefined {
-  if (fields.some((field) => /^\d/.test(field))) return undefined;
-  const names = fields.map((field) => field.toLowerCase().replace(/[\s_()#-]/g, ''));
-  const ids = names.flatMap((name, column) => (ID_NAME.test(name) ? [column] : []));
-  // Beside a key, an `id` numbers the rows.
-  const idColumn = ids.find((column) => names[column] !== 'id') ?? ids[0];
-  if (idColumn === undefined) return undefined;
-  return { headerLine: line, idColumn, sizeColumn: names.findIndex((name) => SIZE_NAME.test(name)) };
-}
-
-function requestOf({ line, fields }: Row, { idColumn, sizeColumn }: Layout): Request {
-  const [id = '', size = ''] = [fields[idColumn], fields[sizeColumn]];
-  const refuse = (cause: string): never => {
-    throw new CsvError(line, `${cause}; rows are "size,id", unless a header names these columns`);
+/** @throws CsvError, also while the requests are read */
+export function csvRequests(text: string, { sizeMax = SIZE_MAX, columns = {} }: CsvOptions = {}): CsvTrace {
+  const layout = layoutOf(text, columns);
+  const { header, keyColumn, sizeColumn } = layout;
+  const named = (column: number) => `column ${header ? JSON.stringify(header.fields[column]) : column + 1}`;
+  const sizes = sizeColumn === NO_COLUMN ? '' : `, sizes from ${named(sizeColumn)}`;
+  return {
+    columns: `keys from ${named(keyColumn)}${sizes}`,
+    warnings: doubtsAbout(layout, columns.size?.toLowerCase() !== 'none', sizeMax),
+    [Symbol.iterator]: () => requestsOf(text, layout, sizeMax),
   };
-  if (id === '') refuse(`${JSON.stringify(fields.join(' '))} has no id`);
-  if (EXPONENT.test(id)) refuse(`the id ${id} was rounded by a spreadsheet`);
-  if (sizeColumn < 0) return { id, size: undefined };
-  // 1.000 is a thousand in some countries.
-  const bytes = Number(EXPONENT.test(size) ? size : /^(\d+)(?:[.,]00?)?$/.exec(size.replace(/\s(?=\d{3})/g, ''))?.[1]);
-  if (!Number.isInteger(bytes)) refuse(`the size ${JSON.stringify(size)} is not a whole number of bytes`);
-  return { id, size: bytes };
 }
 
-function firstRows(text: string, delimiter: string): Row[] {
-  const rows: Row[] = [];
-  for (const row of rowsOf(text, delimiter)) if (rows.push(row) > ROWS_BEFORE_HEADER_MAX) break;
-  return rows;
-}
-
-/** The rows, with quotes as in RFC 4180. Leaves out empty rows, comments and Excel's `sep=` line. */
-function* rowsOf(text: string, delimiter: string): Generator<Row> {
-  const field = new RegExp(`(?: *"((?:[^"]|"")*)" *|([^${delimiter}\\n]*))([${delimiter}\\n]|$)`, 'y');
-  for (let line = 1; field.lastIndex < text.length; ) {
-    const row = { line, fields: [] as string[] };
-    const isNote = /^(# |sep=)/.test(text.slice(field.lastIndex, field.lastIndex + 4));
-    for (let end = delimiter; end === delimiter; ) {
-      const [, quoted, plain = '', after = ''] = field.exec(text) ?? [];
-      row.fields.push((quoted?.replaceAll('""', '"') ?? plain).trim());
-      if (quoted?.includes('\n')) line += quoted.split('\n').length - 1;
-      end = after;
+function* requestsOf(text: string, layout: Layout, sizeMax: number): Generator<Request> {
+  const { header, delimiter, keyColumn, sizeColumn, sample } = layout;
+  const unit = unitOf(header?.fields[sizeColumn] ?? '');
+  const narrowest = sample.reduce((least, { fields }) => Math.min(least, fields.length), Number.POSITIVE_INFINITY);
+  for (const row of rowsOf(text, delimiter)) {
+    if (row.isNote || (header && (row.line <= header.line || repeatsHeader(row, header, layout)))) continue;
+    const id = row.fields[keyColumn] ?? '';
+    if (id === '') refuse(row, layout, `${JSON.stringify(row.fields.join(' '))} has no id`);
+    if (EXPONENT.test(id))
+      throw new CsvError(row.line, `the id ${id} was rounded by a spreadsheet; export that column as text`);
+    if (delimiter === ',' && sizeColumn !== NO_COLUMN) refuseSplitSize(row, layout, narrowest);
+    const size = sizeColumn === NO_COLUMN ? undefined : sizeOf(row, layout, unit);
+    if ((size ?? 0) > sizeMax) {
+      const advice = 'remove the row, or set "values" in the workload file';
+      throw new CsvError(row.line, `the size ${size} is above the limit of ${sizeMax} bytes; ${advice}`);
     }
-    line += 1;
-    if (row.fields.some((each) => each !== '') && (!isNote || headerOf(row) !== undefined)) yield row;
+    yield { id, size };
   }
+}
+
+/** Files that were concatenated have their header again. */
+function repeatsHeader({ fields }: Row, header: Row, { keyColumn, sizeColumn }: Layout): boolean {
+  if (/^\d/.test(fields[sizeColumn] ?? '')) return false;
+  if (header.fields.every((name, column) => plainName(name) === plainName(fields[column] ?? ''))) return true;
+  return sizeColumn >= 0 && plainSizeColumn(fields) === sizeColumn && plainKeyColumns(fields).includes(keyColumn);
+}
+
+function sizeOf(row: Row, layout: Layout, unit: string): number | undefined {
+  const cell = row.fields[layout.sizeColumn];
+  if (cell === undefined) return refuse(row, layout, `${JSON.stringify(row.fields.join(' '))} has no size`);
+  if (isMissing(cell)) return undefined;
+  // Semicolons separate the fields where a comma is the decimal sign.
+  if (layout.delimiter === ';' && /^[1-9]\d{0,2},\d{3} ?[kmg]/i.test(cell + unit))
+    throw new CsvError(row.line, `the comma in the size "${cell}" may mark decimals or thousands; write it in bytes`);
+  const bytes = bytesOf(cell, unit);
+  if (bytes !== undefined) return bytes;
+  const cause = `the size ${JSON.stringify(cell)} is not a whole number of bytes`;
+  const advice = sizeAdvice(cell);
+  if (advice !== undefined) throw new CsvError(row.line, `${cause}; ${advice}`);
+  return refuse(row, layout, cause);
+}
+
+/** `2,048` without quotes is two fields. It shows in a row that is longer than others, or in a leading zero. */
+function refuseSplitSize(row: Row, { header, sizeColumn }: Layout, narrowest: number): void {
+  if (widthOf(row) <= (header?.fields.length ?? narrowest)) return;
+  const size = row.fields.slice(sizeColumn, sizeColumn + 2).join(',');
+  const isSplit = header ? row.fields.length > narrowest || size.includes(',0') : size.includes(',0');
+  if (isSplit && /^[1-9]\d{0,2},\d{3}$/.test(size))
+    throw new CsvError(row.line, `the comma splits the size ${size} into two fields; write "${size}" in quotes`);
+}
+
+function refuse({ line }: Row, { isAssumed }: Layout, cause: string): never {
+  const assumed = `; no header names a key, so rows are read as "size,id": ${HOW_TO_CHOOSE}`;
+  throw new CsvError(line, isAssumed ? cause + assumed : `${cause}; correct or remove the row`);
 }

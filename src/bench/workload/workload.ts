@@ -12,6 +12,8 @@ export interface Workload {
   /** Text from the user's file, as is the description: escape both. */
   readonly name: string;
   readonly description: string;
+  /** Sentences on how a trace was read, with text from its file. The description ends with them. */
+  readonly traceNotes?: readonly string[];
   readonly keys: number;
   /** Calls per second of an open loop. Without it, the loop is closed. */
   readonly rate?: number;

@@ -73,6 +73,8 @@ describe('a workload file', () => {
     ['keys: 20,000\nname: null\ndescription:', { keys: 20_000, name: 'w', description: '' }],
     ['mix: { get: 0.75, set: 0.25 }', { mix: { get: 0.75, set: 0.25 } }],
     ['mix: { get: 33.3%, set: 33.3%, touch: 33.3% }', { mix: { get: expect.closeTo(1 / 3, 9) } }],
+    ['values:\n  size: 2,048..1,5 MB', { values: { bytes: { min: 2_048, max: 1.5 * 2 ** 20 } } }],
+    ['// mine\n{"keys": 5, /* a\nb */ "name": "http://a" // c\n}', { keys: 5, name: 'http://a' }],
     ['mix: { increment: 1 }', { values: { kind: 'counters' } }],
     ['values:\u00a0{ size: 1 KB .. 2kb }', { values: { kind: 'bytes', bytes: { min: 1_024, max: 2_048 } } }],
     ['distribution: { hotKeys: 0.5%, hotCalls: 0.9 }', { distribution: { keyShare: 0.005, callShare: 0.9 } }],
@@ -86,6 +88,9 @@ describe('a workload file', () => {
     ['mix:\n  get: 100\n  set: -10', ':3: mix.set: "-10" is not a number from 0 to 100'],
     ['keys: 1.000', ':1: keys: "1.000" is not a whole number'],
     ['keys: 1\nkeys: 2', ':2: Map keys must be unique'],
+    ['values: { size: 2.048 }', ':1: values.size: "2.048" is not a size'],
+    ['{"values": {"size": 2,048}}', ':1: values: unknown key "048" (is it the end of a number with a comma?'],
+    ['/* a\nb */ {\n"kyes": 5}', ':3: unknown key "kyes"'],
     ['keys:', ':1: keys: the value is missing'],
     ['ttl: 300', ':1: ttl: "300" is not a duration above 0 with its unit'],
     ['ttl: 1h..5m', ':1: ttl: "1h..5m" is not a range from low to high'],
@@ -98,7 +103,7 @@ describe('a workload file', () => {
     ['values:\n  samples: gone.json', ':2: values.samples: /'],
     ['trace: t.csv\nkeys: 5', ':2: keys: cannot be combined with a trace'],
     ['```yaml\nkeys: 5\n```', ':1: remove the Markdown fence'],
-    ['// mine\n{"keys": 5}', ':1: a comment starts with #'],
+    ['// mine\nkeys: 5', ':1: in YAML a comment starts with #'],
     ['', ': it is empty'],
   ])('%j is refused', async (text, message) => {
     await expect(load(text)).rejects.toThrow(`w.yaml${message}`);
@@ -117,6 +122,8 @@ describe('samples', () => {
     ['s.json', { 's.json': utf16('{\n"a": "é"\n}\n') }, [{ a: 'é' }]],
     ['s.json', { 's.json': '[{"a":1},"b"]' }, [{ a: 1 }, 'b']],
     ['s.json', { 's.json': '{"a":1}\n\n[2]\n' }, [{ a: 1 }, [2]]],
+    ['s.json', { 's.json': '// mine\n[{"a":"//b"}, /* c */ 2]' }, [{ a: '//b' }, 2]],
+    ['s.jsonl', { 's.jsonl': '// mine\n{"a":1} // b\n{"a":2}' }, [{ a: 1 }, { a: 2 }]],
     ['s.jsonl', { 's.jsonl': '[1,2]' }, [[1, 2]]],
     ['s', { 's/a.json': '[1,2]', 's/b.ndjson': '3\n4', 's/._a.json': '\0', 's/README': 'no' }, [[1, 2], 3, 4]],
   ])('are read from %s beside the workload file', async (path, files, samples) => {
@@ -153,6 +160,17 @@ describe('a trace', () => {
       'getOrSet run:00000000 10',
       'getOrSet run:00000000 10',
     ]);
+  });
+
+  test.each([
+    ['', 'url,body_bytes_sent\n/a,-\n/a,5\n/b,-', /"url", sizes from column "body_bytes_sent". Warning: keys without/],
+    ['', 'url,weight\n/a,5', /"url". No sizes were read, so every value has 1 KiB. Warning: .* if "weight" is one/],
+    ['columns: { size: weight }', 'url,weight\n/a,5', /keys from column "url", sizes from column "weight"$/],
+    ['columns: { key: 2, size: 3 }', '1,a,5\n2,b,6\n3,a,5', /keys from column 2, sizes from column 3$/],
+    ['values: { size: 5 }', '1,a\n2,b\n3,a', /cache-aside: keys from column 2$/],
+    ['', Array.from({ length: 100 }, (_, id) => `512,${id}`).join('\n'), /Warning: no key is requested twice/],
+  ])('says how it was read (%#)', async (more, csv, note) => {
+    expect((await load(`trace: t.csv\n${more}`, { 't.csv': csv })).description).toMatch(note);
   });
 
   test.each([

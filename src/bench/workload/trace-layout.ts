@@ -1,0 +1,174 @@
+/**
+ * Finds the delimiter of a trace in CSV, its header, and the columns with the keys and the sizes. The workload file may
+ * name the columns; else the header does (trace-names.ts); and without one, rows are `size,id` (trace-doubts.ts).
+ */
+import { CsvError, firstRows, type Row, widthOf } from './csv.js';
+import {
+  bytesOf,
+  isBodySize,
+  isMissing,
+  loggedKeyColumns,
+  loggedSizeColumns,
+  plainKeyColumns,
+  plainName,
+  plainSizeColumn,
+  unitOf,
+} from './trace-names.js';
+
+/** The user's choice: names, or numbers from 1. The size may be `none`. */
+export interface Columns {
+  readonly key?: string | undefined;
+  readonly size?: string | undefined;
+}
+
+export interface Layout {
+  readonly delimiter: string;
+  readonly header: Row | undefined;
+  readonly keyColumn: number;
+  /** -1 if sizes are not read. */
+  readonly sizeColumn: number;
+  /** Nothing in the file or the workload says that the rows are `size,id`. */
+  readonly isAssumed: boolean;
+  /** The first rows of data. */
+  readonly sample: readonly Row[];
+}
+
+interface Start {
+  readonly delimiter: string;
+  readonly rows: readonly Row[];
+}
+
+export const NO_COLUMN = -1;
+export const HOW_TO_CHOOSE =
+  'name the columns "key" and "size" in a header line, or set "columns" in the workload file';
+
+const DELIMITERS = ['\t', ';', ',', '|'];
+/** A title and notes may stand above the header. */
+const ROWS_BEFORE_HEADER_MAX = 10;
+/** Enough for a busy cache's times to advance by some seconds. */
+const SAMPLE_ROWS_MAX = 100_000;
+/** The sixth of seven columns in Twitter's cache traces: time, key, key size, value size, client, operation, TTL. */
+const TWITTER_OPERATION = /^(gets?|set|add|replace|cas|append|prepend|delete|incr|decr)$/;
+
+/** @throws CsvError */
+export function layoutOf(text: string, columns: Columns): Layout {
+  const startOf = (delimiter: string): Start => ({
+    delimiter,
+    rows: firstRows(text, delimiter, ROWS_BEFORE_HEADER_MAX + 1),
+  });
+  const starts = DELIMITERS.map(startOf);
+  const bare = mostLikely(starts, startOf(' '));
+  const { delimiter, header } = headed(starts, columns) ?? headed([bare], columns) ?? { ...bare, header: undefined };
+  const sample = firstRows(text, delimiter, SAMPLE_ROWS_MAX).filter(
+    ({ line, isNote }) => !isNote && line > (header?.line ?? 0),
+  );
+  if (header === undefined) return { delimiter, ...withoutHeader(sample, columns) };
+  const keyColumn = columns.key === undefined ? keyColumnOf(header, sample) : chosen(columns.key, header, header);
+  const sizeColumn = columns.size === undefined ? sizeColumnOf(header, sample) : chosen(columns.size, header, header);
+  return { delimiter, header, keyColumn, sizeColumn, isAssumed: false, sample };
+}
+
+const isData = ({ fields, isNote }: Row): boolean =>
+  !isNote && fields.length > 1 && (/^\d+(\.\d+)?$/.test(fields[0] ?? '') || bytesOf(fields[0] ?? '') !== undefined);
+
+function best<T>(items: readonly T[], scoreOf: (item: T) => number): T | undefined {
+  return items.toSorted((a, b) => scoreOf(b) - scoreOf(a))[0];
+}
+
+/** The delimiter that gives most rows a number in front, or else all rows most fields. */
+function mostLikely(starts: readonly Start[], spaced: Start): Start {
+  const numbered = ({ rows }: Start) => rows.filter(isData).length;
+  const width = ({ rows }: Start) => Math.min(...rows.filter(({ isNote }) => !isNote).map(widthOf));
+  const found = best(starts, numbered);
+  return found && numbered(found) > 0 ? found : (best([...starts, spaced], width) ?? spaced);
+}
+
+function headed(starts: readonly Start[], { key, size }: Columns): { delimiter: string; header: Row } | undefined {
+  const named = [key, size].filter((name) => name !== undefined && !/^(\d+|none)$/i.test(name));
+  const isChosen = ({ fields }: Row) => fields.some((field) => named.some((name) => isNamed(field, name)));
+  const isPlain = ({ fields }: Row) => !fields.some((field) => /^\d/.test(field)) && plainKeyColumns(fields).length > 0;
+  for (const isHeader of [isChosen, isPlain, isLogged]) {
+    const found = starts.flatMap(({ delimiter, rows }) => {
+      // A row of data ends the search: a key may be named "key".
+      const row = rows.map(withLogFields).find((each, at) => isHeader(each, at) || isData(each));
+      const isWhole = row !== undefined && !isData(row) && (!isLogFields(row) || rows.some(isAsWideAs(row)));
+      return isWhole ? [{ delimiter, header: row }] : [];
+    });
+    const widest = best(found, ({ header }) => widthOf(header));
+    if (widest !== undefined) return widest;
+  }
+  return undefined;
+}
+
+/** A title, a comment or a key in a list of keys may end in "path" too, so these names need more around them. */
+function isLogged(row: Row, at: number): boolean {
+  const { fields, isNote } = row;
+  if (fields.some((field) => /^(\d+\b|\/)/.test(field)) || loggedKeyColumns(fields).length === 0) return false;
+  if (isNote && !isLogFields(row)) return plainSizeColumn(fields) >= 0 || loggedSizeColumns(fields).length > 0;
+  return widthOf(row) > 1 || (at === 0 && !fields[0]?.includes(' '));
+}
+
+/** W3C logs, such as CloudFront's, separate the names by spaces, whatever separates the values. */
+function withLogFields(row: Row): Row {
+  if (!row.fields[0]?.startsWith('#Fields:')) return row;
+  const [first = '', ...others] = row.fields.join(' ').slice('#Fields:'.length).trim().split(/\s+/);
+  return { ...row, fields: [`#${first}`, ...others] };
+}
+
+const isLogFields = ({ isNote, fields }: Row): boolean => isNote && /^#\w/.test(fields[0] ?? '');
+const isAsWideAs = (header: Row) => (row: Row) => !row.isNote && row.fields.length === header.fields.length;
+const isNamed = (field: string, name = ''): boolean => plainName(field) === plainName(name);
+
+function chosen(name: string, header: Row | undefined, first: Row): number {
+  if (name.toLowerCase() === 'none') return NO_COLUMN;
+  const column = /^\d+$/.test(name) ? Number(name) - 1 : header?.fields.findIndex((field) => isNamed(field, name));
+  if (column !== undefined && column >= 0 && column < first.fields.length) return column;
+  const known = header ? `the header has ${header.fields.join(', ')}` : `give a number from 1 to ${widthOf(first)}`;
+  throw new CsvError(first.line, `there is no column ${JSON.stringify(name)}; ${known}`);
+}
+
+function keyColumnOf({ line, fields }: Row, sample: readonly Row[]): number {
+  const plain = plainKeyColumns(fields);
+  const [id] = plain;
+  const [logged] = loggedKeyColumns(fields);
+  const repeats = (column: number) => new Set(sample.map((row) => row.fields[column])).size < sample.length;
+  // Beside a key, an `id` numbers the rows.
+  const isRowNumber = id !== undefined && logged !== undefined && !repeats(id) && repeats(logged);
+  const column = plain.find((each) => plainName(fields[each] ?? '') !== 'id') ?? (isRowNumber ? logged : id) ?? logged;
+  if (column === undefined)
+    throw new CsvError(line, `none of ${fields.join(', ')} is known as a key; ${HOW_TO_CHOOSE}`);
+  return column;
+}
+
+function sizeColumnOf({ line, fields }: Row, sample: readonly Row[]): number {
+  const plain = plainSizeColumn(fields);
+  if (plain >= 0) return plain;
+  const hasNumbers = (column: number) => sample.some((row) => /^\d/.test(row.fields[column] ?? ''));
+  const named = loggedSizeColumns(fields).filter(hasNumbers);
+  const bodies = named.filter((column) => isBodySize(fields[column] ?? ''));
+  const [column = NO_COLUMN, ...rivals] = bodies.length > 0 ? bodies : named;
+  if (rivals.length === 0) return column;
+  const names = [column, ...rivals].map((each) => JSON.stringify(fields[each])).join(' or ');
+  throw new CsvError(line, `the size could be ${names}; ${HOW_TO_CHOOSE}`);
+}
+
+function withoutHeader(sample: readonly Row[], { key, size }: Columns): Omit<Layout, 'delimiter'> {
+  const [first = { line: 1, fields: ['', ''], isNote: false }, second] = sample;
+  const isTwitter = sample.every(({ fields }) => fields.length === 7 && TWITTER_OPERATION.test(fields[5] ?? ''));
+  const isList = sample.every(({ fields }) => fields.length === 1);
+  const usual = isList || key !== undefined ? NO_COLUMN : 0;
+  const sizeColumn = size !== undefined ? chosen(size, undefined, first) : isTwitter ? 3 : usual;
+  const keyColumn = key !== undefined ? chosen(key, undefined, first) : isList || sizeColumn === 1 ? 0 : 1;
+  const isAssumed = key === undefined && sizeColumn <= 0 && !isList && !isTwitter && size !== '1';
+  // Columns that are given by number may have names that mean nothing to us.
+  const [title = '', cell = ''] = [first.fields[sizeColumn], second?.fields[sizeColumn]];
+  const isTitle =
+    !isAssumed && /^[a-z]/i.test(title) && !isMissing(title) && bytesOf(cell, unitOf(title)) !== undefined;
+  return {
+    header: isTitle ? first : undefined,
+    keyColumn,
+    sizeColumn,
+    isAssumed,
+    sample: sample.slice(isTitle ? 1 : 0),
+  };
+}
