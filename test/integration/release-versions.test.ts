@@ -1,4 +1,5 @@
 /** Users can tell which build they run: by today's commands, and by the table in docs/upgrading.md. */
+// @module-tag slow
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

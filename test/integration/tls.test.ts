@@ -4,7 +4,7 @@ import { copyFileSync, readFileSync } from 'node:fs';
 import { connect as connectPlain } from 'node:net';
 import { Duplex } from 'node:stream';
 import { connect, type TLSSocket } from 'node:tls';
-import { expect, test } from 'vitest';
+import { beforeAll, expect, test } from 'vitest';
 import { Henge, type TlsOptions } from '../../src/client/index.js';
 import { frameBytes, helloExtras, Opcode, Role, readResponse, requestFrame } from '../../src/protocol/index.js';
 import { type Files, pemOf, serialOf, TestAuthority } from '../support/certificates.js';
@@ -29,6 +29,17 @@ async function handshake(address: string, options: object): Promise<TLSSocket> {
 }
 
 const portOf = (address: string): number => Number(address.split(':')[1]);
+
+/** A node for the tests that leave nothing behind. */
+let shared: { readonly node: TestDaemon; readonly authority: TestAuthority };
+
+beforeAll(async () => {
+  const folder = scratch();
+  const authority = new TestAuthority(folder.path);
+  const node = await TestDaemon.start(folder.path, ...authority.wordsFor(authority.issue('a')), '--workers=1');
+  shared = { node, authority };
+  return () => node[Symbol.asyncDispose]().then(() => folder[Symbol.dispose]());
+});
 
 test.for(IO)('values of all sizes are read as they were written, by %s', async (io, context) => {
   skipWithout(io, context);
@@ -86,9 +97,7 @@ test.for(IO)('a client that stops reading for a while gets all answers later, by
 });
 
 test('TLS 1.2 and 1.3 are accepted, and no older version', async () => {
-  using folder = scratch();
-  const authority = new TestAuthority(folder.path);
-  await using node = await TestDaemon.start(folder.path, ...authority.wordsFor(authority.issue('a')));
+  const { node, authority } = shared;
   const ca = readFileSync(authority.file);
   for (const version of ['TLSv1.2', 'TLSv1.3'] as const) {
     const socket = await handshake(node.address, { ca, minVersion: version, maxVersion: version });
@@ -109,12 +118,10 @@ test('a node whose certificate is missing says so, and ends with status 2', asyn
 });
 
 test("a client that does not speak TLS, or does not trust the node's certificate, is told why", async () => {
-  using folder = scratch();
-  const authority = new TestAuthority(folder.path);
-  const [good, old] = [authority.issue('a'), authority.issue('old', { endsInMs: -1_000 })];
+  const { node, authority } = shared;
+  const old = authority.issue('old', { endsInMs: -1_000 });
   const elsewhere = authority.issue('elsewhere', { hosts: ['10.1.2.3', 'henge'] });
   const ca = readFileSync(authority.file);
-  await using node = await TestDaemon.start(folder.path, ...authority.wordsFor(good));
   await expect(connectTo(node.address, undefined)).rejects.toMatchObject({
     code: 'PROTOCOL',
     message: /speaks TLS only/,
@@ -167,9 +174,7 @@ test('with --tls-client-auth only clients with a certificate of the authority ar
 });
 
 test('unfinished and malformed handshakes delay no other client, and are closed', async () => {
-  using folder = scratch();
-  const authority = new TestAuthority(folder.path);
-  await using node = await TestDaemon.start(folder.path, ...authority.wordsFor(authority.issue('a')), '--workers=1');
+  const { node, authority } = shared;
   const hello = Buffer.from('160301020001000', 'hex');
   const silent = Array.from({ length: 300 }, (_, index) => {
     const socket = connectPlain(portOf(node.address), '127.0.0.1');

@@ -4,10 +4,12 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { MAIN } from '../../bench/paths.js';
+import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { type Command, commandFor, type Finished } from '../support/command.js';
+import { commandFor, type Finished } from '../support/command.js';
 
 const TIMEOUT_MS = 90_000;
 
@@ -33,10 +35,18 @@ interface Result {
 const resultOf = ({ stdout }: Finished): Result => JSON.parse(stdout) as Result;
 
 /** Starts `henge verify`, and waits until it has written its keys. */
-async function begin(henge: Command, ...words: readonly string[]): Promise<{ readonly outcome: Promise<Finished> }> {
-  const outcome = henge('verify', '--json', '--keys', '300', '--rate', '600', ...words);
-  while ((await henge('scan', 'henge-verify:', '--limit', '200')).stdout.split('\n').length < 200);
+async function begin({ seeds }: TestCluster, ...words: string[]): Promise<{ readonly outcome: Promise<Finished> }> {
+  const outcome = commandFor(seeds.join(','))('verify', '--json', '--keys', '300', '--rate', '600', ...words);
+  await hasKeys(seeds, 200);
   return { outcome };
+}
+
+async function hasKeys(seeds: readonly string[], least: number): Promise<void> {
+  await using client = await Henge.connect({ seeds, deadlineMs: 20_000 });
+  for (let count = 0; count < least; await sleep(20)) {
+    count = 0;
+    for await (const _ of client.scan()) count++;
+  }
 }
 
 test('a cluster without faults passes, and has no more keys than before', { timeout: TIMEOUT_MS }, async () => {
@@ -55,7 +65,7 @@ test('a cluster without faults passes, and has no more keys than before', { time
 test('uneven data passes too, and is removed', { timeout: TIMEOUT_MS }, async () => {
   await using cluster = await TestCluster.start('ab', '--rf=2');
   const henge = commandFor(cluster.seeds.join(','));
-  const { outcome } = await begin(henge, '--uneven', '--duration=3s', '--allow=slow');
+  const { outcome } = await begin(cluster, '--uneven', '--duration=3s', '--allow=slow');
   expect((await henge('scan', 'henge-verify:')).stdout).toMatch(/:\{one\}:\d+$/m);
   expect(resultOf(await outcome)).toMatchObject({ lost: 0, stale: 0, foreign: 0, failed: 0, verdict: 'passed' });
   expect((await henge('scan', 'henge-verify:')).stdout).toBe('');
@@ -66,7 +76,7 @@ test('its keys are removed also if the terminal is closed', { timeout: TIMEOUT_M
   const henge = commandFor(cluster.seeds.join(','));
   const words = ['verify', '--seeds', cluster.seeds.join(','), '--keys=50', '--duration=60s'];
   const verify = spawn(process.execPath, [MAIN, ...words], { stdio: 'ignore' });
-  while ((await henge('scan', 'henge-verify:')).stdout === '');
+  await hasKeys(cluster.seeds, 1);
   verify.kill('SIGHUP');
   await once(verify, 'exit');
   expect((await henge('scan', 'henge-verify:')).stdout).toBe('');
@@ -76,9 +86,8 @@ test('a killed node loses no write that was acknowledged at quorum', {
   timeout: TIMEOUT_MS,
 }, async () => {
   await using cluster = await TestCluster.start('abc', '--rf=2', '--workers=1', '--lease-ttl=1s');
-  const henge = commandFor(cluster.seeds.join(','));
   const words = ['--level=quorum', '--duration=6s', '--deadline=5s', '--slow-ms=20', '--allow=failed,slow'];
-  const { outcome } = await begin(henge, ...words);
+  const { outcome } = await begin(cluster, ...words);
   cluster.node('c').killAll();
   const result = resultOf(await outcome);
   expect(result).toMatchObject({ lost: 0, stale: 0, foreign: 0, unread: 0, verdict: 'passed' });
@@ -92,8 +101,7 @@ test('a killed node loses no write that was acknowledged at quorum', {
 
 test('a killed node that returns empty has lost the keys that only it had', { timeout: TIMEOUT_MS }, async () => {
   await using cluster = await TestCluster.start('abc', '--rf=1', '--workers=1', '--lease-ttl=1s');
-  const henge = commandFor(cluster.seeds.join(','));
-  const { outcome } = await begin(henge, '--duration=7s', '--allow=failed,slow');
+  const { outcome } = await begin(cluster, '--duration=7s', '--allow=failed,slow');
   cluster.node('c').killAll();
   await cluster.startNode('c');
   const result = resultOf(await outcome);
@@ -112,8 +120,7 @@ test('a killed node that returns empty has lost the keys that only it had', { ti
 
 test('calls fail while a dead node has the only copy of their keys', { timeout: TIMEOUT_MS }, async () => {
   await using cluster = await TestCluster.start('abc', '--rf=1', '--workers=1', '--on-partition=fence');
-  const henge = commandFor(cluster.seeds.join(','));
-  const { outcome } = await begin(henge, '--duration=4s', '--deadline=400ms');
+  const { outcome } = await begin(cluster, '--duration=4s', '--deadline=400ms');
   cluster.node('c').killAll();
   const result = resultOf(await outcome);
   expect((await outcome).status).toBe(1);
