@@ -13,7 +13,7 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { CHECK_PACKAGES, installDebianPackages, installNpmPackages, isOnPath } from './setup.mjs';
+import { CHECK_PACKAGES, installActionlint, installDebianPackages, installNpmPackages, isOnPath } from './setup.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
@@ -27,6 +27,7 @@ const CHECKS = {
   dead: () => npx('knip', '--no-progress'),
   header: () => run(process.execPath, 'scripts/protocol-header.mjs', '--check'),
   references: () => run(process.execPath, 'scripts/references.mjs', '--check'),
+  workflows: checkWorkflows,
   package: checkPackage,
   native: checkNative,
 };
@@ -75,6 +76,12 @@ async function runChecks(names, sum) {
       console.log(`FAILED  ${name} (${seconds} s)\n${output.trimEnd()}\n`);
     }
   }
+}
+
+function checkWorkflows() {
+  const folder = installActionlint();
+  if (folder === undefined) return { skipped: 'actionlint is installed with micromamba only' };
+  return run(join(folder, 'actionlint'), '-shellcheck', join(folder, 'shellcheck'));
 }
 
 /** How Node, bundlers and every module setting of TypeScript will find the client's code and types. */

@@ -138,6 +138,13 @@ export function installKernelHeaders() {
   installFromConda('kernel-headers', `${machine}-conda-linux-gnu`, [`kernel-headers_linux-${platform}=4.18`]);
 }
 
+/** Installs the linters of the workflows below node_modules/. Returns the folder of their programs, if they are there. */
+export function installActionlint() {
+  installFromConda('actionlint', 'bin/actionlint', ['actionlint', 'shellcheck']);
+  const folder = join(ROOT, 'node_modules/.cache/actionlint/bin');
+  return existsSync(folder) ? folder : undefined;
+}
+
 /** Installs packages of conda-forge below node_modules/, unless their `file` is there. Needs micromamba. */
 export function installFromConda(name, file, packages) {
   const folder = join(ROOT, 'node_modules/.cache', name);
