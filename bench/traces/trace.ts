@@ -7,6 +7,7 @@
  */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { printable } from '../../src/bench/report/index.js';
 import { seededRandom } from '../../src/bench/workload/index.js';
 import { readTrace } from '../../src/bench/workload/trace.js';
 
@@ -27,7 +28,7 @@ const VALUE_BYTES_MEAN = 8_192;
 
 const TRACE_ENDING = /\.(u32be|csv|tsv)(\.gz)?$/i;
 
-/** Reads the traces of a folder, up to `requestsMax` requests of each. */
+/** Reads the traces of a folder, up to `requestsMax` requests of each, and prints how it read them. */
 export async function readTraces(folder: string, requestsMax: number): Promise<Trace[]> {
   const traces: Trace[] = [];
   for (const file of readdirSync(folder).sort()) {
@@ -41,6 +42,7 @@ export async function readTraces(folder: string, requestsMax: number): Promise<T
     } = await readTrace(join(folder, file), requestsMax);
     const sizes = hasSizes ? valueBytes : valueBytes.map((_, item) => sizeFromId(item));
     const note = `${file}: ${[hasSizes ? columns : `${columns}, made-up sizes`, ...warnings].join('. Warning: ')}`;
+    console.error(`# ${printable(note)}`);
     traces.push({ name: file.replace(TRACE_ENDING, ''), items, valueBytes: sizes, note });
   }
   return traces;

@@ -50,6 +50,7 @@ describe('traces', () => {
     const blocks = (await readTraces(folder, 1000)).find(({ name }) => name === 'blocks');
     expect([...(blocks?.items ?? [])]).toEqual([0, 1, 0]);
     expect([...(blocks?.valueBytes ?? [])]).toEqual([1024, 4096]);
+    expect(blocks?.note).toBe('blocks.csv.gz: keys from column 2, sizes from column 1');
   });
 
   test('big-endian ids are read, each with a size of its own', async () => {
