@@ -38,6 +38,7 @@ const KEYV = 'page get getMany getRaw has hasMany set setBytes setMany delete de
 const PATHS = {
   express: 'plain plain standard login login?fail=1 paid paid?fail=1 windows reset',
   fastify: 'plain free login varying ban exceeding alike closed own other count count peek refund',
+  nest: 'plain plain free login blocking unblocked varying closed',
   KeyvHenge: KEYV,
   KeyvHenge6: KEYV,
   manager: 'page crowd get getMany set setMany delete deleteMany',
@@ -54,6 +55,8 @@ const VERSIONS: readonly (readonly [App, string, string])[] = [
   ['fastify', 'limiters', '@fastify/rate-limit'],
   ['fastify', 'limiters', 'fastify-rate-limit9'],
   ['fastify', 'newest', '@fastify/rate-limit'],
+  ['nest', 'nest-oldest', '@nestjs/throttler'],
+  ['nest', 'newest', '@nestjs/throttler'],
   ['KeyvHenge', 'caches', 'keyv5.0'],
   ['KeyvHenge', 'caches', 'keyv5.3'],
   ['KeyvHenge', 'caches', 'keyv5.5'],
@@ -83,7 +86,7 @@ interface Step {
   readonly pauseMs?: number;
 }
 
-const isLimiter = (app: App) => app === 'express' || app === 'fastify';
+const isLimiter = (app: App) => app === 'express' || app === 'fastify' || app === 'nest';
 
 const cachePath = (action: string, step: object) => `${action}?step=${encodeURIComponent(JSON.stringify(step))}`;
 
@@ -112,7 +115,7 @@ async function visit(url: string, { path, method = 'GET', user = 'ada' }: Step) 
   const response = await fetch(`${url}/${path}`, { method, headers: { user } });
   const headers: Record<string, string | number> = Object.fromEntries(response.headers);
   for (const [name, text] of response.headers) {
-    if (!/reset$|^retry-after$|^date$/.test(name)) continue;
+    if (!/reset\b|^retry-after\b|^date$/.test(name)) continue;
     const seconds = name === 'date' ? Date.parse(text) / 1_000 : Number(text);
     headers[name] = Math.abs(Math.round((seconds > 1e9 ? seconds - Date.now() / 1_000 : seconds) / 600));
   }
@@ -185,6 +188,7 @@ function describeTwins(app: App, set: string, name: string): void {
     const failed = Object.keys(statuses).filter((path) => statuses[path] === 500);
     if (app === 'express') expect(statuses).toMatchObject({ plain: 500, reset: 200 });
     else if (app === 'fastify') expect(statuses).toMatchObject({ plain: 500, login: 200 });
+    else if (app === 'nest') expect(statuses).toMatchObject({ plain: 500, free: 200 });
     else if (app === 'unstorage') expect(statuses).toMatchObject({ get: 500, set: 500 });
     else if (app === 'bentocache') expect(statuses).toMatchObject({ page: 200, get: 200, set: 200 });
     else expect(failed.filter((path) => path !== 'list')).toEqual([]);

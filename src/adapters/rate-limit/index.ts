@@ -1,23 +1,19 @@
-/** `henge/rate-limit`: stores for express-rate-limit and @fastify/rate-limit. It imports neither. */
+/** `henge/rate-limit`: stores for express-rate-limit, @fastify/rate-limit and @nestjs/throttler. It imports none. */
 import { HengeError } from '../../index.js';
-import { type ClientSource, Connection } from '../base/connection.js';
-import { BOOLEAN, checkSettings, milliseconds, NAME } from '../base/settings.js';
+import type { ClientSource, Connection } from '../base/connection.js';
+import { checkSettings, milliseconds } from '../base/settings.js';
 import { checkVersion } from '../base/versions.js';
-import { Warnings } from '../base/warnings.js';
 import { Counters, type Hits } from './counters.js';
+import { checkOptions, connect, type RateLimitOptions } from './options.js';
+
+export { HengeThrottlerStorage, type ThrottlerStorageOptions } from './throttler.js';
+export type { ThrottlerRecord } from './window.js';
+export type { RateLimitOptions };
 
 const EXPRESS = { name: 'express-rate-limit', from: '6.0.0', below: '9.0.0' };
 const FASTIFY = { name: '@fastify/rate-limit', from: '7.0.0', below: '12.0.0' };
 /** The default of @fastify/rate-limit. */
 const WINDOW_MS_DEFAULT = 60_000;
-
-/** Options of every store for rate limits. */
-export interface RateLimitOptions {
-  /** Limiters with the same name share their counts, in all processes. Give each limiter a name of its own. */
-  readonly name: string;
-  /** With true, a full node does not evict counters. They then take room that sessions may need. Default: false. */
-  readonly protect?: boolean | undefined;
-}
 
 /** A key's count, as express-rate-limit wants it. */
 export interface ExpressHits {
@@ -199,14 +195,6 @@ export function fastifyRateLimitStore(source: ClientSource | undefined, options:
 
 const withPatterns = (_name: string, value: unknown): unknown => (value instanceof RegExp ? String(value) : value);
 
-const connect = (source: ClientSource | undefined) => new Connection(source, {}, new Warnings('henge/rate-limit'));
-
 function report(hits: Promise<Hits | undefined>, callback: FastifyCallback): void {
   hits.then((found) => callback(null, found ?? { current: 0, ttl: 0 }), callback);
-}
-
-function checkOptions(whose: string, options: RateLimitOptions | undefined): void {
-  checkSettings(whose, options ?? {}, { name: NAME, protect: BOOLEAN });
-  if (options?.name !== undefined) return;
-  throw new HengeError('INVALID_ARGUMENT', `${whose} needs a name for its counters, as in (henge, { name: 'login' })`);
 }

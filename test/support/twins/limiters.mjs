@@ -77,4 +77,46 @@ export const LIMITERS = {
     await app.listen({ port: 0, host: '127.0.0.1' });
     return app.server;
   },
+
+  async nest({ load, require, source, name, endCache }) {
+    await load('reflect-metadata');
+    const { Controller, Get, Module, Query, UseGuards } = await load('@nestjs/common');
+    const { NestFactory } = await load('@nestjs/core');
+    const { SkipThrottle, Throttle, ThrottlerGuard, ThrottlerModule } = await load();
+    const { HengeThrottlerStorage } = require('henge/rate-limit');
+    const routes = {
+      plain: [],
+      free: [SkipThrottle({ default: true, long: true })],
+      login: [Throttle({ long: { limit: 2 } })],
+      blocking: [Throttle({ default: { limit: 1, blockDuration: 9 * HOUR_MS } })],
+      unblocked: [Throttle({ default: { limit: 2, blockDuration: 0 } })],
+      varying: [Throttle({ default: { limit: (context) => maxOf(context.switchToHttp().getRequest()) } })],
+      closed: [Throttle({ default: { limit: () => 0 } })],
+      brief: [Throttle({ default: { limit: 1, ttl: BRIEF_MS } })],
+    };
+    let calls = 0;
+    // Node has no syntax for decorators.
+    class Routes {}
+    for (const [path, decorators] of Object.entries(routes)) {
+      const origin = (outage) => {
+        if (outage) endCache();
+        return { calls: ++calls };
+      };
+      Routes.prototype[path] = Object.defineProperty(origin, 'name', { value: path });
+      Query('outage')(Routes.prototype, path, 0);
+      for (const decorate of [Get(path), ...decorators]) decorate(Routes.prototype, path, { value: origin });
+    }
+    for (const decorate of [Controller(), UseGuards(ThrottlerGuard)]) decorate(Routes);
+    const throttlers = [
+      { ttl: 5 * HOUR_MS, limit: 4 },
+      { name: 'long', ttl: 7 * HOUR_MS, limit: 6 },
+    ];
+    const storage = source && new HengeThrottlerStorage(source, { name });
+    class App {}
+    const imports = [ThrottlerModule.forRoot({ throttlers, storage, getTracker: keyGenerator })];
+    Module({ imports, controllers: [Routes] })(App);
+    const app = await NestFactory.create(App, { logger: false });
+    await app.init();
+    return app.getHttpServer();
+  },
 };

@@ -1,0 +1,36 @@
+/** The keys of one limiter. Limiters with equal parts share them, in every process. */
+import { createHash } from 'node:crypto';
+import type { Keyspace } from '../../index.js';
+import type { Connection } from '../base/connection.js';
+import { endOfTurn } from '../base/turn.js';
+
+/** Keys often come from a request, such as its token. Longer ones are shortened with a hash. */
+const KEY_LENGTH_MAX = 256;
+
+export class Scope {
+  readonly #connection: Connection;
+  readonly #namespace: string;
+  #client: Keyspace | undefined;
+  #keys: Keyspace | undefined;
+
+  constructor(connection: Connection, parts: readonly string[]) {
+    this.#connection = connection;
+    // Escaped, so that no scope begins another, and braces do not put all counters on one node.
+    this.#namespace = ['rate-limit', ...parts].map((part) => encodeURIComponent(part)).join('/');
+  }
+
+  run<T>(work: (keys: Keyspace) => Promise<T>): Promise<T> {
+    return this.#connection.run(async (client) => {
+      await endOfTurn();
+      if (this.#keys === undefined || client !== this.#client) this.#keys = client.namespace(this.#namespace);
+      this.#client = client;
+      return work(this.#keys);
+    });
+  }
+}
+
+/** A key generator may return anything, also an empty text, which is no key. */
+export function keyOf(given: unknown): string {
+  const key = `=${given}`;
+  return key.length <= KEY_LENGTH_MAX ? key : `#${createHash('sha256').update(key).digest('base64url')}`;
+}

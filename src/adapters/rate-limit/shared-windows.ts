@@ -1,0 +1,99 @@
+/**
+ * Sliding windows that all processes share. A window is one item, changed by compare-and-set. A process has one change
+ * of a key under way, and the hits that arrive meanwhile go into the next one together.
+ *
+ * No app's clock is compared. An item stores the time at which it expires, on a clock that began with the item, so its
+ * remaining time to live tells the time. Most writes keep the expiry, since each new one loses a round trip of time.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { HengeError, type Keyspace } from '../../index.js';
+import { finiteTtl } from '../base/settings.js';
+import { keyOf, type Scope } from './scope.js';
+import { addHit, EMPTY, endOf, type Rule, type SlidingWindow, type ThrottlerRecord } from './window.js';
+
+interface Stored extends SlidingWindow {
+  readonly expiresAt: number;
+}
+
+/** The hits of one key that go into one change. */
+interface Batch {
+  readonly rules: Rule[];
+  readonly records: Promise<ThrottlerRecord[]>;
+}
+
+/** An attempt fails only because another process has succeeded. */
+const ATTEMPTS_MAX = 200;
+/** The random pause after a conflict grows to this. Without it, all processes but one would fail in every round. */
+const PAUSE_MS_MAX = 64;
+/** As many as a client has in flight to one node. */
+const BATCH_HITS_MAX = 65_536;
+
+export class SharedWindows {
+  readonly #scope: Scope;
+  readonly #protect: boolean;
+  /** For each key, the batch that still takes hits. */
+  readonly #open = new Map<string, Batch>();
+  /** For each key, the end of its last batch. */
+  readonly #last = new Map<string, Promise<unknown>>();
+
+  constructor(scope: Scope, protect: boolean) {
+    this.#scope = scope;
+    this.#protect = protect;
+  }
+
+  async add(given: string, rule: Rule): Promise<ThrottlerRecord> {
+    const key = keyOf(given);
+    const { rules, records } = this.#open.get(key) ?? this.#begin(key);
+    if (rules.length >= BATCH_HITS_MAX) throw new HengeError('QUEUE_FULL', 'too many hits of one key are waiting');
+    const at = rules.push(rule) - 1;
+    return (await records)[at] as ThrottlerRecord;
+  }
+
+  #begin(key: string): Batch {
+    const previous = this.#last.get(key);
+    const rules: Rule[] = [];
+    const close = () => this.#open.get(key) === batch && this.#open.delete(key);
+    const records = this.#scope.run(async (keys) => {
+      await previous;
+      close();
+      return this.#apply(keys, key, rules);
+    });
+    const forget = () => {
+      close();
+      if (this.#last.get(key) === ended) this.#last.delete(key);
+    };
+    const ended = records.then(forget, forget);
+    const batch: Batch = { rules, records };
+    this.#open.set(key, batch);
+    this.#last.set(key, ended);
+    return batch;
+  }
+
+  async #apply(keys: Keyspace, key: string, rules: readonly Rule[]): Promise<ThrottlerRecord[]> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      // A read with a level bypasses the near cache.
+      const entry = await keys.getEntry<Partial<Stored> | null>(key, { read: 'primary' });
+      // An item that somebody else wrote, or left without an expiry, is replaced.
+      const isSound = Array.isArray(entry?.value?.hits) && Number.isFinite(entry.ttlMs);
+      const stored = isSound ? (entry.value as Stored) : { ...EMPTY, expiresAt: 0 };
+      const now = isSound ? stored.expiresAt - entry.ttlMs : 0;
+      let window: SlidingWindow = stored;
+      const records = rules.map((rule) => {
+        const [next, record] = addHit(window, rule, now);
+        window = next;
+        return record;
+      });
+      if (window === stored) return records;
+
+      const keepTtl = isSound && endOf(window) <= stored.expiresAt;
+      // Twice the time that is needed, so that the writes of a whole window can keep it.
+      const ttl = finiteTtl(2 * (endOf(window) - now));
+      const value: Stored = { ...window, expiresAt: keepTtl ? stored.expiresAt : now + ttl };
+      const life = keepTtl ? { keepTtl } : { ttl, protect: this.#protect };
+      const condition = entry === undefined ? { ifAbsent: true as const } : { ifVersion: entry.version };
+      if ((await keys.set(key, value, { ...life, ...condition })) !== undefined) return records;
+      if (attempt > 0) await sleep(Math.random() * Math.min(2 ** attempt, PAUSE_MS_MAX));
+    }
+    throw new HengeError('BUSY', `other processes changed the key's hits ${ATTEMPTS_MAX} times in a row`);
+  }
+}
