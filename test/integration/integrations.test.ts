@@ -57,7 +57,7 @@ const USES: Readonly<Record<string, Use>> = {
     prints: "{ name: 'Ada' }",
     stores: 'keyv/users:42',
   },
-  'cache-manager and NestJS': {
+  'cache-manager': {
     after: "console.log(user, await cache.get('user:42')); await cache.disconnect();",
     prints: "{ name: 'Ada' } { name: 'Ada' }",
     stores: 'keyv:user:42',
