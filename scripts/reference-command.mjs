@@ -35,6 +35,8 @@ async function defineAll(scratch) {
     input: SOURCE,
     platform: 'node',
     transform: { target: 'node20' },
+    // The `main` of some packages is a UMD file, whose imports a bundler cannot follow.
+    resolve: { mainFields: ['module', 'main'] },
     logLevel: 'silent',
   });
   const dir = join(scratch, 'command');
