@@ -138,7 +138,7 @@ export function installKernelHeaders() {
   installFromConda('kernel-headers', `${machine}-conda-linux-gnu`, [`kernel-headers_linux-${platform}=4.18`]);
 }
 
-/** Installs the linters of the workflows below node_modules/. Returns the folder of their programs, if they are there. */
+/** Installs the linters of the workflows below node_modules/. Returns their folder, if they are there. */
 export function installActionlint() {
   installFromConda('actionlint', 'bin/actionlint', ['actionlint', 'shellcheck']);
   const folder = join(ROOT, 'node_modules/.cache/actionlint/bin');
