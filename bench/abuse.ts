@@ -4,6 +4,7 @@
  *
  * The honest client's p99 stays near its quiet value only if the node may start real-time threads (docs/deployment.md).
  */
+
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';

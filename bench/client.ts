@@ -9,13 +9,12 @@
  */
 
 import { formatNumber, median } from '../src/bench/report/index.js';
+import { serveScript } from './load/child.js';
 import type { ClosedResult } from './load/closed.js';
 import type { DriverName } from './load/driver.js';
 import { killFigures } from './load/kill.js';
 import { runRound } from './load/round.js';
-import { compiledScript } from './paths.js';
-import { alternate, type Context, type Measurement, type Suite } from './suite.js';
-import { freePort, launch } from './targets/process.js';
+import { type Context, type Measurement, roundsOf, type Suite } from './suite.js';
 import { CORES, installed, start, type TargetName } from './targets/targets.js';
 import { packageVersion } from './versions.js';
 
@@ -39,14 +38,13 @@ const PEERS: readonly { readonly driver: DriverName; readonly target: TargetName
 
 export const clientSuite: Suite = {
   name: 'client',
-  summary:
-    'one Node client process against those of Redis, Valkey and memcached; --kill: workers killed under the load',
+  summary: 'one Node client process against those of Redis, Valkey and memcached',
   async run(context) {
     if (context.isKilling) return killFigures(context);
     const sides = await startSides(context);
     const at64 = await measure(context, sides, 64);
     const at512 = await measure(context, sides, 512);
-    const echo = await startEcho(context);
+    const echo: Side = { driver: 'echo', port: (await serveScript(context, 'load/echo')).port };
     const at1 = await measure(context, [...sides.filter(({ driver }) => driver === 'henge'), echo], 1);
     return [
       ...throughput('client.inflight64', at64),
@@ -92,33 +90,24 @@ function clientsOf(context: Context, target: TargetName): DriverName[] {
   });
 }
 
-async function startEcho(context: Context): Promise<Side> {
-  const port = await freePort();
-  const words = [compiledScript('load/echo'), String(port)];
-  const echo = await launch({ name: 'echo', command: process.execPath, words, port, core: CORES.server });
-  context.defer(() => echo.stop());
-  return { driver: 'echo', port };
-}
-
 function shape(inFlight: number) {
   return { inFlight, keys: KEYS, seed: 1 };
 }
 
 async function measure(context: Context, sides: readonly Side[], inFlight: number): Promise<Results> {
   const [rounds, durationMs] = context.isQuick ? [3, 500] : [9, 4000];
-  const results = new Map<DriverName, ClosedResult[]>(sides.map(({ driver }) => [driver, []]));
-  await alternate(sides, rounds, async ({ driver, port }, round) => {
+  const results = await roundsOf(sides, rounds, async ({ driver, port }, round) => {
     const job = { ...shape(inFlight), driver, seeds: [`127.0.0.1:${port}`], seed: round + 1, isFilling: false };
     const result = await runRound({ ...job, warmUpMs: durationMs / 4, durationMs });
-    results.get(driver)?.push(result);
     const speed = `${formatNumber(Math.round(result.operationsPerSecond))} ops/s`;
     const cost = `${formatNumber(result.cpuMicrosecondsPerOperation)} us of CPU an operation`;
     context.note(
       `${inFlight} in flight, round ${round + 1}, ${driver}: ${speed}, ${cost}, p50 ${formatNumber(result.p50)} us`,
     );
     if (result.misses > 0) context.note(`${driver} missed ${result.misses} keys that had been set`);
+    return result;
   });
-  return results;
+  return new Map(sides.map(({ driver }, at) => [driver, results[at] ?? []]));
 }
 
 /**

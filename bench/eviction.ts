@@ -13,10 +13,10 @@ import { formatNumber } from '../src/bench/report/index.js';
 import { whereIs } from '../src/cli/report.js';
 import { Henge } from '../src/index.js';
 import { keyOf } from './load/closed.js';
-import { fill, type LoadResult, load } from './load/native.js';
-import { alternate, type Context, type Measurement, measureCases, type Suite } from './suite.js';
+import { fill } from './load/native.js';
+import { nativeRounds } from './load/native-rounds.js';
+import { type Context, type Measurement, measureCases, type Suite, versus } from './suite.js';
 import { BenchCluster } from './targets/cluster.js';
-import type { Target } from './targets/process.js';
 import { CORES, start } from './targets/targets.js';
 import { syntheticTraces } from './traces/trace.js';
 
@@ -37,7 +37,6 @@ const LOADS = [
   { valueBytes: 100, keys: 1_800_000 },
   { valueBytes: 4_000, keys: 64_000 },
 ] as const;
-const CONNECTIONS = 50;
 
 async function speedFigures(context: Context): Promise<Measurement[]> {
   const measurements: Measurement[] = [];
@@ -46,43 +45,16 @@ async function speedFigures(context: Context): Promise<Measurement[]> {
     const full = await start(context, 'henge', { core: CORES.server, memoryBytes: 64 * MIB });
     for (const target of [ample, full]) await fill(target, keys, { 'value-bytes': valueBytes });
     for (const depth of [1, 32]) {
-      const options = { keys, depth, connections: CONNECTIONS, 'value-bytes': valueBytes, 'set-share': 0.5 };
-      measurements.push(...(await compare(context, `eviction.${valueBytes}.depth${depth}`, [ample, full], options)));
+      const id = `eviction.${valueBytes}.depth${depth}`;
+      const options = { keys, depth, 'value-bytes': valueBytes, 'set-share': 0.5 };
+      const sides = Object.entries({ full, ample }).map(([name, target]) => ({ name, target, options }));
+      const figure = versus(await nativeRounds(context, id, sides), 'with room');
+      measurements.push(figure(id, 'ops/s', ({ perSecond }) => perSecond));
+      measurements.push(figure(`${id}.p99`, 'ms', ({ p99Ms }) => p99Ms));
     }
     await Promise.all([ample.stop(), full.stop()]);
   }
   return measurements;
-}
-
-async function compare(
-  context: Context,
-  id: string,
-  [ample, full]: readonly [Target, Target],
-  options: Readonly<Record<string, number>>,
-): Promise<Measurement[]> {
-  const [rounds, seconds] = context.isQuick ? [3, 1.5] : [7, 4];
-  const results = new Map<Target, LoadResult[]>([
-    [ample, []],
-    [full, []],
-  ]);
-  await alternate([ample, full], rounds, async (target, round) => {
-    const result = await load(target, { ...options, seconds, 'warm-up': seconds / 5, seed: round + 1 });
-    results.get(target)?.push(result);
-    const speed = formatNumber(Math.round(result.operations / result.seconds));
-    context.note(
-      `${id} round ${round + 1} ${target === full ? 'full' : 'ample'}: ${speed} ops/s, p99 ${result.p99} us`,
-    );
-  });
-  const figure = (name: string, unit: string, of: (result: LoadResult) => number): Measurement => ({
-    id: `${id}${name}`,
-    unit,
-    values: (results.get(full) ?? []).map(of),
-    against: { name: 'with room', values: (results.get(ample) ?? []).map(of) },
-  });
-  return [
-    figure('', 'ops/s', ({ operations, seconds: took }) => operations / took),
-    figure('.p99', 'ms', ({ p99 }) => p99 / 1000),
-  ];
 }
 
 const VICTIM = 'b';

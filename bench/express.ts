@@ -11,10 +11,9 @@
 
 import autocannon from 'autocannon';
 import { formatNumber } from '../src/bench/report/index.js';
+import { serveScript } from './load/child.js';
 import type { StoreKind } from './load/express-app.js';
-import { compiledScript } from './paths.js';
 import { alternate, type Context, type Measurement, type Suite } from './suite.js';
-import { freePort, launch } from './targets/process.js';
 import { CORES, installed, start } from './targets/targets.js';
 
 /** Each connection is a user with a session of its own. */
@@ -65,11 +64,8 @@ export const expressSuite: Suite = {
 };
 
 async function startApp(context: Context, kind: StoreKind, serverPort: number): Promise<Side> {
-  const port = await freePort();
-  const words = [compiledScript('load/express-app'), String(port), kind, String(serverPort)];
-  const app = await launch({ name: kind, command: process.execPath, words, port, core: CORES.server });
-  context.defer(() => app.stop());
-  const url = `http://${app.host}:${port}`;
+  const { host, port } = await serveScript(context, 'load/express-app', [kind, String(serverPort)]);
+  const url = `http://${host}:${port}`;
   const logIn = async () => {
     const response = await fetch(`${url}/login`);
     // The last byte comes when the session is saved.

@@ -3,6 +3,7 @@
  * leader of its keys and at a node that forwards it. The ordinary client's requests come at a fixed rate, so a stall
  * counts for every request that it delays.
  */
+
 import { HENGE, startServers } from './compare/contenders/index.js';
 import { PacedProcess } from './load/paced-process.js';
 import { HEAVY_COMMANDS, type HeavyCommand, sendToEnd } from './redis/heavy-commands.js';

@@ -3,78 +3,16 @@
 import { existsSync } from 'node:fs';
 import { describeMachine, ReportError } from '../src/bench/report/index.js';
 import { PRESETS, WorkloadError } from '../src/bench/workload/index.js';
-import { abuseSuite } from './abuse.js';
-import { clientSuite } from './client.js';
+import { listSuites, SUITE_NAMES, select } from './catalog.js';
 import { parseCommandLine, refuse, UsageError } from './command-line.js';
-import { PEERS, type Peer, putOnPath } from './compare/contenders/index.js';
+import { putOnPath } from './compare/contenders/index.js';
 import { ALL_PARTS, compare, OPPONENTS, planComparison } from './compare/index.js';
 import { diffFiles } from './diff.js';
-import { evictionSuite } from './eviction.js';
-import { expressSuite } from './express.js';
-import { failoverSuite } from './failover.js';
-import { heavySuite } from './heavy.js';
-import { hitsSuite } from './hits.js';
-import { hotKeysSuite } from './hot-keys.js';
-import { httpSuite } from './http.js';
-import { loadsSuite } from './loads.js';
-import { membersSuite } from './members.js';
-import { memorySuite } from './memory.js';
-import { nearSuite } from './near.js';
-import { nodeSuite } from './node.js';
-import { outageSuite } from './outage.js';
 import { problemOf, writeReport } from './outputs.js';
 import { publish } from './publish.js';
-import { rebalanceSuite } from './rebalance.js';
-import { redisSuite } from './redis.js';
-import { replicationSuite } from './replication.js';
-import { ringSuite } from './ring.js';
-import { withContext } from './run.js';
-import { scaleSuite } from './scale.js';
+import { runParts, withContext } from './run.js';
 import { hasFailed, runSoak } from './soak.js';
-import { stampedeSuite } from './stampede.js';
-import { strainSuite } from './strain.js';
-import type { Suite } from './suite.js';
 import { reportOf } from './suite-report.js';
-import { tagsSuite } from './tags.js';
-import { tlsSuite } from './tls.js';
-import { valuesSuite } from './values.js';
-
-const SUITES: readonly Suite[] = [
-  clientSuite,
-  valuesSuite,
-  nodeSuite,
-  redisSuite,
-  tlsSuite,
-  abuseSuite,
-  heavySuite,
-  memorySuite,
-  ringSuite,
-  membersSuite,
-  hitsSuite,
-  evictionSuite,
-  httpSuite,
-  expressSuite,
-  failoverSuite,
-  outageSuite,
-  stampedeSuite,
-  loadsSuite,
-  nearSuite,
-  tagsSuite,
-  hotKeysSuite,
-  replicationSuite,
-  strainSuite,
-  rebalanceSuite,
-  scaleSuite,
-];
-
-/** The peers that suites run by name. */
-const PEERS_OF = new Map<Suite, readonly Peer[]>([
-  [nodeSuite, PEERS],
-  ...[clientSuite, memorySuite, hitsSuite].map((suite) => [suite, ['redis', 'memcached']] as const),
-  ...[valuesSuite, redisSuite, tlsSuite, expressSuite, outageSuite, rebalanceSuite].map(
-    (suite) => [suite, ['redis']] as const,
-  ),
-]);
 
 const SOAK_MINUTES = { usual: 30, quick: 1 };
 
@@ -84,7 +22,7 @@ npm run bench -- compare [--quick] [--html FILE] [--json FILE] [--workload PRESE
 npm run bench -- soak [--minutes N] [--quick] [--html FILE] [--json FILE]
 npm run bench -- diff BASE.json HEAD.json
 npm run bench -- publish [RESULT.json]         generates docs/performance.md and the README's figures
-npm run bench -- SUITE [--quick] [--html FILE] [--json FILE] [--traces DIR] [--kill] [--only CASE] [--offline]
+npm run bench -- SUITE [--quick] [--html FILE] [--json FILE] [--traces DIR] [--kill] [--only PART|CASE] [--offline]
 
 compare runs the same workloads on Henge and its peers, in at most 20 minutes, or 6 with --quick.
   --workload  ${PRESETS.join(', ')}, or a file (docs/benchmarks.md); all presets by default
@@ -94,6 +32,10 @@ compare runs the same workloads on Henge and its peers, in at most 20 minutes, o
   --tiny      only checks that everything runs, offline; its figures mean nothing
 soak runs a mixed load through membership changes, and fails if a call does.
   --minutes   ${SOAK_MINUTES.usual} by default, or ${SOAK_MINUTES.quick} with --quick
+SUITE is a suite of the list, or one of the parts in its brackets.
+  --only      one part of a suite, or one case of a part
+  --traces    a folder of real traces, for hits
+  --kill      for client: kills workers under the load instead
 
 The exit status is 0 when the run is complete, whatever its figures; 1 when it failed; 2 for wrong usage.`;
 
@@ -124,9 +66,9 @@ const COMMANDS = new Map<string, Command>([
   ['soak', { flags: ['minutes', 'quick', 'html', 'json'], run: soak }],
   ['diff', { flags: [], words: [2], run: ([base = '', head = '']) => print(diffFiles(base, head)) }],
   ['publish', { flags: [], words: [0, 1], run: ([result]) => print(publish(result)) }],
-  ...SUITES.map((suite): [string, Command] => [
-    suite.name,
-    { flags: ['quick', 'html', 'json', 'traces', 'kill', 'only', 'offline'], run: () => runSuite(suite) },
+  ...SUITE_NAMES.map((name): [string, Command] => [
+    name,
+    { flags: ['quick', 'html', 'json', 'traces', 'kill', 'only', 'offline'], run: () => runSuite(name) },
   ]),
 ]);
 
@@ -181,17 +123,18 @@ async function soak(): Promise<number> {
   return hasFailed(report) ? 1 : 0;
 }
 
-async function runSuite(suite: Suite): Promise<number> {
+async function runSuite(suite: string): Promise<number> {
   if (values.traces !== undefined && !existsSync(values.traces)) refuse(`There is no folder ${values.traces}.`, USAGE);
+  const { parts, only, peers } = select(suite, choices);
   checkOutputs();
-  putOnPath(PEERS_OF.get(suite) ?? [], { isOffline });
-  const at = new Date().toISOString();
-  const report = await withContext(choices, async (context, versions) => {
-    const run = { suite: suite.name, at, command, isQuick: context.isQuick, machine: describeMachine(), versions };
-    return reportOf(run, await suite.run(context));
+  putOnPath(peers, { isOffline });
+  const run = { suite, at: new Date().toISOString(), command, isQuick: choices.isQuick, machine: describeMachine() };
+  const { report, isComplete } = await withContext({ ...choices, only }, async (context, versions) => {
+    const { measurements, failures } = await runParts(context, parts);
+    return { report: reportOf({ ...run, versions, notes: failures }, measurements), isComplete: failures.length === 0 };
   });
   await writeReport(report, values);
-  return 0;
+  return isComplete ? 0 : 1;
 }
 
 function checkOutputs(inputs?: readonly string[]): void {
@@ -205,8 +148,6 @@ async function print(text: Promise<string>): Promise<number> {
 }
 
 function list(): number {
-  const width = Math.max(...SUITES.map(({ name }) => name.length));
-  for (const { name, summary } of SUITES) console.log(`${name.padEnd(width)}  ${summary}`);
-  console.log(`\n${USAGE}`);
+  console.log(`${listSuites()}\n\n${USAGE}`);
   return 0;
 }

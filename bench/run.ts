@@ -2,7 +2,8 @@
 
 import { constants } from 'node:os';
 import { CleanUps } from './clean-ups.js';
-import type { Context } from './suite.js';
+import { within } from './compare/part.js';
+import type { Context, Measurement, Suite } from './suite.js';
 import { hengeVersion } from './versions.js';
 
 export type Choices = Pick<Context, 'isQuick' | 'tracesFolder' | 'isKilling' | 'only'>;
@@ -34,4 +35,23 @@ export async function withContext<T>(
     await undo();
     await exiting;
   }
+}
+
+/** Each part stops its servers before the next begins. One that fails does not cost the figures of the others. */
+export async function runParts(
+  context: Context,
+  parts: readonly Suite[],
+): Promise<{ readonly measurements: Measurement[]; readonly failures: string[] }> {
+  const [measurements, failures]: [Measurement[], string[]] = [[], []];
+  for (const part of parts) {
+    if (parts.length > 1) context.note(`${part.name}: ${part.summary}`);
+    try {
+      measurements.push(...(await within(context, (scope) => part.run(scope))));
+    } catch (error) {
+      if (parts.length === 1) throw error;
+      console.error(error);
+      failures.push(`The part ${part.name} failed: ${error}`);
+    }
+  }
+  return { measurements, failures };
 }

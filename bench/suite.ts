@@ -5,13 +5,15 @@
  * warm or busy slows both. The suite returns its measurements; the report computes medians and ratios and checks the
  * goals.
  */
+
 import type { Measurement } from '../src/bench/report/index.js';
+import { UsageError } from './command-line.js';
 
 export type { Measurement };
 
 export interface Suite {
   readonly name: string;
-  /** One line for the list of suites. */
+  /** One line for the list of suites, or for the progress of a suite with several parts. */
   readonly summary: string;
   run(context: Context): Promise<readonly Measurement[]>;
 }
@@ -50,18 +52,43 @@ export async function alternate<Side>(
   }
 }
 
+/** Like `alternate`, and resolves to each side's results, in the order of the sides. */
+export async function roundsOf<Side, Result>(
+  sides: readonly Side[],
+  rounds: number,
+  measure: (side: Side, round: number) => Promise<Result>,
+): Promise<Result[][]> {
+  const entrants = sides.map((side) => ({ side, results: [] as Result[] }));
+  await alternate(entrants, rounds, async ({ side, results }, round) => void results.push(await measure(side, round)));
+  return entrants.map(({ results }) => results);
+}
+
+/** Makes measurements from the rounds of our side and of the side with this name. */
+export function versus<Result>([ours = [], theirs = []]: readonly (readonly Result[])[], name: string) {
+  return (id: string, unit: string, pick: (result: Result) => number): Measurement => ({
+    id,
+    unit,
+    values: ours.map(pick),
+    against: { name, values: theirs.map(pick) },
+  });
+}
+
 /** A part of a suite that can be measured on its own. */
 export interface Case {
   readonly name: string;
   measure(context: Context): Promise<readonly Measurement[]>;
 }
 
-/** Measures all cases one after the other, or only the one named by `--only`. */
+/** All cases, or only the one named by `--only`. */
+export function chosen<Named extends Pick<Case, 'name'>>({ only }: Context, cases: readonly Named[]): readonly Named[] {
+  const named = cases.filter(({ name }) => name === (only ?? name));
+  if (named.length > 0) return named;
+  throw new UsageError(`--only takes one of ${cases.map(({ name }) => name).join(', ')}, not "${only}".`);
+}
+
+/** Measures the chosen cases one after the other. */
 export async function measureCases(context: Context, cases: readonly Case[]): Promise<readonly Measurement[]> {
-  const { only } = context;
-  const chosen = only === undefined ? cases : cases.filter(({ name }) => name === only);
-  if (chosen.length === 0) throw new RangeError(`--only takes one of ${cases.map(({ name }) => name).join(', ')}`);
   const measurements: Measurement[] = [];
-  for (const { measure } of chosen) measurements.push(...(await measure(context)));
+  for (const { measure } of chosen(context, cases)) measurements.push(...(await measure(context)));
   return measurements;
 }

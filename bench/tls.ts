@@ -9,18 +9,20 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { formatNumber } from '../src/bench/report/index.js';
-import { fill, load } from './load/native.js';
+import { fill } from './load/native.js';
+import { nativeRounds } from './load/native-rounds.js';
 import { runRound } from './load/round.js';
 import { MAIN } from './paths.js';
-import { alternate, type Context, type Measurement, type Suite } from './suite.js';
+import { type Context, type Measurement, roundsOf, type Suite, versus } from './suite.js';
 import type { Target } from './targets/process.js';
 import { CORES, installed, start, type TlsFiles } from './targets/targets.js';
 
 const KEYS = 100_000;
-const CONNECTIONS = 50;
 const IN_FLIGHT = 64;
+const PLAIN = 'without TLS';
 
 interface Side {
+  readonly name: string;
   readonly target: Target;
   /** Undefined for connections without TLS. */
   readonly tls: TlsFiles | undefined;
@@ -34,51 +36,36 @@ export const tlsSuite: Suite = {
     const measurements: Measurement[] = [];
     for (const name of await installed(context, ['henge', 'redis-server'])) {
       const sides: Side[] = [];
-      for (const files of [undefined, tls]) {
+      for (const files of [tls, undefined]) {
         const target = await start(context, name, { core: CORES.server, ...(files && { tls: files }) });
         await fill(target, KEYS, wordsFor(files));
-        sides.push({ target, tls: files });
+        sides.push({ name: files ? 'tls' : 'plain', target, tls: files });
       }
       const tail = name === 'henge' ? '' : `.${name}`;
       for (const depth of [1, 32]) {
-        const measure = (side: Side, seconds: number) => requestsPerSecond(side, depth, seconds);
-        measurements.push(await compare(context, `tls.depth${depth}${tail}`, sides, measure));
+        const id = `tls.depth${depth}${tail}`;
+        const loads = sides.map((side) => ({ ...side, options: { keys: KEYS, depth, ...wordsFor(side.tls) } }));
+        const figure = versus(await nativeRounds(context, id, loads), PLAIN);
+        measurements.push(figure(id, 'ops/s', ({ perSecond }) => perSecond));
       }
       // This case comes last, because it writes values that the native generator would reject.
-      if (name === 'henge') measurements.push(await compare(context, 'tls.inflight64', sides, callsPerSecond));
+      if (name === 'henge') measurements.push(await clientFigure(context, sides));
     }
     return measurements;
   },
 };
 
-async function compare(
-  context: Context,
-  id: string,
-  sides: readonly Side[],
-  measure: (side: Side, seconds: number) => Promise<number>,
-): Promise<Measurement> {
-  const [rounds, seconds] = context.isQuick ? [3, 1.5] : [9, 4];
-  const speeds: { readonly tls: number[]; readonly plain: number[] } = { tls: [], plain: [] };
-  await alternate(sides, rounds, async (side, round) => {
-    const speed = await measure(side, seconds);
-    const name = side.tls === undefined ? 'plain' : 'tls';
-    speeds[name].push(speed);
-    context.note(`${id} round ${round + 1} ${name}: ${formatNumber(Math.round(speed))} /s`);
+async function clientFigure(context: Context, sides: readonly Side[]): Promise<Measurement> {
+  const id = 'tls.inflight64';
+  const [rounds, durationMs] = context.isQuick ? [3, 1_500] : [9, 4_000];
+  const shape = { inFlight: IN_FLIGHT, keys: KEYS, seed: 1, warmUpMs: durationMs / 4, durationMs, isFilling: true };
+  const speeds = await roundsOf(sides, rounds, async ({ name, target, tls }, round) => {
+    const seeds = [`${target.host}:${target.port}`];
+    const { operationsPerSecond } = await runRound({ ...shape, driver: 'henge', seeds, ca: tls?.ca });
+    context.note(`${id} round ${round + 1} ${name}: ${formatNumber(Math.round(operationsPerSecond))} ops/s`);
+    return operationsPerSecond;
   });
-  return { id, unit: 'ops/s', values: speeds.tls, against: { name: 'without TLS', values: speeds.plain } };
-}
-
-async function callsPerSecond({ target, tls }: Side, seconds: number): Promise<number> {
-  const shape = { inFlight: IN_FLIGHT, keys: KEYS, seed: 1, warmUpMs: seconds * 250, durationMs: seconds * 1_000 };
-  const seeds = [`${target.host}:${target.port}`];
-  const round = { ...shape, driver: 'henge', seeds, ca: tls?.ca, isFilling: true } as const;
-  return (await runRound(round)).operationsPerSecond;
-}
-
-async function requestsPerSecond({ target, tls }: Side, depth: number, seconds: number): Promise<number> {
-  const shape = { connections: CONNECTIONS, keys: KEYS, depth, seconds, 'warm-up': seconds / 5 };
-  const result = await load(target, { ...shape, ...wordsFor(tls) });
-  return result.operations / result.seconds;
+  return versus(speeds, PLAIN)(id, 'ops/s', Number);
 }
 
 const wordsFor = (tls: TlsFiles | undefined): Record<string, string> =>

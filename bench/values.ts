@@ -10,7 +10,7 @@
 import { median } from '../src/bench/report/index.js';
 import type { DriverName } from './load/driver.js';
 import { runValueRound, type ValueCase } from './load/value-round.js';
-import { alternate, type Context, type Measurement, type Suite } from './suite.js';
+import { alternate, type Context, chosen, type Measurement, type Suite } from './suite.js';
 import { versionOf } from './targets/process.js';
 import { CORES, installed, start } from './targets/targets.js';
 import { packageVersion } from './versions.js';
@@ -38,8 +38,7 @@ export const valuesSuite: Suite = {
   name: 'values',
   summary: 'one Node client process with rows, API responses and large text, against clients of Redis with JSON',
   async run(context) {
-    const cases = CASES.filter(({ name }) => name === (context.only ?? name));
-    if (cases.length === 0) throw new RangeError(`--only takes one of ${CASES.map(({ name }) => name).join(', ')}`);
+    const cases = chosen(context, CASES);
     const sides = await startSides(context, cases);
     const [rounds, warmUpMs, durationMs] = context.isQuick ? [2, 200, 300] : [5, 500, 1_500];
     await alternate(sides, rounds, async ({ driver, seed, speeds }, round) => {

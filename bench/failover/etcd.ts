@@ -4,6 +4,7 @@
  * With `serve` no call may fail meanwhile. With `fence` writes must stop before another node could lead the keys, and
  * reads go on. In both cases the cluster must recover by itself, which it proves by failing over once more.
  */
+
 import type { Phase } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
 import type { Context, Measurement } from '../suite.js';

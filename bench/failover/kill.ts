@@ -5,6 +5,7 @@
  * Two times describe the slots that the dead node led. `resumed` is the longest time without an acknowledged write.
  * `slowest` is the longest time that an acknowledged write took, which includes waiting for the next epoch.
  */
+
 import type { Audit } from '../../src/bench/ledger/index.js';
 import type { Phase } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';

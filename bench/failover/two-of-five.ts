@@ -5,6 +5,7 @@
  * cluster must report such slots. All other slots must lose nothing. After the grace period (3 s here instead of 30)
  * the remaining nodes must restore all copies.
  */
+
 import { Henge, type Topology } from '../../src/index.js';
 import { buildSlotTable, SLOTS, slotOf } from '../../src/ring/index.js';
 import { keyName } from '../load/paced.js';

@@ -2,6 +2,7 @@
  * A process that tries to get into a node, again and again. Each one has an address of its own, because the node stops
  * listening to an address after too many wrong passwords.
  */
+
 import type { ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -9,11 +10,10 @@ import type { IncomingMessage } from 'node:http';
 import { type RequestOptions, request } from 'node:https';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { Opcode, Status } from '../../src/protocol/index.js';
 import type { Context } from '../suite.js';
 import { CORES } from '../targets/targets.js';
-import { answerOf, forkScript } from './paced-process.js';
+import { answerOf, forkScript, whenMain } from './child.js';
 import { type Door, Wire } from './wire.js';
 
 type Papers = Pick<Door, 'ca' | 'cert' | 'key'>;
@@ -201,7 +201,7 @@ export class Abuser {
 
   /** The process ends with the suite at the latest. */
   static async start(context: Context, kind: Kind, aim: Aim): Promise<Abuser> {
-    const child = forkScript(context, 'load/abuser', [kind, JSON.stringify(aim)], CORES.load);
+    const child = forkScript(context, 'load/abuser', { kind, aim }, CORES.load);
     await answerOf(child);
     return new Abuser(child);
   }
@@ -214,11 +214,10 @@ export class Abuser {
   }
 }
 
-async function serve(kind: Kind, aim: Aim): Promise<void> {
+async function serve({ kind, aim }: { readonly kind: Kind; readonly aim: Aim }): Promise<void> {
   const localAddress = `127.${process.pid & 0xff}.${(process.pid >> 8) & 0xff}.2`;
   const lanes = await Promise.all(Array.from({ length: AT_ONCE }, () => KINDS[kind](aim, localAddress)));
   const abused = { attempts: 0, gotIn: 0 };
-  process.on('disconnect', () => process.exit());
   process.on('message', async () => {
     while (abused.attempts < ATTEMPTS_MIN) await pause(10);
     process.send?.(abused);
@@ -233,6 +232,4 @@ async function serve(kind: Kind, aim: Aim): Promise<void> {
   await Promise.all(lanes.map(abuse));
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  await serve(process.argv[2] as Kind, JSON.parse(process.argv[3] ?? '') as Aim);
-}
+await whenMain(import.meta.url, serve);

@@ -1,13 +1,12 @@
 /**
  * A process with many callers of getOrSet that all ask for one key at once. Its loader takes as long as a slow query.
  */
-import { type ChildProcess, fork } from 'node:child_process';
-import { once } from 'node:events';
+
+import type { ChildProcess } from 'node:child_process';
 import { setTimeout as pause } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { Henge } from '../../src/index.js';
-import { compiledScript } from '../paths.js';
 import type { Context } from '../suite.js';
+import { answerOf, forkScript, whenMain } from './child.js';
 
 export const CALLERS = 200;
 export const LOAD_MS = 200;
@@ -35,9 +34,8 @@ export class AskingProcess {
 
   /** Starts a process. It ends with the suite at the latest. */
   static async start(context: Context, seeds: readonly string[]): Promise<AskingProcess> {
-    const child = fork(compiledScript('load/asking-process'), [seeds.join()]);
-    context.defer(() => void child.kill('SIGKILL'));
-    await once(child, 'message');
+    const child = forkScript(context, 'load/asking-process', seeds.join());
+    await answerOf(child);
     return new AskingProcess(child);
   }
 
@@ -62,7 +60,6 @@ async function serve(seeds: string): Promise<void> {
     await pause(LOAD_MS);
     return 'value';
   };
-  process.on('disconnect', () => process.exit());
   process.on('message', async (key: string) => {
     const beganAtMs = performance.now();
     const asked = Array.from({ length: CALLERS }, () => client.getOrSet(key, load));
@@ -73,4 +70,4 @@ async function serve(seeds: string): Promise<void> {
   tell('ready');
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await serve(process.argv[2] ?? '');
+await whenMain(import.meta.url, serve);

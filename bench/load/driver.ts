@@ -1,11 +1,10 @@
-/**
- * The measured clients behind a common interface of two calls. Each is used as its documentation shows, with its
- * default settings except for what its name here says. Values are strings.
- */
+/** The measured clients behind an interface of two calls, on strings. The peers' clients are those of `compare`. */
+
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect as openSocket, type Socket } from 'node:net';
 import { type AckLevel, type ForwardMode, Henge } from '../../src/index.js';
+import { openDriver as openPeer } from '../compare/contenders/drivers.js';
 
 export interface Driver {
   get(key: string): Promise<string | undefined>;
@@ -22,22 +21,19 @@ export interface HengeSettings {
   readonly forward?: ForwardMode | undefined;
 }
 
-/** Opens a client of the servers at `seeds`, each HOST:PORT. Only Henge's client uses more than the first one. */
-export function openDriver(name: DriverName, seeds: readonly string[], settings: HengeSettings = {}): Promise<Driver> {
+/** Opens a client of the servers at `seeds`, each HOST:PORT. */
+export async function openDriver(
+  name: DriverName,
+  seeds: readonly string[],
+  settings: HengeSettings = {},
+): Promise<Driver> {
   if (name === 'henge') return openHenge(seeds, settings);
-  return DRIVERS[name](Number(seeds[0]?.split(':')[1]));
+  if (name === 'echo') return openEcho(Number(seeds[0]?.split(':')[1]));
+  const peer = await openPeer({ client: name === 'valkey-glide' ? 'glide' : name, seeds, isCluster: false }, 'text');
+  return { get: peer.get as Driver['get'], set: (key, value) => peer.set(key, value, 0), close: peer.close };
 }
 
 const HOST = '127.0.0.1';
-
-const DRIVERS: Readonly<Record<Exclude<DriverName, 'henge'>, (port: number) => Promise<Driver>>> = {
-  ioredis: (port) => openIoredis(port, false),
-  'ioredis-auto': (port) => openIoredis(port, true),
-  'node-redis': openNodeRedis,
-  'valkey-glide': openValkeyGlide,
-  memjs: openMemjs,
-  echo: openEcho,
-};
 
 async function openHenge(seeds: readonly string[], { ack = 'one', ca, forward }: HengeSettings): Promise<Driver> {
   const tls = ca !== undefined && { ca: readFileSync(ca) };
@@ -46,48 +42,6 @@ async function openHenge(seeds: readonly string[], { ack = 'one', ca, forward }:
     get: (key) => henge.get<string>(key),
     set: (key, value) => henge.set(key, value),
     close: () => henge.close(),
-  };
-}
-
-async function openIoredis(port: number, enableAutoPipelining: boolean): Promise<Driver> {
-  const { Redis } = await import('ioredis');
-  const redis = new Redis({ host: HOST, port, enableAutoPipelining });
-  await once(redis, 'ready');
-  return {
-    get: async (key) => (await redis.get(key)) ?? undefined,
-    set: (key, value) => redis.set(key, value),
-    close: async () => redis.disconnect(),
-  };
-}
-
-async function openNodeRedis(port: number): Promise<Driver> {
-  const { createClient } = await import('redis');
-  const redis = createClient({ socket: { host: HOST, port } });
-  await redis.connect();
-  return {
-    get: async (key) => (await redis.get(key)) ?? undefined,
-    set: (key, value) => redis.set(key, value),
-    close: async () => redis.destroy(),
-  };
-}
-
-async function openValkeyGlide(port: number): Promise<Driver> {
-  const { GlideClient } = await import('@valkey/valkey-glide');
-  const valkey = await GlideClient.createClient({ addresses: [{ host: HOST, port }] });
-  return {
-    get: async (key) => (await valkey.get(key))?.toString(),
-    set: (key, value) => valkey.set(key, value),
-    close: async () => valkey.close(),
-  };
-}
-
-async function openMemjs(port: number): Promise<Driver> {
-  const { Client } = await import('memjs');
-  const memcached = Client.create(`${HOST}:${port}`);
-  return {
-    get: async (key) => (await memcached.get(key)).value?.toString(),
-    set: (key, value) => memcached.set(key, value, {}),
-    close: async () => memcached.close(),
   };
 }
 

@@ -2,16 +2,14 @@
  * The paced load in its own process, so that the client does not share a thread with the code that kills nodes and
  * reads logs. Keys are grouped by the node that leads them when the load begins.
  */
-import { type ChildProcess, fork, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
+
+import { type ChildProcess, spawnSync } from 'node:child_process';
 import type { Audit } from '../../src/bench/ledger/index.js';
 import { whereIs } from '../../src/cli/report.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
-import { compiledScript } from '../paths.js';
 import type { Context } from '../suite.js';
-import { pinned } from '../targets/process.js';
 import { type CallersName, connectCallers } from './callers.js';
+import { answerOf, forkScript, whenMain } from './child.js';
 import { keyNames, PacedLoad, type PacedOptions, type Phase } from './paced.js';
 
 interface Order {
@@ -43,7 +41,7 @@ export class PacedProcess {
     core?: number,
   ): Promise<PacedProcess> {
     const order: Order = { callers, seeds, load, options };
-    const child = forkScript(context, 'load/paced-process', [JSON.stringify(order)], core);
+    const child = forkScript(context, 'load/paced-process', order, core);
     const begun = await answerOf<Answer>(child);
     if (begun.kind !== 'begun') throw new Error('the load answered before it was asked');
     return new PacedProcess(child, begun.leaders);
@@ -69,30 +67,6 @@ export class PacedProcess {
   }
 }
 
-/** Runs a script in a process that ends with the suite at the latest: on this core, or on all. */
-export function forkScript(context: Context, name: string, words: readonly string[], core?: number): ChildProcess {
-  const [execPath, ...execArgv] = pinned(core, [process.execPath, ...process.execArgv]);
-  const child = fork(compiledScript(name), words, { execPath, execArgv });
-  context.defer(() => void child.kill('SIGKILL'));
-  return child;
-}
-
-/** Resolves to the next message of a process. @throws Error when it ends instead */
-export async function answerOf<T>(child: ChildProcess): Promise<T> {
-  const isOver = new AbortController();
-  const { signal } = isOver;
-  const ended = once(child, 'exit', { signal }).then(([status]) => {
-    throw new Error(`the load ended with ${status}`);
-  });
-  ended.catch(() => undefined); // nobody waits for it after the answer
-  try {
-    const [answer] = (await Promise.race([once(child, 'message', { signal }), ended])) as [T];
-    return answer;
-  } finally {
-    isOver.abort();
-  }
-}
-
 async function serve({ callers, seeds, load, options }: Order): Promise<void> {
   // Real callers have machines of their own. This one would measure how long it waits for a processor itself, so it
   // becomes a real-time process where it may: as root.
@@ -104,8 +78,6 @@ async function serve({ callers, seeds, load, options }: Order): Promise<void> {
   const paced = new PacedLoad(client, load, (name) => groups.get(name) ?? 0);
   await paced.fill();
   paced.start();
-  // The harness is gone: end, or the load would disturb later measurements.
-  process.on('disconnect', () => process.exit());
   const tell = (answer: Answer) => process.send?.(answer);
   process.on('message', async (wish: Wish) => {
     if (wish === 'mark') return tell({ kind: 'marked', phase: paced.mark() });
@@ -117,4 +89,4 @@ async function serve({ callers, seeds, load, options }: Order): Promise<void> {
   tell({ kind: 'begun', leaders });
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await serve(JSON.parse(process.argv[2] ?? '') as Order);
+await whenMain(import.meta.url, serve);

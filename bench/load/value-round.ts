@@ -2,13 +2,9 @@
  * One client's round of the suite `values`, in its own process: `node value-round.js JOB`, with the job and the results
  * in JSON. The cases run one after the other, so the client's code sees values of several shapes, as it does in an app.
  */
-import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
+
 import { Henge } from '../../src/index.js';
-import { compiledScript } from '../paths.js';
-import { pinned } from '../targets/process.js';
-import { CORES } from '../targets/targets.js';
+import { runScript, whenMain } from './child.js';
 import { type ClosedResult, runClosed } from './closed.js';
 import { type Driver, type DriverName, openDriver } from './driver.js';
 import { VALUES, type ValueName } from './values.js';
@@ -40,14 +36,7 @@ interface Cache {
 const WRITTEN_KEYS = 16;
 
 /** Resolves to the result of each case. */
-export async function runValueRound(round: ValueRound): Promise<ClosedResult[]> {
-  const [program, ...words] = pinned(CORES.load, [
-    process.execPath,
-    compiledScript('load/value-round'),
-    JSON.stringify(round),
-  ]);
-  return JSON.parse((await promisify(execFile)(program, words)).stdout) as ClosedResult[];
-}
+export const runValueRound = (round: ValueRound): Promise<ClosedResult[]> => runScript('load/value-round', round);
 
 async function openHenge(seed: string): Promise<Cache> {
   const henge = await Henge.connect({ seeds: seed, deadlineMs: 10_000 });
@@ -90,8 +79,7 @@ function measure(cache: Cache, test: ValueCase, timing: NonNullable<ValueRound['
   return runClosed(driver, { ...timing, inFlight: test.inFlight, keys: test.keys, seed: 1 }, keys);
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const { driver, seed, cases, timing } = JSON.parse(process.argv[2] ?? '') as ValueRound;
+await whenMain(import.meta.url, async ({ driver, seed, cases, timing }: ValueRound) => {
   const cache = driver === 'henge' ? await openHenge(seed) : withJson(await openDriver(driver, [seed]));
   const results: ClosedResult[] = [];
   for (const test of cases) {
@@ -100,4 +88,4 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   }
   await cache.close();
   console.log(JSON.stringify(results));
-}
+});

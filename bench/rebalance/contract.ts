@@ -14,6 +14,7 @@
 
 import type { Audit } from '../../src/bench/ledger/index.js';
 import { formatNumber } from '../../src/bench/report/index.js';
+import { columns } from '../../src/bench/report/wording.js';
 import { failed, figure, ratePerSecond, sleep, sum, tell } from '../failover/load.js';
 import type { PacedOptions, Phase } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
@@ -227,8 +228,5 @@ function tableOf(outcomes: readonly Outcome[]): string[] {
       seconds.toFixed(2),
     ];
   });
-  const widths = HEADINGS.map((heading, column) =>
-    Math.max(heading.length, ...rows.map((row) => (row[column] ?? '').length)),
-  );
-  return [HEADINGS, ...rows].map((row) => row.map((cell, column) => cell.padStart(widths[column] ?? 0)).join('  '));
+  return columns([HEADINGS, ...rows]);
 }

@@ -5,6 +5,7 @@
  * No call may fail, reads must find as much as before, and nodes must only be sent what was written while they were
  * away.
  */
+
 import { formatNumber } from '../../src/bench/report/index.js';
 import { failed, figure, sleep, sum, tell, WARM_UP_MS } from '../failover/load.js';
 import type { PacedOptions, Phase } from '../load/paced.js';

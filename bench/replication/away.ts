@@ -6,6 +6,7 @@
  * size of what it missed: the newest version of each of its keys that was written meanwhile. New writes during the
  * catch-up reach it as usual, and do not count on either side.
  */
+
 import { formatNumber } from '../../src/bench/report/index.js';
 import { whereIs } from '../../src/cli/report.js';
 import { Henge } from '../../src/index.js';

@@ -6,7 +6,7 @@ import { formatNumber } from '../../src/bench/report/index.js';
 import type { AckLevel } from '../../src/index.js';
 import type { ClosedResult } from '../load/closed.js';
 import { type Round, runRound } from '../load/round.js';
-import { alternate, type Context, type Measurement } from '../suite.js';
+import { type Context, type Measurement, roundsOf, versus } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import { CORES } from '../targets/targets.js';
 
@@ -33,10 +33,10 @@ export async function clientCpuFigures(context: Context): Promise<Measurement[]>
     { name: 'RF 3', nodes: 3, rf: 3, load },
     { name: 'RF 1', nodes: 3, rf: 1, load },
   ]);
-  const [ours, theirs] = await compare(context, sides);
+  const figure = versus(await compare(context, sides), 'RF 1');
   return [
-    versus('replication.cpu', 'us/write', 'RF 1', ours, theirs, (result) => result.cpuMicrosecondsPerOperation),
-    versus('replication.speed', 'writes/s', 'RF 1', ours, theirs, (result) => result.operationsPerSecond),
+    figure('replication.cpu', 'us/write', (result) => result.cpuMicrosecondsPerOperation),
+    figure('replication.speed', 'writes/s', (result) => result.operationsPerSecond),
   ];
 }
 
@@ -47,8 +47,8 @@ export async function primaryCpuFigures(context: Context): Promise<Measurement[]
     { name: 'RF 2', nodes: 2, rf: 2, load },
     { name: 'RF 1', nodes: 2, rf: 1, load },
   ]);
-  const [ours, theirs] = await compare(context, sides);
-  return [versus('replication.primaryCpu', 'us/write', 'RF 1', ours, theirs, (result) => result.leaderMicroseconds)];
+  const figure = versus(await compare(context, sides), 'RF 1');
+  return [figure('replication.primaryCpu', 'us/write', (result) => result.leaderMicroseconds)];
 }
 
 /** The median time of a write, one at a time, acknowledged by a majority of three against by the leader alone. */
@@ -56,10 +56,10 @@ export async function latencyFigures(context: Context): Promise<Measurement[]> {
   const [side] = await startSides(context, [{ name: 'RF 3', nodes: 3, rf: 3, load: { inFlight: 1, ack: 'quorum' } }]);
   if (side === undefined) return [];
   const ones: Side = { ...side, name: 'one', load: { inFlight: 1, ack: 'one' } };
-  const [ours, theirs] = await compare(context, [{ ...side, name: 'quorum' }, ones]);
+  const figure = versus(await compare(context, [{ ...side, name: 'quorum' }, ones]), 'one');
   return [
-    versus('replication.quorum.p50', 'us', 'one', ours, theirs, ({ p50 }) => p50),
-    versus('replication.quorum.p99', 'us', 'one', ours, theirs, ({ p99 }) => p99),
+    figure('replication.quorum.p50', 'us', ({ p50 }) => p50),
+    figure('replication.quorum.p99', 'us', ({ p99 }) => p99),
   ];
 }
 
@@ -82,22 +82,20 @@ async function startSides(context: Context, plans: readonly Plan[]): Promise<Sid
 }
 
 /** The results of both sides, round by round. Stops both clusters at the end. */
-async function compare(context: Context, sides: readonly Side[]): Promise<[Result[], Result[]]> {
+async function compare(context: Context, sides: readonly Side[]): Promise<Result[][]> {
   const [rounds, seconds] = context.isQuick ? [3, 2] : [9, 5];
-  const results = new Map<string, Result[]>(sides.map(({ name }) => [name, []]));
-  await alternate(sides, rounds, async (side, round) => {
+  const results = await roundsOf(sides, rounds, async (side, round) => {
     const times = { warmUpMs: seconds * 250, durationMs: seconds * 1_000, seed: round + 1 };
     const result = await measure(side, { isFilling: false, ...times });
-    results.get(side.name)?.push(result);
     context.note(
       `${side.name} round ${round + 1}: ${formatNumber(Math.round(result.operationsPerSecond))} writes/s, ` +
         `client ${result.cpuMicrosecondsPerOperation.toFixed(2)} us, node ${LEADER} ` +
         `${result.leaderMicroseconds.toFixed(2)} us, p50 ${result.p50} us`,
     );
+    return result;
   });
   for (const cluster of new Set(sides.map((side) => side.cluster))) await cluster.stop();
-  const [ours, theirs] = sides.map(({ name }) => results.get(name) ?? []);
-  return [ours ?? [], theirs ?? []];
+  return results;
 }
 
 type Times = Pick<Round, 'isFilling' | 'warmUpMs' | 'durationMs' | 'seed'>;
@@ -109,15 +107,4 @@ async function measure({ cluster, load }: Side, times: Times): Promise<Result> {
   const result = await runRound({ driver: 'henge', seeds, setShare: 1, keys: KEYS, ...load, ...times });
   const cpuSeconds = leader.cpuSeconds() - cpuBefore;
   return { ...result, leaderMicroseconds: (cpuSeconds * 1e6) / result.operationsAll };
-}
-
-function versus(
-  id: string,
-  unit: string,
-  name: string,
-  ours: readonly Result[],
-  theirs: readonly Result[],
-  pick: (result: Result) => number,
-): Measurement {
-  return { id, unit, values: ours.map(pick), against: { name, values: theirs.map(pick) } };
 }

@@ -4,10 +4,10 @@
  */
 import { formatNumber } from '../../src/bench/report/index.js';
 import { failed, figure, sleep, sum, tell, WARM_UP_MS } from '../failover/load.js';
+import { delayedNetwork } from '../load/delay.js';
 import { begun } from '../rebalance/change.js';
 import type { Context, Measurement } from '../suite.js';
 import { total } from '../targets/copies.js';
-import { delayedNetwork } from './delay.js';
 import { KeySet } from './keys.js';
 import { Stage } from './stage.js';
 

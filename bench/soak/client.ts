@@ -1,8 +1,9 @@
 /** The client of a soak, in a process of its own, so that its memory holds none of the harness's logs. */
+
 import { type ChildProcess, fork } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { runOperation, type Sample } from '../../src/bench/load/index.js';
 import { Henge } from '../../src/index.js';
+import { whenMain } from '../load/child.js';
 import { compiledScript } from '../paths.js';
 import type { Context } from '../suite.js';
 import { Mix } from './mix.js';
@@ -62,7 +63,8 @@ export class SoakClient {
   /** Fills the keys and starts the load. The process ends with the suite at the latest. */
   static async start(context: Context, seeds: readonly string[], onFailure: (failure: Failure) => void) {
     // Linux divides the cores among sessions, and every node has one of its own.
-    const child = fork(compiledScript('soak/client'), [seeds.join()], { execArgv: ['--expose-gc'], detached: true });
+    const options = { execArgv: ['--expose-gc'], detached: true };
+    const child = fork(compiledScript('soak/client'), [JSON.stringify(seeds.join())], options);
     context.defer(() => void child.kill('SIGKILL'));
     const client = new SoakClient(child, onFailure);
     client.beganAt = await client.#answer<number>();
@@ -94,7 +96,6 @@ export class SoakClient {
 
 async function serve(seeds: string): Promise<void> {
   const tell = (news: News) => process.send?.(news);
-  process.on('disconnect', () => process.exit());
   const client = await Henge.connect({ seeds });
   const counts = { told: 0, unstored: 0, degraded: 0 };
   const report = (error: unknown): void => {
@@ -143,4 +144,4 @@ async function serve(seeds: string): Promise<void> {
   await client.close();
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await serve(process.argv[2] ?? '');
+await whenMain(import.meta.url, serve);

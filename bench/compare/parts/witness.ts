@@ -4,14 +4,14 @@
  * Reads pick keys at random. Writes take the keys in turn, so that no later write hides the loss of an earlier one from
  * the ledger. A call belongs to the moment at which it was due, and a failed one counts with the time that it took.
  */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { Ledger, type State } from '../../../src/bench/ledger/index.js';
 import { type Driver, inLanes, Latencies, type Outcome, runOperation } from '../../../src/bench/load/index.js';
 import type { Timeline } from '../../../src/bench/report/index.js';
 import { seededRandom } from '../../../src/bench/workload/index.js';
-import { answerOf } from '../../load/paced-process.js';
+import { answerOf, whenMain } from '../../load/child.js';
 import { compiledScript } from '../../paths.js';
 import type { Context } from '../../suite.js';
 import { type Access, loadCommand, openDriver } from '../contenders/index.js';
@@ -146,7 +146,6 @@ export class Calls {
 const nameOf = (key: number): string => `witness:${key}`;
 
 async function serve({ access, keys, rate, warmUpMs }: Order): Promise<void> {
-  process.on('disconnect', () => process.exit());
   const calls = new Calls(await openDriver(access, 'text'), keys);
   await calls.fill();
   const load = { rate, inFlight: Number.POSITIVE_INFINITY, intervalMs: SAMPLE_MS, drainMs: RECOVERY_MS_MAX };
@@ -163,4 +162,4 @@ async function serve({ access, keys, rate, warmUpMs }: Order): Promise<void> {
   process.send?.({ samples, ...(await calls.judge(await asked)) } satisfies Witnessed);
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await serve(JSON.parse(process.argv[2] ?? '') as Order);
+await whenMain(import.meta.url, serve);

@@ -1,15 +1,14 @@
 /**
  * Tags: the time to invalidate a tag of a million keys compared with one of ten keys, and tagged reads compared with
- * untagged ones. Round trips are counted as the time of a read through a proxy that delays every request.
+ * untagged ones. Round trips are counted as the time of a read through a proxy that delays every round trip.
  */
 
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { generate } from '../src/bench/load/index.js';
-import { median } from '../src/bench/report/index.js';
-import { type ConnectOptions, Henge } from '../src/index.js';
-import { alternate, type Context, type Measurement, measureCases, type Suite } from './suite.js';
-import { BenchCluster } from './targets/cluster.js';
+import { generate } from '../../src/bench/load/index.js';
+import { median } from '../../src/bench/report/index.js';
+import { type ConnectOptions, Henge } from '../../src/index.js';
+import { delayedNetwork } from '../load/delay.js';
+import { alternate, type Context, type Measurement, measureCases, type Suite } from '../suite.js';
+import { BenchCluster } from '../targets/cluster.js';
 
 const VALUE = 'v'.repeat(100);
 const FEW_KEYS = 10;
@@ -69,7 +68,7 @@ async function measureReads(context: Context): Promise<Measurement[]> {
   const cluster = await BenchCluster.start(context, { nodes: 1, rf: 1 });
   const [address = ''] = cluster.seeds;
   const client = await clientOf(context, { seeds: address });
-  const proxy = await delayingProxy(context, address);
+  const proxy = await delayedNetwork(context, DELAY_MS)(address);
   const distant = await clientOf(context, { seeds: proxy, addressMap: { [address]: proxy }, suspectAfterMs: 5_000 });
   const all = [UNTAGGED, ...READINGS];
   for (const { id, tagsOf } of all) await store(client, READ_KEYS, id, tagsOf);
@@ -119,22 +118,4 @@ async function msOf(run: () => Promise<unknown>): Promise<number> {
   const beganMs = performance.now();
   await run();
   return performance.now() - beganMs;
-}
-
-/** Resolves to the address of a proxy that passes requests on after DELAY_MS, and responses at once. */
-async function delayingProxy(context: Context, address: string): Promise<string> {
-  const { hostname, port } = new URL(`tcp://${address}`);
-  const sockets: Socket[] = [];
-  const server = createServer({ noDelay: true }, (near) => {
-    const far = connect({ host: hostname, port: Number(port), noDelay: true });
-    sockets.push(near, far);
-    near.on('data', (bytes) => setTimeout(() => far.write(bytes), DELAY_MS)).on('error', () => far.destroy());
-    far.on('error', () => near.destroy()).pipe(near);
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  context.defer(() => {
-    for (const socket of sockets) socket.destroy();
-    server.close();
-  });
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }

@@ -2,19 +2,19 @@
  * A network with delay on one machine: a process that forwards connections to a node, and holds every chunk back. It
  * needs no privilege and no kernel module.
  */
+
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { fileURLToPath } from 'node:url';
-import { answerOf, forkScript } from '../load/paced-process.js';
 import type { Context } from '../suite.js';
+import { answerOf, forkScript, whenMain } from './child.js';
 
 /** A chunk that arrives during a sleep is delayed by so much more at most. */
 const SLEEP_MS_MAX = 0.25;
 
 /** Returns a function that resolves to an address which leads to the given one, with this round-trip time. */
 export function delayedNetwork(context: Context, roundTripMs: number): (address: string) => Promise<string> {
-  const child = forkScript(context, 'scale/delay', [String(roundTripMs / 2)]);
+  const child = forkScript(context, 'load/delay', roundTripMs / 2);
   return (address) => {
     child.send(address);
     return answerOf<string>(child);
@@ -25,7 +25,6 @@ function serve(delayMs: number): void {
   // A real network does not wait for a processor. This works only as root.
   spawnSync('chrt', ['--rr', '--pid', '1', `${process.pid}`]);
   const delay = new Delay(delayMs);
-  process.on('disconnect', () => process.exit());
   process.on('message', async (address: string) => {
     const { hostname: host, port } = new URL(`tcp://${address}`);
     const server = createServer({ noDelay: true }, (near) => {
@@ -64,4 +63,4 @@ function forward(from: Socket, to: Socket, delay: Delay): void {
   from.on('error', () => {}).on('close', () => delay.add(() => to.destroySoon()));
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) serve(Number(process.argv[2]));
+await whenMain(import.meta.url, serve);

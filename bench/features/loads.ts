@@ -1,7 +1,9 @@
 /** The CPU time of a hit of getOrSet compared with `get`, in a process that has run loaders. */
-import { Henge } from '../src/index.js';
-import { alternate, type Measurement, type Suite } from './suite.js';
-import { BenchCluster } from './targets/cluster.js';
+
+import { Henge } from '../../src/index.js';
+import { type Measurement, roundsOf, type Suite, versus } from '../suite.js';
+import { BenchCluster } from '../targets/cluster.js';
+import { cpuOfRead } from './cpu.js';
 
 const KEYS = Array.from({ length: 2_000 }, (_, i) => `key:${i}`);
 const CALLERS = 200;
@@ -24,25 +26,11 @@ export const loadsSuite: Suite = {
       await client.clear();
       await Promise.all(KEYS.map(hit));
       const reads = (name === 'text' ? 200_000 : 20_000) / (context.isQuick ? 10 : 1);
-      const cpu = new Map<Read, number[]>([get, hit].map((read) => [read, []]));
-      await alternate([get, hit], context.isQuick ? 3 : 9, async (read) => {
-        cpu.get(read)?.push(await cpuOfRead(read, reads));
-      });
-      const against = { name: 'get', values: cpu.get(get) ?? [] };
-      measurements.push({ id: `loads.hit.${name}`, unit: 'µs', values: cpu.get(hit) ?? [], against });
+      const cpu = await roundsOf([hit, get], context.isQuick ? 3 : 9, (read) =>
+        cpuOfRead((index) => read(KEYS[index % KEYS.length] as string), { reads, callers: CALLERS }),
+      );
+      measurements.push(versus(cpu, 'get')(`loads.hit.${name}`, 'µs', Number));
     }
     return measurements;
   },
 };
-
-/** CPU time of this process per read, with many callers that read different keys. */
-async function cpuOfRead(read: Read, reads: number): Promise<number> {
-  let begun = 0;
-  const caller = async (): Promise<void> => {
-    while (begun < reads) await read(KEYS[begun++ % KEYS.length] as string);
-  };
-  const before = process.cpuUsage();
-  await Promise.all(Array.from({ length: CALLERS }, caller));
-  const { user, system } = process.cpuUsage(before);
-  return (user + system) / reads;
-}

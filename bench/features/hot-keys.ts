@@ -4,10 +4,10 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { generate } from '../src/bench/load/index.js';
-import { Henge } from '../src/index.js';
-import type { Measurement, Suite } from './suite.js';
-import { BenchCluster } from './targets/cluster.js';
+import { generate } from '../../src/bench/load/index.js';
+import { Henge } from '../../src/index.js';
+import { type Measurement, roundsOf, type Suite, versus } from '../suite.js';
+import { BenchCluster } from '../targets/cluster.js';
 
 const KEYS = 10_000;
 const CALLERS = 32;
@@ -34,13 +34,10 @@ export const hotKeysSuite: Suite = {
     const [rounds, ms] = context.isQuick ? [1, 2_000] : [3, 4_000];
     const measurements: Measurement[] = [];
     for (const [skew, draw] of Object.entries(SKEWS)) {
-      const values: number[] = [];
-      const without: number[] = [];
-      for (let round = 0; round < rounds; round++) {
-        values.push(await imbalanceOf(cluster, () => read(hot, draw, ms)));
-        without.push(await imbalanceOf(cluster, () => read(plain, draw, ms)));
-      }
-      measurements.push({ id: `hotKeys.${skew}`, unit: '×', values, against: { name: 'default', values: without } });
+      const imbalances = await roundsOf([hot, plain], rounds, (client) =>
+        imbalanceOf(cluster, () => read(client, draw, ms)),
+      );
+      measurements.push(versus(imbalances, 'default')(`hotKeys.${skew}`, '×', Number));
     }
     return measurements;
   },

@@ -2,11 +2,13 @@
  * The near cache: the CPU time of a hit compared with a read from the node, and for how long another client still reads
  * the old value after a write was acknowledged, while 10,000 other keys are written a second.
  */
+
 import { setImmediate as turn } from 'node:timers/promises';
-import { Henge } from '../src/index.js';
-import { PacedProcess } from './load/paced-process.js';
-import { alternate, type Context, type Measurement, type Suite } from './suite.js';
-import { BenchCluster } from './targets/cluster.js';
+import { Henge } from '../../src/index.js';
+import { PacedProcess } from '../load/paced-process.js';
+import { type Context, type Measurement, roundsOf, type Suite, versus } from '../suite.js';
+import { BenchCluster } from '../targets/cluster.js';
+import { cpuOfRead } from './cpu.js';
 
 const KEY = 'watched';
 const VALUE = { id: 7, name: 'Ada Lovelace', email: 'ada@example.org', roles: ['admin', 'author'] };
@@ -22,26 +24,16 @@ export const nearSuite: Suite = {
     const plain = await connect(context, cluster);
     const reads = context.isQuick ? 2_000 : 20_000;
     const rounds = context.isQuick ? 3 : 9;
-    const cpu = new Map<Henge, number[]>([
-      [near, []],
-      [plain, []],
-    ]);
     await plain.set(KEY, VALUE);
-    await alternate([near, plain], rounds, async (client) => {
-      cpu.get(client)?.push(await cpuOfRead(client, reads));
-    });
+    const load = { reads, callers: 1 };
+    const cpu = await roundsOf([near, plain], rounds, (client) => cpuOfRead(() => client.get(KEY), load));
 
     await PacedProcess.start(context, cluster.seeds, LOAD);
     const outdated: number[][] = [];
     for (let round = 0; round < rounds; round++) outdated.push(await outdatedMs(near, plain));
     const part = (share: number): number[] => outdated.map((times) => times[Math.floor(times.length * share)] ?? 0);
     return [
-      {
-        id: 'near.cpu',
-        unit: 'µs',
-        values: cpu.get(near) ?? [],
-        against: { name: 'node', values: cpu.get(plain) ?? [] },
-      },
+      versus(cpu, 'node')('near.cpu', 'µs', Number),
       { id: 'near.outdated.p50', unit: 'ms', values: part(0.5) },
       { id: 'near.outdated.p99', unit: 'ms', values: part(0.99) },
     ] satisfies Measurement[];
@@ -52,14 +44,6 @@ async function connect(context: Context, { seeds }: BenchCluster, near?: true): 
   const client = await Henge.connect({ seeds, ...(near && { near }) });
   context.defer(() => client.close());
   return client;
-}
-
-/** CPU time of this process per read, one read after the other. */
-async function cpuOfRead(client: Henge, reads: number): Promise<number> {
-  const before = process.cpuUsage();
-  for (let i = 0; i < reads; i++) await client.get(KEY);
-  const { user, system } = process.cpuUsage(before);
-  return (user + system) / reads;
 }
 
 /** For each change, how long the near cache returned the old value; sorted. */

@@ -1,0 +1,117 @@
+/**
+ * The suites by topic. A suite has one or more parts. Each part can also be run alone, by its name or with `--only`,
+ * and every released name of a suite is the name of a part.
+ */
+import { columns } from '../src/bench/report/wording.js';
+import { abuseSuite } from './abuse.js';
+import { clientSuite } from './client.js';
+import { UsageError } from './command-line.js';
+import { PEERS, type Peer } from './compare/contenders/index.js';
+import { evictionSuite } from './eviction.js';
+import { expressSuite } from './express.js';
+import { failoverSuite } from './failover.js';
+import { hotKeysSuite } from './features/hot-keys.js';
+import { loadsSuite } from './features/loads.js';
+import { nearSuite } from './features/near.js';
+import { stampedeSuite } from './features/stampede.js';
+import { tagsSuite } from './features/tags.js';
+import { heavySuite } from './heavy.js';
+import { hitsSuite } from './hits.js';
+import { httpSuite } from './http.js';
+import { membersSuite } from './members.js';
+import { memorySuite } from './memory.js';
+import { nodeSuite } from './node.js';
+import { outageSuite } from './outage.js';
+import { rebalanceSuite } from './rebalance.js';
+import { redisSuite } from './redis.js';
+import { replicationSuite } from './replication.js';
+import { ringSuite } from './ring.js';
+import type { Choices } from './run.js';
+import { scaleSuite } from './scale.js';
+import { strainSuite } from './strain.js';
+import type { Suite } from './suite.js';
+import { tlsSuite } from './tls.js';
+import { valuesSuite } from './values.js';
+
+interface Entry {
+  readonly name: string;
+  readonly summary: string;
+  readonly parts: readonly Suite[];
+}
+
+const alone = (part: Suite): Entry => ({ name: part.name, summary: part.summary, parts: [part] });
+const merged = (name: string, summary: string, ...parts: Suite[]): Entry => ({ name, summary, parts });
+
+const FEATURES = [nearSuite, loadsSuite, stampedeSuite, tagsSuite, hotKeysSuite];
+
+const TOPICS: Readonly<Record<string, readonly Entry[]>> = {
+  'The client': [
+    merged('client', "strings, objects and large text, against the peers' clients", clientSuite, valuesSuite),
+    merged('features', 'what each feature costs and saves', ...FEATURES),
+  ],
+  'One node': [
+    merged('node', "the server's own rate against its peers, and the cost of TLS", nodeSuite, tlsSuite),
+    alone(redisSuite),
+    merged('http', '/v1/cache, and an Express route with a session and a rate limiter', httpSuite, expressSuite),
+    merged('isolation', "an ordinary client's latency beside abuse and heavy commands", abuseSuite, heavySuite),
+    alone(memorySuite),
+    merged('hits', 'a full memory: misses on traces, and the cost of eviction', hitsSuite, evictionSuite),
+  ],
+  'The cluster': [
+    alone(replicationSuite),
+    alone(strainSuite),
+    merged('failover', 'what fails, waits and is lost when nodes or the registry die', failoverSuite, outageSuite),
+    alone(rebalanceSuite),
+    merged('scale', '20 million keys, uneven data, and up to 300 simulated nodes', scaleSuite, membersSuite),
+    alone(ringSuite),
+  ],
+};
+
+const ENTRIES = Object.values(TOPICS).flat();
+const PARTS = ENTRIES.flatMap(({ parts }) => parts);
+
+export const SUITE_NAMES: readonly string[] = [...new Set([...ENTRIES, ...PARTS].map(({ name }) => name))];
+
+/** The peers that parts run by name. */
+const PEERS_OF = new Map<Suite, readonly Peer[]>([
+  [nodeSuite, PEERS],
+  ...[clientSuite, memorySuite, hitsSuite].map((part) => [part, ['redis', 'memcached']] as const),
+  ...[valuesSuite, redisSuite, tlsSuite, expressSuite, outageSuite, rebalanceSuite].map(
+    (part) => [part, ['redis']] as const,
+  ),
+]);
+
+export interface Selection {
+  readonly parts: readonly Suite[];
+  /** The one case to measure in them. */
+  readonly only: string | undefined;
+  readonly peers: readonly Peer[];
+}
+
+/** `--only` names a part of the suite, or else a case of the part that has the suite's name. So does `--kill`. */
+export function select(name: string, { only, isKilling }: Pick<Choices, 'only' | 'isKilling'>): Selection {
+  const own = PARTS.filter((part) => part.name === name);
+  const all = ENTRIES.find((entry) => entry.name === name)?.parts ?? own;
+  const named = all.filter((part) => part.name === only);
+  if (named.length > 0) return selectionOf(named);
+  if (only === undefined) return selectionOf(isKilling && own.includes(clientSuite) ? own : all);
+  if (own.length === 0) throw new UsageError(`--only takes one of ${namesOf(all)}, not "${only}".`);
+  return selectionOf(own, only);
+}
+
+export function listSuites(): string {
+  const lines = columns(
+    ENTRIES.map(({ name, summary, parts }) => [name, parts.length > 1 ? `${summary} (${namesOf(parts)})` : summary]),
+    2,
+  );
+  const lineOf = (entry: Entry) => lines[ENTRIES.indexOf(entry)];
+  return Object.entries(TOPICS)
+    .map(([topic, entries]) => [`${topic}:`, ...entries.map(lineOf)].join('\n'))
+    .join('\n\n');
+}
+
+const namesOf = (parts: readonly Suite[]): string => parts.map(({ name }) => name).join(', ');
+
+function selectionOf(parts: readonly Suite[], only?: string): Selection {
+  return { parts, only, peers: [...new Set(parts.flatMap((part) => PEERS_OF.get(part) ?? []))] };
+}

@@ -1,0 +1,56 @@
+/** Runs the harness's own scripts in processes of their own. A script gets its job as JSON in its first argument. */
+import { type ChildProcess, execFile, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { compiledScript } from '../paths.js';
+import type { Context } from '../suite.js';
+import { freePort, launch, pinned, type Target } from '../targets/process.js';
+import { CORES } from '../targets/targets.js';
+
+/** Starts a script that talks by messages: on this core, or on all. It ends with the suite at the latest. */
+export function forkScript(context: Context, name: string, job: unknown, core?: number): ChildProcess {
+  const [execPath, ...execArgv] = pinned(core, [process.execPath, ...process.execArgv]);
+  const child = fork(compiledScript(name), [JSON.stringify(job)], { execPath, execArgv });
+  context.defer(() => void child.kill('SIGKILL'));
+  return child;
+}
+
+/** Resolves to the next message of a process. @throws Error when it ends instead */
+export async function answerOf<T>(child: ChildProcess): Promise<T> {
+  const isOver = new AbortController();
+  const { signal } = isOver;
+  const ended = once(child, 'exit', { signal }).then(([status]) => {
+    throw new Error(`the load ended with ${status}`);
+  });
+  ended.catch(() => undefined); // nobody waits for it after the answer
+  try {
+    const [answer] = (await Promise.race([once(child, 'message', { signal }), ended])) as [T];
+    return answer;
+  } finally {
+    isOver.abort();
+  }
+}
+
+/** Runs a script to its end on the load's core, and resolves to the JSON that it prints. */
+export async function runScript<Result>(name: string, job: unknown): Promise<Result> {
+  const [program, ...words] = pinned(CORES.load, [process.execPath, compiledScript(name), JSON.stringify(job)]);
+  return JSON.parse((await promisify(execFile)(program, words)).stdout) as Result;
+}
+
+/** Starts a script that listens on the port in its first argument, on the server's core. */
+export async function serveScript(context: Context, name: string, more: readonly string[] = []): Promise<Target> {
+  const port = await freePort();
+  const words = [compiledScript(name), String(port), ...more];
+  const server = await launch({ name, command: process.execPath, words, port, core: CORES.server });
+  context.defer(() => server.stop());
+  return server;
+}
+
+/** Does the job of this process if the module at `url` is its script, and nothing if the module was imported. */
+export async function whenMain<Job>(url: string, work: (job: Job) => unknown): Promise<void> {
+  if (process.argv[1] !== fileURLToPath(url)) return;
+  // A load that outlived the harness would disturb later measurements.
+  process.on('disconnect', () => process.exit());
+  await work(JSON.parse(process.argv[2] ?? '') as Job);
+}

@@ -1,0 +1,35 @@
+/** Alternating rounds of the native load generator on several servers, with 50 connections to each. */
+import { formatNumber } from '../../src/bench/report/index.js';
+import { type Context, roundsOf } from '../suite.js';
+import type { Target } from '../targets/process.js';
+import { load } from './native.js';
+
+const CONNECTIONS = 50;
+
+export interface NativeSide {
+  readonly name: string;
+  readonly target: Target;
+  /** Options of the generator, named as in bench/native/main.cc. */
+  readonly options: Readonly<Record<string, string | number>>;
+}
+
+export interface NativeRound {
+  readonly perSecond: number;
+  readonly p99Ms: number;
+  /** The server's CPU time per operation. */
+  readonly cpuMicroseconds: number;
+}
+
+export function nativeRounds(context: Context, title: string, sides: readonly NativeSide[]): Promise<NativeRound[][]> {
+  const [rounds, seconds] = context.isQuick ? [3, 1.5] : [9, 4];
+  return roundsOf(sides, rounds, async ({ name, target, options }, round) => {
+    const cpuBefore = target.cpuSeconds();
+    const shape = { connections: CONNECTIONS, seconds, 'warm-up': seconds / 5, seed: round + 1 };
+    const result = await load(target, { ...shape, ...options });
+    const cpuMicroseconds = ((target.cpuSeconds() - cpuBefore) * 1e6) / result.operationsAll;
+    const perSecond = result.operations / result.seconds;
+    const told = `${formatNumber(Math.round(perSecond))} ops/s, p99 ${result.p99} us, ${result.misses} misses`;
+    context.note(`${title} round ${round + 1} ${name}: ${told}`);
+    return { perSecond, p99Ms: result.p99 / 1_000, cpuMicroseconds };
+  });
+}
