@@ -79,12 +79,23 @@ export async function launch({ name, command, words, port, readyUrl, core }: Lau
     memoryBytes: () => sum([pid, ...descendants(pid)].map(memoryBytesOf)),
     children: () => descendants(pid),
     stop: async () => {
+      const workers = descendants(pid);
       child.kill('SIGTERM');
       const timer = setTimeout(kill, STOP_MS_MAX);
       await gone;
       clearTimeout(timer);
+      // Henge's workers outlive a killed primary process, and their output would keep the harness from ending.
+      for (const worker of workers) killIfAlive(worker);
     },
   };
+}
+
+function killIfAlive(pid: number): void {
+  try {
+    process.kill(pid, 'SIGKILL');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+  }
 }
 
 /** The prefix that pins a command and its children to one core, if `taskset` is installed. */
