@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findProgram, PEERS } from '../../bench/compare/contenders/index.js';
+import { diffFiles } from '../../bench/diff.js';
 import { fill } from '../../bench/load/native.js';
 import { compiledScript } from '../../bench/paths.js';
 import type { SuiteReport } from '../../bench/suite-report.js';
@@ -66,6 +67,21 @@ test('the slot table meets its goals for evenness and movement', { timeout: RUN_
   const { figures } = JSON.parse(await readFile(file, 'utf8')) as SuiteReport;
   const exact = figures.filter(({ id }) => ['ring.peakToMean', 'ring.joinMoves32', 'ring.joinMoves100'].includes(id));
   expect(exact.map(({ isHeld }) => isHeld)).toEqual([true, true, true]);
+});
+
+test('a part of a merged suite yields the figures of its release', { timeout: RUN_MS_MAX }, async () => {
+  const [json, html] = [join(folder, 'loads.json'), join(folder, 'loads.html')];
+  const released = join(ROOT, 'test/unit/bench/released/3d0c1fd8-loads.json');
+  const shapeOf = async (file: string) => {
+    const { suite, figures } = JSON.parse(await readFile(file, 'utf8')) as SuiteReport;
+    return [suite, figures.map((figure) => [figure.id, figure.unit, figure.against?.name, Object.keys(figure)])];
+  };
+
+  await bench('loads', '--quick', '--json', json, '--html', html);
+
+  expect(await shapeOf(json)).toEqual(await shapeOf(released));
+  expect(await diffFiles(released, json)).toMatch(/^4 figures: /m);
+  expect(await readFile(html, 'utf8')).toMatch(/Ratios and goals.*loads\.hit\.text/s);
 });
 
 test('the load generator speaks TLS', { timeout: RUN_MS_MAX }, async () => {
