@@ -6,17 +6,18 @@ import type { Context } from '../suite.js';
 import { HENGE, INSTALL, isOutdated, NEWEST, PEERS, type Program, provideProgram, TWIN } from './contenders/index.js';
 import { runLimited } from './limit.js';
 import { type CompareContext, type Part, type PartResult, shareOf } from './part.js';
-import { PARTS } from './parts/index.js';
+import { FIXED_PARTS, TIMED_PARTS } from './parts/index.js';
 import { Progress } from './progress.js';
 import { SPEED_PARTS } from './speed/index.js';
 
-export const ALL_PARTS: readonly Part[] = [...SPEED_PARTS, ...PARTS];
+/** The parts of fixed work come first, so that the others can make up for a slow machine with fewer rounds. */
+export const ALL_PARTS: readonly Part[] = [...FIXED_PARTS, ...SPEED_PARTS, ...TIMED_PARTS];
 /** `henge` is Henge's twin. */
 export const OPPONENTS = [...PEERS, 'henge'] as const;
 
 /** A run ends after this time whatever happens, unless it has so many workloads that its plan needs more. */
 const RUN_MS_MAX = 19.25 * 60_000;
-const PLAN_SLACK = 1.08;
+const PLAN_SLACK = 1.05;
 const TINY_PART_SECONDS = 3;
 
 export interface Comparison {

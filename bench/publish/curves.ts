@@ -4,8 +4,13 @@ import type { Axis, Curve, Report } from '../../src/bench/report/index.js';
 import { dot, heading, LOOKS, line, type Place, shortened, svg, text, WIDTH } from './svg.js';
 
 export const CURVE_CHARTS = [
-  { kind: 'load', file: 'performance-load.svg', title: 'Latency under rising load' },
-  { kind: 'hitRatio', file: 'performance-hits.svg', title: 'Hit ratio against memory' },
+  {
+    kind: 'load',
+    file: 'performance-load.svg',
+    title: 'Latency under rising load',
+    lead: 'Each server has its fastest client. A point is one short round at the rate that was reached, so a line\nturns back where its side cannot keep up.',
+  },
+  { kind: 'hitRatio', file: 'performance-hits.svg', title: 'Hit ratio against memory', lead: 'Higher is better.' },
 ] as const;
 
 const PANEL_HEIGHT = 280;

@@ -31,8 +31,8 @@ export function renderPage(report: Report): string {
     introduced('## Inconclusive', findingTable(inconclusive)),
     introduced('## Without a verdict', bullets(unjudged.map((finding) => `${finding.case.title}: ${finding.text}`))),
     introduced('## A node joins or dies', singleEvents(report)),
-    ...CURVE_CHARTS.filter(({ kind }) => curvesOf(report, kind).length > 0).map(({ title, file }) =>
-      blocks(`## ${title}`, `![${title}, with a line for each server](${file})`),
+    ...CURVE_CHARTS.filter(({ kind }) => curvesOf(report, kind).length > 0).map(({ title, file, lead }) =>
+      blocks(`## ${title}`, lead, `![${title}, with a line for each server](${file})`),
     ),
     method(report),
   );

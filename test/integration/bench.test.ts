@@ -133,7 +133,7 @@ test('compare runs every part on the installed peers, and names the others', { t
   expect(report.notes?.join('\n')).not.toMatch(/NOT equal|dropped out/);
   expect(await readFile(html, 'utf8')).toContain('sessions, 2 copies');
   expect(stdout).toContain('sessions, 2 copies: calls per second');
-  expect(stderr).toMatch(/^# 0:\d\d, about \d+:\d\d left: single$/m);
+  expect(stderr).toMatch(/^# 0:\d\d, about \d+:\d\d left: kill$/m);
 });
 
 describe('the compiled harness', () => {
@@ -152,7 +152,7 @@ describe('the compiled harness', () => {
 
   test('leaves no process and no file after a Ctrl-C', { timeout: RUN_MS_MAX }, async ({ onTestFinished }) => {
     const temporary = await mkdtemp(join(folder, 'tmp-'));
-    const words = [main, 'compare', '--offline', '--against=redis,henge'];
+    const words = [main, 'compare', '--offline', '--against=redis,henge', '--only=single'];
     const child = spawn(process.execPath, words, { env: { ...process.env, TMPDIR: temporary }, stdio: 'ignore' });
     onTestFinished(() => void child.kill());
     const ended = once(child, 'exit');

@@ -19,7 +19,7 @@ const TINY = { connections: 100, keys: 200, seconds: 0.03, 'warm-up': 0 };
 
 export const connectionsPart: Part = {
   name: 'connections',
-  seconds: ({ isQuick }) => (isQuick ? 25 : 65),
+  seconds: ({ isQuick }) => (isQuick ? 25 : 60),
   async run(context) {
     const size = context.isTiny ? TINY : FULL;
     const lack = context.isTiny ? undefined : lackOfFiles();

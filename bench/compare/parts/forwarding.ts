@@ -24,7 +24,7 @@ const NOTE =
 
 export const forwardingPart: Part = {
   name: 'forwarding',
-  seconds: ({ isQuick }) => (isQuick ? 15 : 45),
+  seconds: ({ isQuick }) => (isQuick ? 15 : 40),
   async run(context) {
     const redis = findProgram('redis');
     const generator = redis && join(dirname(redis.server), 'redis-benchmark');

@@ -32,7 +32,7 @@ interface Round {
 
 export const httpPart: Part = {
   name: 'http',
-  seconds: ({ isQuick }) => (isQuick ? 10 : 25),
+  seconds: ({ isQuick }) => (isQuick ? 10 : 22),
   async run(context) {
     const ours = context.programs.filter(({ product }) => product === 'henge');
     const entrants: Entrant<Round>[] = [];

@@ -1,4 +1,4 @@
-/** The parts of a comparison that have a load of their own. The last ones make up for time that others overran. */
+/** The parts of a comparison that have a load of their own. */
 import type { Part } from '../part.js';
 import { connectionsPart } from './connections.js';
 import { forwardingPart } from './forwarding.js';
@@ -7,12 +7,8 @@ import { httpPart } from './http.js';
 import { memoryPart } from './memory.js';
 import { joinPart, killPart } from './timelines.js';
 
-export const PARTS: readonly Part[] = [
-  memoryPart,
-  hitRatioPart,
-  killPart,
-  joinPart,
-  connectionsPart,
-  httpPart,
-  forwardingPart,
-];
+/** These take as long as the machine needs for their work. */
+export const FIXED_PARTS: readonly Part[] = [killPart, joinPart, memoryPart, hitRatioPart];
+
+/** These fill the time that they get with short rounds. */
+export const TIMED_PARTS: readonly Part[] = [connectionsPart, httpPart, forwardingPart];

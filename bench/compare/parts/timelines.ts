@@ -12,6 +12,7 @@ import type { BenchCluster } from '../../targets/cluster.js';
 import { total, wholeAgain } from '../../targets/copies.js';
 import { accessOf, canRun, contenderOf, type Program, type Servers, startServers } from '../contenders/index.js';
 import { type CompareContext, type Part, within } from '../part.js';
+import type { RoundLimits } from '../race.js';
 import { contest, type Figure } from './contest.js';
 import { MIB } from './footprint.js';
 import { VALUE_BYTES, Witness, WRITE_EVERY } from './witness.js';
@@ -31,6 +32,11 @@ const SIZES = {
 type Size = (typeof SIZES)['full'];
 
 const sizeOf = ({ isTiny, isQuick }: CompareContext) => (isTiny ? SIZES.tiny : isQuick ? SIZES.quick : SIZES.full);
+
+/** Counts of failed calls vary severalfold, and three rounds give twice as wide an interval as four. */
+function roundsOf({ isTiny, isQuick }: CompareContext): RoundLimits {
+  return isTiny ? { min: 1, max: 1 } : { min: isQuick ? 3 : 4, max: 12 };
+}
 
 /** With auto-pipelining, ioredis fails calls while slots move. */
 const clientOf = ({ product }: Program) => (product === 'henge' ? 'henge' : 'ioredis');
@@ -54,6 +60,8 @@ type Round = Omit<Timeline, 'id' | 'event' | 'contender'> & Change;
 interface Event {
   readonly name: 'join' | 'kill';
   readonly label: string;
+  /** The planned time of a full run. */
+  readonly seconds: number;
   readonly change: (scene: Scene) => Promise<Change>;
   readonly figures: readonly Figure<Round>[];
   readonly notes: (size: Size) => string[];
@@ -84,6 +92,7 @@ const DURATION: Figure<Round> = {
 export const joinPart = partOf({
   name: 'join',
   label: 'a node joins',
+  seconds: 190,
   change: (scene) => (scene.servers.henge === undefined ? joinRedis(scene) : joinHenge(scene, scene.servers.henge)),
   figures: [DURATION, P99],
   notes: () => [
@@ -95,6 +104,7 @@ export const joinPart = partOf({
 export const killPart = partOf({
   name: 'kill',
   label: 'a node dies',
+  seconds: 230,
   change: kill,
   figures: [
     count('failedReads', 'failed reads'),
@@ -146,18 +156,17 @@ async function kill({ servers: { henge, redis }, size, mark }: Scene): Promise<C
   return { span: [fromMs, fromMs + size.killMs] };
 }
 
-function partOf({ name, label, change, figures, notes }: Event): Part {
+function partOf({ name, label, seconds, change, figures, notes }: Event): Part {
   return {
     name,
-    seconds: ({ isQuick }) => (isQuick ? 70 : 170),
+    seconds: ({ isQuick }) => (isQuick ? 70 : seconds),
     async run(context) {
       const size = sizeOf(context);
       const entrants = programsOf(context).map((program) => ({
         contender: contenderOf({ program, shape: SHAPE }, clientOf(program)),
         play: () => within(context, (scope) => watch(scope, program, change)),
       }));
-      const rounds = context.isTiny ? { min: 1, max: 1 } : { min: 3, max: 12 };
-      const order = { workload: name, copies: SHAPE.copies, label, entrants, figures, rounds };
+      const order = { workload: name, copies: SHAPE.copies, label, entrants, figures, rounds: roundsOf(context) };
       const { results, cases, contenders } = await contest(context, order);
       const worst = [...results].flatMap(([{ contender }, all]) =>
         all

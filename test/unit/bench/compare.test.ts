@@ -103,7 +103,7 @@ test('the newest Redis is chosen, and Valkey is not taken for one', () => {
 
 describe('the command line', () => {
   test.each([
-    [{ only: 'single,speed' }, /^--only takes single, replicated, .*not "speed"/],
+    [{ only: 'single,speed' }, /^--only takes .*single, replicated, .*not "speed"/],
     [{ against: '' }, /^--against takes redis, valkey, memcached, henge, not ""/],
     [{ workload: ['session'] }, /no such file or preset/],
   ])('%j is refused', async (wishes, message) => {
