@@ -1,8 +1,9 @@
 /** Thousands of busy connections to one server, with the load of the suite `strain`. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { formatNumber } from '../../../src/bench/report/index.js';
 import { fill, type LoadResult, load } from '../../load/native.js';
 import { CONNECTIONS, KEYS, LIMIT, lackOfFiles, p99Of, rateOf } from '../../strain/connections.js';
-import { placeOf, startServers } from '../contenders/index.js';
+import { placeOf, type Servers, startServers } from '../contenders/index.js';
 import type { Part } from '../part.js';
 import { contenderUnder, contest, type Entrant, shortRounds } from './contest.js';
 import { MIB } from './footprint.js';
@@ -14,12 +15,15 @@ const TUNING = {
   redis: { maxclients: LIMIT, 'tcp-backlog': BACKLOG },
   memcached: ['-c', `${LIMIT}`, '-b', `${BACKLOG}`],
 };
-const FULL = { connections: CONNECTIONS, keys: KEYS, seconds: 0.6, 'warm-up': 0.3 };
+/** Opening the connections takes longer than a round, so shorter rounds would save little. */
+const FULL = { connections: CONNECTIONS, keys: KEYS, seconds: 0.8, 'warm-up': 0.3 };
 const TINY = { connections: 100, keys: 200, seconds: 0.03, 'warm-up': 0 };
+/** Servers are idle when they take less than this share of a core between two polls. */
+const IDLE = { share: 0.1, pollMs: 30, pollsMax: 100 };
 
 export const connectionsPart: Part = {
   name: 'connections',
-  seconds: ({ isQuick }) => (isQuick ? 25 : 60),
+  seconds: ({ isQuick }) => (isQuick ? 25 : 80),
   async run(context) {
     const size = context.isTiny ? TINY : FULL;
     const lack = context.isTiny ? undefined : lackOfFiles();
@@ -30,7 +34,7 @@ export const connectionsPart: Part = {
       await fill(placeOf(servers), size.keys);
       entrants.push({
         contender: contenderUnder('loadgen', servers),
-        play: (round) => load(placeOf(servers), { ...size, depth: 1, seed: round + 1 }),
+        play: (round) => load(placeOf(servers), { ...size, depth: 1, seed: round + 1 }).finally(() => settled(servers)),
       });
     }
     const { cases, contenders } = await contest(context, {
@@ -48,3 +52,12 @@ export const connectionsPart: Part = {
     return { cases, contenders, settings: { Connections } };
   },
 };
+
+/** Closing thousands of connections takes a while, on the core that the next side needs. */
+async function settled(servers: Servers): Promise<void> {
+  for (let poll = 0; poll < IDLE.pollsMax; poll++) {
+    const before = servers.cpuSeconds();
+    await sleep(IDLE.pollMs);
+    if ((servers.cpuSeconds() - before) * 1_000 < IDLE.share * IDLE.pollMs) return;
+  }
+}
