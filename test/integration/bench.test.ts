@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findProgram, PEERS } from '../../bench/compare/contenders/index.js';
+import { ALL_PARTS } from '../../bench/compare/index.js';
 import { diffFiles } from '../../bench/diff.js';
 import { fill } from '../../bench/load/native.js';
 import { compiledScript } from '../../bench/paths.js';
@@ -106,36 +107,6 @@ test('an unknown suite is wrong usage', { timeout: RUN_MS_MAX }, async () => {
   await expect(bench('nonsense')).rejects.toMatchObject({ code: 2 });
 });
 
-test('compare runs every part on the installed peers, and names the others', { timeout: 2 * RUN_MS_MAX }, async () => {
-  const [json, html] = [join(folder, 'compare.json'), join(folder, 'compare.html')];
-  const missing = PEERS.filter((peer) => findProgram(peer) === undefined);
-
-  const { stdout, stderr } = await bench('compare', '--tiny', '--workload=sessions', '--json', json, '--html', html);
-
-  const report = await readReport(json);
-  expect(report.skipped).toEqual(
-    missing.map((name) => ({ name, reason: 'it is not installed', install: expect.stringContaining(name) })),
-  );
-  for (const shape of ['1x1', '3x2']) {
-    const peers = PEERS.filter((peer) => !missing.includes(peer) && (shape === '1x1' || peer !== 'memcached'));
-    for (const metric of ['rate', 'cpuPerCall', 'p50', 'p99']) {
-      const rounds = Object.entries(report.cases.find(({ id }) => id === `sessions/${shape}/${metric}`)?.rounds ?? {});
-      const counts = rounds.map(([id, values]) => [id.split('/')[0], values.length]);
-      expect(counts).toEqual(['henge', ...peers].map((product) => [product, 3]));
-    }
-  }
-  expect(report.cases.map(({ metric }) => metric)).toContain('bytesPerItem');
-  const ids = ['kill/failedReads', 'join/duration', 'join/p99', 'connections/rate', 'http/rate'];
-  if (!missing.includes('redis')) ids.push('forwarding/get');
-  expect(report.cases.map(({ id }) => id)).toEqual(expect.arrayContaining(ids));
-  expect(new Set(report.curves.map(({ kind }) => kind))).toEqual(new Set(['percentiles', 'load', 'hitRatio']));
-  expect(new Set(report.timelines.map(({ event }) => event))).toEqual(new Set(['join', 'kill']));
-  expect(report.notes?.join('\n')).not.toMatch(/NOT equal|dropped out/);
-  expect(await readFile(html, 'utf8')).toContain('sessions, 2 copies');
-  expect(stdout).toContain('sessions, 2 copies: calls per second');
-  expect(stderr).toMatch(/^# 0:\d\d, about \d+:\d\d left: kill$/m);
-});
-
 describe('the compiled harness', () => {
   const main = compiledScript('main');
   beforeAll(() => bench(), RUN_MS_MAX);
@@ -148,6 +119,52 @@ describe('the compiled harness', () => {
   ])('refuses %j before it runs', async (words, problem) => {
     const running = promisify(execFile)(process.execPath, [main, ...words], { cwd: folder });
     await expect(running).rejects.toMatchObject({ code: 2, stderr: expect.stringContaining(problem) });
+  });
+
+  const missing = PEERS.filter((peer) => findProgram(peer) === undefined);
+  const SPEED = ['single', 'replicated'];
+
+  /** A tiny run mostly waits for servers to start, so two go at once. */
+  async function compare(parts: readonly string[]) {
+    const [json, html] = [join(folder, `${parts[0]}.json`), join(folder, `${parts[0]}.html`)];
+    const words = [main, 'compare', '--tiny', '--workload=sessions', `--only=${parts}`, '--json', json, '--html', html];
+    const printed = await promisify(execFile)(process.execPath, words);
+    return { ...printed, report: await readReport(json), page: await readFile(html, 'utf8') };
+  }
+
+  test.concurrent('compares speed with the installed peers, and names the others', {
+    timeout: 2 * RUN_MS_MAX,
+  }, async () => {
+    const { report, page, stdout, stderr } = await compare(SPEED);
+
+    expect(report.skipped).toEqual(
+      missing.map((name) => ({ name, reason: 'it is not installed', install: expect.stringContaining(name) })),
+    );
+    for (const shape of ['1x1', '3x2']) {
+      const peers = PEERS.filter((peer) => !missing.includes(peer) && (shape === '1x1' || peer !== 'memcached'));
+      for (const metric of ['rate', 'cpuPerCall', 'p50', 'p99']) {
+        const rounds = Object.entries(
+          report.cases.find(({ id }) => id === `sessions/${shape}/${metric}`)?.rounds ?? {},
+        );
+        const counts = rounds.map(([id, values]) => [id.split('/')[0], values.length]);
+        expect(counts).toEqual(['henge', ...peers].map((product) => [product, 3]));
+      }
+    }
+    expect(new Set(report.curves.map(({ kind }) => kind))).toEqual(new Set(['percentiles', 'load']));
+    expect(report.notes?.join('\n')).not.toMatch(/NOT equal|dropped out/);
+    expect(page).toContain('sessions, 2 copies');
+    expect(stdout).toContain('sessions, 2 copies: calls per second');
+    expect(stderr).toMatch(/^# 0:\d\d, about \d+:\d\d left: single$/m);
+  });
+
+  test.concurrent('gives cases for all other parts of a comparison', { timeout: 2 * RUN_MS_MAX }, async () => {
+    const { report } = await compare(ALL_PARTS.map(({ name }) => name).filter((name) => !SPEED.includes(name)));
+
+    const ids = ['kill/failedReads', 'join/duration', 'join/p99', 'sessions/memory', 'connections/rate', 'http/rate'];
+    if (!missing.includes('redis')) ids.push('forwarding/get');
+    expect(report.cases.map(({ id }) => id)).toEqual(expect.arrayContaining(ids));
+    expect(report.curves.map(({ kind }) => kind)).toEqual(['hitRatio']);
+    expect(report.timelines.map(({ event }) => event)).toEqual(['kill', 'join']);
   });
 
   test('leaves no process and no file after a Ctrl-C', { timeout: RUN_MS_MAX }, async ({ onTestFinished }) => {
