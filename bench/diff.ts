@@ -8,6 +8,7 @@ import {
   formatFigure,
   formatMachine,
   formatSpread,
+  judge,
   median,
   type Report,
   ReportError,
@@ -16,7 +17,7 @@ import {
   UNPAIRED_RULE,
   verdictOf,
 } from '../src/bench/report/index.js';
-import { differs, judge, ROUNDS_MIN, unpairedRatio } from '../src/bench/report/statistics.js';
+import { differs, ROUNDS_MIN, unpairedRatio } from '../src/bench/report/statistics.js';
 import { columns, counted, printableLines, section } from '../src/bench/report/wording.js';
 import { type Entry, entriesOf } from './diff/entries.js';
 

@@ -4,5 +4,5 @@ import { type Section, table } from './figure.js';
 
 export function goalSections({ cases }: Report): Section[] {
   const rows = goalRows(cases);
-  return rows.length === 0 ? [] : [{ title: 'Ratios and goals', body: table(GOAL_TITLES, rows) }];
+  return rows.length === 0 ? [] : [{ title: 'Ratios and goals', body: table(GOAL_TITLES, rows, 'figures goals') }];
 }

@@ -22,7 +22,6 @@ export {
   formatInterval,
   formatMachine,
   formatNumber,
-  formatRatio,
   formatSettings,
   formatSpread,
   printable,

@@ -204,7 +204,9 @@ function slowJoinWarnings(report: Report, isHenge: (id: ContenderId) => boolean)
 
 function warningsOf(report: Report): string[] {
   const isHenge = (id: ContenderId) => report.contenders.some((other) => other.id === id && other.isHenge);
-  const withoutHenge = report.cases.filter((measured) => findingOf(report, measured) === undefined);
+  // A suite may measure a peer alone.
+  const expected = report.kind === 'suite' ? [] : report.cases;
+  const withoutHenge = expected.filter((measured) => findingOf(report, measured) === undefined);
   return [
     ...(report.isQuick ? ['This is a quick run: its rounds are too short and too few for a claim.'] : []),
     ...slowJoinWarnings(report, isHenge),
