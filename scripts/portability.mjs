@@ -15,8 +15,11 @@ const GLIBC_MAX = [2, 28];
 const GLIBC = ['libc.so.6', 'libm.so.6', 'ld-linux-x86-64.so.2', 'ld-linux-aarch64.so.1'];
 /** Debian's package musl. Its names are the same for every processor. */
 const MUSL = ['/lib/ld-musl-x86_64.so.1', '/lib/ld-musl-aarch64.so.1'];
-/** Symbols with several old versions of which the oldest will do. */
-const OLD_IS_FINE = new Set(['memcpy', 'clock_gettime']);
+/**
+ * Symbols with several old versions of which the oldest will do. From GCC 13 on, libgcc waits on and wakes a condition
+ * variable of its own. It starts as zeros, which suits the oldest versions, and no other function touches it.
+ */
+const OLD_IS_FINE = new Set(['memcpy', 'clock_gettime', 'pthread_cond_wait', 'pthread_cond_broadcast']);
 /** What Node gives an addon. */
 const OF_NODE = /^(napi_|uv_err_name$)/;
 
