@@ -1,6 +1,7 @@
 /**
  * `npm run check`: everything that can be checked without running the code: types, style, layers, dead code, the
- * generated header, the client's package, and clang-tidy on the native part if it is installed. Changes no source file.
+ * generated header, the client's package, the compiler's warnings, and clang-tidy on the native part if it is installed.
+ * Changes no source file.
  * All checks run even if one fails, and the output of failed ones is shown. The exit status is 0 only if all passed.
  *
  *   node scripts/check.mjs [NAME...]   all checks, or the named ones
@@ -8,8 +9,7 @@
  * With HENGE_RESULTS=FILE the totals are also written there as JSON: { passed, failed }.
  */
 import { spawn } from 'node:child_process';
-import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
-import { createRequire } from 'node:module';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -29,21 +29,11 @@ const CHECKS = {
   references: () => run(process.execPath, 'scripts/references.mjs', '--check'),
   workflows: checkWorkflows,
   package: checkPackage,
+  'native-warnings': () => run(process.execPath, 'scripts/native.mjs', 'build', '--strict'),
   native: checkNative,
 };
-
-/**
- * Three checks object to what is no defect here: functions of two integers, constants such as 4 * 1024 * 1024, and text
- * without a terminating zero.
- */
-const TIDY_CHECKS = [
-  '-*,bugprone-*,performance-*',
-  '-bugprone-easily-swappable-parameters',
-  '-bugprone-implicit-widening-of-multiplication-result',
-  '-bugprone-not-null-terminated-result',
-].join();
-/** clang-tidy at once: the smallest machine we build on has two cores. */
-const TIDY_JOBS = 2;
+/** These use every core themselves, and some write the build that others read. The rest run side by side. */
+const ALONE = ['references', 'package', 'native-warnings', 'native'];
 
 process.exitCode = (await main(process.argv.slice(2))) ? 0 : 1;
 
@@ -62,19 +52,24 @@ async function main(names) {
 }
 
 async function runChecks(names, sum) {
-  for (const name of names) {
-    const startedMs = performance.now();
-    const { isPassed, output, skipped } = await CHECKS[name]();
-    const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
-    if (skipped !== undefined) {
-      console.log(`skipped ${name}: ${skipped}`);
-    } else if (isPassed) {
-      sum.passed += 1;
-      console.log(`ok      ${name} (${seconds} s)`);
-    } else {
-      sum.failed += 1;
-      console.log(`FAILED  ${name} (${seconds} s)\n${output.trimEnd()}\n`);
-    }
+  // This script needs a package, which a fresh clone has only from here on.
+  const { inTurn } = await import('./native.mjs');
+  await Promise.all(names.filter((name) => !ALONE.includes(name)).map((name) => inTurn(() => runCheck(name, sum))));
+  for (const name of names.filter((one) => ALONE.includes(one))) await runCheck(name, sum);
+}
+
+async function runCheck(name, sum) {
+  const startedMs = performance.now();
+  const { isPassed, output, skipped } = await CHECKS[name]();
+  const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
+  if (skipped !== undefined) {
+    console.log(`skipped ${name}: ${skipped}`);
+  } else if (isPassed) {
+    sum.passed += 1;
+    console.log(`ok      ${name} (${seconds} s)`);
+  } else {
+    sum.failed += 1;
+    console.log(`FAILED  ${name} (${seconds} s)\n${output.trimEnd()}\n`);
   }
 }
 
@@ -104,19 +99,7 @@ async function checkPackage() {
 async function checkNative() {
   installDebianPackages(CHECK_PACKAGES);
   if (!isOnPath('clang-tidy')) return { skipped: 'clang-tidy is not installed' };
-  const nodeHeaders = createRequire(import.meta.url)('node-api-headers').include_dir;
-  const flags = ['-std=c++17', `-isystem${nodeHeaders}`, ...(process.arch === 'x64' ? ['-march=x86-64-v2'] : [])];
-  const entries = await readdir(join(ROOT, 'native'), { recursive: true });
-  const sources = entries.filter((path) => path.endsWith('.cc') && !path.startsWith('build')).sort();
-  const failures = [];
-  const tidyNext = async () => {
-    for (let source = sources.shift(); source !== undefined; source = sources.shift()) {
-      const tidy = ['--quiet', `--checks=${TIDY_CHECKS}`, '--warnings-as-errors=*', '--header-filter=native/'];
-      const { isPassed, output } = await run('clang-tidy', ...tidy, `native/${source}`, '--', ...flags);
-      if (!isPassed) failures.push(output);
-    }
-  };
-  await Promise.all(Array.from({ length: TIDY_JOBS }, tidyNext));
+  const failures = await (await import('./native-tidy.mjs')).tidyNative();
   return { isPassed: failures.length === 0, output: failures.join('\n') };
 }
 

@@ -1,37 +1,43 @@
 /**
- * Builds and tests the native part with only a C++ compiler: no node-gyp, no make, no downloaded headers.
+ * Builds the native part with only a C++ compiler: no node-gyp, no make, no downloaded headers. The server's package
+ * has this script alone, so the build imports no other.
  *
  * Every .cc file below native/ is a source. Its object has a hash of the flags, the source and the headers that it
  * includes, directly or through others, and is rebuilt if the hash has changed. Files are written under a temporary
  * name and then renamed, so that parallel builds and running daemons never see half a file. Both commands also write
  * compile_commands.json, for clangd and other tools.
  *
- *   node scripts/native.mjs build           native/build/henge.node, if missing or out of date
- *   node scripts/native.mjs test [NAME...]  native/test/NAME_test.cc (default: all), under AddressSanitizer and UBSan
+ * A warning does not fail the build, because a user's compiler may be newer than ours. It is kept beside its object,
+ * where `npm run check` finds it without compiling again.
  *
- * Tests that start threads also run under ThreadSanitizer. `--sanitizer address` or `--sanitizer thread` runs only one
- * of the two kinds. With HENGE_RESULTS=FILE the totals are also written there.
+ *   node scripts/native.mjs build [--strict]   native/build/henge.node, if out of date; --strict fails on a warning
+ *   node scripts/native.mjs test ...           the native tests; see native-tests.mjs
  */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
-import { basename, dirname, join, relative } from 'node:path';
+import { availableParallelism, totalmem } from 'node:os';
+import { dirname, join, relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { parseArgs } from 'node:util';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const NATIVE = join(ROOT, 'native');
-const BUILD = join(NATIVE, 'build');
+export const BUILD = join(NATIVE, 'build');
 /** For this machine's processor, and for others Debian's cross compilers. */
 const COMPILERS = {
   x64: 'x86_64-linux-gnu-g++',
   arm64: 'aarch64-linux-gnu-g++',
   [process.arch]: process.env.CXX ?? 'g++',
 };
-/** Compilers or tests at once: the smallest machine we build on has two cores, and each takes some 300 MB. */
-const JOBS = 2;
+/** The largest unit of tests takes a compiler about this much memory; a file of the addon takes a third. */
+const JOB_BYTES = 2 ** 30;
+/** Compilers or tests at once. A container may have far less memory than the cores of its host suggest. */
+const JOBS = Math.min(
+  availableParallelism(),
+  Math.ceil(Math.min(totalmem(), process.constrainedMemory() || Infinity) / JOB_BYTES),
+);
 
 const NODE_HEADERS = createRequire(import.meta.url)('node-api-headers').include_dir;
 /** SSE4.2 and POPCNT on x86: every server since 2009 has them. Arm's baseline has what is used. */
@@ -42,7 +48,6 @@ const COMMON = [
   '-Wall',
   '-Wextra',
   '-Wconversion',
-  '-Werror',
   '-fno-exceptions',
   '-fno-rtti',
   '-DNAPI_VERSION=8',
@@ -55,55 +60,42 @@ const PORTABLE_LINK = [
   '-Wl,-Bsymbolic,--gc-sections,--exclude-libs=ALL',
   ...['stdc++', 'gcc_eh', 'gcc'].map((name) => `-l:lib${name}.a`),
 ];
-const SANITIZED = {
-  compiler: COMPILERS[process.arch],
-  folder: join(BUILD, 'sanitized'),
-  compile: [
-    ...COMMON,
-    ...(MACHINES[process.arch] ?? []),
-    '-O1',
-    '-g1', // lines for the sanitizers' reports; variables would take the compiler half as long again
-    '-fno-omit-frame-pointer',
-    '-fsanitize=address,undefined',
-    '-fno-sanitize=vptr', // needs RTTI
-    '-fno-sanitize-recover=all',
-  ],
-  link: ['-pthread', '-fsanitize=address,undefined'],
-};
 
 /**
- * The tests' own files: a failed check leaves its test by an exception. They are hardly optimized, which would take the
- * compiler twice as long; the store that they test is.
+ * Every source is compiled with these headers, precompiled. Parsing them again for each file would take more than a
+ * third of the build.
  */
-const TEST_FLAGS = ['-Og', '-fexceptions'];
-
-/** ThreadSanitizer cannot be combined with AddressSanitizer. A race makes a program exit with 66. */
-const THREADED = {
-  compiler: COMPILERS[process.arch],
-  folder: join(BUILD, 'threaded'),
-  // -Wtsan objects to fences, which order the arena's memory between processes.
-  compile: [...COMMON, ...(MACHINES[process.arch] ?? []), '-Og', '-g1', '-fsanitize=thread', '-Wno-tsan'],
-  link: ['-pthread', '-fsanitize=thread'],
-};
-const STARTS_THREADS = /std::(thread|async)\b|henge::Loop\b/;
-/** Older ThreadSanitizers fail where the kernel randomizes addresses widely. Containers may forbid turning that off. */
-const THREADED_LAUNCHERS = [['setarch', '--addr-no-randomize'], []];
+const STANDARD_HEADERS = [
+  ...['algorithm', 'array', 'atomic', 'bitset', 'charconv', 'cstddef', 'cstdint', 'cstring', 'deque', 'functional'],
+  ...['list', 'map', 'memory', 'mutex', 'optional', 'set', 'string', 'string_view', 'unordered_map', 'utility'],
+  'vector',
+];
+/** Precompiling takes as long as it saves on a few files. */
+const PRECOMPILE_FROM_FILES = 6;
+/** Without these, ccache does not cache what uses a precompiled header. Ours includes only the system's headers. */
+const CCACHE_FLAGS = ['-fpch-preprocess'];
+export const CCACHE_ENV = { CCACHE_SLOPPINESS: 'pch_defines,time_macros,include_file_mtime,include_file_ctime' };
 
 /** For tools built on Clang. Its -Wconversion includes -Wsign-conversion, which GCC's does not. */
-const CLANG_FLAGS = ['-Wno-error', '-Wno-sign-conversion'];
+const CLANG_FLAGS = ['-Wno-sign-conversion'];
 
 /** Our own headers are included in quotes, by their path from the including file. */
 const QUOTED_INCLUDE = /^[ \t]*#[ \t]*include[ \t]*"([^"]+)"/gm;
 
-const USAGE = 'Usage: node scripts/native.mjs build | test [--sanitizer address|thread] [NAME...]';
+export const USAGE = 'Usage: node scripts/native.mjs build [--strict] | test [--sanitizer address|thread] [NAME...]';
 
 export class BuildError extends Error {}
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  const [command, ...words] = process.argv.slice(2);
+/** Work that waits for its turn, and how much is under way. */
+const turns = { waiting: [], running: 0 };
+
+// Not awaited: native-tests.mjs imports this module, and would wait for it forever.
+if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) void main(process.argv.slice(2));
+
+async function main([command, ...words]) {
   try {
-    if (command === 'build') await buildAddon();
-    else if (command === 'test') process.exitCode = await testNative(readTestArguments(words));
+    if (command === 'test') process.exitCode = await (await import('./native-tests.mjs')).testNative(words);
+    else if (command === 'build' && words.every((word) => word === '--strict')) await buildAddon(words.length > 0);
     else throw new BuildError(USAGE);
   } catch (error) {
     if (!(error instanceof BuildError)) throw error;
@@ -113,10 +105,15 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
 }
 
 /** Builds native/build/henge.node where it is missing or stale. Says what it does only when it does something. */
-export async function buildAddon() {
+async function buildAddon(isStrict) {
   const release = releaseFor(process.arch);
   await writeCompileCommands();
-  await link(await compileAddon(release), join(BUILD, 'henge.node'), release);
+  const objects = await compileAddon(release);
+  await link(objects, join(BUILD, 'henge.node'), release);
+  if (!isStrict) return;
+  const outputs = await Promise.all(objects.map(({ path }) => readFile(outputPath(path), 'utf8')));
+  const warnings = outputs.filter((output) => output.includes('warning:'));
+  if (warnings.length > 0) throw new BuildError(warnings.join('').trimEnd());
 }
 
 /** Builds an addon to be published, for Linux on a processor of that name. Returns its path and who made it. */
@@ -127,96 +124,22 @@ export async function buildPortableAddon(arch) {
   return { path, compiler: release.compiler };
 }
 
-function releaseFor(arch) {
-  return {
-    compiler: COMPILERS[arch],
-    folder: join(BUILD, `release-${arch}`),
-    compile: [...COMMON, ...(MACHINES[arch] ?? []), '-O2', '-fPIC', '-fvisibility=hidden'],
-    link: ['-shared', '-pthread'],
-  };
+export function releaseFor(arch) {
+  return variantOf(`release-${arch}`, ['-O2', '-fPIC', '-fvisibility=hidden'], ['-shared', '-pthread'], arch);
+}
+
+/** One way to build the sources, with a folder of its own for the objects. */
+export function variantOf(name, compile, link, arch = process.arch) {
+  const flags = [...COMMON, ...(MACHINES[arch] ?? []), ...compile];
+  return { compiler: COMPILERS[arch], folder: join(BUILD, name), compile: flags, link };
 }
 
 function compileAddon(release) {
   return compileAll([...sourcesOf('addon'), ...sourcesOf('core')], release);
 }
 
-function readTestArguments(args) {
-  try {
-    const options = { sanitizer: { type: 'string' } };
-    const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
-    const { sanitizer } = values;
-    if (![undefined, 'address', 'thread'].includes(sanitizer)) throw new Error(`There is no sanitizer '${sanitizer}'`);
-    return { names: positionals, sanitizer };
-  } catch (error) {
-    throw new BuildError(`${error.message}\n${USAGE}`);
-  }
-}
-
-/** Builds and runs the native tests; returns the exit status. */
-async function testNative({ names, sanitizer }) {
-  const tests = sourcesOf('test').filter((path) => path.endsWith('_test.cc'));
-  const chosen = tests.filter((path) => names.length === 0 || names.includes(basename(path, '_test.cc')));
-  if (chosen.length === 0) throw new BuildError(`No native test is called ${names.join(' or ')}`);
-  await writeCompileCommands();
-
-  // Not imported above: the server's package has this file alone, to build the addon.
-  const { describeTotals, sumOf } = await import('./totals.mjs');
-  const threaded = chosen.filter((path) => STARTS_THREADS.test(readFileSync(path, 'utf8')));
-  if (sanitizer === 'thread' && threaded.length === 0) throw new BuildError('None of these tests starts a thread');
-  const sum = sumOf([
-    ...(sanitizer === 'thread' ? [] : await runTests(chosen, SANITIZED)),
-    ...(sanitizer === 'address' ? [] : await runThreadedTests(threaded)),
-  ]);
-  if (process.env.HENGE_RESULTS) await writeFile(process.env.HENGE_RESULTS, JSON.stringify(sum));
-  console.log(describeTotals(sum));
-  return sum.failed === 0 ? 0 : 1;
-}
-
-/** Returns the totals of each program. `launcher` is a command that starts them. */
-async function runTests(sources, variant, launcher = []) {
-  const core = await compileAll(sourcesOf('core'), variant);
-  const objects = await compileAll(sources, { ...variant, compile: [...variant.compile, ...TEST_FLAGS] });
-  const results = [];
-  await forEach(objects, async (object) => {
-    const program = object.path.replace(/\.o$/, '');
-    await link([...core, object], program, variant);
-    results.push(await runTest(program, launcher));
-  });
-  return results;
-}
-
-/** Runs tests under ThreadSanitizer, or skips them if it cannot even run an empty program here. */
-async function runThreadedTests(sources) {
-  if (sources.length === 0) return [];
-  const empty = join(THREADED.folder, 'empty');
-  await mkdir(THREADED.folder, { recursive: true });
-  await writeFile(`${empty}.cc`, 'int main() {}\n');
-  let { status, output } = await run(THREADED.compiler, [`${empty}.cc`, ...THREADED.link, '-o', empty]);
-  for (const launcher of status === 0 ? THREADED_LAUNCHERS : []) {
-    ({ status, output } = await run('env', [...launcher, empty]));
-    if (status === 0) return runTests(sources, THREADED, launcher);
-  }
-  const reason = `ThreadSanitizer does not run here: ${output.trim().split('\n')[0] || 'it crashes at its start'}`;
-  return [{ passed: 0, failed: 0, skipped: sources.map(() => reason) }];
-}
-
-/** A test program ends with a line `N passed, N failed`; one that dies before it has failed once more than it said. */
-async function runTest(program, launcher) {
-  const [command, ...words] = [...launcher, program];
-  const { status, output } = await run(command, words);
-  console.log(`# ${relative(ROOT, program)}\n${output.trimEnd()}`);
-  const counts = /(\d+) passed, (\d+) failed\s*$/.exec(output);
-  if (counts === null) {
-    console.log(`FAILED  it ended before its last test (${status === null ? 'by a signal' : `status ${status}`})`);
-    return { passed: 0, failed: 1 };
-  }
-  const failed = Number(counts[2]);
-  const skipped = [...output.matchAll(/^SKIPPED {2}.* {2}\((.*)\)$/gm)].map(([, reason]) => reason);
-  return { passed: Number(counts[1]), failed: status !== 0 && failed === 0 ? 1 : failed, skipped };
-}
-
 /** The sources of one part: the addon, the tests, or the core that both are linked with. */
-function sourcesOf(part) {
+export function sourcesOf(part) {
   const partOf = (path) => /^(addon|test)(\/|\.cc$)/.exec(relative(NATIVE, path))?.[1] ?? 'core';
   return codeFilesIn(NATIVE).filter((path) => path.endsWith('.cc') && partOf(path) === part);
 }
@@ -238,7 +161,7 @@ export function includesOf(path, text) {
 }
 
 /** Leaves an unchanged file alone, because editors index everything again when it is written. */
-async function writeCompileCommands() {
+export async function writeCompileCommands() {
   const { compiler, compile } = releaseFor(process.arch);
   const entry = (flags) => (file) => ({
     directory: ROOT,
@@ -247,87 +170,129 @@ async function writeCompileCommands() {
   });
   const entries = [
     ...[...sourcesOf('addon'), ...sourcesOf('core')].map(entry(compile)),
-    ...sourcesOf('test').map(entry([...SANITIZED.compile, ...TEST_FLAGS])),
+    ...sourcesOf('test').map(entry([...compile, '-fexceptions'])),
   ];
-  const text = `${JSON.stringify(entries, null, 2)}\n`;
-  const path = join(ROOT, 'compile_commands.json');
+  await writeIfChanged(join(ROOT, 'compile_commands.json'), `${JSON.stringify(entries, null, 2)}\n`);
+}
+
+export async function writeIfChanged(path, text) {
   if ((await readFile(path, 'utf8').catch(() => '')) === text) return;
+  await mkdir(dirname(path), { recursive: true });
   const unfinished = `${path}.${process.pid}`;
   await writeFile(unfinished, text);
   await rename(unfinished, path);
 }
 
-/** Does the work for each item, JOBS at a time. */
-async function forEach(items, work) {
-  const waiting = [...items];
-  const lane = async () => {
-    for (let item = waiting.shift(); item !== undefined; item = waiting.shift()) await work(item);
-  };
-  await Promise.all(Array.from({ length: JOBS }, lane));
+/** Does the work once fewer than JOBS others are under way. */
+export async function inTurn(work) {
+  if (turns.running < JOBS) turns.running += 1;
+  else await new Promise((start) => turns.waiting.push(start));
+  try {
+    return await work();
+  } finally {
+    const next = turns.waiting.shift();
+    if (next === undefined) turns.running -= 1;
+    else next();
+  }
 }
 
 /** Compiles what is stale. Returns an object per source, with the hash of what it was made from. */
-async function compileAll(sources, variant) {
-  const files = describeFiles();
-  const objects = await Promise.all(sources.map((source) => describeObject(source, variant, files)));
+export async function compileAll(sources, variant) {
+  const inputsOf = inputReader();
+  const objects = await Promise.all(sources.map((source) => describeObject(source, variant, inputsOf(source))));
   const stale = objects.filter((object) => !object.isFresh);
   if (stale.length === 0) return objects;
   await run(variant.compiler, ['--version']); // throws one sentence when there is none, before anything else is said
-  console.log(`compiling ${stale.length} of ${objects.length} files of native/ ...`);
-  await forEach(stale, (object) => compile(object, variant));
+  console.log(`compiling ${stale.length} of ${objects.length} files for ${relative(ROOT, variant.folder)} ...`);
+  const flags = [...variant.compile, ...(await standardHeaders(variant, stale.length >= PRECOMPILE_FROM_FILES))];
+  let hasFailed = false;
+  const compile = async ({ source, path, hash }) => {
+    if (hasFailed) return;
+    await produce(path, hash, variant.compiler, [...flags, '-c', source]).catch((error) => {
+      hasFailed = true;
+      throw error;
+    });
+  };
+  await Promise.all(stale.map((object) => inTurn(() => compile(object))));
   return objects;
 }
 
-/** The hash and the includes of each source and header, by its path. */
-function describeFiles() {
-  const describe = (path) => {
-    const text = readFileSync(path, 'utf8');
-    return [path, { hash: sha256(relative(NATIVE, path), text), includes: includesOf(path, text) }];
-  };
-  return new Map(codeFilesIn(NATIVE).map(describe));
+/** The flags that include STANDARD_HEADERS. GCC reads them as text if it has no precompiled header that fits. */
+export async function standardHeaders({ compiler, folder, compile }, isPrecompiled) {
+  const header = join(folder, 'standard.h');
+  const text = STANDARD_HEADERS.map((name) => `#include <${name}>\n`).join('');
+  await writeIfChanged(header, text);
+  const precompiled = `${header}.gch`;
+  const hash = sha256(compiler, ...compile, text);
+  if (!(await isFresh(precompiled, hash))) {
+    const words = [...compile, '-x', 'c++-header', '-c', header];
+    await (isPrecompiled
+      ? inTurn(() => produce(precompiled, hash, compiler, words))
+      : rm(precompiled, { force: true }));
+  }
+  return [...CCACHE_FLAGS, '-include', header];
 }
 
-async function describeObject(source, variant, files) {
-  const path = join(variant.folder, relative(NATIVE, source).replace(/\.cc$/, '.o'));
-  const inputs = new Set([source]);
-  // The loop also visits what it adds. A missing header is left for the compiler to report.
-  for (const input of inputs) for (const header of files.get(input)?.includes ?? []) inputs.add(header);
-  const hashes = Array.from(inputs, (input) => files.get(input)?.hash ?? 'missing');
-  const hash = sha256(variant.compiler, ...variant.compile, ...hashes);
+/** Returns a function that lists a source and our headers that it includes, each as { path, text }. */
+export function inputReader() {
+  const files = new Map();
+  const read = (path) => {
+    // A missing header is left for the compiler to report.
+    const text = existsSync(path) ? readFileSync(path, 'utf8') : 'missing';
+    files.set(path, { path, text, hash: sha256(relative(NATIVE, path), text), includes: includesOf(path, text) });
+    return files.get(path);
+  };
+  const describe = (path) => files.get(path) ?? read(path);
+  return (source) => {
+    const inputs = new Set([describe(source)]);
+    // The loop also visits what it adds.
+    for (const { includes } of inputs) for (const header of includes) inputs.add(describe(header));
+    return [...inputs];
+  };
+}
+
+async function describeObject(source, variant, inputs) {
+  const name = relative(source.startsWith(BUILD) ? BUILD : NATIVE, source);
+  const path = join(variant.folder, name.replace(/\.cc$/, '.o'));
+  const hash = sha256(variant.compiler, ...variant.compile, ...STANDARD_HEADERS, ...inputs.map((input) => input.hash));
   return { source, path, hash, isFresh: await isFresh(path, hash) };
 }
 
-async function compile({ source, path, hash }, variant) {
-  await mkdir(dirname(path), { recursive: true });
-  await produce(path, hash, variant.compiler, [...variant.compile, '-c', source]);
-}
-
-async function link(objects, target, variant) {
+export async function link(objects, target, variant) {
   const hash = sha256(...variant.link, ...objects.map((object) => object.hash));
   if (await isFresh(target, hash)) return;
   await produce(target, hash, variant.compiler, [...objects.map((object) => object.path), ...variant.link]);
 }
 
-/** Runs the compiler to make `path`, and records what it was made from. */
+/** Runs the compiler to make `path`, and records what it was made from and what the compiler said. */
 async function produce(path, hash, compiler, compilerArguments) {
+  await mkdir(dirname(path), { recursive: true });
   const unfinished = `${path}.${process.pid}`;
-  const { status, output } = await run(compiler, [...compilerArguments, '-o', unfinished]);
+  // In English, so that a warning can be told from a note.
+  const env = { ...CCACHE_ENV, ...process.env, LC_ALL: 'C' };
+  const { status, output } = await run(compiler, [...compilerArguments, '-o', unfinished], env);
   if (status !== 0) {
     await rm(unfinished, { force: true });
     throw new BuildError(output.trimEnd());
   }
   await rm(hashPath(path), { force: true });
   await rename(unfinished, path);
+  process.stderr.write(output);
+  await writeFile(outputPath(path), output);
   await writeFile(hashPath(path), hash);
 }
 
 async function isFresh(path, hash) {
   const recorded = await readFile(hashPath(path), 'utf8').catch(() => '');
-  return recorded === hash && existsSync(path);
+  return recorded === hash && existsSync(path) && existsSync(outputPath(path));
 }
 
 function hashPath(path) {
   return `${path}.sha256`;
+}
+
+function outputPath(path) {
+  return `${path}.log`;
 }
 
 function sha256(...parts) {
@@ -336,9 +301,9 @@ function sha256(...parts) {
   return hash.digest('hex');
 }
 
-function run(command, commandArguments) {
+export function run(command, commandArguments, env = process.env) {
   return new Promise((resolve, reject) => {
-    const child = spawn(command, commandArguments, { cwd: ROOT, stdio: ['ignore', 'pipe', 'pipe'] });
+    const child = spawn(command, commandArguments, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'] });
     const output = [];
     child.stdout.on('data', (bytes) => output.push(bytes));
     child.stderr.on('data', (bytes) => output.push(bytes));

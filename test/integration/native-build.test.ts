@@ -6,11 +6,14 @@ import { describe, expect, it } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
 import { scratch } from '../support/daemon.js';
 
-/** Notes the name of what it makes, and fails for a source with `#error`. */
+/** Notes the name of what it makes. It fails for a source with `#error`, and warns of one with `#warning`. */
 const COMPILER = `#!/bin/bash
 [[ $1 == --version ]] && exit
 made=link
 for word; do [[ $word == *.cc ]] && made=\${word##*/native/} && grep '#error' "$word" && exit 1; done
+[[ $* == *c++-header* ]] && made=header
+for word; do [[ $word == *.cc ]] && grep -q '#warning' "$word" && echo "$made: warning: a newer one" && warned=1; done
+[[ $warned && $* == *-Werror* ]] && exit 1
 echo "$made" >> made.log
 echo "$*" > "\${@: -1}"
 `;
@@ -45,11 +48,12 @@ function project(files: Files) {
   writeFileSync(join(folder.path, 'compiler'), COMPILER, { mode: 0o755 });
 
   /** Returns what the compiler made. */
-  const build = () => {
+  const build = (...options: string[]) => {
     const log = join(folder.path, 'made.log');
     writeFileSync(log, '');
     const env = { ...process.env, CXX: join(folder.path, 'compiler') };
-    const { status, stderr } = spawnSync(process.execPath, ['scripts/native.mjs', 'build'], { cwd: folder.path, env });
+    const words = ['scripts/native.mjs', 'build', ...options];
+    const { status, stderr } = spawnSync(process.execPath, words, { cwd: folder.path, env });
     if (status !== 0) throw new Error(String(stderr));
     return readFileSync(log, 'utf8').split('\n').filter(Boolean).sort();
   };
@@ -96,6 +100,25 @@ describe('the native build', () => {
     expect(tree.build).toThrow('#error broken');
     tree.write(SOURCES);
     expect(tree.build()).toEqual([]);
+  });
+
+  it('builds in spite of a warning, which a strict build finds later without compiling', () => {
+    using tree = project({ ...SOURCES, 'store/index.cc': '#warning' });
+    expect(tree.build()).toContain('link');
+    expect(() => tree.build('--strict')).toThrow('store/index.cc: warning: a newer one');
+    expect(readFileSync(join(tree.path, 'made.log'), 'utf8')).toBe('');
+    tree.write(SOURCES);
+    expect(tree.build('--strict')).toEqual(['link', 'store/index.cc']);
+  });
+
+  it('precompiles the standard headers once, and only for many files', () => {
+    const many = (text: string) => Object.fromEntries([...'abcdefgh'].map((name) => [`store/${name}.cc`, text]));
+    using tree = project(SOURCES);
+    expect(tree.build()).not.toContain('header');
+    tree.write(many(''));
+    expect(tree.build()).toContain('header');
+    tree.write(many('// changed'));
+    expect(tree.build()).not.toContain('header');
   });
 
   it('writes a compile command for every source and test, and only when they change', () => {

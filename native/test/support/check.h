@@ -1,4 +1,4 @@
-// The framework of the native tests: TEST(name) { CHECK(cond); } and, once per program, TEST_MAIN.
+// The framework of the native tests: TEST(name) { CHECK(cond); } and, once per file, TEST_MAIN.
 //
 // A failed CHECK prints its place and condition, and ends only its test. Random numbers come from Random. Its seed is
 // HENGE_SEED, or else drawn at the start, and is printed when a test fails. A test that this system cannot run calls
@@ -27,6 +27,7 @@ struct Skipped {
 struct Test {
   const char* name;
   void (*body)();
+  const char* file;
 };
 
 inline std::vector<Test>& tests() {
@@ -35,7 +36,9 @@ inline std::vector<Test>& tests() {
 }
 
 struct Registration {
-  Registration(const char* name, void (*body)()) { tests().push_back({name, body}); }
+  Registration(const char* name, void (*body)(), const char* file = __builtin_FILE()) {
+    tests().push_back({name, body, file});
+  }
 };
 
 inline uint64_t seed() {
@@ -73,12 +76,14 @@ class Random {
   uint64_t state_;
 };
 
-inline int runAll() {
+// Leaves out the tests of other test files, which may share the program (scripts/native-units.mjs).
+inline int runAll(const char* file) {
   std::setvbuf(stdout, nullptr, _IOLBF, 0);  // so that a crash loses no output
   uint32_t passed = 0;
   uint32_t failed = 0;
   uint32_t skipped = 0;
   for (const Test& test : tests()) {
+    if (strstr(test.file, "_test.cc") != nullptr && strcmp(test.file, file) != 0) continue;
     try {
       test.body();
       ++passed;
@@ -113,4 +118,4 @@ inline int runAll() {
   } while (false)
 
 #define TEST_MAIN \
-  int main() { return check::runAll(); }
+  int main() { return check::runAll(__FILE__); }
