@@ -15,18 +15,21 @@ import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { unlinkMissing } from './packed-links.mjs';
 import { portabilityFaults } from './portability.mjs';
 import { installNpmPackages } from './setup.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const TARGET = join(ROOT, 'dist-packages');
 const ARCHS = ['x64', 'arm64'];
-const CLIENT_FILES = ['README.md', 'dist-client', 'docs/client.md', 'docs/integrations.md'];
+/** The pages link to each other, so client and server both have all of them. */
+const MANUAL = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'docs'];
+const CLIENT_FILES = [...MANUAL, 'dist-client'];
 /** For compiling the addon. The bundles in dist/ contain all other packages. */
 const SERVER_DEPENDENCIES = ['node-api-headers'];
 /** Tests and objects are no part of the server's package. */
 const SERVER_FILES = [
-  ...['README.md', 'CHANGELOG.md', 'dist', 'docs', 'scripts/native.mjs'],
+  ...[...MANUAL, 'dist', 'scripts/native.mjs'],
   ...readdirSync(join(ROOT, 'native'))
     .filter((name) => name !== 'test' && name !== 'build')
     .map((name) => `native/${name}`),
@@ -70,8 +73,10 @@ async function packAll() {
     await readFile(join(ROOT, 'package.json')),
   );
   const { version, license, engines } = own;
-  const common = { version, license, engines };
-  const folders = [await layClient(own), await layServer(common, devDependencies)];
+  // The field in which npm itself notes the commit of a package that it publishes from a clone.
+  const gitHead = (await readFile(join(ROOT, 'dist/COMMIT'), 'utf8')).trim();
+  const common = { version, gitHead, license, engines };
+  const folders = [await layClient({ ...own, ...common }), await layServer(common, devDependencies)];
   for (const arch of archs) folders.push(await layAddon(common, arch));
   run('npm', 'pack', '--silent', '--pack-destination', TARGET, ...folders);
 }
@@ -80,6 +85,7 @@ async function packAll() {
 async function layClient(manifest) {
   const folder = await layPackage({ ...manifest, name: NAME, files: CLIENT_FILES });
   for (const file of CLIENT_FILES) await copyInto(folder, file);
+  await unlinkMissing(folder);
   return folder;
 }
 
@@ -95,6 +101,7 @@ async function layServer(common, versions) {
     optionalDependencies: Object.fromEntries(ARCHS.map((arch) => [addonName(arch), common.version])),
   });
   for (const file of SERVER_FILES) await copyInto(folder, file);
+  await unlinkMissing(folder);
   return folder;
 }
 

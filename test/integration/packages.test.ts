@@ -12,6 +12,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
 import { Henge } from '../../src/index.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
+import { linksBelow } from '../support/dead-links.js';
 
 const run = promisify(execFile);
 const PACK_TIMEOUT_MS = 300_000;
@@ -46,6 +47,32 @@ beforeAll(async () => {
 }, PACK_TIMEOUT_MS);
 
 afterAll(() => folder[Symbol.dispose]());
+
+it.each([
+  ['henge', app],
+  ['henge-server', server],
+])('%s has a manual whose links, images and anchors all work', (name, modules) => {
+  const { links, dead } = linksBelow(join(modules, name));
+  expect(dead).toEqual([]);
+  expect(links).toBeGreaterThan(300);
+  const protocol = readFileSync(join(modules, name, 'docs/protocol.md'), 'utf8');
+  expect(protocol).toContain('`src/protocol/spec.ts` in the repository');
+});
+
+it('names the version and the commit in every package', () => {
+  const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string };
+  const gitHead = readFileSync(join(server, 'henge-server/dist/COMMIT'), 'utf8').trim();
+  for (const path of [join(app, 'henge'), join(server, 'henge-server'), join(server, ADDON)])
+    expect(JSON.parse(readFileSync(join(path, 'package.json'), 'utf8'))).toMatchObject({ version, gitHead });
+});
+
+it('has a manual whose links work in the package of npm pack, too', { timeout: PACK_TIMEOUT_MS }, async () => {
+  const { stdout } = await run('npm', ['pack', '--silent', '--pack-destination', folder.path], { cwd: ROOT });
+  await run('tar', ['-xf', stdout.trim()], { cwd: folder.path });
+  const { links, dead } = linksBelow(join(folder.path, 'package'));
+  expect(dead, 'what the manual links to belongs in "files" of package.json').toEqual([]);
+  expect(links).toBeGreaterThan(300);
+});
 
 describe('an app that installed henge', () => {
   const home = dirname(app);
@@ -183,7 +210,8 @@ describe('a machine that installed henge-server', () => {
     const files = await readdir(join(server, 'henge-server'), { recursive: true });
     expect(files).toContain('native/addon.cc');
     expect(files).toContain('LICENSE');
-    expect(files.filter((path) => /test|build|\.o$|\.node$|\.ts$|\.map$/.test(path))).toEqual([]);
+    const code = files.filter((path) => !path.startsWith('docs/'));
+    expect(code.filter((path) => /test|build|\.o$|\.node$|\.ts$|\.map$/.test(path))).toEqual([]);
   });
 
   it('says how to install the binary if npm left it out', async () => {
