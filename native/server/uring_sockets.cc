@@ -1,6 +1,9 @@
 // Sockets by io_uring, for Linux 6.1 and later, unless it is forbidden. One system call sends all answers of a round
 // and waits for the next one. Receives wait in the kernel, and complete with their bytes.
 //
+// This takes a fifth less CPU time per request than epoll with one request in flight, and a tenth less with 32. Epoll
+// serves where the kernel or Docker refuses io_uring.
+//
 // Operations are created just before they are submitted, so none of them names a descriptor that was closed earlier. A
 // send never waits: bytes that the socket does not take go back to the engine. So operations in flight use no memory of
 // this process but the receive buffers.

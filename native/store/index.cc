@@ -14,7 +14,8 @@ namespace henge {
 
 namespace {
 
-// The index grows when it is so full; in a full memory, where growing would take the place of items, it grows later.
+// Load factors that trigger growth: 7.3 bytes an item, and 6.8 in a full memory, where growing would take the place of
+// items. Strides allow this; with overflow into neighbouring buckets the index would reach only 80 %.
 constexpr uint32_t FULL_PERCENT = 88;
 constexpr uint32_t FULL_PERCENT_TIGHT = 94;
 constexpr uint32_t FREE_REGIONS_TIGHT = 8;

@@ -200,6 +200,7 @@ void Store::countUse(const Operation& operation, const Record& record) {
     uses_.push_back({operation.hash, operation.slot, view_.learner->carried(heat), record.size()});
 }
 
+// A segment that has never evicted has no ghosts. Not looking saves two cache misses a write while a store fills.
 Heat Store::heatOfNew(uint32_t segment, uint64_t hash) {
   Heat heat = 0;
   if (view_.segments[segment].hasGhosts == 0 || !view_.ghostsOf(segment).take(hash, &heat))

@@ -173,6 +173,9 @@ uint32_t Writer::regionsFor(size_t payloadBytes) const {
 
 // How much of key and value is to stand in the record itself: all, unless that is too much for one record, or the end
 // of the value fills up the open region. Without a cut the key stands in the record, or as much of it as fits.
+//
+// If regions were not filled to their ends, a small store would lose a sixth of its memory. A record may take a quarter
+// of a region: with an eighth, every second value of 8 KiB would be cut.
 uint32_t Writer::inlineBytesOf(std::string_view key, std::string_view value) const {
   const uint32_t payloadMax = view_.payloadBytesMax();
   if (isLarge(key.size(), value.size())) return std::min(static_cast<uint32_t>(key.size()), payloadMax);

@@ -1,4 +1,7 @@
-/** States and flags of this node's slots, as sets of slots. */
+/**
+ * States and flags of this node's slots, as sets of slots. The start of an epoch competes with requests for the
+ * processor, so background work handles sets instead of single slots.
+ */
 import { type NativeWorker, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import type { Layout } from './layout.js';
 import { bothBits, eitherBits } from './slot-bits.js';
