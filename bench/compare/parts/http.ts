@@ -7,7 +7,7 @@ import { contenderUnder, contest, type Entrant, shortRounds } from './contest.js
 import { MIB } from './footprint.js';
 
 const SHAPE = { nodes: 1, copies: 1, memoryBytes: 256 * MIB };
-const FULL = { warmUpSeconds: 1.5, seconds: 0.3 };
+const FULL = { warmUpSeconds: 3, seconds: 0.3 };
 const TINY = { warmUpSeconds: 0.05, seconds: 0.05 };
 
 const BARE: Contender = {
@@ -32,7 +32,7 @@ interface Round {
 
 export const httpPart: Part = {
   name: 'http',
-  seconds: ({ isQuick }) => (isQuick ? 10 : 22),
+  seconds: ({ isQuick }) => (isQuick ? 12 : 25),
   async run(context) {
     const ours = context.programs.filter(({ product }) => product === 'henge');
     const entrants: Entrant<Round>[] = [];

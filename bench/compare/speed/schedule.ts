@@ -24,7 +24,7 @@ const FULL: Schedule = {
   warmupMs: 750,
   rounds: { min: 5, max: 100 },
   closedMs: 150,
-  openMs: 300,
+  openMs: 200,
   steps: [0.1, 0.3, 0.5, 0.7, 0.9],
   stepMs: 250,
 };
