@@ -113,11 +113,11 @@ export const killPart = partOf({
     P99,
   ],
   notes: ({ killMs }) => [
-    `The p99 of a kill is that of all calls of the next ${killMs / 1_000} s, the failed ones included. Henge loses its ` +
-      'coordinator, with a third of the leaders and of the replicas; Redis Cluster loses one master and no replica. ' +
+    `The p99 of a kill is that of all calls of the next ${killMs / 1_000} s, the failed ones included. Henge loses ` +
+      'its coordinator, with a third of the leaders and of the replicas; Redis Cluster loses one master and no replica. ' +
       'A lost write was acknowledged and is gone afterwards.',
-    'Henge also notices a killed process by its closed port, before the lease ends, which Redis Cluster does not. If a ' +
-      "machine falls silent instead, Henge's writes wait for the whole lease too.",
+    'Henge also notices a killed process by its closed port, before the lease ends, which Redis Cluster does not. ' +
+      "If a machine falls silent instead, Henge's writes wait for the whole lease too.",
     'In a failover each client keeps its defaults. The client of Henge reads from replicas and gives up a call after ' +
       '1 s; ioredis reads from masters only and gives up after 16 attempts.',
   ],
@@ -162,9 +162,19 @@ function partOf({ name, label, seconds, change, figures, notes }: Event): Part {
     seconds: ({ isQuick }) => (isQuick ? 70 : seconds),
     async run(context) {
       const size = sizeOf(context);
+      const repeats: string[] = [];
       const entrants = programsOf(context).map((program) => ({
         contender: contenderOf({ program, shape: SHAPE }, clientOf(program)),
-        play: () => within(context, (scope) => watch(scope, program, change)),
+        play: () => {
+          const play = () => within(context, (scope) => watch(scope, program, change));
+          // One cluster of a peer that does not form should not cost the whole part. A failure of Henge does.
+          return play().catch((error: Error) => {
+            if (program.product === 'henge') throw error;
+            context.progress(`${label}: ${program.name} once more`);
+            repeats.push(`A round of ${program.name} in the ${name} was repeated: ${error.message.split('\n')[0]}`);
+            return play();
+          });
+        },
       }));
       const order = { workload: name, copies: SHAPE.copies, label, entrants, figures, rounds: roundsOf(context) };
       const { results, cases, contenders } = await contest(context, order);
@@ -190,7 +200,7 @@ function partOf({ name, label, seconds, change, figures, notes }: Event): Part {
         cases,
         timelines,
         settings: settingsOf(size),
-        notes: [...notes(size), ...(works.length > 0 ? [`${works.join('; ')}.`] : []), WORST],
+        notes: [...notes(size), ...repeats, ...(works.length > 0 ? [`${works.join('; ')}.`] : []), WORST],
       };
     },
   };

@@ -15,8 +15,8 @@ export const SPEED_PARTS: readonly Part[] = [
 ];
 
 const METHOD = [
-  'Every client of every peer takes part, in a process of its own and after the same warm-up. Slow ones leave after a ' +
-    'few rounds, so noise may drop the better of two close clients. That can only favour Henge.',
+  'Every client of every peer takes part, in a process of its own and after the same warm-up. Slow ones leave after ' +
+    'a few rounds, so noise may drop the better of two close clients. That can only favour Henge.',
   'The peers store objects as JSON, and Henge in its own encoding. Both count as CPU time of the client. CPU per ' +
     'call is that of the client and of all server processes, at the highest rate.',
   'Latency counts from the intended start of a call, and includes up to 1 ms of lateness of the timer on every side. ' +
