@@ -46,11 +46,10 @@ export function renderChart(report: Report): string {
   ]);
 }
 
-/** A case without a ratio has a median of 0 on one side. A win or a loss then stands at the end of the scale. */
-function doublingsOf({ advantage, outcome }: Finding): number {
+/** A case without a ratio has a median of 0. Unless both have, it stands at the end of the scale. */
+function doublingsOf({ advantage, henge, peer = henge, case: { better } }: Finding): number {
   if (advantage !== undefined) return within(DOUBLINGS_MAX, Math.log2(advantage));
-  if (outcome === 'win') return DOUBLINGS_MAX;
-  return outcome === 'loss' ? -DOUBLINGS_MAX : 0;
+  return Math.sign(henge.median - peer.median) * (better === 'higher' ? DOUBLINGS_MAX : -DOUBLINGS_MAX);
 }
 
 const within = (reach: number, value: number): number => Math.max(-reach, Math.min(reach, value));

@@ -45,8 +45,7 @@ function findingTable(findings: readonly Finding[]): string {
     findings.map(({ case: { title, unit }, henge, peer, advantage, interval }) => [
       title,
       figureOf(henge, unit),
-      // Henge's figure has the unit.
-      peer === undefined ? '' : `${figureOf(peer, '')}, ${peer.contender.name}`,
+      peer === undefined ? '' : `${figureOf(peer, unit)}, ${peer.contender.name}`,
       advantage === undefined ? '' : formatInterval(advantage, interval),
     ]),
   );

@@ -29,12 +29,13 @@ export function renderSummary(report: Report): string {
   const { headline, losses, wins } = verdictOf(report);
   const findings = findingsOf(report);
   const chosen = HEADLINES.flatMap((id) => findings.find((finding) => id.test(finding.case.id)) ?? []);
-  // The table never hides the worst loss, and has a win if there is one.
+  // The table has a win if there is one, and never hides the workload of the worst loss.
   const hasWin = chosen.some(({ outcome }) => outcome === 'win');
-  const shown = new Set([...chosen, ...(hasWin ? [] : wins.slice(0, 1)), ...losses.slice(0, 1)]);
+  const hasWorst = chosen.some((one) => one.outcome === 'loss' && one.case.workload === losses[0]?.case.workload);
+  const shown = [...chosen, ...wins.slice(0, hasWin ? 0 : 1), ...losses.slice(0, hasWorst ? 0 : 1)];
   const { cpu, cores } = report.machine;
   return blocks(
-    table(['case', 'Henge', 'best peer', 'result'], [...singleKill(report), ...[...shown].map(rowOf)]),
+    table(['case', 'Henge', 'best peer', 'result'], [...singleKill(report), ...shown.map(rowOf)]),
     `${headline}\nMeasured by \`${printable(report.command).replaceAll('`', "'")}\` on ${cores} cores of ` +
       `${plain(cpu)}; [all cases and the method](docs/performance.md).`,
   );

@@ -10,6 +10,8 @@ import { type Estimate, type Interval, judge, pairedRatio, ROUNDS_MIN, type Summ
 import { counted, formatFigure, formatInterval, formatRatio } from './wording.js';
 
 const SLOW_JOIN_RATIO = 1.5;
+/** A note on cases that are missing. They may be losses, so the count must not stand without it. */
+const GAP = /failed and is missing|(was|were) not measured/;
 const OUTCOME_OF = { above: 'win', below: 'loss', equal: 'tie', inconclusive: 'inconclusive' } as const;
 
 export interface Verdict {
@@ -209,6 +211,7 @@ function warningsOf(report: Report): string[] {
   const withoutHenge = expected.filter((measured) => findingOf(report, measured) === undefined);
   return [
     ...(report.isQuick ? ['This is a quick run: its rounds are too short and too few for a claim.'] : []),
+    ...(report.notes ?? []).filter((note) => GAP.test(note)),
     ...slowJoinWarnings(report, isHenge),
     ...report.cases.flatMap(({ title, failures = {} }) =>
       Object.entries(failures)

@@ -33,7 +33,9 @@ async function published(report: Report): Promise<void> {
 test('the page has the losses before the wins, their intervals, and the lost writes', async () => {
   await published(REPORT);
   const page = read('docs/performance.md');
-  expect(page).toMatch(/4 ms \| 2, redis \| 0.50 \(0.50 to 0.50\).*3,000 calls\/s \| 1,000, redis \| 3.00 \(/s);
+  expect(page).toMatch(
+    /4 ms \| 2 ms, redis \| 0.50 \(0.50 to 0.50\).*3,000 calls\/s \| 1,000 calls\/s, redis \| 3.00 \(/s,
+  );
   expect(page).toContain('| kill | henge | 0 | 0 | 12 | 2 ms | 5 ms |');
   expect(read('docs/performance.svg')).toMatch(/<g class="loss".*2.00 × worse.*<g class="win"/s);
 });

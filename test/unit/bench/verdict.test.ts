@@ -101,6 +101,11 @@ describe('a verdict', () => {
     ]);
   });
 
+  test('warns of a part that is missing from the count', () => {
+    const notes = ['The part "join" failed and is missing: no port', 'Forwarding was not measured, since...', 'Other.'];
+    expect(verdictOf(reportOf([], { notes })).warnings).toEqual(notes.slice(0, 2));
+  });
+
   test('warns of a join that takes much longer than that of the best peer', () => {
     const join = (contender: string, ms: number) =>
       timeline({
