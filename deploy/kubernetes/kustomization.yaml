@@ -7,7 +7,7 @@ namespace: henge
 resources: [namespace.yaml, etcd.yaml, henge.yaml]
 images:
   - name: henge
-    newTag: 0.2.0
+    newTag: latest
 secretGenerator:
   - name: henge-identity
     files: [identity/secret, identity/ca.crt, identity/node.crt, identity/node.key]

@@ -1,5 +1,5 @@
 # The image that deploy/container/Dockerfile builds, in a registry that your machines can reach.
-image: henge:0.2.0
+image: henge:latest
 
 # Number of nodes. When you reduce it, the nodes that go first hand all their data over.
 replicas: 3

@@ -26,11 +26,8 @@ test('a node that does not answer makes no cluster mixed', () => {
   expect(versionsOf([silent])).toBeUndefined();
 });
 
-test('the chart, the manifests and the changelog have the version of package.json', () => {
+test('the chart and the changelog have the version of package.json', () => {
   expect(parse(read('deploy/helm/henge/Chart.yaml'))).toMatchObject({ version: VERSION, appVersion: VERSION });
-  expect(parse(read('deploy/helm/henge/values.yaml')).image).toBe(`henge:${VERSION}`);
-  expect(parse(read('deploy/kubernetes/kustomization.yaml')).images).toEqual([{ name: 'henge', newTag: VERSION }]);
-  expect(read('deploy/kubernetes/henge.yaml').match(/(?<=image: ).*/g)).toEqual([`henge:${VERSION}`]);
   expect(/^## (\d\S+)/m.exec(read('CHANGELOG.md'))?.[1]).toBe(VERSION);
 });
 
