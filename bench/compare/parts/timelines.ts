@@ -114,8 +114,8 @@ export const killPart = partOf({
   ],
   notes: ({ killMs }) => [
     `The p99 of a kill is that of all calls of the next ${killMs / 1_000} s, the failed ones included. Henge loses ` +
-      'its coordinator, with a third of the leaders and of the replicas; Redis Cluster loses one master and no replica. ' +
-      'A lost write was acknowledged and is gone afterwards.',
+      'its coordinator, with a third of the leaders and of the replicas; Redis Cluster loses one master and no ' +
+      'replica. A lost write was acknowledged and is gone afterwards.',
     'Henge also notices a killed process by its closed port, before the lease ends, which Redis Cluster does not. ' +
       "If a machine falls silent instead, Henge's writes wait for the whole lease too.",
     'In a failover each client keeps its defaults. The client of Henge reads from replicas and gives up a call after ' +
