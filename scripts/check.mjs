@@ -1,8 +1,8 @@
 /**
- * `npm run check`: everything that can be checked without running the code: types, style, layers, dead code, the
- * generated header, the client's package, the compiler's warnings, and clang-tidy on the native part if it is installed.
- * Changes no source file.
- * All checks run even if one fails, and the output of failed ones is shown. The exit status is 0 only if all passed.
+ * `npm run check`: everything that can be checked without running the code: types, style, layers, dead code, generated
+ * files, the client's package, the compiler's warnings, and clang-tidy on the native part if it is installed. Changes
+ * no source file. All checks run even if one fails, and the output of failed ones is shown. The exit status is 0 only
+ * if all passed.
  *
  *   node scripts/check.mjs [NAME...]   all checks, or the named ones
  *
