@@ -60,3 +60,23 @@ test('a node that is told to stop while it starts leaves its memory in order', {
     expect(await node.ended).toBe(0);
   }
 });
+
+test('a node stops gracefully while a dead worker is being replaced', { timeout: TIMEOUT_MS }, async () => {
+  using folder = scratch();
+  await using node = await TestDaemon.start(folder.path, '--workers=1');
+  const [dead = 0] = node.workerPids;
+  process.kill(dead, 'SIGKILL');
+  const childrenOf = (pid = 0) => readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').map(Number);
+  const isNew = (pid: number) => pid > 0 && pid !== dead && readFileSync(`/proc/${pid}/cmdline`).includes('worker.js');
+  const successor = await vi.waitUntil(() => childrenOf(node.child.pid).find(isNew), {
+    timeout: TIMEOUT_MS,
+    interval: 1,
+  });
+  // The successor must not get as far as its settings before the node stops.
+  process.kill(successor, 'SIGSTOP');
+  node.signal('SIGTERM');
+  await node.event('draining');
+  await vi.waitFor(() => expect(fetch(`${node.http}/livez`)).rejects.toThrow(), { timeout: TIMEOUT_MS });
+  process.kill(successor, 'SIGCONT');
+  expect(await node.ended).toBe(0);
+});

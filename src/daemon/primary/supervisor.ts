@@ -210,7 +210,8 @@ export class Supervisor {
     place.muteness = new Silence();
     worker.on('message', (message: FromWorker) => {
       if (message.kind === 'awake') {
-        worker.send({ kind: 'boot', boot: this.#boot } satisfies ToWorker);
+        // Messages before this one may have found no listener.
+        worker.send((this.#isDraining ? { kind: 'drain' } : { kind: 'boot', boot: this.#boot }) satisfies ToWorker);
       } else if (message.kind === 'ready') {
         place.isReady = true;
         const { io } = message;

@@ -55,6 +55,7 @@ process.on('message', begin);
 tell({ kind: 'awake' });
 
 function begin(message: ToWorker): void {
+  if (message.kind === 'drain') process.exit(0);
   // `boot` includes the content of all earlier messages.
   if (message.kind !== 'boot') return;
   process.off('message', begin);
