@@ -3,7 +3,7 @@
  *
  *   const warnings = new Warnings('henge/keyv');
  *   warnings.once(code, text)    says something once in a process
- *   warnings.failed(error)       a call failed: warns of bad settings or of an outage, and ignores errors of one entry
+ *   warnings.failed(error)       a call failed: warns of bad settings, an outage or a value that is too large
  *   warnings.succeeded()         a call worked, so a later outage is a new one
  *
  * `Connection.run` calls the last two itself. versions.ts warns of a framework's version. The client warns of options
@@ -32,6 +32,11 @@ const OUTAGE_CODES: readonly unknown[] = [
 /** A wrong password, certificate or kind of port; a user without the right; an option that the nodes lack. */
 const SETTINGS_CODES: readonly unknown[] = ['PROTOCOL', 'REFUSED', 'UNSUPPORTED'] satisfies HengeErrorCode[];
 
+/** Without a size, so that it is written once. */
+const TOO_LARGE =
+  "a value is too large and was not stored, so its key keeps the old value; see the client's option largeValues, " +
+  "and the nodes' --max-value";
+
 /** When each text was written. An app has many stores, and they meet the same trouble. */
 const writtenAt = new Map<string, number>();
 
@@ -58,6 +63,7 @@ export class Warnings {
     // A node that refuses the handshake counts as unreachable, with the refusal as the cause.
     if (SETTINGS_CODES.includes(code) || cause?.code === 'PROTOCOL') this.#badSettings(error);
     else if (OUTAGE_CODES.includes(code)) this.#outage(error);
+    else if (code === 'VALUE_TOO_LARGE') this.once('HENGE_VALUE_TOO_LARGE', TOO_LARGE);
     else if (isOpening) this.#badSettings(error);
   }
 

@@ -40,9 +40,15 @@ describe('warnings', () => {
     expect(codes).toEqual(['HENGE_OUTAGE', 'HENGE_OUTAGE']);
   });
 
+  it('tell once of values that are too large, whatever their sizes', () => {
+    const { codes, warnings } = listen();
+    for (const bytes of [2e6, 3e6]) warnings.failed(new HengeError('VALUE_TOO_LARGE', `${bytes} bytes`));
+    expect(codes).toEqual(['HENGE_VALUE_TOO_LARGE']);
+  });
+
   it('take a refused handshake for bad settings, and ignore errors of one entry', () => {
     const { codes, warnings } = listen();
-    for (const error of [new HengeError('VALUE_TOO_LARGE', ''), new Error('other'), null]) warnings.failed(error);
+    for (const error of [new HengeError('CORRUPT_VALUE', ''), new Error('other'), null]) warnings.failed(error);
     expect(codes).toEqual([]);
     for (const node of ['a', 'b']) {
       warnings.failed(new HengeError('UNREACHABLE', '', { cause: new HengeError('PROTOCOL', `${node} refused`) }));
