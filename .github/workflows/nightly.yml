@@ -73,4 +73,32 @@ jobs:
         with:
           node-version: 24
       - run: npm run package
+      - run: npm run check -- native-warnings
       - run: npm start -- --once
+      - uses: actions/upload-artifact@v4
+        with:
+          name: packages-${{ strategy.job-index }}
+          path: dist-packages/*.tgz
+
+  older-systems:
+    name: those packages on ${{ matrix.image }}
+    needs: packages
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    strategy:
+      fail-fast: false
+      matrix:
+        image: ['node:20-bookworm-slim', 'node:22-alpine']
+        made: [0, 1]
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          name: packages-${{ matrix.made }}
+      - run: |
+          docker run --rm --volume "$PWD:/packages" "$IMAGE" sh -ec '
+            npm install --global --omit=optional /packages/henge-server-*.tgz
+            henge dev --nodes 1 &
+            until henge set greeting hello; do sleep 1; done
+            henge get greeting | grep hello'
+        env:
+          IMAGE: ${{ matrix.image }}
