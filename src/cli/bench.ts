@@ -12,10 +12,12 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { renderHtml } from '../bench/html/index.js';
 import { printable, type Report } from '../bench/report/index.js';
 import { PRESETS, type Preset, presetText } from '../bench/workload/index.js';
+import { parseDuration as parseTime } from '../daemon/config/units.js';
 import { reportOf } from './bench/cluster-report.js';
 import { IN_FLIGHT_CLOSED, IN_FLIGHT_OPEN, jobOf, KEYS, NAMESPACE, type Options } from './bench/job.js';
 import { Measurement } from './bench/measure.js';
 import { drawSummary, summaryOf } from './bench/summary.js';
+import { unstoredNotes } from './bench/unstored.js';
 import {
   clusterCommand,
   Failure,
@@ -45,7 +47,7 @@ export function define(command: Command): void {
       new Option('--print-workload <preset>', 'print a preset as a file to start from, and exit').choices(PRESETS),
     )
     .addOption(valueOption('-d, --duration <duration>', 'how long to measure', parseDuration, '10s'))
-    .addOption(valueOption('--warmup <duration>', 'load before measuring', parseDuration, '1s'))
+    .addOption(valueOption('--warmup <duration>', 'load before measuring', parseWarmup, '1s'))
     .addOption(
       valueOption(
         '--in-flight <count>',
@@ -90,6 +92,8 @@ export function define(command: Command): void {
   ]);
 }
 
+const parseWarmup = (text: string): number => (parseTime(text) === 0 ? 0 : parseDuration(text));
+
 const parseUpTo = (most: number) => (text: string) => {
   const value = parseNumber(text);
   if (value < 0 || value > most) throw new InvalidArgumentError(`Give a number from 0 to ${most}.`);
@@ -108,8 +112,9 @@ async function bench(options: Options): Promise<void> {
   const { isClean, ...measured } = await withCluster(options, (cluster) =>
     new Measurement(cluster, job, options, interruption.signal).run(),
   );
-  const summary = summaryOf(measured.result, job, options);
+  const summary = summaryOf(measured, job, options);
   printResult(options, summary, drawSummary(measured.result, job).join('\n'));
+  for (const note of unstoredNotes(measured.unstored)) process.stderr.write(`Warning: ${printable(note)}\n`);
   if (files.length > 0 && measured.rounds.length === 0)
     throw new Failure('No report was written, because the run ended before its first round did.');
   for (const { path, render } of files) {

@@ -103,3 +103,17 @@ it('refuses bad input before it connects', async () => {
     refused(`--html ${folder.path}/missing/run.html`, 'cannot be written'),
   ]);
 });
+
+it('names the values of a trace that are too large to store, and counts no hit for them', async () => {
+  const [file, report] = [join(folder.path, 'large.yaml'), join(folder.path, 'large.json')];
+  await writeFile(join(folder.path, 'large.csv'), 'url,size\n/a,2000000\n');
+  await writeFile(file, 'trace: large.csv');
+  const { status, stdout, stderr } = await bench(`--workload ${file} --warmup 0s --in-flight 8`);
+  expect([status, stderr]).toEqual([0, expect.stringMatching(/not stored \(VALUE_TOO_LARGE\).*Raise --max-value/)]);
+  expect(stderr).toContain('keys with values above 1 MiB: 1.');
+  expect(stdout).toMatch(/ 1 key, .*hit ratio 0(\.0)? %/s);
+  expect(stdout).not.toMatch(/^ *writes/m);
+  const json = JSON.parse((await bench(`--workload ${file} -d 500ms --json --report ${report}`)).stdout);
+  expect(json).toMatchObject({ hits: 0, unstored: { VALUE_TOO_LARGE: expect.any(Number) } });
+  expect((await readReport(report)).notes).toContainEqual(expect.stringContaining('--max-value'));
+});

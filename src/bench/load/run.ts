@@ -3,6 +3,7 @@ import type { Operation, Plan } from '../workload/index.js';
 import type { Driver } from './driver.js';
 import { generate, inLanes, type Load, type Run } from './generator.js';
 import { type Latencies, type LatencySummary, msOf } from './latencies.js';
+import { isFound, readThrough } from './read-through.js';
 import type { Outcome, Sample, Tally } from './tally.js';
 
 export interface LoadOptions extends Omit<Load, 'operation' | 'onProgress'> {
@@ -123,7 +124,6 @@ export function perform(driver: Driver, operation: Operation): Promise<Outcome> 
   }
 }
 
-const isFound = (value: unknown): boolean => value !== undefined && value !== null;
 const written = (): Outcome => 'written';
 const readOutcome = (value: unknown): Outcome => (isFound(value) ? 'hit' : 'miss');
 
@@ -131,21 +131,6 @@ function readsOutcome(values: readonly unknown[]): Outcome {
   let hits = 0;
   for (const value of values) if (isFound(value)) hits++;
   return { hits, misses: values.length - hits };
-}
-
-async function readThrough(driver: Driver, { key, value, ttlMs }: Operation): Promise<Outcome> {
-  if (driver.getOrSet === undefined) {
-    if (isFound(await driver.get(key))) return 'hit';
-    await driver.set(key, value, ttlMs);
-    return 'miss';
-  }
-  let outcome: Outcome = 'hit';
-  const load = () => {
-    outcome = 'miss';
-    return value;
-  };
-  await driver.getOrSet(key, load, ttlMs);
-  return outcome;
 }
 
 function resultOf({ tally, beganAtMs, elapsedMs, cpuMicroseconds }: Run, warmup: Tally): LoadResult {

@@ -7,6 +7,7 @@ import type { ClusterReport, NodeReport } from '../report.js';
 import { bytes, copyCount, count, duration, itemCount, latency, nodeCount, percent } from '../terminal.js';
 import type { Job, Options } from './job.js';
 import { type Measured, ROUNDS } from './measure.js';
+import { unstoredNotes } from './unstored.js';
 
 const ID = 'henge';
 
@@ -139,7 +140,7 @@ function curvesOf({ result, steps }: Measured, { workload: { name } }: Job): Cur
   return curves.filter(({ series }) => series.some(({ points }) => points.length > 0));
 }
 
-function notesOf({ result, steps, before, after, isInterrupted }: Measured, { rate }: Job): string[] {
+function notesOf({ result, unstored, steps, before, after, isInterrupted }: Measured, { rate }: Job): string[] {
   const evictions = sum(after, 'evictions') - sum(before, 'evictions');
   const reads = result.hits + result.misses;
   const delayMs = (rate === undefined ? steps[0]?.result : result)?.startDelayMs.p50;
@@ -149,6 +150,7 @@ function notesOf({ result, steps, before, after, isInterrupted }: Measured, { ra
     'The rounds are consecutive parts of one run, so separate runs may differ by more than their spread.',
     isInterrupted && `The run was interrupted after ${duration(result.seconds * 1000)}.`,
     reads > 0 && `Reads found ${percent(result.hits, reads)} of their keys.`,
+    ...unstoredNotes(unstored),
     evictions > 0 && `The cluster evicted ${itemCount(evictions)} during the run.`,
     silent.length > 0 && `These nodes gave no statistics: ${silent.join(', ')}.`,
     delayMs !== undefined &&

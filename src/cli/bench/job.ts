@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { loadWorkload, type Plan, planOf, type Workload, WorkloadError } from '../../bench/workload/index.js';
 import { type ClusterOptions, UsageError } from '../command.js';
-import { bytes, percent } from '../terminal.js';
+import { bytes, count, percent } from '../terminal.js';
 
 export interface JobOptions {
   readonly workload?: string;
@@ -47,6 +47,8 @@ export const IN_FLIGHT_OPEN = 10_000;
 export const NAMESPACE = 'henge-bench:';
 /** If the clean-up does not happen, the keys outlive the run by this much at most. */
 const LEFTOVER_MS = 3_600_000;
+
+export const keyCount = (keys: number): string => (keys === 1 ? '1 key' : `${count(keys)} keys`);
 
 export async function jobOf(options: JobOptions): Promise<Job> {
   const given = options.workload === undefined ? workloadOfFlags(options) : await read(options.workload);

@@ -5,11 +5,13 @@ import type { Henge, HengeError } from '../../client/index.js';
 import { Failure } from '../command.js';
 import { type ClusterReport, readCluster } from '../report.js';
 import { count, duration, isTerminal, latency, ProgressLine, percent } from '../terminal.js';
-import { IN_FLIGHT_OPEN, type Job, type Options } from './job.js';
+import { IN_FLIGHT_OPEN, type Job, keyCount, type Options } from './job.js';
 import { evictionWarning } from './room.js';
+import { countUnstored, type Unstored } from './unstored.js';
 
 export interface Measured {
   readonly result: LoadResult;
+  readonly unstored: Unstored;
   /** Equal parts of the measured time. An interrupted run has fewer. */
   readonly rounds: readonly Sample[];
   /** Open loops at rising rates. They run only for a report. */
@@ -80,11 +82,19 @@ export class Measurement {
     if (options.fill) await fill(hengeDriver(cluster), job.plan, { signal, onProgress });
     // A cluster that fails under the load still gets its result.
     const filled = await readCluster(cluster).catch(() => before);
-    const { result, rounds } = await this.#rounds();
+    await this.#warmUp();
+    const [{ result, rounds }, unstored] = await countUnstored(cluster, () => this.#rounds());
     const isInterrupted = signal.aborted;
     const after = await readCluster(cluster).catch(() => filled);
     const steps = (options.html ?? options.report) === undefined ? [] : await this.#steps(result);
-    return { result, rounds, steps, before, filled, after, isInterrupted };
+    return { result, unstored, rounds, steps, before, filled, after, isInterrupted };
+  }
+
+  async #warmUp(): Promise<void> {
+    const { cluster, job, options, signal } = this;
+    const { inFlight, rate } = job;
+    const onProgress = () => this.#progress.show('warming up');
+    await runLoad(hengeDriver(cluster), job.plan, { inFlight, rate, durationMs: options.warmup, signal, onProgress });
   }
 
   async #rounds(): Promise<Pick<Measured, 'result' | 'rounds'>> {
@@ -92,7 +102,6 @@ export class Measurement {
     const result = await runLoad(hengeDriver(cluster), job.plan, {
       inFlight: job.inFlight,
       rate: job.rate,
-      warmupMs: options.warmup,
       durationMs: options.duration,
       intervalMs: options.duration / ROUNDS,
       signal,
@@ -141,15 +150,11 @@ class Progress extends ProgressLine {
     const nowMs = performance.now();
     if (nowMs - this.#drawnAtMs < REDRAW_MS) return;
     this.#drawnAtMs = nowMs;
-    this.show(`writing ${count(keys)} keys: ${percent(written, keys)}`);
+    this.show(`writing ${keyCount(keys)}: ${percent(written, keys)}`);
   }
 
-  run({ phase, calls, failed, elapsedMs, summarize }: LoadProgress, durationMs: number): void {
+  run({ calls, failed, elapsedMs, summarize }: LoadProgress, durationMs: number): void {
     if (!isTerminal(process.stderr)) return;
-    if (phase === 'warmup') {
-      this.show('warming up');
-      return;
-    }
     const rate = ((calls - this.#before.calls) * 1000) / Math.max(1, elapsedMs - this.#before.elapsedMs);
     this.#before = { calls, elapsedMs };
     const { p50, p99 } = summarize();

@@ -3,9 +3,10 @@ import { styleText } from 'node:util';
 import type { LatencySummary, LoadResult } from '../../bench/load/index.js';
 import { formatNumber, printable } from '../../bench/report/index.js';
 import { count, duration, latency, numbers, percent, table } from '../terminal.js';
-import type { Job, Options } from './job.js';
+import { type Job, keyCount, type Options } from './job.js';
+import type { Measured } from './measure.js';
 
-export function summaryOf(result: LoadResult, job: Job, options: Options) {
+export function summaryOf({ result, unstored }: Measured, job: Job, options: Options) {
   const { NOT_STARTED: unstarted = 0, ...failures } = result.failures;
   const operations = result.calls - unstarted;
   const { inFlight = job.workload.inFlight ?? null, workload = null, seed } = options;
@@ -19,6 +20,7 @@ export function summaryOf(result: LoadResult, job: Job, options: Options) {
     misses: result.misses,
     writes: result.writes,
     failures,
+    unstored: Object.fromEntries([...unstored].map(([code, { values }]) => [code, values])),
     unstarted,
     latencyMs: { all: result.latencyMs, reads: result.readMs, writes: result.writeMs },
     cpuUsPerCall: result.cpuUsPerCall,
@@ -53,14 +55,15 @@ export function drawSummary(result: LoadResult, { workload, keys, rate }: Job): 
   const load = workload.source === '' ? workload.description : `workload ${printable(workload.name)}`;
   const { p50, p99 } = result.startDelayMs;
   return [
-    `${loop}, ${count(keys)} keys, ${load}, ${duration(result.seconds * 1000)}`,
+    `${loop}, ${keyCount(keys)}, ${load}, ${duration(result.seconds * 1000)}`,
     '',
     ...table(COLUMNS, [
-      row('reads', result.reads, result.readMs),
-      row('writes', result.writes, result.writeMs),
+      ...(result.reads > 0 ? [row('reads', result.reads, result.readMs)] : []),
+      ...(result.writes > 0 ? [row('writes', result.writes, result.writeMs)] : []),
       row('all', result.reads + result.writes, result.latencyMs),
     ]),
     '',
+    ...(workload.mix.getOrSet ? ['a getOrSet counts as one read, which includes the write after a miss'] : []),
     `hit ratio ${percent(result.hits, result.hits + result.misses)}, ` +
       `failures ${failed.length === 0 ? styleText('green', '0') : styleText('red', failed.join(', '))}` +
       (unstarted > 0 ? `, ${styleText('red', `${count(unstarted)} due but never started`)}: the rate is too high` : ''),

@@ -135,3 +135,11 @@ it('a plan reaches the cache through a driver, with or without its own getOrSet'
     expect([await call('delete'), await call('get')]).toEqual(['written', 'miss']);
   }
 });
+
+it("a call that waits for another's load is a miss", async () => {
+  await using cache = fakeHenge();
+  const driver = hengeDriver(cache);
+  const call = () => perform(driver, { kind: 'getOrSet', key: 'a', keys: [], value: 'v', ttlMs: 3_600_000 });
+  expect(await Promise.all([call(), call(), call()])).toEqual(['miss', 'miss', 'miss']);
+  expect(await Promise.all([call(), call()])).toEqual(['hit', 'hit']);
+});
