@@ -5,6 +5,8 @@ export interface Row {
   readonly fields: readonly string[];
   /** A comment, a directive of a W3C log, or Excel's `sep=` line. */
   readonly isNote: boolean;
+  /** A field begins with a quote and has no other. It is read as it stands. */
+  readonly hasOpenQuote?: boolean;
 }
 
 export class CsvError extends Error {
@@ -24,11 +26,12 @@ export function* rowsOf(text: string, delimiter: string): Generator<Row> {
   const field = new RegExp(`${padding}(?: *"((?:[^"]|"")*)" *|([^${delimiter}\\n]*))([${delimiter}\\n]|$)`, 'y');
   for (let line = 1; field.lastIndex < text.length; ) {
     NOTE.lastIndex = field.lastIndex;
-    const row = { line, fields: [] as string[], isNote: NOTE.test(text) };
+    const row = { line, fields: [] as string[], isNote: NOTE.test(text), hasOpenQuote: false };
     for (let end = delimiter; end === delimiter; ) {
       const [, quoted, plain = '', after = ''] = field.exec(text) ?? [];
       row.fields.push((quoted?.replaceAll('""', '"') ?? plain).trim());
       if (quoted?.includes('\n')) line += quoted.split('\n').length - 1;
+      if (plain.includes('"') && /^ *"[^"]*$/.test(plain)) row.hasOpenQuote = true;
       end = after;
     }
     line += 1;

@@ -1,6 +1,7 @@
 /** Checks the text of a workload file (docs/benchmarks.md), and reads the samples or the trace that it names. */
 import { existsSync } from 'node:fs';
 import { dirname, parse, resolve } from 'node:path';
+import { Limit } from '../../protocol/index.js';
 import { Field } from './field.js';
 import { madeUpSamples } from './made-up.js';
 import { PRESETS } from './presets.js';
@@ -76,7 +77,7 @@ async function tracedCalls(field: Field, fields: Fields, folder: string): Promis
   const columns = { key: key?.text(), size: values ? 'none' : size?.text() };
   const trace = await readTrace(pathOf(field, folder), requestsMax, { sizeMax: VALUE_BYTES_MAX, columns });
   const { items, isCut, valueBytes, hasSizes } = trace;
-  if (trace.columns === undefined) fields.columns?.refuse('applies only to a trace in CSV');
+  if (trace.columns === undefined) fields.columns?.refuse('applies only to a trace in text');
   return {
     keys: valueBytes.length,
     mix: { getOrSet: 1 },
@@ -87,11 +88,17 @@ async function tracedCalls(field: Field, fields: Fields, folder: string): Promis
   };
 }
 
-function notesOn({ items, isCut, columns, hasSizes, warnings }: RecordedTrace, hasValues: boolean): string[] {
+function notesOn(trace: RecordedTrace, hasValues: boolean): string[] {
+  const { items, isCut, columns, hasSizes, valueBytes, warnings } = trace;
+  const large = valueBytes.filter((bytes) => bytes > Limit.VALUE_BYTES_DEFAULT).length;
+  const tooLarge =
+    `Warning: keys with values above ${Limit.VALUE_BYTES_DEFAULT / 2 ** 20} MiB: ${large.toLocaleString('en-US')}. ` +
+    'A node with the default --max-value does not store them; "values" in the workload file replaces the sizes';
   const requests = `${isCut ? 'the first' : 'all'} ${items.length.toLocaleString('en-US')} requests`;
   return [
     `Replays ${requests} of a trace as cache-aside${columns === undefined ? '' : `: ${columns}`}`,
     ...(hasSizes || hasValues ? [] : ['No sizes were read, so every value has 1 KiB']),
+    ...(large > 0 ? [tooLarge] : []),
     ...warnings.map((warning) => `Warning: ${warning}`),
   ];
 }

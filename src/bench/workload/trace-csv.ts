@@ -5,7 +5,15 @@
 import { sizeAdvice } from '../../daemon/config/units.js';
 import { CsvError, type Row, rowsOf, widthOf } from './csv.js';
 import { doubtsAbout } from './trace-doubts.js';
-import { type Columns, HOW_TO_CHOOSE, type Layout, layoutOf, NO_COLUMN } from './trace-layout.js';
+import {
+  type Columns,
+  columnName,
+  HOW_TO_CHOOSE,
+  type Layout,
+  layoutOf,
+  NO_COLUMN,
+  WHOLE_LINES,
+} from './trace-layout.js';
 import { bytesOf, EXPONENT, isMissing, plainKeyColumns, plainName, plainSizeColumn, unitOf } from './trace-names.js';
 
 export interface Request {
@@ -30,18 +38,19 @@ const SIZE_MAX = 2 ** 32 - 1;
 /** @throws CsvError, also while the requests are read */
 export function csvRequests(text: string, { sizeMax = SIZE_MAX, columns = {} }: CsvOptions = {}): CsvTrace {
   const layout = layoutOf(text, columns);
-  const { header, keyColumn, sizeColumn } = layout;
-  const named = (column: number) => `column ${header ? JSON.stringify(header.fields[column]) : column + 1}`;
+  const { delimiter, keyColumn, queryColumn, sizeColumn } = layout;
+  const named = (column: number) => (delimiter === WHOLE_LINES ? 'whole lines' : columnName(layout, column));
+  const queries = queryColumn === NO_COLUMN ? '' : ` and ${named(queryColumn)}`;
   const sizes = sizeColumn === NO_COLUMN ? '' : `, sizes from ${named(sizeColumn)}`;
   return {
-    columns: `keys from ${named(keyColumn)}${sizes}`,
+    columns: `keys from ${named(keyColumn)}${queries}${sizes}`,
     warnings: doubtsAbout(layout, columns.size?.toLowerCase() !== 'none', sizeMax),
     [Symbol.iterator]: () => requestsOf(text, layout, sizeMax),
   };
 }
 
 function* requestsOf(text: string, layout: Layout, sizeMax: number): Generator<Request> {
-  const { header, delimiter, keyColumn, sizeColumn, sample } = layout;
+  const { header, delimiter, keyColumn, queryColumn, sizeColumn, sample } = layout;
   const unit = unitOf(header?.fields[sizeColumn] ?? '');
   const narrowest = sample.reduce((least, { fields }) => Math.min(least, fields.length), Number.POSITIVE_INFINITY);
   for (const row of rowsOf(text, delimiter)) {
@@ -52,12 +61,16 @@ function* requestsOf(text: string, layout: Layout, sizeMax: number): Generator<R
       throw new CsvError(row.line, `the id ${id} was rounded by a spreadsheet; export that column as text`);
     if (delimiter === ',' && sizeColumn !== NO_COLUMN) refuseSplitSize(row, layout, narrowest);
     const size = sizeColumn === NO_COLUMN ? undefined : sizeOf(row, layout, unit);
-    if ((size ?? 0) > sizeMax) {
-      const advice = 'remove the row, or set "values" in the workload file';
-      throw new CsvError(row.line, `the size ${size} is above the limit of ${sizeMax} bytes; ${advice}`);
-    }
-    yield { id, size };
+    checkSize(row.line, size, sizeMax);
+    const query = queryColumn === NO_COLUMN ? '' : (row.fields[queryColumn] ?? '');
+    yield { id: isMissing(query) ? id : `${id}?${query}`, size };
   }
+}
+
+/** @throws CsvError */
+export function checkSize(line: number, size = 0, sizeMax = SIZE_MAX): void {
+  const advice = 'remove the row, or set "values" in the workload file';
+  if (size > sizeMax) throw new CsvError(line, `the size ${size} is above the limit of ${sizeMax} bytes; ${advice}`);
 }
 
 /** Files that were concatenated have their header again. */
@@ -91,7 +104,13 @@ function refuseSplitSize(row: Row, { header, sizeColumn }: Layout, narrowest: nu
     throw new CsvError(row.line, `the comma splits the size ${size} into two fields; write "${size}" in quotes`);
 }
 
-function refuse({ line }: Row, { isAssumed }: Layout, cause: string): never {
+function refuse({ line, hasOpenQuote }: Row, layout: Layout, cause: string): never {
+  const { isAssumed, header, sample, keyColumn, sizeColumn } = layout;
+  if (hasOpenQuote) throw new CsvError(line, 'a quote is not closed; close it, or remove it');
+  if (header && sample.every(({ fields }) => fields.length <= Math.max(keyColumn, sizeColumn))) {
+    const advice = 'correct the header, or remove it and set "columns" in the workload file';
+    throw new CsvError(line, `${cause}, because no row has the columns of line ${header.line}; ${advice}`);
+  }
   const assumed = `; no header names a key, so rows are read as "size,id": ${HOW_TO_CHOOSE}`;
   throw new CsvError(line, isAssumed ? cause + assumed : `${cause}; correct or remove the row`);
 }

@@ -6,8 +6,8 @@
  * key another number whenever it comes again. Sizes do neither, and a file that is sorted by size does only the first.
  */
 import { CsvError, type Row, widthOf } from './csv.js';
-import { HOW_TO_CHOOSE, type Layout } from './trace-layout.js';
-import { bytesOf, isMissing } from './trace-names.js';
+import { columnName, HOW_TO_CHOOSE, type Layout, NO_COLUMN } from './trace-layout.js';
+import { bytesOf, isMissing, queryColumnOf } from './trace-names.js';
 
 /** September 2001 in seconds, or a gigabyte. Numbers above it are times if they are close to each other. */
 const EPOCH_MIN = 1e9;
@@ -19,12 +19,50 @@ const STEPS_OF_TIME_MIN = 4;
 const DISORDER = 0.05;
 /** With fewer repeated keys, their sizes may agree or differ by chance. */
 const REPEATS_MIN = 8;
+/** So few keys in so many rows are more likely methods, hosts or time zones. One key is in doubt sooner. */
+const FEW_KEYS = { keysMax: 8, rowsMin: 100, rowsMinOfOne: 10 };
 const STATUS = /^(20[0-46]|30[1-478]|4[01]\d|42[29]|499|50[0-4])$/;
 
 /** Warnings about the layout. @throws CsvError if its columns are most likely the wrong ones */
 export function doubtsAbout(layout: Layout, needsSizes: boolean, sizeMax: number): string[] {
-  const { header, sizeColumn, keyColumn, isAssumed, sample } = layout;
-  if (isAssumed) return doubtsWithoutHeader(sample, needsSizes, sizeMax);
+  const ofColumns = layout.isAssumed
+    ? doubtsWithoutHeader(layout, needsSizes, sizeMax)
+    : doubtsOfNames(layout, needsSizes);
+  return [...ofColumns, ...openQuote(layout), ...fewKeys(layout), ...unusedQuery(layout)];
+}
+
+/** A quote that a later row closes puts the rows between them into one key. */
+function openQuote({ sample, keyColumn }: Layout): string[] {
+  const row = sample.find(({ hasOpenQuote, fields }) => hasOpenQuote || fields[keyColumn]?.includes('\n'));
+  return row ? [`line ${row.line} has a quote that is not closed in that line, so keys may be wrong`] : [];
+}
+
+function fewKeys(layout: Layout): string[] {
+  const { sample, keyColumn, queryColumn } = layout;
+  const distinct = (column: number) => new Set(sample.map(({ fields }) => fields[column])).size;
+  const keys = distinct(keyColumn) * (queryColumn === NO_COLUMN ? 1 : distinct(queryColumn));
+  if (keys > FEW_KEYS.keysMax || sample.length < (keys === 1 ? FEW_KEYS.rowsMinOfOne : FEW_KEYS.rowsMin)) return [];
+  const varied = [...(sample[0]?.fields.keys() ?? [])]
+    .map((column) => ({ column, cells: distinct(column) }))
+    .filter(({ cells }) => cells > 2 * keys);
+  // Times and sizes vary too, so a column of text is the better guess.
+  const rival = varied.find(({ column }) => !/^\[?\d/.test(sample[0]?.fields[column] ?? '')) ?? varied[0];
+  if (rival === undefined) return [];
+  const found = `${sample.length.toLocaleString('en-US')} rows have only ${keys === 1 ? '1 key' : `${keys} keys`}`;
+  const other = `${columnName(layout, rival.column)} has ${rival.cells.toLocaleString('en-US')} different values`;
+  return [`${found}, while ${other}; if the keys are in another column, ${HOW_TO_CHOOSE}`];
+}
+
+function unusedQuery(layout: Layout): string[] {
+  const { header, keyColumn, queryColumn, sample } = layout;
+  const column = queryColumn === NO_COLUMN ? queryColumnOf(header?.fields ?? [], keyColumn) : NO_COLUMN;
+  const isLost = ({ fields }: Row) => !isMissing(fields[column] ?? '') && !fields[keyColumn]?.includes('?');
+  if (column === NO_COLUMN || !sample.some(isLost)) return [];
+  const advice = 'to include it, name the key\'s column "path", and choose no key in "columns"';
+  return [`the ${columnName(layout, column)} is not part of the keys; ${advice}`];
+}
+
+function doubtsOfNames({ header, sizeColumn, keyColumn, sample }: Layout, needsSizes: boolean): string[] {
   const wide = header && sample.find((row) => widthOf(row) > header.fields.length);
   const unused = sizeColumn < 0 && needsSizes ? numberColumns(sample).filter((column) => column !== keyColumn) : [];
   const names = unused.map((column) => (header ? JSON.stringify(header.fields[column] ?? '') : `column ${column + 1}`));
@@ -34,7 +72,7 @@ export function doubtsAbout(layout: Layout, needsSizes: boolean, sizeMax: number
   ].filter((doubt) => typeof doubt === 'string');
 }
 
-function doubtsWithoutHeader(sample: readonly Row[], needsSizes: boolean, sizeMax: number): string[] {
+function doubtsWithoutHeader({ sample, delimiter }: Layout, needsSizes: boolean, sizeMax: number): string[] {
   const [first] = sample;
   if (first === undefined) return [];
   const refuse = (what: string): never => {
@@ -50,6 +88,13 @@ function doubtsWithoutHeader(sample: readonly Row[], needsSizes: boolean, sizeMa
   if (order === 'times' && (needsSizes || numberColumns(sample).includes(1))) refuse('times or row numbers');
   if (needsSizes && cells.every((cell) => STATUS.test(cell)) && cells.includes('200'))
     if (cells.some((cell) => !cell.endsWith('00'))) refuse('HTTP status codes');
+  // Ids of three digits look the same, so this is no error.
+  const starts = sample.filter((row) => widthOf(row) > 2).map(({ fields }) => `${fields[0]},${fields[1]}`);
+  if (delimiter === ',' && starts.length > 0 && starts.every((start) => /^[1-9]\d{0,2},\d{3}$/.test(start))) {
+    const [size, id] = starts[0]?.split(',') ?? [];
+    const read = `it is read as the size ${size} and the key ${id}`;
+    return [`a comma may split the size ${starts[0]} into two fields: ${read}; write such sizes in quotes`];
+  }
   const doubt = [
     order === 'sorted' && 'column 1 is in order, as times are',
     isSwapped(sample) && 'the columns look like "id,size"',

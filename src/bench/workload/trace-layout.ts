@@ -12,6 +12,7 @@ import {
   plainKeyColumns,
   plainName,
   plainSizeColumn,
+  queryColumnOf,
   unitOf,
 } from './trace-names.js';
 
@@ -25,6 +26,8 @@ export interface Layout {
   readonly delimiter: string;
   readonly header: Row | undefined;
   readonly keyColumn: number;
+  /** Its cells are appended to the keys. -1 if there is none. */
+  readonly queryColumn: number;
   /** -1 if sizes are not read. */
   readonly sizeColumn: number;
   /** Nothing in the file or the workload says that the rows are `size,id`. */
@@ -39,6 +42,8 @@ interface Start {
 }
 
 export const NO_COLUMN = -1;
+/** The delimiter of a list of keys that contain spaces. No text has it. */
+export const WHOLE_LINES = '\0';
 export const HOW_TO_CHOOSE =
   'name the columns "key" and "size" in a header line, or set "columns" in the workload file';
 
@@ -58,14 +63,36 @@ export function layoutOf(text: string, columns: Columns): Layout {
   });
   const starts = DELIMITERS.map(startOf);
   const bare = mostLikely(starts, startOf(' '));
-  const { delimiter, header } = headed(starts, columns) ?? headed([bare], columns) ?? { ...bare, header: undefined };
+  const unheaded = { delimiter: isSpacedList(bare, columns) ? WHOLE_LINES : bare.delimiter, header: undefined };
+  const { delimiter, header } = headed(starts, columns) ?? headed([bare], columns) ?? unheaded;
   const sample = firstRows(text, delimiter, SAMPLE_ROWS_MAX).filter(
     ({ line, isNote }) => !isNote && line > (header?.line ?? 0),
   );
-  if (header === undefined) return { delimiter, ...withoutHeader(sample, columns) };
+  if (header === undefined) return { delimiter, queryColumn: NO_COLUMN, ...withoutHeader(sample, columns) };
   const keyColumn = columns.key === undefined ? keyColumnOf(header, sample) : chosen(columns.key, header, header);
   const sizeColumn = columns.size === undefined ? sizeColumnOf(header, sample) : chosen(columns.size, header, header);
-  return { delimiter, header, keyColumn, sizeColumn, isAssumed: false, sample };
+  // A key with a plain name, or one that the user chose, is the whole key.
+  const isWhole = columns.key !== undefined || plainKeyColumns(header.fields).includes(keyColumn);
+  const queryColumn = isWhole ? NO_COLUMN : queryColumnOf(header.fields, keyColumn);
+  return { delimiter, header, keyColumn, queryColumn, sizeColumn, isAssumed: false, sample };
+}
+
+/** Rows of words, most of which begin with neither a size nor a time. */
+function isSpacedList({ delimiter, rows }: Start, { key, size = 'none' }: Columns): boolean {
+  if (delimiter !== ' ' || key !== undefined || size.toLowerCase() !== 'none') return false;
+  const data = rows.filter(({ isNote }) => !isNote);
+  return data.filter(({ fields }) => /^\[?\d/.test(fields[0] ?? '')).length < data.length / 2;
+}
+
+/** Whether a row with known names is the header of the other rows, and not a comment or a key of several words. */
+function isHeaderOf(row: Row, { delimiter, rows }: Start): boolean {
+  const { fields, isNote, line } = row;
+  const data = rows.filter((each) => !each.isNote && each.line > line);
+  if (isLogFields(row) || (isNote && delimiter === ' ')) return rows.some(isAsWideAs(row));
+  const [key = 0] = [...plainKeyColumns(fields), ...loggedKeyColumns(fields)];
+  if (delimiter === ' ') return data[0]?.fields[key] !== fields[key];
+  const last = Math.max(key, plainSizeColumn(fields));
+  return !isNote || data.length === 0 || data.some((each) => each.fields.length > last);
 }
 
 const isData = ({ fields, isNote }: Row): boolean =>
@@ -90,8 +117,10 @@ function headed(starts: readonly Start[], { key, size }: Columns): { delimiter: 
   for (const isHeader of [isChosen, isPlain, isLogged]) {
     const found = starts.flatMap(({ delimiter, rows }) => {
       // A row of data ends the search: a key may be named "key".
-      const row = rows.map(withLogFields).find((each, at) => isHeader(each, at) || isData(each));
-      const isWhole = row !== undefined && !isData(row) && (!isLogFields(row) || rows.some(isAsWideAs(row)));
+      const row = rows
+        .map((each) => withLogFields(delimiter === ' ' ? withoutSign(each) : each))
+        .find((each, at) => isHeader(each, at) || isData(each));
+      const isWhole = row !== undefined && !isData(row) && isHeaderOf(row, { delimiter, rows });
       return isWhole ? [{ delimiter, header: row }] : [];
     });
     const widest = best(found, ({ header }) => widthOf(header));
@@ -115,9 +144,15 @@ function withLogFields(row: Row): Row {
   return { ...row, fields: [`#${first}`, ...others] };
 }
 
+/** Between spaces, the sign of a comment would count as a column. */
+const withoutSign = (row: Row): Row => (row.fields[0] === '#' ? { ...row, fields: row.fields.slice(1) } : row);
+
 const isLogFields = ({ isNote, fields }: Row): boolean => isNote && /^#\w/.test(fields[0] ?? '');
 const isAsWideAs = (header: Row) => (row: Row) => !row.isNote && row.fields.length === header.fields.length;
 const isNamed = (field: string, name = ''): boolean => plainName(field) === plainName(name);
+
+export const columnName = ({ header }: Layout, column: number): string =>
+  `column ${header ? JSON.stringify(header.fields[column] ?? '') : column + 1}`;
 
 function chosen(name: string, header: Row | undefined, first: Row): number {
   if (name.toLowerCase() === 'none') return NO_COLUMN;
@@ -152,7 +187,7 @@ function sizeColumnOf({ line, fields }: Row, sample: readonly Row[]): number {
   throw new CsvError(line, `the size could be ${names}; ${HOW_TO_CHOOSE}`);
 }
 
-function withoutHeader(sample: readonly Row[], { key, size }: Columns): Omit<Layout, 'delimiter'> {
+function withoutHeader(sample: readonly Row[], { key, size }: Columns): Omit<Layout, 'delimiter' | 'queryColumn'> {
   const [first = { line: 1, fields: ['', ''], isNote: false }, second] = sample;
   const isTwitter = sample.every(({ fields }) => fields.length === 7 && TWITTER_OPERATION.test(fields[5] ?? ''));
   const isList = sample.every(({ fields }) => fields.length === 1);

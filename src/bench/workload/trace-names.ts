@@ -13,6 +13,9 @@ const KEYS = [
   /\bpath( query)?$/,
   /^(http )?(request|object|obj|item|resource|file|filename|page)( name| line| hash)?$/,
 ];
+/** Keys that may lack the query, and the columns in which logs put it. */
+const PATH = /\b(url|uri|path)( stem)?$/;
+const QUERY = /(?<!path )\b(args|query( ?string| params)?|qs)$/;
 const SIZE = /(size|bytes?|length|\blen|\bsz|\b[km]i?b)\b/;
 /** Sizes of other things than the value. */
 const OTHER_SIZE = /\b(key|keysize|request|req|received|recv|cs|headers?|batch|queue|range)\b|bytes in$/;
@@ -44,6 +47,10 @@ export const plainSizeColumn = (names: readonly string[]): number =>
 /** The best first. */
 export const loggedKeyColumns = (names: readonly string[]): number[] =>
   KEYS.flatMap((pattern) => columnsWhere(names, (name) => pattern.test(wordsOf(name))));
+
+/** The column with the queries that belong to the paths in `keyColumn`, or -1. */
+export const queryColumnOf = (names: readonly string[], keyColumn: number): number =>
+  PATH.test(wordsOf(names[keyColumn] ?? '')) ? names.findIndex((name) => QUERY.test(wordsOf(name))) : -1;
 
 export const loggedSizeColumns = (names: readonly string[]): number[] =>
   columnsWhere(names, (name) => SIZE.test(wordsOf(name)) && !OTHER_SIZE.test(wordsOf(name)));

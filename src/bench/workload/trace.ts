@@ -2,12 +2,13 @@
  * Reads a trace: the keys that were requested, in order. The keys are numbered by their first request and their names
  * are dropped, so a replay cannot touch them. Only the start of a long trace is read.
  *
- * A file whose name ends in `.u32be` has big-endian 32-bit ids, and any other is CSV (trace-csv.ts). Both may be
+ * A file whose name ends in `.u32be` has big-endian 32-bit ids, and any other is text (trace-text.ts). Both may be
  * compressed, with `.gz` added to the name.
  */
 import { CsvError } from './csv.js';
 import { type Head, linesOf, readHead } from './input.js';
-import { type CsvOptions, csvRequests } from './trace-csv.js';
+import type { CsvOptions } from './trace-csv.js';
+import { textRequests } from './trace-text.js';
 import { WorkloadError } from './workload.js';
 
 export interface RecordedTrace {
@@ -38,7 +39,7 @@ export async function readTrace(file: string, requestsMax: number, options?: Csv
   const isBinary = /\.u32be(\.gz)?$/i.test(file);
   const head = await readHead(file, isBinary ? requestsMax * 4 : TEXT_BYTES_MAX);
   try {
-    const csv = isBinary ? undefined : csvRequests(linesOf(file, head), options);
+    const csv = isBinary ? undefined : textRequests(linesOf(file, head), options);
     const { unsized, ...trace } = numbered(csv ?? idsOf(file, head), requestsMax);
     if (trace.items.length === 0) throw new WorkloadError(file, undefined, 'it has no requests');
     const isUnique = trace.items.length >= REPEATLESS_MIN && trace.valueBytes.length === trace.items.length;
