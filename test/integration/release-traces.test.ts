@@ -1,4 +1,5 @@
 /** Traces that a release read correctly give the same requests today. Its parser comes from the git history. */
+// @module-tag slow
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import ts from 'typescript';
