@@ -1,23 +1,29 @@
 /** `npm run bench -- compare`: finds the peers, runs the parts one after the other, and gathers one report. */
-import { type Contender, describeMachine, FORMAT, type Report, type Skipped } from '../../src/bench/report/index.js';
+import {
+  type Contender,
+  describeMachine,
+  FORMAT,
+  printable,
+  type Report,
+  type Skipped,
+} from '../../src/bench/report/index.js';
 import { loadWorkload, PRESETS, type Workload } from '../../src/bench/workload/index.js';
 import { UsageError } from '../command-line.js';
 import type { Context } from '../suite.js';
 import { HENGE, INSTALL, isOutdated, NEWEST, PEERS, type Program, provideProgram, TWIN } from './contenders/index.js';
 import { runLimited } from './limit.js';
-import { type CompareContext, type Part, type PartResult, shareOf } from './part.js';
+import type { CompareContext, Part, PartResult } from './part.js';
 import { FIXED_PARTS, TIMED_PARTS } from './parts/index.js';
 import { Progress } from './progress.js';
 import { SPEED_PARTS } from './speed/index.js';
 
-/** The parts of fixed work come first, so that the others can make up for a slow machine with fewer rounds. */
 export const ALL_PARTS: readonly Part[] = [...FIXED_PARTS, ...SPEED_PARTS, ...TIMED_PARTS];
 /** `henge` is Henge's twin. */
 export const OPPONENTS = [...PEERS, 'henge'] as const;
 
-/** A run ends after this time whatever happens, unless it has so many workloads that its plan needs more. */
-const RUN_MS_MAX = 19.25 * 60_000;
-const PLAN_SLACK = 1.05;
+/** A part that hangs is ended when the run has taken twice its planned time, and at least this long. */
+const LIMIT_MS_MIN = 20 * 60_000;
+const PLAN_SLACK = 2;
 const TINY_PART_SECONDS = 3;
 
 export interface Comparison {
@@ -65,14 +71,17 @@ export async function compare(
 ): Promise<{ readonly report: Omit<Report, 'versions'>; readonly isComplete: boolean }> {
   const at = new Date().toISOString();
   const { programs, skipped, notes } = gather(outer, opponents, isOffline);
+  for (const line of workloads.flatMap(({ traceNotes = [] }) => traceNotes)) {
+    notes.push(line);
+    outer.note(printable(line));
+  }
   const silent: CompareContext = { ...outer, programs, workloads, isTiny, untilMs: 0, progress: () => undefined };
   const plan = parts.map((part) => (isTiny ? TINY_PART_SECONDS : part.seconds(silent)));
-  const secondsFrom = (index: number) => plan.slice(index).reduce((sum, seconds) => sum + seconds, 0);
+  const planMs = plan.reduce((sum, seconds) => sum + seconds * 1_000, 0);
   const progress = new Progress(plan);
-  const limitMs = performance.now() + Math.max(RUN_MS_MAX, PLAN_SLACK * secondsFrom(0) * 1_000);
+  const limitMs = performance.now() + Math.max(LIMIT_MS_MIN, PLAN_SLACK * planMs);
   const context: CompareContext = {
     ...silent,
-    untilMs: performance.now() + secondsFrom(0) * 1_000,
     note: (line) => progress.note(line),
     progress: (label, share) => progress.show(label, share),
   };
@@ -90,7 +99,9 @@ export async function compare(
     if (isInterrupted) break;
     progress.beginPart(part.name);
     try {
-      results.push(await runLimited(part, shareOf(context, 1 - secondsFrom(index + 1) / secondsFrom(index)), limitMs));
+      // Each part has its own time: a slow one must not cost the later ones their rounds.
+      const untilMs = performance.now() + (plan[index] ?? 0) * 1_000;
+      results.push(await runLimited(part, { ...context, untilMs }, limitMs));
     } catch (error) {
       const note = `The part "${part.name}" failed and is missing: ${(error as Error).message}`;
       progress.note(note);

@@ -8,7 +8,7 @@ import type { Program } from './contenders/index.js';
 export interface Part {
   /** The name for `--only`. */
   readonly name: string;
-  /** The planned duration in seconds. The parts divide the time of a run in this proportion. */
+  /** The planned duration in seconds, and the time limit of its rounds. */
   seconds(context: CompareContext): number;
   run(context: CompareContext): Promise<PartResult>;
 }

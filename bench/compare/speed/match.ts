@@ -50,7 +50,7 @@ const IN_FLIGHT = 64;
 const OPEN_IN_FLIGHT_MAX = 4_096;
 
 /** The closed loop's share of the time for both loops. */
-const CLOSED_SHARE = 0.5;
+const CLOSED_SHARE = 0.6;
 
 /** These only steer a race. The report has the stricter figures of scores.ts. */
 const CLOSED: readonly Measure<Round>[] = [
