@@ -1,6 +1,6 @@
 /**
  * Two groups of tests, one after the other: unit tests, and then integration tests, which start daemons of their own.
- * Both keep the processor busy, so each runs as many files at once as there are cores.
+ * Each runs about as many files at once as there are cores.
  *
  * scripts/test.mjs names a tier in HENGE_TIER, and chooses the tests by the tag `slow`. Files without a test of the tier
  * are left out here, since loading a file costs half a second.
@@ -12,6 +12,8 @@ import { defineConfig } from 'vitest/config';
 
 /** With one file at a time, a machine with one core would idle whenever a test waits. */
 const WORKERS = Math.max(2, availableParallelism());
+/** Daemons use half a core for each file. The slow tier leaves the rest to its sanitizers and the simulator. */
+const DAEMON_WORKERS = process.env.HENGE_TIER === 'main' ? Math.floor(1.5 * WORKERS) : WORKERS;
 const SLOW_FILE = /@module-tag slow\b/;
 const SOME_SLOW = /@module-tag slow\b|'slow'|describeBuilds/;
 
@@ -53,7 +55,7 @@ export default defineConfig({
           tags,
           testTimeout: 60_000,
           hookTimeout: 60_000,
-          maxWorkers: WORKERS,
+          maxWorkers: DAEMON_WORKERS,
           sequence: { groupOrder: 1 },
         },
       },

@@ -2,7 +2,9 @@
  * Builds and runs the native tests, native/test/NAME_test.cc, each in a process of its own. All run under
  * AddressSanitizer and UBSan, and those that start threads also under ThreadSanitizer. A compiler's warning fails them.
  *
- *   node scripts/native.mjs test [--sanitizer address|thread] [NAME...]   default: both sanitizers, all tests
+ *   node scripts/native.mjs test [--sanitizer address|thread] [--except] [NAME...]
+ *
+ * By default both sanitizers run all tests. With --except, the names are those that do not run.
  *
  * With HENGE_RESULTS=FILE the totals are also written there.
  */
@@ -59,11 +61,11 @@ const TEST_FLAGS = ['-Og', '-fexceptions', '-Wno-subobject-linkage'];
 
 /** Returns the exit status. */
 export async function testNative(words) {
-  const { names, sanitizer } = readArguments(words);
+  const { names, sanitizer, except } = readArguments(words);
   const tests = sourcesOf('test').filter((path) => path.endsWith('_test.cc'));
   const unknown = names.filter((name) => !tests.map(nameOfTest).includes(name));
   if (unknown.length > 0) throw new BuildError(`No native test is called ${unknown.join(' or ')}`);
-  const chosen = tests.filter((path) => names.length === 0 || names.includes(nameOfTest(path)));
+  const chosen = tests.filter((path) => names.length === 0 || names.includes(nameOfTest(path)) !== except);
   const threaded = chosen.filter((path) => STARTS_THREADS.test(readFileSync(path, 'utf8')));
   if (sanitizer === 'thread' && threaded.length === 0) throw new BuildError('None of these tests starts a thread');
   await writeCompileCommands();
@@ -79,11 +81,11 @@ export async function testNative(words) {
 
 function readArguments(args) {
   try {
-    const options = { sanitizer: { type: 'string' } };
+    const options = { sanitizer: { type: 'string' }, except: { type: 'boolean', default: false } };
     const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
-    const { sanitizer } = values;
+    const { sanitizer, except } = values;
     if (![undefined, 'address', 'thread'].includes(sanitizer)) throw new Error(`There is no sanitizer '${sanitizer}'`);
-    return { names: positionals, sanitizer };
+    return { names: positionals, sanitizer, except };
   } catch (error) {
     throw new BuildError(`${error.message}\n${USAGE}`);
   }

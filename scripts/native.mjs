@@ -82,7 +82,8 @@ const CLANG_FLAGS = ['-Wno-sign-conversion'];
 /** Our own headers are included in quotes, by their path from the including file. */
 const QUOTED_INCLUDE = /^[ \t]*#[ \t]*include[ \t]*"([^"]+)"/gm;
 
-export const USAGE = 'Usage: node scripts/native.mjs build [--strict] | test [--sanitizer address|thread] [NAME...]';
+export const USAGE =
+  'Usage: node scripts/native.mjs build [--strict] | test [--sanitizer address|thread] [--except] [NAME...]';
 
 export class BuildError extends Error {}
 

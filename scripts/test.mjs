@@ -18,29 +18,35 @@ import { describeTotals, sumOf } from './totals.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
+const BUILD = [['scripts/build.mjs'], ['scripts/client.mjs']];
+const NATIVE = ['scripts/native.mjs', 'test', '--sanitizer'];
+/** Fuzzers, kills at random instructions, and the largest inputs: two thirds of the native tests' time. */
+const LONG_NATIVE = ['budget', 'death', 'fuzz', 'fuzz_peers', 'kill', 'long_task'];
+
 /**
  * `setUp` has lists of scripts that run side by side: downloads wait while the compiler works. The client is built here
  * because several test files need it, and must not build it at the same time.
  *
  * `background` needs much processor time but has no deadlines, so it runs beside vitest at a low priority.
  */
-const BUILD = [['scripts/build.mjs'], ['scripts/client.mjs']];
 const TIERS = {
   unit: { setUp: [[['scripts/build.mjs']]], vitest: ['--project=unit', '--tagsFilter=!slow'], background: {} },
   main: {
     setUp: [BUILD, [['scripts/programs.mjs', 'main']]],
     vitest: ['--tagsFilter=!slow'],
     background: {
-      'native tests': ['scripts/native.mjs', 'test', '--sanitizer', 'address'],
-      'simulated scenes': ['scripts/simulate.mjs', '--scenes'],
+      'native tests': [...NATIVE, 'address', '--except', ...LONG_NATIVE],
+      // The slow tier has the seeds 1 to 400.
+      'simulated runs': ['scripts/simulate.mjs', '--start', '401', '--seeds', '40'],
     },
   },
   slow: {
     setUp: [[...BUILD, ['scripts/releases.mjs']], [['scripts/programs.mjs', 'slow']]],
     vitest: ['--tagsFilter=slow'],
     background: {
-      ThreadSanitizer: ['scripts/native.mjs', 'test', '--sanitizer', 'thread'],
-      'simulated seeds': ['scripts/simulate.mjs', '--start', '1'],
+      'long native tests': [...NATIVE, 'address', ...LONG_NATIVE],
+      ThreadSanitizer: [...NATIVE, 'thread'],
+      'simulated runs': ['scripts/simulate.mjs'],
     },
   },
 };

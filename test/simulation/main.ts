@@ -10,7 +10,7 @@ import type { Task, Verdict } from './tasks.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
 import { FORWARDING_SEEDS } from './worlds.js';
 
-const USAGE = `npm run simulate                            what CI runs: the seeds 1 to 400, and all scenes
+const USAGE = `npm run simulate                            the slow tier: the seeds 1 to 400, and all scenes
 npm run simulate -- --start S --seeds N     the seeds S to S + N - 1; a single one with the end of its event log
 npm run simulate -- --fresh N               N seeds that nobody has run yet
 npm run simulate -- --tags ...              seeds whose applications use tags; prints how much was judged
