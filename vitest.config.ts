@@ -2,8 +2,8 @@
  * Two groups of tests, one after the other: unit tests, and then integration tests, which start daemons of their own.
  * Each runs about as many files at once as there are cores.
  *
- * scripts/test.mjs names a tier in HENGE_TIER, and chooses the tests by the tag `slow`. Files without a test of the tier
- * are left out here, since loading a file costs half a second.
+ * scripts/test.mjs names a tier in HENGE_TIER, and chooses the tests by the tag `slow`. Files without a test of the
+ * tier are left out here, since loading a file costs half a second.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -40,7 +40,7 @@ export default defineConfig({
           name: 'unit',
           include: filesIn('test/unit', 'test/simulation'),
           tags,
-          // For tests that hang: a property over many slot tables takes seconds, and ten times as long on a busy machine.
+          // For tests that hang: a property over many slot tables takes seconds, far more on a busy machine.
           testTimeout: 120_000,
           maxWorkers: WORKERS,
           // A process for each file would load the same modules again, which takes longer than most of the files.
