@@ -1,6 +1,17 @@
 #include "admission.h"
 
+#include <algorithm>
+
 namespace henge {
+
+namespace {
+
+bool refuse(Answer* answer, protocol::Status status) {
+  answer->status = status;
+  return false;
+}
+
+}  // namespace
 
 bool Admission::mayReadOther(const Operation& operation, Answer* answer) const {
   const Slot& word = view_.slots[operation.slot];
@@ -10,7 +21,7 @@ bool Admission::mayReadOther(const Operation& operation, Answer* answer) const {
   const bool isDetached = (word.flags & SlotFlag::DETACHED) != 0;
   const bool isLeader = state == SlotState::PRIMARY && !isDeposed;
   const bool isGiven = state == SlotState::PRIMARY && (word.flags & SlotFlag::GIVEN) != 0;
-  if (state == SlotState::NONE || isGiven) return refuse(answer, protocol::Status::MOVED);
+  if (state == SlotState::NONE || isGiven) return moved(answer, word);
   if (level == ReadLevel::NEAREST || level == ReadLevel::DEGRADED) {
     if (isLeader || (state == SlotState::REPLICA && !isDetached)) return true;
     const bool wasInSync = isDetached && (state == SlotState::REPLICA || state == SlotState::TAKING_OVER);
@@ -19,7 +30,7 @@ bool Admission::mayReadOther(const Operation& operation, Answer* answer) const {
     answer->hints |= wasInSync ? protocol::Hint::DEGRADED : protocol::Hint::DEGRADED | protocol::Hint::LACKING;
     return true;
   }
-  if (isCopy(state)) return refuse(answer, protocol::Status::MOVED);
+  if (isCopy(state)) return moved(answer, word);
   if (!isLeader) return refuse(answer, protocol::Status::NOT_READY);
   if (level != ReadLevel::QUORUM) return true;
   answer->rowLinkCount = static_cast<uint8_t>(copies_.linksUp(operation.slot, answer->rowLinks));
@@ -32,7 +43,7 @@ bool Admission::mayReadOther(const Operation& operation, Answer* answer) const {
 bool Admission::mayWriteOther(const Operation& operation, Answer* answer) const {
   const Slot& word = view_.slots[operation.slot];
   const auto state = static_cast<SlotState>(word.state);
-  if (!isLed(state) || (word.flags & SlotFlag::GIVEN) != 0) return refuse(answer, protocol::Status::MOVED);
+  if (!isLed(state) || (word.flags & SlotFlag::GIVEN) != 0) return moved(answer, word);
   constexpr uint8_t SHUT = SlotFlag::DEPOSED | SlotFlag::SEALED;
   const bool isReady = state == SlotState::PRIMARY && (word.flags & SHUT) == 0 && !store_.memory().isFenced();
   if (!isReady) return refuse(answer, protocol::Status::NOT_READY);
@@ -43,12 +54,12 @@ bool Admission::mayWriteOther(const Operation& operation, Answer* answer) const 
   return canSucceed ? true : refuse(answer, protocol::Status::NOT_READY);
 }
 
-bool Admission::refuse(Answer* answer, protocol::Status status) const {
-  answer->status = status;
-  if (status != protocol::Status::MOVED) return false;
-  answer->epoch = view_.header->epoch.load(std::memory_order_relaxed);
+// Names the slot's epoch, which is ahead of the store's during an installation. A client pays for repeated redirects
+// in an epoch that it knows from its budget of retries, and would fail its calls when that is spent.
+bool Admission::moved(Answer* answer, const Slot& word) const {
+  answer->epoch = std::max(word.epoch, view_.header->epoch.load(std::memory_order_relaxed));
   store_.counters().moved++;
-  return false;
+  return refuse(answer, protocol::Status::MOVED);
 }
 
 }  // namespace henge

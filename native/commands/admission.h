@@ -30,7 +30,7 @@ class Admission {
  private:
   bool mayReadOther(const Operation& operation, Answer* answer) const;
   bool mayWriteOther(const Operation& operation, Answer* answer) const;
-  bool refuse(Answer* answer, protocol::Status status) const;
+  bool moved(Answer* answer, const Slot& word) const;
 
   Store& store_;
   View& view_;

@@ -192,6 +192,15 @@ TEST("requests for a slot of another node are answered with MOVED") {
   CHECK(world.act(Opcode::GET, "key").status == Status::MOVED);
 }
 
+TEST("during an installation, MOVED names the epoch in which the slot has moved") {
+  World world;
+  CHECK(henge::install(*world.memory, rows::epochOf(protocol::SLOTS, 7, 1, "2").installation()));
+  // The store's own epoch is raised after the last slot's.
+  world.memory->view().header->epoch.store(6);
+  CHECK(world.set("key", "value").epoch == 7);
+  CHECK(world.act(Opcode::GET, "key").epoch == 7);
+}
+
 TEST("a million overwrites of ten times the memory's size stay within the memory") {
   World world(16 << 20);
   std::map<std::string, std::string> last;
