@@ -47,7 +47,7 @@ const isWhole = (line: LogLine): boolean =>
   (line.away as unknown[]).length + (line.returning as unknown[]).length === 0;
 
 async function losesNothing(cluster: TestCluster, loseRegistry: () => Promise<void>): Promise<void> {
-  const client = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 10_000 });
+  const client = await Henge.connect({ seeds: cluster.seeds });
   await Promise.all(keys.map((key, index) => client.set(key, index, { ack: 'quorum' })));
   const config = await cluster.record('config');
   const reader = new Reader(client);
