@@ -54,8 +54,8 @@ bool Admission::mayWriteOther(const Operation& operation, Answer* answer) const 
   return canSucceed ? true : refuse(answer, protocol::Status::NOT_READY);
 }
 
-// Names the slot's epoch, which is ahead of the store's during an installation. A client pays for repeated redirects
-// in an epoch that it knows from its budget of retries, and would fail its calls when that is spent.
+// Names the slot's epoch, which is ahead of the store's during an installation. With the older epoch, repeated
+// redirects would use up the client's retry budget, and its calls would fail.
 bool Admission::moved(Answer* answer, const Slot& word) const {
   answer->epoch = std::max(word.epoch, view_.header->epoch.load(std::memory_order_relaxed));
   store_.counters().moved++;
