@@ -6,8 +6,8 @@
  * sentence goes to standard error), and quietly with status 1 by throwing `NOTHING`.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { FORWARD_MODES, type ForwardMode } from '../client/forward-mode.js';
-import { locationOf } from '../client/seeds.js';
+import { FORWARD_MODES, type ForwardMode } from '../client/connection/forward-mode.js';
+import { locationOf } from '../client/connection/seeds.js';
 import { parseSize, parseDuration as parseTime, sizeAdvice, ungrouped } from '../daemon/config/units.js';
 
 /** The command could not do what was asked. The message is one sentence for a person. */

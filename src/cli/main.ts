@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /** The `henge` command: runs one of subcommands.ts. command.ts says how they end. */
 import { Command, CommanderError } from 'commander';
-import { withoutPassword } from '../client/arguments.js';
+import { withoutPassword } from '../client/base/arguments.js';
 import { harmless } from '../daemon/json.js';
 import { surviveClosedTerminal } from '../daemon/system/closed-terminal.js';
 import { COMMIT, VERSION } from '../daemon/version.js';

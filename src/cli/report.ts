@@ -4,7 +4,7 @@
  * The slots are computed from the topology, as every client does; the figures come from each node's STATS.
  */
 import type { Henge, Member, Topology } from '../client/index.js';
-import { Routes } from '../client/routes/router.js';
+import { Routes } from '../client/routing/router.js';
 import { OPERATIONS } from '../daemon/telemetry/history.js';
 import { NO_NODE, SLOTS, slotOf } from '../ring/index.js';
 

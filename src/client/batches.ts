@@ -1,8 +1,8 @@
 /** Calls with many keys: they send one request per key, all pipelined. */
 
-import { shown } from './arguments.js';
-import { wrongArgument } from './errors.js';
-import type { Fleet } from './routes/fleet.js';
+import { shown } from './base/arguments.js';
+import { wrongArgument } from './base/errors.js';
+import type { Fleet } from './routing/fleet.js';
 
 /** Most requests that one getMany, setMany or deleteMany has in flight: enough to fill every node's pipeline. */
 const MANY_IN_FLIGHT_MAX = 4_096;

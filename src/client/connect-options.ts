@@ -1,8 +1,8 @@
 /** The options of a client as users write them. options.ts checks them and fills in the defaults. */
 
-import type { ForwardMode } from './forward-mode.js';
-import type { TlsOptions } from './node/secure.js';
-import type { ValueOptions } from './values/settings.js';
+import type { ValueOptions } from './codec/settings.js';
+import type { ForwardMode } from './connection/forward-mode.js';
+import type { TlsOptions } from './connection/secure.js';
 
 /**
  * Time to live: milliseconds, as a number or as digits ('60000'), or text with units: '500ms', '90s', '5 min', '1h30m',

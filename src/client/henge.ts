@@ -2,11 +2,13 @@
 
 import { EventEmitter } from 'node:events';
 import { Opcode, type ResponseFrame } from '../protocol/index.js';
+import { deprecate } from './base/deprecation.js';
+import type { HengeError } from './base/errors.js';
 import { type Draft, rawDraft } from './calls/call.js';
 import { KeyOrder } from './calls/key-order.js';
-import { deprecate } from './deprecation.js';
-import type { HengeError } from './errors.js';
 import { Keyspace } from './keyspace.js';
+import { Flights } from './loading/flight.js';
+import { Near, type NearCounts } from './near/near.js';
 import {
   type CallOptions,
   type ClientSettings,
@@ -16,15 +18,13 @@ import {
   optionsOf,
   settingsOf,
 } from './options.js';
-import { Fleet, type FleetEvents } from './routes/fleet.js';
-import { checkHealth, type Health } from './routes/health-check.js';
-import type { Topology } from './routes/router.js';
+import { Fleet, type FleetEvents } from './routing/fleet.js';
+import { checkHealth, type Health } from './routing/health-check.js';
+import type { Topology } from './routing/router.js';
+import { Opener } from './tags/opener.js';
 import { Tags } from './tags/tags.js';
 import { announceCommands } from './telemetry/commands.js';
 import { type CallCounts, CallMeter } from './telemetry/metrics.js';
-import { Flights } from './values/flight.js';
-import { Near, type NearCounts } from './values/near.js';
-import { Opener } from './values/opener.js';
 
 /** Events that a client emits. There is no 'error' event: errors reject the calls they belong to. */
 export interface HengeEvents {

@@ -1,12 +1,15 @@
 /** The client's public API. */
 export type { Version } from '../protocol/index.js';
+export { HengeError, type HengeErrorCode } from './base/errors.js';
 export type { Count, Entry } from './calls/answer.js';
-export { HengeError, type HengeErrorCode } from './errors.js';
-export type { ForwardMode } from './forward-mode.js';
+export type { StoredClass } from './codec/classes.js';
+export type { CompressionMethod } from './codec/compression.js';
+export type { ForwardMode } from './connection/forward-mode.js';
+export type { Pem, TlsOptions } from './connection/secure.js';
 export { Henge, type HengeEvents, type HengeMetrics } from './henge.js';
 export type { Keyspace } from './keyspace.js';
 export type { ByteSource } from './large/write-stream.js';
-export type { Pem, TlsOptions } from './node/secure.js';
+export type { Loader } from './loading/flight.js';
 export type {
   AckLevel,
   CallOptions,
@@ -24,13 +27,10 @@ export type {
   Ttl,
   WriteOptions,
 } from './options.js';
-export type { Health } from './routes/health-check.js';
-export type { RouteMember as Member, Topology } from './routes/router.js';
+export type { Health } from './routing/health-check.js';
+export type { RouteMember as Member, Topology } from './routing/router.js';
 export type { EntryOptions, GetOptions, InvalidateOptions } from './tags/call-options.js';
 export { type Stamp, timeOfStamp } from './tags/options.js';
 export type { HengeCommand } from './telemetry/commands.js';
 export type { CallCounts } from './telemetry/metrics.js';
-export type { StoredClass } from './values/classes.js';
-export type { CompressionMethod } from './values/compression.js';
-export type { Loader } from './values/flight.js';
-export type { KeyEvent } from './watch.js';
+export type { KeyEvent } from './watch/watch.js';

@@ -7,7 +7,8 @@
  */
 
 import { Encoding, Opcode, RequestFlag, type Version } from '../protocol/index.js';
-import { checkOptions } from './arguments.js';
+import { checkOptions } from './base/arguments.js';
+import { HengeError, wrongArgument } from './base/errors.js';
 import { countOf, entriesOf, inBatches, laidOver, pairOf, type ValuesByKey } from './batches.js';
 import { type Count, type Entry, type Kept, safeNumber } from './calls/answer.js';
 import { AnswerKind, type Draft } from './calls/call.js';
@@ -21,11 +22,12 @@ import {
   putVersion,
   TTL_AT,
 } from './calls/extras.js';
-import { clearWithChunks } from './clear.js';
-import { HengeError, wrongArgument } from './errors.js';
+import { encodeValue, kindOf } from './codec/codec.js';
+import { checkKey, joinKeys } from './connection/frame-writer.js';
 import { getStream, type Space, setStream } from './large/calls.js';
 import type { ByteSource } from './large/write-stream.js';
-import { checkKey, joinKeys } from './node/frame-writer.js';
+import type { Flights, Loader } from './loading/flight.js';
+import { isForNear, type Near } from './near/near.js';
 import {
   ackFlags,
   type CallOptions,
@@ -49,16 +51,14 @@ import {
   type WriteOptions,
 } from './options.js';
 import { Requests, type Shared } from './requests.js';
-import type { Fleet } from './routes/fleet.js';
+import type { Fleet } from './routing/fleet.js';
+import { clearWithChunks } from './scan/clear.js';
+import { type FoundKey, pairsOf, scanAll, skipHash } from './scan/walk.js';
 import type { EntryOptions, GetOptions, InvalidateOptions } from './tags/call-options.js';
 import { invalidateTags, takeStamp } from './tags/calls.js';
 import { isTagged, type Stamp } from './tags/options.js';
 import { setTagged } from './tags/tagged-set.js';
-import { encodeValue, kindOf } from './values/codec.js';
-import type { Flights, Loader } from './values/flight.js';
-import { isForNear, type Near } from './values/near.js';
-import { type FoundKey, pairsOf, scanAll, skipHash } from './walk.js';
-import { type KeyEvent, KeyWatch } from './watch.js';
+import { type KeyEvent, KeyWatch } from './watch/watch.js';
 
 /** The methods on keys that a client and its namespaces have. A missing key is undefined, never an error. */
 export class Keyspace {

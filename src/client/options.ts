@@ -1,19 +1,19 @@
 /** Options of a client and of single calls, with their defaults and checks. */
 
 import { isVersion, Limit, type Version } from '../protocol/index.js';
-import { parseAddressMap } from './address-map.js';
-import { checkOptions, shown, warnOfSurplus } from './arguments.js';
+import { checkOptions, shown, warnOfSurplus } from './base/arguments.js';
+import { millisecondsOf } from './base/duration.js';
+import { wrongArgument } from './base/errors.js';
+import type { Compression } from './codec/compression.js';
+import { valueSettingsOf } from './codec/settings.js';
 import type { AckLevel, ConnectOptions, ReadLevel, Ttl } from './connect-options.js';
-import { millisecondsOf } from './duration.js';
-import { wrongArgument } from './errors.js';
-import { parseForward } from './forward-mode.js';
+import { parseAddressMap } from './connection/address-map.js';
+import { Credentials } from './connection/credentials.js';
+import { parseForward } from './connection/forward-mode.js';
+import { dialOf } from './connection/secure.js';
+import { type ClusterLocation, isUrl, locationIn, SEEDS_DEFAULT } from './connection/seeds.js';
 import { largeSettingsOf } from './large/settings.js';
-import { Credentials } from './node/credentials.js';
-import { dialOf } from './node/secure.js';
-import { type ClusterLocation, isUrl, locationIn, SEEDS_DEFAULT } from './seeds.js';
 import type { StampOptions, TagOptions } from './tags/options.js';
-import type { Compression } from './values/compression.js';
-import { valueSettingsOf } from './values/settings.js';
 
 export type { AckLevel, ConnectOptions, ReadLevel, Ttl };
 

@@ -4,11 +4,12 @@
  */
 
 import { Opcode, RequestFlag } from '../protocol/index.js';
-import { abortable, abortError } from './abort.js';
+import { abortable, abortError } from './base/abort.js';
 import type { Kept, Lease } from './calls/answer.js';
 import { AnswerKind, copyOfDraft, Draft, type Found, isWrite } from './calls/call.js';
 import type { KeyOrder } from './calls/key-order.js';
-import { checkKey, joinKeys } from './node/frame-writer.js';
+import { checkKey, joinKeys } from './connection/frame-writer.js';
+import { isForNear, type Near } from './near/near.js';
 import {
   ackFlags,
   type CallOptions,
@@ -19,13 +20,12 @@ import {
   readFlags,
   type WriteOptions,
 } from './options.js';
-import type { Fleet } from './routes/fleet.js';
+import type { Fleet } from './routing/fleet.js';
 import { ENTRY_OPTIONS, type EntryOptions, GET_OPTIONS } from './tags/call-options.js';
+import { askingOf, type Opener, type Opening } from './tags/opener.js';
 import { parseTags } from './tags/options.js';
+import { Reviver, type Sender } from './tags/reviver.js';
 import type { Tags } from './tags/tags.js';
-import { isForNear, type Near } from './values/near.js';
-import { askingOf, type Opener, type Opening } from './values/opener.js';
-import { Reviver, type Sender } from './values/reviver.js';
 
 /** The reads and loads of getOrSet, which a write outdates. */
 interface Outdated {

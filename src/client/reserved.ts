@@ -6,7 +6,7 @@
  */
 
 import { crc16 } from '../ring/index.js';
-import { joinKeys } from './node/frame-writer.js';
+import { joinKeys } from './connection/frame-writer.js';
 import type { Key } from './options.js';
 
 const MARK = '\0henge:';

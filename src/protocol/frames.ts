@@ -1,6 +1,6 @@
 /**
  * Whole frames, built and read one at a time: for what is rare (hello, topology, tests, tools). The client's hot path
- * writes and reads the same layouts in place (src/client/node/pipeline.ts).
+ * writes and reads the same layouts in place (src/client/connection/pipeline.ts).
  */
 import { REQUEST_HEADER_BYTES, RESPONSE_HEADER_BYTES } from './spec.js';
 

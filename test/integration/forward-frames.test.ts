@@ -1,6 +1,6 @@
 /** FORWARD as docs/protocol.md describes it, sent frame by frame to real nodes. */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { Credentials } from '../../src/client/node/credentials.js';
+import { Credentials } from '../../src/client/connection/credentials.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { Opcode, Status } from '../../src/protocol/index.js';
 import { TestCluster } from '../support/cluster.js';

@@ -70,7 +70,7 @@ test("the client's page names every method and option of the reference", () => {
 });
 
 test('every error code is explained', () => {
-  const codes = matchesOf(read('src/client/errors.ts'), /^ {2}([A-Z_]+): (?:true|false),$/gm);
+  const codes = matchesOf(read('src/client/base/errors.ts'), /^ {2}([A-Z_]+): (?:true|false),$/gm);
   expect(codes).toContain('DEADLINE');
   expect(codes.filter((code) => !read('docs/errors.md').includes(`\`${code}\``))).toEqual([]);
 });

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket, type TcpNetConnectOpts } from 'node:net';
-import { Fleet } from '../../src/client/routes/fleet.js';
+import { Fleet } from '../../src/client/routing/fleet.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 
 interface Passage {

@@ -3,7 +3,7 @@
  * all.
  */
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
-import { type Credentials, introduce } from '../../src/client/node/credentials.js';
+import { type Credentials, introduce } from '../../src/client/connection/credentials.js';
 import {
   frameBytes,
   Opcode,

@@ -1,9 +1,9 @@
 /** Clients outside their cluster's network, and the load balancers and mapped ports through which they get in. */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { endpointOf } from '../../src/client/address.js';
-import type { Dial } from '../../src/client/node/secure.js';
-import { Fleet } from '../../src/client/routes/fleet.js';
+import { endpointOf } from '../../src/client/base/address.js';
+import type { Dial } from '../../src/client/connection/secure.js';
+import { Fleet } from '../../src/client/routing/fleet.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 
 export interface Passage extends Disposable {

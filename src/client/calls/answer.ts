@@ -14,7 +14,7 @@ import {
   VERSION_BYTES,
   type Version,
 } from '../../protocol/index.js';
-import { HengeError, type HengeErrorCode } from '../errors.js';
+import { HengeError, type HengeErrorCode } from '../base/errors.js';
 import {
   decodeBigint,
   decodeValueSoon,
@@ -22,7 +22,7 @@ import {
   type Freshness,
   isWrapped,
   valueIfFresh,
-} from '../values/codec.js';
+} from '../codec/codec.js';
 import { AnswerKind, type Call, type Found, ReadFlag } from './call.js';
 import type { CopyAnswer } from './copy-read.js';
 

@@ -65,7 +65,7 @@ export interface Reading {
   readonly deadlineAt: number;
 }
 
-/** Makes the result of a read whose value is wrapped (values/opener.ts). */
+/** Makes the result of a read whose value is wrapped (tags/opener.ts). */
 export interface Unwrapper {
   open(found: Found, reading: Reading): unknown;
 }

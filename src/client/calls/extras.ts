@@ -1,9 +1,9 @@
 /** Writes a call's options into the request's extras, its fixed fields. */
 
 import { Encoding, RequestFlag, type Version, writeVersion } from '../../protocol/index.js';
-import { shown } from '../arguments.js';
-import { deprecate } from '../deprecation.js';
-import { wrongArgument } from '../errors.js';
+import { shown } from '../base/arguments.js';
+import { deprecate } from '../base/deprecation.js';
+import { wrongArgument } from '../base/errors.js';
 import {
   type CreateOptions,
   type IncrementOptions,

@@ -8,7 +8,7 @@
 
 import { Status } from '../../protocol/index.js';
 import { type Slot, slotOf } from '../../ring/index.js';
-import { HengeError } from '../errors.js';
+import { HengeError } from '../base/errors.js';
 import type { Call } from './call.js';
 
 /** Most requests that wait, as many as one node may have in flight. Further ones fail with QUEUE_FULL. */

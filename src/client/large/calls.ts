@@ -1,16 +1,16 @@
 /** `setStream` and `getStream` of a keyspace: their arguments, and their ordinary write or read of the key. */
 
 import { RequestFlag } from '../../protocol/index.js';
-import { abortable, abortError } from '../abort.js';
+import { abortable, abortError } from '../base/abort.js';
 import { AnswerKind, Draft } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
-import { checkKey, joinKeys } from '../node/frame-writer.js';
+import type { Encoded } from '../codec/codec.js';
+import { checkKey, joinKeys } from '../connection/frame-writer.js';
 import { ackFlags, deadlineOf, type Key, readFlags, SET_OPTIONS, type SetOptions } from '../options.js';
 import type { Requests, Shared } from '../requests.js';
 import { GET_OPTIONS, type GetOptions } from '../tags/call-options.js';
 import { takeStamp } from '../tags/calls.js';
 import { momentOf, parseTags } from '../tags/options.js';
-import type { Encoded } from '../values/codec.js';
 import type { Stored } from './layout.js';
 import { readStream } from './read-stream.js';
 import { type ByteSource, writeStream } from './write-stream.js';

@@ -5,9 +5,9 @@
  */
 
 import { Encoding, RequestFlag } from '../../protocol/index.js';
+import { HengeError } from '../base/errors.js';
 import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
 import { TTL_AT } from '../calls/extras.js';
-import { HengeError } from '../errors.js';
 import type { Chunks, Job, Present } from './chunks.js';
 import { encodeHead } from './head.js';
 import { peel } from './layout.js';

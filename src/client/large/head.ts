@@ -9,7 +9,7 @@
  */
 
 import { Encoding } from '../../protocol/index.js';
-import { HengeError } from '../errors.js';
+import { HengeError } from '../base/errors.js';
 import { CHUNKS_MAX, LARGE_BYTES_MAX } from './settings.js';
 
 export const ID_BYTES = 16;

@@ -5,7 +5,7 @@
  * empty: then the whole key is hashed.
  */
 
-import { joinKeys } from '../node/frame-writer.js';
+import { joinKeys } from '../connection/frame-writer.js';
 import type { Key } from '../options.js';
 import { reservedKey } from '../reserved.js';
 import type { Head } from './head.js';

@@ -8,10 +8,10 @@
  */
 
 import { Encoding, Limit, Opcode, RequestFlag } from '../../protocol/index.js';
+import { HengeError } from '../base/errors.js';
 import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
-import { HengeError } from '../errors.js';
+import type { Encoded } from '../codec/codec.js';
 import type { Key } from '../options.js';
-import type { Encoded } from '../values/codec.js';
 import { Chunks, type Job, type Target } from './chunks.js';
 import { commit } from './commit.js';
 import { readInto } from './download.js';

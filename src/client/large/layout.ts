@@ -1,8 +1,8 @@
 /** The parts of a stored value: its tags and its freshness stay with the head, and the rest goes into chunks. */
 
 import { Encoding } from '../../protocol/index.js';
+import { type Encoded, FRESHNESS_BYTES, freshUntilOf, innerEncodingOf } from '../codec/codec.js';
 import { envelopeBytesOf } from '../tags/envelope.js';
-import { type Encoded, FRESHNESS_BYTES, freshUntilOf, innerEncodingOf } from '../values/codec.js';
 import type { Head } from './head.js';
 
 export interface Stored extends Encoded {

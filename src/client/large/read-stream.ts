@@ -3,9 +3,9 @@
 import { pipeline, Readable } from 'node:stream';
 import { createBrotliDecompress, createInflate } from 'node:zlib';
 import { Encoding } from '../../protocol/index.js';
-import { abortable, abortError } from '../abort.js';
-import { HengeError } from '../errors.js';
-import { isDeflate } from '../values/compression.js';
+import { abortable, abortError } from '../base/abort.js';
+import { HengeError } from '../base/errors.js';
+import { isDeflate } from '../codec/compression.js';
 import type { Job } from './chunks.js';
 import { chunksOf } from './download.js';
 import { decodeHead, type Head } from './head.js';

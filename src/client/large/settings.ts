@@ -1,7 +1,7 @@
 /** The option `largeValues`, and the limits of a large value. */
 
-import { checkOptions, shown } from '../arguments.js';
-import { HengeError, wrongArgument } from '../errors.js';
+import { checkOptions, shown } from '../base/arguments.js';
+import { HengeError, wrongArgument } from '../base/errors.js';
 
 /** The most that `largeValues.bytesMax` may allow, and that a reader accepts. */
 export const LARGE_BYTES_MAX = 1_073_741_824;

@@ -9,7 +9,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { Limit } from '../../protocol/index.js';
-import { HengeError } from '../errors.js';
+import { HengeError } from '../base/errors.js';
 import type { Chunks, Job } from './chunks.js';
 import { chunkCountOf, type Head, ID_BYTES } from './head.js';
 import { chunkKeyOf, hasHashTag } from './keys.js';

@@ -1,10 +1,10 @@
 /** `setStream`: cuts a source into chunks, and reads it no faster than the nodes take them. */
 
 import { Encoding } from '../../protocol/index.js';
-import { abortable, abortError } from '../abort.js';
-import { shown } from '../arguments.js';
-import { wrongArgument } from '../errors.js';
-import type { Encoded } from '../values/codec.js';
+import { abortable, abortError } from '../base/abort.js';
+import { shown } from '../base/arguments.js';
+import { wrongArgument } from '../base/errors.js';
+import type { Encoded } from '../codec/codec.js';
 import type { Job } from './chunks.js';
 import type { LargeValues } from './large-values.js';
 import { checkSize } from './settings.js';

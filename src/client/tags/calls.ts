@@ -1,8 +1,8 @@
 /** `invalidateTags` and `stamp` of a keyspace: their arguments, deadlines and signals. */
 
-import { abortable, abortError } from '../abort.js';
-import { checkOptions, shown } from '../arguments.js';
-import { wrongArgument } from '../errors.js';
+import { abortable, abortError } from '../base/abort.js';
+import { checkOptions, shown } from '../base/arguments.js';
+import { wrongArgument } from '../base/errors.js';
 import { type CallOptions, deadlineOf, parseTtl, type Ttl } from '../options.js';
 import type { Shared } from '../requests.js';
 import { INVALIDATE_OPTIONS, type InvalidateOptions, STAMP_OPTIONS } from './call-options.js';

@@ -5,7 +5,7 @@
  */
 
 import { Encoding } from '../../protocol/index.js';
-import { HengeError } from '../errors.js';
+import { HengeError } from '../base/errors.js';
 import { MOMENT_LENGTH } from './options.js';
 
 /** What a value is judged by. `scope` is the prefix of the namespace that the tags belong to. */

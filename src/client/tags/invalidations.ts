@@ -6,8 +6,8 @@
  * Each step ends at `quorum` before the next begins. In any other order a refill could store an old moment for good.
  */
 
+import { HengeError } from '../base/errors.js';
 import { ReadFlag } from '../calls/call.js';
-import { HengeError } from '../errors.js';
 import type { AckLevel } from '../options.js';
 import { type MarkerStore, msLeft } from './marker-store.js';
 import {

@@ -1,6 +1,6 @@
 /** The tags of one run of a loader: those of the call, those that the loader adds, and the moment before it began. */
 
-import { wrongArgument } from '../errors.js';
+import { wrongArgument } from '../base/errors.js';
 import type { Tagging } from './envelope.js';
 import { NEVER, parseTags } from './options.js';
 import type { Tags } from './tags.js';

@@ -1,13 +1,13 @@
 /** The requests for clocks and markers, and the levels that the cluster allows for them. Keys are whole. */
 
 import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
+import { HengeError } from '../base/errors.js';
 import type { Entry, Kept, Lease } from '../calls/answer.js';
 import { AnswerKind, copyOfDraft, Draft } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
-import { HengeError } from '../errors.js';
+import type { Near } from '../near/near.js';
 import { type AckLevel, ackFlags, type Key, type SetOptions } from '../options.js';
-import type { Fleet } from '../routes/fleet.js';
-import type { Near } from '../values/near.js';
+import type { Fleet } from '../routing/fleet.js';
 
 /**
  * - `enough`: a majority of a key's copies can answer.

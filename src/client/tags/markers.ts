@@ -9,8 +9,8 @@
 
 import type { Version } from '../../protocol/index.js';
 import { slotOf } from '../../ring/index.js';
+import { HengeError } from '../base/errors.js';
 import { ReadFlag } from '../calls/call.js';
-import { HengeError } from '../errors.js';
 import { reservedKey } from '../reserved.js';
 import type { MarkerStore } from './marker-store.js';
 import { MOMENT_LENGTH, NEVER } from './options.js';

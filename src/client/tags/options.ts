@@ -1,8 +1,8 @@
 /** Tags and stamps as callers give them: their types, limits and checks. */
 
 import { isVersion } from '../../protocol/index.js';
-import { shown } from '../arguments.js';
-import { wrongArgument } from '../errors.js';
+import { shown } from '../base/arguments.js';
+import { wrongArgument } from '../base/errors.js';
 
 declare const stampBrand: unique symbol;
 

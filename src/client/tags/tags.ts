@@ -1,10 +1,10 @@
 /** The tags of one client: judges values by their markers, takes stamps, and invalidates. */
 
+import { turns } from '../base/clock.js';
+import type { HengeError } from '../base/errors.js';
 import { type Call, ReadFlag } from '../calls/call.js';
-import { turns } from '../clock.js';
-import type { HengeError } from '../errors.js';
-import type { Fleet } from '../routes/fleet.js';
-import type { Near } from '../values/near.js';
+import type { Near } from '../near/near.js';
+import type { Fleet } from '../routing/fleet.js';
 import { Invalidations } from './invalidations.js';
 import { MarkerStore } from './marker-store.js';
 import { ALWAYS, clockKey, type Marker, Markers, markerOf, tagKey } from './markers.js';

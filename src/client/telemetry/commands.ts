@@ -7,8 +7,8 @@
  */
 
 import { tracingChannel } from 'node:diagnostics_channel';
+import { HengeError } from '../base/errors.js';
 import { entriesOf } from '../batches.js';
-import { HengeError } from '../errors.js';
 import { Keyspace } from '../keyspace.js';
 
 /** The context of a call. Subscribers get the same object in all events of the call. */

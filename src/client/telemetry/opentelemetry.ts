@@ -13,7 +13,7 @@ import {
   type TracerProvider,
   trace,
 } from '@opentelemetry/api';
-import { endpointOf } from '../address.js';
+import { endpointOf } from '../base/address.js';
 import { errorTypeOf, type HengeCommand, watchCommands } from './commands.js';
 
 /** Where `instrument` sends spans and metrics. */

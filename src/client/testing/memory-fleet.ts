@@ -4,15 +4,15 @@
  */
 
 import { readRequest } from '../../protocol/index.js';
+import { closedError, HengeError, type HengeErrorCode } from '../base/errors.js';
 import { answerWith } from '../calls/answer.js';
 import { Call, Chunk, type Draft, isWrite } from '../calls/call.js';
-import { closedError, HengeError, type HengeErrorCode } from '../errors.js';
-import { roomFor, writeFrame } from '../node/frame-writer.js';
+import { roomFor, writeFrame } from '../connection/frame-writer.js';
+import { Near } from '../near/near.js';
 import type { ClientSettings } from '../options.js';
-import { Fleet, type FleetEvents } from '../routes/fleet.js';
-import type { Topology } from '../routes/router.js';
-import { isFor, type Watchable, type Watcher } from '../routes/watches.js';
-import { Near } from '../values/near.js';
+import { Fleet, type FleetEvents } from '../routing/fleet.js';
+import type { Topology } from '../routing/router.js';
+import { isFor, type Watchable, type Watcher } from '../routing/watches.js';
 import { type Listener, MemoryNode } from './memory-node.js';
 
 const NAME = 'fake';

@@ -4,7 +4,7 @@
  */
 import { on } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { introduce } from '../../client/node/credentials.js';
+import { introduce } from '../../client/connection/credentials.js';
 import type { NodeRole } from '../../cluster/index.js';
 import { frameBytes, type ResponseFrame, Role, readResponse, reasonOf, Status } from '../../protocol/index.js';
 import type { NativeCertificates, NativeTlsStream } from '../../store/index.js';

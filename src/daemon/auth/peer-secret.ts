@@ -4,7 +4,7 @@
  * nodes. So a proof is good for one connection, one direction and these two nodes only.
  */
 import { createHmac } from 'node:crypto';
-import { Credentials } from '../../client/node/credentials.js';
+import { Credentials } from '../../client/connection/credentials.js';
 import {
   type Conversation,
   freshNonce,

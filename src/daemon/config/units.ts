@@ -1,6 +1,6 @@
 /** How sizes, durations and addresses are written by people: `512mb`, `90s`, `127.0.0.1:7411`. */
 import { isIPv6 } from 'node:net';
-import { millisecondsOf } from '../../client/duration.js';
+import { millisecondsOf } from '../../client/base/duration.js';
 
 /** Two thousand in some countries, and a little over two in others. */
 const AMBIGUOUS = /^[1-9]\d{0,2}\.\d{3}$/;

@@ -5,7 +5,7 @@
  * The process may stand still, as in a long garbage collection. Its timers and whatever arrives for it then wait. When
  * it goes on, due timers come first, as in Node.
  */
-import { turns } from '../../../src/client/clock.js';
+import { turns } from '../../../src/client/base/clock.js';
 import type { Event, Schedule } from './schedule.js';
 
 type Callback = (...values: unknown[]) => void;

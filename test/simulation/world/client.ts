@@ -2,8 +2,8 @@
 import { AnswerKind, copyOfDraft, type Draft } from '../../../src/client/calls/call.js';
 import { Henge, HengeError } from '../../../src/client/index.js';
 import type { ClientSettings } from '../../../src/client/options.js';
-import { Fleet, type FleetEvents } from '../../../src/client/routes/fleet.js';
-import { askForStep, nodesOf } from '../../../src/client/walk.js';
+import { Fleet, type FleetEvents } from '../../../src/client/routing/fleet.js';
+import { askForStep, nodesOf } from '../../../src/client/scan/walk.js';
 import { Opcode, RequestFlag } from '../../../src/protocol/index.js';
 import { Application } from './application.js';
 import { BALANCER, routesOf } from './balancer.js';

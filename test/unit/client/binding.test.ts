@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { expect, it } from 'vitest';
-import { bindingOf } from '../../../src/client/node/binding.js';
-import { Credentials, introduce } from '../../../src/client/node/credentials.js';
+import { bindingOf } from '../../../src/client/connection/binding.js';
+import { Credentials, introduce } from '../../../src/client/connection/credentials.js';
 import {
   CERTIFICATE_BINDING,
   challengeFeatures,

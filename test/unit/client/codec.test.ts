@@ -1,8 +1,8 @@
 import { deflateSync } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { HengeError } from '../../../src/client/errors.js';
-import { decodeValue, decodeWithFreshness, type Encoded, withFreshness } from '../../../src/client/values/codec.js';
+import { HengeError } from '../../../src/client/base/errors.js';
+import { decodeValue, decodeWithFreshness, type Encoded, withFreshness } from '../../../src/client/codec/codec.js';
 import { Encoding } from '../../../src/protocol/index.js';
 import { encodeAtOnce as encodeValue } from '../../support/encoded.js';
 import { forAll } from '../../support/for-all.js';

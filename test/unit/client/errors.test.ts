@@ -1,9 +1,9 @@
 import { expect, it, vi } from 'vitest';
-import { HengeError } from '../../../src/client/errors.js';
+import { HengeError } from '../../../src/client/base/errors.js';
 
 it('a HengeError is one for every copy of the module, as a hot reload makes them', async () => {
   vi.resetModules();
-  const { HengeError: Reloaded } = await import('../../../src/client/errors.js');
+  const { HengeError: Reloaded } = await import('../../../src/client/base/errors.js');
   expect(Reloaded).not.toBe(HengeError);
   expect(new HengeError('DEADLINE', 'too late') instanceof Reloaded).toBe(true);
   expect(new Reloaded('DEADLINE', 'too late') instanceof HengeError).toBe(true);

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { FrameReader } from '../../../src/client/node/frame-reader.js';
+import { FrameReader } from '../../../src/client/connection/frame-reader.js';
 import { type ResponseFrame, readResponse, responseFrame } from '../../../src/protocol/index.js';
 
 /** Feeds the stream in chunks of the given sizes (repeated), through one read buffer, as a socket does. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Breaker, Latencies } from '../../../src/client/node/health.js';
+import { Breaker, Latencies } from '../../../src/client/connection/health.js';
 
 const half = (): number => 0.5;
 

@@ -1,10 +1,10 @@
 /** Which keys a client keeps with `hotKeys` and with `near.prefixes`, and what it asks of nodes for them. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { momentAt } from '../../../src/client/base/moment.js';
+import { HotKeys } from '../../../src/client/hot-keys/hot-keys.js';
+import { Sketch } from '../../../src/client/hot-keys/sketch.js';
 import { type ConnectOptions, Henge } from '../../../src/client/index.js';
-import { momentAt } from '../../../src/client/moment.js';
 import { fakeHenge } from '../../../src/client/testing/index.js';
-import { HotKeys } from '../../../src/client/values/hot-keys.js';
-import { Sketch } from '../../../src/client/values/sketch.js';
 import { byteList, Opcode, Status } from '../../../src/protocol/index.js';
 import { errorOf, PORT, ReferenceServer } from '../../support/client-server.js';
 import { until, useSteadyTime } from '../../support/steady-time.js';

@@ -1,7 +1,7 @@
 /** Which values a client keeps in its near cache, and for how long. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Kept } from '../../../src/client/calls/answer.js';
-import { Near } from '../../../src/client/values/near.js';
+import { Near } from '../../../src/client/near/near.js';
 import { EventKind } from '../../../src/protocol/index.js';
 import { encodeAtOnce } from '../../support/encoded.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { HengeError } from '../../../src/client/errors.js';
+import { HengeError } from '../../../src/client/base/errors.js';
 import { type ConnectOptions, parseTtl, settingsOf, type Ttl } from '../../../src/client/options.js';
 
 const codeOf = (run: () => unknown): unknown => {

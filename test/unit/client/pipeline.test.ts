@@ -1,8 +1,8 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { SteadyClock } from '../../../src/client/base/clock.js';
 import { Draft } from '../../../src/client/calls/call.js';
-import { SteadyClock } from '../../../src/client/clock.js';
-import { Pipeline } from '../../../src/client/node/pipeline.js';
+import { Pipeline } from '../../../src/client/connection/pipeline.js';
 import { Opcode } from '../../../src/protocol/index.js';
 
 /** Longer than a pipeline may leave its socket unread before it writes. */
@@ -100,6 +100,6 @@ it("can be loaded where setImmediate is no global, as in Jest's jsdom", async ()
   vi.stubGlobal('setImmediate', undefined);
   onTestFinished(() => void vi.unstubAllGlobals());
   vi.resetModules();
-  const { rejectLater } = await import('../../../src/client/clock.js');
+  const { rejectLater } = await import('../../../src/client/base/clock.js');
   await expect(rejectLater(new Error('later'))).rejects.toThrow('later');
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parsePushed, parseTopology, Routes } from '../../../src/client/routes/router.js';
+import { parsePushed, parseTopology, Routes } from '../../../src/client/routing/router.js';
 import type { TopologyView } from '../../../src/cluster/index.js';
 import { NO_NODE, SLOTS, slotOf } from '../../../src/ring/index.js';
 import { withTables } from '../../support/tables.js';

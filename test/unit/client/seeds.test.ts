@@ -1,9 +1,9 @@
 /** Seeds and URLs as people pass them. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { millisecondsOf } from '../../../src/client/duration.js';
+import { millisecondsOf } from '../../../src/client/base/duration.js';
+import { locationOf } from '../../../src/client/connection/seeds.js';
 import { optionsOf, settingsOf } from '../../../src/client/options.js';
-import { locationOf } from '../../../src/client/seeds.js';
 import { fakeHenge } from '../../../src/client/testing/index.js';
 
 const errorOf = (...given: unknown[]): Error & { code?: string } => {

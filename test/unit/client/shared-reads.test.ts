@@ -2,8 +2,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Chunk, Draft } from '../../../src/client/calls/call.js';
 import { keyHashOf } from '../../../src/client/calls/shared-reads.js';
+import { writeFrame } from '../../../src/client/connection/frame-writer.js';
 import { type ConnectOptions, Henge } from '../../../src/client/index.js';
-import { writeFrame } from '../../../src/client/node/frame-writer.js';
 import { Opcode, RequestFlag, type RequestFrame, Status } from '../../../src/protocol/index.js';
 import { ReferenceCluster } from '../../support/client-cluster.js';
 import { errorOf, PORT, ReferenceServer } from '../../support/client-server.js';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { introduce } from '../../../src/client/node/credentials.js';
+import { introduce } from '../../../src/client/connection/credentials.js';
 import {
   type Agreement,
   FEATURES,

@@ -1,0 +1,84 @@
+/**
+ * Tells what kind of object a value is. `instanceof` is not enough: Jest runs tests in a `vm` context, where a Date
+ * from Node's own modules is no instance of the test's Date.
+ */
+
+import { types } from 'node:util';
+import { wrongArgument } from '../../base/errors.js';
+
+/** `view`: a typed array or DataView. `instance`: of any other class. */
+export type ObjectKind = 'plain' | 'instance' | 'view' | 'Date' | 'Map' | 'Set' | 'RegExp' | 'Error' | 'ArrayBuffer';
+
+/** The use of a `#private` field in a class's source, also after TypeScript, Babel, SWC or esbuild compiled it. */
+const PRIVATE_FIELD =
+  /\.#[\p{ID_Start}_$]|[\n;{]\s*#[\p{ID_Start}_$][\w$]*\s*[=;}]|_class_?private_?field|__private[GA]/iu;
+
+export function isPlainObject(value: unknown): value is Record<string, unknown> {
+  if (typeof value !== 'object' || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  if (prototype === Object.prototype || prototype === null) return true;
+  return Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype as object, 'isPrototypeOf');
+}
+
+/** The name of a built-in type; 'Object' for plain objects and for instances of an app's own classes. */
+export const tagOf = (value: object): string => Object.prototype.toString.call(value).slice('[object '.length, -1);
+
+export function objectKindOf(value: object): ObjectKind {
+  if (value instanceof Date) return 'Date';
+  if (ArrayBuffer.isView(value)) return 'view';
+  if (value instanceof Error) return 'Error';
+  if (Object.prototype.toString.call(value) === '[object Object]') return isPlainObject(value) ? 'plain' : 'instance';
+  // A proxy of a Map or Set passes only `instanceof`.
+  if (value instanceof Map || types.isMap(value)) return 'Map';
+  if (value instanceof Set || types.isSet(value)) return 'Set';
+  if (types.isDate(value)) return 'Date';
+  if (types.isRegExp(value)) return 'RegExp';
+  if (types.isNativeError(value)) return 'Error';
+  return types.isArrayBuffer(value) ? 'ArrayBuffer' : 'instance';
+}
+
+/** Whether the object is stored as the result of its toJSON. Built-in types are not, unless a subclass defines one. */
+export function hasToJson(value: object, kind: ObjectKind): value is { toJSON(): unknown } {
+  const { toJSON } = value as { toJSON?: unknown };
+  if (typeof toJSON !== 'function') return false;
+  if (kind === 'plain' || kind === 'instance') return true;
+  if (kind === 'Map' || toJSON === Buffer.prototype.toJSON || value.constructor?.name === kind) return false;
+  return kind !== 'Date' || toJSON !== prototypesOf(value).at(-2)?.toJSON;
+}
+
+/** @throws HengeError INVALID_ARGUMENT for an instance whose content is not in its properties */
+export function checkContent(value: object): void {
+  if (Symbol.toStringTag in value && types.isPromise(value)) {
+    throw wrongArgument('a promise cannot be stored: await it first');
+  }
+  const tag = tagOf(value);
+  const isBoxed = tag === 'String';
+  if (!isBoxed && Object.values(value).some((item) => typeof item !== 'function')) return;
+  if (tag === 'Object' && !hasHiddenContent(value)) return;
+  const name = tag === 'Object' ? `an instance of ${value.constructor?.name || 'a class'}` : tag;
+  const remedy = 'give it a toJSON, or register its class in the option classes';
+  throw wrongArgument(`${name} cannot be stored: it has no properties that could be read; ${remedy}`);
+}
+
+function hasHiddenContent(value: object): boolean {
+  return Reflect.ownKeys(value).length > Object.keys(value).length || prototypesOf(value).some(usesPrivateFields);
+}
+
+const privateFieldsByPrototype = new WeakMap<object, boolean>();
+
+/** Only the source of a class shows that it has private fields. */
+function usesPrivateFields(prototype: object): boolean {
+  const uses =
+    privateFieldsByPrototype.get(prototype) ??
+    Object.values(Object.getOwnPropertyDescriptors(prototype))
+      .flatMap((member) => [member.value, member.get])
+      .some((code) => typeof code === 'function' && PRIVATE_FIELD.test(Function.prototype.toString.call(code)));
+  privateFieldsByPrototype.set(prototype, uses);
+  return uses;
+}
+
+/** From the object's own prototype to Object.prototype. */
+function prototypesOf(value: object): Record<string, unknown>[] {
+  const prototype = Object.getPrototypeOf(value) as Record<string, unknown> | null;
+  return prototype === null ? [] : [prototype, ...prototypesOf(prototype)];
+}

@@ -1,0 +1,204 @@
+/**
+ * Turns a JavaScript value into MessagePack, in one pass. A part that would be read as something else gets a mark
+ * (marks.ts), and a part that cannot be stored is refused.
+ */
+
+import { shown } from '../../base/arguments.js';
+import { wrongArgument } from '../../base/errors.js';
+import type { Classes } from '../classes.js';
+import { checkContent, hasToJson, isPlainObject, type ObjectKind, objectKindOf, tagOf } from './built-ins.js';
+import { ARRAY_BUFFER_CODE, DATA_VIEW_CODE, Extension, Token, TYPED_ARRAYS } from './format.js';
+import { MARK, type MarkKind } from './marks.js';
+import { Writer } from './writer.js';
+
+/** Deeper values are refused: readers recurse, and a cycle must end somewhere. */
+const DEPTH_MAX = 1_000;
+
+export interface Packed {
+  /** Valid until the next value is packed. */
+  readonly bytes: Buffer;
+  readonly hasMarks: boolean;
+  /** See Writer.surplusBytes. */
+  readonly surplusBytes: number;
+}
+
+/** Packers that are not in use. A value's toJSON may store another value, which then needs a packer of its own. */
+const idle: Packer[] = [];
+
+/** @throws HengeError INVALID_ARGUMENT */
+export function pack(value: unknown, isCompact: boolean, classes: Classes | undefined): Packed {
+  const packer = idle.pop() ?? new Packer();
+  try {
+    return packer.pack(value, isCompact, classes);
+  } finally {
+    if (idle.length === 0) idle.push(packer);
+  }
+}
+
+class Packer {
+  readonly #writer = new Writer();
+  #classes: Classes | undefined;
+  #hasMarks = false;
+  /** Above 0 within the result of a toJSON or the cause of an error, where a function is stored as undefined. */
+  #leniency = 0;
+
+  pack(value: unknown, isCompact: boolean, classes: Classes | undefined): Packed {
+    this.#classes = classes;
+    this.#hasMarks = false;
+    this.#leniency = 0;
+    this.#writer.begin(isCompact);
+    this.#value(value, 0);
+    return { bytes: this.#writer.end(), hasMarks: this.#hasMarks, surplusBytes: this.#writer.surplusBytes };
+  }
+
+  #value(value: unknown, depth: number): void {
+    const writer = this.#writer;
+    if (typeof value === 'string') writer.string(value);
+    else if (typeof value === 'number') this.#number(value);
+    else if (value === null) writer.token(Token.NIL);
+    else if (typeof value === 'object') this.#object(value, depth + 1);
+    else if (typeof value === 'boolean') writer.token(value ? Token.TRUE : Token.FALSE);
+    else if (typeof value === 'bigint') writer.bigint(value);
+    else if (value === undefined || (typeof value === 'function' && this.#leniency > 0)) this.#undefined();
+    else throw wrongArgument(`a ${typeof value} cannot be stored: ${shown(value)}`);
+  }
+
+  #undefined(): void {
+    this.#writer.tag(Extension.UNDEFINED);
+  }
+
+  #number(value: number): void {
+    if (value === 0 && Object.is(value, -0)) this.#mark('-0', 0);
+    else this.#writer.number(value);
+  }
+
+  /** `depth` is that of the object's parts. */
+  #object(value: object, depth: number): void {
+    if (depth > DEPTH_MAX + 1) {
+      throw wrongArgument(`a value cannot be stored if it contains itself, or is nested over ${DEPTH_MAX} deep`);
+    }
+    const registered = this.#classes?.find(value);
+    if (registered !== undefined) {
+      this.#mark('class', 1);
+      this.#array([registered.name, registered.encode(value)], depth);
+    } else if (Array.isArray(value)) {
+      this.#array(value, depth);
+    } else {
+      const kind = Object.getPrototypeOf(value) === Object.prototype ? 'plain' : objectKindOf(value);
+      if (hasToJson(value, kind)) this.#converted(value, kind, depth);
+      else if (kind === 'plain') this.#properties(value, depth);
+      else this.#other(value, kind, depth);
+    }
+  }
+
+  #converted(value: { toJSON(): unknown }, kind: ObjectKind, depth: number): void {
+    const result = value.toJSON();
+    if (result === undefined && depth === 1)
+      throw wrongArgument('a value whose toJSON returns nothing cannot be stored');
+    this.#leniency++;
+    if (result === value) this.#other(value, kind, depth);
+    // The result may be a copy of the object, with its toJSON.
+    else if (isPlainObject(result)) this.#properties(result, depth);
+    else this.#value(result, typeof result === 'object' && result !== null && 'toJSON' in result ? depth : depth - 1);
+    this.#leniency--;
+  }
+
+  #array(items: readonly unknown[], depth: number): void {
+    const { length } = items;
+    this.#writer.array(length);
+    for (let i = 0; i < length; i++) this.#value(items[i], depth);
+  }
+
+  #properties(object: object, depth: number): void {
+    const keys = Object.keys(object);
+    let isPairs = false;
+    for (const key of keys) isPairs ||= key === MARK || key === '__proto__';
+    const isRecord = !isPairs && this.#writer.record(keys);
+    if (isPairs) this.#pairs('object', keys.length);
+    else if (!isRecord) this.#writer.map(keys.length);
+    for (const key of keys) {
+      if (isPairs) this.#writer.array(2);
+      if (!isRecord) this.#writer.string(key);
+      const item = (object as Record<string, unknown>)[key];
+      // Methods of instances are not stored.
+      if (typeof item === 'function' && !isPlainObject(object)) this.#undefined();
+      else this.#value(item, depth);
+    }
+  }
+
+  #other(value: object, kind: ObjectKind, depth: number): void {
+    switch (kind) {
+      case 'Date':
+        this.#writer.timestamp((value as Date).getTime());
+        break;
+      case 'Map':
+        this.#map(value as Map<unknown, unknown>, depth);
+        break;
+      case 'Set':
+        this.#writer.tag(Extension.SET);
+        this.#array([...(value as Set<unknown>)], depth);
+        break;
+      case 'RegExp':
+        this.#writer.tag(Extension.REGEXP);
+        this.#array([(value as RegExp).source, (value as RegExp).flags], depth);
+        break;
+      case 'Error':
+        this.#error(value as Error, depth);
+        break;
+      case 'ArrayBuffer':
+        this.#writer.typedArray(ARRAY_BUFFER_CODE, new Uint8Array(value as ArrayBuffer));
+        break;
+      case 'view':
+        this.#view(value as ArrayBufferView);
+        break;
+      default:
+        checkContent(value);
+        this.#properties(value, depth);
+    }
+  }
+
+  #map(map: Map<unknown, unknown>, depth: number): void {
+    const pairs = [...map];
+    this.#pairs('map', pairs.length);
+    for (const pair of pairs) this.#array(pair, depth);
+  }
+
+  #error(error: Error, depth: number): void {
+    const { name, message, cause, errors } = error as AggregateError;
+    const isAggregate = error instanceof AggregateError || (name === 'AggregateError' && Array.isArray(errors));
+    if (isAggregate) this.#mark('errors', 1);
+    else this.#writer.tag(Extension.ERROR);
+    this.#leniency++;
+    this.#array([isAggregate ? errors : name, message, cause], depth);
+    this.#leniency--;
+  }
+
+  /** An instance of a subclass is stored as the built-in type that it extends. */
+  #view(view: ArrayBufferView): void {
+    if (Buffer.isBuffer(view)) {
+      this.#writer.binary(view);
+      return;
+    }
+    const name: unknown = Reflect.get(Uint8Array.prototype, Symbol.toStringTag, view);
+    const code = name === undefined ? DATA_VIEW_CODE : TYPED_ARRAYS.findIndex((type) => type.name === name);
+    if (code < 0) {
+      const remedy = 'convert it to a Float32Array, or register it in the option classes';
+      throw wrongArgument(`${tagOf(view)} cannot be stored, because not every client could read it: ${remedy}`);
+    }
+    this.#writer.typedArray(code, new Uint8Array(view.buffer, view.byteOffset, view.byteLength));
+  }
+
+  #pairs(kind: MarkKind, count: number): void {
+    this.#mark(kind, 1);
+    this.#writer.array(count);
+  }
+
+  /** Begins a mark, which `partCount` values complete. */
+  #mark(kind: MarkKind, partCount: number): void {
+    this.#hasMarks = true;
+    this.#writer.map(1);
+    this.#writer.string(MARK);
+    this.#writer.array(1 + partCount);
+    this.#writer.string(kind);
+  }
+}

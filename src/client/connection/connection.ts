@@ -1,0 +1,175 @@
+/**
+ * One connection to one node: socket, hello, and the bytes in both directions. It connects, greets, serves, and is lost
+ * once; its link then makes another. All reads share one buffer for the connection's whole life.
+ */
+
+import type { Socket } from 'node:net';
+import { Opcode, type ResponseFrame, Role, readResponse, reasonOf, Status } from '../../protocol/index.js';
+import { endpointOf } from '../base/address.js';
+import { steadyTimeout } from '../base/clock.js';
+import { HengeError, type HengeErrorCode } from '../base/errors.js';
+import type { ClientSettings } from '../options.js';
+import { bindingOf } from './binding.js';
+import { HELLO_ID, type Introduction, introduce, type Welcome } from './credentials.js';
+import { FrameReader, type FrameSink } from './frame-reader.js';
+import { tlsFailureOf } from './secure.js';
+
+export interface ConnectionEvents {
+  /**
+   * Checks who has answered the hello, before any call is sent. It may yield requests with the id HELLO_ID, and gets
+   * their answers. Returns why the node is the wrong one, or undefined.
+   */
+  identify(welcome: Welcome): Generator<Buffer, string | undefined, ResponseFrame>;
+  /** The node has answered the hello. Later frames go to the returned sink. */
+  greeted(welcome: Welcome): FrameSink;
+  /** The connection is gone. Called exactly once, never from within `write`. */
+  lost(error: HengeError): void;
+  /** The kernel has taken everything that was written. */
+  written(): void;
+  received(): void;
+}
+
+const READ_BUFFER_BYTES = 64 * 1_024;
+/** Longest answer to the hello. Later frames may be as long as that answer says. */
+const HELLO_ANSWER_BYTES_MAX = 4_096;
+/** Time from connecting to the answered hello. A node that needs longer counts as unreachable. */
+const GREETING_MS_MAX = 2_000;
+/** After this long without traffic, the kernel checks whether the peer still exists. */
+const KEEP_ALIVE_MS = 15_000;
+/** An entry refuses these requests of a handshake because of their target, not because of this client. */
+const FOR_TARGET: readonly number[] = [Opcode.FORWARD, Opcode.NOOP];
+const OPCODE_AT = 4;
+
+export class Connection implements FrameSink {
+  readonly #socket: Socket;
+  readonly #reader = new FrameReader(this, HELLO_ANSWER_BYTES_MAX);
+  readonly #greetingTimer: NodeJS.Timeout;
+  readonly #onWritten: (error?: Error | null) => void;
+  readonly #introduction: Generator<Buffer, Welcome | undefined, ResponseFrame>;
+  /** A node has answered, and refused this client. */
+  isRefused = false;
+  #isLost = false;
+  /** The opcode of the handshake's latest request. */
+  #asked = 0;
+
+  constructor(
+    readonly address: string,
+    { name, dial, credentials }: Pick<ClientSettings, 'name' | 'dial' | 'credentials'>,
+    private events: ConnectionEvents,
+  ) {
+    const buffer = Buffer.allocUnsafeSlow(READ_BUFFER_BYTES);
+    const view = new DataView(buffer.buffer, buffer.byteOffset, buffer.length);
+    const callback = (count: number): boolean => {
+      this.#receive(buffer, view, count);
+      return true;
+    };
+    this.#onWritten = (error) => {
+      if (!error && !this.#isLost) this.events.written();
+    };
+    const { socket, isSecure } = dial({ ...endpointOf(address), onread: { buffer, callback } });
+    this.#socket = socket;
+    const binding = () => bindingOf(socket, isSecure);
+    this.#introduction = this.#handshake({ role: Role.CLIENT, name, credentials, binding });
+    // Unref: an idle client must not keep the process alive. While calls are open, the timer of their deadlines does.
+    this.#socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS).unref();
+    this.#socket.once(isSecure ? 'secureConnect' : 'connect', () => this.#introduce());
+    // Until TCP has connected, no failure is one of TLS, whatever the error looks like.
+    let speaksTls = false;
+    this.#socket.once('connect', () => {
+      speaksTls = isSecure;
+    });
+    this.#socket.once('error', (cause) => {
+      const tlsFailure = speaksTls ? tlsFailureOf(cause) : undefined;
+      const code = tlsFailure === undefined ? 'CONNECTION_LOST' : 'PROTOCOL';
+      this.close(`connection to ${address} failed: ${tlsFailure ?? reasonOf(cause)}`, code, cause);
+    });
+    // 'end' comes some turns before 'close', and a node that has closed its end reads nothing more.
+    for (const event of ['end', 'close'])
+      this.#socket.once(event, () => this.close(`${address} closed the connection`));
+    const giveUp = (): void => this.close(`${address} did not answer the hello in time`);
+    this.#greetingTimer = steadyTimeout(giveUp, GREETING_MS_MAX).unref();
+  }
+
+  get isLost(): boolean {
+    return this.#isLost;
+  }
+
+  /** Gives a greeted connection to another owner, which is told of the greeting at once. */
+  handOver(events: ConnectionEvents, welcome: Welcome): void {
+    this.events = events;
+    this.#reader.sink = events.greeted(welcome);
+  }
+
+  /** Hot path, once a tick: one call into the socket, with one callback for the life of the connection. */
+  write(parts: readonly Buffer[]): void {
+    const last = parts.length - 1;
+    if (last > 0) this.#socket.cork();
+    for (let i = 0; i < last; i++) this.#socket.write(parts[i] as Buffer);
+    this.#socket.write(parts[last] as Buffer, this.#onWritten);
+    if (last > 0) this.#socket.uncork();
+  }
+
+  /** Handles the answers of the handshake. Later frames go to the sink that `greeted` returns. */
+  takeFrame(bytes: Buffer, _view: DataView, at: number): boolean {
+    const answer = readResponse(bytes, at);
+    if (answer.id !== HELLO_ID) return false;
+    if (answer.status !== Status.OK && !FOR_TARGET.includes(this.#asked)) {
+      const sentence = answer.value.toString() || `status ${answer.status}`;
+      const code = answer.status === Status.BUSY ? 'BUSY' : 'PROTOCOL';
+      this.isRefused = true;
+      this.close(`${this.address} refused the hello: ${sentence}`, code);
+      return true;
+    }
+    this.#introduce(answer);
+    return true;
+  }
+
+  #introduce(...answer: [] | [ResponseFrame]): void {
+    const { value, done } = this.#introduction.next(...answer);
+    if (!done) {
+      this.#asked = value.readUInt8(OPCODE_AT);
+      this.#socket.write(value);
+    } else if (value !== undefined) {
+      clearTimeout(this.#greetingTimer);
+      this.#reader.sink = this.events.greeted(value);
+    }
+  }
+
+  /** Returns undefined if it has closed the connection. */
+  *#handshake(self: Introduction): Generator<Buffer, Welcome | undefined, ResponseFrame> {
+    const welcome = yield* introduce(self);
+    if (typeof welcome === 'string') {
+      this.close(`${this.address} cannot be trusted: ${welcome}`, 'PROTOCOL');
+      return undefined;
+    }
+    this.#reader.frameBytesMax = welcome.frameBytesMax;
+    const mismatch = yield* this.events.identify(welcome);
+    if (mismatch === undefined) return welcome;
+    this.close(`${this.address} ${mismatch}`, 'UNREACHABLE');
+    return undefined;
+  }
+
+  #receive(buffer: Buffer, view: DataView, count: number): void {
+    if (this.#isLost) return;
+    this.events.received();
+    let isUnderstood = false;
+    try {
+      isUnderstood = this.#reader.read(buffer, view, count);
+    } catch (cause) {
+      const why = cause instanceof Error ? `: ${cause.message}` : '';
+      this.close(`${this.address} sent a frame that cannot be read${why}`, 'PROTOCOL', cause);
+    }
+    if (!isUnderstood)
+      this.close(`${this.address} broke the protocol; perhaps it is not a node's data port`, 'PROTOCOL');
+  }
+
+  close(reason: string, code: HengeErrorCode = 'CONNECTION_LOST', cause?: unknown): void {
+    if (this.#isLost) return;
+    this.#isLost = true;
+    clearTimeout(this.#greetingTimer);
+    this.#socket.destroy();
+    // A closed socket may still report an error. The reason for closing it is already known.
+    this.#socket.on('error', () => undefined);
+    queueMicrotask(() => this.events.lost(new HengeError(code, reason, { cause })));
+  }
+}

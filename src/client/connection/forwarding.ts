@@ -1,0 +1,221 @@
+/**
+ * Decides which way a member's link takes: to the member's own addresses, or to a seed that forwards. The link keeps
+ * its routing, retries and degraded reads either way; only the address that it dials differs.
+ *
+ *            down, and a trial finds that only a seed reaches the member
+ *   direct ─────────────────────────────────────────────────────────────▶ through seeds
+ *          ◀─────────────────────────────────────────────────────────────
+ *                           a trial reaches the member itself
+ *
+ * Trials (trial.ts) run beside the link's own attempts, one at a time, with growing pauses. With `forward: 'always'` or
+ * `'never'` there are none.
+ */
+
+import { steadyTimeout } from '../base/clock.js';
+import type { HengeError } from '../base/errors.js';
+import type { Addresses } from './addresses.js';
+import type { LinkEvents, LinkOptions } from './link-events.js';
+import type { Greeted } from './spare.js';
+import { Trial } from './trial.js';
+
+/** Bounds of the pause between trials. It doubles, and differs by up to a half. */
+const PAUSE_MS_MIN = 100;
+const PAUSE_MS_MAX = 5_000;
+/** Pause after a node refused this client. Nodes lock a user out after ten wrong passwords a minute. */
+const REFUSED_PAUSE_MS = 15_000;
+
+export interface ForwardingEvents extends Pick<LinkEvents, 'kinshipOf' | 'forwarding' | 'direct'> {
+  /** A trial has made this connection. The link uses it or closes it. */
+  found(greeted: Greeted): void;
+}
+
+export class Forwarding {
+  /** The topology says that the member is missing, so no seed is asked for it. */
+  isAway = false;
+  #member: string | undefined;
+  #isThroughSeeds = false;
+  /** The member has answered at the address that it advertises. */
+  #wasReached = false;
+  /** Seeds that were dialled since the link was last up, and the one that it used then. */
+  readonly #tried = new Set<string>();
+  #entry: string | undefined;
+  #trial: Trial | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  /** Trials that have ended since the search began. */
+  #trials = 0;
+  #isClosed = false;
+  readonly #madeAt: number;
+
+  constructor(
+    private readonly addresses: Addresses,
+    private readonly options: LinkOptions,
+    private readonly events: ForwardingEvents,
+  ) {
+    this.#madeAt = options.clock();
+  }
+
+  /** The link dials seeds instead of the member's addresses. */
+  get isThroughSeeds(): boolean {
+    return this.#isThroughSeeds;
+  }
+
+  /** The link has no prospect of a direct connection soon. */
+  get isLasting(): boolean {
+    return this.#isThroughSeeds && (this.options.forward === 'always' || this.#trials > 0);
+  }
+
+  /** Seeds forward only because the member's addresses fail, so any other address of it is welcome. */
+  get isMakeshift(): boolean {
+    return this.#isThroughSeeds && this.options.forward === 'auto';
+  }
+
+  /**
+   * The link is new, no member has answered at its own address, and the first trial has yet to end. The client is
+   * probably behind one address then, and reads wait for the trial instead of going to replicas.
+   */
+  get isPromising(): boolean {
+    if (this.options.clock() - this.#madeAt >= 2 * this.options.suspectAfterMs) return false;
+    const isFirstTrial = this.#trials === 0 && (this.#trial !== undefined || this.#timer !== undefined);
+    return isFirstTrial && this.#mayAskSeed && !this.options.entries.isInside;
+  }
+
+  get #mayAskSeed(): boolean {
+    return this.options.entries.isOffered && !this.isAway;
+  }
+
+  /** The link belongs to this member. `isUp`: it is connected to it. */
+  assign(member: string, isUp: boolean): void {
+    if (isUp && !this.#isThroughSeeds) this.#noteReached();
+    if (this.#member !== undefined) return;
+    this.#member = member;
+    this.#isThroughSeeds = this.options.forward === 'always';
+    if (!isUp) this.#seekIn(this.options.suspectAfterMs / 2);
+  }
+
+  /** The seed for the link's next attempt, or for a spare connection. Undefined: the link dials the member. */
+  nextSeed(): string | undefined {
+    return this.#isThroughSeeds ? this.#pickSeed() : undefined;
+  }
+
+  /**
+   * Least pause before the link's next attempt. Each costs an entry a handshake, so a member that is away is seldom
+   * asked for. The topology reports its return.
+   */
+  restMs(): number {
+    return this.#isThroughSeeds && this.isAway ? this.#jittered(PAUSE_MS_MAX) : 0;
+  }
+
+  /** The member has answered another link at this address. False: the link is direct, and tries the address itself. */
+  takeOffer(address: string): boolean {
+    if (this.#isThroughSeeds && !this.addresses.has(address) && !this.options.entries.isShared(address)) {
+      this.addresses.find(address);
+      this.hurry();
+    }
+    return this.#isThroughSeeds;
+  }
+
+  /** The link is up. `lostBy`: why it was down before. */
+  greeted({ connection: { address }, welcome }: Greeted, lostBy: HengeError | undefined): void {
+    const member = this.#member;
+    const { forward, entries } = this.options;
+    const isForwarded = member !== undefined && welcome.nodeName !== member;
+    this.#tried.clear();
+    this.#entry = address;
+    // A load balancer that leads to the member by chance is no direct way.
+    const isByChance = this.#isThroughSeeds && (forward === 'always' || entries.isShared(address));
+    const isThroughSeeds = isForwarded || isByChance;
+    if (!isThroughSeeds) {
+      this.addresses.find(address);
+      this.#noteReached();
+    }
+    const isNews = isThroughSeeds !== this.#isThroughSeeds;
+    this.#isThroughSeeds = isThroughSeeds;
+    if (isNews || !isThroughSeeds) this.#stop();
+    if (member === undefined || !isNews) return;
+    if (!isThroughSeeds) this.events.direct(member);
+    else this.events.forwarding(member, address, lostBy);
+    if (isThroughSeeds) this.#seekIn(this.#pauseMs());
+  }
+
+  /** The link's connection has ended, or an attempt to make one. */
+  lost({ code }: HengeError): void {
+    if (this.#isThroughSeeds) return;
+    // A member that has too many connections is within reach.
+    if (code === 'BUSY') this.#stop();
+    else if (this.#trial !== undefined || this.#trials > 0) return;
+    // After this wait the topology has reported a graceful stop, and a connection that only broke has been replaced.
+    else if (this.#wasReached) this.#seekIn(this.options.suspectAfterMs);
+    else this.hurry();
+  }
+
+  /** The member is back, or may be at a new address: the pauses between trials begin anew. */
+  hurry(): void {
+    this.#trials = 0;
+    if (this.#trial !== undefined) return;
+    this.#stop();
+    this.#seekIn(this.#wasReached && !this.#isThroughSeeds ? this.options.suspectAfterMs : 0);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#stop();
+  }
+
+  #pickSeed(): string {
+    return this.options.entries.pick(this.#tried, this.#entry);
+  }
+
+  #noteReached(): void {
+    if (!this.addresses.isAdvertised) return;
+    this.#wasReached = true;
+    this.options.entries.isInside = true;
+  }
+
+  #stop(): void {
+    clearTimeout(this.#timer);
+    this.#trial?.end();
+    this.#timer = undefined;
+    this.#trial = undefined;
+    this.#trials = 0;
+  }
+
+  /** Begins a trial after this time, unless one is due already. */
+  #seekIn(ms: number): void {
+    const member = this.#member;
+    if (member === undefined || this.options.forward !== 'auto' || this.#isClosed) return;
+    // Before the first trial, time in which this process was busy must not count against the link's own attempt.
+    const wait = this.#trials === 0 && ms > 0 ? steadyTimeout : setTimeout;
+    this.#timer ??= wait(() => void this.#seek(member), ms).unref();
+  }
+
+  async #seek(member: string): Promise<void> {
+    const trial = new Trial(member, this.options, this.events.kinshipOf);
+    this.#timer = undefined;
+    this.#trial = trial;
+    const found = await this.#run(trial);
+    if (this.#trial !== trial) return;
+    trial.end(found?.connection);
+    this.#trial = undefined;
+    this.#trials++;
+    // The link may be unable to use the connection. If it does use it, `greeted` ends this search.
+    this.#seekIn(trial.wasRefused ? REFUSED_PAUSE_MS : this.#pauseMs());
+    if (found !== undefined && !found.connection.isLost) this.events.found(found);
+  }
+
+  #run(trial: Trial): Promise<Greeted | undefined> | undefined {
+    const { entries, suspectAfterMs } = this.options;
+    const addresses = (): string[] => this.addresses.all.filter((address) => !entries.isShared(address));
+    if (this.#isThroughSeeds) return trial.direct(addresses());
+    // An address that has worked gets more time, because a member that has just started may be slow to greet.
+    const waitMs = this.#wasReached ? 2 * suspectAfterMs : suspectAfterMs / 2;
+    return this.#mayAskSeed ? trial.through(this.#pickSeed(), addresses, waitMs) : undefined;
+  }
+
+  #pauseMs(): number {
+    return this.#jittered(Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** this.#trials));
+  }
+
+  #jittered(msMax: number): number {
+    return Math.ceil((msMax * (1 + this.options.random())) / 2);
+  }
+}

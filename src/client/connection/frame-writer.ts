@@ -1,0 +1,124 @@
+/** Writes a drafted request into a chunk, and tells beforehand how much room it may need. */
+
+import { Limit, REQUEST_HEADER_BYTES } from '../../protocol/index.js';
+import { HengeError } from '../base/errors.js';
+import type { Chunk, Draft } from '../calls/call.js';
+import type { Key } from '../options.js';
+
+/** Up to this length, a loop over an ASCII string is faster than a call of Node's own writer. */
+const LOOP_CHARACTERS_MAX = 40;
+/** Shorter strings are given three bytes per character; longer ones are measured exactly. */
+const GUESSED_CHARACTERS_MAX = 4_096;
+const UTF8_BYTES_MAX = 3;
+const INTEGER_BYTES = 8;
+const ASCII_MAX = 0x7f;
+const TWO_TO_32 = 2 ** 32;
+
+/** Largest possible size of the frame. Hot path: arithmetic only. */
+export function roomFor(draft: Draft): number {
+  return REQUEST_HEADER_BYTES + draft.extrasBytes + roomForPart(draft.key) + roomForPart(draft.value);
+}
+
+function roomForPart(part: Draft['value']): number {
+  if (typeof part === 'string') {
+    return part.length <= GUESSED_CHARACTERS_MAX ? part.length * UTF8_BYTES_MAX : Buffer.byteLength(part);
+  }
+  if (part === undefined) return 0;
+  return typeof part === 'object' ? part.length : INTEGER_BYTES;
+}
+
+/**
+ * Writes the frame at the chunk's end, which has room for it, and returns its length. `chunk.end` is not moved.
+ *
+ * Hot path: no allocation, at most one copy of the value.
+ * @throws HengeError INVALID_KEY, VALUE_TOO_LARGE
+ */
+export function writeFrame(chunk: Chunk, draft: Draft, id: number, valueBytesMax: number): number {
+  const { bytes, view, end: start } = chunk;
+  const extrasBytes = draft.extrasBytes;
+  let at = start + REQUEST_HEADER_BYTES;
+  for (let i = 0; i < extrasBytes; i++) bytes[at + i] = draft.extras[i] as number;
+  at += extrasBytes;
+
+  const key = draft.key;
+  const keyBytes = typeof key === 'string' ? writeText(bytes, at, key) : writeBytes(bytes, at, key);
+  if (keyBytes > Limit.KEY_BYTES_MAX) refuseKey(keyBytes);
+  at += keyBytes;
+
+  const value = draft.value;
+  if (value !== undefined) {
+    const valueAt = at;
+    if (typeof value === 'string') at += writeText(bytes, at, value);
+    else if (typeof value === 'object') at += writeBytes(bytes, at, value);
+    else at += writeInteger(view, at, value);
+    checkValue(at - valueAt, valueBytesMax);
+  }
+
+  const length = at - start;
+  view.setUint32(start, length - 4, true);
+  bytes[start + 4] = draft.opcode;
+  bytes[start + 5] = draft.flags;
+  writeDeadline(view, start, draft.deadlineMs);
+  view.setInt32(start + 8, id, true);
+  view.setUint16(start + 12, keyBytes, true);
+  bytes[start + 14] = extrasBytes;
+  bytes[start + 15] = draft.encoding;
+  return length;
+}
+
+/** Writes the remaining milliseconds into the frame's 16 bits for them. */
+export function writeDeadline(view: DataView, start: number, deadlineMs: number): void {
+  view.setUint16(start + 6, Math.min(deadlineMs, 0xffff), true);
+}
+
+/** Checks a key before room is made for it. @throws HengeError INVALID_KEY */
+export function checkKey(key: unknown): void {
+  if (typeof key !== 'string' && !(key instanceof Uint8Array)) {
+    throw new HengeError('INVALID_KEY', `a key is a string or a Uint8Array, not ${typeof key}`);
+  }
+  if (key.length === 0) throw new HengeError('INVALID_KEY', 'a key has at least one byte');
+  if (key.length > Limit.KEY_BYTES_MAX) refuseKey(key.length);
+}
+
+function refuseKey(keyBytes: number): never {
+  throw new HengeError('INVALID_KEY', `a key has at most ${Limit.KEY_BYTES_MAX} bytes, not ${keyBytes}`);
+}
+
+/** @throws HengeError VALUE_TOO_LARGE */
+export function checkValue(valueBytes: number, valueBytesMax: number): void {
+  if (valueBytes <= valueBytesMax) return;
+  const message = `a value has at most ${valueBytesMax} bytes here, not ${valueBytes}`;
+  throw new HengeError('VALUE_TOO_LARGE', `${message}; with the client's option largeValues, set stores it in chunks`);
+}
+
+function writeText(bytes: Buffer, at: number, text: string): number {
+  const length = text.length;
+  if (length > LOOP_CHARACTERS_MAX) return bytes.write(text, at, 'utf8');
+  for (let i = 0; i < length; i++) {
+    const code = text.charCodeAt(i);
+    if (code > ASCII_MAX) return bytes.write(text, at, 'utf8');
+    bytes[at + i] = code;
+  }
+  return length;
+}
+
+function writeBytes(bytes: Buffer, at: number, part: Uint8Array): number {
+  bytes.set(part, at);
+  return part.length;
+}
+
+function writeInteger(view: DataView, at: number, value: number | bigint): number {
+  if (typeof value === 'bigint') {
+    view.setBigInt64(at, value, true);
+  } else {
+    view.setUint32(at, value >>> 0, true);
+    view.setInt32(at + 4, Math.floor(value / TWO_TO_32), true);
+  }
+  return INTEGER_BYTES;
+}
+
+/** Joins prefix and key: to a string if both are strings, else to bytes. */
+export function joinKeys(prefix: Key, key: Key): Key {
+  if (typeof prefix === 'string' && typeof key === 'string') return prefix + key;
+  return Buffer.concat([Buffer.from(prefix as string), Buffer.from(key as string)]);
+}

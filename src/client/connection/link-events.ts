@@ -1,0 +1,40 @@
+/** What a link and its parts get from their owner, and what they report to it. */
+
+import type { ResponseFrame } from '../../protocol/index.js';
+import type { HengeError } from '../base/errors.js';
+import type { Call } from '../calls/call.js';
+import type { ClientSettings } from '../options.js';
+import type { Welcome } from './credentials.js';
+import type { Entries } from './entries.js';
+import type { PipelineEvents } from './pipeline.js';
+
+/** Whether a node is of the client's cluster. 'unknown': the client has nothing to compare it with yet. */
+export type Kinship = 'own' | 'foreign' | 'unknown';
+
+export interface LinkEvents extends Omit<PipelineEvents, 'dismissed'> {
+  /** Checks a node's cluster: see ConnectionEvents.identify. */
+  kinshipOf(welcome: Welcome): Generator<Buffer, Kinship, ResponseFrame>;
+  /** Another node of the cluster has answered at this address. */
+  misled(nodeName: string, address: string): void;
+  /** The link is connected, and the node is in this epoch. */
+  up(epoch: number): void;
+  /**
+   * The connection is gone; `calls` were sent on it and may have run. `isNews`: the node was up before, or this was the
+   * very first attempt.
+   */
+  down(calls: Call[], error: HengeError, isNews: boolean): void;
+  /** The node has shut down in good order without running these calls. */
+  returned(calls: Call[]): void;
+  /** `isDoubtful` has changed, although the connection has not. */
+  doubtChanged(): void;
+  /** The member is out of reach, and this seed forwards to it. `cause`: the failure of the last direct attempt. */
+  forwarding(nodeName: string, seed: string, cause: HengeError | undefined): void;
+  /** The member is reached directly again. */
+  direct(nodeName: string): void;
+}
+
+export interface LinkOptions extends ClientSettings {
+  readonly clock: () => number;
+  readonly random: () => number;
+  readonly entries: Entries;
+}

@@ -1,0 +1,403 @@
+/**
+ * The link to one node: its pipeline, and its present connection. A lost connection is replaced: at once the first
+ * time, then after growing, jittered pauses. Meanwhile requests wait in the pipeline until their deadlines.
+ *
+ * A connection is used only if it leads to the client's cluster and, on a member's link, to that member: directly, or
+ * through a seed that forwards (forwarding.ts).
+ *
+ * A link is doubtful when it is down, when its node is suspect (it owes an answer and has sent nothing for a while, not
+ * even to a NOOP), or when requests time out in a row. Reads then go to other copies, and unsent requests wait.
+ * A suspect node is also tried on a spare connection, which replaces the present one if only that is dead (spare.ts).
+ */
+
+import { Opcode, type ResponseFrame, Status } from '../../protocol/index.js';
+import { HengeError } from '../base/errors.js';
+import { type Call, rawDraft } from '../calls/call.js';
+import { reconnectDelayMs } from '../calls/retry.js';
+import { Addresses } from './addresses.js';
+import { Connection, type ConnectionEvents } from './connection.js';
+import type { Welcome } from './credentials.js';
+import { Drain } from './drain.js';
+import { askToForward, SUBSCRIBE_FRAME } from './entries.js';
+import { Forwarding } from './forwarding.js';
+import { Breaker, Latencies } from './health.js';
+import type { LinkEvents, LinkOptions } from './link-events.js';
+import { Pipeline } from './pipeline.js';
+import { type Greeted, isWorthReplacing, Spare } from './spare.js';
+
+/** A node that has sent nothing for this long after a missed deadline is considered dead. */
+const SILENCE_MS_MAX = 3_000;
+/** Deadline of the subscription that every connection begins with. */
+const SUBSCRIBE_MS = 5_000;
+/** Least pause between the NOOPs that tell a member that is not ready from one that its entry has lost. */
+const ASK_ENTRY_MS = 100;
+
+export class Link {
+  readonly pipeline: Pipeline;
+  /** The name that the node gave in its hello; empty before. */
+  nodeName = '';
+  /** Bits of `Feature` that the latest connection agreed on; undefined before the first hello. */
+  features: number | undefined;
+  /** Number of connections made so far, including the present one. */
+  greetings = 0;
+  /** The address at which the last attempt met a node of another cluster; undefined if it did not. */
+  foreignAt: string | undefined;
+  /** The present connection leads to another node, which forwards to the member. */
+  isForwarded = false;
+  readonly forwarding: Forwarding;
+  readonly #drain: Drain;
+  readonly #addresses: Addresses;
+  /** Attempts in a row that no node of the cluster answered, and when one was last heard. */
+  #misses = 0;
+  #heardAt = Number.NEGATIVE_INFINITY;
+  #connection: Connection | undefined;
+  readonly #spare: Spare;
+  #retryTimer: NodeJS.Timeout | undefined;
+  #attempts = 0;
+  isUp = false;
+  /** Reads should go to other copies. */
+  isDoubtful = false;
+  #isSuspect = false;
+  /** The first connection is being made, or one to a new entry, and has not taken long yet. */
+  #isFresh = true;
+  #freshAt: number;
+  readonly #breaker = new Breaker();
+  /** When the client first asked for a sign of life since the last one came. */
+  #askedAt = 0;
+  #askEntryAt = 0;
+  #isClosed = false;
+
+  /** `memberName`: the member that advertises the address; undefined for a seed, where any node may answer. */
+  constructor(
+    address: string,
+    public memberName: string | undefined,
+    private readonly options: LinkOptions,
+    private readonly events: LinkEvents,
+  ) {
+    this.#addresses = new Addresses(address, memberName !== undefined);
+    this.pipeline = new Pipeline(options, options.clock, {
+      ...events,
+      refused: (call, status, epoch) => this.#refused(call, status, epoch),
+      dismissed: () => this.#dismissed(),
+    });
+    this.#drain = new Drain(this.pipeline, options.clock, options.suspectAfterMs);
+    this.forwarding = new Forwarding(this.#addresses, options, { ...events, found: (found) => this.#switchTo(found) });
+    if (memberName !== undefined) this.forwarding.assign(memberName, false);
+    if (options.hedgePercentile !== undefined) this.pipeline.vitals.latencies = new Latencies(options.hedgePercentile);
+    const open = (events: Omit<ConnectionEvents, 'identify'>): Connection => {
+      const at = this.forwarding.nextSeed() ?? this.#connection?.address ?? this.address;
+      return new Connection(at, options, { ...events, identify: (welcome) => this.#identify(welcome, at) });
+    };
+    this.#spare = new Spare(open, options.clock);
+    this.#freshAt = options.clock();
+    this.#connect();
+  }
+
+  /** No other requests should be sent there either: they would only queue. */
+  get isBarred(): boolean {
+    return this.#breaker.isOpen;
+  }
+
+  /** The address of the present connection, or of the next attempt. While seeds forward, it is the member's own. */
+  get address(): string {
+    return this.#addresses.current;
+  }
+
+  tries(address: string): boolean {
+    return !this.forwarding.isThroughSeeds && this.#addresses.has(address);
+  }
+
+  /** No node of the cluster has answered at any of the link's addresses, and none was heard for this long. */
+  isGoneFor(ms: number): boolean {
+    return this.#misses >= this.#addresses.count && this.options.clock() - this.#heardAt >= ms;
+  }
+
+  /** The link belongs to this member, which advertises this address. An established connection stays in use. */
+  assign(memberName: string, address: string): void {
+    this.memberName = memberName;
+    const before = this.address;
+    const isDirect = this.isUp && !this.forwarding.isThroughSeeds;
+    const hasMoved = this.#addresses.advertise(address, isDirect) && this.address !== before;
+    this.forwarding.assign(memberName, this.isUp);
+    if (!hasMoved) return;
+    if (!isDirect) this.forwarding.hurry();
+    this.#attempts = 0;
+    if (!this.isUp) this.#connection?.close(`the node moved to ${address}`);
+  }
+
+  /** The member has answered another link at this address, so this link tries it next if it is down. */
+  offer(address: string): void {
+    if (this.forwarding.takeOffer(address)) return;
+    if (this.isUp || this.#isClosed || address === this.#connection?.address) return;
+    this.#addresses.find(address);
+    this.#attempts = 0;
+    const attempt = this.#connection;
+    if (attempt === undefined) {
+      this.#connect();
+      return;
+    }
+    // The attempt under way may be about to succeed, or may wait for an address that drops its packets.
+    const giveUp = (): void => {
+      if (!this.isUp) attempt.close(`${attempt.address} did not answer in time`);
+    };
+    clearTimeout(this.#retryTimer);
+    this.#retryTimer = setTimeout(giveUp, this.options.suspectAfterMs / 2).unref();
+  }
+
+  /** The topology says that the node is back: connects now, and lets calls wait for the node again. */
+  expect(): void {
+    if (this.isUp || this.#isClosed) return;
+    this.#attempts = 0;
+    this.pipeline.awaySince = this.options.clock();
+    this.#addresses.rewind();
+    this.forwarding.hurry();
+    // An attempt that began while the node was away may wait for an address that nobody had then.
+    if (this.#connection === undefined) this.#connect();
+    else if (!(this.#isFresh && this.forwarding.isThroughSeeds)) this.#connection.close('the node is back');
+    // Behind the microtask in which the connection tells #lost, which takes the attempt for a failed one.
+    queueMicrotask(() => this.#addresses.rewind());
+  }
+
+  /** Called every few milliseconds while calls are pending. */
+  sweep(nowMs: number): void {
+    this.pipeline.expire(nowMs);
+    if (this.pipeline.isSilent(nowMs, SILENCE_MS_MAX)) this.#connection?.close(`${this.address} has fallen silent`);
+    const { suspectAfterMs, random } = this.options;
+    const quietMs = this.pipeline.quietMs(nowMs);
+    this.#breaker.observe(this.pipeline.vitals, nowMs, random);
+    const wantsSign = quietMs >= suspectAfterMs / 2 && !this.#wasAsked;
+    if (this.isUp && (this.#breaker.takeProbe(nowMs, random) || wantsSign)) this.#askForSign(nowMs);
+    this.#isSuspect = quietMs >= suspectAfterMs;
+    this.#drain.look();
+    this.pipeline.holdBack(this.#isSuspect || this.#drain.isUnderWay);
+    this.#trySpare(nowMs);
+    if (this.#isFresh && !this.isUp) this.#isFresh = nowMs - this.#freshAt < suspectAfterMs;
+    const wasDoubtful = this.isDoubtful;
+    this.#judge();
+    if (this.isDoubtful !== wasDoubtful) this.events.doubtChanged();
+  }
+
+  #trySpare(nowMs: number): void {
+    const { pipeline } = this;
+    if (this.#isSuspect && this.isUp) this.#spare.dial(this.memberName === undefined ? this.nodeName : undefined);
+    else this.#spare.drop();
+    pipeline.vitals.hasSpare = this.#spare.isReady;
+    if (!pipeline.vitals.hasSpare) return;
+    // A read that is sent again may meet a second dropped connection, and needs time to notice that too.
+    const urgentBeforeMs = nowMs + 2 * this.options.suspectAfterMs;
+    if (this.isBarred || isWorthReplacing(pipeline.waiting(true), pipeline.waiting(false), urgentBeforeMs)) {
+      this.#connection?.close(`the connection to ${this.address} has fallen silent, but the node answers on a new one`);
+    }
+  }
+
+  #judge(): void {
+    const isAwaited = this.#isFresh || (this.greetings === 0 && this.forwarding.isPromising);
+    this.isDoubtful = this.isUp ? this.#isSuspect || this.#breaker.isOpen : !isAwaited;
+  }
+
+  /** Whether the node has sent nothing since it was asked for a sign of life. */
+  get #wasAsked(): boolean {
+    return this.#askedAt > this.pipeline.vitals.receivedAt;
+  }
+
+  /** Sends a NOOP, which a node answers at once even while it is busy with slow requests. */
+  #askForSign(nowMs: number): void {
+    if (!this.#wasAsked) this.#askedAt = nowMs;
+    this.#tell(Opcode.NOOP, this.options.suspectAfterMs);
+  }
+
+  /** Sends a request whose answer does not matter. If the pipeline is full, its answers are signs of life too. */
+  #tell(opcode: number, deadlineMs: number): void {
+    this.pipeline.append(rawDraft(opcode, deadlineMs)).catch(() => undefined);
+  }
+
+  /** NOT_READY may come from an entry that has lost the member. Then it refuses a NOOP too, and the link is down. */
+  #refused(call: Call, status: number, epoch: number): void {
+    if (this.isForwarded && status === Status.NOT_READY && !this.#drain.isUnderWay) {
+      const nowMs = this.options.clock();
+      if (call.opcode === Opcode.NOOP) this.#drain.begin((isDrained) => isDrained && this.#hangUp());
+      else if (nowMs >= this.#askEntryAt) {
+        this.#askEntryAt = nowMs + ASK_ENTRY_MS;
+        this.#tell(Opcode.NOOP, this.options.suspectAfterMs);
+      }
+    }
+    this.events.refused(call, status, epoch);
+  }
+
+  #hangUp(): void {
+    this.#isSuspect = true;
+    this.#connection?.close(`${this.#connection.address} has lost its connection to node '${this.memberName}'`);
+  }
+
+  /** Uses a connection that a trial has made, as soon as the present one owes no answer. */
+  #switchTo(found: Greeted): void {
+    const end = (isFree: boolean): void => {
+      if (!isFree) found.connection.close('the link keeps its connection');
+      if (found.connection.isLost) return;
+      clearTimeout(this.#retryTimer);
+      this.#spare.drop();
+      this.#connection?.close('the link takes another way');
+      this.pipeline.detach();
+      this.#promote(found);
+    };
+    if (this.isUp) this.#drain.begin(end);
+    else end(true);
+  }
+
+  /** Closes the link for good. Pending calls fail. */
+  close(error: HengeError): void {
+    this.#isClosed = true;
+    this.pipeline.refusal = () => error;
+    clearTimeout(this.#retryTimer);
+    this.forwarding.close();
+    this.#drain.cancel();
+    this.#spare.drop();
+    this.#connection?.close(error.message);
+    this.pipeline.failAll((call, isUnsent) => {
+      return new HengeError(error.code, error.message, { maybeApplied: call.isWrite && !isUnsent });
+    });
+  }
+
+  #connect(): void {
+    if (this.#isClosed) return;
+    clearTimeout(this.#retryTimer);
+    const address = this.forwarding.nextSeed() ?? this.address;
+    this.foreignAt = undefined;
+    try {
+      const events = this.#eventsOf(() => connection);
+      const connection: Connection = new Connection(address, this.options, events);
+      this.#connection = connection;
+    } catch (error) {
+      // The member's address is invalid. The loss is reported later, like every other one.
+      queueMicrotask(() => this.#lost(new HengeError('UNREACHABLE', String(error), { cause: error }), address));
+    }
+  }
+
+  *#identify(welcome: Welcome, address: string): Generator<Buffer, string | undefined, ResponseFrame> {
+    const { nodeName } = welcome;
+    const kinship = yield* this.events.kinshipOf(welcome);
+    if (kinship === 'foreign') {
+      this.foreignAt = address;
+      return `is node '${nodeName}' of another cluster`;
+    }
+    this.#heard();
+    if (kinship === 'unknown') return 'does not name its cluster, and the topology to compare it with is not known yet';
+    this.options.entries.met(address, welcome);
+    if (this.memberName === undefined || this.memberName === nodeName) return undefined;
+    if (this.forwarding.isThroughSeeds) return yield* askToForward(welcome, this.memberName);
+    this.events.misled(nodeName, address);
+    return `is node '${nodeName}', not '${this.memberName}'`;
+  }
+
+  /** An entry may be stopping. It says which calls it did not run only if the connection has subscribed by then. */
+  *#prepare(welcome: Welcome, address: string): Generator<Buffer, string | undefined, ResponseFrame> {
+    const mismatch = yield* this.#identify(welcome, address);
+    if (mismatch === undefined && this.forwarding.isThroughSeeds) yield SUBSCRIBE_FRAME;
+    return mismatch;
+  }
+
+  /** The present attempt has reached a node that may be of the cluster, so its end is no miss. */
+  #heard(): void {
+    this.#misses = -1;
+    this.#heardAt = this.options.clock();
+  }
+
+  #eventsOf(connection: () => Connection): ConnectionEvents {
+    return {
+      identify: (welcome) => this.#prepare(welcome, connection().address),
+      greeted: (welcome) => this.#greeted(connection(), welcome),
+      lost: (error) => {
+        if (connection() === this.#connection) this.#lost(error, connection().address);
+      },
+      written: () => this.pipeline.written(),
+      received: () => {
+        this.pipeline.vitals.receivedAt = this.options.clock();
+        if (this.#drain.isUnderWay) queueMicrotask(this.#drain.look);
+      },
+    };
+  }
+
+  #promote({ connection, welcome }: Greeted): void {
+    this.#connection = connection;
+    const events = this.#eventsOf(() => connection);
+    connection.handOver(events, welcome);
+  }
+
+  #greeted(connection: Connection, welcome: Welcome): Pipeline {
+    this.forwarding.greeted({ connection, welcome }, this.pipeline.lostBy);
+    this.#attempts = 0;
+    this.isUp = true;
+    this.#isSuspect = false;
+    this.nodeName = this.memberName ?? welcome.nodeName;
+    this.isForwarded = this.nodeName !== welcome.nodeName;
+    this.greetings++;
+    this.pipeline.valueBytesMax = welcome.valueBytesMax;
+    this.features = welcome.features;
+    this.pipeline.gate.features = welcome.features;
+    this.pipeline.lostBy = undefined;
+    this.pipeline.attach((parts) => connection.write(parts));
+    this.#judge();
+    // Every connection subscribes to topologies, because it may be the only one left when the topology changes. A
+    // failure does no harm: the first refused request shows that the topology is stale.
+    this.#tell(Opcode.SUBSCRIBE, SUBSCRIBE_MS);
+    this.events.up(welcome.epoch);
+    return this.pipeline;
+  }
+
+  #dismissed(): void {
+    this.#drain.cancel();
+    const unrun = this.pipeline.detach();
+    this.#spare.drop();
+    this.#connection?.close(`${this.#connection.address} has ended`);
+    // Behind the microtask in which the connection tells #lost.
+    queueMicrotask(() => this.events.returned(unrun));
+  }
+
+  #lost(reason: HengeError, address: string): void {
+    const error = this.#explained(reason, address);
+    if (this.isUp || this.#connection?.isRefused) this.#heard();
+    this.#misses++;
+    if (this.#misses > 0) this.options.entries.missed(address);
+    if (!this.isUp && !this.forwarding.isThroughSeeds) this.#addresses.failed(address);
+    this.#drain.cancel();
+    this.forwarding.lost(error);
+    clearTimeout(this.#retryTimer);
+    this.#connection = undefined;
+    this.pipeline.lostBy = error;
+    const isNews = this.isUp || (this.nodeName === '' && this.#attempts === 0);
+    const wasUp = this.isUp;
+    // The loss of an entry says nothing about the member, so reads wait for the next entry.
+    this.#isFresh = this.isForwarded && !this.#isSuspect && !this.isDoubtful;
+    this.#freshAt = this.options.clock();
+    this.isUp = false;
+    this.isForwarded = false;
+    this.#judge();
+    this.events.down(this.pipeline.detach(), error, isNews);
+    if (this.#isClosed) return;
+    const spare = this.#spare.take();
+    if (spare === undefined) this.#connectLater(error, wasUp);
+    else this.#promote(spare);
+  }
+
+  #connectLater(error: HengeError, wasUp: boolean): void {
+    const isRefused = error.code === 'PROTOCOL' && !wasUp;
+    // A node that breaks the protocol after every hello must not be dialled in a tight loop.
+    const attempts = error.code === 'PROTOCOL' && wasUp ? 1 : this.#attempts;
+    const { isThroughSeeds } = this.forwarding;
+    const hasOther = isThroughSeeds ? attempts < this.options.seeds.length : this.#attempts % this.#addresses.count > 0;
+    const delayMs = hasOther && !isRefused ? 0 : reconnectDelayMs(attempts, this.options.random, isRefused);
+    this.#attempts++;
+    // Unref: a node that is away must not keep the process alive. While calls are pending, the sweep's timer does.
+    this.#retryTimer = setTimeout(() => this.#connect(), Math.max(delayMs, this.forwarding.restMs())).unref();
+  }
+
+  /** Adds a hint to the error if a member was never reached at the address that it advertises. */
+  #explained(error: HengeError, address: string): HengeError {
+    if (this.memberName === undefined || this.greetings > 0 || this.#isClosed || error.code === 'PROTOCOL')
+      return error;
+    if (this.forwarding.isThroughSeeds) return error;
+    if (error.code === 'BUSY' || address !== this.address || !this.#addresses.isAdvertised) return error;
+    const hint = `if node '${this.memberName}' runs, correct its --advertise or set the client's addressMap`;
+    return new HengeError(error.code, `${error.message} (${hint})`, { cause: error.cause });
+  }
+}

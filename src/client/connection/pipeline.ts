@@ -1,0 +1,449 @@
+/**
+ * The pipeline of one node: requests that are written but not yet handed to the socket (the batch), and all calls that
+ * wait for an answer (pending). It knows no socket and no timer, and outlives every connection to its node.
+ *
+ *   append ──▶ chunk ▒▒▒▒▒▒▒▒░░░░░     frames are written one after the other; those of a tick go out in one write,
+ *              sent ──┘ batch ┘        later ones gather while a write is under way or there is no connection
+ *
+ *   request id = generation << 16 | index;  pending[index] is the call
+ *
+ * An index is reused only when its answer has come or the connection is gone, not when a caller gives up. The
+ * generation identifies late answers to earlier calls. A call whose frame was not handed to the socket has provably not
+ * run.
+ */
+
+import { Hint, Limit, RESPONSE_HEADER_BYTES, Status } from '../../protocol/index.js';
+import { rejectLater, turns } from '../base/clock.js';
+import type { HengeError } from '../base/errors.js';
+import { complete, deadlineError, fullError, REFUSALS, unreachableError } from '../calls/answer.js';
+import { Call, Chunk, type Draft } from '../calls/call.js';
+import { capture, lastReject, lastResolve } from '../calls/capture.js';
+import type { SharedReads } from '../calls/shared-reads.js';
+import type { ClientSettings } from '../options.js';
+import { FeatureGate } from './feature-gate.js';
+import type { FrameSink } from './frame-reader.js';
+import { roomFor, writeDeadline, writeFrame } from './frame-writer.js';
+import { Vitals } from './health.js';
+
+/** Writes to the node, in order. The connection calls `written` when the kernel has everything. */
+export type Transport = (parts: readonly Buffer[]) => void;
+
+export interface PipelineEvents {
+  /** The node answered MOVED (with its epoch), BUSY, NOT_READY or NOT_IN_SYNC: the request did not run. */
+  refused(call: Call, status: number, epoch: number): void;
+  /** The node pushed a frame (request id 0). It is valid only during this call. */
+  pushed(frame: Buffer): void;
+  /** The node runs no further requests from this connection, and has answered all that it ran. */
+  dismissed(): void;
+  /** The first call is pending, so deadlines must be checked from now on. */
+  waits(): void;
+}
+
+const INDEX_BITS = 16;
+const INDEX_MASK = 0xffff;
+const PENDING_MIN = 256;
+
+/** Holds a batch of 64 requests of a kilobyte; larger frames get a chunk of their own. */
+const CHUNK_BYTES = 128 * 1_024;
+/** Chunks kept for reuse: as many as a full socket and its answers keep busy. */
+const SPARE_CHUNKS_MAX = 8;
+/** Offsets in a response. */
+const STATUS_AT = 4;
+const HINTS_AT = 5;
+/** After so long without a flush this process may have slept, and another node may lead: it reads before it writes. */
+const UNREAD_MS_MAX = 100;
+
+export class Pipeline implements FrameSink {
+  /** Largest value that the node accepts; before the first hello, the protocol's limit. */
+  valueBytesMax: number = Limit.VALUE_BYTES_MAX;
+  readonly gate = new FeatureGate();
+  /** Set when there will never be a connection again: every new call fails with it. */
+  refusal: (() => HengeError) | undefined;
+  readonly vitals = new Vitals();
+  /** Least time to wait for an unreachable node, because another node may take its place. */
+  patienceMs = 0;
+  /** Why there is no connection. */
+  lostBy: HengeError | undefined;
+  /** Since when the node has been unreachable. */
+  awaySince: number;
+
+  #pending: (Call | undefined)[] = [];
+  #generations = new Uint16Array(0);
+  #free = new Uint16Array(0);
+  #freeCount = 0;
+  inFlight = 0;
+
+  #chunk = new Chunk(CHUNK_BYTES);
+  #spare: Chunk[] = [];
+  /** The batch: whole parts of earlier chunks, then [#batchStart, end) of the current chunk. */
+  #parts: Buffer[] = [];
+  #batchStart = 0;
+  #batchBytes = 0;
+  #sequence = 0;
+  #batchSequence = 0;
+  /** When the batch was begun. The deadlines in its frames count from then. */
+  #batchAt = 0;
+  #isFlushScheduled = false;
+  #isBatchOld = false;
+
+  #transport: Transport | undefined;
+  /** When the last batch was flushed. */
+  #flushedAt = performance.now();
+  #isWriting = false;
+  isHeldBack = false;
+
+  constructor(
+    private readonly limits: Pick<ClientSettings, 'inFlightMax' | 'unsentBytesMax'>,
+    private readonly clock: () => number,
+    private readonly events: PipelineEvents,
+  ) {
+    this.awaySince = clock();
+  }
+
+  /** Number of calls whose callers are still waiting. */
+  get awaited(): number {
+    return this.#pending.reduce((count, call) => count + (call === undefined || call.isSettled ? 0 : 1), 0);
+  }
+
+  /** Half of a limit is used up. A call with many keys then waits for answers before it sends more. */
+  get isCrowded(): boolean {
+    return 2 * this.#batchBytes >= this.limits.unsentBytesMax || 2 * this.inFlight >= this.limits.inFlightMax;
+  }
+
+  /**
+   * Writes the request into the batch, and returns a promise of its result. `begun` gets the call, for hedged reads.
+   *
+   * Hot path: one promise with its two functions and one Call are allocated; the frame is written once, in place.
+   * @throws HengeError INVALID_KEY, VALUE_TOO_LARGE
+   */
+  append(draft: Draft, shared?: SharedReads, begun?: (call: Call) => void): Promise<unknown> {
+    const isTight = this.#freeCount === 0 || this.#batchBytes >= this.limits.unsentBytesMax;
+    if (isTight || this.#transport === undefined || this.isHeldBack || this.refusal !== undefined) {
+      const refusal = this.#refusalOf(draft.deadlineMs);
+      if (refusal !== undefined) return rejectLater(refusal);
+    }
+    const room = roomFor(draft);
+    if (this.#chunk.end + room > this.#chunk.bytes.length) this.#nextChunk(room);
+    const chunk = this.#chunk;
+    const index = this.#free[this.#freeCount - 1] as number;
+    const id = this.#nextId(index);
+    const bytes = writeFrame(chunk, draft, id, this.valueBytesMax);
+    const joined = shared?.join(draft, chunk);
+    if (joined !== undefined) return joined;
+
+    if (this.#batchBytes === 0 || this.#isBatchOld) this.#batchAt = this.clock();
+    const promise = new Promise<unknown>(capture);
+    const call = new Call(draft, this.#batchAt + draft.deadlineMs, chunk, lastResolve, lastReject);
+    this.#commit(call, index, id, bytes);
+    shared?.add(call);
+    if (begun !== undefined) begun(call);
+    return promise;
+  }
+
+  /** Takes a call whose frame was already written, for this node or another one. The call fails if there is no room. */
+  adopt(call: Call): void {
+    const isFull = this.#freeCount === 0 && !this.#grow();
+    const refusal = this.refusal?.() ?? (isFull ? fullError('requests in flight') : undefined);
+    if (refusal === undefined) this.#admit(call);
+    else call.fail(refusal);
+  }
+
+  #admit(call: Call): void {
+    if (this.#chunk.end + call.bytes > this.#chunk.bytes.length) this.#nextChunk(call.bytes);
+    const chunk = this.#chunk;
+    const index = this.#free[this.#freeCount - 1] as number;
+    const id = this.#nextId(index);
+    const nowMs = this.clock();
+    this.#batchAt = nowMs;
+    call.chunk.bytes.copy(chunk.bytes, chunk.end, call.start, call.start + call.bytes);
+    chunk.view.setInt32(chunk.end + 8, id, true);
+    writeDeadline(chunk.view, chunk.end, Math.max(1, call.deadlineAt - nowMs));
+    call.chunk = chunk;
+    this.#commit(call, index, id, call.bytes);
+  }
+
+  #commit(call: Call, index: number, id: number, bytes: number): void {
+    const chunk = call.chunk;
+    call.id = id;
+    call.pipeline = this;
+    call.start = chunk.end;
+    call.bytes = bytes;
+    call.sequence = this.#sequence;
+    this.#sequence = (this.#sequence + 1) | 0;
+    chunk.end += bytes;
+    chunk.live++;
+    this.#batchBytes += bytes;
+    this.gate.note(call);
+    this.#freeCount--;
+    this.#pending[index] = call;
+    if (this.inFlight++ === 0) this.events.waits();
+    if (!this.#isFlushScheduled) {
+      this.#isFlushScheduled = true;
+      turns.nextTick(flushPipeline, this);
+    }
+  }
+
+  /** Hands the batch to the connection, unless there is none or it is still writing the one before. */
+  flush(): void {
+    this.#isFlushScheduled = false;
+    if (this.#batchBytes === 0) return;
+    const transport = this.#transport;
+    if (transport === undefined || this.#isWriting || this.isHeldBack) {
+      this.#isBatchOld = true;
+      return;
+    }
+    // The clock of the machine: the client's own stands still with this process.
+    const nowMs = performance.now();
+    const isIdle = nowMs - this.#flushedAt >= UNREAD_MS_MAX;
+    this.#flushedAt = nowMs;
+    if (isIdle) this.#lookFirst(transport);
+    else this.#write(transport);
+  }
+
+  #write(transport: Transport): void {
+    if (this.gate.refuse() || this.#isBatchOld) this.#rewrite();
+    this.gate.forget();
+    if (this.#batchBytes === 0) return;
+    if (this.#owed === 0) this.vitals.owingSince = this.clock();
+    const parts = this.#parts;
+    this.#parts = [];
+    const chunk = this.#chunk;
+    if (chunk.end > this.#batchStart) parts.push(chunk.bytes.subarray(this.#batchStart, chunk.end));
+    this.#batchStart = chunk.end;
+    this.#batchBytes = 0;
+    this.#batchSequence = this.#sequence;
+    this.#isWriting = true;
+    transport(parts);
+  }
+
+  /** Lets this process read its sockets once, however long that takes, and then writes the batch. */
+  #lookFirst(transport: Transport): void {
+    this.#isWriting = true;
+    const write = (): void => {
+      if (this.#transport !== transport) return;
+      this.#flushedAt = performance.now();
+      this.#isWriting = false;
+      if (this.#batchBytes > 0 && !this.isHeldBack) this.#write(transport);
+    };
+    // The first turn may still belong to the one that was paused. Before the second one ends, sockets are polled again.
+    turns.setImmediate(() => turns.setImmediate(write));
+  }
+
+  /** Sets whether unsent requests are held back although there is a connection, because the node is suspect. */
+  holdBack(isHeldBack: boolean): void {
+    const isReleased = this.isHeldBack && !isHeldBack;
+    this.isHeldBack = isHeldBack;
+    if (isReleased && !this.#isFlushScheduled) this.flush();
+  }
+
+  written(): void {
+    this.#isWriting = false;
+    if (this.#batchBytes > 0 && !this.#isFlushScheduled) this.flush();
+  }
+
+  /** A connection is ready: the node has greeted, and no request has been written yet. */
+  attach(transport: Transport): void {
+    this.#transport = transport;
+    this.#isWriting = false;
+    this.isHeldBack = false;
+    this.vitals.receivedAt = this.clock();
+    this.vitals.timeouts = 0;
+    this.flush();
+  }
+
+  /** The connection is gone. Returns the calls that may have run on it; the others wait for the next connection. */
+  detach(): Call[] {
+    if (this.#transport !== undefined) this.awaySince = this.clock();
+    this.#transport = undefined;
+    this.#isWriting = false;
+    this.#isBatchOld = true;
+    return this.#take(true);
+  }
+
+  /** Removes and returns the calls that were never handed to a connection. */
+  withdraw(): Call[] {
+    const calls = this.#take(false);
+    this.#dropBatch();
+    return calls;
+  }
+
+  /** Handles a complete response. Hot path: allocates only what readAnswer does. */
+  takeFrame(bytes: Buffer, view: DataView, at: number, end: number): boolean {
+    const id = view.getInt32(at + 8, true);
+    const index = id & INDEX_MASK;
+    const call = this.#pending[index];
+    if (call === undefined || call.id !== id || this.isUnsent(call)) return this.#takeOther(id, bytes, at, end);
+    this.#release(index, call);
+    if (call.isSettled) return true;
+    const status = bytes[at + STATUS_AT] as number;
+    this.vitals.answered(call);
+    if (status !== Status.OK && REFUSALS.has(status)) {
+      call.detach();
+      const epoch =
+        status === Status.MOVED && end - at >= RESPONSE_HEADER_BYTES + 4 ? view.getUint32(at + 12, true) : 0;
+      this.events.refused(call, status, epoch);
+      return true;
+    }
+    complete(call, bytes, at, end);
+    return true;
+  }
+
+  /** Fails the calls whose deadline has passed. The indexes of sent calls stay taken while an answer may still come. */
+  expire(nowMs: number): void {
+    let isBatchThinner = false;
+    const pending = this.#pending;
+    for (let index = 0; index < pending.length; index++) {
+      const call = pending[index];
+      if (call === undefined || call.isSettled || call.deadlineAt > nowMs) continue;
+      const isUnsent = this.isUnsent(call);
+      call.fail(deadlineError(call, isUnsent, this.lostBy));
+      isBatchThinner ||= isUnsent;
+      if (!isUnsent) this.vitals.timedOut(nowMs);
+    }
+    if (isBatchThinner) this.#rewrite();
+  }
+
+  /** True if a call has been overdue for `silenceMs`, and nothing at all has arrived in that time. */
+  isSilent(nowMs: number, silenceMs: number): boolean {
+    if (this.#transport === undefined || nowMs - this.vitals.receivedAt < silenceMs) return false;
+    return this.#pending.some((call) => call?.isSettled && nowMs - call.deadlineAt >= silenceMs);
+  }
+
+  /** How long the node has owed an answer and sent nothing; 0 if it owes none. */
+  quietMs(nowMs: number): number {
+    return this.#transport === undefined || this.#owed === 0 ? 0 : this.vitals.quietMs(nowMs);
+  }
+
+  /** Makes new calls of the sent ones that `isWanted` selects, to be sent elsewhere. Late answers are ignored. */
+  takeOver(isWanted: (call: Call) => boolean): Call[] {
+    return this.waiting(true).flatMap((call) => (isWanted(call) ? [call.takeOver()] : []));
+  }
+
+  /** The sent calls (or the unsent ones) whose callers are still waiting. */
+  waiting(isSent: boolean): Call[] {
+    return this.#pending.filter((call): call is Call => call?.isSettled === false && this.isUnsent(call) !== isSent);
+  }
+
+  failAll(errorFor: (call: Call, isUnsent: boolean) => HengeError): void {
+    for (const call of this.#pending) call?.fail(errorFor(call, this.isUnsent(call)));
+    this.#take(true);
+    this.withdraw();
+  }
+
+  #takeOther(id: number, bytes: Buffer, at: number, end: number): boolean {
+    if (id !== 0) return false;
+    const valueAt = at + RESPONSE_HEADER_BYTES + (bytes[at + 7] as number);
+    if (valueAt <= end) this.events.pushed(bytes.subarray(at, end));
+    if (((bytes[at + HINTS_AT] as number) & Hint.FAREWELL) !== 0) this.events.dismissed();
+    return valueAt <= end;
+  }
+
+  /** Number of calls that were handed to the connection and are not answered. */
+  get #owed(): number {
+    return this.inFlight - ((this.#sequence - this.#batchSequence) | 0);
+  }
+
+  isUnsent(call: Call): boolean {
+    return ((call.sequence - this.#batchSequence) | 0) >= 0;
+  }
+
+  #nextId(index: number): number {
+    const generation = ((this.#generations[index] as number) + 1) & INDEX_MASK || 1;
+    this.#generations[index] = generation;
+    return (generation << INDEX_BITS) | index;
+  }
+
+  #release(index: number, call: Call): void {
+    this.#pending[index] = undefined;
+    this.#free[this.#freeCount++] = index;
+    this.inFlight--;
+    const chunk = call.chunk;
+    if (--chunk.live > 0 || chunk.isRetired) return;
+    if (chunk !== this.#chunk) {
+      if (this.#spare.length < SPARE_CHUNKS_MAX) this.#spare.push(chunk);
+    } else if (this.#batchBytes === 0) {
+      chunk.end = 0;
+      this.#batchStart = 0;
+    }
+    // A chunk with an unsent frame has a live call, so an emptied one is never part of the batch.
+  }
+
+  /** Removes all sent calls (or all unsent ones), and returns those that are not settled, in the order of writing. */
+  #take(isSent: boolean): Call[] {
+    const taken: Call[] = [];
+    for (let index = 0; index < this.#pending.length; index++) {
+      const call = this.#pending[index];
+      if (call === undefined || this.isUnsent(call) === isSent) continue;
+      call.chunk.isRetired = true;
+      this.#release(index, call);
+      if (!call.isSettled) taken.push(call);
+    }
+    if (this.#chunk.isRetired && !isSent) this.#chunk = new Chunk(CHUNK_BYTES);
+    return taken.sort((a, b) => (a.sequence - b.sequence) | 0);
+  }
+
+  /** Writes the batch again, without calls that were given up, and with the remaining time of the others. */
+  #rewrite(): void {
+    const calls = this.#take(false);
+    this.#dropBatch();
+    for (const call of calls) this.#admit(call);
+    this.#isBatchOld = this.#transport === undefined || this.#isWriting;
+  }
+
+  #dropBatch(): void {
+    this.gate.forget();
+    this.#parts = [];
+    this.#batchBytes = 0;
+    this.#batchStart = this.#chunk.end;
+    this.#batchSequence = this.#sequence;
+  }
+
+  #nextChunk(room: number): void {
+    const full = this.#chunk;
+    if (full.end > this.#batchStart) this.#parts.push(full.bytes.subarray(this.#batchStart, full.end));
+    if (room > CHUNK_BYTES) {
+      this.#chunk = new Chunk(room);
+      this.#chunk.isRetired = true;
+    } else {
+      this.#chunk = this.#spare.pop() ?? new Chunk(CHUNK_BYTES);
+      this.#chunk.end = 0;
+    }
+    this.#batchStart = 0;
+    if (full.live === 0 && !full.isRetired && this.#spare.length < SPARE_CHUNKS_MAX) this.#spare.push(full);
+  }
+
+  /** The error if a new call cannot be accepted. Otherwise makes room for the call. */
+  #refusalOf(deadlineMs: number): HengeError | undefined {
+    if (this.refusal !== undefined) return this.refusal();
+    if (this.isGivenUp(deadlineMs)) return unreachableError(this.lostBy);
+    if (this.#batchBytes >= this.limits.unsentBytesMax) return fullError('bytes unsent');
+    if (this.#freeCount === 0 && !this.#grow()) return fullError('requests in flight');
+    return undefined;
+  }
+
+  /** The node has been away for longer than the caller would wait, and no other node is likely to take its place. */
+  isGivenUp(deadlineMs: number): boolean {
+    return this.#awayMs >= Math.max(deadlineMs, this.patienceMs);
+  }
+
+  /** How long the node has been unreachable or suspect. */
+  get #awayMs(): number {
+    if (this.#transport === undefined) return this.clock() - this.awaySince;
+    return this.isHeldBack && !this.vitals.hasSpare ? this.quietMs(this.clock()) : 0;
+  }
+
+  #grow(): boolean {
+    const count = this.#pending.length;
+    if (count >= this.limits.inFlightMax) return false;
+    const larger = Math.min(Math.max(PENDING_MIN, 2 * count), this.limits.inFlightMax);
+    while (this.#pending.length < larger) this.#pending.push(undefined);
+    const generations = new Uint16Array(larger);
+    generations.set(this.#generations);
+    this.#generations = generations;
+    this.#free = new Uint16Array(larger);
+    for (let index = larger - 1; index >= count; index--) this.#free[this.#freeCount++] = index;
+    return true;
+  }
+}
+
+const flushPipeline = (pipeline: Pipeline): void => pipeline.flush();

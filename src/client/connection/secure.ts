@@ -1,0 +1,95 @@
+/**
+ * How a client connects to its nodes, with or without TLS. node:tls takes 6 ms to load, so it is loaded when the first
+ * client needs it. Unix sockets do not use TLS: file permissions protect them.
+ */
+import { connect, type NetConnectOpts, type Socket } from 'node:net';
+import type { SecureContextOptions } from 'node:tls';
+import { reasonOf } from '../../protocol/index.js';
+import { checkOptions } from '../base/arguments.js';
+import { HengeError, wrongArgument } from '../base/errors.js';
+
+/** PEM: text, or a file's content. */
+export type Pem = string | Uint8Array;
+
+/** As in node:tls. Each node's certificate must contain the node's name or address. */
+export interface TlsOptions {
+  /**
+   * Certificate authorities, one of which must have signed each node's certificate. Default: those that Node trusts.
+   */
+  readonly ca?: Pem | readonly Pem[] | undefined;
+  /** The client's own certificate, for nodes that ask for one. */
+  readonly cert?: Pem | undefined;
+  /** The private key of `cert`. */
+  readonly key?: Pem | undefined;
+  /** A name that all nodes' certificates contain, checked instead of each node's address. */
+  readonly servername?: string | undefined;
+  /**
+   * As in node:tls: your own check, which replaces that of names and addresses. Returns an error if something is wrong.
+   */
+  readonly checkServerIdentity?: ((host: string, certificate: object) => Error | undefined) | undefined;
+  /** `false` accepts every certificate, so anybody could pose as a node. Use it on test networks only. */
+  readonly rejectUnauthorized?: boolean | undefined;
+}
+
+const TLS_OPTIONS: Readonly<Record<keyof TlsOptions, true>> = {
+  ca: true,
+  cert: true,
+  key: true,
+  servername: true,
+  checkServerIdentity: true,
+  rejectUnauthorized: true,
+};
+
+/** Begins to connect to a node. A secure socket emits `secureConnect` when it is ready, any other one `connect`. */
+export type Dial = (endpoint: NetConnectOpts) => { readonly socket: Socket; readonly isSecure: boolean };
+
+const dialPlainly: Dial = (endpoint) => ({ socket: connect(endpoint), isSecure: false });
+
+/** Certificates are read once, here. @throws HengeError INVALID_ARGUMENT */
+export function dialOf(options: boolean | TlsOptions | undefined): Dial {
+  if (!options) return dialPlainly;
+  const { connect: connectSecurely, createSecureContext } = process.getBuiltinModule('node:tls');
+  const given = options === true ? {} : options;
+  checkTlsOptions(given);
+  const { ca, cert, key, servername, checkServerIdentity, rejectUnauthorized = true } = given;
+  try {
+    const secureContext = createSecureContext({ ca, cert, key } as SecureContextOptions);
+    const checked = {
+      secureContext,
+      rejectUnauthorized,
+      ...(servername !== undefined && { servername }),
+      ...(checkServerIdentity !== undefined && { checkServerIdentity }),
+    };
+    return (endpoint) =>
+      'path' in endpoint
+        ? dialPlainly(endpoint)
+        : { socket: connectSecurely({ ...endpoint, ...checked }), isSecure: true };
+  } catch (cause) {
+    throw new HengeError('INVALID_ARGUMENT', `tls: ${(cause as Error).message}`, { cause });
+  }
+}
+
+/** Node ignores text that is not PEM, such as the path of a file: then no certificate would be trusted. */
+function checkTlsOptions(options: TlsOptions): void {
+  checkOptions(options, TLS_OPTIONS, 'tls', '{ ca }');
+  if (!options.cert !== !options.key) throw wrongArgument('tls.cert and tls.key must be given together');
+  for (const name of ['ca', 'cert', 'key'] as const) {
+    for (const pem of [options[name] ?? []].flat()) {
+      if ((typeof pem === 'string' || pem instanceof Uint8Array) && Buffer.from(pem).includes('-----BEGIN ')) continue;
+      throw wrongArgument(`tls.${name} must be the content of a PEM file, not its path`);
+    }
+  }
+}
+
+/** Explains a failed TLS handshake to a person. Undefined if the network failed, not TLS. */
+export function tlsFailureOf(error: NodeJS.ErrnoException): string | undefined {
+  const [code, message] = [String(error.code), reasonOf(error)];
+  if (error.syscall !== undefined || code === 'ECONNRESET') return undefined;
+  if (code.includes('WRONG_VERSION'))
+    return 'the node does not speak TLS (which needs --tls-cert), or no version that this client supports';
+  if (code.includes('CERTIFICATE_REQUIRED')) return 'the node requires a client certificate (tls.cert and tls.key)';
+  if (code.startsWith('SELF_SIGNED') || code.startsWith('UNABLE_TO') || code.startsWith('DEPTH_ZERO')) {
+    return `no authority that this client trusts (tls.ca) has signed the node's certificate: ${message}`;
+  }
+  return message;
+}

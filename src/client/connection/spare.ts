@@ -1,0 +1,103 @@
+/**
+ * A second connection to a silent node. It tells a slow node from a connection that was dropped without notice, by a
+ * NAT or while this process was frozen: a node that greets the spare and stays silent on the old connection is healthy.
+ *
+ *   silence ──▶ dial ──▶ greeted ──▶ the old connection is still silent ──▶ the link takes the spare
+ *                └──────────┴──▶ the old connection speaks ──▶ the spare is closed
+ *
+ * A link has one spare at most, and few in a row, so that clients do not flood a slow node with handshakes.
+ */
+
+import { Opcode } from '../../protocol/index.js';
+import type { HengeError } from '../base/errors.js';
+import type { Call } from '../calls/call.js';
+import type { Connection, ConnectionEvents } from './connection.js';
+import type { Welcome } from './credentials.js';
+
+/** Spares that may follow each other without a pause, and the mean pause between further ones. */
+const BURST_MAX = 4;
+const PAUSE_MS = 3_000;
+/** Pause after the node refused this client. Nodes lock a user out after ten wrong passwords a minute. */
+const REFUSED_PAUSE_MS = 15_000;
+/** A node that wakes up answers on both connections, in any order. The old one gets this much time to follow. */
+const GRACE_MS = 20;
+
+export interface Greeted {
+  readonly connection: Connection;
+  readonly welcome: Welcome;
+}
+
+export class Spare {
+  #connection: Connection | undefined;
+  #welcome: Welcome | undefined;
+  #greetedAt = 0;
+  /** Earliest time of the next dial. */
+  #nextAt = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    private readonly open: (events: Omit<ConnectionEvents, 'identify'>) => Connection,
+    private readonly clock: () => number,
+  ) {}
+
+  /** The node has greeted the spare, and has had time to answer on the old connection too. */
+  get isReady(): boolean {
+    return this.#welcome !== undefined && this.clock() - this.#greetedAt >= GRACE_MS;
+  }
+
+  /** Connects, unless there is a spare or there were too many of late. A `nodeName` excludes other nodes. */
+  dial(nodeName: string | undefined): void {
+    const nowMs = this.clock();
+    if (this.#connection !== undefined || nowMs < this.#nextAt) return;
+    this.#nextAt = Math.max(this.#nextAt, nowMs - (BURST_MAX - 1) * PAUSE_MS) + PAUSE_MS;
+    const connection = this.open({
+      greeted: (welcome) => {
+        this.#welcome = welcome;
+        this.#greetedAt = this.clock();
+        if (nodeName !== undefined && welcome.nodeName !== nodeName) this.drop();
+        // Nothing was asked on this connection, so any frame ends it.
+        return { takeFrame: () => false };
+      },
+      lost: (error) => this.#lost(connection, error),
+      written: () => undefined,
+      received: () => undefined,
+    });
+    this.#connection = connection;
+  }
+
+  /** Gives up a spare that was greeted to the caller. One that is still connecting is closed. */
+  take(): Greeted | undefined {
+    const [connection, welcome] = [this.#connection, this.#welcome];
+    if (connection === undefined || welcome === undefined || connection.isLost) {
+      this.drop();
+      return undefined;
+    }
+    this.#forget();
+    return { connection, welcome };
+  }
+
+  drop(): void {
+    this.#connection?.close('the spare connection is not needed');
+    this.#forget();
+  }
+
+  #lost(connection: Connection, error: HengeError): void {
+    if (connection !== this.#connection) return;
+    this.#forget();
+    if (error.code === 'PROTOCOL') this.#nextAt = this.clock() + REFUSED_PAUSE_MS;
+  }
+
+  #forget(): void {
+    this.#connection = undefined;
+    this.#welcome = undefined;
+  }
+}
+
+/**
+ * Whether to give up the old connection. That fails the writes on it, which may yet be answered if only one worker of
+ * the node stalls. So they are waited for, until a call that the spare could serve must end by `urgentBeforeMs`.
+ */
+export function isWorthReplacing(sent: readonly Call[], unsent: readonly Call[], urgentBeforeMs: number): boolean {
+  const isUrgent = (call: Call): boolean => call.opcode !== Opcode.NOOP && call.deadlineAt <= urgentBeforeMs;
+  if (!sent.some((call) => call.isWrite)) return true;
+  return unsent.some(isUrgent) || sent.some((call) => !call.isWrite && isUrgent(call));
+}

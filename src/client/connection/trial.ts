@@ -1,0 +1,125 @@
+/**
+ * One attempt to reach a member by the way that its link does not use: through a seed, or directly. A trial has
+ * connections of its own and carries no calls, so the link behaves the same whether or not the trial succeeds.
+ *
+ * A member that dies or restarts must not look like one that is out of this client's reach. So a way through a seed
+ * counts only if the member answers there both before and after a direct attempt has failed:
+ *
+ *   seed: HELLO, FORWARD, NOOP ──▶ member: no answer ──▶ seed: NOOP ──▶ the forwarded connection
+ *                                     └── answers ────────────────────▶ the direct connection
+ */
+
+import { type ResponseFrame, readResponse, Status } from '../../protocol/index.js';
+import { steadyTimeout } from '../base/clock.js';
+import type { HengeError } from '../base/errors.js';
+import { Connection, type ConnectionEvents } from './connection.js';
+import { HELLO_ID, type Welcome } from './credentials.js';
+import { askToForward, NOOP_FRAME, SUBSCRIBE_FRAME } from './entries.js';
+import type { LinkEvents, LinkOptions } from './link-events.js';
+import type { Greeted } from './spare.js';
+
+/** Longest wait for the second NOOP; as long as for a greeting. */
+const CONFIRM_MS_MAX = 2_000;
+
+/** A greeted connection that nobody uses yet. A frame that was not asked for ends it. */
+interface Parked extends Greeted {
+  /** Sends requests with the id HELLO_ID. Resolves to whether all were answered with OK. */
+  ask(requests: readonly Buffer[]): Promise<boolean>;
+}
+
+export class Trial {
+  /** A node has refused this client's user or certificate, or is no node at all. */
+  wasRefused = false;
+  readonly #connections = new Set<Connection>();
+  #isOver = false;
+
+  constructor(
+    private readonly member: string,
+    private readonly options: LinkOptions,
+    private readonly kinshipOf: LinkEvents['kinshipOf'],
+  ) {}
+
+  /** The first connection that leads to the member itself. */
+  direct(addresses: readonly string[]): Promise<Greeted | undefined> {
+    const attempts = addresses.map(async (address) => (await this.#dial(address, false)) ?? Promise.reject());
+    return Promise.any(attempts).catch(() => undefined);
+  }
+
+  /** A connection through the seed; or a direct one, if the member answers at one of `addresses` within `waitMs`. */
+  async through(seed: string, addresses: () => readonly string[], waitMs: number): Promise<Greeted | undefined> {
+    const forwarded = await this.#dial(seed, true);
+    if (forwarded === undefined || forwarded.welcome.nodeName === this.member) return forwarded;
+    const direct = await within(waitMs, this.direct(addresses()));
+    if (direct !== undefined) return direct;
+    const isConfirmed = await within(CONFIRM_MS_MAX, forwarded.ask([NOOP_FRAME, SUBSCRIBE_FRAME]));
+    return isConfirmed ? forwarded : undefined;
+  }
+
+  /** Closes all connections except `kept`, and makes no more. */
+  end(kept?: Connection): void {
+    this.#isOver = true;
+    for (const connection of this.#connections) if (connection !== kept) connection.close('the trial is over');
+  }
+
+  #dial(address: string, mayForward: boolean): Promise<Parked | undefined> {
+    if (this.#isOver) return Promise.resolve(undefined);
+    const dialled = new Promise<Parked | undefined>((resolve) => {
+      let owed = 0;
+      let answered = (_isOk: boolean): void => undefined;
+      const ask = (requests: readonly Buffer[]): Promise<boolean> =>
+        new Promise((settle) => {
+          [owed, answered] = [requests.length, settle];
+          if (connection.isLost) settle(false);
+          else connection.write(requests);
+        });
+      const takeFrame = (bytes: Buffer, _view: DataView, at: number): boolean => {
+        const { id, status } = readResponse(bytes, at);
+        if (id !== HELLO_ID || status !== Status.OK || owed === 0) connection.close(`${address} cannot be used`);
+        else if (--owed === 0) answered(true);
+        return true;
+      };
+      const events: ConnectionEvents = {
+        identify: (welcome) => this.#identify(welcome, address, mayForward),
+        greeted: (welcome) => {
+          resolve({ connection, welcome, ask });
+          return { takeFrame };
+        },
+        lost: (error) => {
+          this.#lost(error, address);
+          resolve(undefined);
+          answered(false);
+        },
+        written: () => undefined,
+        received: () => undefined,
+      };
+      const connection = new Connection(address, this.options, events);
+      this.#connections.add(connection);
+    });
+    // The member's address is invalid. The link's own attempts report that.
+    return dialled.catch(() => undefined);
+  }
+
+  *#identify(welcome: Welcome, at: string, mayForward: boolean): Generator<Buffer, string | undefined, ResponseFrame> {
+    if ((yield* this.kinshipOf(welcome)) !== 'own') return 'is not known to be of this cluster';
+    this.options.entries.met(at, welcome);
+    if (welcome.nodeName === this.member) return undefined;
+    return mayForward ? yield* askToForward(welcome, this.member) : 'is another node';
+  }
+
+  #lost({ code }: HengeError, address: string): void {
+    if (this.#isOver) return;
+    this.wasRefused ||= code === 'PROTOCOL';
+    if (code !== 'UNREACHABLE') this.options.entries.missed(address);
+  }
+}
+
+/** The promise's result, or undefined if it takes longer. */
+function within<T>(ms: number, promise: Promise<T>): Promise<T | undefined> {
+  return new Promise((resolve) => {
+    const timer = steadyTimeout(() => resolve(undefined), ms).unref();
+    void promise.then((result) => {
+      clearTimeout(timer);
+      resolve(result);
+    });
+  });
+}

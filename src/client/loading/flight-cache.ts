@@ -1,0 +1,77 @@
+/** The requests of getOrSet: a read that asks for the fill lease, the lease's upkeep, and the write. Keys are whole. */
+
+import { Encoding, Opcode, RequestFlag } from '../../protocol/index.js';
+import type { Lease } from '../calls/answer.js';
+import { AnswerKind, ReadFlag } from '../calls/call.js';
+import { putSetOptions } from '../calls/extras.js';
+import { encodeValue, type Freshness, withFreshness } from '../codec/codec.js';
+import { isForNear, type Near } from '../near/near.js';
+import {
+  type CallOptions,
+  type ClientSettings,
+  type Key,
+  readFlags,
+  SET_OPTIONS,
+  type SetOptions,
+} from '../options.js';
+import type { Requests } from '../requests.js';
+import type { Fleet } from '../routing/fleet.js';
+import type { GetOptions } from '../tags/call-options.js';
+import { type Tagging, withEnvelope } from '../tags/envelope.js';
+
+export class FlightCache {
+  constructor(
+    private readonly fleet: Fleet,
+    private readonly settings: ClientSettings,
+    private readonly requests: Requests,
+    private readonly near: Near | undefined,
+  ) {}
+
+  /** The value for getOrSet, with the time until which it is fresh. */
+  async read(key: Key, options: GetOptions, scope: string): Promise<Freshness | Lease> {
+    const { requests } = this;
+    const level = readFlags(options.read, this.settings.readFlags);
+    const found: Freshness | Lease = await (options.tags !== undefined || (this.near && isForNear(options))
+      ? requests.open<Freshness | Lease>(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options, scope)
+      : requests.send<Freshness | Lease>(
+          requests.read(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options),
+          options,
+        ));
+    if (level === ReadFlag.PRIMARY || 'freshUntil' in found) return found;
+    // Only the leader gives leases.
+    const second = await this.read(key, { ...options, read: 'primary' }, scope);
+    // A tagged value that has arrived meanwhile must be judged at `quorum` too: a marker's leader may be cut off.
+    const isJudgedWeakly = level === ReadFlag.QUORUM && 'freshUntil' in second && second.tagging !== undefined;
+    return isJudgedWeakly ? this.read(key, options, scope) : second;
+  }
+
+  /** Asks for the key's fill lease. With a flag, its holder renews the lease or gives it back. */
+  lease(key: Key, flag: number, options: CallOptions): Promise<Lease> {
+    const flags = RequestFlag.LEASE | RequestFlag.NO_VALUE | RequestFlag.WANT_META | flag;
+    const draft = this.requests.read(key, flags, AnswerKind.LEASE, { ...options, read: 'primary' });
+    return this.fleet.goOn(() => this.requests.send(draft, options));
+  }
+
+  /** Stores a value that getOrSet loaded. After `freshUntil` it is stale, but still kept. */
+  store(
+    key: Key,
+    value: unknown,
+    freshUntil: number | undefined,
+    options: SetOptions,
+    tagging?: Tagging,
+  ): Promise<unknown> {
+    const plain = encodeValue(value, this.settings);
+    const { encoding, bytes } = freshUntil === undefined ? plain : withFreshness(plain, freshUntil);
+    const draft = this.requests.write(Opcode.SET, key, options, SET_OPTIONS);
+    draft.answer = AnswerKind.DONE;
+    draft.extrasBytes = 8;
+    putSetOptions(draft, options, this.settings.ttlMs);
+    draft.encoding = encoding;
+    draft.value = bytes;
+    if (tagging !== undefined) {
+      draft.encoding = Encoding.TAGGED;
+      draft.value = withEnvelope({ ...tagging, scopeBytes: Buffer.byteLength(tagging.scope), encoding }, bytes);
+    }
+    return this.fleet.goOn(() => this.requests.send(draft, options));
+  }
+}

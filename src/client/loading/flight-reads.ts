@@ -1,0 +1,72 @@
+/**
+ * The reads of getOrSet. Calls of one key that begin at the same moment share a read, so a burst costs one request.
+ * A later call never shares it: the key may have changed since the read was sent.
+ */
+
+import { RequestFlag } from '../../protocol/index.js';
+import type { Lease } from '../calls/answer.js';
+import { AnswerKind, ReadFlag } from '../calls/call.js';
+import type { Freshness } from '../codec/codec.js';
+import type { ClientSettings, Key } from '../options.js';
+import type { Requests } from '../requests.js';
+import type { Fleet } from '../routing/fleet.js';
+import type { GetOptions } from '../tags/call-options.js';
+import type { FlightCache } from './flight-cache.js';
+
+type Read = Promise<Freshness | Lease>;
+
+const NOW = Promise.resolve();
+
+export class FlightReads {
+  /** Reads that began in this run of microtasks, in which no response can have arrived. */
+  #recent = new Map<string, Read>();
+  /** The same for keys that are bytes, as latin1. */
+  #recentBytes = new Map<string, Read>();
+  readonly #forgetAll = (): void => this.forget();
+  /** One request to the leader answers a read. */
+  readonly #isDirect: boolean;
+
+  constructor(
+    private readonly fleet: Fleet,
+    settings: ClientSettings,
+    private readonly requests: Requests,
+    private readonly cache: FlightCache,
+  ) {
+    this.#isDirect = settings.near === undefined && settings.readFlags === ReadFlag.PRIMARY;
+  }
+
+  /** The first read of a call. Hot path: besides the request it costs one entry in a map. */
+  first(key: string | Buffer, { read, deadlineMs, tags }: GetOptions, scope: string): Read {
+    if (read !== undefined || deadlineMs !== undefined || tags !== undefined) {
+      return this.cache.read(key, { read, deadlineMs, tags }, scope);
+    }
+    const recent = typeof key === 'string' ? this.#recent : this.#recentBytes;
+    const id = typeof key === 'string' ? key : key.toString('latin1');
+    let found = recent.get(id);
+    if (found !== undefined) return found;
+    found = this.#isDirect ? this.#askLeader(key) : this.cache.read(key, {}, scope);
+    if (recent.size === 0) void NOW.then(this.#forgetAll);
+    recent.set(id, found);
+    return found;
+  }
+
+  /** A later read of an open call, from the leader. */
+  again(key: Key, { deadlineMs, tags }: GetOptions, scope: string): Read {
+    return this.fleet.goOn(() => this.cache.read(key, { read: 'primary', deadlineMs, tags }, scope));
+  }
+
+  /** A write is being sent, and later calls must read after it. */
+  forget(): void {
+    // A cleared Map's old table links to the new one. Once promoted, it keeps later values alive until a major GC.
+    if (this.#recent.size > 0) this.#recent = new Map();
+    if (this.#recentBytes.size > 0) this.#recentBytes = new Map();
+  }
+
+  #askLeader(key: Key): Read {
+    try {
+      return this.requests.send(this.requests.read(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, undefined), undefined);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+}

@@ -1,0 +1,285 @@
+/**
+ * getOrSet: each call reads its key, and calls that miss share one flight (Go's singleflight).
+ *
+ *   call ──▶ read ──▶ fresh ──────────────────────────────▶ value
+ *              │      stale, within staleWhileRevalidate ─▶ value, and a flight in the background
+ *              │      missing, or too stale ─▶ flight ────▶ value
+ *              │                                 └ fails ─▶ stale, within staleIfError, or the error
+ *              └ cache fails ─▶ onCacheError
+ *
+ * A call must not get a value from before a change that ended before the call began. Every write, delete and clear
+ * changes the token of the key's fill lease, so a call joins a running load only if its own read got that token.
+ *
+ * A call has no token if the cache fails, or if its user may only read. It then joins a flight only if the loader began
+ * after the call. Otherwise it waits for the next flight, which begins when the present one ends.
+ *
+ * An invalidation of tags changes no token. So a call that joined a running load checks the value's tags afterwards.
+ *
+ * A caller's signal ends that caller's wait. The flight goes on for the others, and is aborted when no caller is left.
+ */
+
+import { isUtf8 } from 'node:buffer';
+import { abortable, abortError } from '../base/abort.js';
+import { HengeError } from '../base/errors.js';
+import type { Lease } from '../calls/answer.js';
+import type { Freshness } from '../codec/codec.js';
+import { type GetOrSetOptions, type Key, readFlags } from '../options.js';
+import { Requests, type Shared } from '../requests.js';
+import { parseTags } from '../tags/options.js';
+import {
+  Fill,
+  type FillBase,
+  type Filled,
+  leaseOf,
+  NO_LEASE,
+  type Outcome,
+  pause,
+  type Start,
+  tokenOf,
+  WAIT_MS_MAX,
+} from './fill.js';
+import { FlightCache } from './flight-cache.js';
+import { FlightReads } from './flight-reads.js';
+import { Load } from './nesting.js';
+import { checkLoad, type Loader, type Task, windowMsOf } from './options.js';
+import { Turns } from './turns.js';
+
+export type { Loader };
+
+/** Values kept in this process for `onCacheError: 'stale'`. */
+const LAST_VALUES_MAX = 1_000;
+/** How long after this client's clear tokens are in doubt. Nodes void them for a millisecond, plus clock skew. */
+const DOUBT_AFTER_CLEAR_MS = 250;
+
+interface Flight {
+  readonly fill: Pick<Fill, keyof Fill>;
+  readonly outcome: Promise<Outcome>;
+  /** The map in which callers find the flight. */
+  readonly home: Map<string, Flight>;
+  /** No write and no newer flight came before the flight ended. */
+  isLatest: boolean;
+}
+
+export class Flights {
+  readonly #base: FillBase;
+  /** The newest flight of each key, for calls with a token and for calls without. */
+  readonly #leased = new Map<string, Flight>();
+  readonly #unleased = new Map<string, Flight>();
+  readonly #revalidating = new Set<string>();
+  readonly #lastValues = new Map<string, unknown>();
+  #openCount = 0;
+  #clearedAt = Number.NEGATIVE_INFINITY;
+
+  constructor(shared: Shared, unstored: FillBase['unstored']) {
+    const { fleet, settings, near, tags } = shared;
+    // The write of a flight does not outdate that flight.
+    const requests = new Requests(shared, { forget: () => undefined }, '');
+    const cache = new FlightCache(fleet, settings, requests, near);
+    const reads = new FlightReads(fleet, settings, requests, cache);
+    const turns = new Turns(settings.loadsMax);
+    this.#base = { cache, reads, settings, turns, fleet, tags, stamps: { last: 0 }, unstored };
+  }
+
+  /** Number of values that are being loaded. */
+  get count(): number {
+    return this.#openCount + this.#revalidating.size;
+  }
+
+  /** Hot path: a hit costs its read and one `then`. */
+  run<T>(given: Key, load: Loader<T>, asked: GetOrSetOptions<T>, scope: string): Promise<T> {
+    checkLoad(load, asked, this.#base.settings);
+    const options = asked.tags === undefined ? asked : { ...asked, tags: parseTags(asked.tags) };
+    const { signal } = options;
+    if (signal?.aborted) throw abortError(signal);
+    // The caller may reuse its buffer.
+    const key = typeof given === 'string' ? given : Buffer.from(given);
+    const stamp = this.#base.stamps.last;
+    const result = this.#base.reads.first(key, options, scope).then(
+      (found) => {
+        if (!('freshUntil' in found) || !isFresh(found)) {
+          return this.#miss({ key, id: idOf(key), load, options, scope, stamp }, found);
+        }
+        if (options.onCacheError === 'stale') this.#remember(idOf(key), found);
+        return found.value;
+      },
+      (error) => this.#withoutCache({ key, id: idOf(key), load, options, scope, stamp }, error),
+    );
+    return (signal === undefined ? result : abortable(result, signal)) as Promise<T>;
+  }
+
+  /** The key is being written: later callers must not get a value that was read or loaded before. */
+  forget(key: Key): void {
+    this.#base.reads.forget();
+    if (this.#leased.size + this.#unleased.size + this.#lastValues.size === 0) return;
+    const id = idOf(key);
+    this.#leased.delete(id);
+    this.#unleased.delete(id);
+    this.#lastValues.delete(id);
+  }
+
+  /** Like `forget`, for the keys that begin with the prefix. */
+  forgetAll(prefix: Key): void {
+    this.#base.reads.forget();
+    this.#clearedAt = performance.now();
+    const start = idOf(prefix);
+    for (const map of [this.#leased, this.#unleased, this.#lastValues]) {
+      for (const id of map.keys()) if (id.startsWith(start) || id.startsWith(BYTES_MARK)) map.delete(id);
+    }
+  }
+
+  async #miss<T>(task: Task<T>, found: Freshness | Lease): Promise<unknown> {
+    if ('isTaken' in found) return this.#join(task, this.#flightFor(task, { lease: found, isMissing: true }));
+    const { staleWhileRevalidate, staleIfError } = task.options;
+    const staleMs = Date.now() - found.freshUntil;
+    if (staleMs < windowMsOf(staleWhileRevalidate)) {
+      this.#revalidate(task);
+      return found.value;
+    }
+    const flight = this.#flightFor(task, { lease: await leaseOf(this.#base.cache, task), isMissing: false });
+    return this.#join(task, flight, staleMs < windowMsOf(staleIfError) ? found : undefined);
+  }
+
+  /**
+   * The cache could not be read. Errors of the caller are thrown; for all others `onCacheError` decides. A value that
+   * cannot be decoded is not replaced: a newer client, or one with other settings, may have written it.
+   */
+  async #withoutCache<T>(task: Task<T>, error: unknown, fallback?: Freshness): Promise<unknown> {
+    const isWrongCall = !(error instanceof HengeError) || error.code.startsWith('INVALID') || error.code === 'CLOSED';
+    const wish = task.options.onCacheError ?? 'load';
+    if (isWrongCall || wish === 'throw') throw error;
+    if (wish === 'stale' && task.options.tags === undefined && this.#lastValues.has(task.id))
+      return this.#lastValues.get(task.id);
+    return this.#join(task, this.#flightFor(task, { lease: NO_LEASE, isMissing: true, cacheError: error }), fallback);
+  }
+
+  /** The flight whose value is new enough for the call. @throws HengeError LOAD_CYCLE */
+  #flightFor<T>(task: Task<T>, start: Start): Flight {
+    const token = tokenOf(start.lease);
+    const waiter = start.isRefresh ? undefined : Load.current;
+    waiter?.checkMayLoad(task.id, this.#base.turns);
+    const home = token === undefined ? this.#unleased : this.#leased;
+    const known = home.get(task.id);
+    if (token === undefined) {
+      return known !== undefined && known.fill.stamp > task.stamp ? known : this.#begin(task, start, home, known);
+    }
+    if (known === undefined) {
+      const isTokenInDoubt = performance.now() - this.#clearedAt < DOUBT_AFTER_CLEAR_MS;
+      return this.#begin(task, { ...start, isTokenInDoubt }, home);
+    }
+    const isUnbegun = start.isMissing && known.fill.stamp === Number.POSITIVE_INFINITY;
+    if (known.fill.token !== token && !isUnbegun) return this.#begin(task, { ...start, isTokenInDoubt: true }, home);
+    known.fill.adopt(start.lease);
+    return known;
+  }
+
+  #begin<T>(task: Task<T>, start: Start, home: Flight['home'], previous?: Flight): Flight {
+    const fill = new Fill(this.#base, task, start);
+    const before = previous && { load: previous.fill.load, ended: previous.outcome.catch(() => undefined) };
+    this.#openCount++;
+    // The flight begins after its first caller has joined: a nested load must be known as such when it asks for a turn.
+    const outcome = Promise.resolve()
+      .then(() => fill.run(before))
+      .finally(() => {
+        this.#openCount--;
+        flight.isLatest = this.#close(task.id, flight);
+      });
+    // All callers may have left.
+    outcome.catch(() => undefined);
+    const flight: Flight = { fill, outcome, home, isLatest: false };
+    home.set(task.id, flight);
+    return flight;
+  }
+
+  /** Lets no more callers join. False: none could any more. */
+  #close(id: string, flight: Flight): boolean {
+    return flight.home.get(id) === flight && flight.home.delete(id);
+  }
+
+  /** `fallback`: the stale value that the caller gets if the flight fails. */
+  async #join<T>(task: Task<T>, flight: Flight, fallback?: Freshness): Promise<unknown> {
+    const { fill } = flight;
+    const { signal, onCacheError } = task.options;
+    const waiter = Load.current;
+    let outcome: Outcome;
+    fill.callers++;
+    waiter?.waitFor(fill.load);
+    try {
+      signal?.throwIfAborted();
+      outcome = await (signal === undefined ? flight.outcome : abortable(flight.outcome, signal));
+    } catch (error) {
+      if (signal?.aborted && --fill.callers === 0) {
+        this.#close(task.id, flight);
+        fill.controller.abort(signal.reason);
+      }
+      if (fallback === undefined) throw error;
+      return fallback.value;
+    } finally {
+      waiter?.stopWaitingFor(fill.load);
+    }
+    if ('cacheError' in outcome) return this.#withoutCache(task, outcome.cacheError, fallback);
+    if (onCacheError === 'stale' && flight.isLatest) this.#remember(task.id, outcome);
+    const isTagged = outcome.tagging !== undefined || task.options.tags !== undefined;
+    const isNewEnough = outcome.isLoaded === true && fill.stamp > task.stamp;
+    return isTagged && !isNewEnough ? this.#recheck(task, outcome) : outcome.value;
+  }
+
+  /** The value of a flight, if no invalidation has ended it. Otherwise the call begins again. */
+  async #recheck<T>(task: Task<T>, { value, tagging }: Filled): Promise<unknown> {
+    const { fleet, tags, reads, settings } = this.#base;
+    const { key, options, scope } = task;
+    let found: Freshness | Lease;
+    try {
+      if (tagging !== undefined && (options.tags === undefined || tagging.scope === scope)) {
+        const deadlineAt = fleet.now + (options.deadlineMs ?? settings.deadlineMs);
+        const asking = { level: readFlags(options.read, settings.readFlags), deadlineAt, isNear: false };
+        const all = [...new Set([...tagging.tags, ...(options.tags ?? [])])];
+        if ((await tags.judge(tagging.moment, tags.ask(tagging.scope, all, asking))) !== 'dead') return value;
+      }
+      found = await reads.again(key, options, scope);
+    } catch (error) {
+      return this.#withoutCache(task, error);
+    }
+    return 'freshUntil' in found && isFresh(found) ? found.value : this.#miss(task, found);
+  }
+
+  #revalidate<T>(task: Task<T>): void {
+    if (this.#revalidating.has(task.id) || this.#base.turns.isBusy) return;
+    this.#revalidating.add(task.id);
+    this.#refresh(task)
+      // The caller was served; the value stays stale, and the next caller tries again.
+      .catch(() => undefined)
+      .finally(() => this.#revalidating.delete(task.id));
+  }
+
+  async #refresh<T>(task: Task<T>): Promise<void> {
+    const lease = await leaseOf(this.#base.cache, task);
+    if (lease.isTaken || tokenOf(lease) === undefined) return pause(WAIT_MS_MAX, false);
+    const flight = this.#flightFor(task, { lease, isMissing: false, isRefresh: true });
+    // The refresh goes on if callers that joined it leave.
+    flight.fill.callers++;
+    const outcome = await flight.outcome;
+    if (task.options.onCacheError === 'stale' && flight.isLatest && 'value' in outcome) {
+      this.#remember(task.id, outcome);
+    }
+  }
+
+  /** A value with tags is not kept: while the cache fails, nobody can tell whether it was invalidated. */
+  #remember(id: string, { value, tagging }: Filled): void {
+    if (value === undefined) return;
+    this.#lastValues.delete(id);
+    if (tagging !== undefined) return;
+    this.#lastValues.set(id, value);
+    if (this.#lastValues.size > LAST_VALUES_MAX) this.#lastValues.delete(this.#lastValues.keys().next().value ?? '');
+  }
+}
+
+const isFresh = ({ freshUntil, isStale }: Freshness): boolean =>
+  isStale !== true && (freshUntil === Number.POSITIVE_INFINITY || freshUntil > Date.now());
+
+/** Begins the id of a key that is not UTF-8. */
+const BYTES_MARK = 'b';
+
+function idOf(key: Key): string {
+  if (typeof key === 'string') return `s${key}`;
+  return isUtf8(key) ? `s${Buffer.from(key).toString()}` : BYTES_MARK + Buffer.from(key).toString('latin1');
+}

@@ -1,0 +1,89 @@
+/**
+ * Finds the loader from which getOrSet was called, and refuses waits that would form a cycle.
+ *
+ * The state belongs to the process, because a loader may call any client. Before Node 24 an AsyncLocalStorage slows
+ * every promise of the process, so it is enabled only while a loader runs.
+ */
+
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { Version } from '../../protocol/index.js';
+import { HengeError } from '../base/errors.js';
+import type { Key } from '../options.js';
+import { Ticket, type Turns } from './turns.js';
+
+const KEY_BYTES_SHOWN = 100;
+const KEYS_SHOWN = 10;
+
+const context = new AsyncLocalStorage<Load>();
+let loadersRunning = 0;
+/** The loads that have not ended, by the id of their key. */
+const open = new Map<string, Set<Load>>();
+
+/** One load in the chains of loads that wait for each other. */
+export class Load extends Ticket {
+  /** The token of the fill lease that this load holds. */
+  token: Version | undefined;
+
+  constructor(
+    turns: Turns,
+    readonly key: Key,
+    readonly id: string,
+  ) {
+    super(turns);
+    open.set(id, (open.get(id) ?? new Set<Load>()).add(this));
+  }
+
+  /** The load whose loader made the present call. Timers and sockets keep the context of loaders that have ended. */
+  static get current(): Load | undefined {
+    const load = loadersRunning === 0 ? undefined : context.getStore();
+    return load?.turns.isRunning(load) ? load : undefined;
+  }
+
+  /** Runs the loader in its turn. Calls of getOrSet that it makes are nested in this load. */
+  run<T>(loader: () => Promise<T>): Promise<T> {
+    return this.turns.run(this, async () => {
+      loadersRunning++;
+      try {
+        return await context.run(this, loader);
+      } finally {
+        if (--loadersRunning === 0) context.disable();
+      }
+    });
+  }
+
+  end(): void {
+    const loads = open.get(this.id);
+    if (loads?.delete(this) && loads.size === 0) open.delete(this.id);
+  }
+
+  /** Another load of this process that holds this key's lease. */
+  holderOf(token: Version | undefined): Load | undefined {
+    if (token === undefined) return undefined;
+    return [...(open.get(this.id) ?? [])].find((load) => load !== this && load.token === token);
+  }
+
+  /** @throws HengeError LOAD_CYCLE if a load of the key by the client of `turns` is this one, or waits for it */
+  checkMayLoad(id: string, turns: Turns): void {
+    for (const load of open.get(id) ?? []) if (load.turns === turns) this.checkMayWaitFor(load);
+  }
+
+  /** @throws HengeError LOAD_CYCLE if `other` is this load, or waits for it */
+  checkMayWaitFor(other: Load): void {
+    if (other !== this && other.awaited.size === 0) return;
+    // Breadth-first search through the waiters. Each one maps to the load that it waits for.
+    const reached = new Map<Load, Load | undefined>([[this, undefined]]);
+    for (const load of reached.keys()) {
+      if (load === other) throw cycleError(load, reached);
+      for (const waiter of load.waiters as Set<Load>) if (!reached.has(waiter)) reached.set(waiter, load);
+    }
+  }
+}
+
+function cycleError(first: Load, next: ReadonlyMap<Load, Load | undefined>): HengeError {
+  const keys: string[] = [];
+  for (let load: Load | undefined = first; load !== undefined; load = next.get(load)) {
+    keys.push(JSON.stringify(Buffer.from(load.key as string).toString('utf8', 0, KEY_BYTES_SHOWN)));
+  }
+  const path = [...keys.slice(0, KEYS_SHOWN), ...(keys.length > KEYS_SHOWN ? ['...'] : []), keys[0]].join(' -> ');
+  return new HengeError('LOAD_CYCLE', `the loader of ${keys[0]} waits for its own key: ${path}`);
+}

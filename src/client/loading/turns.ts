@@ -1,0 +1,172 @@
+/**
+ * Limits how many loaders of one client run at once, without deadlock when loaders wait for other loads.
+ *
+ * A loader that waits for another load keeps its turn, and lends it to one of the loads that it waits for. So each
+ * waiting loader has a load that makes progress, and top-level calls cannot use the turns of waiting loaders.
+ * A load of another client cannot use the lender's turn. It takes the place of a waiting loader of its own client.
+ *
+ * Free turns go to nested loads first, because they finish work that has begun, and then to the others in order.
+ */
+
+import { HengeError } from '../base/errors.js';
+
+/** Most top-level loads that wait for a turn. Nested loads have no limit but the deadlines of their waiters. */
+const QUEUED_MAX = 10_000;
+/** Longest time that a top-level load waits for its turn. */
+const QUEUED_MS_MAX = 10_000;
+
+/** A load as a node in the graph of who waits for whom. The graph spans clients, and has no cycles (nesting.ts). */
+export class Ticket {
+  /** The loads that wait for this one. */
+  readonly waiters = new Set<Ticket>();
+  /** The loads that this one waits for, each with the number of waiting calls. */
+  readonly awaited = new Map<Ticket, number>();
+
+  constructor(readonly turns: Turns) {}
+
+  waitFor(inner: Ticket): void {
+    this.awaited.set(inner, (this.awaited.get(inner) ?? 0) + 1);
+    inner.waiters.add(this);
+    inner.turns.promote(inner, this);
+    this.turns.update(this);
+  }
+
+  stopWaitingFor(inner: Ticket): void {
+    const calls = this.awaited.get(inner) ?? 0;
+    if (calls > 1) this.awaited.set(inner, calls - 1);
+    else if (calls === 1) this.detach(inner);
+  }
+
+  /** Ends all waits for `inner`. */
+  detach(inner: Ticket): void {
+    this.awaited.delete(inner);
+    inner.waiters.delete(this);
+    inner.turns.demote(inner, this);
+    this.turns.update(this);
+  }
+}
+
+export class Turns {
+  readonly #running = new Set<Ticket>();
+  /** Running loaders that wait for other loads. */
+  readonly #blocked = new Set<Ticket>();
+  /** Running loaders that use the turn of another one. */
+  readonly #borrowing = new Set<Ticket>();
+  /** The borrower of each lender. */
+  readonly #loans = new Map<Ticket, Ticket>();
+  /** Loads that wait for a turn, in order, each with the function that begins it. */
+  readonly #queued = new Map<Ticket, () => void>();
+  /** The queued loads that each waiter waits for. */
+  readonly #nested = new Map<Ticket, Set<Ticket>>();
+
+  constructor(private readonly runningMax: number) {}
+
+  get isBusy(): boolean {
+    return this.#running.size - this.#borrowing.size >= this.runningMax || !this.#hasRoom;
+  }
+
+  get #hasRoom(): boolean {
+    return this.#running.size - this.#blocked.size < this.runningMax;
+  }
+
+  isRunning(ticket: Ticket): boolean {
+    return this.#running.has(ticket);
+  }
+
+  /** The load waits for a turn, and all loaders that have one wait for other loads. */
+  isStuck(ticket: Ticket): boolean {
+    return this.#queued.has(ticket) && this.#blocked.size === this.#running.size;
+  }
+
+  /** @throws HengeError LOADS_FULL */
+  async run<T>(ticket: Ticket, load: () => Promise<T>): Promise<T> {
+    if (this.isBusy || ticket.waiters.size > 0) await this.#turn(ticket);
+    else this.#running.add(ticket);
+    try {
+      return await load();
+    } finally {
+      this.#running.delete(ticket);
+      for (const waiter of ticket.waiters) this.#endLoan(waiter, ticket);
+      for (const inner of ticket.awaited.keys()) ticket.detach(inner);
+      this.update(ticket);
+    }
+  }
+
+  /** `waiter` has begun to wait for a load of this client. */
+  promote(ticket: Ticket, waiter: Ticket): void {
+    if (!this.#queued.has(ticket)) return;
+    this.#nest(ticket, waiter);
+    this.#admit();
+  }
+
+  /** `waiter` has stopped waiting for a load of this client. */
+  demote(ticket: Ticket, waiter: Ticket): void {
+    this.#unnest(ticket, waiter);
+    if (this.#endLoan(waiter, ticket)) this.#admit();
+  }
+
+  /** A load of this client has begun or stopped waiting for others. */
+  update(ticket: Ticket): void {
+    if (this.#running.has(ticket) && ticket.awaited.size > 0) this.#blocked.add(ticket);
+    else this.#blocked.delete(ticket);
+    this.#admit();
+  }
+
+  #turn(ticket: Ticket): Promise<void> {
+    const message = `${this.runningMax} loaders are running and ${this.#queued.size} wait`;
+    const isFull = this.#queued.size >= QUEUED_MAX && ticket.waiters.size === 0;
+    if (isFull) return Promise.reject(new HengeError('LOADS_FULL', message));
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(() => {
+        if (ticket.waiters.size > 0) return void timer.refresh();
+        this.#queued.delete(ticket);
+        reject(new HengeError('LOADS_FULL', `${message}; no turn came within ${QUEUED_MS_MAX} ms`));
+      }, QUEUED_MS_MAX);
+      this.#queued.set(ticket, () => {
+        clearTimeout(timer);
+        resolve();
+      });
+      for (const waiter of ticket.waiters) this.#nest(ticket, waiter);
+      this.#admit();
+    });
+  }
+
+  /** Begins the queued loads that may run. */
+  #admit(): void {
+    for (const [waiter, [ticket]] of this.#nested) {
+      if (!this.#hasRoom) return;
+      if (ticket === undefined || this.#loans.has(waiter)) continue;
+      this.#loans.set(waiter, ticket);
+      if (this.#running.has(waiter)) this.#borrowing.add(ticket);
+      this.#begin(ticket);
+    }
+    while (!this.isBusy) {
+      const [nested] = this.#nested.values();
+      const [ticket] = nested ?? this.#queued.keys();
+      if (ticket === undefined) return;
+      this.#begin(ticket);
+    }
+  }
+
+  #begin(ticket: Ticket): void {
+    this.#queued.get(ticket)?.();
+    this.#queued.delete(ticket);
+    for (const waiter of ticket.waiters) this.#unnest(ticket, waiter);
+    this.#running.add(ticket);
+  }
+
+  #endLoan(lender: Ticket, borrower: Ticket): boolean {
+    if (this.#loans.get(lender) !== borrower) return false;
+    this.#borrowing.delete(borrower);
+    return this.#loans.delete(lender);
+  }
+
+  #nest(ticket: Ticket, waiter: Ticket): void {
+    this.#nested.set(waiter, (this.#nested.get(waiter) ?? new Set<Ticket>()).add(ticket));
+  }
+
+  #unnest(ticket: Ticket, waiter: Ticket): void {
+    const tickets = this.#nested.get(waiter);
+    if (tickets?.delete(ticket) && tickets.size === 0) this.#nested.delete(waiter);
+  }
+}

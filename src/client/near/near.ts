@@ -1,0 +1,255 @@
+/**
+ * The near cache: keeps values that this process has read, for as long as the key's leader would answer the same.
+ *
+ *   read ──▶ kept? ──yes──▶ value              event of the key, own write ──▶ forget the key
+ *              └──no──▶ leader ──▶ kept         gap ─────────────────────────▶ forget all keys
+ *
+ * An event may overtake the answer to an earlier read. So if a key changes while it is being read, the answer is not
+ * kept. While events may be missed, nothing is kept at all. Events may also be late, because this process was paused or
+ * the network drops them. So values are served only while every node has confirmed the watch within SILENCE_MS_MAX.
+ *
+ * Keys that are not watched can be kept too, for a moment, if they are hot (hot-keys.ts).
+ *
+ * Objects are kept as encoded bytes, and decoded for every caller, so that no caller can change another's object. For
+ * small objects that takes a fifth of the time of structuredClone.
+ */
+
+import { Encoding } from '../../protocol/index.js';
+import type { HengeError } from '../base/errors.js';
+import { type Moment, momentAt, msSince } from '../base/moment.js';
+import type { Kept, Lease } from '../calls/answer.js';
+import type { Classes } from '../codec/classes.js';
+import { decodeValue, decodeValueSoon, decodeWithFreshness, isWrapped } from '../codec/codec.js';
+import { HotKeys } from '../hot-keys/hot-keys.js';
+import type { Key, NearSettings, ReadOptions } from '../options.js';
+import { SILENCE_MS_MAX, type Watcher, warnOfBlocked } from '../routing/watches.js';
+
+/** Hits and misses of a near cache since its client was made. */
+export interface NearCounts {
+  readonly hits: number;
+  readonly misses: number;
+}
+
+interface Item {
+  /** Undefined if `value` is not an object: then all callers can share it. */
+  readonly kept: Kept | undefined;
+  readonly value: unknown;
+}
+
+interface WatchedItem extends Item {
+  readonly expiresAt: number;
+  /** Whether the item was read since #makeRoom last passed it. */
+  isUsed: boolean;
+}
+
+/** Larger values are not kept near. Otherwise a limit on the number of items would not bound the memory. */
+const VALUE_BYTES_MAX = 64 * 1_024;
+
+/** A hot key that does not exist loads its node like any other. */
+const MISSING: Item = { kept: undefined, value: undefined };
+
+export class Near implements Watcher {
+  readonly prefixes: readonly Buffer[];
+  readonly counts = { hits: 0, misses: 0 };
+  /** Items of watched keys, in the order in which they were added. */
+  readonly #items = new Map<string, WatchedItem>();
+  readonly #hot: HotKeys<Item> | undefined;
+  /**
+   * For each key that is being read, when its oldest read began, unless the key has changed since. Only this read's
+   * answer is kept: the newest read of a busy key would be replaced before any answer comes.
+   */
+  readonly #readings = new Map<string, Moment>();
+  #isWhole = false;
+  #hasWarned = false;
+  /** Undefined if events cannot be late, as in a fake client. */
+  #heardAt: Moment | undefined;
+
+  constructor(
+    private readonly settings: NearSettings,
+    private readonly clock: () => number,
+    private readonly classes?: Classes,
+  ) {
+    this.prefixes = settings.prefixes.map((prefix) => Buffer.from(prefix));
+    this.#hot = settings.hotTtlMs === undefined ? undefined : new HotKeys(settings.hotTtlMs);
+  }
+
+  /** Counts a read of the key, and returns whether the key may be kept. Other keys are read without this cache. */
+  admits(key: Key): boolean {
+    if (typeof key !== 'string') return false;
+    return this.watches(key) || this.#hot?.sketch.count(key, this.clock()) === true;
+  }
+
+  watches(key: string): boolean {
+    const { prefixes } = this.settings;
+    for (let i = 0; i < prefixes.length; i++) if (key.startsWith(prefixes[i] as string)) return true;
+    return false;
+  }
+
+  /** The value, decoded for this caller alone. If it is not here, `ask` reads it from a node. */
+  async get(key: Key, ask: () => Promise<Kept | Lease>, open?: (kept: Kept) => unknown): Promise<unknown> {
+    const item = this.#counted(this.#find(key));
+    if (item !== undefined && item.kept === undefined) return item.value;
+    const answer = item?.kept ?? (await this.read(key, ask));
+    if (!('bytes' in answer)) return undefined;
+    const { encoding, bytes } = answer;
+    return open && isWrapped(encoding) ? open(answer) : decodeValueSoon(encoding, bytes, 0, bytes.length, this.classes);
+  }
+
+  /** The text of a tag's marker, which counts as neither hit nor miss. The key must be watched: none is kept as hot. */
+  async marker(key: string, ask: () => Promise<Kept | Lease>): Promise<unknown> {
+    const item = this.#find(key);
+    if (item !== undefined) return item.value;
+    const answer = await this.read(key, ask);
+    return 'bytes' in answer ? answer.bytes.toString() : undefined;
+  }
+
+  /** A kept value that must be opened at each hit, because its tags may have been invalidated. */
+  wrapped(key: Key, isCounted: boolean): Kept | undefined {
+    const item = this.#find(key);
+    const kept = item?.kept !== undefined && isWrapped(item.kept.encoding) ? item.kept : undefined;
+    if (isCounted) this.#counted(kept && item);
+    return kept;
+  }
+
+  /** The value for getOrSet; undefined if it is not here, stale or wrapped. */
+  fresh(key: Key): { readonly value: unknown } | undefined {
+    if (!this.admits(key)) return undefined;
+    const near = this.#find(key);
+    const item = this.#counted(near === MISSING ? undefined : near);
+    if (item?.kept === undefined) return item;
+    if (isWrapped(item.kept.encoding)) return undefined;
+    const found = decodeWithFreshness(item.kept.encoding, item.kept.bytes, this.classes);
+    return found.freshUntil > Date.now() ? found : undefined;
+  }
+
+  /** Hot path: one lookup, and the clocks. */
+  #find(key: Key): Item | undefined {
+    if (typeof key !== 'string') return undefined;
+    const nowMs = this.clock();
+    const item = this.#items.get(key);
+    if (item === undefined) return this.#hot?.find(key, nowMs);
+    if (item.expiresAt <= nowMs || this.#isOutOfTouch(nowMs)) return undefined;
+    item.isUsed = true;
+    return item;
+  }
+
+  #counted(item: Item | undefined): Item | undefined {
+    if (item === undefined) this.counts.misses++;
+    else this.counts.hits++;
+    return item;
+  }
+
+  #isOutOfTouch(nowMs: number): boolean {
+    return this.#heardAt !== undefined && msSince(this.#heardAt, nowMs) >= SILENCE_MS_MAX;
+  }
+
+  async read(key: Key, ask: () => Promise<Kept | Lease>): Promise<Kept | Lease> {
+    // Events name keys as UTF-8. A key that is not valid Unicode would not be recognised in them.
+    if (typeof key !== 'string' || this.#readings.has(key) || LONE_SURROGATE.test(key)) return ask();
+    const isWatched = this.watches(key);
+    if (!(isWatched ? this.#isWhole : this.#hot?.sketch.isHot(key))) return ask();
+    const askedAt = momentAt(this.clock());
+    this.#readings.set(key, askedAt);
+    try {
+      const answer = await ask();
+      if (this.#readings.get(key) !== askedAt) return answer;
+      if (!isWatched) this.#keepHot(key, answer, askedAt);
+      else if ('bytes' in answer) this.#keep(key, answer);
+      return answer;
+    } finally {
+      if (this.#readings.get(key) === askedAt) this.#readings.delete(key);
+    }
+  }
+
+  /** Forgets a key, because it is being written, or was. */
+  forget(key: Key): void {
+    if (this.#items.size + this.#readings.size + (this.#hot?.size ?? 0) === 0) return;
+    const text = typeof key === 'string' && !LONE_SURROGATE.test(key) ? key : textOf(key);
+    this.#items.delete(text);
+    this.#readings.delete(text);
+    this.#hot?.forget(text);
+  }
+
+  clear(): void {
+    this.#items.clear();
+    this.#readings.clear();
+    this.#hot?.clear();
+  }
+
+  happened(_kind: number, key: Buffer): void {
+    this.forget(key);
+  }
+
+  heard(at: Moment): void {
+    // A node drops events that a paused client does not read, and may report that only after this confirmation.
+    if (this.#isOutOfTouch(this.clock())) this.clear();
+    this.#heardAt = at;
+  }
+
+  gap(isWhole: boolean): void {
+    this.#isWhole = isWhole;
+    this.clear();
+  }
+
+  blocked(error: HengeError): void {
+    if (!this.#hasWarned) warnOfBlocked('the near cache is off', error);
+    this.#hasWarned = true;
+  }
+
+  ended(): void {
+    this.gap(false);
+  }
+
+  #keep(key: string, kept: Kept): void {
+    if (!kept.isFromLeader || kept.bytes.length > VALUE_BYTES_MAX) return;
+    const item = itemOf(kept);
+    const expiresAt = this.clock() + Math.min(kept.ttlMs, this.settings.ttlMs);
+    this.#items.delete(key);
+    this.#items.set(key, { kept: item.kept, value: item.value, expiresAt, isUsed: false });
+    if (this.#items.size > this.settings.items) this.#makeRoom();
+  }
+
+  #keepHot(key: string, answer: Kept | Lease, askedAt: Moment): void {
+    const isFound = 'bytes' in answer;
+    // A miss without a condition came from replicas.
+    if (isFound ? !answer.isFromLeader : answer.condition === undefined) return;
+    const item = isFound ? itemOf(answer) : MISSING;
+    // Text is kept decoded, and may be much larger than its compressed bytes.
+    const bytes = typeof item.value === 'string' ? item.value.length : (item.kept?.bytes.length ?? 0);
+    const ttlMs = isFound ? answer.ttlMs : Number.POSITIVE_INFINITY;
+    this.#hot?.keep(key, { item, bytes, ttlMs, askedAt }, this.clock());
+  }
+
+  /** Removes the oldest item that was not read since its last turn. Items that were read get another turn. */
+  #makeRoom(): void {
+    for (const [key, item] of this.#items) {
+      this.#items.delete(key);
+      if (!item.isUsed) return;
+      item.isUsed = false;
+      this.#items.set(key, item);
+    }
+  }
+}
+
+/**
+ * Whether the near cache may answer a read. It may not if the caller chose a read level: that asks for an answer from
+ * nodes.
+ */
+export const isForNear = (options: ReadOptions | undefined): boolean =>
+  options === undefined || (options.read === undefined && !options.signal?.aborted);
+
+function itemOf(kept: Kept): Item {
+  const { encoding, bytes } = kept;
+  if (isWrapped(encoding)) return { kept, value: undefined };
+  // Without its class, a marked instance would look like a string.
+  const mayBePlain = encoding !== Encoding.FRESH_UNTIL && (encoding & Encoding.KIND_MASK) !== Encoding.MARKED;
+  const value = mayBePlain ? decodeValue(encoding, bytes, 0, bytes.length) : undefined;
+  const isPlain = value !== undefined && (typeof value !== 'object' || value === null);
+  return isPlain ? { kept: undefined, value } : { kept, value: undefined };
+}
+
+const LONE_SURROGATE = /\p{Surrogate}/u;
+
+/** The key as a node sees it. */
+const textOf = (key: Key): string =>
+  (typeof key === 'string' ? Buffer.from(key) : Buffer.from(key.buffer, key.byteOffset, key.length)).toString();

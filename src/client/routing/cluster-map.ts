@@ -1,0 +1,441 @@
+/**
+ * The cluster as one client knows it: the newest topology with its routes, and a link to every member.
+ *
+ *   seeds ──▶ topology ──▶ members ──▶ links         a newer one comes by push, by a redirect, or with a new connection
+ *
+ * A newer topology is fetched once, however many requests were refused. A pushed topology names its slot tables without
+ * containing them: the client already has them unless the list of members changed. When another node takes over from a
+ * lost one, requests that still wait for the lost node are handed back and sent to the new leader.
+ */
+
+import { Opcode, type ResponseFrame, readResponse } from '../../protocol/index.js';
+import { NO_NODE, type Slot, slotOf } from '../../ring/index.js';
+import { closedError, HengeError } from '../base/errors.js';
+import { unreachableError } from '../calls/answer.js';
+import { type Call, rawDraft } from '../calls/call.js';
+import type { Quota } from '../calls/copy-read.js';
+import { Entries } from '../connection/entries.js';
+import { Link } from '../connection/link.js';
+import type { LinkEvents, LinkOptions } from '../connection/link-events.js';
+import type { ClientSettings } from '../options.js';
+import { Identity } from './identity.js';
+import { LeavingLinks } from './leaving.js';
+import { parsePushed, parseTopology, type RouteMember, Routes, type Topology } from './router.js';
+import { SeedLinks } from './seed-links.js';
+import { Waiters } from './waiters.js';
+import { Watches } from './watches.js';
+
+export interface ClusterEvents extends Pick<LinkEvents, 'forwarding' | 'direct'> {
+  topology(topology: Topology): void;
+  /** The first topology of a cluster that has replaced the one before. */
+  replaced(topology: Topology): void;
+  up(address: string): void;
+  down(address: string, error: HengeError): void;
+  /** A node refused the call: see PipelineEvents. */
+  refused(link: Link, call: Call, status: number, epoch: number): void;
+  /** The calls were on a connection that broke. */
+  lost(link: Link, calls: readonly Call[], error: HengeError): void;
+  /** The calls were not sent, and must be routed again. */
+  returned(link: Link, calls: readonly Call[]): void;
+  waits(): void;
+}
+
+/** Deadline of a request for the topology. */
+const TOPOLOGY_MS_MAX = 1_000;
+/** Pause before a client without a topology asks for one again. */
+const FIRST_TOPOLOGY_PAUSE_MS = 100;
+/** Longest time to wait for a failover. After that, a new leader for a lost node's keys is overdue. */
+const FAILOVER_MS_MAX = 10_000;
+/** Share of the nodes that must be reachable for a failover to be likely soon. */
+const FAILOVER_SHARE_MIN = 0.5;
+/** Added to the load of a copy in another zone, so that a copy in the client's own zone always wins. */
+const OTHER_ZONE_COST = 1_000_000;
+const TURN_MASK = 0xffff;
+
+export class ClusterMap {
+  /** Hot path: the only link, if the cluster has one node. Then keys need no slot. */
+  only: Link | undefined;
+  /** The link to a member that is not away is missing or doubtful, so every request must be checked. */
+  isWary = false;
+  /** Undefined until a node has sent the topology. */
+  routes: Routes | undefined;
+  lastError: HengeError | undefined;
+  readonly watches = new Watches();
+
+  /** By index in the topology's members; undefined for a member without an address. */
+  #links: readonly (Link | undefined)[] = [];
+  #isFar: readonly boolean[] = [];
+  #turn = 0;
+  readonly #seeds: SeedLinks;
+  readonly #leaving = new LeavingLinks((link, calls) => this.events.returned(link, calls));
+  #identity = new Identity();
+  /** The cluster that was given up, until the first topology of the next one. */
+  #former: Identity | undefined;
+
+  #fetching: Promise<void> | undefined;
+  readonly #waiters = new Waiters();
+  readonly #linkOptions: LinkOptions;
+  readonly #prefersUnix: boolean;
+  #isFailoverLikely = true;
+  isClosed = false;
+
+  constructor(
+    private readonly settings: ClientSettings,
+    private readonly events: ClusterEvents,
+    clock: () => number,
+    random: () => number,
+  ) {
+    this.#prefersUnix = settings.seeds.every((seed) => seed.startsWith('unix:'));
+    this.#linkOptions = { ...settings, clock, random, entries: new Entries(settings.seeds, random) };
+    this.#seeds = new SeedLinks(settings.seeds, (address) => this.#makeLink(address, undefined));
+  }
+
+  get epoch(): number {
+    return this.routes?.topology.epoch ?? 0;
+  }
+
+  /** Number of calls that may still be answered, whether or not their callers are still waiting. */
+  get inFlight(): number {
+    let count = 0;
+    for (const link of this.allLinks()) count += link.pipeline.inFlight;
+    return count;
+  }
+
+  get isCrowded(): boolean {
+    return this.#links.some((link) => link?.pipeline.isCrowded);
+  }
+
+  /** Some node's breaker is open, so the node must be probed now and then. */
+  get isProbing(): boolean {
+    return [...this.allLinks()].some((link) => link.isUp && link.isBarred);
+  }
+
+  /** Largest value that all connected nodes accept. */
+  get valueBytesMax(): number {
+    let bytes = Number.POSITIVE_INFINITY;
+    for (const link of this.#links) if (link !== undefined) bytes = Math.min(bytes, link.pipeline.valueBytesMax);
+    return bytes;
+  }
+
+  /** The same, but undefined until a node has stated its limit. */
+  get statedValueBytesMax(): number | undefined {
+    if (this.#links.some((link) => link !== undefined && link.greetings > 0)) return this.valueBytesMax;
+    return [...this.allLinks()].find((link) => link.greetings > 0)?.pipeline.valueBytesMax;
+  }
+
+  /** Waits for the topology, with an address for the member `name`. Resolves to whether the topology is known. */
+  async isKnownWithin(deadlineMs: number, name?: string): Promise<boolean> {
+    const isUnheard = (member: RouteMember): boolean => member.name === name && member.address === '';
+    const isKnown = (): boolean => this.isClosed || this.routes?.topology.members.some(isUnheard) === false;
+    if (!isKnown()) await this.#waiters.until(isKnown, deadlineMs);
+    return this.routes !== undefined;
+  }
+
+  *allLinks(): Generator<Link> {
+    for (const link of this.#links) if (link !== undefined) yield link;
+    yield* this.#seeds.links;
+    yield* this.#leaving.links;
+  }
+
+  /**
+   * The link to the slot's leader. Undefined only if the client is closed, the slot has no leader, or its leader has no
+   * address yet.
+   */
+  leaderOf(slot: Slot): Link | undefined {
+    return this.#links[this.routes?.leaderOf(slot) ?? NO_NODE];
+  }
+
+  /**
+   * Whether a call would wait in vain for this long: no node can be reached that leads the slot, or will lead it in
+   * time (docs/outages.md, "When the cache is down").
+   */
+  isVain(link: Link | undefined, deadlineMs: number): boolean {
+    if (link !== undefined) return link.pipeline.isGivenUp(deadlineMs) || (link.isBarred && !this.#isFailoverLikely);
+    if (this.routes !== undefined) return false;
+    return this.#seeds.links.every((seed) => seed.pipeline.isGivenUp(deadlineMs));
+  }
+
+  get isCutOff(): boolean {
+    return ![...this.allLinks()].some((link) => link.isUp);
+  }
+
+  unreachable(): HengeError {
+    return this.isClosed ? closedError() : unreachableError(this.lastError);
+  }
+
+  /** The copy for a `nearest` read, chosen as in copyOf. The leader if all copies are doubtful. */
+  nearestTo(slot: Slot): Link | undefined {
+    return this.copyOf(slot, undefined) ?? this.leaderOf(slot);
+  }
+
+  /** The nearest and then least busy copy that is not doubtful, other than `except`. */
+  copyOf(slot: Slot, except: Link | undefined): Link | undefined {
+    this.#turn = (this.#turn + 1) & TURN_MASK;
+    const costOf = (member: number): number | undefined => {
+      const link = this.#links[member];
+      if (link === undefined || link === except || link.isDoubtful) return undefined;
+      return link.pipeline.inFlight + (this.#isFar[member] ? OTHER_ZONE_COST : 0);
+    };
+    return this.#links[this.routes?.cheapestCopy(slot, costOf, this.#turn) ?? NO_NODE];
+  }
+
+  /** The copies that an ordinary read may ask instead of the leader; undefined if there are too few. */
+  detourOf(slot: Slot): readonly Quota<Link>[] | undefined {
+    const isUsable = (member: number): boolean => this.#links[member]?.isDoubtful === false;
+    const quotas = this.routes?.detourOf(slot, isUsable);
+    return quotas?.map((quota) => ({ ...quota, copies: quota.copies.flatMap((member) => this.#links[member] ?? []) }));
+  }
+
+  /** A member of the slot's row stops gracefully and still answers, so the slot's leader will get all its writes. */
+  hasStoppingCopy(slot: Slot): boolean {
+    const members = this.routes?.topology.members ?? [];
+    const isStopping = (member: number): boolean =>
+      members[member]?.isResting === true && this.#links[member]?.isDoubtful === false;
+    return this.routes?.rowOf(slot).some(isStopping) === true;
+  }
+
+  /** A node refused the slot in this epoch. True: another node leads it now, or will in a moment. */
+  turn(slot: Slot, link: Link, epoch: number): boolean {
+    if (epoch !== this.routes?.topology.epoch) return false;
+    return this.routes.turn(slot, this.#links.indexOf(link));
+  }
+
+  linkNamed(nodeName: string): Link | undefined {
+    return this.#links[this.routes?.topology.members.findIndex(({ name }) => name === nodeName) ?? -1];
+  }
+
+  /** Asks a node for the topology, and adopts it when it is newer. @throws HengeError */
+  async fetchTopology(): Promise<Topology> {
+    const links = [...this.allLinks()];
+    const link = links.find((one) => one.isUp && !one.isDoubtful) ?? links.find((one) => one.isUp) ?? links[0];
+    if (link === undefined) throw this.unreachable();
+    this.#adoptTopology(await this.#askTopology(link));
+    if (this.routes === undefined) throw this.unreachable();
+    return this.routes.topology;
+  }
+
+  /** Fetches an epoch from the node that named it, once for all callers. Gives up after two tries. */
+  async learn(epoch: number, link: Link): Promise<void> {
+    for (let tries = 0; tries < 2 && epoch > this.epoch; tries++) await this.#refresh(link);
+  }
+
+  sweep(nowMs: number): void {
+    for (const link of this.allLinks()) link.sweep(nowMs);
+    this.#leaving.closeIdle();
+  }
+
+  close(error: HengeError): void {
+    this.isClosed = true;
+    this.watches.close();
+    for (const link of this.allLinks()) link.close(error);
+    this.#links = [];
+    this.#seeds.reset();
+    this.#leaving.links = [];
+    this.only = undefined;
+    this.routes = undefined;
+    this.#waiters.look();
+  }
+
+  /** Connects to the seeds, unless there are links to them. */
+  trySeeds(): void {
+    this.#seeds.dial([...this.allLinks()]);
+  }
+
+  #makeLink(address: string, memberName: string | undefined): Link {
+    const link: Link = new Link(address, memberName, this.#linkOptions, {
+      kinshipOf: (welcome) => this.#identity.check(welcome),
+      misled: (nodeName, at) => this.#misled(nodeName, at),
+      refused: (call, status, epoch) => this.events.refused(link, call, status, epoch),
+      pushed: (frame) => this.#pushed(link, frame),
+      waits: () => this.events.waits(),
+      up: (epoch) => this.#up(link, epoch),
+      down: (calls, error, isNews) => this.#down(link, calls, error, isNews),
+      returned: (calls) => this.events.returned(link, calls),
+      doubtChanged: () => this.#doubtChanged(link),
+      forwarding: this.events.forwarding,
+      direct: this.events.direct,
+    });
+    return link;
+  }
+
+  #up(link: Link, epoch: number): void {
+    const others = this.#links.filter((other) => other !== link);
+    // An outage of all nodes is ending: the others will return or be replaced, so calls wait for them again.
+    const isFirst = !others.some((other) => other?.isUp);
+    if (isFirst) for (const other of others) other?.expect();
+    this.#look();
+    this.events.up(link.address);
+    if (!link.forwarding.isThroughSeeds) this.#seeds.answered(link.address);
+    const isSeed = link.memberName === undefined;
+    if (isSeed) this.linkNamed(link.nodeName)?.offer(link.address);
+    if (isSeed || (isFirst && this.#seeds.links.length > 0) || epoch > this.epoch) void this.#refresh(link);
+    if (!isSeed) this.#leaving.add(this.#seeds.prune(this.#links));
+  }
+
+  #misled(nodeName: string, address: string): void {
+    const link = this.linkNamed(nodeName);
+    if (link !== undefined) link.offer(address);
+    else if (this.isCutOff) this.#seeds.dial(this.#seeds.links, [address]);
+  }
+
+  #down(link: Link, calls: readonly Call[], error: HengeError, isNews: boolean): void {
+    this.lastError = error;
+    if (isNews && !this.isClosed) this.events.down(link.address, error);
+    this.#look();
+    this.events.lost(link, calls, error);
+    this.#returnReads(link);
+    if (this.isClosed) return;
+    if (this.#seeds.isReplaced(link, [...this.allLinks()])) this.#forgetCluster();
+    // All addresses may have changed while no node was reachable.
+    if (this.isCutOff) this.trySeeds();
+    else if (link.greetings === 0 && this.#links.includes(link)) this.#seeds.search([...this.allLinks()]);
+  }
+
+  /** Starts again like a new client. Calls that were not sent wait for the next topology. */
+  #forgetCluster(): void {
+    const links = [...this.allLinks()];
+    if (this.routes !== undefined) this.#former = this.#identity;
+    this.#identity = new Identity();
+    this.#links = [];
+    this.#seeds.reset();
+    this.only = undefined;
+    this.routes = undefined;
+    this.#look();
+    this.#leaving.add(links);
+  }
+
+  #doubtChanged(link: Link): void {
+    this.#look();
+    if (!link.isDoubtful) return;
+    if (this.hasOtherCopies) {
+      // Calls that no other copy can answer stay: repeating them would only give a slow node more to do.
+      const isWanted = (call: Call): boolean =>
+        (call.isOrdinaryRead || call.isPart) && this.detourOf(slotOf(call.key)) !== undefined;
+      this.events.returned(link, link.pipeline.takeOver(isWanted));
+    }
+    this.#returnReads(link);
+  }
+
+  /** Hands back the calls that wait for a doubtful link, because other copies may answer them. */
+  #returnReads(link: Link): void {
+    if (this.hasOtherCopies && !this.isClosed) this.events.returned(link, link.pipeline.withdraw());
+  }
+
+  get hasOtherCopies(): boolean {
+    return (this.routes?.topology.rf ?? 1) > 1;
+  }
+
+  #look(): void {
+    const members = this.routes?.topology.members ?? [];
+    const expected = this.#links.filter((_, member) => members[member]?.state !== 'away');
+    this.isWary = expected.some((link) => link?.isDoubtful !== false);
+    const reached = expected.filter((link) => link?.isUp && !link.isDoubtful);
+    this.watches.look(
+      this.epoch,
+      expected.filter((link) => members[this.#links.indexOf(link)]?.state !== 'gone'),
+    );
+    this.#isFailoverLikely = reached.length >= expected.length * FAILOVER_SHARE_MIN;
+    for (const link of this.#links) {
+      if (link !== undefined) link.pipeline.patienceMs = this.#isFailoverLikely ? FAILOVER_MS_MAX : 0;
+    }
+  }
+
+  #pushed(link: Link, frame: Buffer): void {
+    const { extras, value } = readResponse(frame, 0);
+    if (extras.length > 0) this.watches.hear(link, extras, value);
+    else this.#learnPushed(link, value);
+  }
+
+  #learnPushed(link: Link, value: Buffer): void {
+    try {
+      const { epoch, topology } = parsePushed(value.toString(), this.routes?.topology);
+      if (topology === undefined) void this.learn(epoch, link);
+      else this.#adoptTopology(topology);
+    } catch (error) {
+      // An invalid push changes nothing: the next refused request asks for the topology again.
+      this.lastError = new HengeError('PROTOCOL', 'a node sent a topology that cannot be used', { cause: error });
+    }
+  }
+
+  /** Fetches the topology from a node. Callers share a fetch that is already under way. */
+  #refresh(link: Link): Promise<void> {
+    this.#fetching ??= this.#fetchFrom(link).finally(() => {
+      this.#fetching = undefined;
+    });
+    return this.#fetching;
+  }
+
+  async #fetchFrom(link: Link): Promise<void> {
+    try {
+      this.#adoptTopology(await this.#askTopology(link));
+    } catch (error) {
+      // Calls that need the topology end at their deadline, or ask again after their next refusal. Only a client
+      // without any topology must ask again by itself.
+      this.lastError =
+        error instanceof HengeError ? error : new HengeError('PROTOCOL', String(error), { cause: error });
+      if (this.routes === undefined) setTimeout(() => this.#refreshFirst(), FIRST_TOPOLOGY_PAUSE_MS);
+    }
+  }
+
+  #refreshFirst(): void {
+    const link = [...this.allLinks()].find((candidate) => candidate.isUp);
+    if (link !== undefined && this.routes === undefined) void this.#refresh(link);
+  }
+
+  async #askTopology(link: Link): Promise<Topology> {
+    const answer = (await link.pipeline.append(rawDraft(Opcode.TOPOLOGY, TOPOLOGY_MS_MAX))) as ResponseFrame;
+    return parseTopology(answer.value.toString());
+  }
+
+  /** Adopts a topology that is newer than ours, or has newer addresses. @throws Error when no routes follow */
+  #adoptTopology(topology: Topology): void {
+    if (!this.isClosed && topology.epoch >= this.epoch) this.#enter(topology);
+  }
+
+  #enter(topology: Topology): void {
+    const before = this.routes?.topology;
+    const isNews = topology.epoch !== before?.epoch;
+    if (this.routes === undefined || isNews) this.routes = new Routes(topology);
+    else this.routes.topology = topology;
+    this.#identity.topology = topology;
+    // A link that is being closed takes no more calls, even if its node is a member again.
+    const known = [...this.allLinks()].filter((link) => !this.#leaving.links.includes(link));
+    this.#use(topology, known);
+    this.#seeds.prune(this.#links);
+    this.#leaving.add(known.filter((link) => !this.#links.includes(link) && !this.#seeds.links.includes(link)));
+    if (isNews) {
+      for (const link of this.#links) if (link?.isDoubtful) this.events.returned(link, link.pipeline.withdraw());
+      // The cluster that seemed gone may have come back first.
+      if (this.#former !== undefined && !this.#identity.equals(this.#former)) this.events.replaced(topology);
+      this.#former = undefined;
+      this.events.topology(topology);
+    }
+    for (const { name, state } of before?.members ?? []) {
+      const isAway = topology.members.find((member) => member.name === name)?.state === 'away';
+      if (state === 'away' && !isAway) this.linkNamed(name)?.expect();
+    }
+    this.#waiters.look();
+  }
+
+  #use({ members }: Topology, known: readonly Link[]): void {
+    this.#isFar = members.map(({ zone }) => this.settings.zone !== undefined && zone !== this.settings.zone);
+    this.#links = members.map(({ name, address, unix, state }) => {
+      const advertised = this.#prefersUnix && unix !== undefined ? `unix:${unix}` : address;
+      const wanted = this.settings.addressMap.get(name) ?? this.settings.addressMap.get(advertised) ?? advertised;
+      const link = wanted === '' ? undefined : this.#linkFor(name, wanted, known);
+      if (link !== undefined) link.forwarding.isAway = state === 'away';
+      return link;
+    });
+    this.only = members.length === 1 ? this.#links[0] : undefined;
+    this.#look();
+  }
+
+  #linkFor(name: string, address: string, known: readonly Link[]): Link {
+    const link =
+      known.find((one) => one.memberName === name) ??
+      known.find((one) => one.memberName === undefined && one.nodeName === name) ??
+      known.find((one) => one.memberName === undefined && one.nodeName === '' && one.address === address);
+    link?.assign(name, address);
+    return link ?? this.#makeLink(address, name);
+  }
+}

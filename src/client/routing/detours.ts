@@ -1,0 +1,128 @@
+/**
+ * Reads that other copies answer instead of the leader, and hedged reads. Both ask single copies for parts of a call.
+ * The rules are in copy-read.ts and health.ts; this file applies them to links.
+ *
+ *   call ──▶ part to a copy ─▶ answer ┐
+ *        └─▶ part to a copy ─▶ answer ┴▶ the newest answers the call
+ *
+ * A part is answered or fails once. Answers that come after the call has ended are ignored.
+ */
+
+import { Hint, type ResponseFrame } from '../../protocol/index.js';
+import { type Slot, slotOf } from '../../ring/index.js';
+import { answerWith, copyAnswerOf, epochOf } from '../calls/answer.js';
+import { type Call, ReadFlag } from '../calls/call.js';
+import { CopyRead, type Quota } from '../calls/copy-read.js';
+import { Budget, type MishapKind } from '../calls/retry.js';
+import type { Link } from '../connection/link.js';
+import type { ClusterMap } from './cluster-map.js';
+
+export interface DetourEvents {
+  /** Other copies answered a call instead of its leader, for so many callers. */
+  degraded(reads: number): void;
+  /**
+   * Too few copies answered, and the call is handed back. `newer`: a copy is in an epoch that this client does not know
+   * yet, so the wrong copies may have been asked.
+   */
+  short(call: Call, newer?: { readonly link: Link; readonly epoch: number }): void;
+}
+
+/** Time that a waiting read keeps for one more pause (retry.ts) and for a degraded read. */
+const DETOUR_RESERVE_MS = 200;
+
+export class Detours {
+  constructor(
+    private readonly map: ClusterMap,
+    private readonly events: DetourEvents,
+  ) {}
+
+  /** The copies that can answer the call instead of its leader; undefined if there are too few. */
+  copiesFor(call: Call): readonly Quota<Link>[] | undefined {
+    return call.isOrdinaryRead ? this.map.detourOf(slotOf(call.key)) : undefined;
+  }
+
+  /**
+   * The copies for a call that its leader refused or lost. During a graceful stop the call waits for the next leader
+   * while it has time, because the other copies may lack the last writes of the stopping one.
+   */
+  copiesAfter(call: Call, kind: MishapKind, msLeft: number): readonly Quota<Link>[] | undefined {
+    const mayDetour = msLeft > 0 && (kind === 'notReady' || (kind === 'lost' && call.level !== ReadFlag.NEAREST));
+    if (!mayDetour || !call.isOrdinaryRead) return undefined;
+    const waits = kind === 'notReady' && msLeft > DETOUR_RESERVE_MS && this.map.hasStoppingCopy(slotOf(call.key));
+    return waits ? undefined : this.copiesFor(call);
+  }
+
+  /** Asks these copies and answers the call, or hands it back through `short`. No pipeline may have the call. */
+  begin(call: Call, quotas: readonly Quota<Link>[]): void {
+    const read = new CopyRead<Link, ResponseFrame>(quotas);
+    const epochKnown = this.map.routes?.topology.epoch ?? 0;
+    let isOver = false;
+    const advance = (): void => {
+      for (let copy = isOver ? undefined : read.next(); copy !== undefined; copy = read.next()) ask(copy);
+      if (isOver || read.state === 'waiting') return;
+      isOver = true;
+      if (call.isSettled) return;
+      if (read.newest === undefined || read.state !== 'done') {
+        this.events.short(call);
+        return;
+      }
+      this.events.degraded(1 + (call.sharers?.length ?? 0));
+      answerWith(call, { ...read.newest, hints: read.newest.hints | Hint.DEGRADED });
+    };
+    const ask = (copy: Link): void => {
+      const answered = (frame: ResponseFrame): void => {
+        const epoch = epochOf(frame);
+        if (epoch > epochKnown && !isOver) {
+          isOver = true;
+          if (!call.isSettled) this.events.short(call, { link: copy, epoch });
+          return;
+        }
+        read.answered(copy, copyAnswerOf(frame));
+        advance();
+      };
+      const failed = (): void => {
+        read.failed(copy);
+        advance();
+      };
+      copy.pipeline.adopt(call.partFor(ReadFlag.DEGRADED, answered, failed));
+    };
+    advance();
+  }
+}
+
+/** Most reads with a timer at once. Further reads are not hedged. */
+const WATCHED_MAX = 4_096;
+/** Most hedges that a client saves up, so that clients with few reads can hedge too. */
+const HEDGE_STOCK_MAX = 10;
+
+/** Asks a second copy when the first one takes longer than most reads of its node. */
+export class Hedges {
+  readonly #budget = new Budget(HEDGE_STOCK_MAX);
+  #watched = 0;
+
+  constructor(private readonly map: ClusterMap) {}
+
+  /** Watches a call that was just handed to the link. */
+  watch(call: Call, slot: Slot, link: Link): void {
+    this.#budget.earn(1);
+    const usualMs = link.pipeline.vitals.latencies?.percentileMs;
+    if (usualMs === undefined || this.#watched >= WATCHED_MAX) return;
+    this.#watched++;
+    const look = (): void => {
+      this.#watched--;
+      if (!call.isSettled) this.#hedge(call, this.map.copyOf(slot, link));
+    };
+    // Latencies are differences of whole milliseconds, so the real one may be up to a millisecond longer.
+    setTimeout(look, usualMs + 1);
+  }
+
+  #hedge(call: Call, copy: Link | undefined): void {
+    if (copy === undefined || !this.#budget.spend()) return;
+    const answered = (frame: ResponseFrame): void => {
+      const needsLeader = call.wantsLease && copyAnswerOf(frame).isMiss;
+      if (!call.isSettled && !needsLeader) answerWith(call, { ...frame, hints: frame.hints | Hint.LACKING });
+    };
+    // A failed hedge changes nothing: the first copy still has the call.
+    copy.pipeline.adopt(call.partFor(ReadFlag.NEAREST, answered, () => undefined));
+  }
+}

@@ -1,0 +1,448 @@
+/**
+ * Sends each request to the right node, and sends it again, or elsewhere, if that fails. The rules are in router.ts and
+ * retry.ts, and cluster-map.ts knows the nodes. This file adds the timers and the clock.
+ *
+ *   issue ──▶ slot ──▶ link ──▶ answer
+ *                        │ refused, lost ──▶ judge ──▶ held by slot ──▶ link of the newest table
+ *                        └ leader in doubt, not ready ──▶ an ordinary read goes round it (detours.ts)
+ */
+
+import { Opcode, RequestFlag, Status } from '../../protocol/index.js';
+import { SLOTS, slotOf } from '../../ring/index.js';
+import { rejectLater, SteadyClock, turns } from '../base/clock.js';
+import { closedError, HengeError } from '../base/errors.js';
+import { deadlineError, errorOf, unsentError } from '../calls/answer.js';
+import { Call, Chunk, type Draft, ReadFlag, type Reject, type Resolve } from '../calls/call.js';
+import { HeldCalls } from '../calls/held.js';
+import { Budget, isBehind, type MishapKind, mishapOf, retryAfter, whyNotReady } from '../calls/retry.js';
+import { SharedReads } from '../calls/shared-reads.js';
+import { Compressor } from '../compression/compressor.js';
+import { checkValue, roomFor, writeFrame } from '../connection/frame-writer.js';
+import type { Link } from '../connection/link.js';
+import { LargeValues } from '../large/large-values.js';
+import type { ClientSettings, Key } from '../options.js';
+import { type ClusterEvents, ClusterMap } from './cluster-map.js';
+import { Detours, Hedges } from './detours.js';
+import type { Topology } from './router.js';
+import type { Watchable } from './watches.js';
+
+export interface FleetEvents extends Omit<ClusterEvents, 'refused' | 'lost' | 'returned' | 'waits'> {
+  /** Number of reads that other copies answered instead of the leader, since the last such event. */
+  degraded(count: number): void;
+}
+
+/** The node that refused a call, with the epoch it named, or whose connection broke, with the error. */
+interface Failed {
+  readonly link: Link;
+  readonly epoch?: number;
+  readonly error?: HengeError;
+}
+
+/** Pause between checks of the deadlines, and so their precision. */
+const SWEEP_MS = 10;
+
+export class Fleet {
+  /** Requests for keys go through the compressor, if any, and through `large` on their way to `issue`. */
+  readonly large: LargeValues;
+  readonly compressor: Compressor | undefined;
+  readonly #map: ClusterMap;
+  readonly #held: HeldCalls;
+  readonly #shared: SharedReads;
+  readonly #budget = new Budget();
+  readonly #detours: Detours;
+  readonly #hedges: Hedges | undefined;
+  #issued = 0;
+  #degraded = 0;
+  /** Requests need a closer look than the hot path takes, even if all is well. */
+  #isCareful: boolean;
+  #isRefusing = false;
+  #isLaterStep = false;
+
+  readonly #clock: SteadyClock;
+  #sweepTimer: NodeJS.Timeout | undefined;
+  #isSweeping = false;
+
+  constructor(
+    private readonly settings: ClientSettings,
+    protected readonly events: FleetEvents,
+    clock: () => number,
+    private readonly random: () => number,
+  ) {
+    const { compression, unsentBytesMax } = settings;
+    this.large = new LargeValues(this, settings.large, unsentBytesMax);
+    this.compressor = compression && new Compressor(this, compression, unsentBytesMax, this.large);
+    this.#clock = new SteadyClock(clock);
+    this.#map = new ClusterMap(
+      settings,
+      {
+        ...events,
+        refused: (link, call, status, epoch) => this.#refused(link, call, status, epoch),
+        lost: (link, calls, error) => this.#lost(link, calls, error),
+        returned: (link, calls) => this.#returned(link, calls),
+        waits: () => this.#sweepSoon(),
+      },
+      this.#clock.now,
+      random,
+    );
+    this.#held = new HeldCalls(
+      (call) => this.#send(call),
+      (call, status) => this.#errorFor(call, status),
+    );
+    this.#shared = new SharedReads(this.#clock.now, (call) => deadlineError(call, call.isUnsent, this.#map.lastError));
+    this.#detours = new Detours(this.#map, {
+      degraded: (reads) => this.#countDegraded(reads),
+      short: (call, newer) => this.#retry(call, 'short', Status.NOT_READY, newer),
+    });
+    this.#hedges = settings.hedgePercentile === undefined ? undefined : new Hedges(this.#map);
+    this.#isCareful = this.#hedges !== undefined;
+  }
+
+  /** Connects to the seeds, in the background. */
+  begin(): void {
+    this.#map.trySeeds();
+  }
+
+  /** Waits for the topology, with an address for the member `name`. @throws HengeError UNREACHABLE, PROTOCOL */
+  async known(deadlineMs: number, name?: string): Promise<void> {
+    if (!this.#map.isVain(undefined, deadlineMs) && (await this.#map.isKnownWithin(deadlineMs, name))) return;
+    if (this.#map.isClosed) throw closedError();
+    const cause = this.#map.lastError;
+    const what = `no node answered within ${deadlineMs} ms; tried ${this.settings.seeds.join(', ')}`;
+    throw unsentError(what, cause, cause?.code === 'PROTOCOL' ? 'PROTOCOL' : 'UNREACHABLE');
+  }
+
+  get watches(): Watchable {
+    return this.#map.watches;
+  }
+
+  get topology(): Topology | undefined {
+    return this.#map.routes?.topology;
+  }
+
+  linkNamed(nodeName: string): Link | undefined {
+    return this.#map.linkNamed(nodeName);
+  }
+
+  addressOf(key: Key): string | undefined {
+    return this.#map.leaderOf(slotOf(key))?.address;
+  }
+
+  leaderOf(key: Key): string | undefined {
+    const { routes } = this.#map;
+    return routes?.topology.members[routes.leaderOf(slotOf(key))]?.name;
+  }
+
+  /** Names of the members that lead slots; undefined among them if a slot has no leader. */
+  get leaders(): (string | undefined)[] {
+    const { routes } = this.#map;
+    const members = new Set(Array.from({ length: SLOTS }, (_, slot) => routes?.leaderOf(slot) ?? -1));
+    return Array.from(members, (member) => routes?.topology.members[member]?.name);
+  }
+
+  get connections(): number {
+    return [...this.#map.allLinks()].filter((link) => link.isUp).length;
+  }
+
+  /** Asks a node for the topology, and adopts it when it is newer. @throws HengeError */
+  async fetchTopology(): Promise<Topology> {
+    await this.known(this.settings.deadlineMs);
+    return this.#map.fetchTopology();
+  }
+
+  /** Number of calls whose callers are still waiting. */
+  get awaited(): number {
+    let count = this.#held.count + this.large.waiting + (this.compressor?.waiting ?? 0);
+    for (const link of this.#map.allLinks()) count += link.pipeline.awaited;
+    return count;
+  }
+
+  /** Milliseconds on the clock of deadlines. */
+  get now(): number {
+    return this.#clock.now();
+  }
+
+  get isCutOff(): boolean {
+    return this.#map.isCutOff;
+  }
+
+  /** With a key: whether the pipeline of its leader is half full. */
+  isCrowded(key?: Key): boolean {
+    if (key === undefined) return this.#map.isCrowded || this.large.isCrowded;
+    return this.#map.isCrowded && this.#map.leaderOf(slotOf(key))?.pipeline.isCrowded === true;
+  }
+
+  get valueBytesMax(): number | undefined {
+    return this.#map.statedValueBytesMax;
+  }
+
+  /** New calls fail with CLOSED from now on. Open ones go on. */
+  refuse(): void {
+    this.#isRefusing = true;
+    this.#isCareful = true;
+  }
+
+  /** @throws HengeError CLOSED when the client is closed, or is being closed */
+  checkOpen(): void {
+    if (this.#isRefusing && !this.#isLaterStep) throw closedError();
+  }
+
+  /** Runs a later step of an open call: a client that is being closed accepts the requests that it issues at once. */
+  goOn<T>(step: () => T): T {
+    const wasLaterStep = this.#isLaterStep;
+    this.#isLaterStep = true;
+    try {
+      return step();
+    } finally {
+      this.#isLaterStep = wasLaterStep;
+    }
+  }
+
+  /**
+   * Sends a request to the node that is right for it. A read joins an equal one that is not sent yet.
+   *
+   * Hot path while no leader's link is doubtful. Besides what the pipeline does it allocates nothing. With several
+   * nodes it costs the key's CRC and one array read.
+   * @throws HengeError INVALID_KEY, VALUE_TOO_LARGE
+   */
+  issue(draft: Draft): Promise<unknown> {
+    this.#issued++;
+    const map = this.#map;
+    if (this.#held.count > 0 || map.isWary || this.#isCareful) return this.#issueWarily(draft);
+    if (map.only !== undefined) return map.only.pipeline.append(draft, this.#shared);
+    const slot = slotOf(draft.key);
+    const link = readLevel(draft) === ReadFlag.NEAREST ? map.nearestTo(slot) : map.leaderOf(slot);
+    return link === undefined ? this.#issueWarily(draft) : link.pipeline.append(draft, this.#shared);
+  }
+
+  /** Runs a step that issues one read, and adds the call that was made for it, if any. */
+  withCall<T>(step: () => T): [T, Call | undefined] {
+    const before = this.#shared.newest;
+    const result = step();
+    return [result, this.#shared.newest === before ? undefined : this.#shared.newest];
+  }
+
+  /** Later reads share no request with earlier ones, because any key may change. */
+  endSharing(): void {
+    this.#shared.reset();
+  }
+
+  /** Sends a request to one node. @throws HengeError */
+  async issueTo(nodeName: string, draft: Draft): Promise<unknown> {
+    this.checkOpen();
+    await this.known(draft.deadlineMs, nodeName);
+    const link = this.#map.linkNamed(nodeName);
+    if (link !== undefined) return link.pipeline.append(draft);
+    if (this.#map.isClosed) throw closedError();
+    throw new HengeError('UNREACHABLE', `there is no node '${nodeName}' with an address`);
+  }
+
+  close(): void {
+    const error = closedError();
+    this.#map.close(error);
+    this.#held.failAll(error);
+    clearTimeout(this.#sweepTimer);
+  }
+
+  /** Sends a request when something is wrong somewhere, reads are hedged, or the client is being closed. */
+  #issueWarily(draft: Draft): Promise<unknown> {
+    if (this.#isRefusing && !this.#isLaterStep) return rejectLater(closedError());
+    const slot = slotOf(draft.key);
+    const level = readLevel(draft);
+    const isOrdinaryRead = level === ReadFlag.PRIMARY || level === ReadFlag.NEAREST;
+    const link = level === ReadFlag.NEAREST ? this.#map.nearestTo(slot) : this.#map.leaderOf(slot);
+    const isVain = link?.isDoubtful !== false && this.#map.isVain(link, draft.deadlineMs);
+    if (isVain && !(isOrdinaryRead && this.#map.detourOf(slot) !== undefined)) {
+      return rejectLater(this.#map.unreachable());
+    }
+    if (this.#held.blocks(slot, isOrdinaryRead)) return this.#issueApart(draft, (call) => this.#held.queue(call));
+    if (link?.isDoubtful === false) {
+      const hedges = isOrdinaryRead && draft.mayHedge ? this.#hedges : undefined;
+      return link.pipeline.append(draft, this.#shared, hedges && ((call) => hedges.watch(call, slot, link)));
+    }
+    // Without a link, the key's leader is just starting, or has not registered.
+    if (link === undefined || (isOrdinaryRead && this.#map.hasOtherCopies)) {
+      return this.#issueApart(draft, (call) => this.#send(call));
+    }
+    return link.isBarred ? rejectLater(barredError(link)) : link.pipeline.append(draft, this.#shared);
+  }
+
+  /** Makes a call of the draft, and gives it to `take` instead of a pipeline. */
+  #issueApart(draft: Draft, take: (call: Call) => void): Promise<unknown> {
+    const valueBytesMax = this.#map.valueBytesMax;
+    const chunk = new Chunk(roomFor(draft));
+    const bytes = writeFrame(chunk, draft, 0, valueBytesMax);
+    const joined = this.#shared.join(draft, chunk);
+    if (joined !== undefined) return joined;
+    chunk.end = bytes;
+    chunk.isRetired = true;
+    return new Promise((resolve: Resolve, reject: Reject) => {
+      const call = new Call(draft, this.#clock.now() + draft.deadlineMs, chunk, resolve, reject);
+      call.bytes = chunk.end;
+      this.#shared.add(call);
+      take(call);
+      this.#sweepSoon();
+    });
+  }
+
+  /** Sends a call that is in no pipeline to the node that is right for it now. */
+  #send(call: Call): void {
+    const slot = slotOf(call.key);
+    const isNearest = call.isOrdinaryRead && call.level === ReadFlag.NEAREST;
+    const link = isNearest ? this.#map.nearestTo(slot) : this.#map.leaderOf(slot);
+    if (link?.isDoubtful === false) this.#adopt(link, call);
+    else this.#sendInDoubt(call, link);
+  }
+
+  #sendInDoubt(call: Call, link: Link | undefined): void {
+    const copies = this.#detours.copiesFor(call);
+    // A slow leader will answer in the end; a dead one will soon have a successor.
+    const isOnlySlow = link?.isUp === true && !link.isBarred;
+    const waitsForOthers = call.isOrdinaryRead && this.#map.hasOtherCopies && !isOnlySlow;
+    if (this.#map.isClosed) call.fail(closedError());
+    else if (this.#map.routes === undefined) this.#awaitTopology(call);
+    else if (copies !== undefined) this.#detours.begin(call, copies);
+    else if (waitsForOthers || link === undefined) this.#retry(call, 'short', Status.NOT_READY);
+    else if (link.isBarred) call.fail(barredError(link));
+    else this.#adopt(link, call);
+  }
+
+  /** Holds the call until the topology is known. */
+  #awaitTopology(call: Call): void {
+    const msLeft = call.deadlineAt - this.#clock.now();
+    if (msLeft <= 0) call.fail(this.#map.unreachable());
+    else this.#held.add(call, Status.NOT_READY, this.#map.isKnownWithin(msLeft));
+  }
+
+  #adopt(link: Link, call: Call): void {
+    try {
+      // The frame may have been written before the nodes' limit for values was known.
+      checkValue(call.valueBytes, this.#map.valueBytesMax);
+      link.pipeline.adopt(call);
+    } catch (error) {
+      call.fail(error as HengeError);
+    }
+  }
+
+  #countDegraded(reads: number): void {
+    this.#degraded += reads;
+    if (this.#degraded > reads) return;
+    turns.setImmediate(() => {
+      this.events.degraded(this.#degraded);
+      this.#degraded = 0;
+    });
+  }
+
+  #refused(link: Link, call: Call, status: number, epoch: number): void {
+    if (call.isPart) {
+      if (status === Status.MOVED) void this.#map.learn(epoch, link);
+      call.fail(errorOf(status, '', call));
+    } else {
+      this.#retry(call, this.#whyRefused(link, call, status, epoch), status, { link, epoch });
+    }
+  }
+
+  #whyRefused(link: Link, call: Call, status: number, epoch: number): MishapKind {
+    switch (status) {
+      case Status.MOVED:
+        return this.#whyMoved(link, call, epoch);
+      case Status.NOT_READY:
+        return whyNotReady(this.#map.routes?.isChanging === true, call.attempts);
+      default:
+        return mishapOf(status);
+    }
+  }
+
+  #whyMoved(link: Link, call: Call, epoch: number): MishapKind {
+    if (isBehind(epoch, this.#map.epoch, call.attempts)) return 'behind';
+    if (!isKeyed(call.opcode)) return 'moved';
+    const slot = slotOf(call.key);
+    if (this.#map.turn(slot, link, epoch)) return 'handed';
+    // The request was routed in an older epoch. Only its first redirect would be free as `moved`.
+    const isNearest = call.isOrdinaryRead && call.level === ReadFlag.NEAREST;
+    const routedTo = isNearest ? this.#map.nearestTo(slot) : this.#map.leaderOf(slot);
+    return call.attempts > 0 && routedTo !== link ? 'behind' : 'moved';
+  }
+
+  #lost(link: Link, calls: readonly Call[], error: HengeError): void {
+    for (const call of calls) {
+      if (call.isPart || this.#map.isClosed) call.fail(lostError(call, error));
+      else this.#retry(call, 'lost', Status.NOT_READY, { link, error });
+    }
+  }
+
+  #returned(link: Link, calls: readonly Call[]): void {
+    for (const call of calls) {
+      if (call.isPart) call.fail(barredError(link));
+      else if (isKeyed(call.opcode)) this.#send(call);
+      else this.#adopt(link, call);
+    }
+  }
+
+  #retry(call: Call, kind: MishapKind, status: number, from?: Failed): void {
+    this.#budget.earn(this.#issued);
+    this.#issued = 0;
+    const { isWrite, attempts } = call;
+    const msLeft = call.deadlineAt - this.#clock.now();
+    call.attempts++;
+    const copies = this.#detours.copiesAfter(call, kind, msLeft);
+    if (copies !== undefined) {
+      this.#detours.begin(call, copies);
+      return;
+    }
+    const delayMs = retryAfter({ kind, isWrite, attempts, msLeft }, this.#budget, this.random);
+    if (delayMs !== undefined) this.#again(call, kind, status, delayMs, from);
+    else call.fail(from?.error === undefined ? this.#errorFor(call, status) : lostError(call, from.error));
+  }
+
+  #again(call: Call, kind: MishapKind, status: number, delayMs: number, from: Failed | undefined): void {
+    // A replica that is not in sync refused the read, so only the leader may answer it.
+    if (kind === 'notInSync') call.level = ReadFlag.PRIMARY;
+    if (!isKeyed(call.opcode)) {
+      if (from !== undefined) setTimeout(() => this.#adopt(from.link, call), delayMs);
+    } else if (kind === 'notInSync' || (kind === 'lost' && delayMs === 0)) {
+      this.#send(call);
+    } else {
+      this.#held.add(call, status, this.#pause(delayMs, from));
+      this.#sweepSoon();
+    }
+  }
+
+  /** The error of a call that no node ran. */
+  #errorFor(call: Call, status: number): HengeError {
+    return this.#map.isCutOff ? this.#map.unreachable() : errorOf(status, '', call);
+  }
+
+  async #pause(delayMs: number, from: Failed | undefined): Promise<void> {
+    if (from?.epoch !== undefined) await this.#map.learn(from.epoch, from.link);
+    if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
+  }
+
+  #sweepSoon(): void {
+    if (this.#isSweeping || this.#map.isClosed) return;
+    this.#isSweeping = true;
+    this.#clock.tick(true);
+    this.#sweepTimer = this.#sweepTimer?.refresh() ?? setTimeout(() => this.#sweep(), SWEEP_MS);
+  }
+
+  #sweep(): void {
+    this.#clock.tick(false);
+    const nowMs = this.#clock.now();
+    this.#map.sweep(nowMs);
+    this.#held.expire(nowMs);
+    this.#shared.sweep(nowMs);
+    this.#isSweeping = false;
+    if (this.#held.count > 0 || this.#map.inFlight > 0 || this.#map.isProbing) this.#sweepSoon();
+  }
+}
+
+const barredError = (link: Link): HengeError =>
+  new HengeError('UNREACHABLE', `${link.address} answers no requests in time; nothing was sent`);
+
+const lostError = (call: Call, error: HengeError): HengeError =>
+  new HengeError('CONNECTION_LOST', error.message, { maybeApplied: call.isWrite, cause: error.cause });
+
+/** The level of a GET; -1 for other requests. */
+const readLevel = (draft: Draft): number => (draft.opcode === Opcode.GET ? draft.flags & RequestFlag.LEVEL_MASK : -1);
+
+/** Whether a request goes to the leader of its key. All others go to a node chosen by name. */
+const isKeyed = (opcode: number): boolean => opcode >= Opcode.GET && opcode <= Opcode.APPEND;

@@ -1,0 +1,32 @@
+/** Links that the client has no more use for. Each stays open until the calls in flight on it are answered. */
+
+import { HengeError } from '../base/errors.js';
+import type { Call } from '../calls/call.js';
+import type { Link } from '../connection/link.js';
+
+export class LeavingLinks {
+  links: Link[] = [];
+
+  constructor(private readonly returned: (link: Link, calls: readonly Call[]) => void) {}
+
+  /** Unsent calls are routed again. Sent calls are still answered, or routed again when they are refused. */
+  add(links: readonly Link[]): void {
+    for (const link of links) {
+      const unsent = link.pipeline.withdraw();
+      link.pipeline.refusal = () => leftError(link);
+      this.returned(link, unsent);
+      this.links.push(link);
+    }
+    this.closeIdle();
+  }
+
+  closeIdle(): void {
+    if (this.links.length === 0) return;
+    const idle = this.links.filter((link) => !link.isUp || link.pipeline.awaited === 0);
+    this.links = this.links.filter((link) => !idle.includes(link));
+    for (const link of idle) link.close(leftError(link));
+  }
+}
+
+const leftError = (link: Link): HengeError =>
+  new HengeError('CONNECTION_LOST', `${link.address} is no longer a member of the cluster`);

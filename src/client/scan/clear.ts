@@ -1,0 +1,125 @@
+/**
+ * Deletes keys by prefix. One node marks them as deleted in the whole cluster. Then all nodes sweep them out of their
+ * memory, and count them. Nodes of a release without marks are cleared one by one.
+ */
+
+import { Horizon, Opcode } from '../../protocol/index.js';
+import { abortError } from '../base/abort.js';
+import { HengeError, type HengeErrorCode } from '../base/errors.js';
+import { rawDraft } from '../calls/call.js';
+import { spreadOf } from '../large/keys.js';
+import type { Fleet } from '../routing/fleet.js';
+import { askForStep, nodesOf, type Step } from './walk.js';
+
+const CURSOR_AT = 0;
+const HORIZON_AT = 8;
+const DELETED_AT = 16;
+const EXTRAS_BYTES = 16;
+
+export interface Clear extends Step {
+  /** The level, as in the flags of a write. */
+  readonly ackFlags: number;
+}
+
+/** How far a node has come. */
+interface Progress {
+  readonly cursor: bigint;
+  readonly horizon: bigint;
+  readonly deleted: number;
+}
+
+const START: Progress = { cursor: 0n, horizon: 0n, deleted: 0 };
+
+/** Also deletes the chunks that ignore a hash tag in the prefix. Resolves to the number of keys. */
+export async function clearWithChunks(fleet: Fleet, clear: Clear): Promise<number> {
+  const prefix = spreadOf(clear.prefix);
+  const clearing = prefix === undefined ? undefined : clearAll(fleet, { ...clear, prefix });
+  await clearing?.catch((error: HengeError) => {
+    // A user without a right to such chunks has written none.
+    if (error.code !== 'REFUSED') throw error;
+  });
+  return clearAll(fleet, clear);
+}
+
+async function clearAll(fleet: Fleet, clear: Clear): Promise<number> {
+  const nodes = await nodesOf(fleet, clear.deadlineMs);
+  if (clear.signal?.aborted) throw abortError(clear.signal, false);
+  try {
+    await passEarlierWrites(fleet, nodes, clear);
+    const [first, begun] = await begin(fleet, nodes, clear);
+    const isMarked = begun.horizon === BigInt(Horizon.ALL_MARKED);
+    // The first step may have waited for a failover, of which this client has not heard yet. A node that is away
+    // leaves the mark to the present ones, which this client must then know.
+    if (!isMarked || nodes.some((node) => isDoubtful(fleet, node))) await fleet.fetchTopology();
+    const present = await nodesOf(fleet, clear.deadlineMs);
+    if (!isMarked && present.length === 0) throw nobodyPresent();
+    const finishing = present.map((node) =>
+      finish(fleet, node, clear, isMarked || node === first ? begun : START).catch(async (error: HengeError) => {
+        // A node that has the mark sweeps by itself, and one that is away gets it later. Only their counts are missing.
+        if (error.retryable && (isMarked || !(await nodesOf(fleet, clear.deadlineMs)).includes(node))) return 0;
+        throw error;
+      }),
+    );
+    return (await Promise.all(finishing)).reduce((sum, count) => sum + count, 0);
+  } catch (error) {
+    // A step is repeated like a read, so its errors do not know that a part of the keys may be gone.
+    if (!(error instanceof HengeError) || !error.retryable) throw error;
+    const [code, reason] = error.code === 'NOT_READY' ? whyNotReady(clear) : [error.code, error.message];
+    const message = `the clear did not end, and may have deleted keys: ${reason}`;
+    throw new HengeError(code, message, { maybeApplied: true, cause: error });
+  }
+}
+
+const nobodyPresent = (): HengeError => new HengeError('UNREACHABLE', 'no member of the cluster is present');
+
+const isDoubtful = (fleet: Fleet, node: string): boolean => fleet.linkNamed(node)?.isDoubtful === true;
+
+const whyNotReady = ({ ackFlags }: Clear): [HengeErrorCode, string] =>
+  ackFlags === 0
+    ? ['NOT_READY', 'a node was out of reach or taking over until the deadline']
+    : ['NOT_ENOUGH_REPLICAS', 'a node was out of reach until the deadline, or too few are present for this level'];
+
+/** A clear comes after the writes that were called before it. A node runs the requests of a connection in order. */
+async function passEarlierWrites(fleet: Fleet, nodes: readonly string[], { deadlineMs }: Clear): Promise<void> {
+  const awaited = nodes.filter((node) => fleet.linkNamed(node)?.pipeline.inFlight && !isDoubtful(fleet, node));
+  // If a node does not answer, the first step finds that out.
+  await Promise.allSettled(
+    awaited.map((node) => fleet.goOn(() => fleet.issueTo(node, rawDraft(Opcode.NOOP, deadlineMs)))),
+  );
+}
+
+/** Sends the first step to a node, and to another one if that node goes away meanwhile. */
+async function begin(fleet: Fleet, nodes: readonly string[], clear: Clear): Promise<[node: string, Progress]> {
+  const node = nodes.find((one) => !isDoubtful(fleet, one)) ?? nodes[0];
+  if (node === undefined) throw nobodyPresent();
+  try {
+    return [node, await advance(fleet, node, clear, START)];
+  } catch (error) {
+    const present = await nodesOf(fleet, clear.deadlineMs);
+    if (present.includes(node)) throw error;
+    const others = nodes.filter((other) => present.includes(other));
+    return begin(fleet, others, clear);
+  }
+}
+
+async function finish(fleet: Fleet, node: string, clear: Clear, from: Progress): Promise<number> {
+  let progress = from;
+  while (progress === START || progress.cursor !== 0n) {
+    if (clear.signal?.aborted) throw abortError(clear.signal, true);
+    progress = await advance(fleet, node, clear, progress);
+  }
+  return progress.deleted;
+}
+
+async function advance(fleet: Fleet, node: string, clear: Clear, from: Progress): Promise<Progress> {
+  const { extras } = await askForStep(fleet, node, { ...clear, opcode: Opcode.CLEAR, cursor: from.cursor }, (draft) => {
+    draft.flags = clear.ackFlags;
+    draft.extrasBytes = EXTRAS_BYTES;
+    draft.extrasView.setBigUint64(HORIZON_AT, from.horizon, true);
+  });
+  return {
+    cursor: extras.readBigUInt64LE(CURSOR_AT),
+    horizon: extras.readBigUInt64LE(HORIZON_AT),
+    deleted: from.deleted + extras.readUInt32LE(DELETED_AT),
+  };
+}

@@ -1,0 +1,123 @@
+/** Steps through the keys of nodes, and lists them. */
+
+import { isUtf8 } from 'node:buffer';
+import { Limit, Opcode, RequestFlag, type ResponseFrame } from '../../protocol/index.js';
+import { abortError } from '../base/abort.js';
+import { HengeError } from '../base/errors.js';
+import { type Draft, rawDraft } from '../calls/call.js';
+import type { Key } from '../options.js';
+import { isHidden } from '../reserved.js';
+import type { Fleet } from '../routing/fleet.js';
+
+const CURSOR_AT = 0;
+const WANTED_AT = 8;
+
+/** A key as a scan gives it: a Buffer if it is not UTF-8. */
+export type FoundKey = string | Buffer;
+
+export interface Walk {
+  readonly prefix: Key;
+  /** Length of the namespace's prefix, which is cut off every key. */
+  readonly skipped: number;
+  readonly deadlineMs: number;
+  readonly signal: AbortSignal | undefined;
+  /** The caller will read the values too, so the node limits a step to some megabytes of them. */
+  readonly values: boolean;
+}
+
+export type Step = Pick<Walk, 'prefix' | 'deadlineMs' | 'signal'>;
+
+/** The members that can be asked for their keys. */
+export async function nodesOf(fleet: Fleet, deadlineMs: number): Promise<string[]> {
+  // A walk comes after the writes that were called before it.
+  if (fleet.compressor !== undefined) await fleet.compressor.passedOn();
+  if (fleet.large.waiting > 0) await fleet.large.passedOn();
+  await fleet.known(deadlineMs);
+  const members = fleet.topology?.members ?? [];
+  return members.filter(({ address, state }) => address !== '' && state !== 'away').map((member) => member.name);
+}
+
+/**
+ * Yields the keys of all nodes that begin with the prefix. A node lists the keys of all copies that it has, so each key
+ * is taken from its leader only. That could miss keys whose leader changes between two nodes' walks. So while members
+ * change, every copy counts; and if a change began during the walk, it is repeated in that way.
+ */
+export async function* scanAll(fleet: Fleet, walk: Walk): AsyncGenerator<FoundKey[]> {
+  const nodes = await nodesOf(fleet, walk.deadlineMs);
+  const before = fleet.topology;
+  const isSettled = before?.next === undefined;
+  for (const node of nodes) {
+    const isWanted = (key: Buffer): boolean => {
+      const leader = fleet.leaderOf(key);
+      return leader === undefined || leader === node || !nodes.includes(leader);
+    };
+    yield* scanNode(fleet, node, walk, isSettled ? isWanted : () => true);
+  }
+  if (!isSettled || (await fleet.fetchTopology()).epoch === before?.epoch) return;
+  for (const node of await nodesOf(fleet, walk.deadlineMs)) yield* scanNode(fleet, node, walk, () => true);
+}
+
+/** Yields one node's keys that begin with the prefix and are wanted, step by step. */
+async function* scanNode(
+  fleet: Fleet,
+  node: string,
+  walk: Walk,
+  isWanted: (key: Buffer) => boolean,
+): AsyncGenerator<FoundKey[]> {
+  const steps = stepsOf(fleet, node, walk, (draft) => {
+    draft.flags = walk.values ? RequestFlag.FOR_VALUES : 0;
+    draft.extrasBytes = 10;
+    draft.extrasView.setUint16(WANTED_AT, Limit.SCAN_KEYS_MAX, true);
+  });
+  for await (const { value } of steps) yield [...keysOf(value, walk, isWanted)];
+}
+
+/** Pairs each key with its value, and leaves out keys that are gone meanwhile. */
+export function* pairsOf(keys: readonly FoundKey[], values: readonly unknown[]): Generator<[FoundKey, unknown]> {
+  for (const [at, key] of keys.entries()) if (values[at] !== undefined) yield [key, values[at]];
+}
+
+/** A Redis hash has no value for this client, and must not end a scan of values. */
+export function skipHash(error: unknown): undefined {
+  if (!(error instanceof HengeError) || error.code !== 'WRONG_TYPE') throw error;
+}
+
+/** Asks a node for one step after the other, until its cursor is 0. */
+async function* stepsOf(fleet: Fleet, node: string, step: Step, fill: Fill): AsyncGenerator<ResponseFrame> {
+  let cursor = 0n;
+  do {
+    if (step.signal?.aborted) throw abortError(step.signal, false);
+    const answer = await askForStep(fleet, node, { ...step, opcode: Opcode.SCAN, cursor }, fill);
+    cursor = answer.extras.readBigUInt64LE(CURSOR_AT);
+    yield answer;
+  } while (cursor !== 0n);
+}
+
+/** Writes the flags of a step, and what follows its cursor. */
+type Fill = (draft: Draft) => void;
+
+export async function askForStep(
+  fleet: Fleet,
+  node: string,
+  { opcode, cursor, prefix, deadlineMs }: Step & { readonly opcode: number; readonly cursor: bigint },
+  fill: Fill,
+): Promise<ResponseFrame> {
+  const draft = rawDraft(opcode, deadlineMs);
+  draft.key = prefix;
+  draft.extrasView.setBigUint64(CURSOR_AT, cursor, true);
+  fill(draft);
+  const answer = (await fleet.goOn(() => fleet.issueTo(node, draft))) as ResponseFrame | undefined;
+  if (answer === undefined) throw new HengeError('PROTOCOL', `node '${node}' gave no answer to a step of a walk`);
+  return answer;
+}
+
+function* keysOf(list: Buffer, { prefix, skipped }: Walk, isWanted: (key: Buffer) => boolean): Generator<FoundKey> {
+  let end = 0;
+  for (let at = 0; at < list.length; at = end) {
+    end = at + 2 + list.readUInt16LE(at);
+    const whole = list.subarray(at + 2, end);
+    if (isHidden(whole, prefix) || !isWanted(whole)) continue;
+    const key = whole.subarray(skipped);
+    yield isUtf8(key) ? key.toString() : Buffer.from(key);
+  }
+}

@@ -1,0 +1,121 @@
+/** Key events as an async iterator. Events wait in a bounded queue until the caller reads them. */
+
+import { isUtf8 } from 'node:buffer';
+import { EventKind } from '../../protocol/index.js';
+import type { HengeError } from '../base/errors.js';
+import { isHidden } from '../reserved.js';
+import { type Watchable, type Watcher, warnOfBlocked } from '../routing/watches.js';
+
+/**
+ * A change of a key, or a `gap`: events may be missing, so whatever the caller remembers may be outdated. `sequence`
+ * counts all events, including those that a gap replaced because the caller was too slow.
+ */
+export type KeyEvent =
+  | { readonly kind: 'written' | 'deleted' | 'expired'; readonly key: string | Buffer; readonly sequence: number }
+  | { readonly kind: 'gap'; readonly sequence: number };
+
+/** Most events that wait for the caller. When there are more, one gap replaces all of them. */
+const WAITING_MAX = 10_000;
+
+const KINDS = {
+  [EventKind.WRITTEN]: 'written',
+  [EventKind.DELETED]: 'deleted',
+  [EventKind.EXPIRED]: 'expired',
+} as const;
+
+/** Period of a timer that does nothing but keep the process alive while a caller waits for an event. */
+const STAY_MS = 2 ** 30;
+
+/** Watches from the first step of the loop over it until the loop ends. */
+export class KeyWatch implements AsyncIterable<KeyEvent>, Watcher {
+  readonly prefixes: readonly Buffer[];
+  #sequence = 0;
+  #waiting: KeyEvent[] = [];
+  /** Lets a loop go on that waits for an event. */
+  #wake: () => void = () => undefined;
+  #isOver = false;
+  #error: HengeError | undefined;
+
+  /** `skipped`: length of the namespace's prefix, which is cut off every key. */
+  constructor(
+    private readonly watches: Watchable,
+    prefix: Buffer,
+    private readonly skipped: number,
+    private readonly signal: AbortSignal | undefined,
+  ) {
+    this.prefixes = [prefix];
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator<KeyEvent, undefined> {
+    const events = this.#events();
+    const end = events.return.bind(events);
+    // A generator itself does nothing then before its first event, and while it waits.
+    events.return = (value) => {
+      this.#waiting = [];
+      this.ended(undefined);
+      return end(value);
+    };
+    return events;
+  }
+
+  async *#events(): AsyncGenerator<KeyEvent, undefined> {
+    if (this.signal?.aborted) this.#isOver = true;
+    if (!this.#isOver) {
+      this.signal?.addEventListener('abort', this.#abort, { once: true });
+      this.watches.add(this);
+    }
+    for (;;) {
+      const event = this.#waiting.shift();
+      if (event !== undefined) yield event;
+      else if (this.#error !== undefined) throw this.#error;
+      else if (this.#isOver) return undefined;
+      else {
+        const stay = setInterval(() => undefined, STAY_MS);
+        await new Promise<void>((resolve) => {
+          this.#wake = resolve;
+        });
+        clearInterval(stay);
+      }
+    }
+  }
+
+  happened(kind: number, key: Buffer): void {
+    // The watch begins with its first gap.
+    if (this.#sequence === 0 || isHidden(key, this.prefixes[0] as Buffer)) return;
+    const rest = key.subarray(this.skipped);
+    this.#give({
+      kind: KINDS[kind as keyof typeof KINDS],
+      key: isUtf8(rest) ? rest.toString() : Buffer.from(rest),
+      sequence: ++this.#sequence,
+    });
+  }
+
+  gap(isWhole: boolean): void {
+    // The first gap tells the caller that the watch has begun.
+    const isKnown = this.#waiting.at(-1)?.kind === 'gap' || (this.#sequence === 0 && !isWhole);
+    if (!isKnown) this.#give({ kind: 'gap', sequence: ++this.#sequence });
+  }
+
+  /** A watch that has begun got a gap, and gets another when nothing is missed any more. */
+  blocked(error: HengeError): void {
+    if (this.#sequence === 0) this.ended(error);
+    else warnOfBlocked('a watch misses events', error);
+  }
+
+  ended(error: HengeError | undefined): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.signal?.removeEventListener('abort', this.#abort);
+    this.watches.remove(this);
+    this.#error = error;
+    this.#wake();
+  }
+
+  readonly #abort = (): void => this.ended(undefined);
+
+  #give(event: KeyEvent): void {
+    if (this.#waiting.length < WAITING_MAX) this.#waiting.push(event);
+    else this.#waiting = [{ kind: 'gap', sequence: event.sequence }];
+    this.#wake();
+  }
+}
