@@ -6,6 +6,13 @@
 /** From the ground up; folders of one layer do not know each other. */
 const LAYERS = [['protocol', 'ring', 'charts'], ['store'], ['cluster'], ['client'], ['daemon'], ['bench'], ['cli']];
 
+/** The folders of src/client, from the ground up. Its own files, such as henge.ts, stand between the last two. */
+const CLIENT_FOLDERS = [
+  ...['base', 'codec', 'calls', 'connection', 'routing', 'requests'],
+  ...['compression', 'hot-keys', 'near', 'tags', 'large', 'reading', 'loading', 'scan', 'watch'],
+  ...['keyspace', 'telemetry', 'testing'],
+];
+
 /** The files of a folder that other folders may import. */
 const FACES = {
   ring: 'index\\.ts',
@@ -24,6 +31,14 @@ const downwardOnly = LAYERS.flatMap((folders, layer) =>
   }),
 );
 
+const clientInOrder = CLIENT_FOLDERS.slice(0, -1).map((folder, at) => ({
+  name: `client-${folder}-imports-downward-only`,
+  comment: `src/client/${folder} may import only the folders that CLIENT_FOLDERS lists before it.`,
+  severity: 'error',
+  from: { path: `^src/client/${folder}/` },
+  to: { path: '^src/client/', pathNot: `^src/client/(${CLIENT_FOLDERS.slice(0, at + 1).join('|')})/` },
+}));
+
 const publicFaces = Object.entries(FACES).map(([folder, face]) => ({
   name: `${folder}-by-its-face`,
   comment: `Other folders import src/${folder} by its public face only.`,
@@ -35,7 +50,15 @@ const publicFaces = Object.entries(FACES).map(([folder, face]) => ({
 module.exports = {
   forbidden: [
     ...downwardOnly,
+    ...clientInOrder,
     ...publicFaces,
+    {
+      name: 'client-folders-are-listed',
+      comment: 'A folder of src/client needs its place in CLIENT_FOLDERS. Nothing there imports the client for tests.',
+      severity: 'error',
+      from: { path: '^src/client/', pathNot: '^src/client/testing/' },
+      to: { path: '^src/client/[^/]+/', pathNot: `^src/client/(${CLIENT_FOLDERS.slice(0, -1).join('|')})/` },
+    },
     {
       name: 'adapters-by-the-public-api',
       comment: "An adapter uses what an app can: the client's public API and Node's own modules, and no package.",

@@ -1,29 +1,25 @@
-/** The client as users see it: a connection to a cluster, and all of its keys. */
+/** The client as users see it: a connection to a cluster, and all of its keys. Its parts are put together here. */
 
 import { EventEmitter } from 'node:events';
 import { Opcode, type ResponseFrame } from '../protocol/index.js';
 import { deprecate } from './base/deprecation.js';
 import type { HengeError } from './base/errors.js';
+import type { Key } from './base/key.js';
 import { type Draft, rawDraft } from './calls/call.js';
-import { KeyOrder } from './calls/key-order.js';
-import { Keyspace } from './keyspace.js';
+import { type CallOptions, deadlineOf } from './calls/options.js';
+import { Compressor } from './compression/compressor.js';
+import { Keyspace } from './keyspace/keyspace.js';
+import type { Parts } from './keyspace/operations.js';
+import { LargeValues } from './large/large-values.js';
 import { Flights } from './loading/flight.js';
 import { Near, type NearCounts } from './near/near.js';
-import {
-  type CallOptions,
-  type ClientSettings,
-  type ConnectOptions,
-  deadlineOf,
-  type Key,
-  optionsOf,
-  settingsOf,
-} from './options.js';
+import { type ClientSettings, type ConnectOptions, optionsOf, settingsOf } from './options.js';
+import { Opener } from './reading/opener.js';
+import { Sender } from './requests/sender.js';
 import { Fleet, type FleetEvents } from './routing/fleet.js';
 import { checkHealth, type Health } from './routing/health-check.js';
 import type { Topology } from './routing/router.js';
-import { Opener } from './tags/opener.js';
 import { Tags } from './tags/tags.js';
-import { announceCommands } from './telemetry/commands.js';
 import { type CallCounts, CallMeter } from './telemetry/metrics.js';
 
 /** Events that a client emits. There is no 'error' event: errors reject the calls they belong to. */
@@ -76,8 +72,7 @@ export interface HengeMetrics {
 const CLOSE_MS_MAX = 1_000;
 const CLOSE_STEP_MS = 5;
 
-announceCommands();
-
+type Emit = <E extends keyof HengeEvents>(event: E, ...values: HengeEvents[E]) => void;
 type FleetMaker = (settings: ClientSettings, events: FleetEvents) => Fleet;
 
 function connectedFleet(settings: ClientSettings, events: FleetEvents): Fleet {
@@ -85,15 +80,35 @@ function connectedFleet(settings: ClientSettings, events: FleetEvents): Fleet {
   return new Fleet(settings, events, () => Math.floor(performance.now() - startedAt), Math.random);
 }
 
+/** From the ground up: each part gets only parts that were made before it. */
+function assemble(settings: ClientSettings, makeFleet: FleetMaker, emit: Emit): Parts {
+  const { compression, unsentBytesMax, classes } = settings;
+  const fleet = makeFleet(settings, {
+    topology: (topology) => emit('topology', topology),
+    replaced: (topology) => emit('replaced', topology),
+    up: (address) => emit('up', address),
+    down: (address, error) => emit('down', address, error),
+    forwarding: (...values) => emit('forwarding', ...values),
+    direct: (nodeName) => emit('direct', nodeName),
+    degraded: (count) => emit('degraded', count),
+  });
+  const large = new LargeValues(fleet, settings.large);
+  const sender = new Sender(fleet, compression && new Compressor(compression, unsentBytesMax), large, unsentBytesMax);
+  const near = settings.near && new Near(settings.near, () => performance.now(), classes);
+  if (near !== undefined) fleet.watches.add(near);
+  const tags = new Tags(fleet, near, (...values) => emit('unconfirmed', ...values));
+  const opener = new Opener(fleet, tags, large, classes);
+  const parts = { settings, fleet, large, sender, near, tags, opener };
+  return { ...parts, flights: new Flights(parts, (key, error) => emit('unstored', key, error)) };
+}
+
 /** A client of one cluster. Use one for each process. */
 export class Henge extends Keyspace implements AsyncDisposable {
+  readonly #parts: Parts;
   readonly #fleet: Fleet;
   readonly #settings: ClientSettings;
-  readonly #loads: Flights;
-  readonly #tags: Tags;
   readonly #events: EventEmitter<HengeEvents>;
   readonly #counts: { unstored: number };
-  readonly #nearCounts: NearCounts;
   #meter: CallMeter | undefined;
   #closing: Promise<void> | undefined;
 
@@ -112,34 +127,18 @@ export class Henge extends Keyspace implements AsyncDisposable {
     const settings = settingsOf(optionsOf(first, more));
     const events = new EventEmitter<HengeEvents>();
     const counts = { unstored: 0 };
-    // Listeners run in a later tick: an exception in one of them must not interrupt the client.
-    const fleet = makeFleet(settings, {
-      topology: (topology) => process.nextTick(() => events.emit('topology', topology)),
-      replaced: (topology) => process.nextTick(() => events.emit('replaced', topology)),
-      up: (address) => process.nextTick(() => events.emit('up', address)),
-      down: (address, error) => process.nextTick(() => events.emit('down', address, error)),
-      forwarding: (...values) => process.nextTick(() => events.emit('forwarding', ...values)),
-      direct: (nodeName) => process.nextTick(() => events.emit('direct', nodeName)),
-      degraded: (count) => process.nextTick(() => events.emit('degraded', count)),
+    const parts = assemble(settings, makeFleet, (event, ...values) => {
+      if (event === 'unstored') counts.unstored++;
+      // Listeners run in a later tick: an exception in one of them must not interrupt the client.
+      process.nextTick(() => (events as EventEmitter).emit(event, ...values));
     });
-    const near = settings.near && new Near(settings.near, () => performance.now(), settings.classes);
-    const tags = new Tags(fleet, near, (...values) => process.nextTick(() => events.emit('unconfirmed', ...values)));
-    const opener = new Opener(fleet, tags, settings.classes);
-    const shared = { fleet, settings, near, tags, opener, order: new KeyOrder() };
-    const flights = new Flights(shared, (key, error) => {
-      counts.unstored++;
-      process.nextTick(() => events.emit('unstored', key, error));
-    });
-    super(shared, flights, '');
-    if (near !== undefined) fleet.watches.add(near);
-    this.#fleet = fleet;
+    super(parts, '');
+    this.#parts = parts;
+    this.#fleet = parts.fleet;
     this.#settings = settings;
-    this.#loads = flights;
-    this.#tags = tags;
     this.#events = events;
     this.#counts = counts;
-    this.#nearCounts = near?.counts ?? { hits: 0, misses: 0 };
-    fleet.begin();
+    parts.fleet.begin();
   }
 
   /**
@@ -163,7 +162,8 @@ export class Henge extends Keyspace implements AsyncDisposable {
   metrics(): HengeMetrics {
     this.#meter ??= new CallMeter(this);
     const connections = this.#fleet.connections;
-    return { ...this.#counts, near: { ...this.#nearCounts }, connections, calls: this.#meter.calls };
+    const near = { hits: 0, misses: 0, ...this.#parts.near?.counts };
+    return { ...this.#counts, near, connections, calls: this.#meter.calls };
   }
 
   /** Adds a listener for one of `HengeEvents`. Warns of an event that never comes, such as 'error'. */
@@ -225,13 +225,16 @@ export class Henge extends Keyspace implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
-    this.#fleet.refuse();
+    const { fleet, sender, large, flights, tags } = this.#parts;
+    const openCalls = (): number =>
+      fleet.awaited + sender.waiting + large.waiting + flights.count + tags.invalidations.count;
+    fleet.refuse();
     const endAt = performance.now() + CLOSE_MS_MAX;
-    while (this.#fleet.awaited + this.#loads.count + this.#tags.invalidations.count > 0 && performance.now() < endAt) {
+    while (openCalls() > 0 && performance.now() < endAt) {
       await new Promise((resolve) => setTimeout(resolve, CLOSE_STEP_MS));
     }
-    this.#tags.invalidations.close();
-    this.#fleet.close();
+    tags.invalidations.close();
+    fleet.close();
     this.#meter?.stop();
   }
 }

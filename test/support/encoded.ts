@@ -13,9 +13,8 @@ export function encodeAtOnce(
 ): Encoded & { readonly bytes: Buffer } {
   const { encoding, bytes } = encodeValue(value, { messagePack, classes: undefined });
   const draft = Object.assign(new Draft(), { opcode: Opcode.SET, encoding, value: bytes });
-  const fleet = { issue: async () => undefined, checkOpen: () => undefined, goOn: <T>(step: () => T) => step() };
   // A compressor that lets no bytes wait changes the draft at once.
-  if (compression !== undefined) void new Compressor(fleet, compression, -1).issue(draft);
+  if (compression !== undefined) new Compressor(compression, -1).tryEncode(draft);
   return { encoding: draft.encoding, bytes: Buffer.from(draft.value) };
 }
 

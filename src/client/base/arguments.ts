@@ -40,6 +40,16 @@ export function warnOfSurplus(name: string, known: object, whose: string): void 
   deprecate('HENGE_UNKNOWN_OPTION', `${whose} ${name}`, explain);
 }
 
+export function levelOf<L extends string>(what: string, level: L, flags: Readonly<Record<L, number>>): number {
+  if (Object.hasOwn(flags, level)) return flags[level];
+  throw wrongArgument(`${what} must be one of ${Object.keys(flags).join(', ')}; not ${String(level)}`);
+}
+
+export function parseCount(what: string, count: number, max: number = Number.MAX_SAFE_INTEGER): number {
+  if (Number.isInteger(count) && count >= 1 && count <= max) return count;
+  throw wrongArgument(`${what} must be an integer from 1 to ${max}, not ${shown(count)}`);
+}
+
 /** A wrong argument as error messages show it: on one line, short, and without passwords. */
 export const shown = (value: unknown): string =>
   inspect(masked(value), { depth: 1, breakLength: Number.POSITIVE_INFINITY, maxArrayLength: 5, maxStringLength: 100 });

@@ -20,7 +20,6 @@ import {
   decodeValueSoon,
   decodeWithFreshnessSoon,
   type Freshness,
-  isWrapped,
   valueIfFresh,
 } from '../codec/codec.js';
 import { AnswerKind, type Call, type Found, ReadFlag } from './call.js';
@@ -100,8 +99,8 @@ function readAnswer(call: Call, bytes: Buffer, at: number, end: number, deadline
   const valueAt = at + RESPONSE_HEADER_BYTES + (bytes[at + 7] as number);
   if (valueAt > end) throw new HengeError('PROTOCOL', `an answer's extras are longer than its ${end - at} bytes`);
   if (bytes[at + 4] === Status.OK) {
-    if (isWrapped(bytes[at + ENCODING_AT] as number) && call.unwrapper !== undefined && OPENED.has(call.answer)) {
-      return unwrap(call, foundOf(bytes, at, valueAt, end), deadlineAt);
+    if (call.decoder?.opens(bytes[at + ENCODING_AT] as number) && OPENED.has(call.answer)) {
+      return openLater(call, foundOf(bytes, at, valueAt, end), deadlineAt);
     }
     switch (call.answer) {
       case AnswerKind.FOUND_BYTES:
@@ -129,11 +128,11 @@ const OPENED: ReadonlySet<AnswerKind> = new Set([
   AnswerKind.TTL,
 ]);
 
-/** The further requests begin in a microtask, when the connection has finished with its answers. */
-function unwrap(call: Call, found: Found, deadlineAt: number): unknown {
+/** The decoder runs in a microtask, when the connection has finished with its answers. */
+function openLater(call: Call, found: Found, deadlineAt: number): unknown {
   if (call.opcode !== Opcode.GET) return true;
   const reading = { key: Buffer.from(call.key), flags: call.flags, answer: call.answer, deadlineAt };
-  return Promise.resolve().then(() => call.unwrapper?.open(found, reading));
+  return Promise.resolve().then(() => call.decoder?.open(found, reading));
 }
 
 function foundOf(bytes: Buffer, at: number, valueAt: number, end: number): Found {

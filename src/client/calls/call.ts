@@ -6,7 +6,7 @@
  */
 
 import { Opcode, REQUEST_HEADER_BYTES, RequestFlag, type ResponseFrame, type Version } from '../../protocol/index.js';
-import type { Key } from '../options.js';
+import type { Key } from '../base/key.js';
 
 /** The result that the caller gets from an answer (answer.ts). */
 export const AnswerKind = {
@@ -34,7 +34,7 @@ export const AnswerKind = {
   KEPT: 14,
   /** The value as it is stored (Found); a Lease if the key is missing. */
   FOUND_BYTES: 15,
-  /** A valid value without its tags, undecoded (Found). Only for Requests.open. */
+  /** A valid value without its tags, undecoded (Found). Only for Reads.open. */
   ENCODED: 16,
 } as const;
 export type AnswerKind = (typeof AnswerKind)[keyof typeof AnswerKind];
@@ -65,8 +65,10 @@ export interface Reading {
   readonly deadlineAt: number;
 }
 
-/** Makes the result of a read whose value is wrapped (tags/opener.ts). */
-export interface Unwrapper {
+/** Makes the result of a read whose value cannot be decoded in the read buffer (reading/opener.ts). */
+export interface Decoder {
+  /** Whether such a value takes further requests, or runs the caller's code. */
+  opens(encoding: number): boolean;
   open(found: Found, reading: Reading): unknown;
 }
 
@@ -81,7 +83,7 @@ export class Draft {
   encoding = 0;
   /** Bytes, a string (as UTF-8), a safe integer or a bigint (as i64); undefined: none. */
   value: Uint8Array | string | number | bigint | undefined = undefined;
-  unwrapper: Unwrapper | undefined = undefined;
+  decoder: Decoder | undefined = undefined;
   /** False: a replica must not answer while the leader can. */
   mayHedge = true;
   readonly extras = Buffer.alloc(EXTRAS_BYTES_MAX);
@@ -153,10 +155,10 @@ export class Call {
   private hasParts = false;
   readonly answer: AnswerKind;
   readonly opcode: number;
-  readonly unwrapper: Unwrapper | undefined;
+  readonly decoder: Decoder | undefined;
 
   constructor(
-    request: Pick<Draft, 'answer' | 'opcode' | 'unwrapper'>,
+    request: Pick<Draft, 'answer' | 'opcode' | 'decoder'>,
     /** Milliseconds on the client's clock. */
     public deadlineAt: number,
     public chunk: Chunk,
@@ -165,7 +167,7 @@ export class Call {
   ) {
     this.answer = request.answer;
     this.opcode = request.opcode;
-    this.unwrapper = request.unwrapper;
+    this.decoder = request.decoder;
   }
 
   /**
@@ -265,7 +267,7 @@ export class Call {
   partFor(level: number, answered: (answer: ResponseFrame) => void, failed: Reject): Call {
     this.hasParts = true;
     const resolve = answered as Resolve;
-    const request = { answer: AnswerKind.PART, opcode: this.opcode, unwrapper: undefined };
+    const request = { answer: AnswerKind.PART, opcode: this.opcode, decoder: undefined };
     const part = new Call(request, this.deadlineAt, this.chunk, resolve, failed);
     part.start = this.start;
     part.bytes = this.bytes;

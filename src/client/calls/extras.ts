@@ -4,15 +4,9 @@ import { Encoding, RequestFlag, type Version, writeVersion } from '../../protoco
 import { shown } from '../base/arguments.js';
 import { deprecate } from '../base/deprecation.js';
 import { wrongArgument } from '../base/errors.js';
-import {
-  type CreateOptions,
-  type IncrementOptions,
-  parseProtect,
-  parseTtl,
-  parseVersion,
-  type SetOptions,
-} from '../options.js';
+import { parseTtl } from '../base/times.js';
 import { AnswerKind, type Draft } from './call.js';
+import { type CreateOptions, type IncrementOptions, parseProtect, parseVersion, type StoreOptions } from './options.js';
 
 /** Offset of the time to live in the extras of SET, TOUCH and APPEND. */
 export const TTL_AT = 0;
@@ -78,7 +72,7 @@ const UNDEFINED_VERSION =
   'use ifAbsent if the key was missing, or leave the option out.';
 
 /** Whether a write compares versions. An undefined version, as after getEntry() of a missing key, gets a warning. */
-export function hasVersion(options: Pick<SetOptions, 'ifVersion'>): boolean {
+export function hasVersion(options: Pick<StoreOptions, 'ifVersion'>): boolean {
   if (!('ifVersion' in options)) return false;
   if (options.ifVersion !== undefined) return true;
   deprecate('HENGE_UNDEFINED_VERSION', 'ifVersion', () => UNDEFINED_VERSION);
@@ -86,7 +80,7 @@ export function hasVersion(options: Pick<SetOptions, 'ifVersion'>): boolean {
 }
 
 /** Writes the options of a SET. */
-export function putSetOptions(draft: Draft, options: SetOptions, ttlMsDefault: number): void {
+export function putSetOptions(draft: Draft, options: StoreOptions, ttlMsDefault: number): void {
   const { keepTtl, ifAbsent } = options;
   const isCompared = hasVersion(options);
   putExpiry(draft, TTL_AT, options, ttlMsDefault);

@@ -9,9 +9,9 @@
 import { types } from 'node:util';
 import { Encoding } from '../../protocol/index.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
-import type { Tagging } from '../tags/envelope.js';
 import type { Classes } from './classes.js';
 import { decompress, decompressSoon, isTooLarge } from './compression.js';
+import type { Tagging } from './envelope.js';
 import { unmark } from './msgpack/marks.js';
 import { pack } from './msgpack/pack.js';
 import { unpack } from './msgpack/unpack.js';

@@ -1,12 +1,7 @@
-/**
- * Compresses the values of requests on their way to the fleet. A large value is compressed in Node's thread pool.
- * Meanwhile later requests for its key wait here, reads too, so that a node gets them in the order of the calls.
- */
+/** Compresses the values of requests on their way to the fleet. A large value is compressed in Node's thread pool. */
 
 import { Encoding, Opcode } from '../../protocol/index.js';
-import { HengeError } from '../base/errors.js';
-import { copyOfDraft, type Draft } from '../calls/call.js';
-import { idOf } from '../calls/key-order.js';
+import type { Draft } from '../calls/call.js';
 import { type Encoded, FRESHNESS_BYTES } from '../codec/codec.js';
 import {
   COMPRESSED_AT_ONCE_BYTES_MAX,
@@ -15,47 +10,37 @@ import {
   compressInPool,
   isTooLarge,
 } from '../codec/compression.js';
-import { envelopeBytesOf } from '../tags/envelope.js';
+import { envelopeBytesOf } from '../codec/envelope.js';
+import { type Encoder, heldBytesOf } from '../requests/sender.js';
 
-/** Roughly the memory of a waiting request besides its value. */
-const REQUEST_BYTES = 1_024;
+export class Compressor implements Encoder {
+  #bytesInPool = 0;
 
-/** The part of the fleet that takes requests. */
-interface Target {
-  issue(draft: Draft): Promise<unknown>;
-  checkOpen(): void;
-  goOn<T>(step: () => T): T;
-}
-
-export class Compressor {
-  /** Requests that have not been passed on yet. */
-  waiting = 0;
-  #waitingBytes = 0;
-  /** By key: resolves when the key's last waiting request has been passed on. */
-  readonly #queues = new Map<string, Promise<void>>();
-
-  /** While more than `bytesMax` wait, values are compressed at once, which slows their writer down. */
+  /** While more than `bytesMax` are in the pool, values are compressed at once, which slows their writer down. */
   constructor(
-    private readonly fleet: Target,
     private readonly compression: Compression,
     private readonly bytesMax: number,
-    private readonly next: Pick<Target, 'issue'> = fleet,
   ) {}
 
-  /** The value of a SET must be bytes, or an integer. @throws HengeError as Fleet.issue does; QUEUE_FULL, CLOSED */
-  issue(draft: Draft): Promise<unknown> {
+  /** The value of a SET must be bytes, or an integer. */
+  tryEncode(draft: Draft): boolean {
     const plain = this.#compressible(draft);
-    if (plain !== undefined) {
-      const isLarge = plain.length > COMPRESSED_AT_ONCE_BYTES_MAX;
-      if (isLarge && this.#waitingBytes <= this.bytesMax) return this.#hold(draft, true);
-      this.#replace(draft, compress(plain, this.compression.method));
-    }
-    return this.waiting > 0 && this.#queues.has(idOf(draft.key)) ? this.#hold(draft, false) : this.next.issue(draft);
+    if (plain === undefined) return true;
+    if (plain.length > COMPRESSED_AT_ONCE_BYTES_MAX && this.#bytesInPool <= this.bytesMax) return false;
+    this.#replace(draft, compress(plain, this.compression.method));
+    return true;
   }
 
-  /** Resolves when the requests that are waiting now have been passed on. */
-  async passedOn(): Promise<void> {
-    await Promise.all(this.#queues.values());
+  async encodeLater(draft: Draft): Promise<void> {
+    const bytes = heldBytesOf(draft);
+    this.#bytesInPool += bytes;
+    try {
+      this.#replace(draft, await compressInPool(innerOf(draft).bytes, this.compression.method));
+    } catch {
+      // zlib found no memory. The value is as valid without compression.
+    } finally {
+      this.#bytesInPool -= bytes;
+    }
   }
 
   /** The bytes to compress, if any. */
@@ -80,36 +65,6 @@ export class Compressor {
     } else {
       draft.encoding = encoding;
       draft.value = packed;
-    }
-  }
-
-  #hold(reused: Draft, compresses: boolean): Promise<unknown> {
-    this.fleet.checkOpen();
-    if (!compresses && this.#waitingBytes > 2 * this.bytesMax) {
-      throw new HengeError('QUEUE_FULL', `${this.#waitingBytes} bytes wait for compression; nothing was sent`);
-    }
-    const draft = copyOfDraft(reused);
-    const id = idOf(draft.key);
-    const bytes = REQUEST_BYTES + (typeof draft.value === 'object' ? draft.value.length : String(draft.value).length);
-    const ready = Promise.all([this.#queues.get(id), compresses ? this.#compressInPool(draft) : undefined]);
-    const answer = ready.then(() => this.fleet.goOn(() => this.next.issue(draft)));
-    // Callbacks of a promise run in order, so this one runs after the request has been issued.
-    const queue = ready.then(() => {
-      this.waiting--;
-      this.#waitingBytes -= bytes;
-      if (this.#queues.get(id) === queue) this.#queues.delete(id);
-    });
-    this.#queues.set(id, queue);
-    this.waiting++;
-    this.#waitingBytes += bytes;
-    return answer;
-  }
-
-  async #compressInPool(draft: Draft): Promise<void> {
-    try {
-      this.#replace(draft, await compressInPool(innerOf(draft).bytes, this.compression.method));
-    } catch {
-      // zlib found no memory. The value is as valid without compression.
     }
   }
 }

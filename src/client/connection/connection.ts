@@ -8,10 +8,10 @@ import { Opcode, type ResponseFrame, Role, readResponse, reasonOf, Status } from
 import { endpointOf } from '../base/address.js';
 import { steadyTimeout } from '../base/clock.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
-import type { ClientSettings } from '../options.js';
 import { bindingOf } from './binding.js';
 import { HELLO_ID, type Introduction, introduce, type Welcome } from './credentials.js';
 import { FrameReader, type FrameSink } from './frame-reader.js';
+import type { ConnectionSettings } from './options.js';
 import { tlsFailureOf } from './secure.js';
 
 export interface ConnectionEvents {
@@ -54,7 +54,7 @@ export class Connection implements FrameSink {
 
   constructor(
     readonly address: string,
-    { name, dial, credentials }: Pick<ClientSettings, 'name' | 'dial' | 'credentials'>,
+    { name, dial, credentials }: Pick<ConnectionSettings, 'name' | 'dial' | 'credentials'>,
     private events: ConnectionEvents,
   ) {
     const buffer = Buffer.allocUnsafeSlow(READ_BUFFER_BYTES);

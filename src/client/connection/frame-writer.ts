@@ -2,8 +2,8 @@
 
 import { Limit, REQUEST_HEADER_BYTES } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
+import { refuseKey } from '../base/key.js';
 import type { Chunk, Draft } from '../calls/call.js';
-import type { Key } from '../options.js';
 
 /** Up to this length, a loop over an ASCII string is faster than a call of Node's own writer. */
 const LOOP_CHARACTERS_MAX = 40;
@@ -71,19 +71,6 @@ export function writeDeadline(view: DataView, start: number, deadlineMs: number)
   view.setUint16(start + 6, Math.min(deadlineMs, 0xffff), true);
 }
 
-/** Checks a key before room is made for it. @throws HengeError INVALID_KEY */
-export function checkKey(key: unknown): void {
-  if (typeof key !== 'string' && !(key instanceof Uint8Array)) {
-    throw new HengeError('INVALID_KEY', `a key is a string or a Uint8Array, not ${typeof key}`);
-  }
-  if (key.length === 0) throw new HengeError('INVALID_KEY', 'a key has at least one byte');
-  if (key.length > Limit.KEY_BYTES_MAX) refuseKey(key.length);
-}
-
-function refuseKey(keyBytes: number): never {
-  throw new HengeError('INVALID_KEY', `a key has at most ${Limit.KEY_BYTES_MAX} bytes, not ${keyBytes}`);
-}
-
 /** @throws HengeError VALUE_TOO_LARGE */
 export function checkValue(valueBytes: number, valueBytesMax: number): void {
   if (valueBytes <= valueBytesMax) return;
@@ -115,10 +102,4 @@ function writeInteger(view: DataView, at: number, value: number | bigint): numbe
     view.setInt32(at + 4, Math.floor(value / TWO_TO_32), true);
   }
   return INTEGER_BYTES;
-}
-
-/** Joins prefix and key: to a string if both are strings, else to bytes. */
-export function joinKeys(prefix: Key, key: Key): Key {
-  if (typeof prefix === 'string' && typeof key === 'string') return prefix + key;
-  return Buffer.concat([Buffer.from(prefix as string), Buffer.from(key as string)]);
 }

@@ -3,9 +3,9 @@
 import type { ResponseFrame } from '../../protocol/index.js';
 import type { HengeError } from '../base/errors.js';
 import type { Call } from '../calls/call.js';
-import type { ClientSettings } from '../options.js';
 import type { Welcome } from './credentials.js';
 import type { Entries } from './entries.js';
+import type { ConnectionSettings } from './options.js';
 import type { PipelineEvents } from './pipeline.js';
 
 /** Whether a node is of the client's cluster. 'unknown': the client has nothing to compare it with yet. */
@@ -33,7 +33,7 @@ export interface LinkEvents extends Omit<PipelineEvents, 'dismissed'> {
   direct(nodeName: string): void;
 }
 
-export interface LinkOptions extends ClientSettings {
+export interface LinkOptions extends ConnectionSettings {
   readonly clock: () => number;
   readonly random: () => number;
   readonly entries: Entries;

@@ -19,11 +19,11 @@ import { complete, deadlineError, fullError, REFUSALS, unreachableError } from '
 import { Call, Chunk, type Draft } from '../calls/call.js';
 import { capture, lastReject, lastResolve } from '../calls/capture.js';
 import type { SharedReads } from '../calls/shared-reads.js';
-import type { ClientSettings } from '../options.js';
 import { FeatureGate } from './feature-gate.js';
 import type { FrameSink } from './frame-reader.js';
 import { roomFor, writeDeadline, writeFrame } from './frame-writer.js';
 import { Vitals } from './health.js';
+import type { ConnectionSettings } from './options.js';
 
 /** Writes to the node, in order. The connection calls `written` when the kernel has everything. */
 export type Transport = (parts: readonly Buffer[]) => void;
@@ -93,7 +93,7 @@ export class Pipeline implements FrameSink {
   isHeldBack = false;
 
   constructor(
-    private readonly limits: Pick<ClientSettings, 'inFlightMax' | 'unsentBytesMax'>,
+    private readonly limits: Pick<ConnectionSettings, 'inFlightMax' | 'unsentBytesMax'>,
     private readonly clock: () => number,
     private readonly events: PipelineEvents,
   ) {

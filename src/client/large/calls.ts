@@ -2,33 +2,34 @@
 
 import { RequestFlag } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
-import { AnswerKind, Draft } from '../calls/call.js';
+import { checkKey, joinKeys, type Key } from '../base/key.js';
+import { Draft } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
+import { ackFlags, deadlineOf, GET_OPTIONS, readFlags } from '../calls/options.js';
 import type { Encoded } from '../codec/codec.js';
-import { checkKey, joinKeys } from '../connection/frame-writer.js';
-import { ackFlags, deadlineOf, type Key, readFlags, SET_OPTIONS, type SetOptions } from '../options.js';
-import type { Requests, Shared } from '../requests.js';
-import { GET_OPTIONS, type GetOptions } from '../tags/call-options.js';
-import { takeStamp } from '../tags/calls.js';
+import { type GetOptions, SET_OPTIONS, type SetOptions } from '../tags/call-options.js';
+import { type TagParts, takeStamp } from '../tags/calls.js';
 import { momentOf, parseTags } from '../tags/options.js';
+import type { LargeValues } from './large-values.js';
 import type { Stored } from './layout.js';
 import { readStream } from './read-stream.js';
 import { type ByteSource, writeStream } from './write-stream.js';
 
 /** A keyspace, as the calls need it. */
 export interface Space {
-  readonly shared: Shared;
-  readonly requests: Requests;
+  readonly parts: TagParts & { readonly large: LargeValues };
   readonly prefix: string;
+  /** Like `get`, but the value is not decoded. */
+  readonly get: (key: Key, options: GetOptions) => Promise<Stored | undefined>;
   /** Like `set`, for a value that is already encoded. */
   readonly set: (key: Key, value: Encoded, options: SetOptions) => Promise<unknown>;
 }
 
 export function setStream(space: Space, given: Key, source: ByteSource, options: SetOptions): Promise<unknown> {
-  const { shared, prefix } = space;
-  const { fleet, settings } = shared;
+  const { parts, prefix } = space;
+  const { fleet, settings, large } = parts;
   // All arguments are checked before the source is read.
-  const written = writeStream(fleet.large, source, async () => {
+  const written = writeStream(large, source, async () => {
     const key = ownKey(given);
     const deadlineMs = deadlineOf(options, settings.deadlineMs, SET_OPTIONS);
     const { signal, ...rest } = options;
@@ -40,23 +41,23 @@ export function setStream(space: Space, given: Key, source: ByteSource, options:
     if (signal?.aborted) throw abortError(signal);
     fleet.checkOpen();
     // An invalidation while the source is being read must end the value.
-    if (rest.tags !== undefined) rest.stamp ??= await takeStamp(shared, prefix, { deadlineMs, signal });
+    if (rest.tags !== undefined) rest.stamp ??= await takeStamp(parts, prefix, { deadlineMs, signal });
     const store = async (value: Encoded): Promise<unknown> => fleet.goOn(() => space.set(key, value, rest));
     const isProtected = (draft.flags & RequestFlag.PROTECT) !== 0;
     return { key: joinKeys(prefix, key), deadlineMs, level, isProtected, signal, store };
   });
-  return fleet.large.during(written);
+  return large.during(written);
 }
 
 export function getStream(space: Space, given: Key, options: GetOptions) {
-  const { fleet, settings } = space.shared;
+  const { fleet, settings, large } = space.parts;
   const key = ownKey(given);
   const deadlineMs = deadlineOf(options, settings.deadlineMs, GET_OPTIONS);
   const level = readFlags(options.read, settings.readFlags);
   const { signal } = options;
   fleet.checkOpen();
-  const find = () => fleet.goOn(() => space.requests.open<Stored | undefined>(key, 0, AnswerKind.ENCODED, options));
-  const stream = readStream(fleet.large, { key: joinKeys(space.prefix, key), deadlineMs, level, signal, find });
+  const find = () => fleet.goOn(() => space.get(key, options));
+  const stream = readStream(large, { key: joinKeys(space.prefix, key), deadlineMs, level, signal, find });
   return signal === undefined ? stream : abortable(stream, signal);
 }
 

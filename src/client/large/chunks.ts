@@ -6,9 +6,9 @@
 
 import { Encoding, META_BYTES, Opcode, RequestFlag, type ResponseFrame } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
+import type { Key } from '../base/key.js';
 import { AnswerKind, Draft, ReadFlag } from '../calls/call.js';
 import { putTtl, TTL_AT } from '../calls/extras.js';
-import type { Key } from '../options.js';
 import { chunkCountOf, decodeHead, type Head } from './head.js';
 import { chunkKeyOf } from './keys.js';
 import { peel } from './layout.js';

@@ -5,9 +5,9 @@
  * empty: then the whole key is hashed.
  */
 
-import { joinKeys } from '../connection/frame-writer.js';
-import type { Key } from '../options.js';
-import { reservedKey } from '../reserved.js';
+import type { Key } from '../base/key.js';
+import { joinKeys } from '../base/key.js';
+import { reservedKey } from '../base/reserved.js';
 import type { Head } from './head.js';
 
 /** Leaves room for the rest of a chunk's key. */

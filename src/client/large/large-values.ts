@@ -2,16 +2,16 @@
  * Values beyond the nodes' `--max-value`: the key holds a head (head.ts), and the bytes are in chunks under other keys.
  *
  * This is the last step of a request before the fleet, after compression. It turns a SET that is too large into an
- * upload and a head; meanwhile later requests for the key wait here, so that a node gets them in the order of the
- * calls. It also makes chunks follow their head through TOUCH, DELETE and smaller values. A client that neither has
- * the option nor has met a large value skips all of this.
+ * upload and a head. It also makes chunks follow their head through TOUCH, DELETE and smaller values. A client that
+ * neither has the option nor has met a large value skips all of this.
  */
 
 import { Encoding, Limit, Opcode, RequestFlag } from '../../protocol/index.js';
-import { HengeError } from '../base/errors.js';
-import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
+import type { Key } from '../base/key.js';
+import type { Draft } from '../calls/call.js';
 import type { Encoded } from '../codec/codec.js';
-import type { Key } from '../options.js';
+import type { Sent } from '../requests/key-order.js';
+import type { Issuer } from '../requests/sender.js';
 import { Chunks, type Job, type Target } from './chunks.js';
 import { commit } from './commit.js';
 import { readInto } from './download.js';
@@ -23,21 +23,14 @@ import { CHUNK_BYTES_MAX, chunkTtlMsOf, evictedError, type Protection, Upload } 
 /** A value of at most this size is not compared with the nodes' limit. */
 const SMALL_BYTES_MAX = 192;
 const UTF8_BYTES_MAX = 3;
-/** Roughly the memory of a waiting request besides its value. */
-const REQUEST_BYTES = 1_024;
-/** Writes fail with QUEUE_FULL while so many times `unsentBytesMax` wait. */
-const WAITING_FACTOR = 4;
 /** Heads that are remembered, so that a small value can delete the chunks that it replaces without asking first. */
 const SEEN_MAX = 4_096;
 
-export class LargeValues {
+export class LargeValues implements Issuer {
   readonly chunks: Chunks;
   /** Calls that have steps to come. */
   waiting = 0;
-  #waitingBytes = 0;
   #isInUse: boolean;
-  /** By key: resolves when the key's last waiting request has been passed on. */
-  readonly #queues = new Map<string, Promise<unknown>>();
   /** Uploads of streams whose heads are on their way here, by id. */
   readonly #offered = new Map<string, Upload>();
   readonly #seen = new Map<string, Head>();
@@ -45,28 +38,23 @@ export class LargeValues {
   constructor(
     private readonly fleet: Target,
     readonly settings: LargeSettings,
-    private readonly unsentBytesMax: number,
   ) {
     this.chunks = new Chunks(fleet);
     this.#isInUse = settings.isOn;
   }
 
-  get isCrowded(): boolean {
-    return this.#waitingBytes > this.unsentBytesMax;
+  /** Hot path: one flag; with large values in use, the sizes of a map and of the value. */
+  takesSteps(draft: Draft): boolean {
+    return this.#isInUse && (this.#offeredIn(draft) !== undefined || this.#mayBeLarge(draft));
   }
 
-  /** Hot path: one flag; with large values in use, the sizes of two maps and of the value. */
   issue(draft: Draft): Promise<unknown> {
-    if (!this.#isInUse) return this.fleet.issue(draft);
-    const isQueued = this.#queues.size > 0 && this.#queues.has(idOf(draft.key));
-    if (draft.opcode === Opcode.GET) return isQueued ? this.#readLater(draft) : this.fleet.issue(draft);
-    const upload = this.#offeredIn(draft);
-    return isQueued || upload !== undefined || this.#mayBeLarge(draft) ? this.#hold(draft, upload) : this.#pass(draft);
+    return this.#isInUse ? this.#pass(draft) : this.fleet.issue(draft);
   }
 
-  /** Resolves when the requests that are waiting now have been passed on. */
-  async passedOn(): Promise<void> {
-    await Promise.all(this.#queues.values());
+  issueInSteps(draft: Draft): Promise<Sent> {
+    if (typeof draft.value === 'string') draft.value = Buffer.from(draft.value);
+    return this.during(this.#run(draft));
   }
 
   /** The value of a head. Undefined if a chunk is missing: then the key has another value, or none. */
@@ -95,14 +83,12 @@ export class LargeValues {
   }
 
   /** Makes a client that is being closed wait for the work. */
-  async during<T>(work: Promise<T>, bytes = 0): Promise<T> {
+  async during<T>(work: Promise<T>): Promise<T> {
     this.waiting++;
-    this.#waitingBytes += bytes;
     try {
       return await work;
     } finally {
       this.waiting--;
-      this.#waitingBytes -= bytes;
     }
   }
 
@@ -140,54 +126,9 @@ export class LargeValues {
     return bytesMax > limit && (!isText || Buffer.byteLength(value) > limit);
   }
 
-  /** A read waits for the earlier writes of its key for half its deadline at most, and then goes ahead of them. */
-  #readLater(reused: Draft): Promise<unknown> {
-    // The upkeep of a fill lease must go on while the loaded value is being stored.
-    if (reused.answer === AnswerKind.LEASE) return this.fleet.issue(reused);
-    this.fleet.checkOpen();
-    const draft = copyOfDraft(reused);
-    const patienceMs = draft.deadlineMs >> 1;
-    const heldAt = performance.now();
-    let timer: NodeJS.Timeout | undefined;
-    const read = new Promise((resolve) => {
-      const send = (): void => {
-        if (timer === undefined) return;
-        clearTimeout(timer);
-        timer = undefined;
-        draft.deadlineMs -= Math.min(patienceMs, Math.floor(performance.now() - heldAt));
-        resolve(this.chunks.send(draft));
-      };
-      timer = setTimeout(send, patienceMs);
-      void this.#queues.get(idOf(draft.key))?.then(send);
-    });
-    return this.during(read);
-  }
-
-  #hold(reused: Draft, upload: Upload | undefined): Promise<unknown> {
-    this.fleet.checkOpen();
-    if (this.#waitingBytes > WAITING_FACTOR * this.unsentBytesMax) {
-      throw new HengeError('QUEUE_FULL', `${this.#waitingBytes} bytes of large values wait; nothing was sent`);
-    }
-    const draft = copyOfDraft(reused);
-    if (typeof draft.value === 'string') draft.value = Buffer.from(draft.value);
-    const id = idOf(draft.key);
-    const passed = Promise.resolve(this.#queues.get(id)).then(async () =>
-      upload === undefined ? this.#run(draft) : { answer: await this.#commit(jobOf(draft), upload, draft) },
-    );
-    const leave = (): void => {
-      if (this.#queues.get(id) === queue) this.#queues.delete(id);
-    };
-    const queue = passed.then(leave, leave);
-    this.#queues.set(id, queue);
-    const bytes = REQUEST_BYTES + (typeof draft.value === 'object' ? draft.value.length : 0);
-    return this.during(
-      passed.then(({ answer }) => answer),
-      bytes,
-    );
-  }
-
-  /** Resolves when later requests for the key may be sent. */
-  async #run(draft: Draft): Promise<{ readonly answer: unknown }> {
+  async #run(draft: Draft): Promise<Sent> {
+    const upload = this.#offeredIn(draft);
+    if (upload !== undefined) return { answer: await this.#commit(jobOf(draft), upload, draft) };
     const limit = this.#mayBeLarge(draft) ? await this.valueBytesMax(draft.deadlineMs) : undefined;
     if (limit === undefined || (draft.value as Buffer).length <= limit) {
       return { answer: this.fleet.goOn(() => this.#pass(draft)) };
@@ -216,7 +157,7 @@ export class LargeValues {
     throw evictedError();
   }
 
-  /** Sends a write that has no large value itself, but whose key may hold one. */
+  /** Sends a request that has no large value itself, but whose key may hold one. */
   #pass(draft: Draft): Promise<unknown> {
     if (draft.opcode === Opcode.TOUCH) return this.during(this.#touch(jobOf(draft), this.fleet.issue(draft)));
     if (draft.opcode === Opcode.DELETE) return this.#delete(draft);

@@ -2,7 +2,7 @@
 
 import { Encoding } from '../../protocol/index.js';
 import { type Encoded, FRESHNESS_BYTES, freshUntilOf, innerEncodingOf } from '../codec/codec.js';
-import { envelopeBytesOf } from '../tags/envelope.js';
+import { envelopeBytesOf } from '../codec/envelope.js';
 import type { Head } from './head.js';
 
 export interface Stored extends Encoded {

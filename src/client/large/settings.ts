@@ -9,9 +9,17 @@ const LARGE_BYTES_DEFAULT = 268_435_456;
 /** Bounds the requests for one value on nodes with a tiny `--max-value`. */
 export const CHUNKS_MAX = 65_536;
 
-export type LargeValuesOption =
+type LargeValuesOption =
   | boolean
   | { readonly bytesMax?: number | undefined; readonly readBytesMax?: number | undefined };
+
+export interface LargeOptions {
+  /**
+   * `true` or `{ bytesMax, readBytesMax }`: stores values beyond the nodes' `--max-value` in chunks, up to `bytesMax`
+   * (default 256 MiB). Off by default. See docs/large-values.md.
+   */
+  readonly largeValues?: LargeValuesOption | undefined;
+}
 
 export interface LargeSettings {
   /** Whether `set` stores in chunks. `setStream` always does. */

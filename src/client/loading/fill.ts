@@ -11,15 +11,16 @@
 import { RequestFlag, type Version } from '../../protocol/index.js';
 import { abortable } from '../base/abort.js';
 import { HengeError } from '../base/errors.js';
+import type { Key } from '../base/key.js';
 import type { Lease } from '../calls/answer.js';
-import type { ClientSettings, Key } from '../options.js';
+import type { Tagging } from '../codec/envelope.js';
 import type { Fleet } from '../routing/fleet.js';
-import type { Tagging } from '../tags/envelope.js';
 import { LoadTags } from '../tags/load-tags.js';
 import type { Tags } from '../tags/tags.js';
 import type { FlightCache } from './flight-cache.js';
 import type { FlightReads } from './flight-reads.js';
 import { Load } from './nesting.js';
+import type { LoadSettings } from './options.js';
 import { loadDeadlineMsOf, type Task, ttlMsOf, windowMsOf } from './options.js';
 import type { Turns } from './turns.js';
 
@@ -38,7 +39,7 @@ export const NO_LEASE: Lease = { isTaken: false, condition: undefined };
 export interface FillBase {
   readonly cache: FlightCache;
   readonly reads: FlightReads;
-  readonly settings: ClientSettings;
+  readonly settings: LoadSettings;
   readonly turns: Turns;
   readonly fleet: Fleet;
   readonly tags: Tags;

@@ -1,38 +1,41 @@
 /** The requests of getOrSet: a read that asks for the fill lease, the lease's upkeep, and the write. Keys are whole. */
 
 import { Encoding, Opcode, RequestFlag } from '../../protocol/index.js';
+import type { Key } from '../base/key.js';
 import type { Lease } from '../calls/answer.js';
 import { AnswerKind, ReadFlag } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
+import { type CallOptions, readFlags } from '../calls/options.js';
 import { encodeValue, type Freshness, withFreshness } from '../codec/codec.js';
-import { isForNear, type Near } from '../near/near.js';
-import {
-  type CallOptions,
-  type ClientSettings,
-  type Key,
-  readFlags,
-  SET_OPTIONS,
-  type SetOptions,
-} from '../options.js';
-import type { Requests } from '../requests.js';
-import type { Fleet } from '../routing/fleet.js';
+import { type Tagging, withEnvelope } from '../codec/envelope.js';
+import { isForNear } from '../near/near.js';
+import { type ReadParts, Reads } from '../reading/reads.js';
+import type { Requests } from '../requests/requests.js';
 import type { GetOptions } from '../tags/call-options.js';
-import { type Tagging, withEnvelope } from '../tags/envelope.js';
+import { SET_OPTIONS, type SetOptions } from '../tags/call-options.js';
+import type { LoadSettings } from './options.js';
+
+/** The parts of a client that getOrSet needs. */
+export interface LoadParts extends ReadParts {
+  readonly settings: LoadSettings;
+}
 
 export class FlightCache {
+  readonly #reads: Reads;
+
   constructor(
-    private readonly fleet: Fleet,
-    private readonly settings: ClientSettings,
+    private readonly parts: LoadParts,
     private readonly requests: Requests,
-    private readonly near: Near | undefined,
-  ) {}
+  ) {
+    this.#reads = new Reads(parts, requests, '');
+  }
 
   /** The value for getOrSet, with the time until which it is fresh. */
   async read(key: Key, options: GetOptions, scope: string): Promise<Freshness | Lease> {
     const { requests } = this;
-    const level = readFlags(options.read, this.settings.readFlags);
-    const found: Freshness | Lease = await (options.tags !== undefined || (this.near && isForNear(options))
-      ? requests.open<Freshness | Lease>(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options, scope)
+    const level = readFlags(options.read, this.parts.settings.readFlags);
+    const found: Freshness | Lease = await (options.tags !== undefined || (this.parts.near && isForNear(options))
+      ? this.#reads.open<Freshness | Lease>(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options, scope)
       : requests.send<Freshness | Lease>(
           requests.read(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options),
           options,
@@ -49,7 +52,7 @@ export class FlightCache {
   lease(key: Key, flag: number, options: CallOptions): Promise<Lease> {
     const flags = RequestFlag.LEASE | RequestFlag.NO_VALUE | RequestFlag.WANT_META | flag;
     const draft = this.requests.read(key, flags, AnswerKind.LEASE, { ...options, read: 'primary' });
-    return this.fleet.goOn(() => this.requests.send(draft, options));
+    return this.parts.fleet.goOn(() => this.requests.send(draft, options));
   }
 
   /** Stores a value that getOrSet loaded. After `freshUntil` it is stale, but still kept. */
@@ -60,18 +63,18 @@ export class FlightCache {
     options: SetOptions,
     tagging?: Tagging,
   ): Promise<unknown> {
-    const plain = encodeValue(value, this.settings);
+    const plain = encodeValue(value, this.parts.settings);
     const { encoding, bytes } = freshUntil === undefined ? plain : withFreshness(plain, freshUntil);
     const draft = this.requests.write(Opcode.SET, key, options, SET_OPTIONS);
     draft.answer = AnswerKind.DONE;
     draft.extrasBytes = 8;
-    putSetOptions(draft, options, this.settings.ttlMs);
+    putSetOptions(draft, options, this.parts.settings.ttlMs);
     draft.encoding = encoding;
     draft.value = bytes;
     if (tagging !== undefined) {
       draft.encoding = Encoding.TAGGED;
       draft.value = withEnvelope({ ...tagging, scopeBytes: Buffer.byteLength(tagging.scope), encoding }, bytes);
     }
-    return this.fleet.goOn(() => this.requests.send(draft, options));
+    return this.parts.fleet.goOn(() => this.requests.send(draft, options));
   }
 }

@@ -4,14 +4,13 @@
  */
 
 import { RequestFlag } from '../../protocol/index.js';
+import type { Key } from '../base/key.js';
 import type { Lease } from '../calls/answer.js';
 import { AnswerKind, ReadFlag } from '../calls/call.js';
 import type { Freshness } from '../codec/codec.js';
-import type { ClientSettings, Key } from '../options.js';
-import type { Requests } from '../requests.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { Requests } from '../requests/requests.js';
 import type { GetOptions } from '../tags/call-options.js';
-import type { FlightCache } from './flight-cache.js';
+import type { FlightCache, LoadParts } from './flight-cache.js';
 
 type Read = Promise<Freshness | Lease>;
 
@@ -27,12 +26,11 @@ export class FlightReads {
   readonly #isDirect: boolean;
 
   constructor(
-    private readonly fleet: Fleet,
-    settings: ClientSettings,
+    private readonly parts: LoadParts,
     private readonly requests: Requests,
     private readonly cache: FlightCache,
   ) {
-    this.#isDirect = settings.near === undefined && settings.readFlags === ReadFlag.PRIMARY;
+    this.#isDirect = parts.near === undefined && parts.settings.readFlags === ReadFlag.PRIMARY;
   }
 
   /** The first read of a call. Hot path: besides the request it costs one entry in a map. */
@@ -52,7 +50,7 @@ export class FlightReads {
 
   /** A later read of an open call, from the leader. */
   again(key: Key, { deadlineMs, tags }: GetOptions, scope: string): Read {
-    return this.fleet.goOn(() => this.cache.read(key, { read: 'primary', deadlineMs, tags }, scope));
+    return this.parts.fleet.goOn(() => this.cache.read(key, { read: 'primary', deadlineMs, tags }, scope));
   }
 
   /** A write is being sent, and later calls must read after it. */

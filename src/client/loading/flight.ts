@@ -21,10 +21,11 @@
 import { isUtf8 } from 'node:buffer';
 import { abortable, abortError } from '../base/abort.js';
 import { HengeError } from '../base/errors.js';
+import type { Key } from '../base/key.js';
 import type { Lease } from '../calls/answer.js';
+import { readFlags } from '../calls/options.js';
 import type { Freshness } from '../codec/codec.js';
-import { type GetOrSetOptions, type Key, readFlags } from '../options.js';
-import { Requests, type Shared } from '../requests.js';
+import { Requests } from '../requests/requests.js';
 import { parseTags } from '../tags/options.js';
 import {
   Fill,
@@ -38,10 +39,10 @@ import {
   tokenOf,
   WAIT_MS_MAX,
 } from './fill.js';
-import { FlightCache } from './flight-cache.js';
+import { FlightCache, type LoadParts } from './flight-cache.js';
 import { FlightReads } from './flight-reads.js';
 import { Load } from './nesting.js';
-import { checkLoad, type Loader, type Task, windowMsOf } from './options.js';
+import { checkLoad, type GetOrSetOptions, type Loader, type Task, windowMsOf } from './options.js';
 import { Turns } from './turns.js';
 
 export type { Loader };
@@ -70,12 +71,12 @@ export class Flights {
   #openCount = 0;
   #clearedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(shared: Shared, unstored: FillBase['unstored']) {
-    const { fleet, settings, near, tags } = shared;
+  constructor(parts: LoadParts, unstored: FillBase['unstored']) {
+    const { fleet, settings, tags } = parts;
     // The write of a flight does not outdate that flight.
-    const requests = new Requests(shared, { forget: () => undefined }, '');
-    const cache = new FlightCache(fleet, settings, requests, near);
-    const reads = new FlightReads(fleet, settings, requests, cache);
+    const requests = new Requests(parts, { forget: () => undefined }, '');
+    const cache = new FlightCache(parts, requests);
+    const reads = new FlightReads(parts, requests, cache);
     const turns = new Turns(settings.loadsMax);
     this.#base = { cache, reads, settings, turns, fleet, tags, stamps: { last: 0 }, unstored };
   }

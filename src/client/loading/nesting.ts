@@ -8,7 +8,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
-import type { Key } from '../options.js';
+import type { Key } from '../base/key.js';
 import { Ticket, type Turns } from './turns.js';
 
 const KEY_BYTES_SHOWN = 100;

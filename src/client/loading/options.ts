@@ -1,18 +1,21 @@
 /** The arguments of getOrSet: their checks, and the times that follow from them. */
 
+import { levelOf, parseCount } from '../base/arguments.js';
 import { wrongArgument } from '../base/errors.js';
+import type { Key } from '../base/key.js';
+import { parseDeadline, parseTtl, type Ttl } from '../base/times.js';
 import {
-  type ClientSettings,
+  CALL_OPTIONS,
+  type CallDefaults,
+  type CallOptions,
   deadlineOf,
-  GET_OR_SET_OPTIONS,
-  type GetOrSetOptions,
-  type Key,
-  levelOf,
-  parseDeadline,
+  type Names,
   parseProtect,
-  parseTtl,
-  type Ttl,
-} from '../options.js';
+  type ReadLevel,
+  type WriteOptions,
+} from '../calls/options.js';
+import type { ValueSettings } from '../codec/codec.js';
+import type { TagOptions } from '../tags/options.js';
 
 /**
  * Loads a value from its origin. `signal` fires when no caller is waiting any more, or when the loader takes too long.
@@ -22,6 +25,43 @@ export type Loader<T> = (context: {
   /** Adds tags to the value. A loader that hands this function on without naming it needs the option `tags`. */
   readonly addTags: (...tags: (string | readonly string[])[]) => void;
 }) => T | Promise<T>;
+
+/** Options of `getOrSet`. Its `deadlineMs` holds for each request, and not for the loader. */
+export interface GetOrSetOptions<T = unknown> extends CallOptions, TagOptions {
+  /**
+   * How long a loaded value is fresh, or a function of the value that returns it. If it returns 0 or less, the value is
+   * not stored. Default: the client's `ttl`.
+   */
+  readonly ttl?: Ttl | ((value: T) => Ttl) | undefined;
+  /** Protects a loaded value from eviction until it expires. Needs a ttl. */
+  readonly protect?: boolean | undefined;
+  /** How long after its `ttl` a value is still returned while a new one is loaded in the background. Needs a ttl. */
+  readonly staleWhileRevalidate?: Ttl | undefined;
+  /** How long after its `ttl` a value is still returned if the loader fails. Needs a ttl. */
+  readonly staleIfError?: Ttl | undefined;
+  /**
+   * What to do if the cache itself fails. 'load' (the default): call the loader. 'stale': return the last value that
+   * this process saw (it remembers 1,000 keys of calls with this option), else load. 'throw': reject with the cache's
+   * error.
+   */
+  readonly onCacheError?: 'load' | 'stale' | 'throw' | undefined;
+  /** Longest time that the loader may take, in milliseconds. Default: the client's `loadDeadlineMs`. */
+  readonly loadDeadlineMs?: number | undefined;
+  /** Level of the read. Default: the client's `read`. */
+  readonly read?: ReadLevel | undefined;
+  /** Level at which a loaded value is written. Default: the client's `ack`. */
+  readonly ack?: WriteOptions['ack'];
+}
+
+export interface LoadingOptions {
+  /** Most loaders of getOrSet that run at once. Default 100. */
+  readonly loadsMax?: number | undefined;
+  /** Longest time that a loader of getOrSet may take, in milliseconds. Default 30,000. */
+  readonly loadDeadlineMs?: number | undefined;
+}
+
+/** The client's settings, as far as getOrSet reads them. */
+export type LoadSettings = CallDefaults & ValueSettings & Readonly<ReturnType<typeof loadingSettingsOf>>;
 
 /** A call of getOrSet that was not a hit. */
 export interface Task<T> {
@@ -36,10 +76,29 @@ export interface Task<T> {
   readonly stamp: number;
 }
 
+const GET_OR_SET_OPTIONS: Names<GetOrSetOptions> = {
+  ...CALL_OPTIONS,
+  ttl: true,
+  protect: true,
+  staleWhileRevalidate: true,
+  staleIfError: true,
+  onCacheError: true,
+  loadDeadlineMs: true,
+  tags: true,
+};
 const FALLBACKS = { load: 0, stale: 1, throw: 2 };
+const LOADS_DEFAULT = 100;
+/** Longer than a slow query takes, and shorter than what a web server gives a request. */
+const LOAD_DEADLINE_MS_DEFAULT = 30_000;
+
+/** @throws HengeError INVALID_ARGUMENT */
+export const loadingSettingsOf = (options: LoadingOptions) => ({
+  loadsMax: parseCount('loadsMax', options.loadsMax ?? LOADS_DEFAULT),
+  loadDeadlineMs: parseDeadline(options.loadDeadlineMs ?? LOAD_DEADLINE_MS_DEFAULT, 'loadDeadlineMs'),
+});
 
 /** Hot path: allocates nothing. @throws HengeError INVALID_ARGUMENT */
-export function checkLoad<T>(load: Loader<T>, options: GetOrSetOptions<T>, settings: ClientSettings): void {
+export function checkLoad<T>(load: Loader<T>, options: GetOrSetOptions<T>, settings: LoadSettings): void {
   if (typeof load !== 'function') throw wrongArgument('getOrSet needs a function that loads');
   deadlineOf(options, settings.deadlineMs, GET_OR_SET_OPTIONS);
   levelOf('onCacheError', options.onCacheError ?? 'load', FALLBACKS);
@@ -54,11 +113,11 @@ export function checkLoad<T>(load: Loader<T>, options: GetOrSetOptions<T>, setti
 /** How long after its `ttl` a stale value may be returned. */
 export const windowMsOf = (window: Ttl | undefined): number => durationMsOf(window ?? 0);
 
-export const loadDeadlineMsOf = <T>(options: GetOrSetOptions<T>, settings: ClientSettings): number =>
+export const loadDeadlineMsOf = <T>(options: GetOrSetOptions<T>, settings: LoadSettings): number =>
   parseDeadline(options.loadDeadlineMs ?? settings.loadDeadlineMs, 'loadDeadlineMs');
 
 /** Undefined: the value has expired already. A TTL callback may return 0 or less. */
-export function ttlMsOf<T>({ ttl }: GetOrSetOptions<T>, value: T, settings: ClientSettings): number | undefined {
+export function ttlMsOf<T>({ ttl }: GetOrSetOptions<T>, value: T, settings: LoadSettings): number | undefined {
   if (typeof ttl !== 'function') return ttl === undefined ? settings.ttlMs : durationMsOf(ttl);
   const own = ttl(value);
   return typeof own === 'number' && own <= 0 ? undefined : parseTtl(own);

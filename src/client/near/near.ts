@@ -16,13 +16,15 @@
 
 import { Encoding } from '../../protocol/index.js';
 import type { HengeError } from '../base/errors.js';
+import type { Key } from '../base/key.js';
 import { type Moment, momentAt, msSince } from '../base/moment.js';
 import type { Kept, Lease } from '../calls/answer.js';
+import type { ReadOptions } from '../calls/options.js';
 import type { Classes } from '../codec/classes.js';
 import { decodeValue, decodeValueSoon, decodeWithFreshness, isWrapped } from '../codec/codec.js';
 import { HotKeys } from '../hot-keys/hot-keys.js';
-import type { Key, NearSettings, ReadOptions } from '../options.js';
 import { SILENCE_MS_MAX, type Watcher, warnOfBlocked } from '../routing/watches.js';
+import type { NearSettings } from './options.js';
 
 /** Hits and misses of a near cache since its client was made. */
 export interface NearCounts {

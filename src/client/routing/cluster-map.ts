@@ -17,9 +17,9 @@ import type { Quota } from '../calls/copy-read.js';
 import { Entries } from '../connection/entries.js';
 import { Link } from '../connection/link.js';
 import type { LinkEvents, LinkOptions } from '../connection/link-events.js';
-import type { ClientSettings } from '../options.js';
 import { Identity } from './identity.js';
 import { LeavingLinks } from './leaving.js';
+import type { FleetSettings } from './options.js';
 import { parsePushed, parseTopology, type RouteMember, Routes, type Topology } from './router.js';
 import { SeedLinks } from './seed-links.js';
 import { Waiters } from './waiters.js';
@@ -56,7 +56,7 @@ export class ClusterMap {
   /** Hot path: the only link, if the cluster has one node. Then keys need no slot. */
   only: Link | undefined;
   /** The link to a member that is not away is missing or doubtful, so every request must be checked. */
-  isWary = false;
+  hasDoubtfulLink = false;
   /** Undefined until a node has sent the topology. */
   routes: Routes | undefined;
   lastError: HengeError | undefined;
@@ -80,7 +80,7 @@ export class ClusterMap {
   isClosed = false;
 
   constructor(
-    private readonly settings: ClientSettings,
+    private readonly settings: FleetSettings,
     private readonly events: ClusterEvents,
     clock: () => number,
     random: () => number,
@@ -146,10 +146,10 @@ export class ClusterMap {
   }
 
   /**
-   * Whether a call would wait in vain for this long: no node can be reached that leads the slot, or will lead it in
-   * time (docs/outages.md, "When the cache is down").
+   * Whether a call with this deadline should fail at once: no node can be reached that leads the slot, or will
+   * lead it in time (docs/outages.md, "When the cache is down").
    */
-  isVain(link: Link | undefined, deadlineMs: number): boolean {
+  isUnreachable(link: Link | undefined, deadlineMs: number): boolean {
     if (link !== undefined) return link.pipeline.isGivenUp(deadlineMs) || (link.isBarred && !this.#isFailoverLikely);
     if (this.routes !== undefined) return false;
     return this.#seeds.links.every((seed) => seed.pipeline.isGivenUp(deadlineMs));
@@ -328,7 +328,7 @@ export class ClusterMap {
   #look(): void {
     const members = this.routes?.topology.members ?? [];
     const expected = this.#links.filter((_, member) => members[member]?.state !== 'away');
-    this.isWary = expected.some((link) => link?.isDoubtful !== false);
+    this.hasDoubtfulLink = expected.some((link) => link?.isDoubtful !== false);
     const reached = expected.filter((link) => link?.isUp && !link.isDoubtful);
     this.watches.look(
       this.epoch,

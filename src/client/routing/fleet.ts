@@ -11,18 +11,17 @@ import { Opcode, RequestFlag, Status } from '../../protocol/index.js';
 import { SLOTS, slotOf } from '../../ring/index.js';
 import { rejectLater, SteadyClock, turns } from '../base/clock.js';
 import { closedError, HengeError } from '../base/errors.js';
+import type { Key } from '../base/key.js';
 import { deadlineError, errorOf, unsentError } from '../calls/answer.js';
 import { Call, Chunk, type Draft, ReadFlag, type Reject, type Resolve } from '../calls/call.js';
 import { HeldCalls } from '../calls/held.js';
 import { Budget, isBehind, type MishapKind, mishapOf, retryAfter, whyNotReady } from '../calls/retry.js';
 import { SharedReads } from '../calls/shared-reads.js';
-import { Compressor } from '../compression/compressor.js';
 import { checkValue, roomFor, writeFrame } from '../connection/frame-writer.js';
 import type { Link } from '../connection/link.js';
-import { LargeValues } from '../large/large-values.js';
-import type { ClientSettings, Key } from '../options.js';
 import { type ClusterEvents, ClusterMap } from './cluster-map.js';
 import { Detours, Hedges } from './detours.js';
+import type { FleetSettings } from './options.js';
 import type { Topology } from './router.js';
 import type { Watchable } from './watches.js';
 
@@ -42,9 +41,6 @@ interface Failed {
 const SWEEP_MS = 10;
 
 export class Fleet {
-  /** Requests for keys go through the compressor, if any, and through `large` on their way to `issue`. */
-  readonly large: LargeValues;
-  readonly compressor: Compressor | undefined;
   readonly #map: ClusterMap;
   readonly #held: HeldCalls;
   readonly #shared: SharedReads;
@@ -53,8 +49,8 @@ export class Fleet {
   readonly #hedges: Hedges | undefined;
   #issued = 0;
   #degraded = 0;
-  /** Requests need a closer look than the hot path takes, even if all is well. */
-  #isCareful: boolean;
+  /** Requests take the slow path even if all nodes are healthy. */
+  #checksAll: boolean;
   #isRefusing = false;
   #isLaterStep = false;
 
@@ -63,14 +59,11 @@ export class Fleet {
   #isSweeping = false;
 
   constructor(
-    private readonly settings: ClientSettings,
+    private readonly settings: FleetSettings,
     protected readonly events: FleetEvents,
     clock: () => number,
     private readonly random: () => number,
   ) {
-    const { compression, unsentBytesMax } = settings;
-    this.large = new LargeValues(this, settings.large, unsentBytesMax);
-    this.compressor = compression && new Compressor(this, compression, unsentBytesMax, this.large);
     this.#clock = new SteadyClock(clock);
     this.#map = new ClusterMap(
       settings,
@@ -94,7 +87,7 @@ export class Fleet {
       short: (call, newer) => this.#retry(call, 'short', Status.NOT_READY, newer),
     });
     this.#hedges = settings.hedgePercentile === undefined ? undefined : new Hedges(this.#map);
-    this.#isCareful = this.#hedges !== undefined;
+    this.#checksAll = this.#hedges !== undefined;
   }
 
   /** Connects to the seeds, in the background. */
@@ -104,7 +97,7 @@ export class Fleet {
 
   /** Waits for the topology, with an address for the member `name`. @throws HengeError UNREACHABLE, PROTOCOL */
   async known(deadlineMs: number, name?: string): Promise<void> {
-    if (!this.#map.isVain(undefined, deadlineMs) && (await this.#map.isKnownWithin(deadlineMs, name))) return;
+    if (!this.#map.isUnreachable(undefined, deadlineMs) && (await this.#map.isKnownWithin(deadlineMs, name))) return;
     if (this.#map.isClosed) throw closedError();
     const cause = this.#map.lastError;
     const what = `no node answered within ${deadlineMs} ms; tried ${this.settings.seeds.join(', ')}`;
@@ -151,7 +144,7 @@ export class Fleet {
 
   /** Number of calls whose callers are still waiting. */
   get awaited(): number {
-    let count = this.#held.count + this.large.waiting + (this.compressor?.waiting ?? 0);
+    let count = this.#held.count;
     for (const link of this.#map.allLinks()) count += link.pipeline.awaited;
     return count;
   }
@@ -165,9 +158,9 @@ export class Fleet {
     return this.#map.isCutOff;
   }
 
-  /** With a key: whether the pipeline of its leader is half full. */
+  /** Whether the pipeline of any node is half full; with a key, that of its leader. */
   isCrowded(key?: Key): boolean {
-    if (key === undefined) return this.#map.isCrowded || this.large.isCrowded;
+    if (key === undefined) return this.#map.isCrowded;
     return this.#map.isCrowded && this.#map.leaderOf(slotOf(key))?.pipeline.isCrowded === true;
   }
 
@@ -178,7 +171,7 @@ export class Fleet {
   /** New calls fail with CLOSED from now on. Open ones go on. */
   refuse(): void {
     this.#isRefusing = true;
-    this.#isCareful = true;
+    this.#checksAll = true;
   }
 
   /** @throws HengeError CLOSED when the client is closed, or is being closed */
@@ -207,11 +200,11 @@ export class Fleet {
   issue(draft: Draft): Promise<unknown> {
     this.#issued++;
     const map = this.#map;
-    if (this.#held.count > 0 || map.isWary || this.#isCareful) return this.#issueWarily(draft);
+    if (this.#held.count > 0 || map.hasDoubtfulLink || this.#checksAll) return this.#issueChecked(draft);
     if (map.only !== undefined) return map.only.pipeline.append(draft, this.#shared);
     const slot = slotOf(draft.key);
     const link = readLevel(draft) === ReadFlag.NEAREST ? map.nearestTo(slot) : map.leaderOf(slot);
-    return link === undefined ? this.#issueWarily(draft) : link.pipeline.append(draft, this.#shared);
+    return link === undefined ? this.#issueChecked(draft) : link.pipeline.append(draft, this.#shared);
   }
 
   /** Runs a step that issues one read, and adds the call that was made for it, if any. */
@@ -244,14 +237,14 @@ export class Fleet {
   }
 
   /** Sends a request when something is wrong somewhere, reads are hedged, or the client is being closed. */
-  #issueWarily(draft: Draft): Promise<unknown> {
+  #issueChecked(draft: Draft): Promise<unknown> {
     if (this.#isRefusing && !this.#isLaterStep) return rejectLater(closedError());
     const slot = slotOf(draft.key);
     const level = readLevel(draft);
     const isOrdinaryRead = level === ReadFlag.PRIMARY || level === ReadFlag.NEAREST;
     const link = level === ReadFlag.NEAREST ? this.#map.nearestTo(slot) : this.#map.leaderOf(slot);
-    const isVain = link?.isDoubtful !== false && this.#map.isVain(link, draft.deadlineMs);
-    if (isVain && !(isOrdinaryRead && this.#map.detourOf(slot) !== undefined)) {
+    const isUnreachable = link?.isDoubtful !== false && this.#map.isUnreachable(link, draft.deadlineMs);
+    if (isUnreachable && !(isOrdinaryRead && this.#map.detourOf(slot) !== undefined)) {
       return rejectLater(this.#map.unreachable());
     }
     if (this.#held.blocks(slot, isOrdinaryRead)) return this.#issueApart(draft, (call) => this.#held.queue(call));

@@ -4,9 +4,9 @@ import { isUtf8 } from 'node:buffer';
 import { Limit, Opcode, RequestFlag, type ResponseFrame } from '../../protocol/index.js';
 import { abortError } from '../base/abort.js';
 import { HengeError } from '../base/errors.js';
+import type { Key } from '../base/key.js';
+import { isHidden } from '../base/reserved.js';
 import { type Draft, rawDraft } from '../calls/call.js';
-import type { Key } from '../options.js';
-import { isHidden } from '../reserved.js';
 import type { Fleet } from '../routing/fleet.js';
 
 const CURSOR_AT = 0;
@@ -29,9 +29,6 @@ export type Step = Pick<Walk, 'prefix' | 'deadlineMs' | 'signal'>;
 
 /** The members that can be asked for their keys. */
 export async function nodesOf(fleet: Fleet, deadlineMs: number): Promise<string[]> {
-  // A walk comes after the writes that were called before it.
-  if (fleet.compressor !== undefined) await fleet.compressor.passedOn();
-  if (fleet.large.waiting > 0) await fleet.large.passedOn();
   await fleet.known(deadlineMs);
   const members = fleet.topology?.members ?? [];
   return members.filter(({ address, state }) => address !== '' && state !== 'away').map((member) => member.name);

@@ -1,6 +1,15 @@
-/** Options of the calls that read by tags, and of `invalidateTags`. */
+/** Options of the calls that write or read with tags, and of `invalidateTags`. */
 
-import { CALL_OPTIONS, type CallOptions, type ReadOptions, type Ttl } from '../options.js';
+import type { Version } from '../../protocol/index.js';
+import type { Ttl } from '../base/times.js';
+import { CALL_OPTIONS, type CallOptions, type Names, type ReadOptions, type StoreOptions } from '../calls/options.js';
+import type { StampOptions } from './options.js';
+
+/** Options of `set`, `setMany` and `setStream`. */
+export interface SetOptions extends StoreOptions, StampOptions {}
+
+/** Options of a conditional set, whose promise tells whether the value was stored. */
+export type ConditionalSetOptions = SetOptions & ({ readonly ifAbsent: true } | { readonly ifVersion: Version });
 
 /** Options of `get`, `getMany`, `getStream`, `has` and `ttl`. */
 export interface GetOptions extends ReadOptions {
@@ -25,7 +34,15 @@ export interface InvalidateOptions extends CallOptions {
   readonly deadlineMs?: number | undefined;
 }
 
-export const GET_OPTIONS: object = { ...CALL_OPTIONS, tags: true };
-export const ENTRY_OPTIONS: object = { ...GET_OPTIONS, stale: true };
+export const SET_OPTIONS: Names<SetOptions> = {
+  ...CALL_OPTIONS,
+  ttl: true,
+  keepTtl: true,
+  protect: true,
+  ifAbsent: true,
+  ifVersion: true,
+  tags: true,
+  stamp: true,
+};
 export const STAMP_OPTIONS: object = { ...CALL_OPTIONS, create: true };
 export const INVALIDATE_OPTIONS: object = { ...CALL_OPTIONS, staleFor: true };

@@ -3,27 +3,36 @@
 import { abortable, abortError } from '../base/abort.js';
 import { checkOptions, shown } from '../base/arguments.js';
 import { wrongArgument } from '../base/errors.js';
-import { type CallOptions, deadlineOf, parseTtl, type Ttl } from '../options.js';
-import type { Shared } from '../requests.js';
+import { parseTtl, type Ttl } from '../base/times.js';
+import { type CallDefaults, type CallOptions, deadlineOf } from '../calls/options.js';
+import type { Fleet } from '../routing/fleet.js';
 import { INVALIDATE_OPTIONS, type InvalidateOptions, STAMP_OPTIONS } from './call-options.js';
 import { INVALIDATED_MAX, INVALIDATION_DEADLINE_MS } from './invalidations.js';
 import { parseTags, type Stamp, stampOf } from './options.js';
+import type { Tags } from './tags.js';
+
+/** The parts of a client that calls with tags need. */
+export interface TagParts {
+  readonly fleet: Fleet;
+  readonly settings: CallDefaults;
+  readonly tags: Tags;
+}
 
 /** A signal ends the caller's wait, not the invalidation. */
-export async function invalidateTags(shared: Shared, scope: string, given: unknown, options: InvalidateOptions) {
+export async function invalidateTags(parts: TagParts, scope: string, given: unknown, options: InvalidateOptions) {
   checkOptions(options, INVALIDATE_OPTIONS, 'invalidateTags()', "{ staleFor: '1m' }");
   const deadlineMs = deadlineOf(
     options,
-    Math.max(INVALIDATION_DEADLINE_MS, shared.settings.deadlineMs),
+    Math.max(INVALIDATION_DEADLINE_MS, parts.settings.deadlineMs),
     INVALIDATE_OPTIONS,
   );
   const tags = [...new Set(parseTags(typeof given === 'string' ? [given] : given, INVALIDATED_MAX))];
   const staleMs = staleMsOf(options.staleFor ?? 0);
   const { signal } = options;
   if (signal?.aborted) throw abortError(signal);
-  shared.fleet.checkOpen();
+  parts.fleet.checkOpen();
   if (tags.length === 0) return;
-  const done = shared.tags.invalidate(scope, tags, staleMs, shared.fleet.now + deadlineMs);
+  const done = parts.tags.invalidate(scope, tags, staleMs, parts.fleet.now + deadlineMs);
   await (signal === undefined ? done : abortable(done, signal, true));
 }
 
@@ -38,7 +47,7 @@ function staleMsOf(staleFor: Ttl): number {
 }
 
 export async function takeStamp(
-  { fleet, settings, tags }: Shared,
+  { fleet, settings, tags }: TagParts,
   scope: string,
   options?: CallOptions & { create?: boolean | undefined },
 ): Promise<Stamp | undefined> {

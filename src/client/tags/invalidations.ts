@@ -8,7 +8,7 @@
 
 import { HengeError } from '../base/errors.js';
 import { ReadFlag } from '../calls/call.js';
-import type { AckLevel } from '../options.js';
+import type { AckLevel } from '../calls/options.js';
 import { type MarkerStore, msLeft } from './marker-store.js';
 import {
   ALWAYS,

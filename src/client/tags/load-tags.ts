@@ -1,7 +1,7 @@
 /** The tags of one run of a loader: those of the call, those that the loader adds, and the moment before it began. */
 
 import { wrongArgument } from '../base/errors.js';
-import type { Tagging } from './envelope.js';
+import type { Tagging } from '../codec/envelope.js';
 import { NEVER, parseTags } from './options.js';
 import type { Tags } from './tags.js';
 

@@ -2,11 +2,12 @@
 
 import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
+import type { Key } from '../base/key.js';
 import type { Entry, Kept, Lease } from '../calls/answer.js';
 import { AnswerKind, copyOfDraft, Draft } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
+import { type AckLevel, ackFlags, type StoreOptions } from '../calls/options.js';
 import type { Near } from '../near/near.js';
-import { type AckLevel, ackFlags, type Key, type SetOptions } from '../options.js';
 import type { Fleet } from '../routing/fleet.js';
 
 /**
@@ -55,7 +56,7 @@ export class MarkerStore {
   }
 
   /** Resolves to the new version; to undefined if a condition did not hold. */
-  set(key: string, text: string, options: SetOptions, deadlineAt: number): Promise<Version | undefined> {
+  set(key: string, text: string, options: StoreOptions, deadlineAt: number): Promise<Version | undefined> {
     const draft = this.#begin(Opcode.SET, key, ackFlags(options.ack, 0) | RequestFlag.WANT_META, AnswerKind.STORED);
     draft.extrasBytes = 8;
     putSetOptions(draft, options, 0);

@@ -10,10 +10,11 @@
 import type { Version } from '../../protocol/index.js';
 import { slotOf } from '../../ring/index.js';
 import { HengeError } from '../base/errors.js';
+import { reservedKey } from '../base/reserved.js';
 import { ReadFlag } from '../calls/call.js';
-import { reservedKey } from '../reserved.js';
+import { MOMENT_LENGTH } from '../codec/envelope.js';
 import type { MarkerStore } from './marker-store.js';
-import { MOMENT_LENGTH, NEVER } from './options.js';
+import { NEVER } from './options.js';
 
 /** Values from before `dead` are misses, and those from before `stale` are stale. */
 export interface Marker {

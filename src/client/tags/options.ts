@@ -3,6 +3,7 @@
 import { isVersion } from '../../protocol/index.js';
 import { shown } from '../base/arguments.js';
 import { wrongArgument } from '../base/errors.js';
+import { MOMENT_LENGTH } from '../codec/envelope.js';
 
 declare const stampBrand: unique symbol;
 
@@ -19,8 +20,6 @@ export interface StampOptions extends TagOptions {
   readonly stamp?: Stamp | undefined;
 }
 
-/** A moment is a version of a namespace's clock. */
-export const MOMENT_LENGTH = 28;
 /** Earlier than every moment. */
 export const NEVER = '0'.repeat(MOMENT_LENGTH);
 

@@ -1,23 +1,30 @@
 /** Stores a value with tags: the write waits for its moment, and for the markers of its tags. */
 
 import { Encoding, RequestFlag, type Version } from '../../protocol/index.js';
-import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
+import { parseTtl } from '../base/times.js';
+import type { Lease } from '../calls/answer.js';
+import { AnswerKind, copyOfDraft, type Decoder, type Draft, type Found, type Reading } from '../calls/call.js';
 import { putVersion } from '../calls/extras.js';
-import { parseTtl, type SetOptions } from '../options.js';
-import type { Requests, Shared } from '../requests.js';
-import { putMoment, withEnvelope } from './envelope.js';
+import { putMoment, withEnvelope } from '../codec/envelope.js';
+import type { Requests } from '../requests/requests.js';
+import type { SetOptions } from './call-options.js';
+import type { TagParts } from './calls.js';
 import { msLeft } from './marker-store.js';
 import { momentOf, NEVER, parseTags } from './options.js';
 
+interface Parts extends TagParts {
+  readonly opener: Decoder & { fetch(reading: Reading): Promise<Found | Lease> };
+}
+
 /** `plain`: the SET without tags, whose value is bytes. @throws HengeError INVALID_ARGUMENT, CLOSED */
 export function setTagged(
-  shared: Shared,
+  parts: Parts,
   requests: Requests,
   scope: string,
   plain: Draft,
   options: SetOptions,
 ): Promise<unknown> {
-  const { fleet, settings } = shared;
+  const { fleet, settings } = parts;
   const tags = [...new Set(parseTags(options.tags === undefined ? [] : options.tags))];
   const given = options.stamp === undefined ? undefined : momentOf(options.stamp, scope);
   fleet.checkOpen();
@@ -29,8 +36,8 @@ export function setTagged(
   const protectMs = options.protect ? parseTtl(options.ttl ?? settings.ttlMs) : 0;
   const prepare = async (): Promise<void> => {
     const [moment] = await Promise.all([
-      shared.tags.momentFor(scope, given, deadlineAt),
-      shared.tags.prepare(scope, tags, deadlineAt, protectMs),
+      parts.tags.momentFor(scope, given, deadlineAt),
+      parts.tags.prepare(scope, tags, deadlineAt, protectMs),
     ]);
     putMoment(bytes, moment);
     draft.deadlineMs = msLeft(fleet, deadlineAt);
@@ -39,14 +46,14 @@ export function setTagged(
   const spare = options.ifAbsent
     ? Object.assign(copyOfDraft(plain), { encoding: Encoding.TAGGED, value: bytes })
     : undefined;
-  const sent = requests.sendAfter(draft, prepare, options);
+  const sent = requests.send<unknown>(draft, options, prepare);
   if (spare === undefined) return sent;
-  return sent.then((version) => version ?? replaceInvalid(shared, requests, spare, deadlineAt, options));
+  return sent.then((version) => version ?? replaceInvalid(parts, requests, spare, deadlineAt, options));
 }
 
 /** For `ifAbsent` an invalidated value is absent, as it is for `get`. */
 async function replaceInvalid(
-  { fleet, opener }: Shared,
+  { fleet, opener }: Parts,
   requests: Requests,
   draft: Draft,
   deadlineAt: number,

@@ -1,6 +1,6 @@
 /** Counts a client's calls for dashboards: by method and outcome, with their durations. */
 
-import type { Keyspace } from '../keyspace.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
 import { errorTypeOf, type HengeCommand, watchCommands } from './commands.js';
 
 /** Calls of one method with one outcome. */

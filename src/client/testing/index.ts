@@ -1,7 +1,8 @@
 /** What `import { fakeHenge } from 'henge/testing'` gives: a client for tests, whose cache is in this process. */
 
+import { parseTtl } from '../base/times.js';
 import { type ConnectOptions, Henge, type HengeErrorCode, type Ttl } from '../index.js';
-import { optionsOf, parseTtl } from '../options.js';
+import { optionsOf } from '../options.js';
 import { MemoryFleet } from './memory-fleet.js';
 
 /** A client whose cache is in this process. It has all methods of a client, and some for tests. */

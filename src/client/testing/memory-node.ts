@@ -16,8 +16,8 @@ import {
   type ResponseFrame,
   Status,
 } from '../../protocol/index.js';
+import { envelopeBytesOf } from '../codec/envelope.js';
 import { decodeHead, encodeHead } from '../large/head.js';
-import { envelopeBytesOf } from '../tags/envelope.js';
 
 export type Reply = Pick<ResponseFrame, 'status'> & Partial<ResponseFrame>;
 

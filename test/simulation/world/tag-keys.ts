@@ -2,8 +2,8 @@
  * Where the clock and the markers of tags live in a world. A world has only a few slots, so these keys get a hash tag
  * on their way to the network.
  */
-import type { Key } from '../../../src/client/options.js';
-import { reservedKey } from '../../../src/client/reserved.js';
+import type { Key } from '../../../src/client/base/key.js';
+import { reservedKey } from '../../../src/client/base/reserved.js';
 import { clockKey, groupKey, tagKey } from '../../../src/client/tags/markers.js';
 import { slotOf } from '../../../src/ring/index.js';
 import { SlotState } from '../../../src/store/index.js';

@@ -1,9 +1,9 @@
 /** The head of a large value, and the keys of its chunks. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { isReserved } from '../../../src/client/base/reserved.js';
 import { chunkCountOf, decodeHead, encodeHead, type Head } from '../../../src/client/large/head.js';
 import { chunkKeyOf, hasHashTag, spreadOf } from '../../../src/client/large/keys.js';
-import { isReserved } from '../../../src/client/reserved.js';
 import { slotOf } from '../../../src/ring/index.js';
 import { forAll } from '../../support/for-all.js';
 

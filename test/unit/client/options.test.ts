@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { HengeError } from '../../../src/client/base/errors.js';
-import { type ConnectOptions, parseTtl, settingsOf, type Ttl } from '../../../src/client/options.js';
+import { parseTtl, type Ttl } from '../../../src/client/base/times.js';
+import { type ConnectOptions, settingsOf } from '../../../src/client/options.js';
 
 const codeOf = (run: () => unknown): unknown => {
   try {

@@ -1,7 +1,7 @@
 /** The envelope of a tagged value. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { envelopeBytesOf, readEnvelope, withEnvelope } from '../../../src/client/tags/envelope.js';
+import { envelopeBytesOf, readEnvelope, withEnvelope } from '../../../src/client/codec/envelope.js';
 import { parseTags } from '../../../src/client/tags/options.js';
 import { Encoding } from '../../../src/protocol/index.js';
 

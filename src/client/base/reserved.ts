@@ -5,9 +5,9 @@
  * write the reserved key, no other user may, and clearing a namespace deletes its reserved keys too.
  */
 
-import { crc16 } from '../ring/index.js';
-import { joinKeys } from './connection/frame-writer.js';
-import type { Key } from './options.js';
+import { crc16 } from '../../ring/index.js';
+import type { Key } from './key.js';
+import { joinKeys } from './key.js';
 
 const MARK = '\0henge:';
 const MARK_BYTES = Buffer.from(MARK);

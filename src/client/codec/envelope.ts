@@ -6,7 +6,6 @@
 
 import { Encoding } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
-import { MOMENT_LENGTH } from './options.js';
 
 /** What a value is judged by. `scope` is the prefix of the namespace that the tags belong to. */
 export interface Tagging {
@@ -25,6 +24,8 @@ export interface Envelope {
   readonly encoding: number;
 }
 
+/** A moment is a version of a namespace's clock. */
+export const MOMENT_LENGTH = 28;
 const SCOPE_AT = 4;
 const MOMENT_AT = 6;
 const TAGS_AT = MOMENT_AT + MOMENT_LENGTH;

@@ -1,8 +1,9 @@
 /** Calls with many keys: they send one request per key, all pipelined. */
 
-import { shown } from './base/arguments.js';
-import { wrongArgument } from './base/errors.js';
-import type { Fleet } from './routing/fleet.js';
+import { shown } from '../base/arguments.js';
+import { wrongArgument } from '../base/errors.js';
+import type { Sender } from '../requests/sender.js';
+import type { Fleet } from '../routing/fleet.js';
 
 /** Most requests that one getMany, setMany or deleteMany has in flight: enough to fill every node's pipeline. */
 const MANY_IN_FLIGHT_MAX = 4_096;
@@ -41,14 +42,18 @@ export function laidOver<O extends object>(common: O | undefined, own: O | undef
  * Sends one request per item, and resolves to the results in the order of the items. Rejects with the first error.
  * A string is refused: it is iterable too, but nobody means its characters.
  */
-export async function inBatches<I, R>(fleet: Fleet, items: Iterable<I>, send: (item: I) => Promise<R>): Promise<R[]> {
+export async function inBatches<I, R>(
+  { fleet, sender }: { readonly fleet: Fleet; readonly sender: Sender },
+  items: Iterable<I>,
+  send: (item: I) => Promise<R>,
+): Promise<R[]> {
   if (typeof items !== 'object' || items === null) throw wrongArgument(`a list is needed, not ${shown(items)}`);
   const results: R[] = [];
   let batch: Promise<R>[] = [];
   try {
     for (const item of items) {
       batch.push(results.length === 0 ? send(item) : fleet.goOn(() => send(item)));
-      if (batch.length < MANY_IN_FLIGHT_MAX && !fleet.isCrowded()) continue;
+      if (batch.length < MANY_IN_FLIGHT_MAX && !sender.isCrowded) continue;
       results.push(...(await Promise.all(batch)));
       batch = [];
     }

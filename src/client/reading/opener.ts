@@ -1,23 +1,25 @@
 /**
  * Completes the reads of wrapped values, which take further requests. Every kind of read ends here if its answer is
- * wrapped, or if the call names tags.
+ * wrapped, if it may hold instances of registered classes, or if the call names tags.
  *
  *   answer ──▶ tagged? ──▶ read the markers ──▶ dead: a miss
  *                 └────────────────┴──────────▶ #finish: read the chunks, if any; the result that the call asked for
  */
 
+import { AsyncResource } from 'node:async_hooks';
 import { Encoding, Opcode, RequestFlag } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
+import type { Key } from '../base/key.js';
 import type { Entry, Lease } from '../calls/answer.js';
-import { AnswerKind, Draft, type Found, type Reading, type Unwrapper } from '../calls/call.js';
+import { AnswerKind, type Decoder, Draft, type Found, type Reading } from '../calls/call.js';
 import type { Classes } from '../codec/classes.js';
-import { decodeValueSoon, decodeWithFreshnessSoon, type Freshness } from '../codec/codec.js';
-import type { Key } from '../options.js';
+import { decodeValueSoon, decodeWithFreshnessSoon, type Freshness, isWrapped } from '../codec/codec.js';
+import { envelopeBytesOf, readEnvelope, type Tagging } from '../codec/envelope.js';
+import type { LargeValues } from '../large/large-values.js';
 import type { Fleet } from '../routing/fleet.js';
-import { envelopeBytesOf, readEnvelope, type Tagging } from './envelope.js';
-import { msLeft } from './marker-store.js';
-import { beginsWith } from './options.js';
-import type { Asking, MarkerRead, Tags, Verdict } from './tags.js';
+import { msLeft } from '../tags/marker-store.js';
+import { beginsWith } from '../tags/options.js';
+import type { Asking, MarkerRead, Tags, Verdict } from '../tags/tags.js';
 
 /** A read, with what the caller has added to its request. */
 export interface Opening extends Reading {
@@ -37,12 +39,27 @@ const DEAD: Freshness = { value: undefined, freshUntil: Number.NEGATIVE_INFINITY
 const HEADS_MAX = 3;
 const DECODED: ReadonlySet<AnswerKind> = new Set([AnswerKind.VALUE, AnswerKind.ENTRY, AnswerKind.FRESHNESS]);
 
-export class Opener implements Unwrapper {
+export class Opener implements Decoder {
   constructor(
     private readonly fleet: Fleet,
     private readonly tags: Tags,
+    private readonly large: LargeValues,
     private readonly classes: Classes | undefined,
   ) {}
+
+  /** The decoder of a call that is being made. Registered classes revive their instances in its async context. */
+  forCall(): Decoder {
+    if (this.classes === undefined) return this;
+    const context = new AsyncResource('HengeRead');
+    return {
+      opens: mayHaveInstances,
+      open: (found, reading) => context.runInAsyncScope(this.open, this, found, reading),
+    };
+  }
+
+  opens(encoding: number): boolean {
+    return isWrapped(encoding);
+  }
 
   /** The result of the read, or a promise of it. `found` is a Lease if the key is missing. */
   open(found: Found | Lease, reading: Opening): unknown {
@@ -130,11 +147,14 @@ export class Opener implements Unwrapper {
     const { key, flags, lostHeads = [] } = reading;
     if (lostHeads.length >= HEADS_MAX || lostHeads.some((lost) => lost.equals(head.bytes))) return missOf(reading);
     const deadlineMs = msLeft(this.fleet, reading.deadlineAt);
-    const whole = await this.fleet.large.join({ key, deadlineMs, level: flags & RequestFlag.LEVEL_MASK }, head.bytes);
+    const whole = await this.large.join({ key, deadlineMs, level: flags & RequestFlag.LEVEL_MASK }, head.bytes);
     if (whole !== undefined) return finish({ ...head, ...whole });
     return this.read({ ...reading, deadlineAt: this.fleet.now + deadlineMs, lostHeads: [...lostHeads, head.bytes] });
   }
 }
+
+const mayHaveInstances = (encoding: number): boolean =>
+  isWrapped(encoding) || encoding === Encoding.FRESH_UNTIL || (encoding & Encoding.KIND_MASK) === Encoding.MARKED;
 
 export const askingOf = ({ flags, deadlineAt, isNear = false }: Omit<Opening, 'key' | 'answer'>): Asking => ({
   level: flags & RequestFlag.LEVEL_MASK,

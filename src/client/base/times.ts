@@ -1,0 +1,32 @@
+/** Times to live and deadlines as callers give them. */
+
+import { Limit } from '../../protocol/index.js';
+import { shown } from './arguments.js';
+import { millisecondsOf } from './duration.js';
+import { wrongArgument } from './errors.js';
+
+/**
+ * Time to live: milliseconds, as a number or as digits ('60000'), or text with units: '500ms', '90s', '5 min', '1h30m',
+ * '7d'. 0 or Infinity: never expires.
+ */
+export type Ttl = number | string;
+
+/** A day. A longer deadline is probably a mistake in units, and the time at which it ends must fit into 31 bits. */
+const DEADLINE_MS_MAX = 86_400_000;
+/** A time to live that is a number in all but type, as from an environment variable. */
+const NUMBER_PATTERN = /^\s*(\d+|Infinity)\s*$/;
+
+/** Whole milliseconds, 0 for "never expires". @throws HengeError INVALID_ARGUMENT */
+export function parseTtl(ttl: Ttl): number {
+  if (ttl === 0 || ttl === Number.POSITIVE_INFINITY) return 0;
+  if (typeof ttl === 'string' && NUMBER_PATTERN.test(ttl)) return parseTtl(Number(ttl));
+  const milliseconds = typeof ttl === 'number' ? ttl : millisecondsOf(String(ttl));
+  if (milliseconds > 0 && milliseconds <= Limit.TTL_MS_MAX) return Math.ceil(milliseconds);
+  throw wrongArgument(`ttl must be milliseconds up to 100 years, or like '90s', '5 min', '1h30m'; not ${shown(ttl)}`);
+}
+
+/** @throws HengeError INVALID_ARGUMENT */
+export function parseDeadline(deadlineMs: number, name = 'deadlineMs', msMin = 1): number {
+  if (Math.ceil(deadlineMs) >= msMin && deadlineMs <= DEADLINE_MS_MAX) return Math.ceil(deadlineMs);
+  throw wrongArgument(`${name} must be milliseconds, from ${msMin} to a day, not ${shown(deadlineMs)}`);
+}

@@ -1,0 +1,249 @@
+/**
+ * The methods on the keys of a cluster, or of a namespace, which is a key prefix. This file has their types and their
+ * documentation. operations.ts does the work, within tracing.ts while somebody listens.
+ */
+
+import type { Version } from '../../protocol/index.js';
+import { wrongArgument } from '../base/errors.js';
+import type { Key } from '../base/key.js';
+import type { Ttl } from '../base/times.js';
+import type { Count, Entry } from '../calls/answer.js';
+import type { CallOptions, CreateOptions, DeleteOptions, IncrementOptions, WriteOptions } from '../calls/options.js';
+import type { ByteSource } from '../large/write-stream.js';
+import type { Loader } from '../loading/flight.js';
+import type { GetOrSetOptions } from '../loading/options.js';
+import type { ScanOptions } from '../scan/options.js';
+import type { FoundKey } from '../scan/walk.js';
+import type {
+  ConditionalSetOptions,
+  EntryOptions,
+  GetOptions,
+  InvalidateOptions,
+  SetOptions,
+} from '../tags/call-options.js';
+import type { Stamp } from '../tags/options.js';
+import type { KeyEvent } from '../watch/watch.js';
+import type { ValuesByKey } from './batches.js';
+import { Operations, type Parts } from './operations.js';
+import { type Commands, commandChannel, traced } from './tracing.js';
+
+/** The methods on keys that a client and its namespaces have. A missing key is undefined, never an error. */
+export class Keyspace {
+  readonly #parts: Parts;
+  readonly #prefix: string;
+  readonly #client: Keyspace;
+  readonly #operations: Operations;
+  #traced: Commands | undefined;
+
+  /** @internal Use Henge.connect and namespace. */
+  constructor(parts: Parts, prefix: string, client?: Keyspace) {
+    this.#parts = parts;
+    this.#prefix = prefix;
+    this.#client = client ?? this;
+    this.#operations = new Operations(parts, prefix);
+  }
+
+  /** Hot path of every call: without subscribers it costs one look at the channel. */
+  get #calls(): Commands {
+    if (!commandChannel.hasSubscribers) return this.#operations;
+    this.#traced ??= traced(this.#operations, this.#client);
+    return this.#traced;
+  }
+
+  /** @internal The client that this keyspace belongs to. */
+  get client(): Keyspace {
+    return this.#client;
+  }
+
+  /** The keys that begin with `name:`, with the same methods. Namespaces nest. */
+  namespace(name: string): Keyspace {
+    if (typeof name !== 'string' || name === '') throw wrongArgument('a namespace needs a name');
+    return this.behind(`${name}:`);
+  }
+
+  /** @internal The keys that begin with the prefix. */
+  behind(prefix: string): Keyspace {
+    return new Keyspace(this.#parts, this.#prefix + prefix, this.#client);
+  }
+
+  /** The value, or undefined if the key is missing. */
+  get<T = unknown>(key: Key, options?: GetOptions): Promise<T | undefined> {
+    return this.#calls.get<T>(key, options);
+  }
+
+  /** The value with its version and its remaining time to live. */
+  getEntry<T = unknown>(key: Key, options?: EntryOptions): Promise<Entry<T> | undefined> {
+    return this.#calls.getEntry<T>(key, options);
+  }
+
+  /** The values, in the order of the keys. Rejects with the first error, if any. */
+  getMany<T = unknown>(keys: Iterable<Key>, options?: GetOptions): Promise<(T | undefined)[]> {
+    return this.#calls.getMany<T>(keys, options);
+  }
+
+  /** Whether the key exists. The value is not sent, unless it has tags. */
+  has(key: Key, options?: GetOptions): Promise<boolean> {
+    return this.#calls.has(key, options);
+  }
+
+  /** Milliseconds until the key expires; Infinity if it never does, undefined if it is missing. */
+  ttl(key: Key, options?: GetOptions): Promise<number | undefined> {
+    return this.#calls.ttl(key, options);
+  }
+
+  /**
+   * Stores the value. With `ifAbsent` or `ifVersion` it resolves to the new version, or to undefined if the condition
+   * did not hold and nothing was stored.
+   */
+  set(key: Key, value: unknown, options: ConditionalSetOptions): Promise<Version | undefined>;
+  set(key: Key, value: unknown, options?: SetOptions): Promise<void>;
+  set(key: Key, value: unknown, options?: SetOptions): Promise<unknown> {
+    return this.#calls.set(key, value, options);
+  }
+
+  /**
+   * Stores the bytes of a source of any size up to the limit of `largeValues`, with bounded memory. The value appears
+   * when the source has ended; until then, and if the source fails, the key keeps its old value.
+   */
+  setStream(key: Key, source: ByteSource, options: ConditionalSetOptions): Promise<Version | undefined>;
+  setStream(key: Key, source: ByteSource, options?: SetOptions): Promise<void>;
+  setStream(key: Key, source: ByteSource, options?: SetOptions): Promise<unknown> {
+    return this.#calls.setStream(key, source, options);
+  }
+
+  /** A string or bytes of any size as a stream, or undefined if the key is missing. */
+  getStream(key: Key, options?: GetOptions): Promise<ReadableStream<Uint8Array> | undefined> {
+    return this.#calls.getStream(key, options);
+  }
+
+  /**
+   * Stores every value under its key. An entry's own options override `options`. Rejects with the first error; the
+   * other entries may have been stored.
+   */
+  setMany(entries: Iterable<readonly [Key, unknown, SetOptions?]>, options?: SetOptions): Promise<void>;
+  setMany(entries: ValuesByKey, options?: SetOptions): Promise<void>;
+  setMany(entries: Iterable<readonly [Key, unknown, SetOptions?]> | ValuesByKey, options?: SetOptions): Promise<void> {
+    return this.#calls.setMany(entries, options);
+  }
+
+  /**
+   * Deletes the key and resolves to its value. If several callers take a key at the same time, only one gets the value;
+   * the others get undefined.
+   */
+  take<T = unknown>(key: Key, options?: WriteOptions): Promise<T | undefined> {
+    return this.#calls.take<T>(key, options);
+  }
+
+  /** Deletes the key, and resolves to whether it existed (with `ifVersion`: in that version). */
+  delete(key: Key, options?: DeleteOptions): Promise<boolean> {
+    return this.#calls.delete(key, options);
+  }
+
+  /** Deletes the keys, and resolves to how many of them existed. */
+  deleteMany(keys: Iterable<Key>, options?: WriteOptions): Promise<number> {
+    return this.#calls.deleteMany(keys, options);
+  }
+
+  /** Sets a new time to live (0: the item never expires, and is not protected). Resolves to false if it is missing. */
+  touch(key: Key, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
+    return this.#calls.touch(key, ttl, options);
+  }
+
+  /** Sets a new time to live for all keys, and resolves to how many of them existed. */
+  touchMany(keys: Iterable<Key>, ttl: Ttl, options?: WriteOptions): Promise<number> {
+    return this.#calls.touchMany(keys, ttl, options);
+  }
+
+  /**
+   * Adds `by` to an integer atomically, and resolves to the result. A missing key counts as `initial` (default 0) and
+   * is created, unless `create` is false: then the result is undefined. Bigints cover the whole signed 64-bit range.
+   */
+  increment(key: Key, by?: number, options?: IncrementOptions<number> & { create?: true }): Promise<number>;
+  increment(key: Key, by: bigint, options?: IncrementOptions<bigint> & { create?: true }): Promise<bigint>;
+  increment(key: Key, by?: number, options?: IncrementOptions<number>): Promise<number | undefined>;
+  increment(key: Key, by: bigint, options?: IncrementOptions<bigint>): Promise<bigint | undefined>;
+  increment(key: Key, by?: number | bigint, options?: IncrementOptions<number | bigint>): Promise<unknown> {
+    return this.#calls.increment(key, by, options);
+  }
+
+  /** Like `increment`, with the key's remaining time to live: what a rate limiter needs, in one call. */
+  incrementEntry(key: Key, by?: number, options?: IncrementOptions<number> & { create?: true }): Promise<Count<number>>;
+  incrementEntry(key: Key, by: bigint, options?: IncrementOptions<bigint> & { create?: true }): Promise<Count<bigint>>;
+  incrementEntry(key: Key, by?: number, options?: IncrementOptions<number>): Promise<Count<number> | undefined>;
+  incrementEntry(key: Key, by: bigint, options?: IncrementOptions<bigint>): Promise<Count<bigint> | undefined>;
+  incrementEntry(key: Key, by?: number | bigint, options?: IncrementOptions<number | bigint>): Promise<unknown> {
+    return this.#calls.incrementEntry(key, by, options);
+  }
+
+  /** Like `increment`, but subtracts `by`. */
+  decrement(key: Key, by?: number, options?: IncrementOptions<number> & { create?: true }): Promise<number>;
+  decrement(key: Key, by: bigint, options?: IncrementOptions<bigint> & { create?: true }): Promise<bigint>;
+  decrement(key: Key, by?: number, options?: IncrementOptions<number>): Promise<number | undefined>;
+  decrement(key: Key, by: bigint, options?: IncrementOptions<bigint>): Promise<bigint | undefined>;
+  decrement(key: Key, by?: number | bigint, options?: IncrementOptions<number | bigint>): Promise<unknown> {
+    return this.#calls.decrement(key, by, options);
+  }
+
+  /**
+   * Appends text or bytes to stored text or bytes atomically, and resolves to the new length in bytes. A missing key is
+   * created, unless `create` is false: then the result is undefined.
+   */
+  append(key: Key, addition: string | Uint8Array, options?: CreateOptions & { create?: true }): Promise<number>;
+  append(key: Key, addition: string | Uint8Array, options?: CreateOptions): Promise<number | undefined>;
+  append(key: Key, addition: string | Uint8Array, options?: CreateOptions): Promise<number | undefined> {
+    return this.#calls.append(key, addition, options);
+  }
+
+  /**
+   * The stored value. If the key is missing, calls the loader and stores its result (but not undefined). Concurrent
+   * calls for one key in this process share one read, one run of the loader, and its result.
+   * @see GetOrSetOptions for stale values and for a failing cache
+   */
+  getOrSet<T>(key: Key, load: Loader<T>, options?: GetOrSetOptions<T>): Promise<T> {
+    return this.#calls.getOrSet<T>(key, load, options);
+  }
+
+  /**
+   * Ends all values that have one of the tags in this namespace, in constant time: also those that are being loaded.
+   * If the call fails, the client keeps trying, and meanwhile treats the tags as invalidated.
+   */
+  invalidateTags(tags: string | readonly string[], options?: InvalidateOptions): Promise<void> {
+    return this.#calls.invalidateTags(tags, options);
+  }
+
+  /**
+   * The moment now. Take it before a load, and give it to `set`: invalidations in between then end the value. With
+   * `create: false` the result is undefined if the namespace has not used tags yet.
+   */
+  stamp(options?: CallOptions & { create?: true }): Promise<Stamp>;
+  stamp(options?: CallOptions & { create?: boolean | undefined }): Promise<Stamp | undefined>;
+  stamp(options?: CallOptions & { create?: boolean | undefined }): Promise<Stamp | undefined> {
+    return this.#calls.stamp(options);
+  }
+
+  /**
+   * All keys; those that are not UTF-8 come as Buffers. A key may come again if nodes join, leave or fail meanwhile,
+   * and be missed if it is created or deleted meanwhile. With `values`, yields pairs, and no Redis hashes.
+   */
+  scan(options?: ScanOptions & { values?: false | undefined }): AsyncGenerator<FoundKey, void, undefined>;
+  scan<T = unknown>(options: ScanOptions & { values: true }): AsyncGenerator<[FoundKey, T], void, undefined>;
+  scan(options?: ScanOptions): AsyncGenerator<FoundKey | [FoundKey, unknown], void, undefined> {
+    return this.#calls.scan(options);
+  }
+
+  /**
+   * Deletes every key (of the namespace), with the promise of a delete at the level `ack`; resolves to how many there
+   * were. A key that is written meanwhile may stay.
+   */
+  clear(options?: WriteOptions): Promise<number> {
+    return this.#calls.clear(options);
+  }
+
+  /**
+   * Events of the keys that begin with the prefix, whoever changes them: written, deleted, expired. The first event is
+   * a gap, and another gap comes whenever events may be missing. The loop ends with `break`, or when the signal fires.
+   */
+  watch(prefix?: Key, options?: { readonly signal?: AbortSignal | undefined }): AsyncIterable<KeyEvent> {
+    return this.#operations.watch(prefix, options);
+  }
+}

@@ -1,0 +1,333 @@
+/**
+ * The work behind the methods of Keyspace, which documents them. Each drafts one request and sends it. A call with many
+ * keys sends one request per key: they are pipelined, which makes batch requests unnecessary.
+ *
+ * Methods that return promises reject with HengeError and never throw.
+ */
+
+import { Encoding, Opcode, RequestFlag } from '../../protocol/index.js';
+import { checkOptions } from '../base/arguments.js';
+import { HengeError, wrongArgument } from '../base/errors.js';
+import { checkKey, joinKeys, type Key } from '../base/key.js';
+import { parseTtl, type Ttl } from '../base/times.js';
+import { type Count, type Entry, safeNumber } from '../calls/answer.js';
+import { AnswerKind, type Draft } from '../calls/call.js';
+import {
+  hasVersion,
+  integerOf,
+  putCreateOptions,
+  putIncrement,
+  putSetOptions,
+  putTtl,
+  putVersion,
+  TTL_AT,
+} from '../calls/extras.js';
+import {
+  ackFlags,
+  type CallOptions,
+  CREATE_OPTIONS,
+  type CreateOptions,
+  DELETE_OPTIONS,
+  type DeleteOptions,
+  deadlineOf,
+  INCREMENT_OPTIONS,
+  type IncrementOptions,
+  type WriteOptions,
+} from '../calls/options.js';
+import { encodeValue, kindOf } from '../codec/codec.js';
+import type { Compression } from '../codec/compression.js';
+import { getStream, type Space, setStream } from '../large/calls.js';
+import type { LargeValues } from '../large/large-values.js';
+import type { ByteSource } from '../large/write-stream.js';
+import type { Flights, Loader } from '../loading/flight.js';
+import type { LoadParts } from '../loading/flight-cache.js';
+import type { GetOrSetOptions, LoadSettings } from '../loading/options.js';
+import { isForNear, type Near } from '../near/near.js';
+import { Reads } from '../reading/reads.js';
+import { Requests } from '../requests/requests.js';
+import type { Fleet } from '../routing/fleet.js';
+import { clearWithChunks } from '../scan/clear.js';
+import { SCAN_OPTIONS, type ScanOptions } from '../scan/options.js';
+import { type FoundKey, pairsOf, scanAll, skipHash } from '../scan/walk.js';
+import type { EntryOptions, GetOptions, InvalidateOptions } from '../tags/call-options.js';
+import { SET_OPTIONS, type SetOptions } from '../tags/call-options.js';
+import { invalidateTags, takeStamp } from '../tags/calls.js';
+import { isTagged, type Stamp } from '../tags/options.js';
+import { setTagged } from '../tags/tagged-set.js';
+import { type KeyEvent, KeyWatch } from '../watch/watch.js';
+import { countOf, entriesOf, inBatches, laidOver, pairOf, type ValuesByKey } from './batches.js';
+
+/** The parts of a client that all its keyspaces use. henge.ts puts them together. */
+export interface Parts extends LoadParts {
+  readonly settings: LoadSettings & { readonly compression: Compression | undefined };
+  readonly large: LargeValues;
+  readonly flights: Flights;
+}
+
+export class Operations {
+  readonly #parts: Parts;
+  readonly #fleet: Fleet;
+  readonly #settings: Parts['settings'];
+  readonly #flights: Flights;
+  readonly #prefix: string;
+  readonly #near: Near | undefined;
+  readonly #requests: Requests;
+  readonly #reads: Reads;
+  #encoding = 0;
+  #encoded: Draft['value'];
+
+  constructor(parts: Parts, prefix: string) {
+    this.#parts = parts;
+    this.#fleet = parts.fleet;
+    this.#settings = parts.settings;
+    this.#flights = parts.flights;
+    this.#prefix = prefix;
+    this.#near = parts.near;
+    this.#requests = new Requests(parts, parts.flights, prefix);
+    this.#reads = new Reads(parts, this.#requests, prefix);
+  }
+
+  /** The address of the key's leader. */
+  addressOf(key: Key): string | undefined {
+    return this.#fleet.addressOf(joinKeys(this.#prefix, key));
+  }
+
+  get<T = unknown>(key: Key, options?: GetOptions): Promise<T | undefined> {
+    // Hot path without options: see Fleet.issue.
+    try {
+      if (options?.tags !== undefined) return this.#reads.open(key, 0, AnswerKind.VALUE, options);
+      const near =
+        this.#near !== undefined && isForNear(options) ? this.#reads.near<T>(this.#near, key, options) : undefined;
+      if (near !== undefined) return near;
+      return this.#requests.send(this.#requests.read(key, 0, AnswerKind.VALUE, options), options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async getEntry<T = unknown>(key: Key, options?: EntryOptions): Promise<Entry<T> | undefined> {
+    return this.#reads.get(key, RequestFlag.WANT_META, AnswerKind.ENTRY, options);
+  }
+
+  getMany<T = unknown>(keys: Iterable<Key>, options?: GetOptions): Promise<(T | undefined)[]> {
+    return inBatches(this.#parts, keys, (key) => this.get<T>(key, options));
+  }
+
+  async has(key: Key, options?: GetOptions): Promise<boolean> {
+    return this.#reads.get(key, RequestFlag.NO_VALUE, AnswerKind.FOUND, options);
+  }
+
+  async ttl(key: Key, options?: GetOptions): Promise<number | undefined> {
+    const flags = RequestFlag.NO_VALUE | RequestFlag.WANT_META;
+    return this.#reads.get(key, flags, AnswerKind.TTL, options);
+  }
+
+  set(key: Key, value: unknown, options?: SetOptions): Promise<unknown> {
+    try {
+      this.#encode(value, isTagged(options));
+      return this.#set(key, options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /** Stores what was encoded last. */
+  #set(key: Key, options: SetOptions | undefined): Promise<unknown> {
+    const draft = this.#requests.write(Opcode.SET, key, options, SET_OPTIONS);
+    draft.answer = AnswerKind.DONE;
+    draft.extrasBytes = 8;
+    if (options === undefined) putTtl(draft, TTL_AT, this.#settings.ttlMs);
+    else putSetOptions(draft, options, this.#settings.ttlMs);
+    draft.encoding = this.#encoding;
+    draft.value = this.#encoded;
+    if (isTagged(options)) return setTagged(this.#parts, this.#requests, this.#prefix, draft, options as SetOptions);
+    return this.#requests.send(draft, options);
+  }
+
+  async setStream(key: Key, source: ByteSource, options: SetOptions = {}): Promise<unknown> {
+    return setStream(this.#space(), key, source, options);
+  }
+
+  async getStream(key: Key, options: GetOptions = {}): Promise<ReadableStream<Uint8Array> | undefined> {
+    return getStream(this.#space(), key, options);
+  }
+
+  #space(): Space {
+    const set: Space['set'] = (key, { encoding, bytes }, options) => {
+      this.#encoding = encoding;
+      this.#encoded = bytes;
+      return this.#set(key, options);
+    };
+    const get: Space['get'] = (key, options) => this.#reads.open(key, 0, AnswerKind.ENCODED, options);
+    return { parts: this.#parts, prefix: this.#prefix, get, set };
+  }
+
+  async setMany(
+    entries: Iterable<readonly [Key, unknown, SetOptions?]> | ValuesByKey,
+    options?: SetOptions,
+  ): Promise<void> {
+    await inBatches(this.#parts, entriesOf(entries), (entry) => {
+      const [key, value, own] = pairOf(entry);
+      return this.set(key, value, laidOver(options, own));
+    });
+  }
+
+  async take<T = unknown>(key: Key, options: WriteOptions = {}): Promise<T | undefined> {
+    const deadlineMs = deadlineOf(options, this.#settings.deadlineMs);
+    const endAt = performance.now() + deadlineMs;
+    for (let msLeft = deadlineMs; msLeft > 0; msLeft = endAt - performance.now()) {
+      const rest = { ...options, deadlineMs: msLeft };
+      const entry = await this.getEntry<T>(key, { ...rest, read: 'primary' });
+      if (entry === undefined) return undefined;
+      const isTaken = await this.#fleet.goOn(() => this.delete(key, { ...rest, ifVersion: entry.version }));
+      // If the key was written meanwhile, the newer value is taken.
+      if (isTaken) return entry.value;
+    }
+    throw new HengeError('DEADLINE', 'the key was written again and again until the deadline; nothing was taken');
+  }
+
+  async delete(key: Key, options?: DeleteOptions): Promise<boolean> {
+    const draft = this.#requests.write(Opcode.DELETE, key, options, DELETE_OPTIONS);
+    draft.answer = AnswerKind.FOUND;
+    if (options !== undefined && hasVersion(options)) putVersion(draft, options.ifVersion);
+    return this.#requests.send(draft, options);
+  }
+
+  async deleteMany(keys: Iterable<Key>, options?: WriteOptions): Promise<number> {
+    return countOf(await inBatches(this.#parts, keys, (key) => this.delete(key, options)));
+  }
+
+  async touch(key: Key, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
+    const ttlMs = parseTtl(ttl);
+    const draft = this.#requests.write(Opcode.TOUCH, key, options);
+    draft.answer = AnswerKind.FOUND;
+    draft.extrasBytes = 8;
+    putTtl(draft, TTL_AT, ttlMs);
+    return this.#requests.send(draft, options);
+  }
+
+  async touchMany(keys: Iterable<Key>, ttl: Ttl, options?: WriteOptions): Promise<number> {
+    return countOf(await inBatches(this.#parts, keys, (key) => this.touch(key, ttl, options)));
+  }
+
+  async increment(key: Key, by: number | bigint = 1, options?: IncrementOptions<number | bigint>): Promise<unknown> {
+    const draft = this.#increment(key, by, options);
+    draft.answer = typeof by === 'bigint' ? AnswerKind.BIGINT : AnswerKind.NUMBER;
+    return this.#requests.send(draft, options);
+  }
+
+  async incrementEntry(
+    key: Key,
+    by: number | bigint = 1,
+    options?: IncrementOptions<number | bigint>,
+  ): Promise<unknown> {
+    const draft = this.#increment(key, by, options);
+    draft.answer = AnswerKind.COUNT;
+    draft.flags |= RequestFlag.WANT_META;
+    const count = await this.#requests.send<Count<bigint> | undefined>(draft, options);
+    return count === undefined || typeof by === 'bigint' ? count : { ...count, value: safeNumber(count.value) };
+  }
+
+  #increment(key: Key, by: number | bigint, options: IncrementOptions<number | bigint> | undefined): Draft {
+    const draft = this.#requests.write(Opcode.INCREMENT, key, options, INCREMENT_OPTIONS);
+    putIncrement(draft, by, options, this.#settings.ttlMs);
+    return draft;
+  }
+
+  async decrement(key: Key, by: number | bigint = 1, options?: IncrementOptions<number | bigint>): Promise<unknown> {
+    integerOf('by', by);
+    return this.increment(key, -by, options);
+  }
+
+  async append(key: Key, addition: string | Uint8Array, options?: CreateOptions): Promise<number | undefined> {
+    if (typeof addition !== 'string' && !(addition instanceof Uint8Array)) {
+      throw wrongArgument(`only a string or bytes can be appended, not ${typeof addition}`);
+    }
+    const draft = this.#requests.write(Opcode.APPEND, key, options, CREATE_OPTIONS);
+    draft.answer = AnswerKind.LENGTH;
+    draft.encoding = typeof addition === 'string' ? Encoding.UTF8 : Encoding.BYTES;
+    draft.value = addition;
+    draft.extrasBytes = 8;
+    putCreateOptions(draft, TTL_AT, options, this.#settings.ttlMs);
+    return this.#requests.send(draft, options);
+  }
+
+  getOrSet<T>(key: Key, load: Loader<T>, options: GetOrSetOptions<T> = {}): Promise<T> {
+    try {
+      checkKey(key);
+      this.#fleet.checkOpen();
+      const fullKey = joinKeys(this.#prefix, key);
+      const near = isForNear(options) ? this.#near?.fresh(fullKey) : undefined;
+      if (near !== undefined && options.tags === undefined) return Promise.resolve(near.value as T);
+      return this.#flights.run(fullKey, load, options, this.#prefix);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async invalidateTags(tags: string | readonly string[], options: InvalidateOptions = {}): Promise<void> {
+    await invalidateTags(this.#parts, this.#prefix, tags, options);
+  }
+
+  async stamp(options?: CallOptions & { create?: boolean | undefined }): Promise<Stamp | undefined> {
+    return takeStamp(this.#parts, this.#prefix, options);
+  }
+
+  async *scan(options: ScanOptions = {}): AsyncGenerator<FoundKey | [FoundKey, unknown], void, undefined> {
+    const deadlineMs = deadlineOf(options, this.#settings.deadlineMs, SCAN_OPTIONS);
+    this.#fleet.checkOpen();
+    const { signal, values = false } = options;
+    const prefix = this.#prefixOf(options.prefix);
+    const walk = { prefix, skipped: Buffer.byteLength(this.#prefix), deadlineMs, signal, values };
+    const read = (key: Key): Promise<unknown> => this.get(key, { deadlineMs, signal }).catch(skipHash);
+    // A walk comes after the writes that were called before it.
+    if (this.#parts.sender.waiting > 0) await this.#parts.sender.allSent();
+    for await (const keys of scanAll(this.#fleet, walk))
+      yield* values ? pairsOf(keys, await this.#fleet.goOn(() => inBatches(this.#parts, keys, read))) : keys;
+  }
+
+  async clear(options: WriteOptions = {}): Promise<number> {
+    // Ignoring a prefix would delete every key.
+    if ((options as ScanOptions)?.prefix !== undefined) throw wrongArgument('clear() has no prefix: use a namespace');
+    const deadlineMs = deadlineOf(options, this.#settings.deadlineMs);
+    this.#fleet.checkOpen();
+    this.#fleet.endSharing();
+    this.#near?.clear();
+    this.#flights.forgetAll(this.#prefix);
+    const level = ackFlags(options.ack, this.#settings.ackFlags);
+    if (this.#parts.sender.waiting > 0) await this.#parts.sender.allSent();
+    const clear = { prefix: this.#prefix, deadlineMs, signal: options.signal, ackFlags: level };
+    try {
+      return await clearWithChunks(this.#fleet, clear);
+    } finally {
+      this.#near?.clear();
+      this.#flights.forgetAll(this.#prefix);
+    }
+  }
+
+  watch(prefix?: Key, options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterable<KeyEvent> {
+    checkOptions(options, { signal: true }, 'watch()', '{ signal }');
+    const fullPrefix = Buffer.from(this.#prefixOf(prefix) as string);
+    return new KeyWatch(this.#fleet.watches, fullPrefix, Buffer.byteLength(this.#prefix), options.signal);
+  }
+
+  /** The whole prefix of a scan or a watch. Unlike a key it may be empty. */
+  #prefixOf(prefix: Key = ''): Key {
+    if (prefix !== '') checkKey(prefix);
+    return joinKeys(this.#prefix, prefix);
+  }
+
+  /**
+   * Encodes the value, or leaves that to the frame writer where it saves a copy. This must happen before drafting: the
+   * caller's own toJSON may run here, and may use this client and its draft.
+   */
+  #encode(value: unknown, needsBytes: boolean): void {
+    let encoding = kindOf(value, this.#settings);
+    let encoded = value as Draft['value'];
+    if (needsBytes || encoding === Encoding.MSGPACK || this.#settings.compression !== undefined) {
+      ({ encoding, bytes: encoded } = encodeValue(value, this.#settings));
+    }
+    this.#encoding = encoding;
+    this.#encoded = encoded;
+  }
+}

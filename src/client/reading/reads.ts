@@ -1,0 +1,106 @@
+/** The reads of one keyspace that are more than a request: those that name tags, and those of the near cache. */
+
+import { RequestFlag } from '../../protocol/index.js';
+import { abortable, abortError } from '../base/abort.js';
+import { checkKey, joinKeys, type Key } from '../base/key.js';
+import type { Kept, Lease } from '../calls/answer.js';
+import { AnswerKind, type Draft, type Found } from '../calls/call.js';
+import type { ReadOptions } from '../calls/options.js';
+import { isForNear, type Near } from '../near/near.js';
+import type { RequestParts, Requests } from '../requests/requests.js';
+import type { Fleet } from '../routing/fleet.js';
+import type { EntryOptions } from '../tags/call-options.js';
+import { parseTags } from '../tags/options.js';
+import type { Tags } from '../tags/tags.js';
+import { askingOf, type Opener, type Opening } from './opener.js';
+
+/** The parts of a client that reads need. */
+export interface ReadParts extends RequestParts {
+  readonly fleet: Fleet;
+  readonly near: Near | undefined;
+  readonly tags: Tags;
+  readonly opener: Opener;
+}
+
+export class Reads {
+  constructor(
+    private readonly parts: ReadParts,
+    private readonly requests: Requests,
+    private readonly prefix: string,
+  ) {}
+
+  /** Reads a key for a caller who may name tags, or accept a stale value. */
+  get<T>(key: Key, flags: number, answer: AnswerKind, options: EntryOptions | undefined): Promise<T> {
+    if (options?.tags !== undefined || options?.stale) return this.open(key, flags, answer, options);
+    return this.requests.send(this.requests.read(key, flags, answer, options), options);
+  }
+
+  /** Reads the stored bytes together with the markers of the caller's tags, which belong to `scope`, and opens them. */
+  open<T>(
+    key: Key,
+    flags: number,
+    answer: AnswerKind,
+    options: EntryOptions | undefined,
+    scope = this.prefix,
+  ): Promise<T> {
+    const signal = options?.signal;
+    if (signal?.aborted) throw abortError(signal);
+    const draft = this.requests.read(key, flags, answer, options);
+    const near = this.#nearFor(draft, options);
+    const reading = this.#opening(draft, options, near !== undefined, scope);
+    // A hit of getOrSet has been counted by Near.fresh.
+    const kept = near?.wrapped(draft.key, answer === AnswerKind.VALUE);
+    let found: Promise<Found | Lease>;
+    if (near === undefined) {
+      draft.answer = AnswerKind.FOUND_BYTES;
+      found = this.requests.send(draft, undefined);
+    } else found = kept ? Promise.resolve(kept) : near.read(draft.key, () => this.#ask(key, flags, options));
+    const result = found.then((it) => this.parts.opener.open(it, reading));
+    return (signal === undefined ? result : abortable(result, signal)) as Promise<T>;
+  }
+
+  /** The value of a key that the near cache admits; undefined for other keys. */
+  near<T>(near: Near, key: Key, options: ReadOptions | undefined): Promise<T | undefined> | undefined {
+    checkKey(key);
+    const fullKey = joinKeys(this.prefix, key);
+    if (!near.admits(fullKey)) return undefined;
+    const open = (kept: Kept): unknown => this.#openKept(kept, key, options);
+    return near.get(fullKey, () => this.#ask(key, 0, options), open) as Promise<T | undefined>;
+  }
+
+  /** The value of a wrapped item of the near cache. */
+  #openKept(kept: Kept, key: Key, options: ReadOptions | undefined): Promise<unknown> {
+    const reading = this.#opening(this.requests.read(key, 0, AnswerKind.VALUE, options), undefined, true, this.prefix);
+    const result = Promise.resolve(this.parts.opener.open(kept, reading));
+    return options?.signal === undefined ? result : abortable(result, options.signal);
+  }
+
+  /** The near cache, if it may answer the read. */
+  #nearFor({ key, answer }: Draft, options: ReadOptions | undefined): Near | undefined {
+    const { near } = this.parts;
+    if (near === undefined || !isForNear(options)) return undefined;
+    return answer === AnswerKind.FRESHNESS || (answer === AnswerKind.VALUE && near.admits(key)) ? near : undefined;
+  }
+
+  /** What the opener must know of a drafted read. Begins to read the markers of the caller's tags. */
+  #opening(draft: Draft, options: EntryOptions | undefined, isNear: boolean, scope: string): Opening {
+    const { fleet, tags: client } = this.parts;
+    const { flags, answer } = draft;
+    const key = typeof draft.key === 'string' ? draft.key : Buffer.from(draft.key);
+    const deadlineAt = fleet.now + draft.deadlineMs;
+    const mayBeStale = options?.stale === true && answer === AnswerKind.ENTRY;
+    if (options?.tags === undefined) return { key, flags, answer, deadlineAt, isNear, mayBeStale };
+    const tags = parseTags(options.tags);
+    fleet.checkOpen();
+    const reads = client.ask(scope, tags, askingOf({ flags, deadlineAt, isNear }));
+    return { key, flags, answer, deadlineAt, isNear, mayBeStale, given: { scope, tags, reads } };
+  }
+
+  /** A read whose answer the near cache may keep. */
+  #ask(key: Key, flags: number, options: ReadOptions | undefined): Promise<Kept | Lease> {
+    return this.requests.send(
+      this.requests.read(key, flags | RequestFlag.WANT_META, AnswerKind.KEPT, options),
+      options,
+    );
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Keeps the requests for a key in the order of their calls while one of them cannot be sent yet. Otherwise a delete
+ * could overtake the write that was called before it. A request waits in two phases:
+ *
+ *   call ──▶ prepare: stamp, compress ──▶ its turn: upload, send ──▶ the next request's turn
+ *            all requests side by side    one request at a time
+ */
+
+import type { Key } from '../base/key.js';
+
+/** A request that waits. */
+export interface Waiter {
+  /** Its preparation, which has begun. If that fails, the request fails with it, and is not run. */
+  readonly prepared: Promise<unknown> | undefined;
+  /** When all earlier requests are prepared, this one waits for their turns for so long at most. */
+  readonly patienceMs: number;
+  /** Its turn, which ends when the result resolves. `waitedMs`: how much of its patience is used up. */
+  run(waitedMs: number): Sent | Promise<Sent>;
+}
+
+export interface Sent {
+  /** The response, or a promise of it. */
+  readonly answer: unknown;
+}
+
+/** The end of a key's queue. Neither promise rejects. */
+interface Tail {
+  readonly allPrepared: Promise<unknown>;
+  readonly allSent: Promise<unknown>;
+}
+
+export class KeyOrder {
+  readonly #tails = new Map<string, Tail>();
+
+  /** Hot path: the size of a map, unless requests wait. */
+  has(key: Key): boolean {
+    return this.#tails.size > 0 && this.#tails.has(idOf(key));
+  }
+
+  /** Resolves when the requests that are waiting now have been sent, or have failed. */
+  async allSent(): Promise<void> {
+    await Promise.all(Array.from(this.#tails.values(), (tail) => tail.allSent));
+  }
+
+  /** Puts a request at the end of its key's queue, and resolves when its turn has ended. */
+  add(key: Key, waiter: Waiter): Promise<Sent> {
+    const id = idOf(key);
+    const before = this.#tails.get(id);
+    const allPrepared = Promise.allSettled([waiter.prepared, before?.allPrepared]);
+    const sent = allPrepared.then(async ([own]) => {
+      if (own.status === 'rejected') throw own.reason;
+      return waiter.run(before === undefined ? 0 : await waitAtMost(waiter.patienceMs, before.allSent));
+    });
+    const tail: Tail = {
+      // Without its results, which would keep those of all earlier requests alive.
+      allPrepared: allPrepared.then(() => undefined),
+      allSent: Promise.allSettled([sent, before?.allSent]).then(() => {
+        if (this.#tails.get(id) === tail) this.#tails.delete(id);
+      }),
+    };
+    this.#tails.set(id, tail);
+    return sent;
+  }
+}
+
+/** Resolves to the whole milliseconds waited; to 0 if there is no limit. */
+function waitAtMost(limitMs: number, ended: Promise<unknown>): Promise<number> | number {
+  if (limitMs === 0) return 0;
+  if (limitMs === Number.POSITIVE_INFINITY) return ended.then(() => 0);
+  const startedAt = performance.now();
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, limitMs, limitMs);
+    void ended.then(() => {
+      clearTimeout(timer);
+      resolve(Math.min(limitMs, Math.floor(performance.now() - startedAt)));
+    });
+  });
+}
+
+/** The same for a key as text and as bytes. */
+const idOf = (key: Key): string => Buffer.from(key as string).toString('latin1');

@@ -1,0 +1,100 @@
+/**
+ * Drafts the requests of one keyspace and sends them. Every request passes through here, so this is where the prefix,
+ * the deadline, the levels and the signal are applied, and where a write invalidates what the process holds of its key.
+ */
+
+import { Opcode } from '../../protocol/index.js';
+import { abortable, abortError } from '../base/abort.js';
+import { checkKey, joinKeys, type Key } from '../base/key.js';
+import { AnswerKind, type Decoder, Draft, isWrite } from '../calls/call.js';
+import {
+  ackFlags,
+  type CallDefaults,
+  type CallOptions,
+  deadlineOf,
+  ENTRY_OPTIONS,
+  GET_OPTIONS,
+  type ReadOptions,
+  readFlags,
+  type WriteOptions,
+} from '../calls/options.js';
+import type { Sender } from './sender.js';
+
+/** Something that holds values in this process, which a write outdates. */
+export interface Outdated {
+  forget(key: Key): void;
+}
+
+/** The parts of a client that requests need. */
+export interface RequestParts {
+  readonly settings: CallDefaults;
+  readonly sender: Sender;
+  readonly near: Outdated | undefined;
+  readonly opener: { forCall(): Decoder };
+}
+
+export class Requests {
+  readonly #sender: Sender;
+  readonly #settings: CallDefaults;
+  readonly #opener: RequestParts['opener'];
+  readonly #near: Outdated | undefined;
+  /** The reads and loads of getOrSet. */
+  readonly #flights: Outdated;
+  readonly #prefix: string;
+  readonly #draft = new Draft();
+
+  constructor({ settings, sender, near, opener }: RequestParts, flights: Outdated, prefix: string) {
+    this.#sender = sender;
+    this.#settings = settings;
+    this.#opener = opener;
+    this.#near = near;
+    this.#flights = flights;
+    this.#prefix = prefix;
+  }
+
+  /** Begins a request. Hot path: fields of one object are set. */
+  #begin(opcode: number, key: Key, options: CallOptions | undefined, names?: object): Draft {
+    checkKey(key);
+    const draft = this.#draft;
+    draft.opcode = opcode;
+    draft.key = this.#prefix === '' ? key : joinKeys(this.#prefix, key);
+    draft.deadlineMs = deadlineOf(options, this.#settings.deadlineMs, names);
+    draft.encoding = 0;
+    draft.extrasBytes = 0;
+    draft.value = undefined;
+    return draft;
+  }
+
+  read(key: Key, flags: number, answer: AnswerKind, options: ReadOptions | undefined): Draft {
+    const draft = this.#begin(Opcode.GET, key, options, answer === AnswerKind.ENTRY ? ENTRY_OPTIONS : GET_OPTIONS);
+    draft.answer = answer;
+    draft.decoder = this.#opener.forCall();
+    draft.flags = flags | readFlags(options?.read, this.#settings.readFlags);
+    return draft;
+  }
+
+  write(opcode: number, key: Key, options: WriteOptions | undefined, names?: object): Draft {
+    const draft = this.#begin(opcode, key, options, names);
+    draft.flags = ackFlags(options?.ack, this.#settings.ackFlags);
+    draft.decoder = undefined;
+    this.#flights.forget(draft.key);
+    return draft;
+  }
+
+  /** With `prepare`, the draft must be one of its own, and later requests for the key wait until it is prepared. */
+  send<T>(draft: Draft, options: CallOptions | undefined, prepare?: () => Promise<void>): Promise<T> {
+    const signal = options?.signal;
+    if (signal === undefined && this.#near === undefined && prepare === undefined) {
+      return this.#sender.send(draft, undefined) as Promise<T>;
+    }
+    if (signal?.aborted) throw abortError(signal);
+    const { key } = draft;
+    const wrote = isWrite(draft.opcode);
+    const near = wrote ? this.#near : undefined;
+    near?.forget(key);
+    const sent = prepare ? this.#sender.sendPrepared(draft, prepare, signal) : this.#sender.send(draft, signal);
+    // A read during a delayed write may have kept the old value.
+    const ended = near === undefined ? sent : sent.finally(() => near.forget(key));
+    return (signal === undefined ? ended : abortable(ended, signal, wrote)) as Promise<T>;
+  }
+}

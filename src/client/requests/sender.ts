@@ -1,0 +1,128 @@
+/**
+ * The way of a request for a key to the fleet. Most requests take it at once. One that needs time on the way gets a
+ * draft of its own and waits in its key's queue (key-order.ts), and so do later requests for that key.
+ *
+ *   draft ──▶ the caller's preparation ──▶ encoder (compression) ──▶ issuer (large values) ──▶ fleet
+ */
+
+import { Opcode } from '../../protocol/index.js';
+import { abortError } from '../base/abort.js';
+import { HengeError } from '../base/errors.js';
+import { AnswerKind, copyOfDraft, type Draft, isWrite } from '../calls/call.js';
+import type { Fleet } from '../routing/fleet.js';
+import { KeyOrder, type Sent } from './key-order.js';
+
+/** Changes the value of a draft. */
+export interface Encoder {
+  /** False: the draft is unchanged, because that would take too long. */
+  tryEncode(draft: Draft): boolean;
+  /** For a draft that `tryEncode` has left. Never rejects. */
+  encodeLater(draft: Draft): Promise<void>;
+}
+
+/** Hands requests to the fleet. */
+export interface Issuer {
+  /** Whether the draft takes several requests, for which later ones must wait. */
+  takesSteps(draft: Draft): boolean;
+  issue(draft: Draft): Promise<unknown>;
+  /** Resolves when later requests for the key may be sent. */
+  issueInSteps(draft: Draft): Promise<Sent>;
+}
+
+interface Hold {
+  readonly bytes: number;
+  readonly prepared: Promise<void> | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** Roughly the memory of a waiting request besides its value. */
+const REQUEST_BYTES = 1_024;
+/** Writes fail with QUEUE_FULL while so many times `unsentBytesMax` wait. */
+const WAITING_FACTOR = 4;
+
+export class Sender {
+  /** Requests whose turn has not ended. */
+  waiting = 0;
+  /** Of the requests that take steps, or wait behind others. The rest is bounded by the encoder and the pipelines. */
+  #waitingBytes = 0;
+  readonly #order = new KeyOrder();
+
+  constructor(
+    private readonly fleet: Pick<Fleet, 'checkOpen' | 'goOn' | 'isCrowded'>,
+    private readonly encoder: Encoder | undefined,
+    private readonly issuer: Issuer,
+    private readonly unsentBytesMax: number,
+  ) {}
+
+  /** Callers with many keys should wait for responses before they send more. */
+  get isCrowded(): boolean {
+    return this.fleet.isCrowded() || this.#waitingBytes > this.unsentBytesMax;
+  }
+
+  /** Resolves when the requests that are waiting now have been sent. */
+  allSent(): Promise<void> {
+    return this.#order.allSent();
+  }
+
+  /**
+   * The draft may be reused afterwards. A request whose signal fires before its turn is not sent.
+   *
+   * Hot path: three checks, and no allocation.
+   * @throws HengeError as Fleet.issue does; QUEUE_FULL, CLOSED
+   */
+  send(draft: Draft, signal: AbortSignal | undefined): Promise<unknown> {
+    const isEncoded = this.encoder === undefined || this.encoder.tryEncode(draft);
+    if (isEncoded && !this.#order.has(draft.key) && !this.issuer.takesSteps(draft)) return this.issuer.issue(draft);
+    const bytes = this.#admit(draft);
+    const own = copyOfDraft(draft);
+    const prepared = isEncoded ? undefined : this.encoder?.encodeLater(own);
+    return this.#hold(own, { bytes, prepared, signal });
+  }
+
+  /** Sends a draft that nobody reuses, once `prepare` has completed it. @throws HengeError QUEUE_FULL, CLOSED */
+  sendPrepared(draft: Draft, prepare: () => Promise<void>, signal: AbortSignal | undefined): Promise<unknown> {
+    const bytes = this.#admit(draft);
+    const { encoder } = this;
+    const encode = () => (encoder === undefined || encoder.tryEncode(draft) ? undefined : encoder.encodeLater(draft));
+    return this.#hold(draft, { bytes, prepared: prepare().then(encode), signal });
+  }
+
+  /** The bytes that count against the limit while the request waits. */
+  #admit(draft: Draft): number {
+    this.fleet.checkOpen();
+    if (!this.#order.has(draft.key) && !this.issuer.takesSteps(draft)) return 0;
+    if (this.#waitingBytes <= WAITING_FACTOR * this.unsentBytesMax || !isWrite(draft.opcode)) return heldBytesOf(draft);
+    const what = `${this.#waitingBytes} bytes of large values, and of writes behind them, wait; nothing was sent`;
+    throw new HengeError('QUEUE_FULL', what);
+  }
+
+  #hold(draft: Draft, { bytes, prepared, signal }: Hold): Promise<unknown> {
+    const { fleet, issuer } = this;
+    const run = (waitedMs: number): Sent | Promise<Sent> => {
+      if (signal?.aborted) throw abortError(signal);
+      draft.deadlineMs = Math.max(1, draft.deadlineMs - waitedMs);
+      return fleet.goOn(() =>
+        issuer.takesSteps(draft) ? issuer.issueInSteps(draft) : { answer: issuer.issue(draft) },
+      );
+    };
+    this.waiting++;
+    this.#waitingBytes += bytes;
+    return this.#order
+      .add(draft.key, { prepared, patienceMs: patienceMsOf(draft), run })
+      .finally(() => {
+        this.waiting--;
+        this.#waitingBytes -= bytes;
+      })
+      .then(({ answer }) => answer);
+  }
+}
+
+export const heldBytesOf = ({ value }: Draft): number =>
+  REQUEST_BYTES + (typeof value === 'object' || typeof value === 'string' ? value.length : 0);
+
+/** How long a request waits for the upload of an earlier one before it goes ahead. */
+function patienceMsOf({ opcode, answer, deadlineMs }: Draft): number {
+  if (opcode !== Opcode.GET) return Number.POSITIVE_INFINITY;
+  // The upkeep of a fill lease must go on while the loaded value is being stored.
+  return answer === AnswerKind.LEASE ? 0 : Math.max(1, deadlineMs >> 1);
+}
