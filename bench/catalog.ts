@@ -33,18 +33,18 @@ import type { Suite } from './suite.js';
 import { tlsSuite } from './tls.js';
 import { valuesSuite } from './values.js';
 
-interface Entry {
+interface SuiteGroup {
   readonly name: string;
   readonly summary: string;
   readonly parts: readonly Suite[];
 }
 
-const alone = (part: Suite): Entry => ({ name: part.name, summary: part.summary, parts: [part] });
-const merged = (name: string, summary: string, ...parts: Suite[]): Entry => ({ name, summary, parts });
+const alone = (part: Suite): SuiteGroup => ({ name: part.name, summary: part.summary, parts: [part] });
+const merged = (name: string, summary: string, ...parts: Suite[]): SuiteGroup => ({ name, summary, parts });
 
 const FEATURES = [nearSuite, loadsSuite, stampedeSuite, tagsSuite, hotKeysSuite];
 
-const TOPICS: Readonly<Record<string, readonly Entry[]>> = {
+const TOPICS: Readonly<Record<string, readonly SuiteGroup[]>> = {
   'The client': [
     merged('client', "strings, objects and large text, against the peers' clients", clientSuite, valuesSuite),
     merged('features', 'what each feature costs and saves', ...FEATURES),
@@ -104,7 +104,7 @@ export function listSuites(): string {
     ENTRIES.map(({ name, summary, parts }) => [name, parts.length > 1 ? `${summary} (${namesOf(parts)})` : summary]),
     2,
   );
-  const lineOf = (entry: Entry) => lines[ENTRIES.indexOf(entry)];
+  const lineOf = (entry: SuiteGroup) => lines[ENTRIES.indexOf(entry)];
   return Object.entries(TOPICS)
     .map(([topic, entries]) => [`${topic}:`, ...entries.map(lineOf)].join('\n'))
     .join('\n\n');

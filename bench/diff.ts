@@ -19,11 +19,11 @@ import {
 } from '../src/bench/report/index.js';
 import { differs, ROUNDS_MIN, unpairedRatio } from '../src/bench/report/statistics.js';
 import { columns, counted, printableLines, section } from '../src/bench/report/wording.js';
-import { type Entry, entriesOf } from './diff/entries.js';
+import { type DiffRow, entriesOf } from './diff/entries.js';
 
 interface Pair {
-  readonly base: Entry;
-  readonly head: Entry;
+  readonly base: DiffRow;
+  readonly head: DiffRow;
   readonly change: 'worse' | 'better' | 'changed' | 'unsure' | 'inconclusive' | 'none';
 }
 
@@ -70,9 +70,9 @@ export async function diffFiles(basePath: string, headPath: string): Promise<str
 }
 
 const isOpen = ({ change }: Pair) => ['unsure', 'inconclusive', 'changed'].includes(change);
-const isSame = (a: Entry, b: Entry) => a.key === b.key && a.unit === b.unit;
+const isSame = (a: DiffRow, b: DiffRow) => a.key === b.key && a.unit === b.unit;
 
-function changeOf(base: Entry, head: Entry): Pair['change'] {
+function changeOf(base: DiffRow, head: DiffRow): Pair['change'] {
   const [before, after] = [summarize(base.rounds), summarize(head.rounds)];
   if (before.median === after.median) return 'none';
   if (!head.isExact && Math.min(before.rounds, after.rounds) < ROUNDS_MIN) return 'unsure';
@@ -86,7 +86,7 @@ function changeOf(base: Entry, head: Entry): Pair['change'] {
 }
 
 /** The confidence interval of head / base; undefined with too few rounds, or if one is not positive. */
-function intervalOf(base: Entry, head: Entry) {
+function intervalOf(base: DiffRow, head: DiffRow) {
   const hasOne = [base, head].every(({ rounds }) => rounds.length >= ROUNDS_MIN && rounds.every((value) => value > 0));
   return hasOne ? unpairedRatio(summarize(head.rounds), summarize(base.rounds)) : undefined;
 }
@@ -117,7 +117,7 @@ function table(pairs: readonly Pair[]): string[] {
   return columns([['figure', 'base', 'head', 'change', 'interval', 'base spread', 'head spread'], ...rows]);
 }
 
-function formatInterval(base: Entry, head: Entry): string {
+function formatInterval(base: DiffRow, head: DiffRow): string {
   const interval = intervalOf(base, head);
   return interval === undefined ? '-' : `${percent(1, interval.low)} to ${percent(1, interval.high)}`;
 }
@@ -127,7 +127,7 @@ function percent(base: number, head: number): string {
   return `${head > base ? '+' : '-'}${Math.abs(((head - base) / base) * 100).toFixed(0)} %`;
 }
 
-function onlyIn(entries: readonly Entry[], others: readonly Entry[]): string[] {
+function onlyIn(entries: readonly DiffRow[], others: readonly DiffRow[]): string[] {
   return entries
     .filter((entry) => !entry.isPeer && !others.some((other) => isSame(other, entry)))
     .map(({ title, rounds, unit }) => `${title}: ${formatFigure(median(rounds), unit)}`);

@@ -9,7 +9,7 @@ import {
   timelineName,
 } from '../../src/bench/report/index.js';
 
-export interface Entry {
+export interface DiffRow {
   /** The same in both runs. */
   readonly key: string;
   readonly title: string;
@@ -22,14 +22,14 @@ export interface Entry {
   readonly isPeer?: boolean;
 }
 
-export function entriesOf(report: Report): Entry[] {
+export function entriesOf(report: Report): DiffRow[] {
   return [
     ...report.cases.flatMap((measured) => [...caseEntries(report, measured), ...ratioEntries(report, measured)]),
     ...report.timelines.flatMap((timeline) => timelineEntries(report, timeline)),
   ];
 }
 
-function caseEntries(report: Report, measured: Case): Entry[] {
+function caseEntries(report: Report, measured: Case): DiffRow[] {
   const contenders = standingsOf(report, measured).flatMap(({ contender }) => (contender.isBaseline ? [] : contender));
   const isOneHenge = contenders.filter(({ isHenge }) => isHenge).length === 1;
   return contenders.map(({ id, name, isHenge }) => ({
@@ -46,7 +46,7 @@ function caseEntries(report: Report, measured: Case): Entry[] {
 const OPPOSITE = { higher: 'lower', lower: 'higher', neither: 'neither' } as const;
 
 /** A ratio depends less on the machine than a value does. */
-function ratioEntries(report: Report, measured: Case): Entry[] {
+function ratioEntries(report: Report, measured: Case): DiffRow[] {
   const { id, title, ratio, better, isExact = false } = measured;
   const rounds = ratiosOf(measured) ?? [];
   if (ratio === undefined || rounds.length === 0 || !rounds.every(Number.isFinite)) return [];
@@ -65,7 +65,7 @@ function ratioEntries(report: Report, measured: Case): Entry[] {
   ];
 }
 
-function timelineEntries(report: Report, timeline: Timeline): Entry[] {
+function timelineEntries(report: Report, timeline: Timeline): DiffRow[] {
   if (!report.contenders.some(({ id, isHenge }) => isHenge && id === timeline.contender)) return [];
   const figures = [
     ['failed reads', '', timeline.failedReads],

@@ -32,7 +32,7 @@ const SUBSCRIBE_MS = 5_000;
 /** Least pause between the NOOPs that tell a member that is not ready from one that its entry has lost. */
 const ASK_ENTRY_MS = 100;
 
-export class Link {
+export class NodeLink {
   readonly pipeline: Pipeline;
   /** The name that the node gave in its hello; empty before. */
   nodeName = '';

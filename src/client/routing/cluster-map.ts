@@ -15,7 +15,7 @@ import { unreachableError } from '../calls/answer.js';
 import { type Call, rawDraft } from '../calls/call.js';
 import type { Quota } from '../calls/copy-read.js';
 import { Entries } from '../connection/entries.js';
-import { Link } from '../connection/link.js';
+import { NodeLink } from '../connection/link.js';
 import type { LinkEvents, LinkOptions } from '../connection/link-events.js';
 import { Identity } from './identity.js';
 import { LeavingLinks } from './leaving.js';
@@ -32,11 +32,11 @@ export interface ClusterEvents extends Pick<LinkEvents, 'forwarding' | 'direct'>
   up(address: string): void;
   down(address: string, error: HengeError): void;
   /** A node refused the call: see PipelineEvents. */
-  refused(link: Link, call: Call, status: number, epoch: number): void;
+  refused(link: NodeLink, call: Call, status: number, epoch: number): void;
   /** The calls were on a connection that broke. */
-  lost(link: Link, calls: readonly Call[], error: HengeError): void;
+  lost(link: NodeLink, calls: readonly Call[], error: HengeError): void;
   /** The calls were not sent, and must be routed again. */
-  returned(link: Link, calls: readonly Call[]): void;
+  returned(link: NodeLink, calls: readonly Call[]): void;
   waits(): void;
 }
 
@@ -54,7 +54,7 @@ const TURN_MASK = 0xffff;
 
 export class ClusterMap {
   /** Hot path: the only link, if the cluster has one node. Then keys need no slot. */
-  only: Link | undefined;
+  only: NodeLink | undefined;
   /** The link to a member that is not away is missing or doubtful, so every request must be checked. */
   hasDoubtfulLink = false;
   /** Undefined until a node has sent the topology. */
@@ -63,7 +63,7 @@ export class ClusterMap {
   readonly watches = new Watches();
 
   /** By index in the topology's members; undefined for a member without an address. */
-  #links: readonly (Link | undefined)[] = [];
+  #links: readonly (NodeLink | undefined)[] = [];
   #isFar: readonly boolean[] = [];
   #turn = 0;
   readonly #seeds: SeedLinks;
@@ -131,7 +131,7 @@ export class ClusterMap {
     return this.routes !== undefined;
   }
 
-  *allLinks(): Generator<Link> {
+  *allLinks(): Generator<NodeLink> {
     for (const link of this.#links) if (link !== undefined) yield link;
     yield* this.#seeds.links;
     yield* this.#leaving.links;
@@ -141,7 +141,7 @@ export class ClusterMap {
    * The link to the slot's leader. Undefined only if the client is closed, the slot has no leader, or its leader has no
    * address yet.
    */
-  leaderOf(slot: Slot): Link | undefined {
+  leaderOf(slot: Slot): NodeLink | undefined {
     return this.#links[this.routes?.leaderOf(slot) ?? NO_NODE];
   }
 
@@ -149,7 +149,7 @@ export class ClusterMap {
    * Whether a call with this deadline should fail at once: no node can be reached that leads the slot, or will
    * lead it in time (docs/outages.md, "When the cache is down").
    */
-  isUnreachable(link: Link | undefined, deadlineMs: number): boolean {
+  isUnreachable(link: NodeLink | undefined, deadlineMs: number): boolean {
     if (link !== undefined) return link.pipeline.isGivenUp(deadlineMs) || (link.isBarred && !this.#isFailoverLikely);
     if (this.routes !== undefined) return false;
     return this.#seeds.links.every((seed) => seed.pipeline.isGivenUp(deadlineMs));
@@ -164,12 +164,12 @@ export class ClusterMap {
   }
 
   /** The copy for a `nearest` read, chosen as in copyOf. The leader if all copies are doubtful. */
-  nearestTo(slot: Slot): Link | undefined {
+  nearestTo(slot: Slot): NodeLink | undefined {
     return this.copyOf(slot, undefined) ?? this.leaderOf(slot);
   }
 
   /** The nearest and then least busy copy that is not doubtful, other than `except`. */
-  copyOf(slot: Slot, except: Link | undefined): Link | undefined {
+  copyOf(slot: Slot, except: NodeLink | undefined): NodeLink | undefined {
     this.#turn = (this.#turn + 1) & TURN_MASK;
     const costOf = (member: number): number | undefined => {
       const link = this.#links[member];
@@ -180,7 +180,7 @@ export class ClusterMap {
   }
 
   /** The copies that an ordinary read may ask instead of the leader; undefined if there are too few. */
-  detourOf(slot: Slot): readonly Quota<Link>[] | undefined {
+  detourOf(slot: Slot): readonly Quota<NodeLink>[] | undefined {
     const isUsable = (member: number): boolean => this.#links[member]?.isDoubtful === false;
     const quotas = this.routes?.detourOf(slot, isUsable);
     return quotas?.map((quota) => ({ ...quota, copies: quota.copies.flatMap((member) => this.#links[member] ?? []) }));
@@ -195,12 +195,12 @@ export class ClusterMap {
   }
 
   /** A node refused the slot in this epoch. True: another node leads it now, or will in a moment. */
-  turn(slot: Slot, link: Link, epoch: number): boolean {
+  turn(slot: Slot, link: NodeLink, epoch: number): boolean {
     if (epoch !== this.routes?.topology.epoch) return false;
     return this.routes.turn(slot, this.#links.indexOf(link));
   }
 
-  linkNamed(nodeName: string): Link | undefined {
+  linkNamed(nodeName: string): NodeLink | undefined {
     return this.#links[this.routes?.topology.members.findIndex(({ name }) => name === nodeName) ?? -1];
   }
 
@@ -215,7 +215,7 @@ export class ClusterMap {
   }
 
   /** Fetches an epoch from the node that named it, once for all callers. Gives up after two tries. */
-  async learn(epoch: number, link: Link): Promise<void> {
+  async learn(epoch: number, link: NodeLink): Promise<void> {
     for (let tries = 0; tries < 2 && epoch > this.epoch; tries++) await this.#refresh(link);
   }
 
@@ -241,8 +241,8 @@ export class ClusterMap {
     this.#seeds.dial([...this.allLinks()]);
   }
 
-  #makeLink(address: string, memberName: string | undefined): Link {
-    const link: Link = new Link(address, memberName, this.#linkOptions, {
+  #makeLink(address: string, memberName: string | undefined): NodeLink {
+    const link: NodeLink = new NodeLink(address, memberName, this.#linkOptions, {
       kinshipOf: (welcome) => this.#identity.check(welcome),
       misled: (nodeName, at) => this.#misled(nodeName, at),
       refused: (call, status, epoch) => this.events.refused(link, call, status, epoch),
@@ -258,7 +258,7 @@ export class ClusterMap {
     return link;
   }
 
-  #up(link: Link, epoch: number): void {
+  #up(link: NodeLink, epoch: number): void {
     const others = this.#links.filter((other) => other !== link);
     // An outage of all nodes is ending: the others will return or be replaced, so calls wait for them again.
     const isFirst = !others.some((other) => other?.isUp);
@@ -278,7 +278,7 @@ export class ClusterMap {
     else if (this.isCutOff) this.#seeds.dial(this.#seeds.links, [address]);
   }
 
-  #down(link: Link, calls: readonly Call[], error: HengeError, isNews: boolean): void {
+  #down(link: NodeLink, calls: readonly Call[], error: HengeError, isNews: boolean): void {
     this.lastError = error;
     if (isNews && !this.isClosed) this.events.down(link.address, error);
     this.#look();
@@ -304,7 +304,7 @@ export class ClusterMap {
     this.#leaving.add(links);
   }
 
-  #doubtChanged(link: Link): void {
+  #doubtChanged(link: NodeLink): void {
     this.#look();
     if (!link.isDoubtful) return;
     if (this.hasOtherCopies) {
@@ -317,7 +317,7 @@ export class ClusterMap {
   }
 
   /** Hands back the calls that wait for a doubtful link, because other copies may answer them. */
-  #returnReads(link: Link): void {
+  #returnReads(link: NodeLink): void {
     if (this.hasOtherCopies && !this.isClosed) this.events.returned(link, link.pipeline.withdraw());
   }
 
@@ -340,13 +340,13 @@ export class ClusterMap {
     }
   }
 
-  #pushed(link: Link, frame: Buffer): void {
+  #pushed(link: NodeLink, frame: Buffer): void {
     const { extras, value } = readResponse(frame, 0);
     if (extras.length > 0) this.watches.hear(link, extras, value);
     else this.#learnPushed(link, value);
   }
 
-  #learnPushed(link: Link, value: Buffer): void {
+  #learnPushed(link: NodeLink, value: Buffer): void {
     try {
       const { epoch, topology } = parsePushed(value.toString(), this.routes?.topology);
       if (topology === undefined) void this.learn(epoch, link);
@@ -358,14 +358,14 @@ export class ClusterMap {
   }
 
   /** Fetches the topology from a node. Callers share a fetch that is already under way. */
-  #refresh(link: Link): Promise<void> {
+  #refresh(link: NodeLink): Promise<void> {
     this.#fetching ??= this.#fetchFrom(link).finally(() => {
       this.#fetching = undefined;
     });
     return this.#fetching;
   }
 
-  async #fetchFrom(link: Link): Promise<void> {
+  async #fetchFrom(link: NodeLink): Promise<void> {
     try {
       this.#adoptTopology(await this.#askTopology(link));
     } catch (error) {
@@ -382,7 +382,7 @@ export class ClusterMap {
     if (link !== undefined && this.routes === undefined) void this.#refresh(link);
   }
 
-  async #askTopology(link: Link): Promise<Topology> {
+  async #askTopology(link: NodeLink): Promise<Topology> {
     const answer = (await link.pipeline.append(rawDraft(Opcode.TOPOLOGY, TOPOLOGY_MS_MAX))) as ResponseFrame;
     return parseTopology(answer.value.toString());
   }
@@ -417,7 +417,7 @@ export class ClusterMap {
     this.#waiters.look();
   }
 
-  #use({ members }: Topology, known: readonly Link[]): void {
+  #use({ members }: Topology, known: readonly NodeLink[]): void {
     this.#isFar = members.map(({ zone }) => this.settings.zone !== undefined && zone !== this.settings.zone);
     this.#links = members.map(({ name, address, unix, state }) => {
       const advertised = this.#prefersUnix && unix !== undefined ? `unix:${unix}` : address;
@@ -430,7 +430,7 @@ export class ClusterMap {
     this.#look();
   }
 
-  #linkFor(name: string, address: string, known: readonly Link[]): Link {
+  #linkFor(name: string, address: string, known: readonly NodeLink[]): NodeLink {
     const link =
       known.find((one) => one.memberName === name) ??
       known.find((one) => one.memberName === undefined && one.nodeName === name) ??

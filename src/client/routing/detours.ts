@@ -14,7 +14,7 @@ import { answerWith, copyAnswerOf, epochOf } from '../calls/answer.js';
 import { type Call, ReadFlag } from '../calls/call.js';
 import { CopyRead, type Quota } from '../calls/copy-read.js';
 import { Budget, type MishapKind } from '../calls/retry.js';
-import type { Link } from '../connection/link.js';
+import type { NodeLink } from '../connection/link.js';
 import type { ClusterMap } from './cluster-map.js';
 
 export interface DetourEvents {
@@ -24,7 +24,7 @@ export interface DetourEvents {
    * Too few copies answered, and the call is handed back. `newer`: a copy is in an epoch that this client does not know
    * yet, so the wrong copies may have been asked.
    */
-  short(call: Call, newer?: { readonly link: Link; readonly epoch: number }): void;
+  short(call: Call, newer?: { readonly link: NodeLink; readonly epoch: number }): void;
 }
 
 /** Time that a waiting read keeps for one more pause (retry.ts) and for a degraded read. */
@@ -37,7 +37,7 @@ export class Detours {
   ) {}
 
   /** The copies that can answer the call instead of its leader; undefined if there are too few. */
-  copiesFor(call: Call): readonly Quota<Link>[] | undefined {
+  copiesFor(call: Call): readonly Quota<NodeLink>[] | undefined {
     return call.isOrdinaryRead ? this.map.detourOf(slotOf(call.key)) : undefined;
   }
 
@@ -45,7 +45,7 @@ export class Detours {
    * The copies for a call that its leader refused or lost. During a graceful stop the call waits for the next leader
    * while it has time, because the other copies may lack the last writes of the stopping one.
    */
-  copiesAfter(call: Call, kind: MishapKind, msLeft: number): readonly Quota<Link>[] | undefined {
+  copiesAfter(call: Call, kind: MishapKind, msLeft: number): readonly Quota<NodeLink>[] | undefined {
     const mayDetour = msLeft > 0 && (kind === 'notReady' || (kind === 'lost' && call.level !== ReadFlag.NEAREST));
     if (!mayDetour || !call.isOrdinaryRead) return undefined;
     const waits = kind === 'notReady' && msLeft > DETOUR_RESERVE_MS && this.map.hasStoppingCopy(slotOf(call.key));
@@ -53,8 +53,8 @@ export class Detours {
   }
 
   /** Asks these copies and answers the call, or hands it back through `short`. No pipeline may have the call. */
-  begin(call: Call, quotas: readonly Quota<Link>[]): void {
-    const read = new CopyRead<Link, ResponseFrame>(quotas);
+  begin(call: Call, quotas: readonly Quota<NodeLink>[]): void {
+    const read = new CopyRead<NodeLink, ResponseFrame>(quotas);
     const epochKnown = this.map.routes?.topology.epoch ?? 0;
     let isOver = false;
     const advance = (): void => {
@@ -69,7 +69,7 @@ export class Detours {
       this.events.degraded(1 + (call.sharers?.length ?? 0));
       answerWith(call, { ...read.newest, hints: read.newest.hints | Hint.DEGRADED });
     };
-    const ask = (copy: Link): void => {
+    const ask = (copy: NodeLink): void => {
       const answered = (frame: ResponseFrame): void => {
         const epoch = epochOf(frame);
         if (epoch > epochKnown && !isOver) {
@@ -103,7 +103,7 @@ export class Hedges {
   constructor(private readonly map: ClusterMap) {}
 
   /** Watches a call that was just handed to the link. */
-  watch(call: Call, slot: Slot, link: Link): void {
+  watch(call: Call, slot: Slot, link: NodeLink): void {
     this.#budget.earn(1);
     const usualMs = link.pipeline.vitals.latencies?.percentileMs;
     if (usualMs === undefined || this.#watched >= WATCHED_MAX) return;
@@ -116,7 +116,7 @@ export class Hedges {
     setTimeout(look, usualMs + 1);
   }
 
-  #hedge(call: Call, copy: Link | undefined): void {
+  #hedge(call: Call, copy: NodeLink | undefined): void {
     if (copy === undefined || !this.#budget.spend()) return;
     const answered = (frame: ResponseFrame): void => {
       const needsLeader = call.wantsLease && copyAnswerOf(frame).isMiss;

@@ -18,7 +18,7 @@ import { HeldCalls } from '../calls/held.js';
 import { Budget, isBehind, type MishapKind, mishapOf, retryAfter, whyNotReady } from '../calls/retry.js';
 import { SharedReads } from '../calls/shared-reads.js';
 import { checkValue, roomFor, writeFrame } from '../connection/frame-writer.js';
-import type { Link } from '../connection/link.js';
+import type { NodeLink } from '../connection/link.js';
 import { type ClusterEvents, ClusterMap } from './cluster-map.js';
 import { Detours, Hedges } from './detours.js';
 import type { FleetSettings } from './options.js';
@@ -32,7 +32,7 @@ export interface FleetEvents extends Omit<ClusterEvents, 'refused' | 'lost' | 'r
 
 /** The node that refused a call, with the epoch it named, or whose connection broke, with the error. */
 interface Failed {
-  readonly link: Link;
+  readonly link: NodeLink;
   readonly epoch?: number;
   readonly error?: HengeError;
 }
@@ -112,7 +112,7 @@ export class Fleet {
     return this.#map.routes?.topology;
   }
 
-  linkNamed(nodeName: string): Link | undefined {
+  linkNamed(nodeName: string): NodeLink | undefined {
     return this.#map.linkNamed(nodeName);
   }
 
@@ -286,7 +286,7 @@ export class Fleet {
     else this.#sendInDoubt(call, link);
   }
 
-  #sendInDoubt(call: Call, link: Link | undefined): void {
+  #sendInDoubt(call: Call, link: NodeLink | undefined): void {
     const copies = this.#detours.copiesFor(call);
     // A slow leader will answer in the end; a dead one will soon have a successor.
     const isOnlySlow = link?.isUp === true && !link.isBarred;
@@ -306,7 +306,7 @@ export class Fleet {
     else this.#held.add(call, Status.NOT_READY, this.#map.isKnownWithin(msLeft));
   }
 
-  #adopt(link: Link, call: Call): void {
+  #adopt(link: NodeLink, call: Call): void {
     try {
       // The frame may have been written before the nodes' limit for values was known.
       checkValue(call.valueBytes, this.#map.valueBytesMax);
@@ -325,7 +325,7 @@ export class Fleet {
     });
   }
 
-  #refused(link: Link, call: Call, status: number, epoch: number): void {
+  #refused(link: NodeLink, call: Call, status: number, epoch: number): void {
     if (call.isPart) {
       if (status === Status.MOVED) void this.#map.learn(epoch, link);
       call.fail(errorOf(status, '', call));
@@ -334,7 +334,7 @@ export class Fleet {
     }
   }
 
-  #whyRefused(link: Link, call: Call, status: number, epoch: number): MishapKind {
+  #whyRefused(link: NodeLink, call: Call, status: number, epoch: number): MishapKind {
     switch (status) {
       case Status.MOVED:
         return this.#whyMoved(link, call, epoch);
@@ -345,7 +345,7 @@ export class Fleet {
     }
   }
 
-  #whyMoved(link: Link, call: Call, epoch: number): MishapKind {
+  #whyMoved(link: NodeLink, call: Call, epoch: number): MishapKind {
     if (isBehind(epoch, this.#map.epoch, call.attempts)) return 'behind';
     if (!isKeyed(call.opcode)) return 'moved';
     const slot = slotOf(call.key);
@@ -356,14 +356,14 @@ export class Fleet {
     return call.attempts > 0 && routedTo !== link ? 'behind' : 'moved';
   }
 
-  #lost(link: Link, calls: readonly Call[], error: HengeError): void {
+  #lost(link: NodeLink, calls: readonly Call[], error: HengeError): void {
     for (const call of calls) {
       if (call.isPart || this.#map.isClosed) call.fail(lostError(call, error));
       else this.#retry(call, 'lost', Status.NOT_READY, { link, error });
     }
   }
 
-  #returned(link: Link, calls: readonly Call[]): void {
+  #returned(link: NodeLink, calls: readonly Call[]): void {
     for (const call of calls) {
       if (call.isPart) call.fail(barredError(link));
       else if (isKeyed(call.opcode)) this.#send(call);
@@ -428,7 +428,7 @@ export class Fleet {
   }
 }
 
-const barredError = (link: Link): HengeError =>
+const barredError = (link: NodeLink): HengeError =>
   new HengeError('UNREACHABLE', `${link.address} answers no requests in time; nothing was sent`);
 
 const lostError = (call: Call, error: HengeError): HengeError =>

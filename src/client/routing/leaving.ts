@@ -2,15 +2,15 @@
 
 import { HengeError } from '../base/errors.js';
 import type { Call } from '../calls/call.js';
-import type { Link } from '../connection/link.js';
+import type { NodeLink } from '../connection/link.js';
 
 export class LeavingLinks {
-  links: Link[] = [];
+  links: NodeLink[] = [];
 
-  constructor(private readonly returned: (link: Link, calls: readonly Call[]) => void) {}
+  constructor(private readonly returned: (link: NodeLink, calls: readonly Call[]) => void) {}
 
   /** Unsent calls are routed again. Sent calls are still answered, or routed again when they are refused. */
-  add(links: readonly Link[]): void {
+  add(links: readonly NodeLink[]): void {
     for (const link of links) {
       const unsent = link.pipeline.withdraw();
       link.pipeline.refusal = () => leftError(link);
@@ -28,5 +28,5 @@ export class LeavingLinks {
   }
 }
 
-const leftError = (link: Link): HengeError =>
+const leftError = (link: NodeLink): HengeError =>
   new HengeError('CONNECTION_LOST', `${link.address} is no longer a member of the cluster`);

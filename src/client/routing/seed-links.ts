@@ -3,31 +3,31 @@
  * advertised addresses do not work from here. They also show when another cluster has replaced the client's own.
  */
 
-import type { Link } from '../connection/link.js';
+import type { NodeLink } from '../connection/link.js';
 
 /** The old cluster must have been silent for this long to count as gone. A killed worker is back within a second. */
 const GONE_AFTER_MS = 3_000;
 
 export class SeedLinks {
   /** Links that belong to no member. */
-  links: Link[] = [];
+  links: NodeLink[] = [];
   /** Seeds that have led to a node of the cluster. */
   readonly #answered = new Set<string>();
 
   constructor(
     private readonly addresses: readonly string[],
-    private readonly makeLink: (address: string) => Link,
+    private readonly makeLink: (address: string) => NodeLink,
   ) {}
 
   /** Connects to the addresses that none of the links `present` tries. */
-  dial(present: readonly Link[], addresses = this.addresses): void {
+  dial(present: readonly NodeLink[], addresses = this.addresses): void {
     for (const address of new Set(addresses)) {
       if (!present.some((link) => link.tries(address))) this.links.push(this.makeLink(address));
     }
   }
 
   /** Connects to the seeds that have never answered: one of them may lead to a member that is not reached otherwise. */
-  search(present: readonly Link[]): void {
+  search(present: readonly NodeLink[]): void {
     const silent = this.addresses.filter((address) => !this.#answered.has(address));
     this.dial(present, silent);
   }
@@ -37,18 +37,18 @@ export class SeedLinks {
   }
 
   /** Removes and returns the links that are of no more use, given the links to the members. */
-  prune(members: readonly (Link | undefined)[]): Link[] {
+  prune(members: readonly (NodeLink | undefined)[]): NodeLink[] {
     const isCutOff = !members.some((link) => link?.isUp);
     const isSearching = members.some((link) => link?.greetings === 0 || link?.forwarding.isMakeshift);
     // A node that waits to be admitted may be the only one that runs, and tells when a member is back.
-    const isUseful = (link: Link): boolean => (link.isUp ? isCutOff : isSearching && link.greetings === 0);
+    const isUseful = (link: NodeLink): boolean => (link.isUp ? isCutOff : isSearching && link.greetings === 0);
     const free = this.links.filter((link) => !members.includes(link));
     this.links = free.filter(isUseful);
     return free.filter((link) => !isUseful(link));
   }
 
   /** Whether `link` has just met another cluster at a seed, and none of `all` links finds the client's own. */
-  isReplaced(link: Link, all: readonly Link[]): boolean {
+  isReplaced(link: NodeLink, all: readonly NodeLink[]): boolean {
     const { foreignAt } = link;
     if (foreignAt === undefined || !this.addresses.includes(foreignAt)) return false;
     return all.every((one) => one.isGoneFor(GONE_AFTER_MS));

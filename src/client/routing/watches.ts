@@ -15,7 +15,7 @@ import { byteList, Limit, Opcode, type ResponseFrame } from '../../protocol/inde
 import { closedError, HengeError } from '../base/errors.js';
 import { type Moment, momentAt } from '../base/moment.js';
 import { rawDraft } from '../calls/call.js';
-import type { Link } from '../connection/link.js';
+import type { NodeLink } from '../connection/link.js';
 
 export interface Watcher {
   /** With none, no node is asked for this watcher. */
@@ -65,8 +65,8 @@ export class Watches implements Watchable {
   readonly #watchers = new Map<Watcher, { readonly list: number; isWhole: boolean; isBlocked?: boolean }>();
   /** Watchers without prefixes, which only hear of the end. */
   readonly #idle = new Set<Watcher>();
-  readonly #standings = new WeakMap<Link, Standing>();
-  #links: readonly (Link | undefined)[] = [];
+  readonly #standings = new WeakMap<NodeLink, Standing>();
+  #links: readonly (NodeLink | undefined)[] = [];
   #epoch = 0;
   #list: Buffer = Buffer.alloc(0);
   #lists = 0;
@@ -107,7 +107,7 @@ export class Watches implements Watchable {
   }
 
   /** Updates the links to all members that may lead keys. Called whenever a link or the epoch may have changed. */
-  look(epoch: number, links: readonly (Link | undefined)[]): void {
+  look(epoch: number, links: readonly (NodeLink | undefined)[]): void {
     const isNews = epoch !== this.#epoch;
     this.#epoch = epoch;
     this.#links = links;
@@ -116,7 +116,7 @@ export class Watches implements Watchable {
     this.#judge(isNews);
   }
 
-  hear(link: Link, extras: Buffer, events: Buffer): void {
+  hear(link: NodeLink, extras: Buffer, events: Buffer): void {
     const standing = this.#standings.get(link);
     if (standing?.greeting !== link.greetings) return;
     const number = Number(extras.readBigUInt64LE());
@@ -153,7 +153,7 @@ export class Watches implements Watchable {
     }
   }
 
-  #ask(link: Link): void {
+  #ask(link: NodeLink): void {
     if (link.isForwarded) return;
     let standing = this.#standings.get(link);
     if (standing?.greeting !== link.greetings) {
@@ -163,7 +163,7 @@ export class Watches implements Watchable {
     if (!standing.isAsked) void this.#confirm(link, standing);
   }
 
-  async #confirm(link: Link, standing: Standing): Promise<void> {
+  async #confirm(link: NodeLink, standing: Standing): Promise<void> {
     const list = this.#lists;
     const askedAt = momentAt(performance.now());
     standing.isAsked = true;
@@ -198,7 +198,7 @@ export class Watches implements Watchable {
     }
   }
 
-  #oldestConfirmation(links: readonly Link[]): Moment | undefined {
+  #oldestConfirmation(links: readonly NodeLink[]): Moment | undefined {
     let oldest: Moment | undefined;
     for (const link of links) {
       const at = this.#standings.get(link)?.heardAt;
@@ -208,7 +208,7 @@ export class Watches implements Watchable {
   }
 }
 
-function blockedError({ nodeName }: Link): HengeError {
+function blockedError({ nodeName }: NodeLink): HengeError {
   const remedy = "the client must reach every node itself: see the options 'forward' and 'addressMap'";
   return new HengeError('UNSUPPORTED', `node '${nodeName}' sends no events, because a seed forwards to it; ${remedy}`);
 }

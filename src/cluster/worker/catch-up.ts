@@ -30,7 +30,7 @@ import type { Layout } from './layout.js';
 import type { Merges } from './merges.js';
 import type { Pace } from './pace.js';
 import { epochFrame } from './peer-frames.js';
-import type { Link, Peers } from './peers.js';
+import type { PeerLink, Peers } from './peers.js';
 import {
   bothBits,
   countSlots,
@@ -80,7 +80,7 @@ export class CatchUp {
   /** How often in a row each peer's leg was sent again for a shortfall. */
   readonly #resends = new Map<number, number>();
   /** The slots that a peer of an older release was made to drop. */
-  readonly #resent = new WeakMap<Link, SlotBits>();
+  readonly #resent = new WeakMap<PeerLink, SlotBits>();
   #movedBytes = 0;
   /** A leg has ended, and another one may begin. */
   isDue = false;
@@ -231,7 +231,7 @@ export class CatchUp {
   #send(planned: Omit<Leg, 'stream'>): void {
     const { number, layout, slots, portions, isMove, isHotOnly } = planned;
     if (!isHotOnly) this.env.native.beginCatchUp(number, slots);
-    const link = this.peers.linkTo(number) as Link;
+    const link = this.peers.linkTo(number) as PeerLink;
     const census = isMove && !isHotOnly ? new Census(this.env, link, layout.epoch) : undefined;
     const stream = new ItemStream(this.env, {
       link,

@@ -11,7 +11,7 @@ import { Feature, responseFrame, Status, textFrame } from '../../protocol/index.
 import type { ControlFrame, SlotBits } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
 import { type Answer, epochFrame, epochOf, staleAnswer } from './peer-frames.js';
-import type { Link } from './peers.js';
+import type { PeerLink } from './peers.js';
 import { segmentMask } from './slot-bits.js';
 
 /** Segments in one request. Counting reads their whole indexes, about a millisecond's work with 20 million items. */
@@ -53,7 +53,7 @@ export class Census {
 
   constructor(
     private readonly env: WorkerEnv,
-    private readonly link: Link,
+    private readonly link: PeerLink,
     private readonly epoch: number,
   ) {
     if (!link.has(Feature.CENSUS)) return;

@@ -15,7 +15,7 @@ import type { ControlFrame } from '../../store/index.js';
 import type { TopologyView } from '../records.js';
 import { answerCensus } from './census.js';
 import { Clocks } from './clocks.js';
-import { Entry } from './entry.js';
+import { ForwardingEntry } from './entry.js';
 import type { ClockReport, WorkerEnv } from './env.js';
 import { Forwarding } from './forwarding.js';
 import { Heartbeats } from './heartbeats.js';
@@ -36,7 +36,7 @@ export class WorkerCore {
   readonly #peers: Peers;
   readonly #forwarding: Forwarding;
   /** Takes the control frames of clients whose requests are forwarded. */
-  readonly entry: Entry;
+  readonly entry: ForwardingEntry;
   readonly #clocks: Clocks;
   readonly #heartbeats: Heartbeats;
   readonly #topologies: TopologyNews;
@@ -53,7 +53,7 @@ export class WorkerCore {
     const onEpoch = (epoch: number, number: number): void => this.#topologies.heard(epoch, number);
     this.#peers = new Peers(env, onEpoch);
     this.#forwarding = new Forwarding(env, this.#peers);
-    this.entry = new Entry(env, this.#forwarding, () => this.topology?.members ?? []);
+    this.entry = new ForwardingEntry(env, this.#forwarding, () => this.topology?.members ?? []);
     this.#clocks = new Clocks(env);
     this.#heartbeats = new Heartbeats(env, this.#peers, this.#clocks, {
       onEpoch,

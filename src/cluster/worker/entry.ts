@@ -50,7 +50,7 @@ interface Request {
   readonly member: TopologyMember | undefined;
 }
 
-export class Entry {
+export class ForwardingEntry {
   /** By connection. */
   readonly #waiting = new Map<number, Request>();
   /** The targets' numbers, by connection. */

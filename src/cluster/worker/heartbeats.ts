@@ -24,7 +24,7 @@ import type { ControlFrame } from '../../store/index.js';
 import type { Clocks } from './clocks.js';
 import type { WorkerEnv } from './env.js';
 import { type Heartbeat, heartbeatAnswer, heartbeatFrame, readHeartbeat } from './peer-frames.js';
-import type { Link, Peers } from './peers.js';
+import type { PeerLink, Peers } from './peers.js';
 import { isNoSlot } from './slot-bits.js';
 import { SlotSets } from './survey.js';
 
@@ -48,7 +48,7 @@ interface Beat {
   /** When the oldest unanswered heartbeat was sent. */
   unansweredSinceMs: number | undefined;
   /** The link to which all of this applies. */
-  readonly link: Link;
+  readonly link: PeerLink;
   /** The newest epoch in which the peer has answered. */
   epoch: number;
   /** Incarnation of the peer's memory; undefined until the peer has answered on this link. */
@@ -80,7 +80,7 @@ export class Heartbeats {
     const nowMs = this.env.monoMs();
     this.isAnyLate = false;
     for (const number of this.peers.linked) {
-      const beat = this.#beatOf(number, this.peers.linkTo(number) as Link);
+      const beat = this.#beatOf(number, this.peers.linkTo(number) as PeerLink);
       if (beat.unansweredSinceMs !== undefined && nowMs - beat.unansweredSinceMs > LATE_MS) this.isAnyLate = true;
       if (beat.unansweredSinceMs !== undefined && nowMs - beat.unansweredSinceMs > UNANSWERED_MS_MAX) {
         this.env.log('link-silent', { peer: number });
@@ -139,7 +139,7 @@ export class Heartbeats {
     return incarnation.toString(16).padStart(16, '0');
   }
 
-  #beatOf(number: number, link: Link): Beat {
+  #beatOf(number: number, link: PeerLink): Beat {
     let beat = this.#beats.get(number);
     if (beat === undefined || beat.link !== link) {
       beat = { nextAtMs: 0, unansweredSinceMs: undefined, link, epoch: 0, incarnation: undefined };

@@ -13,7 +13,7 @@ import type { SlotBits } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
 import { type Lane, WINDOW_BATCHES } from './pace.js';
 import { type Answer, epochFrame, readLoad } from './peer-frames.js';
-import { LINK_LOST, type Link } from './peers.js';
+import { LINK_LOST, type PeerLink } from './peers.js';
 import { segmentMask } from './slot-bits.js';
 
 const BATCH_BYTES = 64 * 1024;
@@ -54,7 +54,7 @@ export interface Portion {
 export type StreamEnd = 'done' | 'lost' | 'stale' | 'refused';
 
 export interface StreamOptions {
-  readonly link: Link;
+  readonly link: PeerLink;
   readonly epoch: number;
   readonly portions: readonly Portion[];
   /** Send only the items that have hits. */

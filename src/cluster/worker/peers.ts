@@ -28,7 +28,7 @@ const LOST: Answer = { status: LINK_LOST, extras: Buffer.alloc(0), value: Buffer
 
 interface Peer {
   member: TopologyMember;
-  link: Link | undefined;
+  link: PeerLink | undefined;
   isDialling: boolean;
   failures: number;
   /** The reason of the last failure. */
@@ -37,7 +37,7 @@ interface Peer {
 }
 
 /** Requests on one connection. They may be answered in any order; when the link is lost, all get LINK_LOST. */
-export class Link {
+export class PeerLink {
   readonly #waiting = new Map<number, OnAnswer>();
   #isLost = false;
 
@@ -80,7 +80,7 @@ export class Link {
 export class Peers {
   readonly #peers = new Map<number, Peer>();
   /** By connection, until native code has noticed its end. */
-  readonly #links = new Map<number, Link>();
+  readonly #links = new Map<number, PeerLink>();
   #members: readonly TopologyMember[] = [];
 
   /** `onStale`: a peer refused a request because it is in another epoch. */
@@ -98,7 +98,7 @@ export class Peers {
     return broken.map(({ member, why }) => `cannot reach ${member.name} at ${why}`);
   }
 
-  linkTo(number: number): Link | undefined {
+  linkTo(number: number): PeerLink | undefined {
     return this.#peers.get(number)?.link;
   }
 
@@ -154,7 +154,7 @@ export class Peers {
       this.dialFailed(number, `${peer.member.address}: ${NO_ROOM}`);
       return;
     }
-    const link = new Link(this.env, connection, number, features);
+    const link = new PeerLink(this.env, connection, number, features);
     this.#links.set(connection, link);
     Object.assign(peer, { link, isDialling: false, failures: 0 });
     this.env.log('link-up', { peer: peer.member.name });

@@ -11,7 +11,7 @@ import { SlotFlag } from '../../store/index.js';
 import { TopologyView } from '../records.js';
 import type { WorkerEnv } from './env.js';
 import { type Answer, topologyFrame } from './peer-frames.js';
-import type { Link, Peers } from './peers.js';
+import type { PeerLink, Peers } from './peers.js';
 import { withoutBits } from './slot-bits.js';
 import { SlotSets } from './survey.js';
 
@@ -67,7 +67,7 @@ export class TopologyNews {
   }
 
   /** A link to the node that knows the epoch, or else to any node. */
-  #link(): Link | undefined {
+  #link(): PeerLink | undefined {
     const wanted = this.#source === undefined ? undefined : this.peers.linkTo(this.#source);
     if (wanted !== undefined) return wanted;
     if (this.#source !== undefined) this.peers.returned(this.#source);

@@ -8,7 +8,7 @@
  *                   └── greet(), answer(), publish() ...
  */
 import { createServer, type Server, type Socket } from 'node:net';
-import { type ClusterSide, Dispatcher, type Entry } from '../../cluster/index.js';
+import { type ClusterSide, Dispatcher, type ForwardingEntry } from '../../cluster/index.js';
 import { Opcode, Role, Status, textFrame, UserRole } from '../../protocol/index.js';
 import type { ControlFrame, EngineOptions, Io, NativeTlsStream, NativeWorker } from '../../store/index.js';
 import type { WorkerReport } from '../messages.js';
@@ -31,7 +31,7 @@ export interface DataPlaneOptions extends EngineOptions {
   readonly control: Control;
   readonly operators: OperatorDoor;
   readonly cluster: ClusterSide;
-  readonly entry: Pick<Entry, 'take' | 'ended'>;
+  readonly entry: Pick<ForwardingEntry, 'take' | 'ended'>;
   readonly redis: Pick<RedisPort, 'login'>;
   /** How long drain() waits for clients that stand still. */
   readonly farewellMs: number;

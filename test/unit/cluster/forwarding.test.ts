@@ -1,9 +1,9 @@
 /** When a worker opens and closes its forwarding connections, and how it answers FORWARD meanwhile. */
 import { expect, test } from 'vitest';
 import type { TopologyMember, WorkerEnv } from '../../../src/cluster/index.js';
-import { type Applicant, Entry } from '../../../src/cluster/worker/entry.js';
+import { type Applicant, ForwardingEntry } from '../../../src/cluster/worker/entry.js';
 import { Forwarding } from '../../../src/cluster/worker/forwarding.js';
-import type { Link } from '../../../src/cluster/worker/peers.js';
+import type { PeerLink } from '../../../src/cluster/worker/peers.js';
 import { FEATURES, Feature, Opcode, readResponse, Status } from '../../../src/protocol/index.js';
 
 const A: TopologyMember = { name: 'a', number: 1, address: 'a:1', zone: '', weight: 1, state: 'in' };
@@ -28,9 +28,9 @@ function worker(features = FEATURES) {
     dial: () => world.dials++,
     log: () => {},
   } as unknown as WorkerEnv;
-  const link = { has: (feature: number) => (features & feature) !== 0 } as Link;
+  const link = { has: (feature: number) => (features & feature) !== 0 } as PeerLink;
   const forwarding = new Forwarding(env, { linkTo: () => (world.isLinked ? link : undefined) });
-  const entry = new Entry(env, forwarding, () => [A, B]);
+  const entry = new ForwardingEntry(env, forwarding, () => [A, B]);
   forwarding.adopt([A, B]);
   const pass = (ms: number): void => {
     world.nowMs += ms;

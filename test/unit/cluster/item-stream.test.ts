@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { WorkerEnv } from '../../../src/cluster/worker/env.js';
 import { ItemStream, type StreamEnd } from '../../../src/cluster/worker/item-stream.js';
 import type { Answer } from '../../../src/cluster/worker/peer-frames.js';
-import type { Link } from '../../../src/cluster/worker/peers.js';
+import type { PeerLink } from '../../../src/cluster/worker/peers.js';
 import { readRequest, Status } from '../../../src/protocol/index.js';
 
 const NOTHING = Buffer.alloc(0);
@@ -35,7 +35,12 @@ function stream(batches: number, isBusy: (batch: number, attempt: number) => boo
   const onEnd = (how: StreamEnd): void => {
     end = how;
   };
-  new ItemStream(env as unknown as WorkerEnv, { link: { send } as unknown as Link, epoch: 1, portions, onEnd }).pump();
+  new ItemStream(env as unknown as WorkerEnv, {
+    link: { send } as unknown as PeerLink,
+    epoch: 1,
+    portions,
+    onEnd,
+  }).pump();
   for (const run of due) run();
   return { applied, end };
 }

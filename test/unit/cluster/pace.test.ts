@@ -5,7 +5,7 @@ import { Headroom, SHARE_MIN } from '../../../src/cluster/worker/headroom.js';
 import { ItemStream } from '../../../src/cluster/worker/item-stream.js';
 import { Pace } from '../../../src/cluster/worker/pace.js';
 import type { Answer } from '../../../src/cluster/worker/peer-frames.js';
-import type { Link } from '../../../src/cluster/worker/peers.js';
+import type { PeerLink } from '../../../src/cluster/worker/peers.js';
 import { readRequest, Status } from '../../../src/protocol/index.js';
 
 /** Both the walk and the receiver get through 100 MB a second. */
@@ -76,7 +76,7 @@ class World {
       later: (ms: number, run: () => void) => this.#at(this.nowMs + ms, run),
     } as unknown as WorkerEnv;
     const pace = new Pace(env);
-    const link = { send: this.#receive } as unknown as Link;
+    const link = { send: this.#receive } as unknown as PeerLink;
     const portions = [{ slots: Buffer.alloc(2, 0xff), sinceMs: 0 }];
     const onEnd = (end: string) => expect.unreachable(`the stream ended: ${end}`);
     const stream = new ItemStream(env, { link, epoch: 1, portions, lane: pace.laneOf(link), onEnd });
