@@ -5,6 +5,8 @@ import { Opcode, type ResponseFrame } from '../protocol/index.js';
 import { deprecate } from './base/deprecation.js';
 import type { HengeError } from './base/errors.js';
 import type { Key } from './base/key.js';
+import { appNow } from './base/moment.js';
+import { performance, setTimeout, turns } from './base/timers.js';
 import { type Draft, rawDraft } from './calls/call.js';
 import { type CallOptions, deadlineOf } from './calls/options.js';
 import { Compressor } from './compression/compressor.js';
@@ -94,7 +96,7 @@ function assemble(settings: ClientSettings, makeFleet: FleetMaker, emit: Emit): 
   });
   const large = new LargeValues(fleet, settings.large);
   const sender = new Sender(fleet, compression && new Compressor(compression, unsentBytesMax), large, unsentBytesMax);
-  const near = settings.near && new Near(settings.near, () => performance.now(), classes);
+  const near = settings.near && new Near(settings.near, appNow, classes);
   if (near !== undefined) fleet.watches.add(near);
   const tags = new Tags(fleet, near, (...values) => emit('unconfirmed', ...values));
   const opener = new Opener(fleet, tags, large, classes);
@@ -130,7 +132,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
     const parts = assemble(settings, makeFleet, (event, ...values) => {
       if (event === 'unstored') counts.unstored++;
       // Listeners run in a later tick: an exception in one of them must not interrupt the client.
-      process.nextTick(() => (events as EventEmitter).emit(event, ...values));
+      turns.nextTick(() => (events as EventEmitter).emit(event, ...values));
     });
     super(parts, '');
     this.#parts = parts;

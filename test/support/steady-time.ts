@@ -4,6 +4,7 @@
  * early, and no node that has answered looks silent.
  */
 import { afterEach, beforeEach, vi } from 'vitest';
+import { takeTimeFrom } from '../../src/client/base/timers.js';
 
 const STEP_MS = 5;
 
@@ -12,9 +13,11 @@ export function useSteadyTime(): void {
   beforeEach(() => {
     const toFake = ['setTimeout', 'clearTimeout', 'performance', 'Date'] as const;
     vi.useFakeTimers({ toFake: [...toFake], shouldAdvanceTime: true, advanceTimeDelta: STEP_MS });
+    takeTimeFrom(globalThis);
   });
   afterEach(() => {
     vi.useRealTimers();
+    takeTimeFrom();
   });
 }
 

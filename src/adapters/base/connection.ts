@@ -6,6 +6,7 @@
  */
 
 import { type ConnectOptions, Henge, HengeError, type Keyspace } from '../../index.js';
+import { afterPoll } from './real-time.js';
 import { Warnings } from './warnings.js';
 
 /**
@@ -104,7 +105,7 @@ export class Connection {
 function endOf(calls: Calls): Promise<void> {
   return new Promise((resolve) => {
     // A caller of `client` sends its request first.
-    if (calls.count === 0) return process.nextTick(resolve);
+    if (calls.count === 0) return resolve(afterPoll());
     const timer = setTimeout(resolve, CLOSE_MS_MAX);
     calls.onEnd = () => {
       clearTimeout(timer);

@@ -3,19 +3,13 @@
  * system call for each. Calls that wait for the end of the event loop's turn share one; an idle process waits for
  * nothing.
  */
-import { setImmediate } from 'node:timers';
-
-/** Taken early, because the fake timers of an app's tests would hold the calls for ever. */
-const afterPoll = setImmediate;
+import { afterPoll } from './real-time.js';
 
 let end: Promise<void> | undefined;
 
 export function endOfTurn(): Promise<void> {
-  end ??= new Promise((resolve) => {
-    afterPoll(() => {
-      end = undefined;
-      resolve();
-    });
+  end ??= afterPoll().then(() => {
+    end = undefined;
   });
   return end;
 }

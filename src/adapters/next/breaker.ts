@@ -2,8 +2,9 @@
  * A circuit breaker, and the invalidations that the cluster has not confirmed yet. During an outage requests bypass the
  * cluster, so that none waits for a deadline. The bypass ends only after every invalidation has been delivered.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import { HengeError, type HengeErrorCode } from '../../index.js';
+import { sleep } from '../base/real-time.js';
 import type { Journal } from './journal.js';
 import { type Log, reasonOf } from './log.js';
 import { ROOT_TAG, TAGS_MAX } from './tags.js';
@@ -124,7 +125,7 @@ export class Breaker {
         while (this.#pending.size > 0) await this.#deliver();
         break;
       } catch {
-        await sleep(RETRY_MS, undefined, { ref: false });
+        await sleep(RETRY_MS, { ref: false });
       }
     }
     this.#isOpen = false;

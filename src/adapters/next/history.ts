@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { sleep } from '../base/real-time.js';
 import { contentOf } from './fingerprint.js';
 import type { History, Journal } from './journal.js';
 import { Ledger, type Row } from './ledger.js';
@@ -35,7 +35,7 @@ export class HistoryFile {
   async keep(): Promise<never> {
     process.once('exit', () => this.#saveAtExit());
     for (;;) {
-      await sleep(SAVE_MS, undefined, { ref: false });
+      await sleep(SAVE_MS, { ref: false });
       const state = this.#state;
       if (state === this.#savedState) continue;
       await this.#save().catch(() => rm(this.#draft, { force: true }).catch(() => {}));

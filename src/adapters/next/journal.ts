@@ -8,8 +8,9 @@
  * journal has every invalidation. An invalidation that is not in the journal leaves a gap between the spans, whether
  * its process died, runs an older adapter, or the key was evicted. The journal vouches for nothing from before a gap.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';
+import { sleep } from '../base/real-time.js';
 import { Ledger, type Row, rowOf, timeOfRow, type Verdict } from './ledger.js';
 import { now } from './stamps.js';
 import { ANY_TAG } from './tags.js';
@@ -85,7 +86,7 @@ export class Journal {
     for (;;) {
       // Requests report an outage.
       await this.#poll().catch(() => undefined);
-      await sleep(POLL_MS, undefined, { ref: false });
+      await sleep(POLL_MS, { ref: false });
     }
   }
 

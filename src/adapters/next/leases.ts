@@ -4,9 +4,10 @@
  * Next may never store the key, as after a fetch that failed. So a lease lives much longer than anybody waits for it:
  * while it is there, nobody takes a new one, and the loads of such a key do not queue up behind each other.
  */
+
 import { randomUUID } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Keyspace } from '../../index.js';
+import { sleep, uptimeMs } from '../base/real-time.js';
 
 export const WAIT_MS = 3_000;
 const LIFE_MS = 60_000;
@@ -27,8 +28,8 @@ export class Leases {
    */
   async takeOrAwait(key: string, awaitsOwn: () => boolean = () => false): Promise<boolean> {
     if (await this.#keys.set(key, this.#owner, { ifAbsent: true, ttl: LIFE_MS })) return true;
-    const startedAt = performance.now();
-    for (let waitedMs = 0; waitedMs < WAIT_MS; waitedMs = performance.now() - startedAt) {
+    const startedAt = uptimeMs();
+    for (let waitedMs = 0; waitedMs < WAIT_MS; waitedMs = uptimeMs() - startedAt) {
       const lease = await this.#keys.getEntry(key);
       if (lease === undefined || lease.ttlMs <= LIFE_MS - WAIT_MS) break;
       if (lease.value === this.#owner && !awaitsOwn()) break;

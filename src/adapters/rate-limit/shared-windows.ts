@@ -5,8 +5,9 @@
  * No app's clock is compared. An item stores the time at which it expires, on a clock that began with the item, so its
  * remaining time to live tells the time. Most writes keep the expiry, since each new one loses a round trip of time.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import { HengeError, type Keyspace } from '../../index.js';
+import { sleep } from '../base/real-time.js';
 import { finiteTtl } from '../base/settings.js';
 import { keyOf, type Scope } from './scope.js';
 import { addHit, EMPTY, endOf, type Rule, type SlidingWindow, type ThrottlerRecord } from './window.js';

@@ -7,7 +7,9 @@
  * Sessions are protected from eviction as far as share.ts grants it. One that is not ends with a space, which JSON
  * allows, and gets another chance whenever it is loaded.
  */
+
 import { type AckLevel, HengeError, type Keyspace, type SetOptions, type Version } from '../../index.js';
+import { uptimeMs } from '../base/real-time.js';
 import { finiteTtl } from '../base/settings.js';
 import type { Warnings } from '../base/warnings.js';
 import { type Cookie, catchUp, hasData, type SessionData } from './cookies.js';
@@ -172,7 +174,7 @@ export class SessionRecords {
   async *#attempts(id: string, known: Stored | undefined): AsyncGenerator<Stored | undefined, void, undefined> {
     const { deadlineMs } = this.#settings;
     if (known !== undefined) yield known;
-    for (const endAt = performance.now() + deadlineMs; performance.now() < endAt; ) {
+    for (const endAt = uptimeMs() + deadlineMs; uptimeMs() < endAt; ) {
       yield await this.#read(id, deadlineMs);
     }
   }

@@ -3,10 +3,7 @@
  * answers, so that time says nothing about nodes: no call may time out, and no node look dead, because nobody looked.
  */
 
-import { setImmediate } from 'node:timers';
-
-/** Node's own functions. The tests of an app may freeze the global ones, and its calls must be sent all the same. */
-export const turns = { nextTick: process.nextTick, setImmediate };
+import { setTimeout, turns } from './timers.js';
 
 /**
  * Rejects in a later turn of the event loop. If errors came at once, a caller that retries in a loop would block the

@@ -8,6 +8,9 @@ export interface Moment {
   readonly wallMs: number;
 }
 
+/** The monotonic clock of the app, so that its fake timers age values as its `Date` does. */
+export const appNow = (): number => globalThis.performance.now();
+
 export const momentAt = (monotonicMs: number): Moment => ({ monotonicMs, wallMs: Date.now() });
 
 /** The time since the moment, by the clock that moved further. A step of the wall clock counts as time that passed. */

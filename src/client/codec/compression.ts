@@ -3,6 +3,7 @@
 import * as zlib from 'node:zlib';
 import { Encoding, Limit } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
+import { freeNodeTicks } from '../base/timers.js';
 
 /** An algorithm for the option `compression`. */
 export type CompressionMethod = 'deflate' | 'brotli';
@@ -132,6 +133,7 @@ class Pool {
     if (this.#running < JOBS_MAX) this.#running++;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {
+      freeNodeTicks();
       return await new Promise((resolve, reject) => start((error, bytes) => (error ? reject(error) : resolve(bytes))));
     } finally {
       const next = this.#waiting.shift();

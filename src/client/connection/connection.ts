@@ -8,6 +8,7 @@ import { Opcode, type ResponseFrame, Role, readResponse, reasonOf, Status } from
 import { endpointOf } from '../base/address.js';
 import { steadyTimeout } from '../base/clock.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
+import { clearTimeout, freeNodeTicks, queueMicrotask } from '../base/timers.js';
 import { bindingOf } from './binding.js';
 import { HELLO_ID, type Introduction, introduce, type Welcome } from './credentials.js';
 import { FrameReader, type FrameSink } from './frame-reader.js';
@@ -66,6 +67,7 @@ export class Connection implements FrameSink {
     this.#onWritten = (error) => {
       if (!error && !this.#isLost) this.events.written();
     };
+    freeNodeTicks();
     const { socket, isSecure } = dial({ ...endpointOf(address), onread: { buffer, callback } });
     this.#socket = socket;
     const binding = () => bindingOf(socket, isSecure);
@@ -102,6 +104,7 @@ export class Connection implements FrameSink {
 
   /** Hot path, once a tick: one call into the socket, with one callback for the life of the connection. */
   write(parts: readonly Buffer[]): void {
+    freeNodeTicks();
     const last = parts.length - 1;
     if (last > 0) this.#socket.cork();
     for (let i = 0; i < last; i++) this.#socket.write(parts[i] as Buffer);

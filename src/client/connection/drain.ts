@@ -3,6 +3,7 @@
  * are answered, so none is in doubt and none overtakes another. If that takes too long, the connection stays.
  */
 
+import { queueMicrotask } from '../base/timers.js';
 import type { Pipeline } from './pipeline.js';
 
 /** Time that a held call keeps for its round trip. */

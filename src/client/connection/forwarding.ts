@@ -13,6 +13,7 @@
 
 import { steadyTimeout } from '../base/clock.js';
 import type { HengeError } from '../base/errors.js';
+import { clearTimeout, setTimeout } from '../base/timers.js';
 import type { Addresses } from './addresses.js';
 import type { LinkEvents, LinkOptions } from './link-events.js';
 import type { Greeted } from './spare.js';

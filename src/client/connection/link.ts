@@ -12,6 +12,7 @@
 
 import { Opcode, type ResponseFrame, Status } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
+import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
 import { type Call, rawDraft } from '../calls/call.js';
 import { reconnectDelayMs } from '../calls/retry.js';
 import { Addresses } from './addresses.js';

@@ -13,8 +13,9 @@
  */
 
 import { Hint, Limit, RESPONSE_HEADER_BYTES, Status } from '../../protocol/index.js';
-import { rejectLater, turns } from '../base/clock.js';
+import { rejectLater } from '../base/clock.js';
 import type { HengeError } from '../base/errors.js';
+import { performance, turns } from '../base/timers.js';
 import { complete, deadlineError, fullError, REFUSALS, unreachableError } from '../calls/answer.js';
 import { Call, Chunk, type Draft } from '../calls/call.js';
 import { capture, lastReject, lastResolve } from '../calls/capture.js';

@@ -12,6 +12,7 @@
 import { type ResponseFrame, readResponse, Status } from '../../protocol/index.js';
 import { steadyTimeout } from '../base/clock.js';
 import type { HengeError } from '../base/errors.js';
+import { clearTimeout } from '../base/timers.js';
 import { Connection, type ConnectionEvents } from './connection.js';
 import { HELLO_ID, type Welcome } from './credentials.js';
 import { askToForward, NOOP_FRAME, SUBSCRIBE_FRAME } from './entries.js';

@@ -9,6 +9,7 @@ import { Encoding, Opcode, RequestFlag } from '../../protocol/index.js';
 import { checkOptions } from '../base/arguments.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
+import { performance } from '../base/timers.js';
 import { parseTtl, type Ttl } from '../base/times.js';
 import { type Count, type Entry, safeNumber } from '../calls/answer.js';
 import { AnswerKind, type Draft } from '../calls/call.js';

@@ -4,6 +4,7 @@
  */
 
 import { tracingChannel } from 'node:diagnostics_channel';
+import { appNow } from '../base/moment.js';
 import { entriesOf } from './batches.js';
 import type { Operations } from './operations.js';
 
@@ -59,7 +60,7 @@ type Command = keyof typeof KEYS;
 export function traced(operations: Operations, client: object): Commands {
   const contextOf = (command: string, keyCount?: number, key?: unknown): CommandContext & { client: object } => {
     const address = typeof key === 'string' || key instanceof Uint8Array ? operations.addressOf(key) : undefined;
-    return { command, keyCount, address, client, startedAt: performance.now() };
+    return { command, keyCount, address, client, startedAt: appNow() };
   };
   const trace = async (command: Command, [first, ...rest]: unknown[]): Promise<unknown> => {
     // The keys may come from an iterator, which can be read only once.

@@ -7,6 +7,7 @@
 import { Encoding, META_BYTES, Opcode, RequestFlag, type ResponseFrame } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
+import { performance } from '../base/timers.js';
 import { AnswerKind, Draft, ReadFlag } from '../calls/call.js';
 import { putTtl, TTL_AT } from '../calls/extras.js';
 import { chunkCountOf, decodeHead, type Head } from './head.js';
@@ -20,6 +21,7 @@ const BATCH_MAX = 32;
 
 /** The part of the fleet that large values need. */
 export interface Target {
+  every(ms: number, run: () => void): () => void;
   /** The nodes' `--max-value`; undefined until a node has said it. */
   readonly valueBytesMax: number | undefined;
   issue(draft: Draft): Promise<unknown>;
@@ -51,7 +53,7 @@ export class Chunks {
   readonly #reads = new Slots();
   readonly #writes = new Slots();
 
-  constructor(private readonly fleet: Target) {}
+  constructor(readonly fleet: Target) {}
 
   /** The bytes must not change until the promise settles. */
   async put(job: Job, key: Key, bytes: Uint8Array, life: { ttlMs: number; isProtected: boolean }): Promise<void> {

@@ -43,7 +43,7 @@ export class Upload {
   #isShareFull = false;
   readonly #inFlight: Promise<void>[] = [];
   #renewing: Promise<unknown> | undefined;
-  readonly #renewal = setInterval(() => this.#renew(), RENEW_MS).unref();
+  readonly #endRenewal: () => void;
 
   constructor(
     private readonly chunks: Chunks,
@@ -53,6 +53,7 @@ export class Upload {
   ) {
     this.#head = { ...shape, id: randomBytes(ID_BYTES).toString('hex'), bytes: 0, isSpread: hasHashTag(job.key) };
     this.#protection = protection;
+    this.#endRenewal = chunks.fleet.every(RENEW_MS, () => this.#renew());
   }
 
   /** The head of the chunks so far. */
@@ -87,7 +88,7 @@ export class Upload {
 
   /** Makes the chunks outlive a head with this time to live. @throws HengeError OUT_OF_MEMORY if one is missing */
   async seal(ttlMs: number): Promise<void> {
-    clearInterval(this.#renewal);
+    this.#endRenewal();
     await this.#flush();
     const chunkTtlMs = chunkTtlMsOf(ttlMs, this.job);
     const sealing = this.#isGuarded
@@ -99,7 +100,7 @@ export class Upload {
 
   /** Deletes the chunks, unless a head may name them. Never fails. */
   async end(): Promise<void> {
-    clearInterval(this.#renewal);
+    this.#endRenewal();
     if (this.mayHaveHead) return;
     await Promise.allSettled(this.#inFlight.splice(0));
     await this.chunks.deleteAll(this.job, this.#head);

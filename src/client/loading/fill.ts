@@ -12,6 +12,7 @@ import { RequestFlag, type Version } from '../../protocol/index.js';
 import { abortable } from '../base/abort.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
+import { limitAppTime, performance, setTimeout } from '../base/timers.js';
 import type { Lease } from '../calls/answer.js';
 import type { Tagging } from '../codec/envelope.js';
 import type { Fleet } from '../routing/fleet.js';
@@ -169,7 +170,7 @@ export class Fill<T = unknown> {
     this.stamp = Number.POSITIVE_INFINITY;
     // The loaders that hold all turns may wait for another process, whose loaders in turn wait for this lease.
     const keepLease = (): void => this.#tell(turns.isStuck(this.load) ? RequestFlag.GIVE_BACK : RequestFlag.RENEW);
-    const renewal = setInterval(keepLease, LEASE_RENEW_MS).unref();
+    const endRenewal = this.base.fleet.every(LEASE_RENEW_MS, keepLease);
     const { load, options, scope } = this.task;
     const tags = new LoadTags(this.base.tags, scope, options.tags, load);
     try {
@@ -186,7 +187,7 @@ export class Fill<T = unknown> {
       this.#isLeaseOver = await this.#store(value, tags.tagging);
       return { value, tagging: tags.tagging, isLoaded: true };
     } finally {
-      clearInterval(renewal);
+      endRenewal();
     }
   }
 
@@ -252,9 +253,9 @@ export const pause = (ms: number, keepsProcess = true): Promise<void> =>
 
 /** Runs the loader with a deadline. When it passes, the loader's signal fires and the callers get an error. */
 async function inTime<T>(load: () => T | Promise<T>, deadlineMs: number, controller: AbortController): Promise<T> {
-  let timer: NodeJS.Timeout | undefined;
+  let cancel: (() => void) | undefined;
   const tooLate = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => {
+    cancel = limitAppTime(() => {
       const error = new HengeError('LOAD_DEADLINE', `the loader did not end within ${deadlineMs} ms`);
       reject(error);
       controller.abort(error);
@@ -263,6 +264,6 @@ async function inTime<T>(load: () => T | Promise<T>, deadlineMs: number, control
   try {
     return await Promise.race([load(), tooLate]);
   } finally {
-    clearTimeout(timer);
+    cancel?.();
   }
 }

@@ -22,6 +22,7 @@ import { isUtf8 } from 'node:buffer';
 import { abortable, abortError } from '../base/abort.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
+import { performance } from '../base/timers.js';
 import type { Lease } from '../calls/answer.js';
 import { readFlags } from '../calls/options.js';
 import type { Freshness } from '../codec/codec.js';

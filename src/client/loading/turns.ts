@@ -9,6 +9,7 @@
  */
 
 import { HengeError } from '../base/errors.js';
+import { clearTimeout, setTimeout } from '../base/timers.js';
 
 /** Most top-level loads that wait for a turn. Nested loads have no limit but the deadlines of their waiters. */
 const QUEUED_MAX = 10_000;

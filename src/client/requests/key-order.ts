@@ -7,6 +7,7 @@
  */
 
 import type { Key } from '../base/key.js';
+import { clearTimeout, performance, setTimeout } from '../base/timers.js';
 
 /** A request that waits. */
 export interface Waiter {
@@ -69,7 +70,7 @@ function waitAtMost(limitMs: number, ended: Promise<unknown>): Promise<number> |
   if (limitMs === Number.POSITIVE_INFINITY) return ended.then(() => 0);
   const startedAt = performance.now();
   return new Promise((resolve) => {
-    const timer = setTimeout(resolve, limitMs, limitMs);
+    const timer = setTimeout(() => resolve(limitMs), limitMs);
     void ended.then(() => {
       clearTimeout(timer);
       resolve(Math.min(limitMs, Math.floor(performance.now() - startedAt)));

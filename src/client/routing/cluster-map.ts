@@ -11,6 +11,7 @@
 import { Opcode, type ResponseFrame, readResponse } from '../../protocol/index.js';
 import { NO_NODE, type Slot, slotOf } from '../../ring/index.js';
 import { closedError, HengeError } from '../base/errors.js';
+import { setTimeout } from '../base/timers.js';
 import { unreachableError } from '../calls/answer.js';
 import { type Call, rawDraft } from '../calls/call.js';
 import type { Quota } from '../calls/copy-read.js';

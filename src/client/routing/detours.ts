@@ -10,6 +10,7 @@
 
 import { Hint, type ResponseFrame } from '../../protocol/index.js';
 import { type Slot, slotOf } from '../../ring/index.js';
+import { setTimeout } from '../base/timers.js';
 import { answerWith, copyAnswerOf, epochOf } from '../calls/answer.js';
 import { type Call, ReadFlag } from '../calls/call.js';
 import { CopyRead, type Quota } from '../calls/copy-read.js';

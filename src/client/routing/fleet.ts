@@ -9,9 +9,10 @@
 
 import { Opcode, RequestFlag, Status } from '../../protocol/index.js';
 import { SLOTS, slotOf } from '../../ring/index.js';
-import { rejectLater, SteadyClock, turns } from '../base/clock.js';
+import { rejectLater, SteadyClock } from '../base/clock.js';
 import { closedError, HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
+import { clearInterval, clearTimeout, setInterval, setTimeout, turns } from '../base/timers.js';
 import { deadlineError, errorOf, unsentError } from '../calls/answer.js';
 import { Call, Chunk, type Draft, ReadFlag, type Reject, type Resolve } from '../calls/call.js';
 import { HeldCalls } from '../calls/held.js';
@@ -408,6 +409,12 @@ export class Fleet {
   async #pause(delayMs: number, from: Failed | undefined): Promise<void> {
     if (from?.epoch !== undefined) await this.#map.learn(from.epoch, from.link);
     if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
+  }
+
+  /** Repeats upkeep by the time of the nodes, without keeping the process alive. Returns a function that ends it. */
+  every(ms: number, run: () => void): () => void {
+    const timer = setInterval(run, ms).unref();
+    return () => clearInterval(timer);
   }
 
   #sweepSoon(): void {

@@ -4,6 +4,7 @@
  */
 
 import { Opcode, type ResponseFrame } from '../../protocol/index.js';
+import { performance } from '../base/timers.js';
 import { rawDraft } from '../calls/call.js';
 import type { Fleet } from './fleet.js';
 

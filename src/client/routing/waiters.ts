@@ -1,6 +1,7 @@
 /** Callers that wait, each within its own deadline, until the topology meets their condition. */
 
 import { steadyTimeout } from '../base/clock.js';
+import { clearTimeout } from '../base/timers.js';
 
 export class Waiters {
   readonly #waiting = new Set<(isLate: boolean) => void>();

@@ -13,7 +13,8 @@
 
 import { byteList, Limit, Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { closedError, HengeError } from '../base/errors.js';
-import { type Moment, momentAt } from '../base/moment.js';
+import { appNow, type Moment, momentAt } from '../base/moment.js';
+import { clearInterval, setInterval } from '../base/timers.js';
 import { rawDraft } from '../calls/call.js';
 import type { NodeLink } from '../connection/link.js';
 
@@ -165,7 +166,7 @@ export class Watches implements Watchable {
 
   async #confirm(link: NodeLink, standing: Standing): Promise<void> {
     const list = this.#lists;
-    const askedAt = momentAt(performance.now());
+    const askedAt = momentAt(appNow());
     standing.isAsked = true;
     try {
       const draft = rawDraft(Opcode.WATCH, ANSWER_MS_MAX, this.#list);

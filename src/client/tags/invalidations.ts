@@ -7,6 +7,7 @@
  */
 
 import { HengeError } from '../base/errors.js';
+import { setTimeout } from '../base/timers.js';
 import { ReadFlag } from '../calls/call.js';
 import type { AckLevel } from '../calls/options.js';
 import { type MarkerStore, msLeft } from './marker-store.js';
@@ -57,7 +58,7 @@ export class Invalidations {
   readonly #open = new Map<string, { dead: number; stale: number }>();
   /** By marker key. */
   readonly #debts = new Map<string, Debt>();
-  #timer: NodeJS.Timeout | undefined;
+  #endTimer: (() => void) | undefined;
   #isClosed = false;
 
   constructor(
@@ -104,7 +105,7 @@ export class Invalidations {
 
   close(): void {
     this.#isClosed = true;
-    clearTimeout(this.#timer);
+    this.#endTimer?.();
   }
 
   #note({ scope, tags, staleMs }: Job, step: number): void {
@@ -193,12 +194,13 @@ export class Invalidations {
   }
 
   #repeatSoon(): void {
-    if (this.#timer !== undefined || this.#isClosed || this.#debts.size === 0) return;
-    this.#timer = setTimeout(async () => {
+    if (this.#endTimer !== undefined || this.#isClosed || this.#debts.size === 0) return;
+    this.#endTimer = this.store.fleet.every(REPEAT_MS, async () => {
+      this.#endTimer?.();
       await this.#repeat();
-      this.#timer = undefined;
+      this.#endTimer = undefined;
       this.#repeatSoon();
-    }, REPEAT_MS).unref();
+    });
   }
 
   /** A repeated invalidation ends the values at once, even if the call only made them stale. */

@@ -3,6 +3,7 @@
 import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
+import { setTimeout } from '../base/timers.js';
 import type { Entry, Kept, Lease } from '../calls/answer.js';
 import { AnswerKind, copyOfDraft, Draft } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';

@@ -1,7 +1,7 @@
 /** The tags of one client: judges values by their markers, takes stamps, and invalidates. */
 
-import { turns } from '../base/clock.js';
 import type { HengeError } from '../base/errors.js';
+import { turns } from '../base/timers.js';
 import { type Call, ReadFlag } from '../calls/call.js';
 import type { Near } from '../near/near.js';
 import type { Fleet } from '../routing/fleet.js';

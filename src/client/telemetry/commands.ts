@@ -1,6 +1,7 @@
 /** Calls as subscribers of the channel `henge:command` see them. Metrics and OpenTelemetry are such subscribers. */
 
 import { HengeError } from '../base/errors.js';
+import { appNow } from '../base/moment.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { type CommandContext, commandChannel } from '../keyspace/tracing.js';
 
@@ -14,7 +15,7 @@ export interface HengeCommand extends CommandContext {
 export function watchCommands(ended: (call: HengeCommand, seconds: number) => void): () => void {
   const listener = (message: unknown): void => {
     const call = message as HengeCommand;
-    ended(call, (performance.now() - call.startedAt) / 1_000);
+    ended(call, (appNow() - call.startedAt) / 1_000);
   };
   commandChannel.asyncEnd.subscribe(listener);
   return () => commandChannel.asyncEnd.unsubscribe(listener);

@@ -25,6 +25,8 @@ const TOPOLOGY: Topology = {
 };
 /** A write that failed in one of these ways may have been applied. */
 const UNCERTAIN: ReadonlySet<HengeErrorCode> = new Set(['DEADLINE', 'CONNECTION_LOST', 'NOT_ENOUGH_REPLICAS']);
+/** Repetitions within one jump of fake time. Without a limit, a test's `runAllTimers()` would never end. */
+const BURST_MAX = 500;
 
 export class MemoryFleet extends Fleet {
   readonly #watches = new MemoryWatches();
@@ -109,6 +111,27 @@ export class MemoryFleet extends Fleet {
     this.#check(false);
     if (nodeName !== NAME) throw new HengeError('UNREACHABLE', `there is no node '${nodeName}' with an address`);
     return this.issue(draft);
+  }
+
+  /** This node lives by the app's `Date`, so its upkeep follows the app's timers. */
+  override every(ms: number, run: () => void): () => void {
+    const { setInterval: set, clearInterval: clear } = globalThis;
+    let burst = 0;
+    let isEnded = false;
+    const endBurst = (): void => {
+      if (burst >= BURST_MAX && !isEnded) timer = set(step, ms).unref();
+      burst = 0;
+    };
+    const step = (): void => {
+      if (burst++ === 0) void Promise.resolve().then(endBurst);
+      if (burst >= BURST_MAX) clear(timer);
+      run();
+    };
+    let timer = set(step, ms).unref();
+    return () => {
+      isEnded = true;
+      clear(timer);
+    };
   }
 
   override close(): void {

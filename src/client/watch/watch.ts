@@ -4,6 +4,7 @@ import { isUtf8 } from 'node:buffer';
 import { EventKind } from '../../protocol/index.js';
 import type { HengeError } from '../base/errors.js';
 import { isHidden } from '../base/reserved.js';
+import { clearInterval, setInterval } from '../base/timers.js';
 import { type Watchable, type Watcher, warnOfBlocked } from '../routing/watches.js';
 
 /**

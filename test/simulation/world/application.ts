@@ -1,11 +1,11 @@
 /**
  * The process of an application that uses the client. Its event loop runs on the world's schedule: the client's code
- * uses Node's global timers, which are replaced while a world runs, and its promises go on before the next event.
+ * is given the global timers, which are replaced while a world runs, and its promises go on before the next event.
  *
  * The process may stand still, as in a long garbage collection. Its timers and whatever arrives for it then wait. When
  * it goes on, due timers come first, as in Node.
  */
-import { turns } from '../../../src/client/base/clock.js';
+import { takeTimeFrom, turns } from '../../../src/client/base/timers.js';
 import type { Event, Schedule } from './schedule.js';
 
 type Callback = (...values: unknown[]) => void;
@@ -84,7 +84,9 @@ export function replaceTimers(schedule: Schedule): () => void {
     clearInterval: clear,
   });
   turns.setImmediate = globalThis.setImmediate;
+  takeTimeFrom(globalThis);
   return () => {
+    takeTimeFrom();
     Object.assign(globalThis, real);
     turns.setImmediate = globalThis.setImmediate;
     for (const { clock, now } of clocks) clock.now = now;

@@ -1,6 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { SteadyClock } from '../../../src/client/base/clock.js';
+import { performance } from '../../../src/client/base/timers.js';
 import { Draft } from '../../../src/client/calls/call.js';
 import { Pipeline } from '../../../src/client/connection/pipeline.js';
 import { Opcode } from '../../../src/protocol/index.js';
