@@ -51,6 +51,11 @@ test.for(PLAIN_RELEASES)("today's client uses tags on nodes of $name, whose HTTP
   await using cluster = await MixedCluster.start(release, 'ab', { hasUsers: false });
   await using writer = await cluster.connect(TODAY);
   await using reader = await cluster.connect(TODAY);
+  await writer.getOrSet('first', ({ addTags }) => {
+    addTags('b');
+    return 0;
+  });
+  expect(await reader.getEntry('first')).toMatchObject({ value: 0, tags: ['b'] });
   await writer.set('dead', 1, { tags: ['a', 'b'] });
   await writer.getOrSet('stale', () => 2, { tags: ['c'] });
   await writer.set('kept', 3, { tags: ['a'] });
@@ -58,6 +63,7 @@ test.for(PLAIN_RELEASES)("today's client uses tags on nodes of $name, whose HTTP
   await writer.invalidateTags('b');
   await writer.invalidateTags('c', { staleFor: '1h' });
   expect(await reader.getMany(['dead', 'stale', 'kept'])).toEqual([undefined, undefined, 3]);
+  expect(await reader.has('first')).toBe(false);
   expect(await reader.getEntry('stale', { stale: true })).toMatchObject({ value: 2, isStale: true });
   const response = await fetch(`http://${cluster.node('a').http}/v1/cache/dead`);
   expect([response.status, await response.text()]).toEqual([500, expect.stringContaining('CORRUPT_VALUE')]);

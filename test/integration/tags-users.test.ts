@@ -1,6 +1,6 @@
 /** Tags and users: tenants with prefixes use tags without reaching each other's, and read-only users judge them. */
 import { beforeAll, expect, test } from 'vitest';
-import { Henge } from '../../src/client/index.js';
+import { Henge, type Loader } from '../../src/client/index.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 
@@ -48,6 +48,20 @@ test('a tenant is refused the tags of other namespaces, and keeps working', asyn
   await expect(bob.set('bob:key', 1, { tags: ['guarded'] })).rejects.toMatchObject(REFUSED);
   await bob.namespace('bob').set('key', 2, { tags: ['guarded'] });
   expect([await ada.get('ada:guarded'), await bob.get('bob:key')]).toEqual([1, 2]);
+});
+
+test('a tenant who may not read the clock caches values without tags, and is told of those with tags', async () => {
+  await using bob = await as('bob');
+  const unstored: unknown[] = [];
+  bob.on('unstored', (key, { message }) => unstored.push([key, message]));
+  const load: Loader<number> = ({ addTags }) => {
+    addTags('users');
+    return 2;
+  };
+  expect(await bob.getOrSet('bob:plain', () => 1, { onCacheError: 'throw' })).toBe(1);
+  expect(await bob.getOrSet('bob:tagged', load)).toBe(2);
+  expect(await bob.getMany(['bob:plain', 'bob:tagged'])).toEqual([1, undefined]);
+  expect(unstored).toEqual([['bob:tagged', expect.stringContaining('on a namespace')]]);
 });
 
 test('a read-only user reads tagged values until they are invalidated, and cannot invalidate', async () => {

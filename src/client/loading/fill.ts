@@ -74,6 +74,8 @@ export interface Filled {
   readonly tagging?: Tagging | undefined;
   /** The value is from this fill's loader, not from the cache. */
   readonly isLoaded?: boolean;
+  /** The loader added tags, and the cache could give no stamp. The value was not stored. */
+  readonly stampError?: unknown;
 }
 
 export class Fill<T = unknown> {
@@ -170,11 +172,14 @@ export class Fill<T = unknown> {
     this.stamp = Number.POSITIVE_INFINITY;
     // The loaders that hold all turns may wait for another process, whose loaders in turn wait for this lease.
     const keepLease = (): void => this.#tell(turns.isStuck(this.load) ? RequestFlag.GIVE_BACK : RequestFlag.RENEW);
-    const endRenewal = this.base.fleet.every(LEASE_RENEW_MS, keepLease);
-    const { load, options, scope } = this.task;
-    const tags = new LoadTags(this.base.tags, scope, options.tags, load);
+    const { key, load, options, scope } = this.task;
+    const tags = new LoadTags(this.base.tags, scope, options.tags);
+    const endRenewal = this.base.fleet.every(LEASE_RENEW_MS, () => {
+      keepLease();
+      tags.renew(this.#deadlineAt);
+    });
     try {
-      if (tags.isExpected && this.#lease.condition !== undefined) {
+      if (this.#lease.condition !== undefined) {
         const failed = await tags.stamp(this.#deadlineAt).catch((cacheError: unknown) => ({ cacheError }));
         if (failed) return failed;
       }
@@ -184,8 +189,12 @@ export class Fill<T = unknown> {
         this.stamp = ++stamps.last;
         return inTime(() => load({ signal, addTags: tags.add }), loadDeadlineMsOf(options, settings), this.controller);
       });
-      this.#isLeaseOver = await this.#store(value, tags.tagging);
-      return { value, tagging: tags.tagging, isLoaded: true };
+      const ending = tags.end(this.#deadlineAt);
+      const { tagging, error } = (ending && (await ending)) ?? {};
+      if (error === undefined) this.#isLeaseOver = await this.#store(value, tagging);
+      else if (!(error instanceof HengeError)) throw error;
+      else if (value !== undefined) this.base.unstored(key, error);
+      return { value, tagging, isLoaded: true, stampError: error };
     } finally {
       endRenewal();
     }

@@ -122,6 +122,7 @@ export class Flights {
   /** Like `forget`, for the keys that begin with the prefix. */
   forgetAll(prefix: Key): void {
     this.#base.reads.forget();
+    this.#base.tags.loadStamps.forget();
     this.#clearedAt = performance.now();
     const start = idOf(prefix);
     for (const map of [this.#leased, this.#unleased, this.#lastValues]) {
@@ -219,6 +220,7 @@ export class Flights {
       waiter?.stopWaitingFor(fill.load);
     }
     if ('cacheError' in outcome) return this.#withoutCache(task, outcome.cacheError, fallback);
+    if (onCacheError === 'throw' && outcome.stampError !== undefined) throw outcome.stampError;
     if (onCacheError === 'stale' && flight.isLatest) this.#remember(task.id, outcome);
     const isTagged = outcome.tagging !== undefined || task.options.tags !== undefined;
     const isNewEnough = outcome.isLoaded === true && fill.stamp > task.stamp;

@@ -22,7 +22,7 @@ import type { TagOptions } from '../tags/options.js';
  */
 export type Loader<T> = (context: {
   readonly signal: AbortSignal;
-  /** Adds tags to the value. A loader that hands this function on without naming it needs the option `tags`. */
+  /** Adds tags to the value, at any time until the loader returns. A later call has no effect, and emits a warning. */
   readonly addTags: (...tags: (string | readonly string[])[]) => void;
 }) => T | Promise<T>;
 

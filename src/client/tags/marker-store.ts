@@ -5,7 +5,7 @@ import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { setTimeout } from '../base/timers.js';
 import type { Entry, Kept, Lease } from '../calls/answer.js';
-import { AnswerKind, copyOfDraft, Draft } from '../calls/call.js';
+import { AnswerKind, copyOfDraft, Draft, type Found } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
 import { type AckLevel, ackFlags, type StoreOptions } from '../calls/options.js';
 import type { Near } from '../near/near.js';
@@ -54,6 +54,12 @@ export class MarkerStore {
 
   entry(key: string, level: number, deadlineAt: number): Promise<Entry<unknown> | undefined> {
     return this.#send(this.#begin(Opcode.GET, key, level | RequestFlag.WANT_META, AnswerKind.ENTRY), deadlineAt);
+  }
+
+  /** The item as its leader has it, or the fill lease of a missing one. */
+  leased(key: string, deadlineAt: number): Promise<Found | Lease> {
+    const flags = RequestFlag.LEASE | RequestFlag.WANT_META;
+    return this.#send(this.#begin(Opcode.GET, key, flags, AnswerKind.FOUND_BYTES), deadlineAt);
   }
 
   /** Resolves to the new version; to undefined if a condition did not hold. */

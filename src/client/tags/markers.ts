@@ -12,6 +12,7 @@ import { slotOf } from '../../ring/index.js';
 import { HengeError } from '../base/errors.js';
 import { reservedKey } from '../base/reserved.js';
 import { ReadFlag } from '../calls/call.js';
+import type { AckLevel, StoreOptions } from '../calls/options.js';
 import { MOMENT_LENGTH } from '../codec/envelope.js';
 import type { MarkerStore } from './marker-store.js';
 import { NEVER } from './options.js';
@@ -21,6 +22,9 @@ export interface Marker {
   readonly dead: string;
   readonly stale: string;
 }
+
+/** The clock's version, or the token of its fill lease if it is missing. A user who may only read gets no token. */
+export type ClockReading = { readonly moment: string } | { readonly token: Version | undefined };
 
 /** Later than every moment. */
 export const ALWAYS = 'g';
@@ -63,6 +67,29 @@ export class Markers {
   /** The moment now, or an earlier one. */
   now(scope: string, deadlineAt: number): Promise<string> {
     return this.#clock(scope, false, deadlineAt).catch((error) => Promise.reject(explained(error)));
+  }
+
+  /** Reads the clock, and creates none. */
+  async read(scope: string, deadlineAt: number): Promise<ClockReading> {
+    const found = await this.store.leased(clockKey(scope), deadlineAt);
+    if ('bytes' in found) return { moment: found.version ?? NEVER };
+    return { token: found.condition && 'ifVersion' in found.condition ? found.condition.ifVersion : undefined };
+  }
+
+  /**
+   * A moment that is earlier than all invalidations since the reading. Every invalidation writes the clock, which voids
+   * the token even if that clock is lost again. So a clock that was created with the token is such a moment. It holds
+   * the token as its value, for the other loads that have the same one.
+   */
+  async since(scope: string, reading: ClockReading, deadlineAt: number): Promise<string> {
+    if ('moment' in reading) return reading.moment;
+    const { token } = reading;
+    if (token === undefined) return NEVER;
+    const key = clockKey(scope);
+    const created = await this.store.set(key, token, { ifVersion: token, ttl: CLOCK_TTL_MS }, deadlineAt);
+    if (created !== undefined) return created;
+    const clock = await this.store.entry(key, ReadFlag.PRIMARY, deadlineAt);
+    return clock?.value === token ? clock.version : NEVER;
   }
 
   /** The marker of a tag for which a read found none. */
@@ -132,13 +159,24 @@ export class Markers {
       if (entry !== undefined) return entry.version;
       const ack = level === ReadFlag.QUORUM ? 'quorum' : 'one';
       try {
-        const version = await this.store.set(key, '', { ifAbsent: true, ttl: CLOCK_TTL_MS, ack }, deadlineAt);
+        const version = await this.#create(scope, ack, deadlineAt);
         if (version !== undefined) return version;
       } catch (error) {
         if (!(error instanceof HengeError) || error.code !== 'REFUSED') throw error;
         return isSure ? ALWAYS : NEVER;
       }
     }
+  }
+
+  /** Uses the token if it can, since running loads may hold it (`since`). Undefined: the clock exists. */
+  async #create(scope: string, ack: AckLevel, deadlineAt: number): Promise<Version | undefined> {
+    const reading = await this.read(scope, deadlineAt);
+    if ('moment' in reading) return undefined;
+    const { token } = reading;
+    const write = (text: string, condition: StoreOptions): Promise<Version | undefined> =>
+      this.store.set(clockKey(scope), text, { ...condition, ttl: CLOCK_TTL_MS, ack }, deadlineAt);
+    const version = token === undefined ? undefined : await write(token, { ifVersion: token });
+    return version ?? write('', { ifAbsent: true });
   }
 
   #level(isSure: boolean): number {

@@ -6,8 +6,9 @@ import { type Call, ReadFlag } from '../calls/call.js';
 import type { Near } from '../near/near.js';
 import type { Fleet } from '../routing/fleet.js';
 import { Invalidations } from './invalidations.js';
+import { LoadStamps } from './load-stamps.js';
 import { MarkerStore } from './marker-store.js';
-import { ALWAYS, clockKey, type Marker, Markers, markerOf, tagKey } from './markers.js';
+import { ALWAYS, type ClockReading, clockKey, explained, type Marker, Markers, markerOf, tagKey } from './markers.js';
 import { NEVER } from './options.js';
 
 export type Verdict = 'fresh' | 'stale' | 'dead';
@@ -55,6 +56,7 @@ const DEADLINE_SLACK_MS = 20;
 
 export class Tags {
   readonly invalidations: Invalidations;
+  readonly loadStamps: LoadStamps;
   readonly #store: MarkerStore;
   readonly #markers: Markers;
   /** Reads that began in this tick, by scope and tag. */
@@ -69,6 +71,7 @@ export class Tags {
   ) {
     this.#store = new MarkerStore(fleet, near);
     this.#markers = new Markers(this.#store);
+    this.loadStamps = new LoadStamps(fleet, this.#markers);
     this.invalidations = new Invalidations(this.#store, this.#markers, unconfirmed);
   }
 
@@ -105,6 +108,10 @@ export class Tags {
     return this.#markers.now(scope, deadlineAt);
   }
 
+  since(scope: string, reading: ClockReading, deadlineAt: number): Promise<string> {
+    return this.#markers.since(scope, reading, deadlineAt).catch((error) => Promise.reject(explained(error)));
+  }
+
   /** The moment now, unless the scope has no clock. */
   async peek(scope: string, deadlineAt: number): Promise<string | undefined> {
     return (await this.#store.entry(clockKey(scope), ReadFlag.PRIMARY, deadlineAt))?.version;
@@ -134,7 +141,7 @@ export class Tags {
   /** Also ends the values of writes that were called before, and still wait for their moment. */
   invalidate(scope: string, tags: readonly string[], staleMs: number, deadlineAt: number): Promise<void> {
     const before = this.#stamping.size > 0 ? Promise.allSettled(this.#stamping) : undefined;
-    return this.invalidations.run({ scope, tags, staleMs }, before, deadlineAt);
+    return this.invalidations.run({ scope, tags, staleMs }, before, deadlineAt).finally(() => this.loadStamps.forget());
   }
 
   /** Joins a read that has not left this process. An earlier one might miss an invalidation that has ended since. */

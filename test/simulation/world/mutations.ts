@@ -59,6 +59,7 @@ export const MUTATIONS = {
   forgottenClearsIgnored: 'rule 46: a node keeps its items although it missed clears that the others have forgotten',
   missingIsValid: 'tags: a missing marker means that the tag was never invalidated',
   stampAfterLoad: 'tags: the stamp of a value is taken after its load',
+  clockUnproven: 'tags: a load creates a missing clock although an invalidation has voided its token',
   groupKept: "tags: an invalidation leaves the group's marker, from which the tag's is refilled",
   blindRefill: 'tags: a refill stores its marker even if an invalidation has deleted the placeholder',
   invalidateAtOne: 'tags: an invalidation is acknowledged by the leaders alone',

@@ -17,7 +17,7 @@ export function mutatedIssue(draft: Draft, mutations: Mutations, issue: () => Pr
   if (mutations.has('markersFromAnyCopy') && isRead) draft.flags = (flags & ~RequestFlag.LEVEL_MASK) | ReadFlag.NEAREST;
   const isReplacing = opcode === Opcode.SET && (flags & RequestFlag.IF_VERSION) !== 0;
   const isRefill = isReplacing && String(draft.value).endsWith(NEVER);
-  if (mutations.has('blindRefill') && isRefill) {
+  if (kind === 'clock' ? mutations.has('clockUnproven') && isReplacing : mutations.has('blindRefill') && isRefill) {
     draft.flags &= ~RequestFlag.IF_VERSION;
     draft.extrasBytes -= VERSION_BYTES;
   }

@@ -179,7 +179,9 @@ export class TagWorkload {
   }
 
   #getOrSet(client: SimClient, key: string): Promise<void> {
-    const [tags, added] = [[this.#tagOf(key)], this.#someTags()];
+    // Half of the calls name no tags, so the client learns of them only from the loader.
+    const own = [this.#tagOf(key)];
+    const [tags, added] = this.random.chance(0.5) ? [own, this.#someTags()] : [[], [...own, ...this.#someTags()]];
     const fetch: Reading['fetch'] = async (henge, read) => {
       const value = await henge.getOrSet(
         key,
@@ -189,7 +191,7 @@ export class TagWorkload {
           if (added.length > 0) addTags(added);
           return loaded;
         },
-        { tags, read },
+        { read, ...(tags.length > 0 && { tags }) },
       );
       return { value, mayBeStale: true };
     };

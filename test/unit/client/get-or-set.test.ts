@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { Henge, HengeError } from '../../../src/index.js';
+import { Henge, HengeError, type Loader } from '../../../src/index.js';
 import { Opcode, Status } from '../../../src/protocol/index.js';
 import { PORT, ReferenceServer } from '../../support/client-server.js';
 import { pass, until, useSteadyTime } from '../../support/steady-time.js';
@@ -37,7 +37,42 @@ describe('getOrSet', () => {
     const asked = keys.flatMap((key) => Array.from({ length: 100 }, () => client.getOrSet(key, load)));
     expect(new Set((await Promise.all(asked)).map((value) => value.of))).toEqual(new Set(['stone']));
     expect(load).toHaveBeenCalledTimes(4);
-    expect(server.count(Opcode.GET)).toBe(4);
+    // One read for each key, and one of the tags' clock for all loaders.
+    expect(server.count(Opcode.GET)).toBe(4 + 1);
+  });
+
+  it('stops reading the clock of tags for each miss if no loader adds tags, and never reads it for a hit', async () => {
+    for (let at = 0; at < 16; at++) await client.getOrSet(`early${at}`, () => at);
+    const readsBefore = server.count(Opcode.GET);
+    for (let at = 0; at < 20; at++) await client.getOrSet(`k${at % 10}`, () => at);
+    expect(server.count(Opcode.GET) - readsBefore).toBe(20);
+  });
+
+  it('caches the first value with tags although its loader outlasts the token of the missing clock', async () => {
+    const load = vi.fn<Loader<string>>(async ({ addTags }) => {
+      await pass(12_000);
+      addTags('cities');
+      return 'Lagos';
+    });
+    await client.getOrSet('k', load);
+    expect(await client.get('k')).toBe('Lagos');
+  });
+
+  it('needs the clock of tags only for a value with tags, and runs no loader twice without it', async () => {
+    server.intercept = ({ key }) => (key.includes('henge:clock') ? 'ignore' : 'serve');
+    const unstored: unknown[] = [];
+    client.on('unstored', (key, { code }) => unstored.push([key, code]));
+    const load = vi.fn<Loader<number>>(({ addTags }) => {
+      addTags('cities');
+      return 2;
+    });
+    const [plain] = await Promise.all([client.getOrSet('plain', () => 1, { onCacheError: 'throw' }), pass(300)]);
+    expect([plain, await client.getOrSet('tagged', load)]).toEqual([1, 2]);
+    expect(await client.getMany(['plain', 'tagged'])).toEqual([1, undefined]);
+    expect(unstored).toEqual([['tagged', 'DEADLINE']]);
+    const strict = client.getOrSet('tagged', load, { onCacheError: 'throw' });
+    await Promise.all([expect(strict).rejects.toMatchObject({ code: 'DEADLINE' }), pass(300)]);
+    expect(load).toHaveBeenCalledTimes(2);
   });
 
   it('does not store undefined, and asks again', async () => {
