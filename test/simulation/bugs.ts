@@ -16,7 +16,12 @@ const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
   hastyStop: FORWARDING_WORLDS['whose nodes stop'],
 };
 /** The search for a rare bug begins at the seed that caught it last. If the code changes, it only takes longer. */
-const FIRST_SEED: Partial<Record<Mutation, number>> = { acknowledgeStale: 42, forgetInFlight: 9, refuseMoved: 8 };
+const FIRST_SEED: Partial<Record<Mutation, number>> = {
+  acknowledgeStale: 42,
+  clockUnproven: 23,
+  forgetInFlight: 9,
+  refuseMoved: 8,
+};
 const SEEDS_MAX = 200;
 const PROBLEM_SHOWN = 100;
 
