@@ -185,3 +185,11 @@ describe.each(['a real node', 'a near cache', 'the fake'])('with %s', (kind) => 
     expect(await cache.getEntry('k')).toMatchObject({ tags: ['cities'] });
   });
 });
+
+it('the fake caches the first value with tags after its time was advanced', async () => {
+  await using cache = fakeHenge();
+  for (let at = 0; at < 20; at++) await cache.getOrSet(`plain${at}`, () => at);
+  cache.advance('1h');
+  await cache.getOrSet('k', counting());
+  expect(await cache.get('k')).toBe(1);
+});

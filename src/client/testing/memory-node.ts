@@ -18,6 +18,7 @@ import {
 } from '../../protocol/index.js';
 import { envelopeBytesOf } from '../codec/envelope.js';
 import { decodeHead, encodeHead } from '../large/head.js';
+import { clockKey } from '../tags/markers.js';
 
 export type Reply = Pick<ResponseFrame, 'status'> & Partial<ResponseFrame>;
 
@@ -83,7 +84,9 @@ export class MemoryNode {
 
   /** Makes all items and leases older, as if this time had passed. */
   age(ms: number): void {
-    for (const item of [...this.items.values(), ...this.#tokens.values()]) {
+    // The client would have renewed the token of a missing clock in that time (tags/load-stamps.ts).
+    const tokens = [...this.#tokens].filter(([id]) => !id.endsWith(clockKey(''))).map(([, token]) => token);
+    for (const item of [...this.items.values(), ...tokens]) {
       item.expiresAt -= ms;
       if (item.leasedAt !== undefined) item.leasedAt -= ms;
       const at = item.encoding === Encoding.TAGGED ? envelopeBytesOf(item.value) : 0;
