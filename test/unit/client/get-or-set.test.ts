@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Henge, HengeError, type Loader } from '../../../src/index.js';
-import { Opcode, Status } from '../../../src/protocol/index.js';
+import { Opcode, RequestFlag, Status } from '../../../src/protocol/index.js';
 import { PORT, ReferenceServer } from '../../support/client-server.js';
 import { pass, until, useSteadyTime } from '../../support/steady-time.js';
 
@@ -48,9 +48,14 @@ describe('getOrSet', () => {
     expect(server.count(Opcode.GET) - readsBefore).toBe(20);
   });
 
-  it('caches the first value with tags although its loader outlasts the token of the missing clock', async () => {
+  it('renews the token of a missing clock while a loader runs, and caches its value with tags', async () => {
+    let leases = 0;
+    server.intercept = ({ key, flags }) => {
+      if (key.includes('henge:clock') && (flags & RequestFlag.LEASE) !== 0) leases++;
+      return 'serve';
+    };
     const load = vi.fn<Loader<string>>(async ({ addTags }) => {
-      await pass(12_000);
+      await until(() => leases === 2);
       addTags('cities');
       return 'Lagos';
     });
