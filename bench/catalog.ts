@@ -30,6 +30,7 @@ import type { Choices } from './run.js';
 import { scaleSuite } from './scale.js';
 import { strainSuite } from './strain.js';
 import type { Suite } from './suite.js';
+import { textSuite } from './text.js';
 import { tlsSuite } from './tls.js';
 import { valuesSuite } from './values.js';
 
@@ -47,6 +48,7 @@ const FEATURES = [nearSuite, loadsSuite, stampedeSuite, tagsSuite, hotKeysSuite]
 const TOPICS: Readonly<Record<string, readonly SuiteGroup[]>> = {
   'The client': [
     merged('client', "strings, objects and large text, against the peers' clients", clientSuite, valuesSuite),
+    alone(textSuite),
     merged('features', 'what each feature costs and saves', ...FEATURES),
   ],
   'One node': [
@@ -76,7 +78,7 @@ export const SUITE_NAMES: readonly string[] = [...new Set([...ENTRIES, ...PARTS]
 const PEERS_OF = new Map<Suite, readonly Peer[]>([
   [nodeSuite, PEERS],
   ...[clientSuite, memorySuite, hitsSuite].map((part) => [part, ['redis', 'memcached']] as const),
-  ...[valuesSuite, redisSuite, tlsSuite, expressSuite, outageSuite, rebalanceSuite].map(
+  ...[valuesSuite, textSuite, redisSuite, tlsSuite, expressSuite, outageSuite, rebalanceSuite].map(
     (part) => [part, ['redis']] as const,
   ),
 ]);

@@ -20,6 +20,9 @@ const GOALS: ReadonlyMap<string, Goal> = new Map([
   ['values.dictionary', ratioAtLeast(1)],
   ['values.rows500', ratioAtLeast(3)],
   ['values.text', ratioAtLeast(2)],
+  ...['ascii', 'german', 'japanese', 'emoji', 'article', 'largeAscii', 'largeGerman', 'largeJapanese'].map(
+    (text): [string, Goal] => [`text.${text}.read`, ratioAtLeast(2)],
+  ),
   ['node.depth1', ratioAtLeast(1.3)],
   ['node.depth4', ratioAtLeast(1.8)],
   ['node.depth32', ratioAtLeast(3)],

@@ -37,29 +37,41 @@ interface Side {
 export const valuesSuite: Suite = {
   name: 'values',
   summary: 'one Node client process with rows, API responses and large text, against clients of Redis with JSON',
-  async run(context) {
-    const cases = chosen(context, CASES);
-    const sides = await startSides(context, cases);
-    const [rounds, warmUpMs, durationMs] = context.isQuick ? [2, 200, 300] : [5, 500, 1_500];
-    await alternate(sides, rounds, async ({ driver, seed, speeds }, round) => {
-      const results = await runValueRound({ driver, seed, cases, timing: { warmUpMs, durationMs } });
-      if (results.some(({ misses }) => misses > 0)) throw new Error(`${driver} missed keys that had been set`);
-      speeds.push(results.map(({ operationsPerSecond }) => operationsPerSecond));
-      const costs = results.map((result, at) => `${cases[at]?.name} ${result.cpuMicrosecondsPerOperation.toFixed(1)}`);
-      context.note(`round ${round + 1}, ${driver}, us of CPU an operation: ${costs.join(', ')}`);
-    });
-    return cases.map(({ name }, at) => compare(`values.${name}`, sides, at));
-  },
+  run: (context) => compareValues(context, { suite: 'values', cases: chosen(context, CASES), peers: PEERS }),
 };
 
+interface Comparison {
+  readonly suite: string;
+  readonly cases: readonly ValueCase[];
+  readonly peers: readonly DriverName[];
+}
+
+/** Calls a second in each case, against the fastest of the peers. */
+export async function compareValues(context: Context, { suite, cases, peers }: Comparison): Promise<Measurement[]> {
+  const sides = await startSides(context, cases, peers);
+  const [rounds, warmUpMs, durationMs] = context.isQuick ? [2, 200, 300] : [5, 500, 1_500];
+  await alternate(sides, rounds, async ({ driver, seed, speeds }, round) => {
+    const results = await runValueRound({ driver, seed, cases, timing: { warmUpMs, durationMs } });
+    if (results.some(({ misses }) => misses > 0)) throw new Error(`${driver} missed keys that had been set`);
+    speeds.push(results.map(({ operationsPerSecond }) => operationsPerSecond));
+    const costs = results.map((result, at) => `${cases[at]?.name} ${result.cpuMicrosecondsPerOperation.toFixed(1)}`);
+    context.note(`round ${round + 1}, ${driver}, us of CPU an operation: ${costs.join(', ')}`);
+  });
+  return cases.map(({ name }, at) => compare(`${suite}.${name}`, sides, at));
+}
+
 /** Starts and fills the servers. Henge's side is the first. */
-async function startSides(context: Context, cases: readonly ValueCase[]): Promise<Side[]> {
+async function startSides(
+  context: Context,
+  cases: readonly ValueCase[],
+  peers: readonly DriverName[],
+): Promise<Side[]> {
   const sides: Side[] = [];
   const distinct = cases.filter(({ value }, at) => cases.findIndex((other) => other.value === value) === at);
   for (const name of await installed(context, ['henge', 'redis-server'])) {
     const seed = `127.0.0.1:${(await start(context, name, { core: CORES.server })).port}`;
-    const drivers = name === 'henge' ? ([name] as const) : PEERS;
-    await runValueRound({ driver: drivers[0], seed, cases: distinct });
+    const drivers = name === 'henge' ? ([name] as const) : peers;
+    await runValueRound({ driver: name === 'henge' ? name : 'node-redis', seed, cases: distinct });
     sides.push(...drivers.map((driver) => ({ driver, seed, speeds: [] })));
   }
   context.note(`Node ${process.version}, redis-server ${versionOf('redis-server') ?? 'missing'}`);

@@ -1,6 +1,7 @@
 /**
- * One client's round of the suite `values`, in its own process: `node value-round.js JOB`, with the job and the results
- * in JSON. The cases run one after the other, so the client's code sees values of several shapes, as it does in an app.
+ * One client's round of the suites `values` and `text`, in its own process: `node value-round.js JOB`, with the job and
+ * the results in JSON. The cases run one after the other, so the client's code sees values of several shapes, as it
+ * does in an app.
  */
 
 import { Henge } from '../../src/index.js';
@@ -16,6 +17,10 @@ export interface ValueCase {
   readonly inFlight: number;
   /** Henge reads by getOrSet. Other clients have only `get`. */
   readonly isGetOrSet?: boolean;
+  /** Share of the calls that are sets; 0.1 by default. */
+  readonly setShare?: number;
+  /** Each value that was read is also encoded, as for an HTTP response. */
+  readonly isSent?: boolean;
 }
 
 export interface ValueRound {
@@ -27,7 +32,7 @@ export interface ValueRound {
 }
 
 interface Cache {
-  get(key: string, test: ValueCase): Promise<unknown>;
+  get(key: string, reading: { readonly isGetOrSet?: boolean; readonly isText: boolean }): Promise<unknown>;
   set(key: string, value: unknown): Promise<unknown>;
   close(): Promise<void>;
 }
@@ -52,7 +57,7 @@ async function openHenge(seed: string): Promise<Cache> {
 function withJson(driver: Driver): Cache {
   const parse = (json: string | undefined): unknown => json && JSON.parse(json);
   return {
-    get: (key, { value }) => (value === 'text' ? driver.get(key) : driver.get(key).then(parse)),
+    get: (key, { isText }) => (isText ? driver.get(key) : driver.get(key).then(parse)),
     set: (key, value) => driver.set(key, typeof value === 'string' ? value : JSON.stringify(value)),
     close: () => driver.close(),
   };
@@ -67,16 +72,28 @@ async function fill(cache: Cache, test: ValueCase): Promise<void> {
 function measure(cache: Cache, test: ValueCase, timing: NonNullable<ValueRound['timing']>): Promise<ClosedResult> {
   const keys = keysOf(test);
   const values = Array.from({ length: WRITTEN_KEYS }, (_, index) => VALUES[test.value](index));
+  const reading = { ...test, isText: typeof values[0] === 'string' };
+  const get = (key: string) => cache.get(key, reading) as Promise<string | undefined>;
   let written = 0;
   const driver: Driver = {
-    get: (key) => cache.get(key, test) as Promise<string | undefined>,
+    get: test.isSent ? (key) => get(key).then(send) : get,
     set: () => {
       written = (written + 1) % WRITTEN_KEYS;
       return cache.set(keys[written] as string, values[written]);
     },
     close: () => cache.close(),
   };
-  return runClosed(driver, { ...timing, inFlight: test.inFlight, keys: test.keys, seed: 1 }, keys);
+  return runClosed(driver, { ...timing, ...test, seed: 1 }, keys);
+}
+
+/** Holds the largest value. */
+const response = Buffer.allocUnsafeSlow(2 ** 21);
+
+/** What an HTTP server does with a body: it counts the bytes, and writes them. */
+function send<Value>(value: Value): Value {
+  const body = typeof value === 'string' ? value : JSON.stringify(value ?? null);
+  response.write(body, 0, Buffer.byteLength(body));
+  return value;
 }
 
 await whenMain(import.meta.url, async ({ driver, seed, cases, timing }: ValueRound) => {

@@ -1,6 +1,9 @@
 /** Values like those that apps cache. Each is made from a seed, so that keys hold different content. */
 
+import { TEXTS } from './texts.js';
+
 export const VALUES = {
+  ...TEXTS,
   row: (seed: number) => rowOf(seed),
   rows20: (seed: number) => listOf(20, (index) => rowOf(20 * seed + index)),
   rows500: (seed: number) => listOf(500, (index) => rowOf(500 * seed + index)),
