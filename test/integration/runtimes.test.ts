@@ -16,15 +16,12 @@ import type { ConnectOptions } from '../../src/index.js';
 import { pemOf, TestAuthority } from '../support/certificates.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 import { RELEASES } from '../support/releases/builds.js';
+import { programOf, RUNTIME_ENV, RUNTIME_WORDS } from '../support/runtimes.js';
 
 const run = promisify(execFile);
 const BUILD_TIMEOUT_MS = 180_000;
 const APP_TIMEOUT_MS = 40_000;
 
-const { programOf } = (await import(new URL('../../scripts/setup.mjs', import.meta.url).href)) as {
-  programOf(runtime: string): string;
-};
-const WORDS = { bun: ['--no-install'], deno: ['run', '--no-remote', '--allow-net', '--allow-env', '--allow-read'] };
 const RUNTIMES = (['bun', 'deno'] as const).filter((runtime) => {
   const isThere = existsSync(programOf(runtime));
   if (!isThere) console.warn(`skipped: the client in ${runtime}, which npm run test:slow could not install from npm`);
@@ -39,9 +36,9 @@ const usersFile = join(folder.path, 'users.json');
 const WORKS = { areEqual: true, loaded: 'loaded', error: 'NOT_A_NUMBER', event: 'watched' };
 
 async function appIn(runtime: 'bun' | 'deno' | 'node', options: ConnectOptions): Promise<unknown> {
-  const [program, words] = runtime === 'node' ? [process.execPath, []] : [programOf(runtime), WORDS[runtime]];
-  // No checks for updates, no crash reports, and no files outside the folder.
-  const env = { HOME: folder.path, DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1', BUN_ENABLE_CRASH_REPORTING: '0' };
+  const [program, words] = runtime === 'node' ? [process.execPath, []] : [programOf(runtime), RUNTIME_WORDS[runtime]];
+  // No files outside the folder.
+  const env = { HOME: folder.path, ...RUNTIME_ENV };
   const given = JSON.stringify({ deadlineMs: 10_000, compression: 'deflate', ...options });
   const place = { cwd: folder.path, env, timeout: APP_TIMEOUT_MS };
   return JSON.parse((await run(program, [...words, 'app.mjs', given], place)).stdout);

@@ -15,6 +15,7 @@ import type { Tagging } from './envelope.js';
 import { unmark } from './msgpack/marks.js';
 import { pack } from './msgpack/pack.js';
 import { unpack } from './msgpack/unpack.js';
+import { utf8 } from './text.js';
 
 /** `compact`: with records and bundled strings. `plain`: for readers that know only standard MessagePack. */
 export type MessagePackForm = 'compact' | 'plain';
@@ -76,7 +77,7 @@ export function encodeValue(value: unknown, settings: ValueSettings): Encoded {
   const encoding = kindOf(value, settings);
   if (encoding === Encoding.MSGPACK) return packValue(value, settings);
   if (encoding === Encoding.BYTES) return { encoding, bytes: value as Uint8Array };
-  if (encoding === Encoding.UTF8) return { encoding, bytes: Buffer.from(value as string) };
+  if (encoding === Encoding.UTF8) return { encoding, bytes: utf8.encode(value as string) };
   const bytes = Buffer.allocUnsafe(INTEGER_BYTES);
   bytes.writeBigInt64LE(BigInt(value as number | bigint));
   return { encoding, bytes };
@@ -160,7 +161,7 @@ export const valueIfFresh = ({ value, freshUntil }: Freshness): unknown =>
 export function decodeValue(encoding: number, bytes: Buffer, from: number, to: number, classes?: Classes): unknown {
   switch (encoding) {
     case Encoding.UTF8:
-      return bytes.toString('utf8', from, to);
+      return utf8.decode(bytes, from, to);
     case Encoding.BYTES:
       return copyOf(bytes, from, to);
     case Encoding.INTEGER:

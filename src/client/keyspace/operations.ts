@@ -37,6 +37,7 @@ import {
 } from '../calls/options.js';
 import { encodeValue, kindOf } from '../codec/codec.js';
 import type { Compression } from '../codec/compression.js';
+import { utf8 } from '../codec/text.js';
 import { getStream, type Space, setStream } from '../large/calls.js';
 import type { LargeValues } from '../large/large-values.js';
 import type { ByteSource } from '../large/write-stream.js';
@@ -327,6 +328,8 @@ export class Operations {
     let encoded = value as Draft['value'];
     if (needsBytes || encoding === Encoding.MSGPACK || this.#settings.compression !== undefined) {
       ({ encoding, bytes: encoded } = encodeValue(value, this.#settings));
+    } else if (typeof value === 'string') {
+      encoded = utf8.encodeIfFaster(value) ?? value;
     }
     this.#encoding = encoding;
     this.#encoded = encoded;

@@ -7,6 +7,7 @@
  * Hot path: one buffer is reused for all values.
  */
 
+import { utf8 } from '../text.js';
 import { Extension, RECORD_KEYS_MAX, SHAPES_MAX, Token } from './format.js';
 
 const BUFFER_BYTES_MIN = 8_192;
@@ -188,6 +189,12 @@ export class Writer {
         this.#bytes[this.#advance(1 + length)] = Token.FIXSTR | length;
         return;
       }
+    }
+    const encoded = utf8.encodeIfFaster(text);
+    if (encoded !== undefined) {
+      this.#stringHead(encoded.length);
+      this.#copy(encoded);
+      return;
     }
     const byteLength = Buffer.byteLength(text);
     this.#stringHead(byteLength);
