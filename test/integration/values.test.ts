@@ -1,14 +1,14 @@
 /** Registered classes and compression in the thread pool: the same with a node and with the fake. */
 import { randomBytes } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
+import { inspect, isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type ConnectOptions, Henge } from '../../src/client/index.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import { henge } from '../support/command.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
-import { anyValue, EDGE_VALUES } from '../support/encoded.js';
-import { PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
+import { anyValue, BEYOND_MESSAGEPACK, EDGE_VALUES, standardValue } from '../support/encoded.js';
+import { FIRST_RELEASE, PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 
 class Decimal {
@@ -35,6 +35,9 @@ const classes = {
   Decimal,
   Money: { type: Money, encode: (money: Money) => money.amount, decode: (amount: Decimal) => new Money(amount) },
 } satisfies ConnectOptions['classes'];
+
+const WHOLE = { depth: null, maxArrayLength: null, maxStringLength: null };
+const STACKS = /\n +(at|\.\.\.) .*/g;
 
 /** More than a node takes uncompressed. */
 const large = (word: string): string => `${word} `.repeat(1_000_000);
@@ -182,3 +185,35 @@ describe.for(RELEASES)('the client of $name', { tags: ['slow'] }, (release) => {
     expect(read).toEqual(PLAIN_RELEASES.includes(release) ? 'CORRUPT_VALUE' : await unknowing.get('price'));
   });
 });
+
+test.for([...RELEASES, ...(FIRST_RELEASE ? [FIRST_RELEASE] : [])])(
+  'the client of $name reads plain and strict values as it reads compact ones',
+  { tags: ['slow'] },
+  async (release) => {
+    // The first release cannot sign in to the shared cluster.
+    using home = scratch();
+    await using node = await TestDaemon.start(home.path, '--workers=1');
+    const options = { seeds: [node.address], deadlineMs: 20_000 };
+    await using compact = await Henge.connect(options);
+    await using plain = await Henge.connect({ ...options, messagePack: 'plain' });
+    await using strict = await Henge.connect({ ...options, messagePack: 'strict' });
+    const released = await release.Henge.connect(options);
+    onTestFinished(() => released.close());
+    // A release may fail on a part that came after it, or turn it into another one.
+    const read = async (key: string) => inspect(await released.get(key).catch((error) => error.code), WHOLE);
+    const expectAlike = async (writer: Henge, value: unknown): Promise<void> => {
+      await Promise.all([compact.set('compact', [value]), writer.set('other', [value])]);
+      const [other, expected] = await Promise.all(['other', 'compact'].map(read));
+      expect(other?.replace(STACKS, '')).toBe(expected?.replace(STACKS, ''));
+    };
+    for (const part of Object.values(BEYOND_MESSAGEPACK)) await expectAlike(plain, part);
+    await fc.assert(
+      fc.asyncProperty(anyValue, (value) => expectAlike(plain, value)),
+      { numRuns: 50 },
+    );
+    await fc.assert(
+      fc.asyncProperty(standardValue, (value) => expectAlike(strict, value)),
+      { numRuns: 50 },
+    );
+  },
+);

@@ -80,3 +80,38 @@ export const EDGE_VALUES: Readonly<Record<string, unknown>> = {
   errors: [new RangeError('too far', { cause: { code: 'far' } }), new AggregateError([new Error('one')], 'all')],
   buffers: [new ArrayBuffer(3), new DataView(new ArrayBuffer(300)), Buffer.alloc(70_000, 1), new Uint16Array(40_000)],
 };
+
+const standardKey = text.filter((drawn) => drawn !== '~' && drawn !== '__proto__');
+
+/** Values that standard MessagePack can express. */
+export const { standardValue } = fc.letrec<{ standardValue: unknown }>((tie) => ({
+  standardValue: fc.oneof(
+    { maxDepth: 3 },
+    fc.oneof(text, fc.constantFrom(null, true, false, -0, 2 ** 32), fc.integer(), fc.double()),
+    fc.oneof(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }), fc.date({ noInvalidDate: true })),
+    fc.date({ noInvalidDate: true, min: new Date(-5_000), max: new Date(2 ** 35 * 1_000) }),
+    fc.uint8Array().map((bytes) => Buffer.from(bytes)),
+    fc.array(tie('standardValue'), { maxLength: 20 }),
+    fc.array(fc.tuple(standardKey, tie('standardValue')), { maxLength: 20 }).map((pairs) => Object.fromEntries(pairs)),
+  ),
+}));
+
+/** One part of each kind that standard MessagePack cannot express. */
+export const BEYOND_MESSAGEPACK: Readonly<Record<string, unknown>> = {
+  undefined: { nick: undefined },
+  'a hole': new Array(1),
+  'a Set': new Set(['a', { b: 1 }]),
+  'a Map': new Map([[1, 2]]),
+  'a RegExp': /a+/gu,
+  'an error': new RangeError('too far', { cause: { code: 'far' } }),
+  'an AggregateError': new AggregateError([new Error('one')], 'all'),
+  'an invalid Date': new Date(Number.NaN),
+  'a large bigint': 2n ** 64n,
+  'a large negative bigint': -(2n ** 63n) - 1n,
+  'a Uint8Array': [Uint8Array.of(1)],
+  'a Float32Array': Float32Array.of(1.5),
+  'an ArrayBuffer': new ArrayBuffer(2),
+  'a DataView': new DataView(new ArrayBuffer(2)),
+  'a key __proto__': JSON.parse('{"__proto__":1}'),
+  'a key ~': { '~': ['-0'] },
+};

@@ -13,12 +13,11 @@ import type { Classes } from './classes.js';
 import { decompress, decompressSoon, isTooLarge } from './compression.js';
 import type { Tagging } from './envelope.js';
 import { unmark } from './msgpack/marks.js';
-import { pack } from './msgpack/pack.js';
+import { type MessagePackForm, pack } from './msgpack/pack.js';
 import { unpack } from './msgpack/unpack.js';
 import { utf8 } from './text.js';
 
-/** `compact`: with records and bundled strings. `plain`: for readers that know only standard MessagePack. */
-export type MessagePackForm = 'compact' | 'plain';
+export type { MessagePackForm };
 
 /** A client's settings for values. */
 export interface ValueSettings {
@@ -84,12 +83,16 @@ export function encodeValue(value: unknown, settings: ValueSettings): Encoded {
 }
 
 function packValue(value: unknown, { messagePack, classes }: ValueSettings): Encoded {
-  const { bytes, hasMarks, surplusBytes } = pack(value, messagePack === 'compact', classes);
-  const encoding = hasMarks ? Encoding.MARKED : Encoding.MSGPACK;
-  // A bundled string takes a byte and a part more, which must not be the reason that a value is refused.
-  const isAtLimit = bytes.length > USUAL_VALUE_BYTES_MAX && (surplusBytes > 0 || isTooLarge(encoding, bytes));
-  if (isAtLimit && messagePack === 'compact') return packValue(value, { messagePack: 'plain', classes });
-  return { encoding, bytes };
+  let packed = pack(value, messagePack, classes);
+  // A bundled string takes a byte and a part more, and -0 as a float two bytes more than its mark. Neither must be the
+  // reason that a value is refused.
+  if (packed.bytes.length > USUAL_VALUE_BYTES_MAX && messagePack !== 'strict') {
+    const mayShrink = packed.surplusBytes > 0 || isTooLarge(Encoding.MSGPACK, packed.bytes);
+    if (mayShrink) packed = pack(value, 'unbundled', classes);
+  }
+  // Nodes give MSGPACK to Redis clients and refuse them MARKED, which every release reads with or without marks.
+  const isMarked = packed.hasMarks || (packed.hasPrivateParts && messagePack === 'plain');
+  return { encoding: isMarked ? Encoding.MARKED : Encoding.MSGPACK, bytes: packed.bytes };
 }
 
 /** Adds the time until which a value is fresh (milliseconds since 1970). From then on the value is stale. */

@@ -9,16 +9,16 @@ export interface ValueOptions {
   /** Classes whose instances come back as instances, by the names under which they are stored: `{ Decimal }`. */
   readonly classes?: StoredClasses | undefined;
   /**
-   * 'plain' writes standard MessagePack, for readers in other languages. The default, 'compact', is smaller and faster
-   * to read.
+   * For readers in other languages: 'plain' writes standard MessagePack if that can express the value, and 'strict'
+   * always does, by converting or refusing other parts. The default, 'compact', is smaller and faster to read.
    */
   readonly messagePack?: MessagePackForm | undefined;
 }
 
 /** @throws HengeError INVALID_ARGUMENT */
 export function valueSettingsOf({ classes, messagePack = 'compact' }: ValueOptions): ValueSettings {
-  if (messagePack !== 'compact' && messagePack !== 'plain') {
-    throw wrongArgument(`messagePack must be 'compact' or 'plain', not ${shown(messagePack)}`);
+  if (messagePack !== 'compact' && messagePack !== 'plain' && messagePack !== 'strict') {
+    throw wrongArgument(`messagePack must be 'compact' or 'plain' or 'strict', not ${shown(messagePack)}`);
   }
   return { messagePack, classes: classes === undefined ? undefined : new Classes(classes) };
 }

@@ -1,8 +1,9 @@
 /** Henge's client and Redis clients on the same keys. */
 import { randomBytes } from 'node:crypto';
-import { unpack } from 'msgpackr';
+import { decode } from '@msgpack/msgpack';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { type ConnectOptions, Henge } from '../../../src/index.js';
+import { BEYOND_MESSAGEPACK } from '../../support/encoded.js';
 import { KEYS, type SharedCluster } from './shared-cluster.js';
 
 export function describeSharedValues(cluster: SharedCluster): void {
@@ -62,7 +63,25 @@ export function describeSharedValues(cluster: SharedCluster): void {
     it('reads objects as MessagePack', async () => {
       const { cache, redis } = await connect({ messagePack: 'plain' });
       await cache.set('user', { name: 'Ada', years: [1815, 1852] });
-      expect(unpack((await redis.getBuffer('user')) as Buffer)).toEqual({ name: 'Ada', years: [1815, 1852] });
+      expect(decode((await redis.getBuffer('user')) as Buffer)).toEqual({ name: 'Ada', years: [1815, 1852] });
+    });
+
+    it("gets WRONGTYPE for a plain value that MessagePack cannot express, which Henge's client reads", async () => {
+      const { cache, redis } = await connect({ messagePack: 'plain' });
+      for (const [name, part] of Object.entries(BEYOND_MESSAGEPACK)) {
+        await cache.set(name, { part });
+        await cache.getOrSet(`loaded ${name}`, () => ({ part }), { ttl: '1h', staleIfError: '1h' });
+        for (const key of [name, `loaded ${name}`]) {
+          await expect(redis.getBuffer(key), key).rejects.toThrow(/^WRONGTYPE/);
+          expect(await cache.get(key), key).toEqual({ part });
+        }
+      }
+    });
+
+    it('reads a strict value without its undefined properties', async () => {
+      const { cache, redis } = await connect({ messagePack: 'strict' });
+      await cache.getOrSet('user', () => ({ id: 7, nick: undefined }), { ttl: '1h', staleIfError: '1h' });
+      expect(decode((await redis.getBuffer('user')) as Buffer)).toStrictEqual({ id: 7 });
     });
 
     it('reads those of getOrSet while they are fresh', async () => {

@@ -1,8 +1,10 @@
 /**
  * Turns a JavaScript value into MessagePack, in one pass. A part that would be read as something else gets a mark
- * (marks.ts), and a part that cannot be stored is refused.
+ * (marks.ts), and a part that cannot be stored is refused. The strict form has neither marks nor private extensions:
+ * it refuses the parts that need them, except that `undefined` is treated as in JSON.
  */
 
+import { types } from 'node:util';
 import { shown } from '../../base/arguments.js';
 import { wrongArgument } from '../../base/errors.js';
 import type { Classes } from '../classes.js';
@@ -13,11 +15,25 @@ import { Writer } from './writer.js';
 
 /** Deeper values are refused: readers recurse, and a cycle must end somewhere. */
 const DEPTH_MAX = 1_000;
+/** The range of MessagePack's integers. */
+const BIGINT_MIN = -(2n ** 63n);
+const BIGINT_MAX = 2n ** 64n - 1n;
+
+/**
+ * `compact`: with records and bundled strings. `plain`: standard MessagePack if it can express the value. `strict`:
+ * always standard MessagePack.
+ */
+export type MessagePackForm = 'compact' | 'plain' | 'strict';
+
+/** `unbundled`: the compact form without records and bundles, which is sometimes the smallest. */
+type Form = MessagePackForm | 'unbundled';
 
 export interface Packed {
   /** Valid until the next value is packed. */
   readonly bytes: Buffer;
   readonly hasMarks: boolean;
+  /** Some part is one that standard MessagePack cannot express. Records and bundles do not count. */
+  readonly hasPrivateParts: boolean;
   /** See Writer.surplusBytes. */
   readonly surplusBytes: number;
 }
@@ -26,10 +42,10 @@ export interface Packed {
 const idle: Packer[] = [];
 
 /** @throws HengeError INVALID_ARGUMENT */
-export function pack(value: unknown, isCompact: boolean, classes: Classes | undefined): Packed {
+export function pack(value: unknown, form: Form, classes: Classes | undefined): Packed {
   const packer = idle.pop() ?? new Packer();
   try {
-    return packer.pack(value, isCompact, classes);
+    return packer.pack(value, form, classes);
   } finally {
     if (idle.length === 0) idle.push(packer);
   }
@@ -38,17 +54,29 @@ export function pack(value: unknown, isCompact: boolean, classes: Classes | unde
 class Packer {
   readonly #writer = new Writer();
   #classes: Classes | undefined;
+  #form: Form = 'compact';
   #hasMarks = false;
+  #hasPrivateParts = false;
+  /** The keys that lead to the current part. Only the strict form keeps them. */
+  #path: (string | number)[] | undefined;
   /** Above 0 within the result of a toJSON or the cause of an error, where a function is stored as undefined. */
   #leniency = 0;
 
-  pack(value: unknown, isCompact: boolean, classes: Classes | undefined): Packed {
+  pack(value: unknown, form: Form, classes: Classes | undefined): Packed {
     this.#classes = classes;
+    this.#form = form;
     this.#hasMarks = false;
+    this.#hasPrivateParts = false;
+    this.#path = form === 'strict' ? [] : undefined;
     this.#leniency = 0;
-    this.#writer.begin(isCompact);
+    this.#writer.begin(form === 'compact');
     this.#value(value, 0);
-    return { bytes: this.#writer.end(), hasMarks: this.#hasMarks, surplusBytes: this.#writer.surplusBytes };
+    return {
+      bytes: this.#writer.end(),
+      hasMarks: this.#hasMarks,
+      hasPrivateParts: this.#hasPrivateParts,
+      surplusBytes: this.#writer.surplusBytes,
+    };
   }
 
   #value(value: unknown, depth: number): void {
@@ -58,18 +86,37 @@ class Packer {
     else if (value === null) writer.token(Token.NIL);
     else if (typeof value === 'object') this.#object(value, depth + 1);
     else if (typeof value === 'boolean') writer.token(value ? Token.TRUE : Token.FALSE);
-    else if (typeof value === 'bigint') writer.bigint(value);
+    else if (typeof value === 'bigint') this.#bigint(value);
     else if (value === undefined || (typeof value === 'function' && this.#leniency > 0)) this.#undefined();
     else throw wrongArgument(`a ${typeof value} cannot be stored: ${shown(value)}`);
   }
 
   #undefined(): void {
+    if (this.#path !== undefined) {
+      this.#writer.token(Token.NIL);
+      return;
+    }
+    this.#hasPrivateParts = true;
     this.#writer.tag(Extension.UNDEFINED);
   }
 
+  /** Notes a part that standard MessagePack cannot express. @throws HengeError INVALID_ARGUMENT in the strict form */
+  #private(what: string): void {
+    this.#hasPrivateParts = true;
+    if (this.#path === undefined) return;
+    const remedy = "convert it, or use messagePack: 'plain'";
+    throw wrongArgument(`${this.#place} ${what}, which standard MessagePack lacks: ${remedy}`);
+  }
+
+  #bigint(value: bigint): void {
+    if (value < BIGINT_MIN || value > BIGINT_MAX) this.#private('is a bigint beyond 64 bits');
+    this.#writer.bigint(value);
+  }
+
   #number(value: number): void {
-    if (value === 0 && Object.is(value, -0)) this.#mark('-0', 0);
-    else this.#writer.number(value);
+    if (value !== 0 || !Object.is(value, -0)) this.#writer.number(value);
+    else if (this.#form === 'compact' || this.#form === 'unbundled') this.#mark('-0', 0);
+    else this.#writer.negativeZero();
   }
 
   /** `depth` is that of the object's parts. */
@@ -79,6 +126,7 @@ class Packer {
     }
     const registered = this.#classes?.find(value);
     if (registered !== undefined) {
+      this.#private(`is an instance of ${registered.name}`);
       this.#mark('class', 1);
       this.#array([registered.name, registered.encode(value)], depth);
     } else if (Array.isArray(value)) {
@@ -106,10 +154,38 @@ class Packer {
   #array(items: readonly unknown[], depth: number): void {
     const { length } = items;
     this.#writer.array(length);
-    for (let i = 0; i < length; i++) this.#value(items[i], depth);
+    if (this.#path === undefined) for (let i = 0; i < length; i++) this.#value(items[i], depth);
+    else for (let i = 0; i < length; i++) this.#valueAt(i, items[i], depth);
+  }
+
+  #valueAt(key: string | number, value: unknown, depth: number): void {
+    this.#path?.push(key);
+    this.#value(value, depth);
+    this.#path?.pop();
+  }
+
+  #strictProperties(object: object, depth: number): void {
+    const hasMethods = this.#leniency > 0 || !isPlainObject(object);
+    const isKept = (item: unknown): boolean => item !== undefined && !(hasMethods && typeof item === 'function');
+    const entries = Object.entries(object).filter(([, item]) => isKept(item));
+    this.#writer.map(entries.length);
+    for (const [key, item] of entries) {
+      // Readers in JavaScript rename this key, or refuse the value.
+      if (key === '__proto__') throw wrongArgument(`${this.#place} has a key __proto__, which not every library reads`);
+      this.#writer.string(key);
+      this.#valueAt(key, item, depth);
+    }
+  }
+
+  get #place(): string {
+    return `value${this.#path?.map(stepOf).join('')}`;
   }
 
   #properties(object: object, depth: number): void {
+    if (this.#path !== undefined) {
+      this.#strictProperties(object, depth);
+      return;
+    }
     const keys = Object.keys(object);
     let isPairs = false;
     for (const key of keys) isPairs ||= key === MARK || key === '__proto__';
@@ -129,23 +205,29 @@ class Packer {
   #other(value: object, kind: ObjectKind, depth: number): void {
     switch (kind) {
       case 'Date':
+        if (Number.isNaN((value as Date).getTime())) this.#private('is an invalid Date');
         this.#writer.timestamp((value as Date).getTime());
         break;
       case 'Map':
+        this.#private('is a Map');
         this.#map(value as Map<unknown, unknown>, depth);
         break;
       case 'Set':
+        this.#private('is a Set');
         this.#writer.tag(Extension.SET);
         this.#array([...(value as Set<unknown>)], depth);
         break;
       case 'RegExp':
+        this.#private('is a RegExp');
         this.#writer.tag(Extension.REGEXP);
         this.#array([(value as RegExp).source, (value as RegExp).flags], depth);
         break;
       case 'Error':
+        this.#private('is an error');
         this.#error(value as Error, depth);
         break;
       case 'ArrayBuffer':
+        this.#private('is an ArrayBuffer');
         this.#writer.typedArray(ARRAY_BUFFER_CODE, new Uint8Array(value as ArrayBuffer));
         break;
       case 'view':
@@ -175,11 +257,12 @@ class Packer {
 
   /** An instance of a subclass is stored as the built-in type that it extends. */
   #view(view: ArrayBufferView): void {
-    if (Buffer.isBuffer(view)) {
-      this.#writer.binary(view);
+    if (Buffer.isBuffer(view) || (this.#path !== undefined && types.isUint8Array(view))) {
+      this.#writer.binary(view as Uint8Array);
       return;
     }
     const name: unknown = Reflect.get(Uint8Array.prototype, Symbol.toStringTag, view);
+    this.#private(name === undefined ? 'is a DataView' : 'is a typed array');
     const code = name === undefined ? DATA_VIEW_CODE : TYPED_ARRAYS.findIndex((type) => type.name === name);
     if (code < 0) {
       const remedy = 'convert it to a Float32Array, or register it in the option classes';
@@ -201,4 +284,8 @@ class Packer {
     this.#writer.array(1 + partCount);
     this.#writer.string(kind);
   }
+}
+
+function stepOf(key: string | number): string {
+  return typeof key === 'string' && /^[a-z_$][\w$]*$/i.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
 }

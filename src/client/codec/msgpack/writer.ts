@@ -24,7 +24,7 @@ const LOOP_LENGTH_MAX = 31;
 const BOM = 0xfeff;
 
 export class Writer {
-  /** Estimate of how many bytes the compact form takes more than the plain one; negative if it saves bytes. */
+  /** Estimate of how many bytes this form takes more than the unbundled one (pack.ts); negative if it saves bytes. */
   surplusBytes = 0;
   #bytes = Buffer.allocUnsafeSlow(BUFFER_BYTES_MIN);
   #view = viewOf(this.#bytes);
@@ -75,8 +75,7 @@ export class Writer {
       else this.#sized(Token.UINT8, value);
       if (isRecord) this.surplusBytes++;
     } else if ((value | 0) !== value) {
-      this.token(Token.FLOAT64);
-      this.#view.setFloat64(this.#advance(8), value);
+      this.#float(value);
     } else if (value >= -0x20) {
       this.token(value & 0xff);
     } else if (value >= -0x80) {
@@ -84,6 +83,17 @@ export class Writer {
     } else {
       this.#sized(Token.INT8, value >= -0x8000 ? value & 0xffff : value >>> 0);
     }
+  }
+
+  /** As a float, which is two bytes longer than its mark. */
+  negativeZero(): void {
+    this.#float(-0);
+    this.surplusBytes += 2;
+  }
+
+  #float(value: number): void {
+    this.token(Token.FLOAT64);
+    this.#view.setFloat64(this.#advance(8), value);
   }
 
   /** Only bigints are written as 64-bit integers, so a reader can tell them from numbers. */
