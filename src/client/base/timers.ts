@@ -11,7 +11,7 @@ import { performance as perfHooks } from 'node:perf_hooks';
 import timers from 'node:timers';
 import { scheduler } from 'node:timers/promises';
 
-type Run = (...values: never[]) => void;
+type Run = () => void;
 
 /** The part of `globalThis` that the client would use. */
 export interface TimeSource {
@@ -69,7 +69,8 @@ export function takeTimeFrom(given: TimeSource = REAL_TIME): void {
   source = given;
 }
 
-export const setTimeout = (run: Run, ms: number): NodeJS.Timeout => source.setTimeout(run, ms);
+export const setTimeout = (run: (value: never) => void, ms: number): NodeJS.Timeout =>
+  source.setTimeout(run as Run, ms);
 export const setInterval = (run: () => void, ms: number): NodeJS.Timeout => source.setInterval(run, ms);
 export const clearTimeout = (timer: NodeJS.Timeout | undefined): void => source.clearTimeout(timer);
 export const clearInterval = clearTimeout;

@@ -26,7 +26,7 @@ function withLaggingReplica(leaderHasChunks: boolean) {
     return isLeader && leaderHasChunks ? { value: Buffer.alloc(HEAD.chunkBytes) } : undefined;
   };
   const fleet = { valueBytesMax: 1 << 20, issue, known: async () => {}, checkOpen() {} };
-  return { deleted, chunks: new Chunks({ ...fleet, goOn: (step) => step() }) };
+  return { deleted, chunks: new Chunks({ every: () => () => undefined, ...fleet, goOn: (step) => step() }) };
 }
 
 describe('a chunk that a replica lacks', () => {
