@@ -5,11 +5,7 @@
  *   append ──▶ chunk ▒▒▒▒▒▒▒▒░░░░░     frames are written one after the other; those of a tick go out in one write,
  *              sent ──┘ batch ┘        later ones gather while a write is under way or there is no connection
  *
- *   request id = generation << 16 | index;  pending[index] is the call
- *
- * An index is reused only when its answer has come or the connection is gone, not when a caller gives up. The
- * generation identifies late answers to earlier calls. A call whose frame was not handed to the socket has provably not
- * run.
+ * A call whose frame was not handed to the socket has provably not run.
  */
 
 import { Hint, Limit, RESPONSE_HEADER_BYTES, Status } from '../../protocol/index.js';
@@ -24,6 +20,7 @@ import { FeatureGate } from './feature-gate.js';
 import type { FrameSink } from './frame-reader.js';
 import { roomFor, writeDeadline, writeFrame } from './frame-writer.js';
 import { Vitals } from './health.js';
+import { PendingCalls } from './pending.js';
 import type { ConnectionSettings } from './options.js';
 
 /** Writes to the node, in order. The connection calls `written` when the kernel has everything. */
@@ -39,10 +36,6 @@ export interface PipelineEvents {
   /** The first call is pending, so deadlines must be checked from now on. */
   waits(): void;
 }
-
-const INDEX_BITS = 16;
-const INDEX_MASK = 0xffff;
-const PENDING_MIN = 256;
 
 /** Holds a batch of 64 requests of a kilobyte; larger frames get a chunk of their own. */
 const CHUNK_BYTES = 128 * 1_024;
@@ -68,11 +61,7 @@ export class Pipeline implements FrameSink {
   /** Since when the node has been unreachable. */
   awaySince: number;
 
-  #pending: (Call | undefined)[] = [];
-  #generations = new Uint16Array(0);
-  #free = new Uint16Array(0);
-  #freeCount = 0;
-  inFlight = 0;
+  readonly #pending: PendingCalls;
 
   #chunk = new Chunk(CHUNK_BYTES);
   #spare: Chunk[] = [];
@@ -99,11 +88,16 @@ export class Pipeline implements FrameSink {
     private readonly events: PipelineEvents,
   ) {
     this.awaySince = clock();
+    this.#pending = new PendingCalls(limits.inFlightMax);
+  }
+
+  get inFlight(): number {
+    return this.#pending.count;
   }
 
   /** Number of calls whose callers are still waiting. */
   get awaited(): number {
-    return this.#pending.reduce((count, call) => count + (call === undefined || call.isSettled ? 0 : 1), 0);
+    return this.#pending.calls.reduce((count, call) => count + (call === undefined || call.isSettled ? 0 : 1), 0);
   }
 
   /** Half of a limit is used up. A call with many keys then waits for answers before it sends more. */
@@ -118,7 +112,7 @@ export class Pipeline implements FrameSink {
    * @throws HengeError INVALID_KEY, VALUE_TOO_LARGE
    */
   append(draft: Draft, shared?: SharedReads, begun?: (call: Call) => void): Promise<unknown> {
-    const isTight = this.#freeCount === 0 || this.#batchBytes >= this.limits.unsentBytesMax;
+    const isTight = !this.#pending.makeRoom() || this.#batchBytes >= this.limits.unsentBytesMax;
     if (isTight || this.#transport === undefined || this.isHeldBack || this.refusal !== undefined) {
       const refusal = this.#refusalOf(draft.deadlineMs);
       if (refusal !== undefined) return rejectLater(refusal);
@@ -126,8 +120,7 @@ export class Pipeline implements FrameSink {
     const room = roomFor(draft);
     if (this.#chunk.end + room > this.#chunk.bytes.length) this.#nextChunk(room);
     const chunk = this.#chunk;
-    const index = this.#free[this.#freeCount - 1] as number;
-    const id = this.#nextId(index);
+    const id = this.#pending.nextId();
     const bytes = writeFrame(chunk, draft, id, this.valueBytesMax);
     const joined = shared?.join(draft, chunk);
     if (joined !== undefined) return joined;
@@ -135,7 +128,7 @@ export class Pipeline implements FrameSink {
     if (this.#batchBytes === 0 || this.#isBatchOld) this.#batchAt = this.clock();
     const promise = new Promise<unknown>(capture);
     const call = new Call(draft, this.#batchAt + draft.deadlineMs, chunk, lastResolve, lastReject);
-    this.#commit(call, index, id, bytes);
+    this.#commit(call, id, bytes);
     shared?.add(call);
     if (begun !== undefined) begun(call);
     return promise;
@@ -143,7 +136,7 @@ export class Pipeline implements FrameSink {
 
   /** Takes a call whose frame was already written, for this node or another one. The call fails if there is no room. */
   adopt(call: Call): void {
-    const isFull = this.#freeCount === 0 && !this.#grow();
+    const isFull = !this.#pending.makeRoom();
     const refusal = this.refusal?.() ?? (isFull ? fullError('requests in flight') : undefined);
     if (refusal === undefined) this.#admit(call);
     else call.fail(refusal);
@@ -152,18 +145,17 @@ export class Pipeline implements FrameSink {
   #admit(call: Call): void {
     if (this.#chunk.end + call.bytes > this.#chunk.bytes.length) this.#nextChunk(call.bytes);
     const chunk = this.#chunk;
-    const index = this.#free[this.#freeCount - 1] as number;
-    const id = this.#nextId(index);
+    const id = this.#pending.nextId();
     const nowMs = this.clock();
     this.#batchAt = nowMs;
     call.chunk.bytes.copy(chunk.bytes, chunk.end, call.start, call.start + call.bytes);
     chunk.view.setInt32(chunk.end + 8, id, true);
     writeDeadline(chunk.view, chunk.end, Math.max(1, call.deadlineAt - nowMs));
     call.chunk = chunk;
-    this.#commit(call, index, id, call.bytes);
+    this.#commit(call, id, call.bytes);
   }
 
-  #commit(call: Call, index: number, id: number, bytes: number): void {
+  #commit(call: Call, id: number, bytes: number): void {
     const chunk = call.chunk;
     call.id = id;
     call.pipeline = this;
@@ -175,9 +167,8 @@ export class Pipeline implements FrameSink {
     chunk.live++;
     this.#batchBytes += bytes;
     this.gate.note(call);
-    this.#freeCount--;
-    this.#pending[index] = call;
-    if (this.inFlight++ === 0) this.events.waits();
+    this.#pending.add(call);
+    if (this.inFlight === 1) this.events.waits();
     if (!this.#isFlushScheduled) {
       this.#isFlushScheduled = true;
       turns.nextTick(flushPipeline, this);
@@ -271,10 +262,9 @@ export class Pipeline implements FrameSink {
   /** Handles a complete response. Hot path: allocates only what readAnswer does. */
   takeFrame(bytes: Buffer, view: DataView, at: number, end: number): boolean {
     const id = view.getInt32(at + 8, true);
-    const index = id & INDEX_MASK;
-    const call = this.#pending[index];
-    if (call === undefined || call.id !== id || this.isUnsent(call)) return this.#takeOther(id, bytes, at, end);
-    this.#release(index, call);
+    const call = this.#pending.find(id);
+    if (call === undefined || this.isUnsent(call)) return this.#takeOther(id, bytes, at, end);
+    this.#release(call);
     if (call.isSettled) return true;
     const status = bytes[at + STATUS_AT] as number;
     this.vitals.answered(call);
@@ -292,9 +282,7 @@ export class Pipeline implements FrameSink {
   /** Fails the calls whose deadline has passed. The indexes of sent calls stay taken while an answer may still come. */
   expire(nowMs: number): void {
     let isBatchThinner = false;
-    const pending = this.#pending;
-    for (let index = 0; index < pending.length; index++) {
-      const call = pending[index];
+    for (const call of this.#pending.calls) {
       if (call === undefined || call.isSettled || call.deadlineAt > nowMs) continue;
       const isUnsent = this.isUnsent(call);
       call.fail(deadlineError(call, isUnsent, this.lostBy));
@@ -307,7 +295,7 @@ export class Pipeline implements FrameSink {
   /** True if a call has been overdue for `silenceMs`, and nothing at all has arrived in that time. */
   isSilent(nowMs: number, silenceMs: number): boolean {
     if (this.#transport === undefined || nowMs - this.vitals.receivedAt < silenceMs) return false;
-    return this.#pending.some((call) => call?.isSettled && nowMs - call.deadlineAt >= silenceMs);
+    return this.#pending.calls.some((call) => call?.isSettled && nowMs - call.deadlineAt >= silenceMs);
   }
 
   /** How long the node has owed an answer and sent nothing; 0 if it owes none. */
@@ -322,11 +310,12 @@ export class Pipeline implements FrameSink {
 
   /** The sent calls (or the unsent ones) whose callers are still waiting. */
   waiting(isSent: boolean): Call[] {
-    return this.#pending.filter((call): call is Call => call?.isSettled === false && this.isUnsent(call) !== isSent);
+    const { calls } = this.#pending;
+    return calls.filter((call): call is Call => call?.isSettled === false && this.isUnsent(call) !== isSent);
   }
 
   failAll(errorFor: (call: Call, isUnsent: boolean) => HengeError): void {
-    for (const call of this.#pending) call?.fail(errorFor(call, this.isUnsent(call)));
+    for (const call of this.#pending.calls) call?.fail(errorFor(call, this.isUnsent(call)));
     this.#take(true);
     this.withdraw();
   }
@@ -348,16 +337,8 @@ export class Pipeline implements FrameSink {
     return ((call.sequence - this.#batchSequence) | 0) >= 0;
   }
 
-  #nextId(index: number): number {
-    const generation = ((this.#generations[index] as number) + 1) & INDEX_MASK || 1;
-    this.#generations[index] = generation;
-    return (generation << INDEX_BITS) | index;
-  }
-
-  #release(index: number, call: Call): void {
-    this.#pending[index] = undefined;
-    this.#free[this.#freeCount++] = index;
-    this.inFlight--;
+  #release(call: Call): void {
+    this.#pending.remove(call);
     const chunk = call.chunk;
     if (--chunk.live > 0 || chunk.isRetired) return;
     if (chunk !== this.#chunk) {
@@ -372,11 +353,10 @@ export class Pipeline implements FrameSink {
   /** Removes all sent calls (or all unsent ones), and returns those that are not settled, in the order of writing. */
   #take(isSent: boolean): Call[] {
     const taken: Call[] = [];
-    for (let index = 0; index < this.#pending.length; index++) {
-      const call = this.#pending[index];
+    for (const call of this.#pending.calls) {
       if (call === undefined || this.isUnsent(call) === isSent) continue;
       call.chunk.isRetired = true;
-      this.#release(index, call);
+      this.#release(call);
       if (!call.isSettled) taken.push(call);
     }
     if (this.#chunk.isRetired && !isSent) this.#chunk = new Chunk(CHUNK_BYTES);
@@ -413,12 +393,12 @@ export class Pipeline implements FrameSink {
     if (full.live === 0 && !full.isRetired && this.#spare.length < SPARE_CHUNKS_MAX) this.#spare.push(full);
   }
 
-  /** The error if a new call cannot be accepted. Otherwise makes room for the call. */
+  /** The error if a new call cannot be accepted. */
   #refusalOf(deadlineMs: number): HengeError | undefined {
     if (this.refusal !== undefined) return this.refusal();
     if (this.isGivenUp(deadlineMs)) return unreachableError(this.lostBy);
     if (this.#batchBytes >= this.limits.unsentBytesMax) return fullError('bytes unsent');
-    if (this.#freeCount === 0 && !this.#grow()) return fullError('requests in flight');
+    if (!this.#pending.makeRoom()) return fullError('requests in flight');
     return undefined;
   }
 
@@ -431,19 +411,6 @@ export class Pipeline implements FrameSink {
   get #awayMs(): number {
     if (this.#transport === undefined) return this.clock() - this.awaySince;
     return this.isHeldBack && !this.vitals.hasSpare ? this.quietMs(this.clock()) : 0;
-  }
-
-  #grow(): boolean {
-    const count = this.#pending.length;
-    if (count >= this.limits.inFlightMax) return false;
-    const larger = Math.min(Math.max(PENDING_MIN, 2 * count), this.limits.inFlightMax);
-    while (this.#pending.length < larger) this.#pending.push(undefined);
-    const generations = new Uint16Array(larger);
-    generations.set(this.#generations);
-    this.#generations = generations;
-    this.#free = new Uint16Array(larger);
-    for (let index = larger - 1; index >= count; index--) this.#free[this.#freeCount++] = index;
-    return true;
   }
 }
 
