@@ -17,6 +17,7 @@ import {
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
 import {
   decodeBigint,
+  decodeInteger,
   decodeValueSoon,
   decodeWithFreshnessSoon,
   type Freshness,
@@ -113,10 +114,13 @@ function readAnswer(call: Call, bytes: Buffer, at: number, end: number, deadline
         return undefined;
       case AnswerKind.FOUND:
         return true;
-      case AnswerKind.NUMBER:
-        return safeNumber(decodeBigint(bytes, valueAt, end));
+      case AnswerKind.NUMBER: {
+        const count = decodeInteger(bytes, valueAt, end);
+        return typeof count === 'number' ? count : safeNumber(count);
+      }
     }
   }
+  if (bytes[at + 4] === Status.NOT_FOUND && call.answer === AnswerKind.VALUE) return undefined;
   return readOther(call, readResponse(bytes, at));
 }
 

@@ -17,9 +17,16 @@ const INITIAL_AT = 8;
 const CREATED_TTL_AT = 16;
 
 export function putTtl(draft: Draft, at: number, ttlMs: number): void {
-  draft.extrasView.setUint32(at, ttlMs >>> 0, true);
-  draft.extrasView.setUint32(at + 4, Math.floor(ttlMs / TWO_TO_32), true);
+  putSafeInteger(draft, at, ttlMs);
 }
+
+/** Writes 64 bits in two's complement. */
+function putSafeInteger({ extrasView }: Draft, at: number, value: number): void {
+  extrasView.setUint32(at, value >>> 0, true);
+  extrasView.setInt32(at + 4, Math.floor(value / TWO_TO_32), true);
+}
+
+const isSafeInteger = Number.isSafeInteger as (value: unknown) => value is number;
 
 export function putVersion(draft: Draft, version: Version | undefined): void {
   writeVersion(draft.extras, draft.extrasBytes, parseVersion(version));
@@ -43,10 +50,16 @@ export function putIncrement(
   draft.encoding = typeof by === 'bigint' ? Encoding.BIGINT : Encoding.INTEGER;
   draft.extrasBytes = 24;
   // The node stores `initial` unchanged when it creates the key, so it must already include the increment.
-  const delta = integerOf('by', by);
-  const created = integerOf('initial', options?.initial ?? 0) + delta;
-  draft.extrasView.setBigInt64(DELTA_AT, delta, true);
-  draft.extrasView.setBigInt64(INITIAL_AT, integerOf('initial and by together', created), true);
+  const initial = options?.initial ?? 0;
+  if (isSafeInteger(by) && isSafeInteger(initial) && isSafeInteger(initial + by)) {
+    putSafeInteger(draft, DELTA_AT, by);
+    putSafeInteger(draft, INITIAL_AT, initial + by);
+  } else {
+    const delta = integerOf('by', by);
+    const created = integerOf('initial', initial) + delta;
+    draft.extrasView.setBigInt64(DELTA_AT, delta, true);
+    draft.extrasView.setBigInt64(INITIAL_AT, integerOf('initial and by together', created), true);
+  }
   putCreateOptions(draft, CREATED_TTL_AT, options, ttlMsDefault);
 }
 

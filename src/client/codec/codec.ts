@@ -215,7 +215,7 @@ export function decodeBigint(bytes: Buffer, from: number, to: number): bigint {
  * A number if that is exact. Increments by bigints may have taken an INTEGER beyond the safe range; then it is a
  * bigint.
  */
-function decodeInteger(bytes: Buffer, from: number, to: number): number | bigint {
+export function decodeInteger(bytes: Buffer, from: number, to: number): number | bigint {
   if (to - from !== INTEGER_BYTES) return decodeBigint(bytes, from, to);
   const high = bytes.readInt32LE(from + 4);
   const number = high * 2 ** 32 + bytes.readUInt32LE(from);

@@ -2,7 +2,8 @@
  * The work behind the methods of Keyspace, which documents them. Each drafts one request and sends it. A call with many
  * keys sends one request per key: they are pipelined, which makes batch requests unnecessary.
  *
- * Methods that return promises reject with HengeError and never throw.
+ * Methods that return promises reject with HengeError and never throw. The frequent ones are not async functions, which
+ * would cost each call two more promises and two more microtasks.
  */
 
 import { Encoding, Opcode, RequestFlag } from '../../protocol/index.js';
@@ -188,34 +189,46 @@ export class Operations {
     throw new HengeError('DEADLINE', 'the key was written again and again until the deadline; nothing was taken');
   }
 
-  async delete(key: Key, options?: DeleteOptions): Promise<boolean> {
-    const draft = this.#requests.write(Opcode.DELETE, key, options, DELETE_OPTIONS);
-    draft.answer = AnswerKind.FOUND;
-    if (options !== undefined && hasVersion(options)) putVersion(draft, options.ifVersion);
-    return this.#requests.send(draft, options);
+  delete(key: Key, options?: DeleteOptions): Promise<boolean> {
+    try {
+      const draft = this.#requests.write(Opcode.DELETE, key, options, DELETE_OPTIONS);
+      draft.answer = AnswerKind.FOUND;
+      if (options !== undefined && hasVersion(options)) putVersion(draft, options.ifVersion);
+      return this.#requests.send(draft, options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   async deleteMany(keys: Iterable<Key>, options?: WriteOptions): Promise<number> {
     return countOf(await inBatches(this.#parts, keys, (key) => this.delete(key, options)));
   }
 
-  async touch(key: Key, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
-    const ttlMs = parseTtl(ttl);
-    const draft = this.#requests.write(Opcode.TOUCH, key, options);
-    draft.answer = AnswerKind.FOUND;
-    draft.extrasBytes = 8;
-    putTtl(draft, TTL_AT, ttlMs);
-    return this.#requests.send(draft, options);
+  touch(key: Key, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
+    try {
+      const ttlMs = parseTtl(ttl);
+      const draft = this.#requests.write(Opcode.TOUCH, key, options);
+      draft.answer = AnswerKind.FOUND;
+      draft.extrasBytes = 8;
+      putTtl(draft, TTL_AT, ttlMs);
+      return this.#requests.send(draft, options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   async touchMany(keys: Iterable<Key>, ttl: Ttl, options?: WriteOptions): Promise<number> {
     return countOf(await inBatches(this.#parts, keys, (key) => this.touch(key, ttl, options)));
   }
 
-  async increment(key: Key, by: number | bigint = 1, options?: IncrementOptions<number | bigint>): Promise<unknown> {
-    const draft = this.#increment(key, by, options);
-    draft.answer = typeof by === 'bigint' ? AnswerKind.BIGINT : AnswerKind.NUMBER;
-    return this.#requests.send(draft, options);
+  increment(key: Key, by: number | bigint = 1, options?: IncrementOptions<number | bigint>): Promise<unknown> {
+    try {
+      const draft = this.#increment(key, by, options);
+      draft.answer = typeof by === 'bigint' ? AnswerKind.BIGINT : AnswerKind.NUMBER;
+      return this.#requests.send(draft, options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   async incrementEntry(

@@ -210,6 +210,16 @@ describe('counters and appends', () => {
     expect(await client.get('big')).toBe(2n ** 62n);
   });
 
+  it('increment is exact for negative numbers, beyond 32 bits, and at the ends of the safe range', async () => {
+    const max = Number.MAX_SAFE_INTEGER;
+    for (const by of [-1, 2 ** 31, -(2 ** 31) - 1, 2 ** 32, -(2 ** 32), max, -max]) {
+      expect(await client.increment(`by ${by}`, by)).toBe(by);
+      expect(await client.increment(`by ${by}`, -by)).toBe(0);
+    }
+    await expect(client.increment('sum', 2, { initial: max })).rejects.toMatchObject({ code: 'UNSAFE_INTEGER' });
+    expect(await client.get('sum')).toBe(BigInt(max) + 2n);
+  });
+
   it('incrementEntry also returns the time left', async () => {
     expect(await client.incrementEntry('n')).toEqual({
       value: 1,
