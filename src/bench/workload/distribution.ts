@@ -34,11 +34,14 @@ function zipfDraw(keys: number, exponent: number, random: () => number): () => n
   const inverse = power === 0 ? Math.exp : (y: number) => Math.exp(Math.log1p(power * y) / power);
   const low = area(1.5) - 1;
   const span = area(keys + 0.5) - low;
+  // The paper's squeeze: a point that is at most this far left of its rank is kept, whatever the rank.
+  const squeeze = 2 - inverse(area(2.5) - 2 ** -exponent);
   return () => {
     for (;;) {
       const point = low + random() * span;
-      const rank = Math.min(keys, Math.max(1, Math.round(inverse(point))));
-      if (point >= area(rank + 0.5) - rank ** -exponent) return rank - 1;
+      const x = inverse(point);
+      const rank = Math.min(keys, Math.max(1, Math.round(x)));
+      if (rank - x <= squeeze || point >= area(rank + 0.5) - rank ** -exponent) return rank - 1;
     }
   };
 }

@@ -60,7 +60,23 @@ export function planOf(workload: Workload, options: PlanOptions): Plan {
   };
 }
 
-const digitsOf = (number: number): string => String(number).padStart(8, '0');
+const ZERO = 0x30;
+const digitOf = (number: number, unit: number): number => ZERO + (((number / unit) | 0) % 10);
+
+/** At least eight digits. Hot path: `String` and `padStart` would take 5 % of a small call. */
+function digitsOf(number: number): string {
+  if (number >= 1e8) return String(number);
+  return String.fromCharCode(
+    digitOf(number, 1e7),
+    digitOf(number, 1e6),
+    digitOf(number, 1e5),
+    digitOf(number, 1e4),
+    digitOf(number, 1e3),
+    digitOf(number, 100),
+    digitOf(number, 10),
+    digitOf(number, 1),
+  );
+}
 
 function kindDraw(mix: Mix, random: () => number): () => OperationKind {
   const kinds = OPERATION_KINDS.filter((kind) => mix[kind]);
