@@ -124,6 +124,12 @@ function readAnswer(call: Call, bytes: Buffer, at: number, end: number, deadline
   return readOther(call, readResponse(bytes, at));
 }
 
+/** Whether the value behind this response header is the result as it stands, and has only one caller. */
+export function isPlainBytes(call: Call, header: DataView): boolean {
+  const isBytes = header.getUint8(4) === Status.OK && header.getUint8(ENCODING_AT) === Encoding.BYTES;
+  return isBytes && call.answer === AnswerKind.VALUE && call.sharers === undefined;
+}
+
 const OPENED: ReadonlySet<AnswerKind> = new Set([
   AnswerKind.VALUE,
   AnswerKind.ENTRY,

@@ -1,6 +1,6 @@
 /**
  * One connection to one node: socket, hello, and the bytes in both directions. It connects, greets, serves, and is lost
- * once; its link then makes another. All reads share one buffer for the connection's whole life.
+ * once; its link then makes another.
  */
 
 import type { Socket } from 'node:net';
@@ -8,7 +8,7 @@ import { Opcode, type ResponseFrame, Role, readResponse, reasonOf, Status } from
 import { endpointOf } from '../base/address.js';
 import { steadyTimeout } from '../base/clock.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
-import { clearTimeout, freeNodeTicks, queueMicrotask } from '../base/timers.js';
+import { clearTimeout, freeNodeTicks, queueMicrotask, turns } from '../base/timers.js';
 import { bindingOf } from './binding.js';
 import { HELLO_ID, type Introduction, introduce, type Welcome } from './credentials.js';
 import { FrameReader, type FrameSink } from './frame-reader.js';
@@ -30,7 +30,6 @@ export interface ConnectionEvents {
   received(): void;
 }
 
-const READ_BUFFER_BYTES = 64 * 1_024;
 /** Longest answer to the hello. Later frames may be as long as that answer says. */
 const HELLO_ANSWER_BYTES_MAX = 4_096;
 /** Time from connecting to the answered hello. A node that needs longer counts as unreachable. */
@@ -58,10 +57,10 @@ export class Connection implements FrameSink {
     { name, dial, credentials }: Pick<ConnectionSettings, 'name' | 'dial' | 'credentials'>,
     private events: ConnectionEvents,
   ) {
-    const buffer = Buffer.allocUnsafeSlow(READ_BUFFER_BYTES);
-    const view = new DataView(buffer.buffer, buffer.byteOffset, buffer.length);
+    // The socket calls this before the first read, and after each one.
+    const buffer = (): Buffer => this.#reader.space();
     const callback = (count: number): boolean => {
-      this.#receive(buffer, view, count);
+      this.#receive(count);
       return true;
     };
     this.#onWritten = (error) => {
@@ -80,6 +79,8 @@ export class Connection implements FrameSink {
     this.#socket.once('connect', () => {
       speaksTls = isSecure;
     });
+    // Responses that have arrived count, even if the socket ends before their turn.
+    for (const event of ['error', 'end', 'close']) this.#socket.once(event, this.#readRest);
     this.#socket.once('error', (cause) => {
       const tlsFailure = speaksTls ? tlsFailureOf(cause) : undefined;
       const code = tlsFailure === undefined ? 'CONNECTION_LOST' : 'PROTOCOL';
@@ -152,12 +153,22 @@ export class Connection implements FrameSink {
     return undefined;
   }
 
-  #receive(buffer: Buffer, view: DataView, count: number): void {
+  #receive(count: number): void {
     if (this.#isLost) return;
     this.events.received();
+    this.#read(count);
+    if (this.#reader.hasRest) turns.setImmediate(this.#readRest);
+  }
+
+  readonly #readRest = (): void => {
+    if (!this.#isLost) this.#read(undefined);
+  };
+
+  /** Reads so many new bytes, or else the frames that were put off. */
+  #read(count: number | undefined): void {
     let isUnderstood = false;
     try {
-      isUnderstood = this.#reader.read(buffer, view, count);
+      isUnderstood = count === undefined ? this.#reader.readRest() : this.#reader.read(count);
     } catch (cause) {
       const why = cause instanceof Error ? `: ${cause.message}` : '';
       this.close(`${this.address} sent a frame that cannot be read${why}`, 'PROTOCOL', cause);

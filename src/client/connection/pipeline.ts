@@ -12,16 +12,16 @@ import { Hint, Limit, RESPONSE_HEADER_BYTES, Status } from '../../protocol/index
 import { rejectLater } from '../base/clock.js';
 import type { HengeError } from '../base/errors.js';
 import { performance, turns } from '../base/timers.js';
-import { complete, deadlineError, fullError, REFUSALS, unreachableError } from '../calls/answer.js';
+import { complete, deadlineError, fullError, isPlainBytes, REFUSALS, unreachableError } from '../calls/answer.js';
 import { Call, Chunk, type Draft } from '../calls/call.js';
 import { capture, lastReject, lastResolve } from '../calls/capture.js';
 import type { SharedReads } from '../calls/shared-reads.js';
 import { FeatureGate } from './feature-gate.js';
-import type { FrameSink } from './frame-reader.js';
+import type { FrameSink, ValueSink } from './frame-reader.js';
 import { roomFor, writeDeadline, writeFrame } from './frame-writer.js';
 import { Vitals } from './health.js';
-import { PendingCalls } from './pending.js';
 import type { ConnectionSettings } from './options.js';
+import { PendingCalls } from './pending.js';
 
 /** Writes to the node, in order. The connection calls `written` when the kernel has everything. */
 export type Transport = (parts: readonly Buffer[]) => void;
@@ -41,9 +41,12 @@ export interface PipelineEvents {
 const CHUNK_BYTES = 128 * 1_024;
 /** Chunks kept for reuse: as many as a full socket and its answers keep busy. */
 const SPARE_CHUNKS_MAX = 8;
+/** With fewer responses, the second write that `framesAtOnce` causes costs more than the wait that it saves. */
+const SPLIT_FRAMES_MIN = 32;
 /** Offsets in a response. */
 const STATUS_AT = 4;
 const HINTS_AT = 5;
+const ID_AT = 8;
 /** After so long without a flush this process may have slept, and another node may lead: it reads before it writes. */
 const UNREAD_MS_MAX = 100;
 
@@ -261,7 +264,7 @@ export class Pipeline implements FrameSink {
 
   /** Handles a complete response. Hot path: allocates only what readAnswer does. */
   takeFrame(bytes: Buffer, view: DataView, at: number, end: number): boolean {
-    const id = view.getInt32(at + 8, true);
+    const id = view.getInt32(at + ID_AT, true);
     const call = this.#pending.find(id);
     if (call === undefined || this.isUnsent(call)) return this.#takeOther(id, bytes, at, end);
     this.#release(call);
@@ -277,6 +280,29 @@ export class Pipeline implements FrameSink {
     }
     complete(call, bytes, at, end);
     return true;
+  }
+
+  /**
+   * If nearly all responses arrive together, the node is idle until their callers have made new calls, and then this
+   * process is idle until the node has answered. So half of the callers go first, and both sides work at the same time.
+   */
+  framesAtOnce(arrived: number): number {
+    return arrived >= SPLIT_FRAMES_MIN && 4 * arrived > 3 * this.#owed ? arrived >> 1 : arrived;
+  }
+
+  /** Claims bytes that are the result as they stand, if only one caller waits for them. */
+  claimValue(header: DataView): ValueSink | undefined {
+    const id = header.getInt32(ID_AT, true);
+    const call = this.#pending.find(id);
+    if (call === undefined || this.isUnsent(call) || !isPlainBytes(call, header)) return undefined;
+    return (value) => {
+      if (this.#pending.find(id) !== call) return false;
+      this.#release(call);
+      if (call.isSettled) return true;
+      this.vitals.answered(call);
+      call.succeed(value);
+      return true;
+    };
   }
 
   /** Fails the calls whose deadline has passed. The indexes of sent calls stay taken while an answer may still come. */

@@ -84,9 +84,12 @@ class ClientSocket extends EventEmitter {
 
   #receive(bytes: Buffer): void {
     const { onread } = this.#endpoint;
-    const buffer = onread?.buffer as Buffer;
-    for (let at = 0; at < bytes.length && !this.#isDestroyed; at += buffer.length) {
-      onread?.callback(bytes.copy(buffer, 0, at, at + buffer.length), buffer);
+    const space = onread?.buffer as () => Buffer;
+    for (let at = 0; at < bytes.length && !this.#isDestroyed; ) {
+      const buffer = space();
+      const count = bytes.copy(buffer, 0, at);
+      at += count;
+      onread?.callback(count, buffer);
     }
   }
 }

@@ -57,6 +57,16 @@ describe('with one node', () => {
     expect(gets()).toHaveLength(keys.length);
   });
 
+  it('gives each caller large bytes of its own, which later reads leave alone', async () => {
+    const [first, second] = [Buffer.alloc(900_000, 'first'), Buffer.alloc(900_000, 'second')];
+    await client.setMany({ first, second });
+    const alone = (await client.get('first')) as Buffer;
+    const all = [alone, ...((await client.getMany(['first', 'first', 'second'])) as Buffer[])];
+    expect(all.map((value) => value.equals(first))).toEqual([true, true, true, false]);
+    expect(new Set(all.map(({ buffer }) => buffer)).size).toBe(all.length);
+    expect(all.map(({ buffer }) => buffer.byteLength)).toEqual(all.map(() => first.length));
+  });
+
   it('shares while the client is still connecting', async () => {
     await using early = new Henge({ seeds: server.address });
     expect(await times(3, () => early.get('key'))).toEqual(['old', 'old', 'old']);
