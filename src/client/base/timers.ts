@@ -73,7 +73,7 @@ export const setTimeout = (run: (value: never) => void, ms: number): NodeJS.Time
   source.setTimeout(run as Run, ms);
 export const setInterval = (run: () => void, ms: number): NodeJS.Timeout => source.setInterval(run, ms);
 export const clearTimeout = (timer: NodeJS.Timeout | undefined): void => source.clearTimeout(timer);
-export const clearInterval = clearTimeout;
+export const clearInterval = (timer: NodeJS.Timeout | undefined): void => source.clearTimeout(timer);
 export const performance = { now: (): number => source.performance.now() };
 export const queueMicrotask = originalOf(globalThis.queueMicrotask, 'queueMicrotask');
 
