@@ -24,6 +24,7 @@ const CASES: readonly ValueCase[] = [
   { name: 'dictionary', value: 'dictionary', keys: 2_000, inFlight: 64 },
   { name: 'rows500', value: 'rows500', keys: 256, inFlight: 8 },
   { name: 'text', value: 'text', keys: 64, inFlight: 4 },
+  { name: 'bytes', value: 'bytes', keys: 32, inFlight: 4 },
 ];
 const PEERS = ['ioredis', 'ioredis-auto', 'node-redis'] as const;
 

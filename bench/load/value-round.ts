@@ -5,6 +5,7 @@
  */
 
 import { Henge } from '../../src/index.js';
+import { openDriver as openPeer } from '../compare/contenders/drivers.js';
 import { runScript, whenMain } from './child.js';
 import { type ClosedResult, runClosed } from './closed.js';
 import { type Driver, type DriverName, openDriver } from './driver.js';
@@ -63,6 +64,14 @@ function withJson(driver: Driver): Cache {
   };
 }
 
+/** A peer returns Buffers by an option of its connection. */
+async function openBinary(driver: DriverName, seed: string): Promise<Cache> {
+  if (driver === 'echo') throw new Error('the echo stores no values');
+  const client = driver === 'valkey-glide' ? 'glide' : driver;
+  const peer = await openPeer({ client, seeds: [seed], isCluster: false }, 'bytes');
+  return { get: peer.get, set: (key, value) => peer.set(key, value, 0), close: peer.close };
+}
+
 const keysOf = ({ value, keys }: ValueCase): string[] => Array.from({ length: keys }, (_, i) => `${value}:${i}`);
 
 async function fill(cache: Cache, test: ValueCase): Promise<void> {
@@ -100,8 +109,10 @@ await whenMain(import.meta.url, async ({ driver, seed, cases, timing }: ValueRou
   const cache = driver === 'henge' ? await openHenge(seed) : withJson(await openDriver(driver, [seed]));
   const results: ClosedResult[] = [];
   for (const test of cases) {
-    if (timing === undefined) await fill(cache, test);
-    else results.push(await measure(cache, test, timing));
+    const own = test.value === 'bytes' && driver !== 'henge' ? await openBinary(driver, seed) : cache;
+    if (timing === undefined) await fill(own, test);
+    else results.push(await measure(own, test, timing));
+    if (own !== cache) await own.close();
   }
   await cache.close();
   console.log(JSON.stringify(results));

@@ -9,6 +9,7 @@ export const VALUES = {
   rows500: (seed: number) => listOf(500, (index) => rowOf(500 * seed + index)),
   text: (seed: number) => listOf(8_900, (index) => `<li id="${seed + index}">${wordsOf(index, 12)}</li>`).join('\n'),
   response: responseOf,
+  bytes: (seed: number) => Buffer.alloc(900_000, idOf(seed)),
   /** No two keys are equal, within a value or between values. */
   dictionary: (seed: number) =>
     Object.fromEntries(
