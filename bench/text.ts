@@ -10,6 +10,8 @@ import type { ValueCase } from './load/value-round.js';
 import { chosen, type Suite } from './suite.js';
 import { compareValues } from './values.js';
 
+/** Unreported cases at the start. V8's young generation grows for a second, and reads are slower meanwhile. */
+const WARM_UPS = 3;
 const PAGES = { keys: 512, inFlight: 64 };
 const LARGE = { keys: 32, inFlight: 4 };
 const TEXTS: readonly ValueCase[] = [
@@ -26,12 +28,19 @@ const TEXTS: readonly ValueCase[] = [
 export const textSuite: Suite = {
   name: 'text',
   summary: 'one Node client process with pages in several languages and text of 900 KB, against node-redis',
-  run(context) {
-    const cases = chosen(context, TEXTS).flatMap((text) => [
+  async run(context) {
+    const texts = chosen(context, TEXTS);
+    const cases = texts.flatMap((text) => [
       { ...text, name: `${text.name}.write`, setShare: 1 },
       { ...text, name: `${text.name}.send`, setShare: 0, isSent: true },
       { ...text, name: `${text.name}.read`, setShare: 0 },
     ]);
-    return compareValues(context, { suite: 'text', cases, peers: ['node-redis'] });
+    const warmUps = new Array<ValueCase>(WARM_UPS).fill({ ...(texts[0] as ValueCase), name: 'warm-up', setShare: 0 });
+    const figures = await compareValues(context, {
+      suite: 'text',
+      cases: [...warmUps, ...cases],
+      peers: ['node-redis'],
+    });
+    return figures.slice(WARM_UPS);
   },
 };
