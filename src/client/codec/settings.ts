@@ -11,6 +11,7 @@ export interface ValueOptions {
   /**
    * For readers in other languages: 'plain' writes standard MessagePack if that can express the value, and 'strict'
    * always does, by converting or refusing other parts. The default, 'compact', is smaller and faster to read.
+   * Redis clients cannot read a value that is compressed, tagged or large, whatever its form.
    */
   readonly messagePack?: MessagePackForm | undefined;
 }

@@ -87,6 +87,15 @@ describe('strict', () => {
     });
   });
 
+  it('leaves out a property whose toJSON returns nothing, as JSON does', () => {
+    const value = {
+      none: { toJSON: () => undefined },
+      some: { toJSON: () => [1] },
+      list: [{ toJSON: () => undefined }],
+    };
+    expect(decodeElsewhere(encodeAtOnce(value, undefined, 'strict').bytes)).toStrictEqual({ some: [1], list: [null] });
+  });
+
   it('treats undefined as JSON does, and a Uint8Array as bytes', () => {
     class User {
       readonly greet = (): string => 'hello';

@@ -104,7 +104,7 @@ class Packer {
   #private(what: string): void {
     this.#hasPrivateParts = true;
     if (this.#path === undefined) return;
-    const remedy = "convert it, or use messagePack: 'plain'";
+    const remedy = "convert it, or use messagePack: 'plain' if only Henge's clients read it";
     throw wrongArgument(`${this.#place} ${what}, which standard MessagePack lacks: ${remedy}`);
   }
 
@@ -167,7 +167,9 @@ class Packer {
   #strictProperties(object: object, depth: number): void {
     const hasMethods = this.#leniency > 0 || !isPlainObject(object);
     const isKept = (item: unknown): boolean => item !== undefined && !(hasMethods && typeof item === 'function');
-    const entries = Object.entries(object).filter(([, item]) => isKept(item));
+    const entries = Object.entries(object)
+      .map(([key, item]) => [key, this.#unlessOmitted(item)] as const)
+      .filter(([, item]) => isKept(item));
     this.#writer.map(entries.length);
     for (const [key, item] of entries) {
       // Readers in JavaScript rename this key, or refuse the value.
@@ -175,6 +177,15 @@ class Packer {
       this.#writer.string(key);
       this.#valueAt(key, item, depth);
     }
+  }
+
+  /** A map's size comes first, so a toJSON that may omit its property runs here. What it returned is kept. */
+  #unlessOmitted(item: unknown): unknown {
+    if (typeof item !== 'object' || item === null || Array.isArray(item) || this.#classes?.find(item)) return item;
+    if (!hasToJson(item, objectKindOf(item))) return item;
+    const result = item.toJSON();
+    if (result === undefined) return undefined;
+    return result === item ? item : { toJSON: () => result };
   }
 
   get #place(): string {
