@@ -95,12 +95,14 @@ function assemble(settings: ClientSettings, makeFleet: FleetMaker, emit: Emit): 
     degraded: (count) => emit('degraded', count),
   });
   const large = new LargeValues(fleet, settings.large);
-  const sender = new Sender(fleet, compression && new Compressor(compression, unsentBytesMax), large, unsentBytesMax);
+  const compressor = compression && new Compressor(compression, unsentBytesMax);
+  const sender = new Sender(fleet, compressor, large, unsentBytesMax);
+  const stepSender = new Sender(fleet, compressor, large, unsentBytesMax);
   const near = settings.near && new Near(settings.near, appNow, classes);
   if (near !== undefined) fleet.watches.add(near);
   const tags = new Tags(fleet, near, (...values) => emit('unconfirmed', ...values));
   const opener = new Opener(fleet, tags, large, classes);
-  const parts = { settings, fleet, large, sender, near, tags, opener };
+  const parts = { settings, fleet, large, sender, stepSender, near, tags, opener };
   return { ...parts, flights: new Flights(parts, (key, error) => emit('unstored', key, error)) };
 }
 

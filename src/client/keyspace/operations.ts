@@ -48,6 +48,7 @@ import type { GetOrSetOptions, LoadSettings } from '../loading/options.js';
 import { isForNear, type Near } from '../near/near.js';
 import { Reads } from '../reading/reads.js';
 import { Requests } from '../requests/requests.js';
+import type { Sender } from '../requests/sender.js';
 import type { Fleet } from '../routing/fleet.js';
 import { clearWithChunks } from '../scan/clear.js';
 import { SCAN_OPTIONS, type ScanOptions } from '../scan/options.js';
@@ -65,6 +66,8 @@ export interface Parts extends LoadParts {
   readonly settings: LoadSettings & { readonly compression: Compression | undefined };
   readonly large: LargeValues;
   readonly flights: Flights;
+  /** For the requests of a call that has its key's turn at `sender`, which holds all other requests for the key. */
+  readonly stepSender: Sender;
 }
 
 export class Operations {
@@ -76,6 +79,7 @@ export class Operations {
   readonly #near: Near | undefined;
   readonly #requests: Requests;
   readonly #reads: Reads;
+  #madeSteps: Operations | undefined;
   #encoding = 0;
   #encoded: Draft['value'];
 
@@ -88,6 +92,12 @@ export class Operations {
     this.#near = parts.near;
     this.#requests = new Requests(parts, parts.flights, prefix);
     this.#reads = new Reads(parts, this.#requests, prefix);
+  }
+
+  /** The same operations, for the steps of a call that has its key's turn. */
+  get #steps(): Operations {
+    this.#madeSteps ??= new Operations({ ...this.#parts, sender: this.#parts.stepSender }, this.#prefix);
+    return this.#madeSteps;
   }
 
   /** The address of the key's leader. */
@@ -143,8 +153,12 @@ export class Operations {
     else putSetOptions(draft, options, this.#settings.ttlMs);
     draft.encoding = this.#encoding;
     draft.value = this.#encoded;
-    if (isTagged(options)) return setTagged(this.#parts, this.#requests, this.#prefix, draft, options as SetOptions);
-    return this.#requests.send(draft, options);
+    return isTagged(options) ? this.#setTagged(draft, options as SetOptions) : this.#requests.send(draft, options);
+  }
+
+  #setTagged(draft: Draft, options: SetOptions): Promise<unknown> {
+    const steps = (): Requests => this.#steps.#requests;
+    return setTagged({ parts: this.#parts, requests: this.#requests, steps, scope: this.#prefix }, draft, options);
   }
 
   async setStream(key: Key, source: ByteSource, options: SetOptions = {}): Promise<unknown> {
@@ -176,7 +190,15 @@ export class Operations {
   }
 
   async take<T = unknown>(key: Key, options: WriteOptions = {}): Promise<T | undefined> {
-    const deadlineMs = deadlineOf(options, this.#settings.deadlineMs);
+    const draft = this.#requests.write(Opcode.DELETE, key, options);
+    const { deadlineMs } = draft;
+    // The caller may reuse its buffer.
+    const own = typeof key === 'string' ? key : Buffer.from(key);
+    const run = (waitedMs: number) => this.#steps.#take<T>(own, options, Math.max(1, deadlineMs - waitedMs));
+    return this.#requests.inTurn(draft, options, { group: 'take', patienceMs: Math.ceil(deadlineMs / 2), run });
+  }
+
+  async #take<T>(key: Key, options: WriteOptions, deadlineMs: number): Promise<T | undefined> {
     const endAt = performance.now() + deadlineMs;
     for (let msLeft = deadlineMs; msLeft > 0; msLeft = endAt - performance.now()) {
       const rest = { ...options, deadlineMs: msLeft };

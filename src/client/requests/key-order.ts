@@ -15,6 +15,8 @@ export interface Waiter {
   readonly prepared: Promise<unknown> | undefined;
   /** When all earlier requests are prepared, this one waits for their turns for so long at most. */
   readonly patienceMs: number;
+  /** Requests of one group that follow each other take their turns side by side. */
+  readonly group?: string | undefined;
   /** Its turn, which ends when the result resolves. `waitedMs`: how much of its patience is used up. */
   run(waitedMs: number): Sent | Promise<Sent>;
 }
@@ -28,6 +30,9 @@ export interface Sent {
 interface Tail {
   readonly allPrepared: Promise<unknown>;
   readonly allSent: Promise<unknown>;
+  readonly group: string | undefined;
+  /** What the last request waits for, and so the next one of its group. */
+  readonly awaited: Promise<unknown> | undefined;
 }
 
 export class KeyOrder {
@@ -48,11 +53,15 @@ export class KeyOrder {
     const id = idOf(key);
     const before = this.#tails.get(id);
     const allPrepared = Promise.allSettled([waiter.prepared, before?.allPrepared]);
+    const { group } = waiter;
+    const awaited = group !== undefined && group === before?.group ? before.awaited : before?.allSent;
     const sent = allPrepared.then(async ([own]) => {
       if (own.status === 'rejected') throw own.reason;
-      return waiter.run(before === undefined ? 0 : await waitAtMost(waiter.patienceMs, before.allSent));
+      return waiter.run(awaited === undefined ? 0 : await waitAtMost(waiter.patienceMs, awaited));
     });
     const tail: Tail = {
+      group,
+      awaited,
       // Without its results, which would keep those of all earlier requests alive.
       allPrepared: allPrepared.then(() => undefined),
       allSent: Promise.allSettled([sent, before?.allSent]).then(() => {

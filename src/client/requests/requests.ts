@@ -18,7 +18,7 @@ import {
   readFlags,
   type WriteOptions,
 } from '../calls/options.js';
-import type { Sender } from './sender.js';
+import type { Sender, Turn } from './sender.js';
 
 /** Something that holds values in this process, which a write outdates. */
 export interface Outdated {
@@ -96,5 +96,23 @@ export class Requests {
     // A read during a delayed write may have kept the old value.
     const ended = near === undefined ? sent : sent.finally(() => near.forget(key));
     return (signal === undefined ? ended : abortable(ended, signal, wrote)) as Promise<T>;
+  }
+
+  /** Runs a write of several requests in its key's turn. `draft` stands for it, and is not sent. */
+  inTurn<T>(draft: Draft, options: CallOptions, turn: Turn<T>): Promise<T> {
+    const { signal } = options;
+    if (signal?.aborted) throw abortError(signal);
+    this.#near?.forget(draft.key);
+    if (signal === undefined) return this.#sender.inTurn(draft, turn);
+    // Once the turn has begun, its requests heed the signal, and know whether they may have been applied.
+    const waited = new Promise<{ result: Promise<T> }>((resolve, reject) => {
+      const run = (waitedMs: number): Promise<T> => {
+        resolve({ result });
+        return turn.run(waitedMs);
+      };
+      const result: Promise<T> = this.#sender.inTurn(draft, { ...turn, run });
+      result.catch(reject);
+    });
+    return abortable(waited, signal).then(({ result }) => result);
   }
 }

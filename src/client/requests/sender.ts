@@ -8,9 +8,10 @@
 import { Opcode } from '../../protocol/index.js';
 import { abortError } from '../base/abort.js';
 import { HengeError } from '../base/errors.js';
+import type { Key } from '../base/key.js';
 import { AnswerKind, copyOfDraft, type Draft, isWrite } from '../calls/call.js';
 import type { Fleet } from '../routing/fleet.js';
-import { KeyOrder, type Sent } from './key-order.js';
+import { KeyOrder, type Sent, type Waiter } from './key-order.js';
 
 /** Changes the value of a draft. */
 export interface Encoder {
@@ -27,6 +28,12 @@ export interface Issuer {
   issue(draft: Draft): Promise<unknown>;
   /** Resolves when later requests for the key may be sent. */
   issueInSteps(draft: Draft): Promise<Sent>;
+}
+
+/** A call of several requests. */
+export interface Turn<T> extends Pick<Waiter, 'group' | 'patienceMs'> {
+  readonly prepare?: (() => Promise<void>) | undefined;
+  run(waitedMs: number): Promise<T>;
 }
 
 interface Hold {
@@ -87,6 +94,16 @@ export class Sender {
     return this.#hold(draft, { bytes, prepared: prepare().then(encode), signal });
   }
 
+  /**
+   * Gives the key's turn to a call of several requests. It must send them by another Sender, since this one holds later
+   * requests until the call has ended. @throws HengeError QUEUE_FULL, CLOSED
+   */
+  inTurn<T>(draft: Draft, { run, ...turn }: Turn<T>): Promise<T> {
+    const bytes = this.#admit(draft);
+    const whole = async (waitedMs: number): Promise<Sent> => ({ answer: await this.fleet.goOn(() => run(waitedMs)) });
+    return this.#enqueue(draft.key, bytes, { ...turn, prepared: turn.prepare?.(), run: whole }) as Promise<T>;
+  }
+
   /** The bytes that count against the limit while the request waits. */
   #admit(draft: Draft): number {
     this.fleet.checkOpen();
@@ -105,10 +122,14 @@ export class Sender {
         issuer.takesSteps(draft) ? issuer.issueInSteps(draft) : { answer: issuer.issue(draft) },
       );
     };
+    return this.#enqueue(draft.key, bytes, { prepared, patienceMs: patienceMsOf(draft), run });
+  }
+
+  #enqueue(key: Key, bytes: number, waiter: Waiter): Promise<unknown> {
     this.waiting++;
     this.#waitingBytes += bytes;
     return this.#order
-      .add(draft.key, { prepared, patienceMs: patienceMsOf(draft), run })
+      .add(key, waiter)
       .finally(() => {
         this.waiting--;
         this.#waitingBytes -= bytes;

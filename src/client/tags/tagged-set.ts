@@ -16,11 +16,18 @@ interface Parts extends TagParts {
   readonly opener: Decoder & { fetch(reading: Reading): Promise<Found | Lease> };
 }
 
+/** A keyspace, as a tagged write needs it. */
+interface TaggedSpace {
+  readonly parts: Parts;
+  readonly requests: Requests;
+  /** The requests of a call that has its key's turn. */
+  readonly steps: () => Requests;
+  readonly scope: string;
+}
+
 /** `plain`: the SET without tags, whose value is bytes. @throws HengeError INVALID_ARGUMENT, CLOSED */
 export function setTagged(
-  parts: Parts,
-  requests: Requests,
-  scope: string,
+  { parts, requests, steps, scope }: TaggedSpace,
   plain: Draft,
   options: SetOptions,
 ): Promise<unknown> {
@@ -42,13 +49,12 @@ export function setTagged(
     putMoment(bytes, moment);
     draft.deadlineMs = msLeft(fleet, deadlineAt);
   };
+  if (!options.ifAbsent) return requests.send(draft, options, prepare);
   // The steps on the way to a node may change the draft.
-  const spare = options.ifAbsent
-    ? Object.assign(copyOfDraft(plain), { encoding: Encoding.TAGGED, value: bytes })
-    : undefined;
-  const sent = requests.send<unknown>(draft, options, prepare);
-  if (spare === undefined) return sent;
-  return sent.then((version) => version ?? replaceInvalid(parts, requests, spare, deadlineAt, options));
+  const spare = Object.assign(copyOfDraft(plain), { encoding: Encoding.TAGGED, value: bytes });
+  const run = async (): Promise<unknown> =>
+    (await steps().send(draft, options)) ?? replaceInvalid(parts, steps(), spare, deadlineAt, options);
+  return requests.inTurn(draft, options, { group: 'ifAbsent', patienceMs: Number.POSITIVE_INFINITY, prepare, run });
 }
 
 /** For `ifAbsent` an invalidated value is absent, as it is for `get`. */

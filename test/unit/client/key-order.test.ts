@@ -90,3 +90,38 @@ it('a registered class revives its instance in the async context of each reader'
   const rows = await Promise.all(['one', 'two'].map((name) => context.run(name, () => cache.get<Row>('row'))));
   expect(rows.map((row) => row?.reader)).toEqual(['one', 'two']);
 });
+
+it.each([{}, { near: true }])('later calls wait for a take, with the options %o', async (options) => {
+  await using cache = fakeHenge(options);
+  await cache.set('k', 'old');
+  await cache.get('k');
+  const calls = [cache.take('k'), cache.get('k'), cache.append('k', 'new'), cache.take('k'), cache.set('k', 'last')];
+  expect(await Promise.all(calls)).toEqual(['old', undefined, 3, 'new', undefined]);
+  expect(await cache.get('k')).toBe('last');
+});
+
+it('takes of one key run side by side, and the first gets the value', async () => {
+  await using cache = fakeHenge();
+  await cache.set('k', 'once');
+  const taken = await Promise.all(Array.from({ length: 3 }, () => cache.take('k')));
+  expect(taken).toEqual(['once', undefined, undefined]);
+});
+
+it('a take that is aborted while it waits takes nothing', async () => {
+  await using cache = fakeHenge(OPTIONS);
+  const controller = new AbortController();
+  const written = cache.set('k', NOISE.subarray(0, 100_000));
+  const taken = cache.take('k', { signal: controller.signal });
+  controller.abort();
+  await expect(taken).rejects.toMatchObject({ code: 'ABORTED', maybeApplied: false });
+  await written;
+  expect(await cache.has('k')).toBe(true);
+});
+
+it('later calls wait while ifAbsent replaces an invalidated value', async () => {
+  await using cache = fakeHenge();
+  await cache.set('k', 'dead', { tags: ['t'] });
+  await cache.invalidateTags('t');
+  const calls = [cache.set('k', 'new', { ifAbsent: true, tags: ['t'] }), cache.get('k'), cache.delete('k')];
+  expect(await Promise.all(calls)).toEqual([expect.any(String), 'new', true]);
+});
