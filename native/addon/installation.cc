@@ -9,13 +9,13 @@ namespace henge {
 namespace {
 
 // The entries of a typed array. False after it has thrown: there are not as many as wanted.
-template <typename Entry>
+template <typename Element>
 bool readEntries(napi_env env, const Fields& fields, const char* name, napi_typedarray_type type, size_t wanted,
-                 const Entry** entries) {
+                 const Element** entries) {
   size_t length = 0;
   void* data = nullptr;
   if (!fields.at(name).array(type, &data, &length)) return false;
-  *entries = static_cast<const Entry*>(data);
+  *entries = static_cast<const Element*>(data);
   if (length == wanted) return true;
   const std::string message =
       std::string(name) + " has " + std::to_string(wanted) + " entries, not " + std::to_string(length);

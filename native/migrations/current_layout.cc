@@ -33,7 +33,7 @@ class CurrentLayout final : public Source {
     for (uint32_t segment = 0; segment < geometry.segments; segment++) {
       const VersionGhosts ghosts = view_.versionGhostsOf(segment);
       for (uint32_t i = ghosts.size(); i-- > 0;) {
-        const VersionGhosts::Entry& ghost = ghosts.at(i);
+        const VersionGhosts::Ghost& ghost = ghosts.at(i);
         if (ghost.hash != 0) visit(goneItem(protocol::ItemKind::GHOST, ghost.hash, ghost.slot, ghost.version()));
       }
       Index(view_, segment, 0).eachEntry([&](const Bucket* bucket, uint32_t, uint32_t at) {

@@ -63,7 +63,7 @@ uint64_t Collector::collectGone(const Extract& wanted, uint64_t from, Collected*
   while (at < ghosts.size() && out->bytes.size() < wanted.bytesMax) {
     const Hold hold(store_.locker(), &view_.segments[wanted.segment]);
     for (uint32_t i = 0; i < GHOSTS_PER_LOCK && at < ghosts.size() && out->bytes.size() < wanted.bytesMax; i++, at++) {
-      const VersionGhosts::Entry& ghost = ghosts.at(static_cast<uint32_t>(at));
+      const VersionGhosts::Ghost& ghost = ghosts.at(static_cast<uint32_t>(at));
       if (ghost.hash == 0 || !isWanted(ghost.slot) || ghost.time >> 16 < wanted.sinceMs) continue;
       Item item;
       item.kind = protocol::ItemKind::GHOST;

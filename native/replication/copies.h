@@ -140,7 +140,7 @@ class Copies {
   void showConnections(uint32_t count) { view_.places[place_].connections.store(count); }
 
  private:
-  struct Link {
+  struct LinkState {
     int ring = -1;
     bool isFull = false;
   };
@@ -176,7 +176,7 @@ class Copies {
   uint32_t place_;
   Peers peers_;
   Rings rings_;
-  Link links_[PEERS_MAX];
+  LinkState links_[PEERS_MAX];
   std::vector<uint64_t> sealedAtMicroseconds_;  // by slot; 0: not sealed by this worker
   std::string slotSets_;     // empty before the first slotSets()
   uint64_t slotSetsAt_ = 0;  // the header's slotChanges when they were read

@@ -20,14 +20,14 @@ int Copies::openLink(uint16_t node) {
   if (peer == NO_PEER || links_[peer].ring >= 0) return -1;
   const int ring = rings_.claim(place_, locker_.word(), peer);
   if (ring < 0) return -1;
-  links_[peer] = Link{ring, false};
+  links_[peer] = LinkState{ring, false};
   return static_cast<int>(peer);
 }
 
 void Copies::closeLink(int link) {
   if (links_[link].ring < 0) return;
   rings_.lose(static_cast<uint32_t>(links_[link].ring), locker_);
-  links_[link] = Link{};
+  links_[link] = LinkState{};
 }
 
 void Copies::acknowledge(int link, uint32_t count) {
@@ -52,7 +52,7 @@ void Copies::refuseOldest(int link, bool isDeposed, uint32_t epoch) {
 }
 
 bool Copies::canSend(uint32_t link) const {
-  const Link& its = links_[link];
+  const LinkState& its = links_[link];
   return its.ring >= 0 && !its.isFull && rings_.room(static_cast<uint32_t>(its.ring)) > 0;
 }
 

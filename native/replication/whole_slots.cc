@@ -72,7 +72,7 @@ Digest WholeSlots::digestStep(uint16_t slot, uint64_t cursor, uint32_t floorEpoc
   const Hold hold(store_.locker(), &view_.segments[segment]);
   const VersionGhosts ghosts = view_.versionGhostsOf(segment);
   for (uint32_t i = 0; i < ghosts.size(); i++) {
-    const VersionGhosts::Entry& ghost = ghosts.at(i);
+    const VersionGhosts::Ghost& ghost = ghosts.at(i);
     if (ghost.hash != 0 && ghost.slot == local) addIfAbove(ghost.hash, ghost.version());
   }
   return digest;

@@ -140,7 +140,7 @@ bool Engine::takeFreed() {
 }
 
 // Memory that closing would not free leaves less for clients, but at least half.
-void Engine::dropGreediest() {
+void Engine::shedConnections() {
   size_t excess = 0;
   for (Connection& connection : connections_) {
     connections_.count(connection);
@@ -150,12 +150,13 @@ void Engine::dropGreediest() {
   neededBytes_ = std::max(connections_.heldBytes() - excess + excessMax, limits_.heldBytesMax) - limits_.heldBytesMax;
   if (excess <= excessMax) return;
   const size_t harmlessBytes = std::min(HARMLESS_BYTES, excessMax / counts_.open);
-  std::vector<std::pair<double, int32_t>> greedy;
+  std::vector<std::pair<double, int32_t>> ranked;
   for (const Connection& connection : connections_) {
-    if (excessBytes(connection) > harmlessBytes) greedy.emplace_back(-greedOf(connection, tick_), connection.number);
+    if (excessBytes(connection) <= harmlessBytes) continue;
+    ranked.emplace_back(-closingPriorityOf(connection, tick_), connection.number);
   }
-  std::sort(greedy.begin(), greedy.end());
-  for (auto next = greedy.begin(); next != greedy.end() && excess > excessMax; ++next) {
+  std::sort(ranked.begin(), ranked.end());
+  for (auto next = ranked.begin(); next != ranked.end() && excess > excessMax; ++next) {
     excess -= excessBytes(*connections_.find(next->second));
     counts_.refused++;
     drop(next->second);
@@ -372,13 +373,13 @@ bool Engine::settle() {
     runLater(connection);
   });
   for (const int32_t number : std::exchange(due_, {})) {
-    if (isOverBudget()) dropGreediest();
+    if (isOverBudget()) shedConnections();
     if (Connection* connection = connections_.find(number)) runDue(*connection);
   }
   for (const int32_t number : std::exchange(hungUp_, {})) drop(number);
   dropOldestStrangers();
   if (connections_.heldBytes() <= limits_.heldBytesMax) neededBytes_ = 0;
-  if (isOverBudget()) dropGreediest();
+  if (isOverBudget()) shedConnections();
   // The end of a link may have answered requests that waited for it.
   sendOwed();
   tellWatchers();
@@ -420,7 +421,7 @@ void Engine::tick() {
   tick_++;
   requestsAtTick_ = worker_.counters().requests;
   session_.tick();
-  if (connections_.heldBytes() > limits_.heldBytesMax) dropGreediest();
+  if (connections_.heldBytes() > limits_.heldBytesMax) shedConnections();
   if (tick_ % LOOK_TICKS == 0) dropOverdue();
   if (counts_.unsentBytes == 0) return;
   for (Connection& connection : connections_) {

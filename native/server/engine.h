@@ -152,7 +152,7 @@ class Engine final : public Inlet {
   void end(Connection& connection, uint32_t atTick);
   void watch(Connection& connection);
   void drop(int32_t connection);
-  void dropGreediest();
+  void shedConnections();
   void dropOldestStrangers();
   void dropOverdue();
   void releaseAwaiting();
@@ -180,7 +180,7 @@ class Engine final : public Inlet {
   uint64_t toldAtNs_ = 0;  // since when news wait for JavaScript; 0: there are none
   uint32_t tick_ = 1;
   uint32_t freedAtTick_ = 0;  // of the last takeFreed() that was true
-  size_t neededBytes_ = 0;    // above the budget, which the last dropGreediest() could not free
+  size_t neededBytes_ = 0;    // above the budget, which the last shedConnections() could not free
   uint64_t requestsAtTick_ = 0;  // that this worker had served at the last tick
   uint32_t epoch_ = 0;  // the installed epoch that connections were last released for
 };

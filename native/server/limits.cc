@@ -12,7 +12,7 @@ size_t excessBytes(const Connection& connection) {
 
 // Estimates how long the connection's bytes will stay in memory, at its present pace. By bytes alone, ordinary readers
 // of large values would be closed first; by silence alone, a client that sends a byte now and then never would be.
-double greedOf(const Connection& connection, uint32_t tick) {
+double closingPriorityOf(const Connection& connection, uint32_t tick) {
   const uint32_t silentTicks = tick - std::max(connection.sentAtTick, connection.heardAtTick);
   const size_t movedBytes = connection.movedBytes + connection.movedBytesBefore;
   return static_cast<double>(excessBytes(connection)) * (silentTicks + 1) / static_cast<double>(movedBytes + 1);

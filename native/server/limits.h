@@ -31,7 +31,7 @@ struct EngineLimits {
 // The bytes for which a connection may be closed. The others have bounds of their own: those of other nodes, unless
 // they wait for an epoch, and those of the worker's one large task.
 size_t excessBytes(const Connection& connection);
-double greedOf(const Connection& connection, uint32_t tick);
+double closingPriorityOf(const Connection& connection, uint32_t tick);
 bool isOverdue(const Connection& connection, const EngineLimits& limits, uint32_t tick);
 
 }  // namespace henge

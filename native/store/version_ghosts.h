@@ -16,7 +16,7 @@ namespace henge {
 
 class VersionGhosts {
  public:
-  struct Entry {
+  struct Ghost {
     uint64_t hash;
     uint64_t time;
     uint32_t epoch;
@@ -27,17 +27,17 @@ class VersionGhosts {
   static constexpr uint32_t WAYS = 4;
 
   static uint32_t setsFor(uint64_t bytes) {
-    const uint64_t sets = bytes / (WAYS * sizeof(Entry));
+    const uint64_t sets = bytes / (WAYS * sizeof(Ghost));
     return sets == 0 ? 1 : static_cast<uint32_t>(sets);
   }
-  static size_t bytesFor(uint32_t sets) { return static_cast<size_t>(sets) * WAYS * sizeof(Entry); }
+  static size_t bytesFor(uint32_t sets) { return static_cast<size_t>(sets) * WAYS * sizeof(Ghost); }
 
-  VersionGhosts(char* memory, uint32_t sets) : entries_(reinterpret_cast<Entry*>(memory)), sets_(sets) {}
+  VersionGhosts(char* memory, uint32_t sets) : entries_(reinterpret_cast<Ghost*>(memory)), sets_(sets) {}
 
   // The key's last version, or a zero one if it is not remembered.
   Version find(uint64_t hash) const {
     if (sets_ == 0) return {};
-    const Entry* set = setOf(hash);
+    const Ghost* set = setOf(hash);
     for (uint32_t i = 0; i < WAYS; i++) {
       if (set[i].hash == nonZero(hash)) return set[i].version();
     }
@@ -45,53 +45,53 @@ class VersionGhosts {
   }
 
   // Remembers a key's version. True: the ghost in *displaced had to be forgotten.
-  bool put(uint64_t hash, const Version& version, uint16_t slot, Entry* displaced) {
+  bool put(uint64_t hash, const Version& version, uint16_t slot, Ghost* displaced) {
     if (sets_ == 0) return false;
-    Entry* set = setOf(hash);
+    Ghost* set = setOf(hash);
     uint32_t last = 0;
     while (last + 1 < WAYS && set[last].hash != nonZero(hash)) last++;
     *displaced = set[last];
-    memmove(set + 1, set, last * sizeof(Entry));
-    set[0] = Entry{nonZero(hash), version.time, version.epoch, version.node, slot};
+    memmove(set + 1, set, last * sizeof(Ghost));
+    set[0] = Ghost{nonZero(hash), version.time, version.epoch, version.node, slot};
     return displaced->hash != 0 && displaced->hash != nonZero(hash);
   }
 
   uint32_t size() const { return sets_ * WAYS; }
-  const Entry& at(uint32_t number) const { return entries_[number]; }
+  const Ghost& at(uint32_t number) const { return entries_[number]; }
 
   // Forgets the slot's ghosts up to this version.
   void forgetSlot(uint16_t slot, const Version& version) {
     for (uint32_t i = 0; i < sets_; i++) {
-      Entry* set = entries_ + i * WAYS;
+      Ghost* set = entries_ + i * WAYS;
       uint32_t kept = 0;
       for (uint32_t j = 0; j < WAYS; j++) {
         const bool goes = set[j].hash != 0 && set[j].slot == slot && !(version < set[j].version());
         if (!goes) set[kept++] = set[j];
       }
-      while (kept < WAYS) set[kept++] = Entry{};
+      while (kept < WAYS) set[kept++] = Ghost{};
     }
   }
 
   // Forgets a key's ghost, since the key was written again.
   void forget(uint64_t hash) {
     if (sets_ == 0) return;
-    Entry* set = setOf(hash);
+    Ghost* set = setOf(hash);
     for (uint32_t i = 0; i < WAYS; i++) {
       if (set[i].hash != nonZero(hash)) continue;
-      memmove(set + i, set + i + 1, (WAYS - 1 - i) * sizeof(Entry));
-      set[WAYS - 1] = Entry{};
+      memmove(set + i, set + i + 1, (WAYS - 1 - i) * sizeof(Ghost));
+      set[WAYS - 1] = Ghost{};
       return;
     }
   }
 
  private:
   static uint64_t nonZero(uint64_t hash) { return hash == 0 ? 1 : hash; }
-  Entry* setOf(uint64_t hash) const {
+  Ghost* setOf(uint64_t hash) const {
     const uint64_t mixed = (hash * 0x9e3779b97f4a7c15ULL) >> 32;
     return entries_ + (mixed * sets_ >> 32) * WAYS;
   }
 
-  Entry* entries_;
+  Ghost* entries_;
   uint32_t sets_;
 };
 

@@ -105,7 +105,7 @@ struct View : Shape {
   void rememberVersion(uint64_t hash, uint16_t slot, const Version& version) const {
     const uint32_t segment = segmentOf(slot);
     segments[segment].hasVersionGhosts = 1;
-    VersionGhosts::Entry displaced;
+    VersionGhosts::Ghost displaced;
     if (versionGhostsOf(segment).put(hash, version, slot, &displaced))
       slots[displaced.slot].raiseFloor(displaced.version());
   }
