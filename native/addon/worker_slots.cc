@@ -1,4 +1,4 @@
-// A worker's methods for slots and peers, most of which are methods of Copies (replication/copies.h).
+// A worker's methods for slots and peers, most of which are methods of the parts of Copies (replication/copies.h).
 #include <cstring>
 
 #include "classes.h"
@@ -53,9 +53,9 @@ static napi_value makeValue(napi_env env, const Collected& collected) {
 
 namespace {
 
-template <auto Method>
+template <auto Part, auto Method>
 napi_value copies(const Call& call, WorkerBox& box) {
-  return invoke(call, box.copies(), Method);
+  return invoke(call, box.copies().*Part, Method);
 }
 
 template <auto Method>
@@ -80,7 +80,7 @@ napi_value recordsIn(const Call& call, WorkerBox& box) {
 napi_value install(const Call& call, WorkerBox& box) {
   Installation installation;
   if (!readInstallation(call.env(), call.argument(0), box.memory().view(), &installation)) return nullptr;
-  const bool isInstalled = box.copies().install(installation);
+  const bool isInstalled = box.copies().slots.install(installation);
   // Frames of other nodes may have waited for this epoch.
   box.wake();
   return makeValue(call.env(), isInstalled);
@@ -90,7 +90,7 @@ napi_value install(const Call& call, WorkerBox& box) {
 napi_value slotSets(const Call& call, WorkerBox& box) {
   std::string_view known;
   if (call.has(0) && !call.at(0, "known").bytes(&known)) return nullptr;
-  const std::string& sets = box.copies().slotSets();
+  const std::string& sets = box.copies().slots.slotSets();
   return sets == known ? call.argument(0) : makeValue(call.env(), sets);
 }
 
@@ -109,30 +109,30 @@ std::vector<Method> slotMethods() {
       // installing an epoch delays requests by no more than the time for one segment.
       {"install", unlocked<install>},
       {"slotSets", unlocked<slotSets>},
-      {"isSteward", unlocked<copies<&Copies::isSteward>>},
-      {"reigns", locked<copies<&Copies::reigns>>},
-      {"peerBits", locked<copies<&Copies::peerBits>>},
-      {"peerNews", locked<copies<&Copies::peerNews>>},
-      {"heard", locked<copies<&Copies::heard>>},
+      {"isSteward", unlocked<copies<&Copies::siblings, &Siblings::isSteward>>},
+      {"reigns", locked<copies<&Copies::slots, &SlotStates::reigns>>},
+      {"peerBits", locked<copies<&Copies::catchUp, &CatchUp::peerBits>>},
+      {"peerNews", locked<copies<&Copies::peers, &PeerStatus::peerNews>>},
+      {"heard", locked<copies<&Copies::peers, &PeerStatus::heard>>},
       {"clockMs", locked<worker<&Worker::clockMs>>},
-      {"setClockAhead", locked<copies<&Copies::setClockAhead>>},
-      {"meet", locked<copies<&Copies::meet>>},
-      {"watermarkMs", locked<copies<&Copies::watermarkMs>>},
-      {"hasAllBefore", locked<copies<&Copies::hasAllBefore>>},
-      {"noteProven", locked<copies<&Copies::noteProven>>},
-      {"detach", locked<copies<&Copies::detach>>},
+      {"setClockAhead", locked<copies<&Copies::peers, &PeerStatus::setClockAhead>>},
+      {"meet", locked<copies<&Copies::peers, &PeerStatus::meet>>},
+      {"watermarkMs", locked<copies<&Copies::peers, &PeerStatus::watermarkMs>>},
+      {"hasAllBefore", locked<copies<&Copies::peers, &PeerStatus::hasAllBefore>>},
+      {"noteProven", locked<copies<&Copies::peers, &PeerStatus::noteProven>>},
+      {"detach", locked<copies<&Copies::slots, &SlotStates::detach>>},
       {"collect", locked<collect>},
       {"recordsIn", locked<recordsIn>},
-      {"beginCatchUp", locked<copies<&Copies::beginCatchUp>>},
-      {"failCatchUp", locked<copies<&Copies::failCatchUp>>},
-      {"declareSynced", locked<copies<&Copies::declareSynced>>},
-      {"finishTakeOver", locked<copies<&Copies::finishTakeOver>>},
-      {"seal", locked<copies<&Copies::seal>>},
-      {"unseal", locked<copies<&Copies::unseal>>},
-      {"give", locked<copies<&Copies::give>>},
-      {"settle", locked<copies<&Copies::settle>>},
-      {"yield", locked<copies<&Copies::yield>>},
-      {"clearFlags", locked<copies<&Copies::clearFlags>>},
+      {"beginCatchUp", locked<copies<&Copies::catchUp, &CatchUp::beginCatchUp>>},
+      {"failCatchUp", locked<copies<&Copies::catchUp, &CatchUp::failCatchUp>>},
+      {"declareSynced", locked<copies<&Copies::catchUp, &CatchUp::declareSynced>>},
+      {"finishTakeOver", locked<copies<&Copies::slots, &SlotStates::finishTakeOver>>},
+      {"seal", locked<copies<&Copies::handOver, &HandOver::seal>>},
+      {"unseal", locked<copies<&Copies::handOver, &HandOver::unseal>>},
+      {"give", locked<copies<&Copies::handOver, &HandOver::give>>},
+      {"settle", locked<copies<&Copies::handOver, &HandOver::settle>>},
+      {"yield", locked<copies<&Copies::handOver, &HandOver::yield>>},
+      {"clearFlags", locked<copies<&Copies::slots, &SlotStates::clearFlags>>},
       {"drop", locked<wholeSlots<&WholeSlots::drop>>},
       {"digest", locked<wholeSlots<&WholeSlots::digest>>},
       {"digestStep", locked<wholeSlots<&WholeSlots::digestStep>>},

@@ -40,7 +40,7 @@ bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char
 }
 
 Status Executor::commit(std::vector<Change>* changes, uint8_t level, const Asker& asker, size_t* waiting) {
-  const auto acksNeeded = static_cast<uint8_t>(worker_.copies().acksFor(level));
+  const auto acksNeeded = static_cast<uint8_t>(worker_.copies().links.acksFor(level));
   size_t keyBytes = 0;
   for (const Change& change : *changes) keyBytes += change.operation.key.size();
   if (acksNeeded > 0 && !leader_.hasRoomFor(changes->size(), keyBytes)) return Status::BUSY;

@@ -37,7 +37,7 @@ Answer Worker::execute(const Operation& operation, char* out) {
 }
 
 void Worker::tick() {
-  copies_.openForgotten();
+  copies_.handOver.openForgotten();
   store_.tick();
 }
 

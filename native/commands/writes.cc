@@ -30,7 +30,7 @@ void Writes::fillItem(Draft* draft, std::string_view key, std::string_view value
 
 void noteWrite(Store& store, Copies& copies, const Operation& operation, const Draft& draft, const Version& base,
                Written* written) {
-  copies.noteWrite(operation.slot, draft.version.time >> 16, written);
+  copies.links.noteWrite(operation.slot, draft.version.time >> 16, written);
   namespace Kind = protocol::ItemKind;
   const bool isTombstone = draft.kind == RecordKind::TOMBSTONE;
   const bool isTouch = operation.opcode == protocol::Opcode::TOUCH;

@@ -48,7 +48,7 @@ bool ClearRound::read(std::string_view extras, std::string_view prefix) {
 }
 
 const Holders* Clearing::holders() {
-  const uint32_t epoch = copies_.installedEpoch();
+  const uint32_t epoch = copies_.slots.installedEpoch();
   if (holders_.epoch == epoch) return epoch == 0 ? nullptr : &holders_;
   Holders found{epoch, {}, false, false};
   for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
@@ -94,7 +94,7 @@ void Clearing::raiseKnownEpoch(uint32_t epoch) {
 }
 
 Status Clearing::run(const ClearRound& round, uint64_t* time) {
-  if (round.epoch != copies_.installedEpoch()) return Status::STALE;
+  if (round.epoch != copies_.slots.installedEpoch()) return Status::STALE;
   if (!prepare()) return Status::NOT_READY;
   ClearMarks& marks = store_.clears();
   if (round.kind == ClearRound::Kind::CHECK) {
@@ -111,13 +111,13 @@ Status Clearing::run(const ClearRound& round, uint64_t* time) {
   // Watchers may remember items that were evicted, of which the sweep tells nothing.
   if (store_.events().areWatched()) store_.events().note(EVENT_CLEARED, round.scope.prefix);
   // In a later epoch this node may have answered a take-over already, without the mark.
-  return round.epoch == copies_.installedEpoch() ? Status::OK : Status::STALE;
+  return round.epoch == copies_.slots.installedEpoch() ? Status::OK : Status::STALE;
 }
 
 // A node that is away may have links, as one that stops gracefully does. Later clears of this epoch do not wait for it.
 uint32_t Clearing::knownEpochFor(uint16_t node) {
   const uint32_t known = knownEpoch();
-  if (known == 0 || known < copies_.installedEpoch()) return known;
+  if (known == 0 || known < copies_.slots.installedEpoch()) return known;
   const Holders* now = holders();
   const bool isPresent = now != nullptr && std::count(now->others.begin(), now->others.end(), node) > 0;
   return isPresent ? known : known - 1;
@@ -130,7 +130,7 @@ bool Clearing::tell(uint16_t node, MarksTold* told, MarksFrame* frame) {
   if (marks.empty() && known == told->knownEpoch) return false;
   told->knownEpoch = known;
   frame->extras.resize(2 * sizeof(uint32_t));
-  store(store(frame->extras.data(), copies_.installedEpoch()), known);
+  store(store(frame->extras.data(), copies_.slots.installedEpoch()), known);
   appendMark(&frame->extras, store_.clears().forgotten());
   for (const ClearMark& mark : marks) appendMark(&frame->marks, mark);
   return true;
@@ -177,9 +177,9 @@ bool Clearing::resendAfterClears(uint16_t node, std::string_view slots) {
   for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
     if (!hasSlot(slots, slot)) continue;
     const Hold hold(store_.locker(), store_.segmentOf(static_cast<uint16_t>(slot)));
-    if (copies_.leads(static_cast<uint16_t>(slot))) view_.slots[slot].raiseFloor(newest);
+    if (copies_.slots.leads(static_cast<uint16_t>(slot))) view_.slots[slot].raiseFloor(newest);
   }
-  copies_.failCatchUp(node, slots, 0);
+  copies_.catchUp.failCatchUp(node, slots, 0);
   return true;
 }
 

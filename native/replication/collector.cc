@@ -114,7 +114,8 @@ uint64_t Collector::collectItems(const Extract& wanted, uint64_t from, Collected
 
 bool Collector::describe(const KeyPlace& place, int link, Written* out) {
   const Guard guard(store_.locker(), store_.segmentOf(place.slot));
-  if (!guard.holds() || !copies_.leads(place.slot) || !copies_.canSend(static_cast<uint32_t>(link))) return false;
+  if (!guard.holds() || !copies_.slots.leads(place.slot)) return false;
+  if (!copies_.links.canSend(static_cast<uint32_t>(link))) return false;
   const Index index = store_.indexOf(place.slot);
   Entry entry = index.findLiveHash(place.hash, place.slot);
   if (!entry.exists()) entry = index.findTombstone(place.hash, place.slot);
@@ -129,7 +130,7 @@ bool Collector::describe(const KeyPlace& place, int link, Written* out) {
   out->value = std::string_view(described_).substr(out->key.size());
   out->epoch = view_.slots[place.slot].epoch;
   out->links[out->linkCount++] = static_cast<uint8_t>(link);
-  copies_.noteSent(link, place.slot, out->version.time >> 16);
+  copies_.links.noteSent(link, place.slot, out->version.time >> 16);
   return true;
 }
 

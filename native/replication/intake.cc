@@ -28,8 +28,9 @@ Applied Intake::merge(const Item& item, uint16_t sender, uint32_t epoch) {
 }
 
 Applied Intake::accept(Item item, const Arrival& arrival) {
-  if (!copies_.isStorable(item.version)) return Applied::NO_MEMORY;
-  if (arrival.sender != 0 && item.expiresAt != 0) item.expiresAt = copies_.inOwnTime(item.expiresAt, arrival.sender);
+  if (!copies_.slots.isStorable(item.version)) return Applied::NO_MEMORY;
+  if (arrival.sender != 0 && item.expiresAt != 0)
+    item.expiresAt = copies_.peers.inOwnTime(item.expiresAt, arrival.sender);
   item.isYoung = item.isYoung || !arrival.isMerge;
   KeyPlace place{item.hash, view_.localSlot(item.slot)};
   if (!item.key.empty()) {
@@ -61,7 +62,7 @@ Applied Intake::judge(const Entry& entry, const KeyPlace& place, const Version& 
 // Tells watchers that a leader took a newer version from another node. A tombstone has no key, so the deleted item
 // gives it.
 void Intake::noteArrival(const Item& item, const Entry& entry, uint16_t slot) {
-  if (!store_.events().areWatched() || !copies_.leads(slot)) return;
+  if (!store_.events().areWatched() || !copies_.slots.leads(slot)) return;
   const bool isKnown = entry.exists() && Record(view_, entry.offset()).kind() == RecordKind::ITEM;
   if (!item.key.empty()) store_.events().note(protocol::EventKind::WRITTEN, item.key);
   else if (isKnown) store_.noteEvent(protocol::EventKind::DELETED, Record(view_, entry.offset()));
@@ -117,7 +118,7 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
       result = Applied::BUSY;
       break;
     }
-    if (!copies_.hasSay(place.slot, arrival)) {
+    if (!copies_.handOver.hasSay(place.slot, arrival)) {
       result = Applied::STALE;
       break;
     }
@@ -130,7 +131,7 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
     Entry entry =
         isTombstone ? index.findLiveHash(place.hash, place.slot) : index.find(place.hash, place.slot, item.key);
     if (!entry.exists()) entry = index.findTombstone(place.hash, place.slot);
-    result = judge(entry, place, item.version, copies_.isFromLeader(place.slot, arrival));
+    result = judge(entry, place, item.version, copies_.handOver.isFromLeader(place.slot, arrival));
     if (result != Applied::APPLIED) break;
     if (isExpiry && !(entry.exists() && Record(view_, entry.offset()).version() == *arrival.base)) {
       result = Applied::NEED_FULL;
@@ -147,7 +148,7 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
       }
       uint64_t& clock = index.segment().clock;
       clock = std::max(clock, item.version.time);
-      copies_.notePassedOn(place.slot, arrival.sender, item.version.time >> 16);
+      copies_.links.notePassedOn(place.slot, arrival.sender, item.version.time >> 16);
       writer_.store(log, &index, entry, place, draft, isExpiry);
       break;
     }
@@ -175,14 +176,14 @@ bool Intake::noteUse(const Use& use) {
 Applied Intake::acceptGhost(const Item& item, const KeyPlace& place, const Arrival& arrival) {
   const Guard guard(store_.locker(), store_.segmentOf(place.slot));
   if (!guard.holds()) return Applied::BUSY;
-  if (!copies_.hasSay(place.slot, arrival)) return Applied::STALE;
+  if (!copies_.handOver.hasSay(place.slot, arrival)) return Applied::STALE;
   Index index = store_.indexOf(place.slot);
   Entry entry = index.findLiveHash(place.hash, place.slot);
   if (!entry.exists()) entry = index.findTombstone(place.hash, place.slot);
   const Applied judged = judge(entry, place, item.version, true);
   if (judged != Applied::APPLIED) return judged == Applied::REFUSED_GHOST ? Applied::SUPERSEDED : judged;
   noteArrival(item, entry, place.slot);
-  copies_.notePassedOn(place.slot, arrival.sender, item.version.time >> 16);
+  copies_.links.notePassedOn(place.slot, arrival.sender, item.version.time >> 16);
   forgetOlder(&index, entry, place, item.version);
   return Applied::APPLIED;
 }
@@ -198,7 +199,7 @@ protocol::Status Intake::query(const Operation& key, const Version& theirs, uint
   newer->clear();
   const Guard guard(store_.locker(), store_.segmentOf(key.slot));
   if (!guard.holds()) return protocol::Status::BUSY;
-  if (!copies_.hasSay(key.slot, Arrival{sender, epoch, false, nullptr})) return protocol::Status::STALE;
+  if (!copies_.handOver.hasSay(key.slot, Arrival{sender, epoch, false, nullptr})) return protocol::Status::STALE;
   const KeyPlace place{key.hash, key.slot};
   Index index = store_.indexOf(key.slot);
   Entry entry = store_.findLiving(&index, key);

@@ -27,11 +27,11 @@ Leader::Leader(Store& store, Copies& copies, Intake& intake, Collector& collecto
       clearing_(clearing),
       outlet_(outlet),
       verdicts_(verdicts),
-      epoch_(copies.installedEpoch()) {}
+      epoch_(copies.slots.installedEpoch()) {}
 
 bool Leader::linkUp(int32_t connection, uint16_t node, uint32_t features) {
   if (linkTo(node) != nullptr) return false;
-  const int handle = copies_.openLink(node);
+  const int handle = copies_.links.openLink(node);
   if (handle < 0) return false;
   links_[static_cast<size_t>(handle)] = std::make_unique<Link>(connection, node, handle, features);
   mustAskOthers_ = true;
@@ -51,7 +51,7 @@ void Leader::linkDown(int32_t connection) {
   }
   if (found == nullptr) return;
   const std::unique_ptr<Link> link = std::move(links_[static_cast<size_t>(found->handle())]);
-  copies_.closeLink(link->handle());
+  copies_.links.closeLink(link->handle());
   for (const OwnRequest& own : link->own()) answers_.push_back({connection, own.id, LinkAnswer::LOST, "", ""});
   for (const UnderWay& request : link->queue()) vote(link->handle(), request.ticket, false);
 }
@@ -68,7 +68,7 @@ uint32_t Leader::beginOwn(int32_t connection, size_t bytes, uint32_t handOverEpo
 
 uint32_t Leader::takeEpochAhead() {
   const uint32_t heard = std::exchange(epochHeard_, 0);
-  return heard > copies_.installedEpoch() ? heard : 0;
+  return heard > copies_.slots.installedEpoch() ? heard : 0;
 }
 
 // A linear search will do: there are as many links as other nodes, and one answer stands for many frames.
@@ -88,17 +88,17 @@ Link* Leader::linkTo(uint16_t node) {
 
 // Tells the store whether the link is full. All unanswered requests count, not only writes.
 void Leader::weigh(Link& link) {
-  copies_.setLinkFull(link.handle(), link.isFull(copies_.isLinkFull(link.handle())));
+  copies_.links.setLinkFull(link.handle(), link.isFull(copies_.links.isLinkFull(link.handle())));
 }
 
 bool Leader::hear(int32_t connection, const Reply& reply) {
   Link* link = linkOf(connection);
-  if (link == nullptr || reply.id == 0 || !copies_.isPossible(reply.epoch)) return false;
+  if (link == nullptr || reply.id == 0 || !copies_.slots.isPossible(reply.epoch)) return false;
   epochHeard_ = std::max(epochHeard_, reply.epoch);
   if (const std::optional<OwnRequest> request = link->endOwn(reply.id)) {
     // At once, because writes to these slots wait until this node knows that the other one leads them.
     if (request->handOverEpoch != 0 && statusOf(reply) == Status::OK) {
-      copies_.yield(link->node(), request->handOverEpoch, reply.value);
+      copies_.handOver.yield(link->node(), request->handOverEpoch, reply.value);
     }
     answers_.push_back({connection, reply.id, reply.status, std::string(reply.extras), std::string(reply.value)});
     weigh(*link);
@@ -115,7 +115,7 @@ bool Leader::hear(int32_t connection, const Reply& reply) {
   }
   const bool isMeant =
       request && request->id == reply.id && (tookEffect == 0 || request->kind == UnderWay::Kind::REPLICATE);
-  if (tookEffect > 0) copies_.acknowledge(link->handle(), tookEffect);
+  if (tookEffect > 0) copies_.links.acknowledge(link->handle(), tookEffect);
   if (!isMeant) {
     if (request) vote(link->handle(), request->ticket, false);
     return false;
@@ -143,9 +143,9 @@ bool Leader::hear(int32_t connection, const Reply& reply) {
 void Leader::hearWrite(Link& link, const UnderWay& request, const Reply& reply) {
   const bool isOk = statusOf(reply) == Status::OK;
   if (isOk) {
-    copies_.acknowledge(link.handle(), 1);
+    copies_.links.acknowledge(link.handle(), 1);
   } else {
-    copies_.refuseOldest(link.handle(), statusOf(reply) == Status::STALE, reply.epoch);
+    copies_.links.refuseOldest(link.handle(), statusOf(reply) == Status::STALE, reply.epoch);
   }
   vote(link.handle(), request.ticket, isOk);
 }
@@ -192,7 +192,7 @@ void Leader::mergeNewer(Link& link, uint64_t ticket, std::string_view record) {
     vote(link.handle(), ticket, false);
     return;
   }
-  switch (intake_.merge(item, link.node(), copies_.installedEpoch())) {
+  switch (intake_.merge(item, link.node(), copies_.slots.installedEpoch())) {
     case Applied::APPLIED:
     case Applied::SUPERSEDED:
       readAgain(ticket);
@@ -209,7 +209,7 @@ void Leader::mergeNewer(Link& link, uint64_t ticket, std::string_view record) {
 uint8_t Leader::votesFor(const Operation& operation) const {
   const auto level = static_cast<uint8_t>(operation.flags & Flag::LEVEL_MASK);
   if (level == WriteLevel::ONE || (operation.opcode == Opcode::GET && level != ReadLevel::QUORUM)) return 0;
-  return static_cast<uint8_t>(copies_.acksFor(level));
+  return static_cast<uint8_t>(copies_.links.acksFor(level));
 }
 
 void Leader::write(Pending pending, const Written& written) {
@@ -218,8 +218,8 @@ void Leader::write(Pending pending, const Written& written) {
   }
   // A commit is admitted as a whole, and its later writes may have found a link full.
   mustAskOthers_ = mustAskOthers_ || pending.asked.count() < pending.needed;
-  pending.leaderEpoch = copies_.leaderEpochOf(pending.slot);
-  pending.ledInEpoch = copies_.installedEpoch();
+  pending.leaderEpoch = copies_.slots.leaderEpochOf(pending.slot);
+  pending.ledInEpoch = copies_.slots.installedEpoch();
   send(written, pendings_.open(std::move(pending)));
 }
 
@@ -239,7 +239,7 @@ void Leader::sendTo(Link& link, const Written& written, uint64_t ticket) {
 void Leader::sendUses() {
   for (const Use& use : store_.uses()) {
     uint8_t links[ROW_MAX];
-    const uint32_t count = copies_.leads(use.slot) ? copies_.linksUp(use.slot, links) : 0;
+    const uint32_t count = copies_.slots.leads(use.slot) ? copies_.links.linksUp(use.slot, links) : 0;
     for (uint32_t i = 0; i < count; i++) appendUse(&links_[links[i]]->uses(), use);
   }
   store_.uses().clear();
@@ -267,7 +267,7 @@ void Leader::read(Pending pending) {
   pending.marksTold = store_.clears().newest();
   const uint64_t ticket = pendings_.open(std::move(pending));
   const Pending* opened = pendings_.find(ticket);
-  const Question question{copies_.installedEpoch(), opened->slot, opened->answer.version, opened->key};
+  const Question question{copies_.slots.installedEpoch(), opened->slot, opened->answer.version, opened->key};
   for (uint8_t i = 0; i < opened->answer.rowLinkCount; i++) {
     Link& link = *links_[opened->answer.rowLinks[i]];
     tellMarks(link);
@@ -323,18 +323,18 @@ void Leader::askOthers(uint64_t nowMs) {
 // between may have changed the key without having seen the write (docs/replication.md, rule 35).
 bool Leader::askOthersFor(uint64_t ticket) {
   Pending* pending = pendings_.find(ticket);
-  const uint32_t leaderEpoch = copies_.leaderEpochOf(pending->slot);
+  const uint32_t leaderEpoch = copies_.slots.leaderEpochOf(pending->slot);
   uint8_t links[ROW_MAX];
-  if (!copies_.leads(pending->slot)) {
-    const uint32_t count = leaderEpoch <= pending->ledInEpoch + 1 ? copies_.heirsOf(pending->slot, links) : 0;
+  if (!copies_.slots.leads(pending->slot)) {
+    const uint32_t count = leaderEpoch <= pending->ledInEpoch + 1 ? copies_.handOver.heirsOf(pending->slot, links) : 0;
     for (uint32_t i = 0; i < count; i++) vote(links[i], ticket, true);
     return count > 0;
   }
   if (leaderEpoch != pending->leaderEpoch) return true;  // another node led in between: the write waits to its deadline
   // A replica in a newer epoch refuses the write until this node has that epoch too.
-  if (copies_.isDeposed(pending->slot)) return false;
+  if (copies_.slots.isDeposed(pending->slot)) return false;
   dropVotes(pending);
-  const uint32_t count = copies_.linksUp(pending->slot, links);
+  const uint32_t count = copies_.links.linksUp(pending->slot, links);
   for (uint32_t i = 0; i < count; i++) {
     if (!pending->asked.test(links[i]) && !pending->acknowledged.test(links[i])) sendAgain(*links_[links[i]], ticket);
   }
@@ -345,7 +345,7 @@ bool Leader::askOthersFor(uint64_t ticket) {
 // some of the old row and some of the new one could add up to a majority of neither (docs/replication.md, rule 28).
 void Leader::dropVotes(Pending* pending) {
   for (uint32_t link = 0; pending->acknowledged.any() && link < PEERS_MAX; link++) {
-    if (!pending->acknowledged.test(link) || copies_.hasVote(pending->slot, link)) continue;
+    if (!pending->acknowledged.test(link) || copies_.links.hasVote(pending->slot, link)) continue;
     pending->acknowledged.reset(link);
     pending->needed++;
   }
@@ -364,14 +364,14 @@ void Leader::fail(const Pending& pending) {
 void Leader::look(uint64_t nowNs) {
   if (!store_.uses().empty()) sendUses();
   const uint64_t nowMs = nowNs / 1'000'000;
-  if (epoch_ != copies_.installedEpoch()) {
-    epoch_ = copies_.installedEpoch();
+  if (epoch_ != copies_.slots.installedEpoch()) {
+    epoch_ = copies_.slots.installedEpoch();
     askAgainAtMs_ = nowMs;
     mustAskOthers_ = true;
     for (const uint64_t ticket : pendings_.tickets()) {
       Pending* pending = pendings_.find(ticket);
-      const bool isLed = copies_.leads(pending->slot);
-      if (isLed && copies_.leaderEpochOf(pending->slot) == pending->leaderEpoch) pending->ledInEpoch = epoch_;
+      const bool isLed = copies_.slots.leads(pending->slot);
+      if (isLed && copies_.slots.leaderEpochOf(pending->slot) == pending->leaderEpoch) pending->ledInEpoch = epoch_;
       const bool isOfOldEpoch = pending->kind == Pending::Kind::CLEAR && pending->round.epoch != epoch_;
       if (isOfOldEpoch || (pending->kind == Pending::Kind::READ && !isLed)) fail(*pending);
     }

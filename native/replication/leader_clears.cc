@@ -31,12 +31,12 @@ std::optional<Status> Leader::clear(const ClearScope& scope, uint8_t level, cons
   // A node that is away or has left has no say. The caller clears the others too, so there must be one.
   *isEverywhere = holders->hasSelf;
   if (!holders->hasSelf) return holders->others.empty() ? Status::NOT_READY : Status::OK;
-  if (holders->isAnyAway && holders->others.size() < copies_.acksFor(level)) return Status::NOT_READY;
+  if (holders->isAnyAway && holders->others.size() < copies_.links.acksFor(level)) return Status::NOT_READY;
   if (pendings_.isFull()) return Status::BUSY;
   Pending pending;
   for (const uint16_t node : holders->others) {
     const Link* link = linkTo(node);
-    if (link == nullptr || copies_.isLinkFull(link->handle())) return Status::NOT_READY;
+    if (link == nullptr || copies_.links.isLinkFull(link->handle())) return Status::NOT_READY;
     if (link->has(protocol::Feature::CLEAR_MARKS)) pending.asked.set(static_cast<size_t>(link->handle()));
     else *isEverywhere = false;
   }

@@ -10,7 +10,7 @@
 //   TAKING_OVER  TAKING_OVER                 JOINING                      NONE                 TAKING_OVER
 //
 // "gap": the epoch before this one was never installed here, so another node may have led meanwhile. "other": the
-// leader has changed. copies_handover.cc has the hand-overs within an epoch. In a cluster with one copy (rf 1) the
+// leader has changed. hand_over.h has the hand-overs within an epoch. In a cluster with one copy (rf 1) the
 // slot's node is PRIMARY at once, unless it knows that another node led: there is nobody to take over from.
 #pragma once
 

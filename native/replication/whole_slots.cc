@@ -144,12 +144,13 @@ uint64_t WholeSlots::dropInSegment(std::string_view slots, uint32_t segment, uin
 // The leader has forgotten which keys it deleted up to this version, so this replica drops everything that is not above
 // it. The leader sends the whole slot with a floor, so items that still exist come again.
 std::optional<Applied> WholeSlots::mergeFloor(const Item& floor, const Arrival& arrival, uint64_t* cursor) {
-  if (!copies_.isStorable(floor.version)) return Applied::NO_MEMORY;
+  if (!copies_.slots.isStorable(floor.version)) return Applied::NO_MEMORY;
   const uint16_t slot = view_.localSlot(floor.slot);
   const uint32_t segment = view_.segmentOf(slot);
   int64_t leftNs = stepNs(view_);
   const auto removeOlder = [&](Index& index, const Entry& entry, const KeyPlace&) {
-    if (floor.version < Record(view_, entry.offset()).version() || !copies_.isFromLeader(slot, arrival)) return;
+    if (floor.version < Record(view_, entry.offset()).version()) return;
+    if (!copies_.handOver.isFromLeader(slot, arrival)) return;
     // Until the dropped items that still exist have come again, this replica must not claim to be in sync.
     const SlotMoment moment = momentOf(view_, slot);
     if (moment.state == SlotState::REPLICA) setMoment(view_, slot, afterLoss(moment, false));
@@ -158,7 +159,8 @@ std::optional<Applied> WholeSlots::mergeFloor(const Item& floor, const Arrival& 
   };
   *cursor = visitSome(segment, maskOf(view_, slot), *cursor, &leftNs, removeOlder);
   const Hold hold(store_.locker(), &view_.segments[segment]);
-  if (!copies_.isFromLeader(slot, arrival)) return copies_.hasSay(slot, arrival) ? Applied::SUPERSEDED : Applied::STALE;
+  if (!copies_.handOver.isFromLeader(slot, arrival))
+    return copies_.handOver.hasSay(slot, arrival) ? Applied::SUPERSEDED : Applied::STALE;
   // The floor rises with the first step: older copies of the items dropped so far must stay out if no other follows.
   view_.slots[slot].raiseFloor(floor.version);
   if (*cursor < SEGMENT_END) return std::nullopt;

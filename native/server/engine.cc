@@ -50,7 +50,7 @@ Engine::Engine(Worker& worker, uint32_t valueBytesMax, Clock clock, Outlet& outl
       connections_(session_.connections()),
       outlet_(&outlet),
       output_(new char[session_.outputBytesMin()]),
-      epoch_(worker.copies().installedEpoch()) {}
+      epoch_(worker.copies().slots.installedEpoch()) {}
 
 int32_t Engine::open() {
   const int32_t number = session_.connect();
@@ -64,7 +64,7 @@ int32_t Engine::open() {
 
 void Engine::showConnections(bool isServing) {
   isShown_ = isServing;
-  worker_.copies().showConnections(isServing ? counts_.open : NOT_SERVING);
+  worker_.copies().siblings.showConnections(isServing ? counts_.open : NOT_SERVING);
 }
 
 int32_t Engine::accept(Speaks speaks) {
@@ -358,7 +358,7 @@ void Engine::end(Connection& connection, uint32_t atTick) {
 }
 
 bool Engine::settle() {
-  if (worker_.copies().installedEpoch() != epoch_) releaseAwaiting();
+  if (worker_.copies().slots.installedEpoch() != epoch_) releaseAwaiting();
   // Before JavaScript's frames: no answer may follow a farewell.
   sendOwed();
   for (const Said& said : std::exchange(said_, {})) {
@@ -409,7 +409,7 @@ uint64_t Engine::idleNs() const {
 }
 
 void Engine::releaseAwaiting() {
-  epoch_ = worker_.copies().installedEpoch();
+  epoch_ = worker_.copies().slots.installedEpoch();
   for (Connection& connection : connections_) {
     if (connection.epochAwaited == 0 || connection.epochAwaited > epoch_) continue;
     connection.epochAwaited = 0;

@@ -93,7 +93,7 @@ Follower::Ran Follower::query(const Request& request, Operation* operation, uint
   worker_.prepare(operation, 1);
   const Version theirs = loadVersion(request.extras.data() + 8);
   const Status status = worker_.intake().query(*operation, theirs, sender, epoch, &newer_);
-  *out += status == Status::STALE ? encodeStale(*out, request.id, worker_.copies().installedEpoch())
+  *out += status == Status::STALE ? encodeStale(*out, request.id, worker_.copies().slots.installedEpoch())
                                   : encodeRecords(*out, request.id, status, newer_);
   return Ran::DONE;
 }
@@ -119,7 +119,7 @@ Follower::Ran Follower::clearRound(const Request& request, std::string_view pref
   const Status status = worker_.clearing().run(round, &time);
   char value[sizeof time];
   store(value, time);
-  *out += status == Status::STALE ? encodeStale(*out, request.id, worker_.copies().installedEpoch())
+  *out += status == Status::STALE ? encodeStale(*out, request.id, worker_.copies().slots.installedEpoch())
                                   : encodeRecords(*out, request.id, status, {value, sizeof value});
   return Ran::DONE;
 }
@@ -138,15 +138,15 @@ Follower::Ran Follower::slots(const Request& request, const Operation& operation
   acknowledge(out);
   Copies& copies = worker_.copies();
   const auto epoch = load<uint32_t>(request.extras.data());
-  const uint32_t installed = copies.installedEpoch();
+  const uint32_t installed = copies.slots.installedEpoch();
   if (epoch != installed) {
     *out += encodeStale(*out, request.id, installed);
     return Ran::DONE;
   }
   std::string taken;
-  if (operation.opcode == Opcode::SYNCED) taken = copies.acceptSynced(sender, epoch, operation.value);
-  if (operation.opcode == Opcode::HANDOVER) taken = copies.acceptLead(sender, epoch, operation.value);
-  if (operation.opcode == Opcode::INHERITED) copies.noteHeir(sender, epoch, operation.value);
+  if (operation.opcode == Opcode::SYNCED) taken = copies.catchUp.acceptSynced(sender, epoch, operation.value);
+  if (operation.opcode == Opcode::HANDOVER) taken = copies.handOver.acceptLead(sender, epoch, operation.value);
+  if (operation.opcode == Opcode::INHERITED) copies.handOver.noteHeir(sender, epoch, operation.value);
   *out += encodeRecords(*out, request.id, Status::OK, taken);
   return Ran::DONE;
 }
@@ -159,13 +159,13 @@ void Follower::acknowledge(char** out) {
 
 // Whether frames of this epoch can run now (DONE), later, or never.
 Follower::Ran Follower::await(uint32_t epoch) {
-  if (epoch <= worker_.copies().installedEpoch()) return Ran::DONE;
+  if (epoch <= worker_.copies().slots.installedEpoch()) return Ran::DONE;
   epochAhead_ = epoch;
-  return worker_.copies().isPossible(epoch) ? Ran::BEHIND : Ran::BROKEN;
+  return worker_.copies().slots.isPossible(epoch) ? Ran::BEHIND : Ran::BROKEN;
 }
 
 size_t Follower::encodeRefusal(char* out, uint32_t id, Applied applied) const {
-  if (applied == Applied::STALE) return encodeStale(out, id, worker_.copies().installedEpoch());
+  if (applied == Applied::STALE) return encodeStale(out, id, worker_.copies().slots.installedEpoch());
   if (applied == Applied::NEED_FULL) return encodeStatus(out, id, Status::NEED_FULL);
   return encodeStatus(out, id, applied == Applied::NO_MEMORY ? Status::OUT_OF_MEMORY : Status::BUSY);
 }

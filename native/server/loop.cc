@@ -243,7 +243,7 @@ void Loop::acceptAll(const Listener& listener) {
       if (errno == EMFILE || errno == ENFILE) refuseOne(listener.descriptor);
       return;
     }
-    const uint32_t next = engine_.copies().idlest();
+    const uint32_t next = engine_.copies().siblings.idlest();
     if (next != engine_.worker().store().place() && neighbours_.pass(descriptor, next, listener.speaks))
       ::close(descriptor);
     else serve(descriptor, listener.speaks);

@@ -52,8 +52,8 @@ class Cluster {
   void sync() {
     const std::string all(henge::protocol::SLOTS / 8, static_cast<char>(0xff));
     for (size_t i = 1; i < nodes_.size(); i++) {
-      const std::string synced = node(1).copies().declareSynced(nodes_[i]->number(), all);
-      CHECK(nodes_[i]->copies().acceptSynced(1, node(1).copies().installedEpoch(), synced) == synced);
+      const std::string synced = node(1).copies().catchUp.declareSynced(nodes_[i]->number(), all);
+      CHECK(nodes_[i]->copies().catchUp.acceptSynced(1, node(1).copies().slots.installedEpoch(), synced) == synced);
     }
   }
   // Breaks the link. Both ends learn of it, and bytes in flight are lost.

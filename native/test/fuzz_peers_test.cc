@@ -120,8 +120,8 @@ class Fuzzer {
       const bool isLedHere = (slot + (random_.below(16) == 0 ? 1 : 0)) % 2 == 0;
       if (!isLedHere) made.set(slot, "2 1 3");
     }
-    CHECK(node_.copies().install(made.installation()));
-    node_.copies().finishTakeOver(epoch, ALL_SLOTS, 0);
+    CHECK(node_.copies().slots.install(made.installation()));
+    node_.copies().slots.finishTakeOver(epoch, ALL_SLOTS, 0);
   }
 
   void linkUp(Peer& peer) {

@@ -43,9 +43,9 @@ struct Trio {
   }
   // Runs the whole hand-over while no write is in flight.
   std::string handOver() {
-    const std::string given = one.copies().give(one.copies().seal(3, ALL));
-    std::string taken = three.copies().acceptLead(1, 2, given);
-    one.copies().yield(3, 2, taken);
+    const std::string given = one.copies().handOver.give(one.copies().handOver.seal(3, ALL));
+    std::string taken = three.copies().handOver.acceptLead(1, 2, given);
+    one.copies().handOver.yield(3, 2, taken);
     return taken;
   }
 
@@ -58,9 +58,9 @@ struct Trio {
 
 TEST("a slot can be handed over only when all copies are in sync") {
   Trio nodes;
-  CHECK(isEmpty(nodes.one.copies().seal(3, ALL)));
+  CHECK(isEmpty(nodes.one.copies().handOver.seal(3, ALL)));
   catchUp(nodes.one, nodes.one.worker(), nodes.three);
-  CHECK(nodes.one.copies().seal(2, ALL) == std::string(SLOTS / 8, 0));
+  CHECK(nodes.one.copies().handOver.seal(2, ALL) == std::string(SLOTS / 8, 0));
   nodes.sync();
   CHECK(nodes.handOver() == ALL);
   CHECK(nodes.one.get("old") == "[9]" && nodes.three.get("old") == "before");
@@ -73,8 +73,8 @@ TEST("a replica that has not heard of a hand-over relies on the lower watermark 
     Trio nodes;
     nodes.sync();
     CHECK(nodes.handOver() == ALL);
-    nodes.two.copies().heard(1, 1, 900);
-    nodes.two.copies().heard(3, 1, ofGoal);
+    nodes.two.copies().peers.heard(1, 1, 900);
+    nodes.two.copies().peers.heard(3, 1, ofGoal);
     nodes.two.install(3, 2, "2 1-");
     CHECK(nodes.two.state(0) == SlotState::TAKING_OVER);
     CHECK(nodes.two.memory->view().row(0).heldUntilMs == std::min<uint64_t>(ofGoal, 900));
@@ -89,16 +89,16 @@ TEST("a slot is handed over only when a stand-in is in sync that will keep its c
   for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, next.installation()));
   nodes.sync();
   nodes.toTwo.lose();
-  CHECK(isEmpty(nodes.one.copies().seal(3, ALL)));
+  CHECK(isEmpty(nodes.one.copies().handOver.seal(3, ALL)));
 }
 
 TEST("nobody leads a slot whose next leader has lost its memory, until the next epoch") {
   Trio nodes;
-  nodes.one.copies().meet(3, 0xaa);
+  nodes.one.copies().peers.meet(3, 0xaa);
   nodes.sync();
-  CHECK(nodes.one.copies().give(nodes.one.copies().seal(3, ALL)) == ALL);
-  CHECK(nodes.one.copies().meet(3, 0xbb));
-  CHECK(isEmpty(nodes.one.copies().declareSynced(3, ALL)));
+  CHECK(nodes.one.copies().handOver.give(nodes.one.copies().handOver.seal(3, ALL)) == ALL);
+  CHECK(nodes.one.copies().peers.meet(3, 0xbb));
+  CHECK(isEmpty(nodes.one.copies().catchUp.declareSynced(3, ALL)));
   CHECK((nodes.one.memory->view().slots[0].flags & SlotFlag::DEPOSED) != 0);
   CHECK(nodes.one.set("old", "x").status != Status::OK);
 }
@@ -106,17 +106,17 @@ TEST("nobody leads a slot whose next leader has lost its memory, until the next 
 TEST("a sealed slot serves reads but no writes, until it is unsealed") {
   Trio nodes;
   nodes.sync();
-  CHECK(nodes.one.copies().seal(3, ALL) == ALL);
+  CHECK(nodes.one.copies().handOver.seal(3, ALL) == ALL);
   CHECK(nodes.one.set("old", "x").status == Status::NOT_READY);
   CHECK(nodes.one.get("old") == "before");
-  nodes.one.copies().unseal(ALL, false);
+  nodes.one.copies().handOver.unseal(ALL, false);
   CHECK(nodes.wrote(nodes.one.set("old", "x")).status == Status::OK);
 }
 
 TEST("any worker opens a slot whose seal is too old, but not one that was given away") {
   Trio nodes;
   nodes.sync();
-  CHECK(nodes.one.copies().seal(3, ALL) == ALL);
+  CHECK(nodes.one.copies().handOver.seal(3, ALL) == ALL);
   nodes.one.setClock(nodes.one.ms + 200);
   nodes.one.worker().tick();
   CHECK(nodes.one.set("old", "x").status == Status::NOT_READY);
@@ -126,7 +126,7 @@ TEST("any worker opens a slot whose seal is too old, but not one that was given 
 
   Trio others;
   others.sync();
-  CHECK(others.one.copies().give(others.one.copies().seal(3, ALL)) == ALL);
+  CHECK(others.one.copies().handOver.give(others.one.copies().handOver.seal(3, ALL)) == ALL);
   others.one.setClock(others.one.ms + 300);
   others.one.worker().tick();
   CHECK(others.one.set("old", "x").status != Status::OK);
@@ -137,9 +137,9 @@ TEST("the statistics have the longest time of a seal, whether the hand-over succ
   nodes.sync();
   const auto longest = [&nodes] { return nodes.one.memory->stats().sealedMicrosecondsMax; };
   const auto pass = [&nodes](uint64_t ms) { nodes.one.setClock(nodes.one.ms + ms); };
-  CHECK(nodes.one.copies().seal(3, ALL) == ALL);
+  CHECK(nodes.one.copies().handOver.seal(3, ALL) == ALL);
   pass(3);
-  nodes.one.copies().unseal(ALL, false);
+  nodes.one.copies().handOver.unseal(ALL, false);
   CHECK(longest() == 3'000);
   pass(1'000);
   CHECK(nodes.handOver() == ALL);
@@ -147,9 +147,9 @@ TEST("the statistics have the longest time of a seal, whether the hand-over succ
 
   Trio others;
   others.sync();
-  const std::string given = others.one.copies().give(others.one.copies().seal(3, ALL));
+  const std::string given = others.one.copies().handOver.give(others.one.copies().handOver.seal(3, ALL));
   others.one.setClock(others.one.ms + 7);
-  others.one.copies().yield(3, 2, others.three.copies().acceptLead(1, 2, given));
+  others.one.copies().handOver.yield(3, 2, others.three.copies().handOver.acceptLead(1, 2, given));
   CHECK(others.one.memory->stats().sealedMicrosecondsMax == 7'000);
 }
 
@@ -158,26 +158,27 @@ TEST("a slot is not given away while a write to it is in flight or was lost") {
   nodes.sync();
   CHECK(nodes.wrote(nodes.one.set("old", "newer")).status == Status::OK);
   const std::string slot = onlySlot(nodes.one.slotOf("old"));
-  CHECK(nodes.one.copies().seal(3, slot) == slot);
-  CHECK(isEmpty(nodes.one.copies().give(slot)));
+  CHECK(nodes.one.copies().handOver.seal(3, slot) == slot);
+  CHECK(isEmpty(nodes.one.copies().handOver.give(slot)));
   nodes.toTwo.deliverAll();
-  CHECK(isEmpty(nodes.one.copies().give(slot)));
+  CHECK(isEmpty(nodes.one.copies().handOver.give(slot)));
   nodes.toThree.lose();
-  CHECK(isEmpty(nodes.one.copies().give(slot)));
+  CHECK(isEmpty(nodes.one.copies().handOver.give(slot)));
   nodes.toThree.reopen();
   catchUp(nodes.one, nodes.one.worker(), nodes.three);
-  CHECK(nodes.one.copies().give(slot) == slot);
+  CHECK(nodes.one.copies().handOver.give(slot) == slot);
 }
 
 TEST("a slot that was given away can only be led by its next leader, even before that one answers") {
   Trio nodes;
   nodes.sync();
-  CHECK(nodes.one.copies().give(nodes.one.copies().seal(3, ALL)) == ALL);
-  nodes.one.copies().unseal(ALL, false);
+  CHECK(nodes.one.copies().handOver.give(nodes.one.copies().handOver.seal(3, ALL)) == ALL);
+  nodes.one.copies().handOver.unseal(ALL, false);
   CHECK(nodes.one.set("old", "x").status == Status::MOVED && nodes.one.get("old") == "[9]");
-  CHECK(nodes.three.copies().acceptLead(1, 2, ALL) == ALL);
-  CHECK(nodes.three.copies().acceptLead(1, 2, ALL) == ALL);  // the answer was lost, so the slots are offered again
-  CHECK(nodes.three.copies().acceptLead(1, 1, ALL) == std::string(SLOTS / 8, 0));
+  CHECK(nodes.three.copies().handOver.acceptLead(1, 2, ALL) == ALL);
+  // the answer was lost, so the slots are offered again
+  CHECK(nodes.three.copies().handOver.acceptLead(1, 2, ALL) == ALL);
+  CHECK(nodes.three.copies().handOver.acceptLead(1, 1, ALL) == std::string(SLOTS / 8, 0));
 }
 
 TEST("a replica follows the new leader's first frame, and refuses late frames of the former leader") {
@@ -251,9 +252,9 @@ TEST("a cancelled change hands the slots back") {
   Link toTwo(nodes.three, nodes.three.worker(), nodes.two);
   catchUp(nodes.three, nodes.three.worker(), nodes.one);
   catchUp(nodes.three, nodes.three.worker(), nodes.two);
-  const std::string given = nodes.three.copies().give(nodes.three.copies().seal(1, ALL));
-  CHECK(given == ALL && nodes.one.copies().acceptLead(3, 3, given) == ALL);
-  nodes.three.copies().yield(1, 3, ALL);
+  const std::string given = nodes.three.copies().handOver.give(nodes.three.copies().handOver.seal(1, ALL));
+  CHECK(given == ALL && nodes.one.copies().handOver.acceptLead(3, 3, given) == ALL);
+  nodes.three.copies().handOver.yield(1, 3, ALL);
   for (Node* node : nodes.all()) CHECK(node->install(4, 2, "1 2"));
   CHECK(nodes.one.state(0) == SlotState::PRIMARY && nodes.one.get("old") == "before");
 }
@@ -261,16 +262,16 @@ TEST("a cancelled change hands the slots back") {
 TEST("a node that asks who leads a slot learns it from the hand-over that gives the slot back") {
   Trio nodes;
   nodes.sync();
-  const std::string offered = nodes.one.copies().give(nodes.one.copies().seal(3, ALL));
-  CHECK(nodes.three.copies().acceptLead(1, 2, offered) == ALL);  // the answer is lost
+  const std::string offered = nodes.one.copies().handOver.give(nodes.one.copies().handOver.seal(3, ALL));
+  CHECK(nodes.three.copies().handOver.acceptLead(1, 2, offered) == ALL);  // the answer is lost
   for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, changing(3, true).installation()));
   CHECK(nodes.one.state(0) == SlotState::TAKING_OVER && nodes.three.state(0) == SlotState::PRIMARY);
   Link toOne(nodes.three, nodes.three.worker(), nodes.one);
   Link toTwo(nodes.three, nodes.three.worker(), nodes.two);
   catchUp(nodes.three, nodes.three.worker(), nodes.one);
   catchUp(nodes.three, nodes.three.worker(), nodes.two);
-  const std::string given = nodes.three.copies().give(nodes.three.copies().seal(1, ALL));
-  CHECK(given == ALL && nodes.one.copies().acceptLead(3, 3, given) == std::string(ALL.size(), '\0'));
+  const std::string given = nodes.three.copies().handOver.give(nodes.three.copies().handOver.seal(1, ALL));
+  CHECK(given == ALL && nodes.one.copies().handOver.acceptLead(3, 3, given) == std::string(ALL.size(), '\0'));
   CHECK(nodes.one.state(0) == SlotState::JOINING);
 }
 
@@ -286,8 +287,8 @@ TEST("a replica that missed the hand-over follows the leader of a cancelled chan
   CHECK(fromThree.deliver() == Applied::APPLIED);
   catchUp(nodes.three, nodes.three.worker(), nodes.one);
   catchUp(nodes.three, nodes.three.worker(), nodes.two);
-  const std::string given = nodes.three.copies().give(nodes.three.copies().seal(1, ALL));
-  CHECK(nodes.one.copies().acceptLead(3, 3, given) == ALL);
+  const std::string given = nodes.three.copies().handOver.give(nodes.three.copies().handOver.seal(1, ALL));
+  CHECK(nodes.one.copies().handOver.acceptLead(3, 3, given) == ALL);
   CHECK(nodes.wrote(nodes.one.set("old", "of one")).status == Status::OK);
   CHECK(nodes.toTwo.deliver() == Applied::APPLIED);
   fromThree.send(late);
@@ -335,11 +336,11 @@ TEST("a slot that keeps its leader is settled when no write is in flight, and th
   CHECK(nodes.wrote(nodes.one.set("old", "x", 1)).status == Status::OK);
   CHECK(voter() == static_cast<uint8_t>(nodes.toTwo.handle()));
   const std::string slot = onlySlot(nodes.one.slotOf("old"));
-  CHECK(nodes.one.copies().seal(1, slot) == slot);
+  CHECK(nodes.one.copies().handOver.seal(1, slot) == slot);
   CHECK(nodes.one.set("old", "y", 1).status == Status::NOT_READY);
-  CHECK(isEmpty(nodes.one.copies().settle(slot)));
+  CHECK(isEmpty(nodes.one.copies().handOver.settle(slot)));
   nodes.deliverAll();
-  CHECK(nodes.one.copies().settle(slot) == slot);
+  CHECK(nodes.one.copies().handOver.settle(slot) == slot);
   CHECK(nodes.wrote(nodes.one.set("old", "y", 1)).status == Status::OK);
   CHECK(voter() == static_cast<uint8_t>(nodes.toThree.handle()));
 }
@@ -347,7 +348,7 @@ TEST("a slot that keeps its leader is settled when no write is in flight, and th
 TEST("a node that gave a slot to a node that died takes over, because the other one may have led") {
   Trio nodes;
   nodes.sync();
-  CHECK(nodes.one.copies().give(nodes.one.copies().seal(3, ALL)) == ALL);
+  CHECK(nodes.one.copies().handOver.give(nodes.one.copies().handOver.seal(3, ALL)) == ALL);
   for (Node* node : {&nodes.one, &nodes.two}) CHECK(node->install(3, 2, "1 2 3-"));
   CHECK(nodes.one.state(0) == SlotState::TAKING_OVER);
 }

@@ -187,7 +187,7 @@ TEST("copies are equal after a lease, and the next leader refuses the former lea
 
   pair.link.lose();
   CHECK(pair.copy.install(2, 2, "2 1"));
-  pair.copy.copies().finishTakeOver(2, cluster::ALL, 0);
+  pair.copy.copies().slots.finishTakeOver(2, cluster::ALL, 0);
   CHECK(pair.copy.run(withToken(Opcode::SET, "key", first, "old")).status == Status::NOT_FOUND);
   const Answer second = lease(pair.copy);
   CHECK(isGranted(second));

@@ -86,7 +86,7 @@ TEST("a waiting write is acknowledged by its former leader when the next leader 
   cluster.carry();  // node 2 refuses the former leader's write
   cluster.node(1).wait(0);
   CHECK(cluster.heard().empty());
-  cluster.node(1).copies().noteHeir(2, 2, ALL_SLOTS);
+  cluster.node(1).copies().handOver.noteHeir(2, 2, ALL_SLOTS);
   cluster.node(1).wait(henge::Leader::ASK_AGAIN_MS);
   onlyOf(cluster.heard(), Status::OK, 1);
 }
@@ -98,7 +98,7 @@ TEST("a waiting write is not acknowledged if another node led in between, which 
   cluster.take(1, 3);
   cluster.node(1).install(2, "2 3 1", false);
   cluster.node(1).install(3, "3 2 1", false);
-  cluster.node(1).copies().noteHeir(3, 3, ALL_SLOTS);
+  cluster.node(1).copies().handOver.noteHeir(3, 3, ALL_SLOTS);
   cluster.node(1).wait(henge::Leader::ASK_AGAIN_MS);
   CHECK(cluster.heard().empty());
   cluster.node(1).wait(500);
@@ -116,12 +116,12 @@ void beginMove(Cluster& cluster, uint16_t number, Move move) {
     made.roles[at + 1] = henge::RowMark::GOAL | henge::RowMark::NEXT;
     made.roles[at + 2] = move == Move::WHOLE ? henge::RowMark::NEXT : static_cast<uint8_t>(henge::RowRole::AWAY);
   }
-  CHECK(cluster.node(number).copies().install(made.installation()));
+  CHECK(cluster.node(number).copies().slots.install(made.installation()));
 }
 
 // Gives slots of node 1 to node 2.
 void handOver(Cluster& cluster, const std::string& slots) {
-  const std::string frame = encode({HANDOVER, 1, bytesOf(cluster.node(1).copies().installedEpoch()), "", slots});
+  const std::string frame = encode({HANDOVER, 1, bytesOf(cluster.node(1).copies().slots.installedEpoch()), "", slots});
   cluster.node(1).session().request(cluster.linkOf(1, 2), frame);
   cluster.answer(1, 2, cluster.deliver(1, 2, cluster.take(1, 2)));
 }
@@ -139,12 +139,12 @@ void writeBeforeMove(Cluster& cluster, uint8_t level, Move move = Move::WHOLE) {
     CHECK(ids.size() == 1);
     cluster.answer(1, copy, acknowledgement(ids[0], Status::STALE, bytesOf(uint32_t{2})));
     CHECK(isAnyMissed(cluster, copy));
-    former.copies().beginCatchUp(copy, ALL_SLOTS);
+    former.copies().catchUp.beginCatchUp(copy, ALL_SLOTS);
   }
   cluster.sync();
-  const std::string given = former.copies().give(former.copies().seal(2, ALL_SLOTS));
-  CHECK(given == ALL_SLOTS && cluster.node(2).copies().acceptLead(1, 2, given) == given);
-  former.copies().yield(2, 2, given);
+  const std::string given = former.copies().handOver.give(former.copies().handOver.seal(2, ALL_SLOTS));
+  CHECK(given == ALL_SLOTS && cluster.node(2).copies().handOver.acceptLead(1, 2, given) == given);
+  former.copies().handOver.yield(2, 2, given);
   CHECK(cluster.heard().empty());
 }
 
@@ -154,10 +154,10 @@ TEST("a node knows who leads a slot as soon as the next leader has answered, wit
   for (const uint16_t number : {uint16_t{2}, uint16_t{3}, uint16_t{1}}) beginMove(cluster, number, Move::WHOLE);
   cluster.sync();
   wire::Node& former = cluster.node(1);
-  const std::string given = former.copies().give(former.copies().seal(2, ALL_SLOTS));
-  CHECK(given == ALL_SLOTS && former.copies().leads(0));
+  const std::string given = former.copies().handOver.give(former.copies().handOver.seal(2, ALL_SLOTS));
+  CHECK(given == ALL_SLOTS && former.copies().slots.leads(0));
   handOver(cluster, given);
-  CHECK(!former.copies().leads(0) && cluster.node(2).copies().leads(0));
+  CHECK(!former.copies().slots.leads(0) && cluster.node(2).copies().slots.leads(0));
 }
 
 TEST("a write that waits during a hand-over is acknowledged, because every copy has it") {
@@ -194,7 +194,7 @@ TEST("a node that takes over counts once, so a write at level all still waits fo
   cluster.say(set(1, "k", "v", ALL, 0, 500));
   cluster.answer(1, 2, cluster.deliver(1, 2, cluster.take(1, 2)));
   cluster.node(1).install(2, "2 1 3", false);
-  cluster.node(1).copies().noteHeir(2, 2, ALL_SLOTS);
+  cluster.node(1).copies().handOver.noteHeir(2, 2, ALL_SLOTS);
   cluster.node(1).wait(0);
   CHECK(cluster.heard().empty());
   cluster.node(1).wait(500);
@@ -211,7 +211,7 @@ TEST("acknowledgements of the old row and of the new row are not added up") {
     made.roles[at + 3] = static_cast<uint8_t>(henge::RowRole::RECEIVER) | henge::RowMark::NEXT;
   }
   for (const uint16_t number : {uint16_t{1}, uint16_t{2}, uint16_t{3}, uint16_t{4}})
-    CHECK(cluster.node(number).copies().install(made.installation()));
+    CHECK(cluster.node(number).copies().slots.install(made.installation()));
   henge::Copies& leader = cluster.node(1).copies();
   leader.beginCatchUp(4, ALL_SLOTS);
   cluster.sync();
@@ -261,7 +261,7 @@ TEST("a quorum read sends a newer value to a copy that lacks it before it answer
   CHECK(answers.size() == 2);
   CHECK(is(answers[0], Status::OK, 5) && answers[0].value == "v");
   CHECK(is(answers[1], Status::NOT_FOUND, 6));
-  cluster.node(1).copies().beginCatchUp(2, ALL_SLOTS);
+  cluster.node(1).copies().catchUp.beginCatchUp(2, ALL_SLOTS);
   cluster.sync();
   CHECK(onlyOf(cluster.ask(2, get(1, "k", NEAREST)), Status::OK, 1) == "v");
   onlyOf(cluster.ask(2, get(2, "gone", NEAREST)), Status::NOT_FOUND, 2);

@@ -20,7 +20,7 @@ inline constexpr uint8_t DEGRADED = 3;
 inline const std::string ALL_SLOTS(henge::protocol::SLOTS / 8, static_cast<char>(0xff));
 
 inline bool isAnyMissed(Cluster& cluster, uint16_t node) {
-  return cluster.node(1).copies().peerBits(node).missed.find_first_not_of('\0') != std::string::npos;
+  return cluster.node(1).copies().catchUp.peerBits(node).missed.find_first_not_of('\0') != std::string::npos;
 }
 
 inline std::string acknowledgement(uint32_t id, Status status = Status::OK, const std::string& extras = "") {

@@ -59,15 +59,15 @@ TEST("writes of a killed worker that its peer did not acknowledge count as misse
   leader.install(1, 2, "1 2", true);
   for (uint32_t run = 0; run < KILLS; run++) {
     leader.setClock(leader.ms + 10);
-    leader.copies().beginCatchUp(2, ALL);
-    leader.copies().declareSynced(2, ALL);
+    leader.copies().catchUp.beginCatchUp(2, ALL);
+    leader.copies().catchUp.declareSynced(2, ALL);
     diary->acknowledged.store(0);
     const uint64_t seed = random.next();
     runAndKill(leader, random, diary, [&] {
       check::Random dice(seed);
       Failure failure;
       const auto worker = Worker::open(*leader.memory, &failure);
-      const int link = worker->copies().openLink(2);
+      const int link = worker->copies().links.openLink(2);
       if (link < 0) _exit(1);
       uint32_t inFlight = 0;
       for (uint32_t i = 0; i < ITEMS_MAX; i++) {
@@ -77,11 +77,11 @@ TEST("writes of a killed worker that its peer did not acknowledge count as misse
         inFlight++;
         const uint32_t count = dice.below(inFlight + 1) / (1 + dice.below(8));
         diary->acknowledged.fetch_add(count);
-        worker->copies().acknowledge(link, count);
+        worker->copies().links.acknowledge(link, count);
         inFlight -= count;
       }
     });
-    const PeerBits bits = leader.copies().peerBits(2);
+    const PeerBits bits = leader.copies().catchUp.peerBits(2);
     for (uint32_t i = diary->acknowledged.load(); i < diary->begun.load(); i++) {
       const std::string name = nameOf(run, i);
       const Answer answer = leader.act(Opcode::GET, name, Flag::WANT_META);
@@ -111,12 +111,13 @@ TEST("a kill during the installation of an epoch leaves no slot with the state o
       Failure failure;
       const auto worker = Worker::open(*node.memory, &failure);
       for (;;) {
-        const uint32_t epoch = worker->copies().installedEpoch() + 1;
+        const uint32_t epoch = worker->copies().slots.installedEpoch() + 1;
         diary->begun.store(epoch);
-        worker->copies().install(rows::epochOf(SLOTS, epoch, 2, rowOf(epoch), false).installation());
-        for (const uint16_t leader : {uint16_t{2}, uint16_t{3}}) worker->copies().acceptSynced(leader, epoch, ALL);
-        worker->copies().finishTakeOver(epoch, ALL, 0);
-        worker->copies().declareSynced(2, ALL);
+        worker->copies().slots.install(rows::epochOf(SLOTS, epoch, 2, rowOf(epoch), false).installation());
+        for (const uint16_t leader : {uint16_t{2}, uint16_t{3}})
+          worker->copies().catchUp.acceptSynced(leader, epoch, ALL);
+        worker->copies().slots.finishTakeOver(epoch, ALL, 0);
+        worker->copies().catchUp.declareSynced(2, ALL);
       }
     });
     CHECK(node.knowsItsSlots());
@@ -124,7 +125,7 @@ TEST("a kill during the installation of an epoch leaves no slot with the state o
     if (diary->begun.load() == epoch) interrupted++;
     CHECK(node.install(epoch, 2, rowOf(epoch)));
     const bool leads = epoch % 3 == 2;
-    const PeerBits bits = node.copies().peerBits(2);
+    const PeerBits bits = node.copies().catchUp.peerBits(2);
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
       CHECK(node.worker().view().slots[slot].epoch == epoch);
       CHECK(node.state(slot) == (leads ? SlotState::TAKING_OVER : SlotState::JOINING));

@@ -11,22 +11,22 @@ TEST("the watermark stays below every write that a copy in sync lacks") {
   Pair pair;
   const uint64_t startMs = pair.leader.ms;
   pair.advance(10);
-  CHECK(pair.leader.copies().watermarkMs(2) == startMs + 10);
+  CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs + 10);
   pair.set("key", "v");
   pair.advance(10);
-  CHECK(pair.leader.copies().watermarkMs(2) == startMs + 10);
+  CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs + 10);
   pair.link.deliverAll();
-  CHECK(pair.leader.copies().watermarkMs(2) == startMs + 20);
+  CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs + 20);
   pair.set("key", "w");
   pair.advance(10);
   pair.link.lose();
-  CHECK(pair.leader.copies().watermarkMs(2) == startMs + 20);
-  CHECK(pair.leader.copies().watermarkMs(0) == startMs + 20);
+  CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs + 20);
+  CHECK(pair.leader.copies().peers.watermarkMs(0) == startMs + 20);
   pair.link.reopen();
-  pair.leader.copies().beginCatchUp(2, pair.leader.copies().peerBits(2).missed);
-  CHECK(pair.leader.copies().watermarkMs(2) == startMs + 20);
-  pair.leader.copies().declareSynced(2, ALL);
-  CHECK(pair.leader.copies().watermarkMs(2) == startMs + 30);
+  pair.leader.copies().catchUp.beginCatchUp(2, pair.leader.copies().catchUp.peerBits(2).missed);
+  CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs + 20);
+  pair.leader.copies().catchUp.declareSynced(2, ALL);
+  CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs + 30);
 }
 
 TEST("the watermark stays at the clock of a worker that is in the middle of a chunk") {
@@ -35,17 +35,17 @@ TEST("the watermark stays at the clock of a worker that is in the middle of a ch
   const uint64_t startMs = pair.leader.ms;
   pair.leader.memory->setClock(startMs + 100);
   pair.leader.worker().beginChunk();
-  CHECK(pair.leader.copies().watermarkMs(2) == startMs);
+  CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs);
   pair.leader.workers.back()->beginChunk();
-  CHECK(pair.leader.copies().watermarkMs(2) == startMs + 100);
+  CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs + 100);
 }
 
 TEST("copies that were never in sync do not hold the watermark back") {
   Pair pair;
   Node third(3);
   pair.leader.install(2, 2, "1 2 3+");
-  CHECK(pair.leader.copies().peerBits(3).whole == ALL);
-  CHECK(pair.leader.copies().watermarkMs(3) == pair.leader.ms);
+  CHECK(pair.leader.copies().catchUp.peerBits(3).whole == ALL);
+  CHECK(pair.leader.copies().peers.watermarkMs(3) == pair.leader.ms);
 }
 
 TEST("a copy has all writes of earlier epochs when none of them is in flight or missed") {
@@ -53,53 +53,54 @@ TEST("a copy has all writes of earlier epochs when none of them is in flight or 
   pair.set("key", "v");
   pair.advance(10);
   pair.leader.install(2, 2, "1 2");
-  CHECK(!pair.leader.copies().hasAllBefore(2));
+  CHECK(!pair.leader.copies().peers.hasAllBefore(2));
   pair.set("key", "w");
   pair.link.deliver();
-  CHECK(pair.leader.copies().hasAllBefore(2));
+  CHECK(pair.leader.copies().peers.hasAllBefore(2));
   pair.leader.install(3, 2, "1 2");
-  CHECK(!pair.leader.copies().hasAllBefore(2));
+  CHECK(!pair.leader.copies().peers.hasAllBefore(2));
   pair.link.lose();
-  CHECK(!pair.leader.copies().hasAllBefore(2));
+  CHECK(!pair.leader.copies().peers.hasAllBefore(2));
   pair.link.reopen();
   catchUp(pair.leader, pair.leader.worker(), pair.copy);
-  CHECK(pair.leader.copies().hasAllBefore(2));
+  CHECK(pair.leader.copies().peers.hasAllBefore(2));
 }
 
 TEST("all workers share what a peer reports about itself") {
   Pair pair;
   Worker& second = pair.leader.addWorker();
-  CHECK(second.copies().peerNews(2).heardAtMs == 0);
-  pair.leader.copies().heard(2, 0, 77);
-  CHECK(second.copies().peerNews(2).heardAtMs == pair.leader.ms && second.copies().peerNews(2).watermarkMs == 77);
-  CHECK(second.copies().peerNews(9).heardAtMs == 0);
+  CHECK(second.copies().peers.peerNews(2).heardAtMs == 0);
+  pair.leader.copies().peers.heard(2, 0, 77);
+  CHECK(second.copies().peers.peerNews(2).heardAtMs == pair.leader.ms);
+  CHECK(second.copies().peers.peerNews(2).watermarkMs == 77);
+  CHECK(second.copies().peers.peerNews(9).heardAtMs == 0);
 }
 
 TEST("a leader's old watermark stays valid when it returns empty, until it leads no slots") {
   Pair pair;
   Node& copy = pair.copy;
-  CHECK(!copy.copies().meet(1, 0xaa));
-  copy.copies().heard(1, 0xaa, 5);
-  copy.copies().heard(1, 0xbb, 77);  // this memory was not met yet
-  CHECK(copy.copies().peerNews(1).watermarkMs == 5);
-  CHECK(copy.copies().meet(1, 0xbb));
-  copy.copies().heard(1, 0xbb, 77);
-  CHECK(copy.copies().peerNews(1).watermarkMs == 5);
+  CHECK(!copy.copies().peers.meet(1, 0xaa));
+  copy.copies().peers.heard(1, 0xaa, 5);
+  copy.copies().peers.heard(1, 0xbb, 77);  // this memory was not met yet
+  CHECK(copy.copies().peers.peerNews(1).watermarkMs == 5);
+  CHECK(copy.copies().peers.meet(1, 0xbb));
+  copy.copies().peers.heard(1, 0xbb, 77);
+  CHECK(copy.copies().peers.peerNews(1).watermarkMs == 5);
   copy.install(2, 2, "1 2");
-  copy.copies().heard(1, 0xbb, 77);
-  CHECK(copy.copies().peerNews(1).watermarkMs == 5);
+  copy.copies().peers.heard(1, 0xbb, 77);
+  CHECK(copy.copies().peers.peerNews(1).watermarkMs == 5);
   copy.install(3, 2, "2 1");
-  copy.copies().heard(1, 0xbb, 77);
-  CHECK(copy.copies().peerNews(1).watermarkMs == 77);
+  copy.copies().peers.heard(1, 0xbb, 77);
+  CHECK(copy.copies().peers.peerNews(1).watermarkMs == 77);
 }
 
 TEST("a watermark from a new memory does not replace its predecessor's, even if neither was met") {
   Pair pair;
   Node& copy = pair.copy;
-  copy.copies().heard(1, 0xaa, 5);
-  copy.copies().heard(1, 0xbb, 77);
-  CHECK(copy.copies().peerNews(1).watermarkMs == 5);
-  CHECK(copy.copies().meet(1, 0xbb));
+  copy.copies().peers.heard(1, 0xaa, 5);
+  copy.copies().peers.heard(1, 0xbb, 77);
+  CHECK(copy.copies().peers.peerNews(1).watermarkMs == 5);
+  CHECK(copy.copies().peers.meet(1, 0xbb));
 }
 
 TEST("a deleted key does not come back from a copy that was away, even if its tombstone is gone") {
@@ -123,7 +124,7 @@ TEST("a deleted key does not come back from a copy that was away, even if its to
           while (pair.leader.memory->stats().items > 0) pair.leader.worker().tick();
         }
       }
-      CHECK(hasSlot(pair.leader.copies().peerBits(2).whole, pair.leader.slotOf("key")));
+      CHECK(hasSlot(pair.leader.copies().catchUp.peerBits(2).whole, pair.leader.slotOf("key")));
     }
     pair.link.reopen();
     catchUp(pair.leader, pair.leader.worker(), pair.copy);
@@ -159,7 +160,7 @@ TEST("a floor removes older items from a copy, and the catch-up sends the remain
   CHECK(pair.copy.worker().intake().merge(floor, 1, 1) == Applied::APPLIED);
   // Without the item this copy must not lead if the leader dies now.
   CHECK(pair.copy.state(key.slot) == SlotState::JOINING);
-  pair.leader.copies().failCatchUp(2, ALL, 0);
+  pair.leader.copies().catchUp.failCatchUp(2, ALL, 0);
   catchUp(pair.leader, pair.leader.worker(), pair.copy);
   CHECK(pair.copy.get("stays", ReadLevel::NEAREST) == "v");
 }

@@ -12,10 +12,10 @@ using namespace cluster;
 TEST("a write is refused before it is applied if too few copies could acknowledge its level") {
   Node leader(1), second(2), third(3);
   for (Node* node : {&leader, &second, &third}) node->install(1, 3, "1 2 3", true);
-  CHECK(leader.copies().acksFor(WriteLevel::ONE) == 0 && leader.copies().acksFor(WriteLevel::QUORUM) == 1);
-  CHECK(leader.copies().acksFor(WriteLevel::ALL) == 2);
+  CHECK(leader.copies().links.acksFor(WriteLevel::ONE) == 0 && leader.copies().links.acksFor(WriteLevel::QUORUM) == 1);
+  CHECK(leader.copies().links.acksFor(WriteLevel::ALL) == 2);
   CHECK(leader.set("key", "value", 1).status == Status::NOT_READY);
-  CHECK(leader.get("key") == "[1]" && isEmpty(leader.copies().peerBits(2).missed));
+  CHECK(leader.get("key") == "[1]" && isEmpty(leader.copies().catchUp.peerBits(2).missed));
   Link toSecond(leader, leader.worker(), second);
   CHECK(leader.set("key", "value", 1).status == Status::OK);
   CHECK(leader.worker().written().linkCount == 1);
@@ -24,7 +24,7 @@ TEST("a write is refused before it is applied if too few copies could acknowledg
   Link toThird(leader, leader.worker(), third);
   CHECK(leader.set("key", "value", 2).status == Status::OK);
   CHECK(leader.worker().written().linkCount == 2);
-  leader.copies().setLinkFull(toThird.handle(), true);
+  leader.copies().links.setLinkFull(toThird.handle(), true);
   CHECK(leader.set("key", "value", 2).status == Status::NOT_READY);
 }
 
@@ -165,12 +165,12 @@ TEST("a deposed leader leads again if the next epoch says so") {
   const uint32_t slot = pair.leader.slotOf("key");
   pair.set("key", "v");
   pair.copy.install(2, 2, "1 2");
-  pair.leader.copies().refuseOldest(pair.link.handle(), true, 2);
+  pair.leader.copies().links.refuseOldest(pair.link.handle(), true, 2);
   CHECK(pair.leader.flags(slot) == SlotFlag::DEPOSED);
   pair.leader.install(2, 2, "1 2");
   CHECK(pair.leader.state(slot) == SlotState::PRIMARY && pair.leader.flags(slot) == 0);
   pair.set("key", "w");
-  pair.leader.copies().refuseOldest(pair.link.handle(), true, 2);
+  pair.leader.copies().links.refuseOldest(pair.link.handle(), true, 2);
   CHECK(pair.leader.flags(slot) == 0);
 }
 
@@ -182,7 +182,7 @@ TEST("a copy accepts versions from a leader whose clock is an hour ahead, and st
   CHECK(pair.link.deliver() == Applied::APPLIED);
   CHECK(!pair.isMissed("key") && pair.copy.get("key", ReadLevel::NEAREST) == "v");
   pair.copy.install(2, 2, "2 1");
-  pair.copy.copies().finishTakeOver(2, ALL, 0);
+  pair.copy.copies().slots.finishTakeOver(2, ALL, 0);
   CHECK(ahead.time < pair.copy.set("key", "w").version.time);
 }
 
@@ -190,7 +190,7 @@ TEST("an item expires on a copy and on its leader at the same moment, even if th
   for (const int64_t aheadMs : {5'000, -5'000, 3'600'000}) {
     Pair pair;
     pair.leader.setClock(pair.leader.ms + static_cast<uint64_t>(aheadMs));
-    pair.copy.copies().setClockAhead(1, aheadMs);
+    pair.copy.copies().peers.setClockAhead(1, aheadMs);
     pair.set("key", "v");
     pair.touch("key", 1'000);
     pair.link.deliverAll();
@@ -204,9 +204,9 @@ TEST("an item expires on a copy and on its leader at the same moment, even if th
 // A third copy that was in sync with the former leader only gets items newer than that leader's watermark.
 TEST("a new leader stamps no version below the former leader's watermark") {
   Pair pair;
-  pair.copy.copies().heard(1, 1, pair.copy.ms + 5'000);
+  pair.copy.copies().peers.heard(1, 1, pair.copy.ms + 5'000);
   pair.copy.install(2, 2, "2 1");
-  pair.copy.copies().finishTakeOver(2, ALL, 0);
+  pair.copy.copies().slots.finishTakeOver(2, ALL, 0);
   CHECK(pair.copy.set("key", "v").version.time >> 16 >= pair.copy.ms + 5'000);
 }
 
@@ -228,7 +228,8 @@ TEST("a new leader merges the items of the other copies, and passes them on") {
   const uint32_t slot = second.slotOf("third's");
   CHECK(second.state(slot) == SlotState::TAKING_OVER && third.state(slot) == SlotState::JOINING);
   // The old leader has everything that it led. Of the third node nothing is known.
-  CHECK(!hasSlot(second.copies().peerBits(1).missed, slot) && hasSlot(second.copies().peerBits(3).whole, slot));
+  CHECK(!hasSlot(second.copies().catchUp.peerBits(1).missed, slot));
+  CHECK(hasSlot(second.copies().catchUp.peerBits(3).whole, slot));
   for (uint32_t segment = 0; segment < SEGMENTS; segment++) {
     std::string_view records;
     const Collected collected = third.worker().collector().collect({segment, 0xf, 0, 1 << 20}, 0);
@@ -239,8 +240,8 @@ TEST("a new leader merges the items of the other copies, and passes them on") {
       second.worker().intake().merge(item, 3, 2);
     }
   }
-  CHECK(hasSlot(second.copies().peerBits(1).missed, slot));
-  second.copies().finishTakeOver(2, ALL, 0);
+  CHECK(hasSlot(second.copies().catchUp.peerBits(1).missed, slot));
+  second.copies().slots.finishTakeOver(2, ALL, 0);
   CHECK(second.get("third's") == "v" && second.get("both") == "v");
   Link link(second, second.worker(), third);
   catchUp(second, second.worker(), third);
@@ -251,17 +252,17 @@ TEST("a new leader merges the items of the other copies, and passes them on") {
   CHECK(first.state(slot) == SlotState::JOINING);
   catchUp(second, second.worker(), first);
   CHECK(first.get("later", ReadLevel::NEAREST) == "w");
-  CHECK(isEmpty(second.copies().peerBits(1).missed));
+  CHECK(isEmpty(second.copies().catchUp.peerBits(1).missed));
 }
 
 TEST("a copy that loses another copy and then its leader counts as in sync only if it provably has everything") {
   for (const bool isProven : {false, true}) {
     Node copy(2);
     copy.install(1, 3, "1 2 3", true);
-    copy.copies().acceptSynced(1, 1, ALL);
+    copy.copies().catchUp.acceptSynced(1, 1, ALL);
     copy.install(2, 3, "1 2 3-");
     CHECK(copy.state(0) == SlotState::REPLICA && copy.flags(0) == SlotFlag::UNPROVEN);
-    copy.copies().noteProven(1, isProven ? 2 : 1);
+    copy.copies().peers.noteProven(1, isProven ? 2 : 1);
     copy.install(3, 3, "2 1- 3-");
     CHECK(copy.state(0) == SlotState::TAKING_OVER && copy.flags(0) == (isProven ? SlotFlag::DETACHED : 0));
   }
@@ -271,21 +272,21 @@ TEST("a take-over can end only in the epoch in which it began") {
   Pair pair;
   pair.copy.install(2, 2, "2 1-");
   pair.copy.install(3, 2, "2 1~");
-  pair.copy.copies().finishTakeOver(2, ALL, 0);
+  pair.copy.copies().slots.finishTakeOver(2, ALL, 0);
   CHECK(pair.copy.state(0) == SlotState::TAKING_OVER && pair.copy.flags(0) == SlotFlag::DETACHED);
-  pair.copy.copies().finishTakeOver(3, onlySlot(5), SlotFlag::POSSIBLE_LOSS);
+  pair.copy.copies().slots.finishTakeOver(3, onlySlot(5), SlotFlag::POSSIBLE_LOSS);
   CHECK(pair.copy.state(5) == SlotState::PRIMARY && pair.copy.flags(5) == SlotFlag::POSSIBLE_LOSS);
   CHECK(pair.copy.state(0) == SlotState::TAKING_OVER);
-  pair.copy.copies().clearFlags(ALL, SlotFlag::POSSIBLE_LOSS | SlotFlag::DETACHED);
+  pair.copy.copies().slots.clearFlags(ALL, SlotFlag::POSSIBLE_LOSS | SlotFlag::DETACHED);
   CHECK(pair.copy.flags(5) == 0 && pair.copy.flags(0) == SlotFlag::DETACHED);
 }
 
 TEST("only the leader of the current epoch can declare a copy in sync") {
   Node copy(2);
   copy.install(4, 2, "1 2");
-  CHECK(isEmpty(copy.copies().acceptSynced(1, 3, ALL)));
-  CHECK(isEmpty(copy.copies().acceptSynced(3, 4, ALL)));
-  CHECK(copy.copies().acceptSynced(1, 4, onlySlot(3)) == onlySlot(3));
+  CHECK(isEmpty(copy.copies().catchUp.acceptSynced(1, 3, ALL)));
+  CHECK(isEmpty(copy.copies().catchUp.acceptSynced(3, 4, ALL)));
+  CHECK(copy.copies().catchUp.acceptSynced(1, 4, onlySlot(3)) == onlySlot(3));
   CHECK(copy.state(3) == SlotState::REPLICA && copy.state(4) == SlotState::JOINING);
 }
 
@@ -314,12 +315,12 @@ TEST("an epoch is installed only once, and older ones never") {
 TEST("peers are added and removed with the rows, but stay while there is a link to them") {
   Node node(1);
   node.install(1, 2, "1 2", true);
-  CHECK(node.copies().openLink(2) >= 0);
-  CHECK(node.copies().openLink(2) == -1);
-  CHECK(node.copies().openLink(1) == -1);
+  CHECK(node.copies().links.openLink(2) >= 0);
+  CHECK(node.copies().links.openLink(2) == -1);
+  CHECK(node.copies().links.openLink(1) == -1);
   for (uint32_t i = 0; i < 300; i++) {
     CHECK(node.install(2 + i, 2, "1 " + std::to_string(1000 + i)));
-    CHECK(node.copies().peerBits(static_cast<uint16_t>(1000 + i)).whole == ALL);
+    CHECK(node.copies().catchUp.peerBits(static_cast<uint16_t>(1000 + i)).whole == ALL);
   }
   const Peers table(node.worker().view());
   CHECK(table.find(2) != NO_PEER && table.find(1000) == NO_PEER);
@@ -345,7 +346,7 @@ TEST("a full memory makes room to keep account of a large cluster, also after a 
     CHECK(henge::install(*node.memory, epoch.installation()));
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
       for (uint32_t i = 0; i < 5; i++)
-        CHECK(node.copies().peerBits(static_cast<uint16_t>(nodeOf(slot, i))).whole == onlySlot(slot));
+        CHECK(node.copies().catchUp.peerBits(static_cast<uint16_t>(nodeOf(slot, i))).whole == onlySlot(slot));
     }
   };
   install();
@@ -367,23 +368,24 @@ TEST("a former leader that returns with a new memory lacks everything, although 
   first.set("key", "v");
   pump(first.worker().written(), {&link});
   link.deliverAll();
-  CHECK(!second.copies().meet(1, 77));
+  CHECK(!second.copies().peers.meet(1, 77));
   link.lose();
-  CHECK(second.copies().meet(1, 78));
-  CHECK(isEmpty(second.copies().peerBits(1).missed));
+  CHECK(second.copies().peers.meet(1, 78));
+  CHECK(isEmpty(second.copies().catchUp.peerBits(1).missed));
   // Another node leaves and returns meanwhile, under the same leader.
   second.install(2, 3, "1 2 3~");
   second.install(3, 3, "2 3 1~");
   const uint32_t slot = second.slotOf("key");
-  CHECK(hasSlot(second.copies().peerBits(1).missed, slot) && hasSlot(second.copies().peerBits(1).whole, slot));
+  CHECK(hasSlot(second.copies().catchUp.peerBits(1).missed, slot));
+  CHECK(hasSlot(second.copies().catchUp.peerBits(1).whole, slot));
 }
 
 TEST("the steward is the living worker with the lowest place") {
   Node node(1);
   Worker& second = node.addWorker();
-  CHECK(node.copies().isSteward() && !second.copies().isSteward());
+  CHECK(node.copies().siblings.isSteward() && !second.copies().siblings.isSteward());
   node.kill(0);
-  CHECK(node.copies().isSteward());
+  CHECK(node.copies().siblings.isSteward());
 }
 
 }  // namespace

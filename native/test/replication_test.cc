@@ -56,7 +56,7 @@ TEST("every kind of write makes the same item on the copy") {
     CHECK(pair.leader.worker().wholeSlots().digest(static_cast<uint16_t>(slot)).sum ==
           pair.copy.worker().wholeSlots().digest(static_cast<uint16_t>(slot)).sum);
   }
-  CHECK(isEmpty(pair.leader.copies().peerBits(2).missed));
+  CHECK(isEmpty(pair.leader.copies().catchUp.peerBits(2).missed));
   CHECK(isEmpty(Rings(pair.leader.worker().view()).slotsInFlight()));
 }
 
@@ -96,19 +96,19 @@ TEST("writes that a full or broken link does not carry count as missed, and catc
   for (int i = 0; i < 50; i++) pair.set("old" + std::to_string(i), "v");
   pair.link.deliverAll();
   pair.advance(1000);
-  pair.leader.copies().setLinkFull(pair.link.handle(), true);
+  pair.leader.copies().links.setLinkFull(pair.link.handle(), true);
   CHECK(pair.set("key", "value").status == Status::OK);
   CHECK(pair.leader.worker().written().linkCount == 0);
   CHECK(pair.isMissed("key") && !pair.isSynced("key"));
-  const PeerBits bits = pair.leader.copies().peerBits(2);
+  const PeerBits bits = pair.leader.copies().catchUp.peerBits(2);
   CHECK(bits.sinceMs == pair.leader.ms && isEmpty(bits.whole));
-  pair.leader.copies().setLinkFull(pair.link.handle(), false);
+  pair.leader.copies().links.setLinkFull(pair.link.handle(), false);
   const uint32_t slot = pair.leader.slotOf("key");
   const Collected collected = pair.leader.worker().collector().collect({slot / 4u, 0xf, bits.sinceMs, 1 << 20}, 0);
   CHECK(collected.items == 1);
   catchUp(pair.leader, pair.leader.worker(), pair.copy);
   CHECK(pair.copy.get("key", ReadLevel::NEAREST) == "value");
-  CHECK(pair.leader.copies().peerBits(2).sinceMs == SINCE_NOTHING);
+  CHECK(pair.leader.copies().catchUp.peerBits(2).sinceMs == SINCE_NOTHING);
   CHECK(pair.isSynced("key"));
 }
 
@@ -116,7 +116,7 @@ TEST("a link counts as full when its ring is full") {
   Pair pair;
   const uint32_t entries = pair.leader.ringEntries();
   for (uint32_t i = 0; i < entries; i++) pair.set("{s}" + std::to_string(i), "v");
-  CHECK(!pair.isMissed("{s}") && !pair.leader.copies().canSend(static_cast<uint32_t>(pair.link.handle())));
+  CHECK(!pair.isMissed("{s}") && !pair.leader.copies().links.canSend(static_cast<uint32_t>(pair.link.handle())));
   pair.set("{s}more", "v");
   CHECK(pair.isMissed("{s}"));
   CHECK(pair.link.waiting() == entries);
@@ -132,8 +132,8 @@ TEST("writes in flight on a lost link count as missed, and its copy is no longer
   pair.advance(10);
   pair.link.lose();
   CHECK(pair.isMissed("in flight") && !pair.isMissed("acknowledged"));
-  CHECK(isEmpty(pair.leader.copies().peerBits(2).synced));
-  CHECK(pair.leader.copies().peerBits(2).sinceMs == sinceMs);
+  CHECK(isEmpty(pair.leader.copies().catchUp.peerBits(2).synced));
+  CHECK(pair.leader.copies().catchUp.peerBits(2).sinceMs == sinceMs);
   CHECK(pair.copy.get("acknowledged", ReadLevel::NEAREST) == "[15]");
   CHECK(pair.copy.get("acknowledged", ReadLevel::DEGRADED) == "v");
   pair.link.reopen();
@@ -145,7 +145,7 @@ TEST("writes for a member that is away are not sent, but count as missed") {
   Pair pair;
   for (const Node* node : {&pair.leader, &pair.copy}) const_cast<Node*>(node)->install(2, 2, "1 2-");
   CHECK(pair.copy.state(0) == SlotState::NONE);
-  CHECK(isEmpty(pair.leader.copies().peerBits(2).synced));
+  CHECK(isEmpty(pair.leader.copies().catchUp.peerBits(2).synced));
   pair.set("key", "value");
   CHECK(pair.leader.worker().written().linkCount == 0 && pair.isMissed("key"));
   pair.leader.install(3, 2, "1 2~");
@@ -161,29 +161,29 @@ TEST("a new copy of a row lacks everything") {
   Node third(3);
   third.install(2, 2, "1 3+ 2-");
   pair.leader.install(2, 2, "1 3+ 2-");
-  const PeerBits bits = pair.leader.copies().peerBits(3);
+  const PeerBits bits = pair.leader.copies().catchUp.peerBits(3);
   CHECK(bits.missed == ALL && bits.whole == ALL && bits.sinceMs == 0);
   Link link(pair.leader, pair.leader.worker(), third);
   catchUp(pair.leader, pair.leader.worker(), third);
   CHECK(third.get("key", ReadLevel::NEAREST) == "value");
   // The leader forgets what the copy lacks when it leaves the row.
-  pair.leader.copies().failCatchUp(3, ALL, 0);
+  pair.leader.copies().catchUp.failCatchUp(3, ALL, 0);
   pair.leader.install(3, 2, "1 2~");
-  CHECK(isEmpty(pair.leader.copies().peerBits(3).missed));
+  CHECK(isEmpty(pair.leader.copies().catchUp.peerBits(3).missed));
 }
 
 TEST("a write that a copy misses during its catch-up is caught up later") {
   Pair pair;
   pair.link.lose();
   pair.set("key", "one");
-  const PeerBits bits = pair.leader.copies().peerBits(2);
-  pair.leader.copies().beginCatchUp(2, bits.missed);
+  const PeerBits bits = pair.leader.copies().catchUp.peerBits(2);
+  pair.leader.copies().catchUp.beginCatchUp(2, bits.missed);
   CHECK(!pair.isMissed("key"));
   pair.set("key", "two");
   CHECK(pair.isMissed("key"));
-  CHECK(!hasSlot(pair.leader.copies().declareSynced(2, ALL), pair.leader.slotOf("key")));
-  pair.leader.copies().failCatchUp(2, bits.missed, bits.sinceMs);
-  CHECK(pair.leader.copies().peerBits(2).sinceMs == bits.sinceMs);
+  CHECK(!hasSlot(pair.leader.copies().catchUp.declareSynced(2, ALL), pair.leader.slotOf("key")));
+  pair.leader.copies().catchUp.failCatchUp(2, bits.missed, bits.sinceMs);
+  CHECK(pair.leader.copies().catchUp.peerBits(2).sinceMs == bits.sinceMs);
 }
 
 TEST("a worker that begins a catch-up takes over the unfinished one of another worker") {
@@ -191,15 +191,15 @@ TEST("a worker that begins a catch-up takes over the unfinished one of another w
   Worker& second = pair.leader.addWorker();
   pair.link.lose();
   pair.set("key", "value");
-  const PeerBits bits = pair.leader.copies().peerBits(2);
-  pair.leader.copies().beginCatchUp(2, bits.missed);
+  const PeerBits bits = pair.leader.copies().catchUp.peerBits(2);
+  pair.leader.copies().catchUp.beginCatchUp(2, bits.missed);
   CHECK(!pair.isMissed("key"));
-  const PeerBits seen = second.copies().peerBits(2);
+  const PeerBits seen = second.copies().catchUp.peerBits(2);
   CHECK(hasSlot(seen.missed, pair.leader.slotOf("key")) && seen.sinceMs == bits.sinceMs);
-  CHECK(!hasSlot(second.copies().declareSynced(2, ALL), pair.leader.slotOf("key")));
-  second.copies().beginCatchUp(2, second.copies().peerBits(2).missed);
-  CHECK(!hasSlot(pair.leader.copies().declareSynced(2, ALL), pair.leader.slotOf("key")));
-  CHECK(hasSlot(second.copies().declareSynced(2, ALL), pair.leader.slotOf("key")));
+  CHECK(!hasSlot(second.copies().catchUp.declareSynced(2, ALL), pair.leader.slotOf("key")));
+  second.copies().catchUp.beginCatchUp(2, second.copies().catchUp.peerBits(2).missed);
+  CHECK(!hasSlot(pair.leader.copies().catchUp.declareSynced(2, ALL), pair.leader.slotOf("key")));
+  CHECK(hasSlot(second.copies().catchUp.declareSynced(2, ALL), pair.leader.slotOf("key")));
 }
 
 TEST("a killed worker's writes in flight count as missed before its place is used again") {
@@ -210,10 +210,10 @@ TEST("a killed worker's writes in flight count as missed before its place is use
   CHECK(pair.leader.run(second, operation(Opcode::SET, "second's", "v")).status == Status::OK);
   pair.leader.kill(1);
   CHECK(pair.isMissed("second's") && !pair.isMissed("first's"));
-  CHECK(isEmpty(pair.leader.copies().peerBits(2).synced));
+  CHECK(isEmpty(pair.leader.copies().catchUp.peerBits(2).synced));
   // The ring of the killed worker is free again.
   Worker& third = pair.leader.addWorker();
-  CHECK(third.copies().openLink(2) >= 0);
+  CHECK(third.copies().links.openLink(2) >= 0);
   pair.link.deliverAll();
   catchUp(pair.leader, pair.leader.worker(), pair.copy);
   CHECK(pair.copy.get("second's", ReadLevel::NEAREST) == "v");
@@ -224,15 +224,15 @@ TEST("the slots that a killed worker was catching up count as missed again") {
   Worker& second = pair.leader.addWorker();
   pair.link.lose();
   pair.set("key", "value");
-  const uint64_t sinceMs = second.copies().peerBits(2).sinceMs;
-  second.copies().beginCatchUp(2, second.copies().peerBits(2).missed);
+  const uint64_t sinceMs = second.copies().catchUp.peerBits(2).sinceMs;
+  second.copies().catchUp.beginCatchUp(2, second.copies().catchUp.peerBits(2).missed);
   pair.leader.kill(1);
-  CHECK(pair.isMissed("key") && pair.leader.copies().peerBits(2).sinceMs == sinceMs);
-  pair.leader.copies().failCatchUp(2, ALL, 0);
+  CHECK(pair.isMissed("key") && pair.leader.copies().catchUp.peerBits(2).sinceMs == sinceMs);
+  pair.leader.copies().catchUp.failCatchUp(2, ALL, 0);
   Worker& third = pair.leader.addWorker();
-  third.copies().beginCatchUp(2, ALL);
+  third.copies().catchUp.beginCatchUp(2, ALL);
   pair.leader.kill(1);
-  CHECK(pair.leader.copies().peerBits(2).whole == ALL);
+  CHECK(pair.leader.copies().catchUp.peerBits(2).whole == ALL);
 }
 
 TEST("the writes in flight of a worker that leaves count as missed") {
@@ -266,15 +266,15 @@ TEST("a node that restarts assumes that the others lack everything") {
       leader.open();
       CHECK(leader.memory->origin() == (isClean ? Origin::WARM : Origin::SCRUBBED));
       henge::resume(*leader.memory, isClean);
-      const PeerBits bits = leader.copies().peerBits(2);
+      const PeerBits bits = leader.copies().catchUp.peerBits(2);
       CHECK(isEmpty(bits.synced));
       CHECK(leader.memory->epoch() == 1 && leader.state(0) == (isClean ? SlotState::PRIMARY : SlotState::TAKING_OVER));
       CHECK(bits.missed == ALL && bits.whole == ALL);
-      leader.copies().finishTakeOver(1, ALL, 0);
+      leader.copies().slots.finishTakeOver(1, ALL, 0);
       CHECK(leader.get("key") == "value");
       // The copy may believe that it is in sync, so the watermark must not count anything as sent.
-      CHECK(leader.copies().watermarkMs(2) == 0);
-      leader.copies().openLink(2);
+      CHECK(leader.copies().peers.watermarkMs(2) == 0);
+      leader.copies().links.openLink(2);
     }
     leader.workers.clear();
     leader.memory.reset();

@@ -191,7 +191,8 @@ class Node {
   // Installs an epoch with this row, such as "1 2 3".
   void install(uint32_t epoch, const std::string& row, bool isFounding = true) {
     const auto rf = static_cast<uint32_t>(row.size() + 1) / 2;
-    CHECK(worker_->copies().install(rows::epochOf(henge::protocol::SLOTS, epoch, rf, row, isFounding).installation()));
+    const auto made = rows::epochOf(henge::protocol::SLOTS, epoch, rf, row, isFounding);
+    CHECK(worker_->copies().slots.install(made.installation()));
   }
   void pass(uint64_t ms) { memory_->setClock(henge::nowMs(memory_->view()) + ms); }
 

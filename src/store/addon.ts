@@ -308,7 +308,7 @@ export interface NativeWorker extends NativeForwarding {
   /** TAKING_OVER becomes PRIMARY with these flags, in the slots that are still in `epoch`. */
   finishTakeOver(epoch: number, slots: SlotBits, flags: number): void;
 
-  // A slot changes hands in the middle of an epoch (native/replication/copies_handover.cc).
+  // A slot changes hands in the middle of an epoch (native/replication/hand_over.cc).
 
   /**
    * Seals at most `slotsMax` of these slots: they take no writes until they are handed to `goal`. Only slots that this

@@ -113,7 +113,7 @@ class Node {
   // Whether slotSets(), which remembers its last result, agrees with every slot's state and flags.
   bool knowsItsSlots() {
     constexpr uint32_t STATES = static_cast<uint32_t>(SlotState::TAKING_OVER) + 1;
-    const std::string& sets = copies().slotSets();
+    const std::string& sets = copies().slots.slotSets();
     const auto isIn = [&](uint32_t set, uint32_t slot) { return hasSlot(sets.substr(set * SLOTS / 8), slot); };
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
       for (uint32_t i = 0; i < STATES; i++) {
@@ -141,7 +141,7 @@ class Node {
 class Link {
  public:
   Link(Node& from, Worker& worker, Node& to)
-      : from_(from), worker_(worker), to_(to), handle_(worker.copies().openLink(to.number)) {}
+      : from_(from), worker_(worker), to_(to), handle_(worker.copies().links.openLink(to.number)) {}
   int handle() const { return handle_; }
   Node& from() { return from_; }
   Node& to() { return to_; }
@@ -170,8 +170,8 @@ class Link {
     const bool took =
         applied == Applied::APPLIED || applied == Applied::SUPERSEDED || applied == Applied::REFUSED_GHOST;
     if (handle_ < 0) return applied;
-    if (took) worker_.copies().acknowledge(handle_, 1);
-    else worker_.copies().refuseOldest(handle_, applied == Applied::STALE, to_.copies().installedEpoch());
+    if (took) worker_.copies().links.acknowledge(handle_, 1);
+    else worker_.copies().links.refuseOldest(handle_, applied == Applied::STALE, to_.copies().slots.installedEpoch());
     return applied;
   }
   void deliverAll() {
@@ -180,11 +180,11 @@ class Link {
   // Breaks the connection. Frames in flight may or may not have arrived.
   void lose() {
     frames_.clear();
-    if (handle_ >= 0) worker_.copies().closeLink(handle_);
+    if (handle_ >= 0) worker_.copies().links.closeLink(handle_);
     handle_ = -1;
-    to_.copies().detach(from_.number);
+    to_.copies().slots.detach(from_.number);
   }
-  void reopen() { handle_ = worker_.copies().openLink(to_.number); }
+  void reopen() { handle_ = worker_.copies().links.openLink(to_.number); }
 
  private:
   Node& from_;
@@ -196,8 +196,8 @@ class Link {
 
 // Catches up one copy, like a steward does: sends everything it missed, and declares it in sync.
 inline std::string catchUp(Node& leader, Worker& steward, Node& copy, size_t bytesMax = 4096) {
-  const PeerBits bits = steward.copies().peerBits(copy.number);
-  steward.copies().beginCatchUp(copy.number, bits.missed);
+  const PeerBits bits = steward.copies().catchUp.peerBits(copy.number);
+  steward.copies().catchUp.beginCatchUp(copy.number, bits.missed);
   for (uint32_t segment = 0; segment < SEGMENTS; segment++) {
     for (const bool isWhole : {true, false}) {
       uint32_t mask = 0;
@@ -213,14 +213,14 @@ inline std::string catchUp(Node& leader, Worker& steward, Node& copy, size_t byt
         Item item;
         while (!records.empty()) {
           CHECK(decodeItemRecord(&records, &item));
-          copy.worker().intake().merge(item, leader.number, steward.copies().installedEpoch());
+          copy.worker().intake().merge(item, leader.number, steward.copies().slots.installedEpoch());
         }
         cursor = collected.next;
       } while (cursor != 0 && mask != 0);
     }
   }
-  const std::string declared = steward.copies().declareSynced(copy.number, ALL);
-  return copy.copies().acceptSynced(leader.number, steward.copies().installedEpoch(), declared);
+  const std::string declared = steward.copies().catchUp.declareSynced(copy.number, ALL);
+  return copy.copies().catchUp.acceptSynced(leader.number, steward.copies().slots.installedEpoch(), declared);
 }
 
 // Sends the last write of a worker on its links.

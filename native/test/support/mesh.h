@@ -227,7 +227,7 @@ class Mesh {
     Memory* memory = memories_.emplace_back(Memory::create(options, &failure)).get();
     CHECK(memory != nullptr);
     memory->setClock(check::START_MS);
-    CHECK(addWorker(number).engine.copies().install(epoch.installation()));
+    CHECK(addWorker(number).engine.copies().slots.install(epoch.installation()));
   }
 
   void eachPair(const std::function<void(uint16_t, uint16_t)>& visit) {

@@ -28,8 +28,12 @@ struct Pair {
     leader.setClock(leader.ms + by);
     copy.setClock(copy.ms + by);
   }
-  bool isMissed(std::string_view key) { return hasSlot(leader.copies().peerBits(2).missed, leader.slotOf(key)); }
-  bool isSynced(std::string_view key) { return hasSlot(leader.copies().peerBits(2).synced, leader.slotOf(key)); }
+  bool isMissed(std::string_view key) {
+    return hasSlot(leader.copies().catchUp.peerBits(2).missed, leader.slotOf(key));
+  }
+  bool isSynced(std::string_view key) {
+    return hasSlot(leader.copies().catchUp.peerBits(2).synced, leader.slotOf(key));
+  }
 
   Node leader;
   Node copy;

@@ -103,7 +103,7 @@ struct World {
   // Runs one step of a clear, or all of them; returns how many keys were deleted.
   uint32_t clearStep(std::string_view prefix, uint64_t* cursor, uint64_t* horizon) {
     uint64_t time = 0;
-    const ClearRound round{ClearRound::Kind::MARK, worker->copies().installedEpoch(), 0, 0, {prefix}};
+    const ClearRound round{ClearRound::Kind::MARK, worker->copies().slots.installedEpoch(), 0, 0, {prefix}};
     if (*horizon == 0) CHECK(worker->clearing().run(round, &time) == protocol::Status::OK);
     ClearStep step{*cursor, *horizon, 0};
     sweepStep(worker->store(), {prefix}, &step);

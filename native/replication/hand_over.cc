@@ -1,20 +1,8 @@
-// Hands slots over within an epoch, while the list of members changes (docs/replication.md, rules 28 to 34):
-//
-//   former   PRIMARY ─seal▶ SEALED: no writes; in-flight frames drain ─give▶ GIVEN: serves nothing ─yield▶ REPLICA
-//   goal     REPLICA ─────────────────────────────────────────────────── accept▶ PRIMARY
-//   others   REPLICA; the goal's first frame tells them that it leads
-//
-// A slot that keeps its leader but changes other copies is settled in the same way: it is sealed and drained, and from
-// then on the new row acknowledges its writes (docs/replication.md, rule 30).
-//
-// The *former* node leads the slot until the hand-over, the *goal* from then on. A seal can be opened again at any
-// time. A slot that was given belongs to the goal, unless the goal says that it did not take the slot, or the next
-// epoch decides otherwise (docs/replication.md, rule 32). A slot changes hands at most once in an epoch: once a replica
-// has heard the goal, it refuses late frames of the former leader.
+#include "hand_over.h"
+
 #include <algorithm>
 #include <utility>
 
-#include "copies.h"
 #include "installer.h"
 
 namespace henge {
@@ -25,8 +13,6 @@ namespace {
 constexpr uint64_t SEAL_MS_MAX = 250;
 constexpr uint8_t BUSY_FLAGS = SlotFlag::DEPOSED | SlotFlag::MERGING | SlotFlag::SEALED | SlotFlag::GIVEN;
 
-bool isGoal(const Row& row, int rank) { return rank > 0 && (row.entries[rank].role & RowMark::GOAL) != 0; }
-
 // Whether this entry's replica must be in sync before the slot changes hands: present members of the old row and of the
 // new one. A stand-in of the old row may have a copy in the new one.
 bool isPartner(uint8_t entry) {
@@ -36,8 +22,24 @@ bool isPartner(uint8_t entry) {
 
 }  // namespace
 
+
+bool HandOver::isFromLeader(uint16_t slot, const Arrival& arrival) const {
+  if (arrival.sender == 0) return !arrival.isMerge;
+  const SlotMoment moment = momentOf(view_, slot);
+  return isCopy(moment.state) && moment.leader == arrival.sender && arrival.epoch >= moment.leaderEpoch;
+}
+
+bool HandOver::hasSay(uint16_t slot, const Arrival& arrival) {
+  if (arrival.sender != 0) {
+    const Row& row = view_.row(slot);
+    const bool isKnown = view_.nodeOf(row.entries[0]) == arrival.sender && (row.entries[0].role & RowMark::GOAL) == 0;
+    if (!isKnown) follow(slot, arrival);
+  }
+  return arrival.sender == 0 || isFromLeader(slot, arrival) || (arrival.isMerge && peers_.isLedHere(slot));
+}
+
 // Whether every partner has every write of this node.
-bool Copies::isEverybodySynced(uint16_t slot) const {
+bool HandOver::isEverybodySynced(uint16_t slot) const {
   const Row& row = view_.row(slot);
   const uint32_t bit = peers_.bitOf(slot);
   for (uint32_t i = 1; i < row.length && i < ROW_MAX; i++) {
@@ -49,10 +51,10 @@ bool Copies::isEverybodySynced(uint16_t slot) const {
   return true;
 }
 
-std::string Copies::seal(uint16_t goal, std::string_view slots, uint32_t slotsMax) {
+std::string HandOver::seal(uint16_t goal, std::string_view slots, uint32_t slotsMax) {
   std::string sealed = noSlots(view_);
   uint32_t count = 0;
-  changeSlots(slots, [&](uint16_t slot) {
+  changeSlots(view_, locker_, slots, [&](uint16_t slot) {
     if (count == slotsMax) return;
     const SlotMoment moment = momentOf(view_, slot);
     const bool isOpen = moment.state == SlotState::PRIMARY && (moment.flags & BUSY_FLAGS) == 0;
@@ -69,16 +71,16 @@ std::string Copies::seal(uint16_t goal, std::string_view slots, uint32_t slotsMa
 }
 
 // The worker that sealed these slots may hang or be dead, so any worker may open them.
-void Copies::openForgotten() {
+void HandOver::openForgotten() {
   uint64_t sealedAtMs = view_.header->sealedAtMs.load(std::memory_order_relaxed);
   if (sealedAtMs == 0 || steadyMs(view_) < sealedAtMs + SEAL_MS_MAX) return;
   if (!view_.header->sealedAtMs.compare_exchange_strong(sealedAtMs, 0)) return;
   unseal(allSlots(view_), false);
 }
 
-void Copies::unseal(std::string_view slots, bool isGivenToo) {
+void HandOver::unseal(std::string_view slots, bool isGivenToo) {
   const uint8_t opened = isGivenToo ? SlotFlag::SEALED | SlotFlag::GIVEN : SlotFlag::SEALED;
-  changeSlots(slots, [&](uint16_t slot) {
+  changeSlots(view_, locker_, slots, [&](uint16_t slot) {
     const SlotMoment moment = momentOf(view_, slot);
     if (moment.state != SlotState::PRIMARY || (!isGivenToo && (moment.flags & SlotFlag::GIVEN) != 0)) return;
     changeFlags(view_, slot, opened, 0);
@@ -88,10 +90,10 @@ void Copies::unseal(std::string_view slots, bool isGivenToo) {
 
 // Changes the flags of those sealed slots that have no frame in flight, and returns them. The rings are read before the
 // missed bits: a frame that was lost is marked as missed before it leaves its ring, so one of the two looks finds it.
-std::string Copies::endSeal(std::string_view slots, uint8_t cleared, uint8_t set) {
+std::string HandOver::endSeal(std::string_view slots, uint8_t cleared, uint8_t set) {
   const std::string inFlight = rings_.slotsInFlight();
   std::string ended = noSlots(view_);
-  changeSlots(slots, [&](uint16_t slot) {
+  changeSlots(view_, locker_, slots, [&](uint16_t slot) {
     const SlotMoment moment = momentOf(view_, slot);
     const bool isSealed = moment.state == SlotState::PRIMARY && (moment.flags & BUSY_FLAGS) == SlotFlag::SEALED;
     if (!isSealed || hasSlot(inFlight, slot) || !isEverybodySynced(slot)) return;
@@ -102,20 +104,11 @@ std::string Copies::endSeal(std::string_view slots, uint8_t cleared, uint8_t set
   return ended;
 }
 
-// The slot was given to this peer, whose memory is new: it may have led, and nobody can ask it. Until the next epoch
-// nobody leads the slot; then all copies are asked (docs/replication.md, rule 32).
-void Copies::abandonIfGiven(uint16_t slot, uint32_t peer) {
-  const SlotMoment moment = momentOf(view_, slot);
-  const int rank = peers_.rankOf(slot, peer);
-  if (!isGiven(moment)) return;
-  if (isGoal(view_.row(slot), rank)) changeFlags(view_, slot, 0, SlotFlag::DEPOSED);
-}
-
 // Returns the slots that this node now leads. They include slots that it had accepted before: the answer to that may
 // have been lost.
-std::string Copies::acceptLead(uint16_t former, uint32_t epoch, std::string_view slots) {
+std::string HandOver::acceptLead(uint16_t former, uint32_t epoch, std::string_view slots) {
   std::string accepted = noSlots(view_);
-  changeSlots(slots, [&](uint16_t slot) {
+  changeSlots(view_, locker_, slots, [&](uint16_t slot) {
     // If this node is taking the slot over, it learns here that the other one leads.
     follow(slot, Arrival{former, epoch});
     const SlotMoment before = momentOf(view_, slot);
@@ -134,7 +127,7 @@ std::string Copies::acceptLead(uint16_t former, uint32_t epoch, std::string_view
 
 // Makes this node the leader of a slot that it was given. The former leader and all partners lack nothing; any other
 // replica is marked as lacking everything.
-void Copies::lead(uint16_t slot, const SlotMoment& before, uint32_t rank) {
+void HandOver::lead(uint16_t slot, const SlotMoment& before, uint32_t rank) {
   Row row = view_.rowCopy(slot);
   const uint32_t former = peers_.find(before.leader);
   row.leaderBefore = before.leader;
@@ -151,8 +144,8 @@ void Copies::lead(uint16_t slot, const SlotMoment& before, uint32_t rank) {
   setMoment(view_, slot, afterAccepted(before, view_.nodeNumber));
 }
 
-void Copies::yield(uint16_t leader, uint32_t epoch, std::string_view slots) {
-  changeSlots(slots, [&](uint16_t slot) {
+void HandOver::yield(uint16_t leader, uint32_t epoch, std::string_view slots) {
+  changeSlots(view_, locker_, slots, [&](uint16_t slot) {
     noteOpen(slot);
     const SlotMoment before = momentOf(view_, slot);
     const int rank = view_.rankOfNode(view_.row(slot), leader);
@@ -161,8 +154,8 @@ void Copies::yield(uint16_t leader, uint32_t epoch, std::string_view slots) {
   });
 }
 
-void Copies::noteHeir(uint16_t leader, uint32_t epoch, std::string_view slots) {
-  changeSlots(slots, [&](uint16_t slot) {
+void HandOver::noteHeir(uint16_t leader, uint32_t epoch, std::string_view slots) {
+  changeSlots(view_, locker_, slots, [&](uint16_t slot) {
     const SlotMoment moment = momentOf(view_, slot);
     const bool isMeant = moment.epoch == epoch && moment.leader == leader && !peers_.isLedHere(slot);
     if (isMeant) changeFlags(view_, slot, 0, SlotFlag::INHERITED);
@@ -171,7 +164,7 @@ void Copies::noteHeir(uint16_t leader, uint32_t epoch, std::string_view slots) {
 
 // The next leader counts if noteHeir() named it. If this node handed the slot to a whole row, every partner of that
 // moment counts too: yieldTo() has marked them as `synced`.
-uint32_t Copies::heirsOf(uint16_t slot, uint8_t* links) {
+uint32_t HandOver::heirsOf(uint16_t slot, uint8_t* links) {
   const Hold hold(locker_, &view_.segments[view_.segmentOf(slot)]);
   const SlotMoment moment = momentOf(view_, slot);
   const bool isHanded = (moment.flags & SlotFlag::HANDED) != 0;
@@ -187,14 +180,14 @@ uint32_t Copies::heirsOf(uint16_t slot, uint8_t* links) {
 
 // The slot takes writes again, here or on its next leader: notes how long it took none. That is unknown if another
 // worker sealed the slot.
-void Copies::noteOpen(uint16_t slot) {
+void HandOver::noteOpen(uint16_t slot) {
   const uint64_t sealedAtMicroseconds = std::exchange(sealedAtMicroseconds_[slot], 0);
   if (sealedAtMicroseconds == 0) return;
   uint64_t& longest = view_.counters[place_].sealedMicrosecondsMax;
   longest = std::max(longest, steadyMicroseconds(view_) - sealedAtMicroseconds);
 }
 
-void Copies::yieldTo(uint16_t slot, const SlotMoment& before, uint32_t rank) {
+void HandOver::yieldTo(uint16_t slot, const SlotMoment& before, uint32_t rank) {
   Row row = view_.rowCopy(slot);
   row.leaderBefore = before.leader;
   row.heldUntilMs = before.state == SlotState::JOINING || before.state == SlotState::TAKING_OVER ? 0 : SINCE_NOTHING;
@@ -211,12 +204,12 @@ void Copies::yieldTo(uint16_t slot, const SlotMoment& before, uint32_t rank) {
 // Which copies have the writes that still wait here (docs/replication.md, rule 35). No present copy lacked anything
 // when the slot was given away. If copies are missing, only the next leader is sure to count, and only together with
 // this node's own copy. So this node must keep it.
-uint8_t Copies::heirsAfterGiving(uint16_t slot) const {
+uint8_t HandOver::heirsAfterGiving(uint16_t slot) const {
   const Row& row = view_.row(slot);
   uint32_t count = 0;
   bool isStaying = false;
   for (uint32_t i = 0; i < row.length && i < ROW_MAX; i++) {
-    if (!isVoter(slot, row.entries[i].role) || !isPartner(row.entries[i].role)) continue;
+    if (!isVoter(view_, slot, row.entries[i].role) || !isPartner(row.entries[i].role)) continue;
     count++;
     isStaying = isStaying || row.entries[i].peer == THIS_NODE;
   }
@@ -227,7 +220,7 @@ uint8_t Copies::heirsAfterGiving(uint16_t slot) const {
 // Learns from a frame who leads a slot that is being handed over. A frame of the former leader counts until the goal
 // was heard, and a frame of the goal from then on. An item of a walk says so to replicas only: a leader may have asked
 // for that walk itself.
-void Copies::follow(uint16_t slot, const Arrival& arrival) {
+void HandOver::follow(uint16_t slot, const Arrival& arrival) {
   const Row& row = view_.row(slot);
   const int rank = view_.rankOfNode(row, arrival.sender);
   if (rank < 0) return;

@@ -1,0 +1,75 @@
+// Hands slots over within an epoch, while the list of members changes (docs/replication.md, rules 28 to 34):
+//
+//   former   PRIMARY ─seal▶ SEALED: no writes; in-flight frames drain ─give▶ GIVEN: serves nothing ─yield▶ REPLICA
+//   goal     REPLICA ─────────────────────────────────────────────────── accept▶ PRIMARY
+//   others   REPLICA; the goal's first frame tells them that it leads
+//
+// A slot that keeps its leader but changes other copies is settled in the same way: it is sealed and drained, and from
+// then on the new row acknowledges its writes (docs/replication.md, rule 30).
+//
+// The *former* node leads the slot until the hand-over, the *goal* from then on. A seal can be opened again at any
+// time. A slot that was given belongs to the goal, unless the goal says that it did not take the slot, or the next
+// epoch decides otherwise (docs/replication.md, rule 32). A slot changes hands at most once in an epoch: once a replica
+// has heard the goal, it refuses late frames of the former leader.
+#pragma once
+
+#include <vector>
+
+#include "../store/rings.h"
+#include "rows.h"
+
+namespace henge {
+
+// Where an item from another node comes from. The slot's state and this decide whether it is taken.
+struct Arrival {
+  uint16_t sender = 0;  // 0: trusted without a check
+  uint32_t epoch = 0;
+  bool isMerge = false;            // sent by a walk, or found by a quorum read; otherwise a write of the leader
+  const Version* base = nullptr;   // set: the write changes only the expiry, of exactly this version
+};
+
+class HandOver {
+ public:
+  HandOver(View& view, Locker& locker) : view_(view), locker_(locker), place_(locker.place()) {}
+  HandOver(const HandOver&) = delete;
+  HandOver& operator=(const HandOver&) = delete;
+
+  std::string seal(uint16_t goal, std::string_view slots, uint32_t slotsMax = protocol::SLOTS);
+  void unseal(std::string_view slots, bool isGivenToo);
+  // Opens seals that their worker has left behind.
+  void openForgotten();
+  std::string give(std::string_view slots) { return endSeal(slots, 0, SlotFlag::GIVEN); }
+  std::string settle(std::string_view slots) { return endSeal(slots, SlotFlag::SEALED, SlotFlag::SETTLED); }
+  std::string acceptLead(uint16_t former, uint32_t epoch, std::string_view slots);
+  // `leader` has accepted these slots, or turned out to lead them.
+  void yield(uint16_t leader, uint32_t epoch, std::string_view slots);
+  // `leader` had every write of this node before it served these slots (docs/replication.md, rule 35).
+  void noteHeir(uint16_t leader, uint32_t epoch, std::string_view slots);
+  // Lists the links to nodes that had every write of this node before another node led the slot. Returns their number.
+  uint32_t heirsOf(uint16_t slot, uint8_t* links);
+
+  // The next three need the lock of the slot's segment.
+
+  // Whether the sender may change the slot's items here (docs/replication.md, rule 4).
+  bool hasSay(uint16_t slot, const Arrival& arrival);
+  bool isFromLeader(uint16_t slot, const Arrival& arrival) const;
+  void follow(uint16_t slot, const Arrival& arrival);
+
+ private:
+  uint8_t heirsAfterGiving(uint16_t slot) const;
+  bool isEverybodySynced(uint16_t slot) const;
+  std::string endSeal(std::string_view slots, uint8_t cleared, uint8_t set);
+  void noteOpen(uint16_t slot);
+  void lead(uint16_t slot, const SlotMoment& before, uint32_t rank);
+  void yieldTo(uint16_t slot, const SlotMoment& before, uint32_t rank);
+
+  View& view_;
+  Locker& locker_;
+  uint32_t place_;
+  Peers peers_{view_};
+  Rings rings_{view_};
+  // By slot; 0: not sealed by this worker.
+  std::vector<uint64_t> sealedAtMicroseconds_ = std::vector<uint64_t>(view_.slotCount());
+};
+
+}  // namespace henge

@@ -1,0 +1,118 @@
+#include "peer_status.h"
+
+#include <algorithm>
+
+#include "installer.h"
+
+namespace henge {
+
+// An item's expiry is a moment of its node's clock, so it must be converted. Versions need no conversion: each leader
+// stamps above every version that it has seen (docs/replication.md, rule 2).
+uint64_t PeerStatus::inOwnTime(uint64_t theirMs, uint16_t node) const {
+  const uint32_t peer = peers_.find(node);
+  if (peer == NO_PEER) return theirMs;
+  const int64_t ms = static_cast<int64_t>(theirMs) - view_.peers[peer].clockAheadMs.load(std::memory_order_relaxed);
+  return ms > 0 ? static_cast<uint64_t>(ms) : 1;
+}
+
+void PeerStatus::heard(uint16_t node, uint64_t incarnation, uint64_t watermarkMs) {
+  const uint32_t found = addPeer(view_, place_, node);
+  if (found == NO_PEER) return;
+  Peer& peer = view_.peers[found];
+  // First contact: adopt the sender's incarnation.
+  uint64_t known = 0;
+  const bool isKnown = peer.incarnation.compare_exchange_strong(known, incarnation) || known == incarnation;
+  // Another worker may notice at the same time that the peer's memory is new. The watermark is then left as it stands.
+  uint64_t before = peer.watermark.load();
+  while (isKnown && (before & WATERMARK_STANDS) == 0 && !peer.watermark.compare_exchange_weak(before, watermarkMs)) {
+  }
+  peer.heardAtMs.store(steadyMs(view_), std::memory_order_release);
+}
+
+void PeerStatus::setClockAhead(uint16_t node, int64_t ms) {
+  const uint32_t peer = addPeer(view_, place_, node);
+  if (peer != NO_PEER) view_.peers[peer].clockAheadMs.store(ms, std::memory_order_relaxed);
+}
+
+// The slots are marked before the new incarnation is stored: if this process dies in between, the next one marks them
+// again. Slots that the peer itself leads are marked too: if this node leads them next, it must not take the peer for
+// in sync.
+bool PeerStatus::meet(uint16_t node, uint64_t incarnation) {
+  const uint32_t peer = addPeer(view_, place_, node);
+  if (peer == NO_PEER) return false;
+  std::atomic<uint64_t>& known = view_.peers[peer].incarnation;
+  const uint64_t before = known.load(std::memory_order_acquire);
+  if (before == incarnation) return false;
+  for (uint32_t slot = 0; slot < view_.slotCount() && before != 0; slot++) {
+    const auto local = static_cast<uint16_t>(slot);
+    const Hold hold(locker_, &view_.segments[view_.segmentOf(local)]);
+    if (peers_.rankOf(local, peer) < 0) continue;
+    abandonIfGiven(local, peer);
+    if (peers_.isLedHere(local)) peers_.forget(local, peer);
+    if (peers_.isLedHere(local) || momentOf(view_, local).leader == node) peers_.missWhole(local, peer);
+  }
+  if (before != 0) view_.peers[peer].watermark.fetch_or(WATERMARK_STANDS);
+  known.store(incarnation, std::memory_order_release);
+  return before != 0;
+}
+
+void PeerStatus::noteProven(uint16_t leader, uint32_t epoch) {
+  const uint32_t peer = addPeer(view_, place_, leader);
+  if (peer != NO_PEER) view_.peers[peer].provenEpoch.store(epoch, std::memory_order_release);
+}
+
+PeerNews PeerStatus::peerNews(uint16_t node) const {
+  const uint32_t peer = peers_.find(node);
+  if (peer == NO_PEER) return {};
+  return {view_.peers[peer].heardAtMs.load(std::memory_order_acquire),
+          view_.peers[peer].watermark.load(std::memory_order_relaxed) & ~WATERMARK_STANDS};
+}
+
+// The workers' places are read before the rings. A worker that begins its next chunk in between has put all writes of
+// the last one into a ring by then.
+uint64_t PeerStatus::watermarkMs(uint16_t node) const {
+  uint64_t lowest = nowMs(view_);
+  for (uint32_t i = 1; i < PLACES_MAX; i++) {
+    const Place& place = view_.places[i];
+    if (place.state.load(std::memory_order_acquire) == static_cast<uint32_t>(PlaceState::FREE)) continue;
+    const uint64_t ms = place.stampMs.load(std::memory_order_acquire);
+    if (ms < lowest) lowest = ms;
+  }
+  return std::min(lowest, owedSinceMs(node));
+}
+
+// Installing an epoch takes every segment's lock, so every write of earlier epochs is in a ring or marked as missed.
+bool PeerStatus::hasAllBefore(uint16_t node) const {
+  return owedSinceMs(node) > view_.header->epochClockMs.load(std::memory_order_acquire);
+}
+
+// The oldest write, in milliseconds, that `node` has not acknowledged. Node 0: any node.
+uint64_t PeerStatus::owedSinceMs(uint16_t node) const {
+  uint64_t lowest = SINCE_NOTHING;
+  const auto lowerBy = [&](uint64_t ms) { lowest = ms < lowest ? ms : lowest; };
+  for (uint32_t i = 0; i < PEERS_MAX; i++) {
+    const uint32_t its = view_.peers[i].node.load(std::memory_order_acquire);
+    if (its == 0 || (node != 0 && its != node)) continue;
+    // Only slots that the node believes to be in sync count: if it takes over others, it asks for all their items.
+    for (uint32_t s = 0; s < view_.geometry.segments; s++) {
+      const PeerSlots& slots = *view_.peerSlotsOf(s, i);
+      const uint32_t told = __atomic_load_n(&slots.told, __ATOMIC_ACQUIRE);
+      if ((told & __atomic_load_n(&slots.missed, __ATOMIC_ACQUIRE)) != 0) lowerBy(peers_.sinceMs(i));
+      if ((told & __atomic_load_n(&slots.sending, __ATOMIC_ACQUIRE)) != 0)
+        lowerBy(view_.peers[i].sendingSinceMs.load());
+    }
+    lowerBy(rings_.lowestMs(i));
+  }
+  return lowest;
+}
+
+// The slot was given to this peer, whose memory is new: it may have led, and nobody can ask it. Until the next epoch
+// nobody leads the slot; then all copies are asked (docs/replication.md, rule 32).
+void PeerStatus::abandonIfGiven(uint16_t slot, uint32_t peer) {
+  const SlotMoment moment = momentOf(view_, slot);
+  const int rank = peers_.rankOf(slot, peer);
+  if (!isGiven(moment)) return;
+  if (isGoal(view_.row(slot), rank)) changeFlags(view_, slot, 0, SlotFlag::DEPOSED);
+}
+
+}  // namespace henge

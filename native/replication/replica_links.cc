@@ -1,0 +1,92 @@
+#include "replica_links.h"
+
+#include <algorithm>
+
+#include "installer.h"
+
+namespace henge {
+
+int ReplicaLinks::openLink(uint16_t node) {
+  const uint32_t peer = addPeer(view_, place_, node);
+  if (peer == NO_PEER || links_[peer].ring >= 0) return -1;
+  const int ring = rings_.claim(place_, locker_.word(), peer);
+  if (ring < 0) return -1;
+  links_[peer] = LinkState{ring, false};
+  return static_cast<int>(peer);
+}
+
+void ReplicaLinks::closeLink(int link) {
+  if (links_[link].ring < 0) return;
+  rings_.lose(static_cast<uint32_t>(links_[link].ring), locker_);
+  links_[link] = LinkState{};
+}
+
+void ReplicaLinks::acknowledge(int link, uint32_t count) {
+  if (links_[link].ring >= 0) rings_.pop(static_cast<uint32_t>(links_[link].ring), count);
+}
+
+void ReplicaLinks::refuseOldest(int link, bool isDeposed, uint32_t epoch) {
+  if (links_[link].ring < 0) return;
+  const auto ring = static_cast<uint32_t>(links_[link].ring);
+  if (rings_.used(ring) == 0) return;
+  const InFlight frame = rings_.oldest(ring);
+  if (!isDeposed) view_.counters[place_].refusals++;
+  {
+    const Hold hold(locker_, &view_.segments[view_.segmentOf(frame.slot)]);
+    peers_.miss(frame.slot, static_cast<uint32_t>(link), frame.ms);
+    const SlotMoment moment = momentOf(view_, frame.slot);
+    // Another node leads in a newer epoch.
+    const bool isDeposedHere = isDeposed && epoch > moment.epoch && isLed(moment.state);
+    if (isDeposedHere) changeFlags(view_, frame.slot, 0, SlotFlag::DEPOSED);
+  }
+  rings_.pop(ring, 1);
+}
+
+bool ReplicaLinks::canSend(uint32_t link) const {
+  const LinkState& its = links_[link];
+  return its.ring >= 0 && !its.isFull && rings_.room(static_cast<uint32_t>(its.ring)) > 0;
+}
+
+bool ReplicaLinks::hasVote(uint16_t slot, uint32_t peer) const {
+  const int rank = peers_.rankOf(slot, peer);
+  return rank >= 0 && isVoter(view_, slot, view_.row(slot).entries[rank].role);
+}
+
+uint32_t ReplicaLinks::linksUp(uint16_t slot, uint8_t* links) const {
+  uint32_t count = 0;
+  eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry& entry) {
+    const bool isUp = roleOf(entry.role) != RowRole::AWAY && canSend(peer) && count < ROW_MAX - 1;
+    if (isUp && isVoter(view_, slot, entry.role)) links[count++] = entry.peer;
+  });
+  return count;
+}
+
+uint32_t ReplicaLinks::acksFor(uint8_t level) const {
+  const uint32_t rf = view_.header->rf.load(std::memory_order_relaxed);
+  if (level == WriteLevel::QUORUM) return rf / 2;
+  return level == WriteLevel::ALL && rf > 0 ? rf - 1 : 0;
+}
+
+// Called before the write is published. For each replica the write is in flight or missed (docs/replication.md, rules 5
+// and 6).
+void ReplicaLinks::noteWrite(uint16_t slot, uint64_t ms, Written* written) {
+  written->linkCount = 0;
+  written->voters = 0;
+  eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry& entry) {
+    const bool isAway = roleOf(entry.role) == RowRole::AWAY;
+    const bool isSent = !isAway && canSend(peer) && written->linkCount < ROW_MAX - 1;
+    if (!isSent) return peers_.miss(slot, peer, ms);
+    rings_.push(static_cast<uint32_t>(links_[peer].ring), slot, ms);
+    if (isVoter(view_, slot, entry.role)) written->voters |= 1u << written->linkCount;
+    written->links[written->linkCount++] = entry.peer;
+  });
+}
+
+void ReplicaLinks::notePassedOn(uint16_t slot, uint16_t sender, uint64_t ms) {
+  if (sender == 0 || !peers_.isLedHere(slot)) return;
+  eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry& entry) {
+    if (view_.nodeOf(entry) != sender) peers_.miss(slot, peer, ms);
+  });
+}
+
+}  // namespace henge

@@ -1,0 +1,62 @@
+// A worker's links to other nodes, by handles below PEERS_MAX. Notes each write as in flight or missed for every
+// replica, and knows whose acknowledgement counts. Here a link is a ring of frames in flight and whether it has room;
+// the sockets belong to the engine.
+#pragma once
+
+#include "../store/rings.h"
+#include "rows.h"
+
+namespace henge {
+
+class ReplicaLinks {
+ public:
+  ReplicaLinks(View& view, Locker& locker) : view_(view), locker_(locker), place_(locker.place()) {}
+  ReplicaLinks(const ReplicaLinks&) = delete;
+  ReplicaLinks& operator=(const ReplicaLinks&) = delete;
+
+  // Returns the new link's handle; -1 if the node has a link already, or no ring is free.
+  int openLink(uint16_t node);
+  // Marks every frame in flight as missed, and none of the node's replicas as in sync.
+  void closeLink(int link);
+  // The replica has the writes of the link's oldest `count` frames.
+  void acknowledge(int link, uint32_t count);
+  // The replica refused the link's oldest frame. `isDeposed`: as STALE, because another node leads in `epoch`.
+  void refuseOldest(int link, bool isDeposed, uint32_t epoch);
+  // Writes for a full link are marked as missed instead of sent.
+  void setLinkFull(int link, bool isFull) { links_[link].isFull = isFull; }
+  bool isLinkFull(int link) const { return links_[link].isFull; }
+  bool canSend(uint32_t link) const;
+  // How many acknowledgements of other nodes a write level needs.
+  uint32_t acksFor(uint8_t level) const;
+  // Lists the links that can take a frame for this slot now, and whose acknowledgement counts towards a level. `links`
+  // has ROW_MAX - 1 places.
+  uint32_t linksUp(uint16_t slot, uint8_t* links) const;
+  // Whether the node's acknowledgement counts for this slot now.
+  bool hasVote(uint16_t slot, uint32_t peer) const;
+
+  // The next three need the lock of the slot's segment.
+
+  // Notes a write of this node for every replica, as in flight or missed, and names the links to send it on.
+  void noteWrite(uint16_t slot, uint64_t ms, Written* written);
+  // Notes a frame as in flight on one link.
+  void noteSent(int link, uint16_t slot, uint64_t ms) {
+    rings_.push(static_cast<uint32_t>(links_[link].ring), slot, ms);
+  }
+  // The leader took an item from `sender`: marks it as missed by the other replicas.
+  void notePassedOn(uint16_t slot, uint16_t sender, uint64_t ms);
+
+ private:
+  struct LinkState {
+    int ring = -1;
+    bool isFull = false;
+  };
+
+  View& view_;
+  Locker& locker_;
+  uint32_t place_;
+  Peers peers_{view_};
+  Rings rings_{view_};
+  LinkState links_[PEERS_MAX];
+};
+
+}  // namespace henge

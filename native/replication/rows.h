@@ -1,0 +1,41 @@
+// What the parts of Copies share: the walk over a set of slots, and questions about a slot's row.
+#pragma once
+
+#include "../store/lock.h"
+#include "../store/peers.h"
+#include "../store/slot_bits.h"
+#include "slot_state.h"
+
+namespace henge {
+
+// Calls change(slot) for every slot of the set, under its segment's lock.
+template <typename Change>
+void changeSlots(View& view, Locker& locker, std::string_view slots, Change change) {
+  const uint32_t perSegment = view.geometry.slotsPerSegment;
+  for (uint32_t i = 0; i < view.geometry.segments; i++) {
+    uint32_t named = 0;
+    for (uint32_t j = 0; j < perSegment; j++) named |= hasSlot(slots, i * perSegment + j) ? 1U << j : 0;
+    if (named == 0) continue;
+    const Hold hold(locker, &view.segments[i]);
+    for (; named != 0; named &= named - 1)
+      change(static_cast<uint16_t>(i * perSegment + static_cast<uint32_t>(__builtin_ctz(named))));
+  }
+}
+
+// Whether an acknowledgement of the row's entry with this role counts towards a level. While the list of members
+// changes, the old row counts until the slot is handed over or settled, and the new row from then on
+// (docs/replication.md, rule 28).
+inline bool isVoter(const View& view, uint16_t slot, uint8_t role) {
+  const uint8_t leaders = view.row(slot).entries[0].role;
+  const bool isSettled = (view.slots[slot].flags & SlotFlag::SETTLED) != 0;
+  if ((leaders & RowMark::HOME) != 0 && !isSettled) return roleOf(role) != RowRole::RECEIVER;
+  const bool isChanging = (leaders & (RowMark::HOME | RowMark::FORMER | RowMark::GOAL)) != 0;
+  return !isChanging || (role & RowMark::NEXT) != 0;
+}
+
+inline bool isGoal(const Row& row, int rank) { return rank > 0 && (row.entries[rank].role & RowMark::GOAL) != 0; }
+
+// Returns the peer's place in the table, and adds the peer if it has none. NO_PEER: there is no room for it.
+uint32_t addPeer(View& view, uint32_t place, uint16_t node);
+
+}  // namespace henge

@@ -1,0 +1,64 @@
+#include "slot_states.h"
+
+#include <algorithm>
+
+#include "installer.h"
+
+namespace henge {
+
+bool SlotStates::install(const Installation& installation) { return Installer(view_, place_).install(installation); }
+
+const std::string& SlotStates::slotSets() {
+  // Read before the slots: a change that is made meanwhile is found by the next call.
+  const uint64_t changes = view_.header->slotChanges.load(std::memory_order_acquire);
+  if (slotSets_.empty() || changes != slotSetsAt_) slotSets_ = readSlotSets();
+  slotSetsAt_ = changes;
+  return slotSets_;
+}
+
+std::string SlotStates::readSlotSets() const {
+  constexpr uint32_t STATES = static_cast<uint32_t>(SlotState::TAKING_OVER) + 1;
+  constexpr uint32_t FLAGS = 8;
+  const auto setBits = static_cast<uint32_t>(noSlots(view_).size() * 8);
+  std::string sets((STATES + FLAGS) * setBits / 8, 0);
+  const auto add = [&](uint32_t set, uint32_t slot) { addSlot(&sets, set * setBits + slot); };
+  for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
+    const Slot& word = view_.slots[slot];
+    if (word.state < STATES) add(word.state, slot);
+    for (uint32_t bits = word.flags; bits != 0; bits &= bits - 1)
+      add(STATES + static_cast<uint32_t>(__builtin_ctz(bits)), slot);
+  }
+  return sets;
+}
+
+Reigns SlotStates::reigns() const {
+  Reigns reigns;
+  for (uint32_t i = 0; i < view_.slotCount(); i++) {
+    const uint16_t leader = view_.row(i).leaderBefore;
+    const auto heldUntilMs = static_cast<double>(view_.row(i).heldUntilMs);
+    reigns.leaders.append(reinterpret_cast<const char*>(&leader), sizeof leader);
+    reigns.heldUntilMs.append(reinterpret_cast<const char*>(&heldUntilMs), sizeof heldUntilMs);
+  }
+  return reigns;
+}
+
+void SlotStates::detach(uint16_t node) {
+  changeSlots(view_, locker_, allSlots(view_), [&](uint16_t slot) {
+    const SlotMoment moment = momentOf(view_, slot);
+    if (moment.leader == node && moment.state == SlotState::REPLICA) changeFlags(view_, slot, 0, SlotFlag::DETACHED);
+  });
+}
+
+void SlotStates::finishTakeOver(uint32_t epoch, std::string_view slots, uint8_t flags) {
+  changeSlots(view_, locker_, slots, [&](uint16_t slot) {
+    const SlotMoment before = momentOf(view_, slot);
+    if (before.epoch == epoch) setMoment(view_, slot, afterTakeOver(before, flags));
+  });
+}
+
+void SlotStates::clearFlags(std::string_view slots, uint8_t flags) {
+  constexpr uint8_t CLEARABLE = SlotFlag::MERGING | SlotFlag::POSSIBLE_LOSS | SlotFlag::DEPOSED;
+  changeSlots(view_, locker_, slots, [&](uint16_t slot) { changeFlags(view_, slot, flags & CLEARABLE, 0); });
+}
+
+}  // namespace henge

@@ -1,0 +1,47 @@
+// The states and flags of all slots on this node, in shared memory: reads them, installs epochs, and ends take-overs.
+// slot_state.h has the transitions of a single slot.
+#pragma once
+
+#include "rows.h"
+
+namespace henge {
+
+class SlotStates {
+ public:
+  SlotStates(View& view, Locker& locker) : view_(view), locker_(locker), place_(locker.place()) {}
+  SlotStates(const SlotStates&) = delete;
+  SlotStates& operator=(const SlotStates&) = delete;
+
+  bool install(const Installation& installation);
+  uint32_t installedEpoch() const { return view_.header->epoch.load(std::memory_order_acquire); }
+  // Another node may have installed some epochs earlier than this one, but not a thousand. One that names a later epoch
+  // is broken.
+  bool isPossible(uint32_t epoch) const { return epoch <= uint64_t{installedEpoch()} + 1'000; }
+  // If a broken node's version were newer than all that will ever be stamped, its key would never change again.
+  bool isStorable(const Version& version) const {
+    return isPossible(version.epoch) && version.time >> 16 < SINCE_NOTHING;
+  }
+  // The epoch since which the slot's leader has led it without a gap.
+  uint32_t leaderEpochOf(uint16_t slot) const { return view_.slots[slot].leaderEpoch; }
+  bool leads(uint16_t slot) const { return view_.slots[slot].state == static_cast<uint8_t>(SlotState::PRIMARY); }
+  // A replica is in a newer epoch, in which another node may lead.
+  bool isDeposed(uint16_t slot) const { return (view_.slots[slot].flags & SlotFlag::DEPOSED) != 0; }
+  // One set of slots for each SlotState, followed by one for each bit of SlotFlag. Valid until the next call.
+  const std::string& slotSets();
+  Reigns reigns() const;
+  void clearFlags(std::string_view slots, uint8_t flags);
+  void finishTakeOver(uint32_t epoch, std::string_view slots, uint8_t flags);
+  // The node is silent: marks this node's replicas of the slots that it leads as DETACHED.
+  void detach(uint16_t node);
+
+ private:
+  std::string readSlotSets() const;
+
+  View& view_;
+  Locker& locker_;
+  uint32_t place_;
+  std::string slotSets_;     // empty before the first slotSets()
+  uint64_t slotSetsAt_ = 0;  // the header's slotChanges when they were read
+};
+
+}  // namespace henge
