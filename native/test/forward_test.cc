@@ -25,12 +25,12 @@ struct Changing : Mesh {
     install(epoch);
   }
 
-  void seal(const std::string& slots) { CHECK(copies(2).seal(3, slots) == slots); }
+  void seal(const std::string& slots) { CHECK(copies(2).handOver.seal(3, slots) == slots); }
   // Nobody leads the slots from give() until take().
-  void give(const std::string& slots) { CHECK(copies(2).give(slots) == slots); }
+  void give(const std::string& slots) { CHECK(copies(2).handOver.give(slots) == slots); }
   void take(const std::string& slots) {
-    CHECK(copies(3).acceptLead(2, 2, slots) == slots);
-    copies(2).yield(3, 2, slots);
+    CHECK(copies(3).handOver.acceptLead(2, 2, slots) == slots);
+    copies(2).handOver.yield(3, 2, slots);
   }
 };
 
@@ -76,7 +76,7 @@ TEST("counters count every command once and in order while their slots are seale
     mesh.carry();
     mesh.seal(slots);
     work();
-    mesh.copies(2).unseal(slots, false);
+    mesh.copies(2).handOver.unseal(slots, false);
     work();
     mesh.carry();
     mesh.seal(slots);

@@ -213,15 +213,15 @@ TEST("acknowledgements of the old row and of the new row are not added up") {
   for (const uint16_t number : {uint16_t{1}, uint16_t{2}, uint16_t{3}, uint16_t{4}})
     CHECK(cluster.node(number).copies().slots.install(made.installation()));
   henge::Copies& leader = cluster.node(1).copies();
-  leader.beginCatchUp(4, ALL_SLOTS);
+  leader.catchUp.beginCatchUp(4, ALL_SLOTS);
   cluster.sync();
   cluster.say(set(1, "k", "v", ALL, 0, 500));
   cluster.cut(1, 3);
   cluster.carry();
   CHECK(cluster.heard().empty());
 
-  const std::string sealed = leader.seal(1, ALL_SLOTS);
-  CHECK(sealed == ALL_SLOTS && leader.settle(sealed) == sealed);
+  const std::string sealed = leader.handOver.seal(1, ALL_SLOTS);
+  CHECK(sealed == ALL_SLOTS && leader.handOver.settle(sealed) == sealed);
   cluster.node(1).wait(henge::Leader::ASK_AGAIN_MS);
   cluster.carry();
   CHECK(cluster.heard().empty());

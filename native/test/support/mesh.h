@@ -140,7 +140,8 @@ class Mesh {
 
   // Installs an epoch on nodes that have no items yet, so that new copies lack nothing.
   void install(const rows::Epoch& epoch) {
-    for (uint16_t number = 1; number <= layout_.nodes; number++) CHECK(copies(number).install(epoch.installation()));
+    for (uint16_t number = 1; number <= layout_.nodes; number++)
+      CHECK(copies(number).slots.install(epoch.installation()));
     declareSynced();
   }
   // Both ends learn of it, and bytes in flight are lost.
@@ -240,8 +241,9 @@ class Mesh {
 
   void declareSynced() {
     eachPair([this](uint16_t from, uint16_t to) {
-      copies(from).beginCatchUp(to, EVERY_SLOT);
-      copies(to).acceptSynced(from, copies(from).installedEpoch(), copies(from).declareSynced(to, EVERY_SLOT));
+      copies(from).catchUp.beginCatchUp(to, EVERY_SLOT);
+      const std::string declared = copies(from).catchUp.declareSynced(to, EVERY_SLOT);
+      copies(to).catchUp.acceptSynced(from, copies(from).slots.installedEpoch(), declared);
     });
   }
 
