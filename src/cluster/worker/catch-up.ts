@@ -36,15 +36,20 @@ import {
   countSlots,
   eitherBits,
   filterSlots,
+  firstSlotOf,
   hasSlot,
   isNoSlot,
   noSlots,
-  slotsOf,
+  slotsBelow,
   withoutBits,
 } from './slot-bits.js';
 import type { Survey } from './survey.js';
 
 const LEG_SEGMENTS = 128;
+/** Slots with less data than this go in one leg, because every leg costs a walk, a census and a round of hand-overs. */
+const SINGLE_LEG_BYTES_MAX = 1024 * 1024;
+/** Under a rate limit, a single leg must also be this short, so that a slow rebalance hands slots over as it goes. */
+const SINGLE_LEG_SECONDS_MAX = 0.05;
 /** Legs that one tick begins for a peer, as long as each of them ends at once for want of items. */
 const EMPTY_LEGS_MAX = 4;
 const DECLARE_AGAIN_FIRST_MS = 500;
@@ -82,8 +87,8 @@ export class CatchUp {
   /** The slots that a peer of an older release was made to drop. */
   readonly #resent = new WeakMap<PeerLink, SlotBits>();
   #movedBytes = 0;
-  /** A leg has ended, and another one may begin. */
-  isDue = false;
+  /** Peers whose next leg may begin before the next tick. */
+  readonly #due = new Set<number>();
 
   constructor(
     private readonly env: WorkerEnv,
@@ -91,12 +96,18 @@ export class CatchUp {
     private readonly parts: CatchUpParts,
   ) {}
 
+  /** Whether resume() has work. */
+  get isDue(): boolean {
+    return this.#due.size > 0;
+  }
+
   /** Gives up all legs, and notes their slots as missed: another epoch has begun, or another worker is the steward. */
   reset(): void {
     const legs = [...this.#legs.values()];
     this.#legs.clear();
     this.#hotSent.clear();
     this.#resends.clear();
+    this.#due.clear();
     for (const leg of legs) {
       leg.stream.stop();
       this.#fail(leg);
@@ -109,11 +120,21 @@ export class CatchUp {
   }
 
   tick(survey: Survey): void {
-    this.isDue = false;
-    this.parts.holdings.adopt(survey.layout);
     if (survey.layout.view.next === undefined) this.#movedBytes = 0;
     for (const { stream } of [...this.#legs.values()]) stream.pump();
-    for (const number of this.peers.linked) {
+    this.#serve(survey, this.peers.linked);
+  }
+
+  /** Goes on with the peers whose leg has ended. The cost does not grow with the cluster, unlike that of tick(). */
+  resume(survey: Survey): void {
+    const linked = [...this.#due].filter((number) => this.peers.linkTo(number) !== undefined);
+    this.#serve(survey, linked);
+  }
+
+  #serve(survey: Survey, numbers: readonly number[]): void {
+    this.#due.clear();
+    this.parts.holdings.adopt(survey.layout);
+    for (const number of numbers) {
       this.#resendToOldRelease(survey, number);
       if (!this.#declareComplete(survey, number)) continue;
       for (let legs = 0; !this.#legs.has(number) && legs < EMPTY_LEGS_MAX; legs++) {
@@ -128,18 +149,21 @@ export class CatchUp {
     if (survey.layout.view.next === undefined) return { movedBytes: 0, toMoveBytes: 0 };
     let copies = 0;
     for (const number of this.peers.linked) {
-      const { synced } = this.env.native.peerBits(number);
-      copies += countSlots(
-        withoutBits(bothBits(survey.sets.led, survey.layout.slotsOf(number, RowRole.RECEIVER)), synced),
-      );
+      const received = bothBits(survey.sets.led, survey.layout.slotsOf(number, RowRole.RECEIVER));
+      if (!isNoSlot(received)) copies += countSlots(withoutBits(received, this.env.native.peerBits(number).synced));
     }
-    const held = this.env.arena.slots - countSlots(survey.sets.inState(SlotState.NONE));
     let underWayBytes = 0;
     for (const { isMove, isHotOnly, stream } of this.#legs.values()) {
       if (isMove && !isHotOnly) underWayBytes += stream.bytes;
     }
-    const toMoveBytes = (copies * this.env.arena.stats().bytes) / Math.max(1, held) - underWayBytes;
+    const toMoveBytes = copies * this.#bytesPerSlot(survey) - underWayBytes;
     return { movedBytes: this.#movedBytes + underWayBytes, toMoveBytes: Math.max(0, Math.round(toMoveBytes)) };
+  }
+
+  /** Mean size of the slots of which this node has a copy. */
+  #bytesPerSlot({ sets }: Survey): number {
+    const held = this.env.arena.slots - countSlots(sets.inState(SlotState.NONE));
+    return this.env.arena.stats().bytes / Math.max(1, held);
   }
 
   /** A peer was not declared in sync in some slot. Declares it again, unless items are still to be sent. */
@@ -201,17 +225,19 @@ export class CatchUp {
     const hotSent = this.#hotSent.get(number) ?? noSlots(this.env.arena.slots);
     const hot = isMove ? withoutBits(bothBits(due, bits.whole), hotSent) : noSlots(this.env.arena.slots);
     const isHotOnly = !isNoSlot(hot);
-    const slots = isHotOnly ? hot : this.#firstSegments(isMove ? due : repairs);
+    const slots = isHotOnly ? hot : this.#firstLegOf(survey, isMove ? due : repairs);
     const portions = isHotOnly ? [{ slots, sinceMs: 0 }] : this.#portions(number, slots, bits);
     this.#send({ number, layout: survey.layout, slots, portions, isMove, isHotOnly });
     return true;
   }
 
-  #firstSegments(slots: SlotBits): SlotBits {
-    const first: number | undefined = slotsOf(slots).next().value;
-    if (first === undefined) return slots;
-    const end = (Math.floor(first / this.env.arena.slotsPerSegment) + LEG_SEGMENTS) * this.env.arena.slotsPerSegment;
-    return filterSlots(slots, (slot) => slot < end);
+  /** The part of `slots` that the next leg sends. */
+  #firstLegOf(survey: Survey, slots: SlotBits): SlotBits {
+    const bytesPerSecond = survey.layout.view.rebalance?.bytesPerSecond ?? this.env.rebalanceBytesPerSecond;
+    const limitBytes = bytesPerSecond === 0 ? Number.POSITIVE_INFINITY : bytesPerSecond * SINGLE_LEG_SECONDS_MAX;
+    if (countSlots(slots) * this.#bytesPerSlot(survey) <= Math.min(SINGLE_LEG_BYTES_MAX, limitBytes)) return slots;
+    const { slotsPerSegment } = this.env.arena;
+    return slotsBelow(slots, (Math.floor(firstSlotOf(slots) / slotsPerSegment) + LEG_SEGMENTS) * slotsPerSegment);
   }
 
   /** What must be sent of each slot: all items, or those younger than the peer's holdings or its first missed write. */
@@ -268,7 +294,7 @@ export class CatchUp {
   #onEnd(leg: Leg, end: StreamEnd): void {
     const { number, slots, isMove, isHotOnly, layout } = leg;
     this.#legs.delete(number);
-    this.isDue = end === 'done';
+    if (end === 'done') this.#due.add(number);
     const { items, bytes } = leg.stream;
     if (isMove && !isHotOnly) this.#movedBytes += bytes;
     if (end === 'done') {

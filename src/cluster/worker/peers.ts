@@ -90,7 +90,9 @@ export class Peers {
   ) {}
 
   get linked(): readonly number[] {
-    return [...this.#peers].flatMap(([number, { link }]) => (link === undefined ? [] : [number]));
+    const numbers: number[] = [];
+    for (const { link } of this.#peers.values()) if (link !== undefined) numbers.push(link.number);
+    return numbers;
   }
 
   get brokenLinks(): readonly string[] {

@@ -28,6 +28,23 @@ export function filterSlots(slots: SlotBits, isWanted: (slot: number) => boolean
   return wanted;
 }
 
+/** The lowest slot of a set; -1 if it is empty. */
+export function firstSlotOf(bits: SlotBits): number {
+  for (let at = 0; at < bits.length; at++) {
+    const byte = bits[at] as number;
+    if (byte !== 0) return at * 8 + 31 - Math.clz32(byte & -byte);
+  }
+  return -1;
+}
+
+export function slotsBelow(bits: SlotBits, end: number): SlotBits {
+  if (end >= bits.length * 8) return bits;
+  const below = new Uint8Array(bits.length);
+  below.set(bits.subarray(0, end >> 3));
+  below[end >> 3] = (bits[end >> 3] as number) & ((1 << (end & 7)) - 1);
+  return below;
+}
+
 /** The slots that have one of these rows. `rows` is a set in the same form, and `rowOf` has the row of each slot. */
 export function slotsWithRow(rowOf: Uint16Array, rows: SlotBits): SlotBits {
   const bits = noSlots(rowOf.length);

@@ -124,7 +124,9 @@ export class Steward {
   /** Peers have answered, which may allow further catch-ups and hand-overs. */
   onAnswers(): void {
     const isDue = this.#catchUp.isDue || this.#handOvers.isDue;
-    if (isDue && this.#isAtWork()) this.#moveOn();
+    if (!isDue || !this.#isAtWork()) return;
+    if (this.#catchUp.isDue) this.#catchUp.resume(this.#survey());
+    this.#handOverAndReport();
   }
 
   /** A peer was not declared in sync in some slot. */
@@ -171,15 +173,15 @@ export class Steward {
     this.heartbeats.detachSilent(others.filter((number) => number !== this.env.self.number));
     this.#takeOvers.tick(this.#survey(), this.#history);
     this.#merges.tick(this.#survey());
-    this.#moveOn();
+    this.#catchUp.tick(this.#survey());
+    this.#handOverAndReport();
     const survey = this.#survey();
     this.digests.tick(survey);
     this.#drops.tick(survey);
   }
 
-  /** Catches copies up, which may allow hand-overs, and reports the result, which may end a change of members. */
-  #moveOn(): void {
-    this.#catchUp.tick(this.#survey());
+  /** Hands over the slots whose replicas are in sync, and reports the result, which may end a membership change. */
+  #handOverAndReport(): void {
     const survey = this.#survey();
     // A pause does not hold back a cancelled change: its slots go back without data.
     this.#handOvers.tick(survey, !this.pace.isPaused || survey.layout.view.isCancelled === true);

@@ -7,8 +7,10 @@ import {
   countSlots,
   eitherBits,
   filterSlots,
+  firstSlotOf,
   isNoSlot,
   noSlots,
+  slotsBelow,
   slotsOf,
   withoutBits,
 } from '../../../src/cluster/worker/slot-bits.js';
@@ -37,6 +39,8 @@ it('sets of slots behave like sets of numbers', () => {
     expect([...slotsOf(eitherBits(a, b))]).toEqual(sorted([...new Set([...left, ...right])]));
     expect([...slotsOf(withoutBits(a, b))]).toEqual(sorted(left.filter((slot) => !right.includes(slot))));
     expect([...slotsOf(filterSlots(a, (slot) => slot < end))]).toEqual(sorted(left.filter((slot) => slot < end)));
+    expect([...slotsOf(slotsBelow(a, end))]).toEqual(sorted(left.filter((slot) => slot < end)));
+    expect(firstSlotOf(a)).toBe(sorted(left)[0] ?? -1);
     expect([...slotsOf(a)]).toEqual(sorted(left));
   });
 });
