@@ -1,7 +1,8 @@
 /**
  * A registry in a folder, for clusters on one machine. versions.ts keeps the records, lease-files.ts the leases.
  *
- * fs.watch says when to read the records. Polling notices changes that fs.watch misses.
+ * fs.watch says when to read the records. Polling notices changes that fs.watch misses. Every node rewrites its alive
+ * record each second during a rebalance, so a change of such a record makes the others read only that one.
  *
  * A guard is checked between writing a version and linking it, not in one step with the link. So a coordinator that is
  * stopped in between, and replaced meanwhile, publishes one version too late. That version is still a compare-and-set
@@ -25,7 +26,7 @@ import { monotonicMs } from './clock.js';
 import { DirectoryLease, LeasedContent } from './directory-lease.js';
 import { KnownRecords, oneAtATime, type RegistryListener } from './known.js';
 import { LeaseFiles } from './lease-files.js';
-import { makeFolders, STAGING, VersionedFiles } from './versions.js';
+import { aliveKeyOfStaged, makeFolders, STAGING, VersionedFiles } from './versions.js';
 
 /** The longest time until a change is noticed, also without fs.watch and when the folder is replaced. */
 const POLL_MS = 500;
@@ -39,7 +40,8 @@ const LEASED_READS_MAX = 20;
 const SINGLE_RECORDS: readonly RecordKey[] = ['config', 'topology', 'coordinator', 'rebalance'];
 
 interface Watch {
-  readonly read: () => void;
+  /** Reads this record soon; without a key, all records. */
+  readonly read: (key?: RecordKey) => void;
   readonly known: KnownRecords;
 }
 
@@ -55,6 +57,8 @@ export class DirectoryRegistry implements Registry {
   /** The folder that fs.watch looks at. Another folder may have its name by now, and even its inode number. */
   #hintedFolder: string | undefined;
   #hintTimer: NodeJS.Timeout | undefined;
+  /** Records that changed since the timer was set, one entry for each node at most. Undefined stands for any record. */
+  readonly #hinted = new Set<RecordKey | undefined>();
 
   private constructor(private readonly folder: string) {
     this.location = `dir:${folder}`;
@@ -110,7 +114,19 @@ export class DirectoryRegistry implements Registry {
 
   watch(prefix: string, listener: RegistryListener): void {
     const known = new KnownRecords(listener);
-    const read = oneAtATime(async () => known.takeAll(await this.list(prefix)));
+    const wanted = new Set<RecordKey | undefined>();
+    const readWanted = oneAtATime(async () => {
+      const keys = [...wanted].filter((key) => key !== undefined);
+      const isAll = wanted.has(undefined);
+      wanted.clear();
+      if (isAll) known.takeAll(await this.list(prefix));
+      else for (const key of keys) known.take((await this.get(key)) ?? { key, revision: 0, value: undefined });
+    });
+    const read = (key?: RecordKey): void => {
+      if (key !== undefined && !key.startsWith(prefix)) return;
+      wanted.add(key);
+      readWanted();
+    };
     this.#watches.push({ known, read });
     read();
     this.#pollIfDue();
@@ -155,19 +171,26 @@ export class DirectoryRegistry implements Registry {
     this.#stopHints();
     if (folder === undefined) return;
     this.#hintedFolder = folder;
-    this.#hint(join(this.folder, STAGING), () => {
-      this.#hintTimer ??= setTimeout(() => {
-        this.#hintTimer = undefined;
-        this.#readAll();
-      }, HINT_MS);
+    this.#hint(join(this.folder, STAGING), (file) => {
+      this.#hinted.add(aliveKeyOfStaged(file));
+      this.#hintTimer ??= setTimeout(() => this.#readHinted(), HINT_MS);
     });
     this.#hint(this.#leaseFiles.folder, () => this.#leaseFiles.look());
   }
 
-  /** Calls `onNames` when a name appears in a folder or vanishes. Keep-alives of leases only change files. */
-  #hint(folder: string, onNames: () => void): void {
+  #readHinted(): void {
+    this.#hintTimer = undefined;
+    if (this.#hinted.has(undefined)) this.#readAll();
+    else for (const watch of this.#watches) for (const key of this.#hinted) watch.read(key);
+    this.#hinted.clear();
+  }
+
+  /** Calls `onName` when a name appears in a folder or vanishes. Keep-alives of leases only change files. */
+  #hint(folder: string, onName: (file: string) => void): void {
     try {
-      const watcher = watchFolder(folder, { persistent: false }, (event) => event === 'rename' && onNames());
+      const watcher = watchFolder(folder, { persistent: false }, (event, file) => {
+        if (event === 'rename') onName(file ?? '');
+      });
       this.#hints.push(watcher.on('error', () => this.#stopHints()));
     } catch {
       // There may be no inotify watches left. Polling is enough.

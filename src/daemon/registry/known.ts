@@ -48,7 +48,7 @@ export class KnownRecords {
 
 /**
  * Returns a function that runs `read`, but never twice at a time. A call during a run leads to one more run, because
- * the present one may miss the latest change. Errors are ignored: the next run reads everything again, and
+ * the present one may miss the latest change. Errors are ignored: the next poll reads everything again, and
  * Registry.get() reports them.
  */
 export function oneAtATime(read: () => Promise<unknown>): () => void {

@@ -4,7 +4,7 @@
  *
  *   DIR/topology/1.json  2.json  3.json      each version of a record is a file of its own; the highest number counts
  *   DIR/members/a/1.json ...
- *   DIR/.staging/                            versions being written, under names nobody reads
+ *   DIR/.staging/                            versions being written; a name says only which record changes
  *
  * A version is written whole to .staging, synced, and published by link(2) under its number. The link fails if that
  * file exists, so one of two writers wins, and no reader sees half a record. Nothing is overwritten. Old versions are
@@ -12,8 +12,8 @@
  * reading and linking finds that the version it built on is gone, and removes its file again.
  */
 import { randomUUID } from 'node:crypto';
-import { readdirSync, statSync } from 'node:fs';
-import { link, mkdir, open, readFile, unlink } from 'node:fs/promises';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { link, mkdir, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { RecordKey } from '../../cluster/index.js';
 import { contentOf } from '../system/body.js';
@@ -27,6 +27,17 @@ const READ_ATTEMPTS_MAX = 20;
 export const STAGING = '.staging';
 /** The folder with a file for each lease (lease-files.ts). */
 export const LEASES = '.leases';
+const STAGED_ALIVE = /^alive\+([^+]+)\+/;
+
+/**
+ * The alive record of which a file in the staging folder is a new version. Undefined: the file belongs to another kind
+ * of record, to a lease, or to a release whose staged files have random names.
+ */
+export function aliveKeyOfStaged(file: string): RecordKey | undefined {
+  const name = STAGED_ALIVE.exec(file)?.[1];
+  return name === undefined ? undefined : `alive/${name}`;
+}
+
 export const isCode = (error: unknown, code: string): boolean => (error as NodeJS.ErrnoException)?.code === code;
 
 /** Ignores that another process has removed the file. */
@@ -59,7 +70,8 @@ export class VersionedFiles {
         const file = `${revision} ${ino} ${mtimeMs}`;
         const known = this.#read.get(key);
         if (known?.file === file) return known.version;
-        const version = { revision, value: contentOf(await readFile(path, 'utf8')) };
+        // Synchronous like the calls above: readFile() takes four trips through the thread pool for a cached file.
+        const version = { revision, value: contentOf(readFileSync(path, 'utf8')) };
         this.#read.set(key, { file, version });
         return version;
       } catch (error) {
@@ -86,7 +98,8 @@ export class VersionedFiles {
     if (before !== revision) return undefined;
 
     const target = this.#fileOf(key, revision + 1);
-    const isPublished = await this.#linkWhole(`${JSON.stringify(value, undefined, 2)}\n`, target, isAllowed);
+    const staged = join(this.folder, STAGING, `${key.replaceAll('/', '+')}+${randomUUID()}`);
+    const isPublished = await linkWhole(`${JSON.stringify(value, undefined, 2)}\n`, { staged, target }, isAllowed);
     if (!isPublished) return undefined;
 
     const versions = versionsIn(folder);
@@ -109,24 +122,27 @@ export class VersionedFiles {
   #fileOf(key: RecordKey, revision: number): string {
     return join(this.folder, key, `${revision}.json`);
   }
+}
 
-  /** False if `target` existed or it was not allowed. */
-  async #linkWhole(text: string, target: string, isAllowed: () => Promise<boolean>): Promise<boolean> {
-    const staged = join(this.folder, STAGING, randomUUID());
-    const file = await open(staged, 'wx', 0o600);
-    try {
-      await file.writeFile(text);
-      await file.sync();
-      if (!(await isAllowed())) return false;
-      await link(staged, target);
-      return true;
-    } catch (error) {
-      if (isCode(error, 'EEXIST')) return false;
-      throw error;
-    } finally {
-      await file.close();
-      await unlink(staged);
-    }
+/** False if `target` existed or it was not allowed. */
+async function linkWhole(
+  text: string,
+  { staged, target }: { readonly staged: string; readonly target: string },
+  isAllowed: () => Promise<boolean>,
+): Promise<boolean> {
+  const file = await open(staged, 'wx', 0o600);
+  try {
+    await file.writeFile(text);
+    await file.sync();
+    if (!(await isAllowed())) return false;
+    await link(staged, target);
+    return true;
+  } catch (error) {
+    if (isCode(error, 'EEXIST')) return false;
+    throw error;
+  } finally {
+    await file.close();
+    await unlink(staged);
   }
 }
 

@@ -2,7 +2,7 @@
 import { cp, mkdir, mkdtemp, readdir, rename, rm, unlink, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { DirectoryRegistry } from '../../../src/daemon/registry/directory.js';
 import { lockPlace } from '../../../src/daemon/registry/process-lock.js';
 import { VersionedFiles } from '../../../src/daemon/registry/versions.js';
@@ -57,6 +57,34 @@ test('a watch does not report numbers records', async () => {
   await expect.poll(() => seen).toEqual(['members/a']);
   await registry.put('members/a', 2, 1);
   await expect.poll(() => seen).toEqual(['members/a', 'members/a']);
+});
+
+test('a new version of an alive record makes a watch read that record, and not all of them', async () => {
+  const lease = await registry.openLease(20_000);
+  await lease.hold('alive/a', {});
+  const seen: unknown[] = [];
+  other.watch('', ({ value }) => seen.push(value));
+  await expect.poll(() => seen).toEqual([{}]);
+  const list = vi.spyOn(other, 'list');
+  const epochs = [1, 2, 3, 4, 5];
+  for (const epoch of epochs) {
+    await lease.hold('alive/a', { epoch } as object);
+    await expect.poll(() => seen.at(-1), { interval: 5 }).toEqual({ epoch });
+  }
+  // A poll may fall into this time.
+  expect(list.mock.calls.length).toBeLessThan(epochs.length);
+  await lease.close();
+});
+
+test('a version from a release whose staged files have random names is noticed before the next poll', async () => {
+  const seen: unknown[] = [];
+  await registry.put('config', 'first', 0);
+  other.watch('', ({ value }) => seen.push(value));
+  await expect.poll(() => seen).toEqual(['first']);
+  const staged = join(folder, '.staging', '6f1c1a52-0b94-40e1-979f-4eff68b41ef2');
+  await writeFile(staged, '"second"');
+  await rename(staged, join(folder, 'config', '2.json'));
+  await expect.poll(() => seen, { timeout: 2_000 }).toEqual(['first', 'second']);
 });
 
 test('a version is published and noticed even if no notification works', async () => {
