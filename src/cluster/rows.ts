@@ -1,5 +1,15 @@
 /** Turns a topology into the rows of its epoch, in the form that a node's store installs. */
-import { type EpochRows, epochRows, ROW_MAX, RowMark, RowRole, roleOf } from '../ring/index.js';
+import {
+  type EpochRows,
+  epochRows,
+  leaderFinder,
+  ROW_MAX,
+  RowMark,
+  RowRole,
+  readTable,
+  roleOf,
+  TABLE_RANKS,
+} from '../ring/index.js';
 import type { Installation } from '../store/index.js';
 import type { TopologyView } from './records.js';
 
@@ -17,15 +27,16 @@ export function leadersIn({ rows, roles }: EpochRows): Uint16Array {
 
 /** Number of slots that a node leads. While the list of members changes, the old list counts. */
 export function countLed(view: TopologyView, number: number): number {
-  const { nextTable, ...present } = view;
-  const made = epochRows(present);
-  const slots = slotsPerRow(made);
-  return leadersIn(made).reduce((count, leader, row) => count + (leader === number ? (slots[row] as number) : 0), 0);
+  const leaderOf = leaderFinder(view);
+  const slots = readTable(view.table).length / TABLE_RANKS;
+  let count = 0;
+  for (let slot = 0; slot < slots; slot++) if (leaderOf(slot) === number) count++;
+  return count;
 }
 
 function slotsPerRow({ rowOf, rows }: EpochRows): Uint16Array {
   const counts = new Uint16Array(rows.length / ROW_MAX);
-  for (const row of rowOf) counts[row] = (counts[row] as number) + 1;
+  for (let slot = 0; slot < rowOf.length; slot++) (counts[rowOf[slot] as number] as number)++;
   return counts;
 }
 

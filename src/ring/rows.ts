@@ -137,6 +137,9 @@ export function leaderFinder({ rf, table: published, members }: RowsSource): (sl
   const table = readTable(published);
   const struck = struckRoles(members);
   return (slot) => {
+    // HOT after each epoch, when a client looks all slots up again: the usual case allocates nothing.
+    const preferred = table[slot * TABLE_RANKS] as number;
+    if (preferred !== 0 && struck[preferred] === 0) return preferred;
     const row = table.subarray(slot * TABLE_RANKS, (slot + 1) * TABLE_RANKS);
     const first = row.find((number) => number !== 0 && struck[number] === 0);
     // If nobody is left to stand in, a returning member leads.

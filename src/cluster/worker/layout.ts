@@ -3,7 +3,7 @@ import { epochRows, ROW_MAX, RowMark, RowRole, roleOf, TABLE_RANKS } from '../..
 import type { Installation, SlotBits } from '../../store/index.js';
 import type { TopologyView } from '../records.js';
 import { changesIn, installationOf, leadersIn } from '../rows.js';
-import { addSlot, eitherBits, noSlots, slotsWhere, slotsWithRow } from './slot-bits.js';
+import { addSlotsByRow, eitherBits, noSlots } from './slot-bits.js';
 
 export const ANY_ROLE = [RowRole.MEMBER, RowRole.STAND_IN, RowRole.RETURNING, RowRole.AWAY, RowRole.RECEIVER] as const;
 
@@ -31,10 +31,10 @@ export class Layout {
     this.#table = made.table;
     this.#leaders = leadersIn(made);
     this.installation = installationOf(view, false, made);
-    const changes = view.next && changesIn(made, view.isCancelled === true);
-    this.goalSlots = changes ? slotsByGoal(made.rowOf, changes.goals) : new Map();
-    this.changing = [...this.goalSlots.values()].reduce(eitherBits, noSlots(this.slots));
-    this.settling = changes ? this.#slotsWhere((row) => changes.settling[row] === 1) : noSlots(this.slots);
+    const { goalSlots, settling } = slotsByGoal(made.rowOf, view.next && changesIn(made, view.isCancelled === true));
+    this.goalSlots = goalSlots;
+    this.settling = settling;
+    this.changing = [...goalSlots.values()].reduce(eitherBits, noSlots(this.slots));
   }
 
   get epoch(): number {
@@ -116,39 +116,39 @@ export class Layout {
     const [peerAt, leaderAt] = [base.indexOf(peer), base.indexOf(leader)];
     return peerAt !== -1 && (leaderAt === -1 || peerAt < leaderAt);
   }
-
-  /** The slots of wanted rows. */
-  #slotsWhere(isWanted: (row: number) => boolean): SlotBits {
-    const { rowOf, rows } = this.installation;
-    return slotsWithRow(rowOf, slotsWhere(rows.length / ROW_MAX, isWanted));
-  }
 }
 
-/** The slots that change, by their goal. One pass, however many nodes there are. `goals` has the goal of each row. */
-function slotsByGoal(rowOf: Uint16Array, goals: Uint16Array): ReadonlyMap<number, SlotBits> {
-  const byGoal = new Map<number, SlotBits>();
-  for (let slot = 0; slot < rowOf.length; slot++) {
-    const goal = goals[rowOf[slot] as number] as number;
-    if (goal === 0) continue;
-    if (!byGoal.has(goal)) byGoal.set(goal, noSlots(rowOf.length));
-    addSlot(byGoal.get(goal) as SlotBits, slot);
-  }
-  return byGoal;
+/** Sorts the slots that change into the sets of Layout. One pass, however many nodes there are. */
+function slotsByGoal(rowOf: Uint16Array, changes: ReturnType<typeof changesIn> | undefined) {
+  const goalSlots = new Map<number, SlotBits>();
+  const settling = noSlots(rowOf.length);
+  if (changes === undefined) return { goalSlots, settling };
+  const setsOfRows = Array.from(changes.goals, (goal, row) => {
+    if (goal === 0) return [];
+    const slots = goalSlots.get(goal) ?? noSlots(rowOf.length);
+    goalSlots.set(goal, slots);
+    return changes.settling[row] === 1 ? [slots, settling] : [slots];
+  });
+  addSlotsByRow(rowOf, setsOfRows);
+  return { goalSlots, settling };
 }
 
 /** The slots in whose rows a node has a role, by node number and role. One pass, however many nodes there are. */
 function slotsByRole({ rowOf, rows, roles }: Installation): ReadonlyMap<number, readonly SlotBits[]> {
   const byNumber = new Map<number, readonly SlotBits[]>();
-  for (let slot = 0; slot < rowOf.length; slot++) {
-    const first = (rowOf[slot] as number) * ROW_MAX;
+  const setsOfRows: SlotBits[][] = [];
+  for (let first = 0; first < rows.length; first += ROW_MAX) {
+    const sets: SlotBits[] = [];
     for (let at = first; at < first + ROW_MAX && rows[at] !== 0; at++) {
       let byRole = byNumber.get(rows[at] as number);
       if (byRole === undefined) {
         byRole = ANY_ROLE.map(() => noSlots(rowOf.length));
         byNumber.set(rows[at] as number, byRole);
       }
-      addSlot(byRole[roleOf(roles[at] as number)] as SlotBits, slot);
+      sets.push(byRole[roleOf(roles[at] as number)] as SlotBits);
     }
+    setsOfRows.push(sets);
   }
+  addSlotsByRow(rowOf, setsOfRows);
   return byNumber;
 }

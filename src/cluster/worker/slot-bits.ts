@@ -45,15 +45,15 @@ export function slotsBelow(bits: SlotBits, end: number): SlotBits {
   return below;
 }
 
-/** The slots that have one of these rows. `rows` is a set in the same form, and `rowOf` has the row of each slot. */
-export function slotsWithRow(rowOf: Uint16Array, rows: SlotBits): SlotBits {
-  const bits = noSlots(rowOf.length);
+/**
+ * Adds every slot to the sets that its row names. `rowOf` has the row of each slot. HOT when an epoch begins, and not
+ * compiled yet then: no call and no allocation for a slot.
+ */
+export function addSlotsByRow(rowOf: Uint16Array, setsOfRows: readonly (readonly SlotBits[])[]): void {
   for (let slot = 0; slot < rowOf.length; slot++) {
-    const row = rowOf[slot] as number;
-    const isIn = ((rows[row >> 3] as number) >> (row & 7)) & 1;
-    bits[slot >> 3] = (bits[slot >> 3] as number) | (isIn << (slot & 7));
+    const sets = setsOfRows[rowOf[slot] as number] as readonly SlotBits[];
+    for (let at = 0; at < sets.length; at++) ((sets[at] as SlotBits)[slot >> 3] as number) |= 1 << (slot & 7);
   }
-  return bits;
 }
 
 export function* slotsOf(bits: SlotBits): Generator<number> {

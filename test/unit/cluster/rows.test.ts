@@ -99,6 +99,7 @@ describe('the rows of an epoch', () => {
         const entries = entriesOf(epochRows(view));
         expect(entries.map((_, slot) => layout.leaderOf(slot))).toEqual(entries.map(leaderIn));
         for (const { number } of view.members) {
+          expect(countLed(view, number)).toBe(entries.filter((row) => leaderIn(row) === number).length);
           for (const role of ANY_ROLE) {
             const isIn = entries.map((row) => row.some(([one, entry]) => one === number && roleOf(entry) === role));
             const bits = layout.slotsOf(number, role);
