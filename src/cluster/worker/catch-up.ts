@@ -13,14 +13,14 @@
  * A returning member is first asked for the writes that only it has (merges.ts). Stand-ins get old items only once the
  * epoch says that the missing member is not expected back soon. Each peer has a stream of its own. Items that a peer
  * lacks for other reasons go before those that it gets by a change of members, and only the latter have a pace
- * (pace.ts). When a whole slot must be sent, the items in use go first, and then all items, those in use again
- * (docs/replication.md, rule 26).
+ * (pace.ts). A receiver that may run short of memory gets the items in use first, and then all items, those in use
+ * again (docs/replication.md, rule 26).
  */
 
 import { Feature } from '../../protocol/index.js';
 import { RowRole } from '../../ring/index.js';
 import { type PeerBits, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
-import { Census, type Shortfall } from './census.js';
+import { askFreeBytes, Census, type Shortfall } from './census.js';
 import type { DroppedItems } from './dropped-items.js';
 import type { ClusterReport, WorkerEnv } from './env.js';
 import type { Heartbeats } from './heartbeats.js';
@@ -56,6 +56,8 @@ const DECLARE_AGAIN_FIRST_MS = 500;
 const DECLARE_AGAIN_MS_MAX = 8_000;
 /** How often a leg is sent again if the receiver has room and still lacks items. A change must end some time. */
 const RESENDS_MAX = 2;
+/** Free memory that a receiver needs for each byte of items: the rest is for its index, and for uneven slots. */
+const ROOM_FACTOR = 1.5;
 
 interface Leg {
   readonly number: number;
@@ -82,6 +84,8 @@ export class CatchUp {
   readonly #legs = new Map<number, Leg>();
   /** The slots whose items in use were sent to each peer in this epoch. */
   readonly #hotSent = new Map<number, SlotBits>();
+  /** Each receiver's free memory before it got this node's first leg of the epoch; undefined until it answers. */
+  readonly #rooms = new Map<number, { freeBytes: number | undefined }>();
   /** How often in a row each peer's leg was sent again for a shortfall. */
   readonly #resends = new Map<number, number>();
   /** The slots that a peer of an older release was made to drop. */
@@ -106,6 +110,7 @@ export class CatchUp {
     const legs = [...this.#legs.values()];
     this.#legs.clear();
     this.#hotSent.clear();
+    this.#rooms.clear();
     this.#resends.clear();
     this.#due.clear();
     for (const leg of legs) {
@@ -214,21 +219,41 @@ export class CatchUp {
     if (!isNoSlot(declared)) this.peers.ask(number, epochFrame('SYNCED', epoch, declared));
   }
 
-  /** False: the peer needs nothing, or moves are paused. */
+  /** False: the peer needs nothing, moves are paused, or the peer has yet to report its free memory. */
   #beginLeg(survey: Survey, number: number): boolean {
     const bits = this.env.native.peerBits(number);
     const due = bothBits(this.#lacking(survey, number, bits), bits.missed);
     const repairs = withoutBits(due, survey.layout.slotsOf(number, RowRole.RECEIVER));
     const isMove = isNoSlot(repairs);
     if (isMove && (isNoSlot(due) || this.parts.pace.isPaused)) return false;
-    // Before whole slots move, their items in use are sent.
     const hotSent = this.#hotSent.get(number) ?? noSlots(this.env.arena.slots);
     const hot = isMove ? withoutBits(bothBits(due, bits.whole), hotSent) : noSlots(this.env.arena.slots);
-    const isHotOnly = !isNoSlot(hot);
+    const hasRoom = isNoSlot(hot) || this.#hasRoom(survey, number);
+    if (hasRoom === undefined) return false;
+    const isHotOnly = !hasRoom;
     const slots = isHotOnly ? hot : this.#firstLegOf(survey, isMove ? due : repairs);
     const portions = isHotOnly ? [{ slots, sinceMs: 0 }] : this.#portions(number, slots, bits);
     this.#send({ number, layout: survey.layout, slots, portions, isMove, isHotOnly });
     return true;
+  }
+
+  /**
+   * Whether a receiver has room for the slots that it gets from all senders; undefined until it has answered. The slots
+   * of other senders are taken to be as large as this node's. If they are larger, the items in use still find a place,
+   * because they may evict others (docs/replication.md, rule 13).
+   */
+  #hasRoom(survey: Survey, number: number): boolean | undefined {
+    const room = this.#rooms.get(number) ?? { freeBytes: undefined };
+    if (!this.#rooms.has(number)) {
+      this.#rooms.set(number, room);
+      askFreeBytes(this.peers.linkTo(number) as PeerLink, survey.layout.epoch, (freeBytes) => {
+        room.freeBytes = freeBytes;
+        this.#due.add(number);
+      });
+    }
+    if (room.freeBytes === undefined) return undefined;
+    const slots = countSlots(survey.layout.slotsOf(number, RowRole.RECEIVER));
+    return room.freeBytes > slots * this.#bytesPerSlot(survey) * ROOM_FACTOR;
   }
 
   /** The part of `slots` that the next leg sends. */

@@ -19,6 +19,8 @@ const SEGMENTS_MAX = 16;
 /** A segment and the mask of its slots to count, as two u16. */
 const PAIR_BYTES = 4;
 const ANSWER_BYTES = 12;
+/** The value of an answer: u64 free bytes. Older releases send none. */
+const CAPACITY_BYTES = 8;
 /** A store with less than this share of its memory free or dead is full, and evicts with good reason. */
 const FREE_SHARE_MIN = 1 / 8;
 const U32_VALUES = 2 ** 32;
@@ -43,7 +45,20 @@ export function answerCensus({ arena, native }: WorkerEnv, { requestId: id, extr
   answer.writeUInt32LE(records % U32_VALUES, 0);
   answer.writeUInt32LE((expirations + native.discardedByClears()) % U32_VALUES, 4);
   answer[8] = Number(memory.free + memory.dead < memoryLimit * FREE_SHARE_MIN);
-  return responseFrame({ status: Status.OK, id, extras: answer });
+  const capacity = Buffer.alloc(CAPACITY_BYTES);
+  capacity.writeBigUInt64LE(BigInt(memory.free), 0);
+  return responseFrame({ status: Status.OK, id, extras: answer, value: capacity });
+}
+
+/** Asks a node for its free memory. The result is 0 if the node does not say, and may come before this returns. */
+export function askFreeBytes(link: PeerLink, epoch: number, onAnswer: (bytes: number) => void): void {
+  if (!link.has(Feature.CENSUS)) {
+    onAnswer(0);
+    return;
+  }
+  link.send(epochFrame('CENSUS', epoch, Buffer.alloc(0)), (answer) =>
+    onAnswer(hasCapacity(answer) ? Number(answer.value.readBigUInt64LE(0)) : 0),
+  );
 }
 
 /** The check of one leg. Create it before the leg's first batch is sent. */
@@ -97,3 +112,4 @@ export class Census {
 }
 
 const isCount = ({ status, extras }: Answer): boolean => status === Status.OK && extras.length === ANSWER_BYTES;
+const hasCapacity = (answer: Answer): boolean => isCount(answer) && answer.value.length >= CAPACITY_BYTES;

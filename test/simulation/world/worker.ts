@@ -96,8 +96,7 @@ export class SimWorker {
         slotsPerSegment: node.arena.slotsPerSegment,
         epoch: () => node.arena.epoch(),
         isFenced: () => node.isFenced,
-        // Half of the worlds pretend to serve many requests. Moves then have a limited pace, and send items in use
-        // first.
+        // Half of the worlds pretend to serve many requests. Moves then have a limited pace.
         requests: () => (node.world.seed % 16 < 8 ? Math.floor(node.monoMs) : 0),
         stats: () => node.arena.stats(),
         evictions: () => node.arena.evictions(),
