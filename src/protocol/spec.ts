@@ -119,7 +119,8 @@ export const Opcode = {
   /**
    * "How many records do you hold?" Extras: u32 epoch. Value: pairs of a u16 segment and a u16 mask of its slots.
    * Answer's extras: u32 items and tombstones in these slots, u32 the node's count of expired and cleared items, u8
-   * its memory is full, u8 x 3 zero. Answer's value, which older releases leave out: u64 free bytes. STALE.
+   * its memory is full, u8 x 3 zero. Answer's value, which older releases leave out: u64 free bytes, u32 pairs
+   * that a request should have at most. A node that leaves it out takes 16. STALE.
    */
   CENSUS: 0x4b,
   /** Commands of Redis clients for the leader of their slot, from a FORWARDER: native/protocol/peer/tasks.h. */

@@ -14,13 +14,15 @@ import { type Answer, epochFrame, epochOf, staleAnswer } from './peer-frames.js'
 import type { PeerLink } from './peers.js';
 import { segmentMask } from './slot-bits.js';
 
-/** Segments in one request. Counting reads their whole indexes, about a millisecond's work with 20 million items. */
-const SEGMENTS_MAX = 16;
+/** Segments in one request that every release accepts. */
+const SEGMENTS_MIN = 16;
+/** Counting reads whole indexes, and this much takes about a millisecond. A small store allows more segments. */
+const INDEX_BYTES_PER_REQUEST = 4 * 1024 * 1024;
 /** A segment and the mask of its slots to count, as two u16. */
 const PAIR_BYTES = 4;
 const ANSWER_BYTES = 12;
-/** The value of an answer: u64 free bytes. Older releases send none. */
-const CAPACITY_BYTES = 8;
+/** The value of an answer: u64 free bytes, u32 most segments for one request. Older releases send none. */
+const CAPACITY_BYTES = 12;
 /** A store with less than this share of its memory free or dead is full, and evicts with good reason. */
 const FREE_SHARE_MIN = 1 / 8;
 const U32_VALUES = 2 ** 32;
@@ -35,8 +37,9 @@ export interface Shortfall {
 /** Answers CENSUS. */
 export function answerCensus({ arena, native }: WorkerEnv, { requestId: id, extras, value }: ControlFrame): Buffer {
   if (epochOf(extras) !== arena.epoch()) return staleAnswer(id, arena.epoch());
-  if (value.length % PAIR_BYTES !== 0 || value.length > SEGMENTS_MAX * PAIR_BYTES)
-    return textFrame(Status.REFUSED, id, `CENSUS takes up to ${SEGMENTS_MAX} pairs of a segment and a mask`);
+  const segments = Math.max(SEGMENTS_MIN, arena.slots / arena.slotsPerSegment);
+  if (value.length % PAIR_BYTES !== 0 || value.length > segments * PAIR_BYTES)
+    return textFrame(Status.REFUSED, id, `CENSUS takes up to ${segments} pairs of a segment and a mask`);
   let records = 0;
   for (let at = 0; at < value.length; at += PAIR_BYTES)
     records += native.recordsIn(value.readUInt16LE(at), value.readUInt16LE(at + 2));
@@ -47,6 +50,7 @@ export function answerCensus({ arena, native }: WorkerEnv, { requestId: id, extr
   answer[8] = Number(memory.free + memory.dead < memoryLimit * FREE_SHARE_MIN);
   const capacity = Buffer.alloc(CAPACITY_BYTES);
   capacity.writeBigUInt64LE(BigInt(memory.free), 0);
+  capacity.writeUInt32LE(Math.floor(segments * Math.min(1, INDEX_BYTES_PER_REQUEST / memory.index)), 8);
   return responseFrame({ status: Status.OK, id, extras: answer, value: capacity });
 }
 
@@ -65,6 +69,7 @@ export function askFreeBytes(link: PeerLink, epoch: number, onAnswer: (bytes: nu
 export class Census {
   /** The receiver's counter when the leg began; undefined if it did not say, or is of a release without CENSUS. */
   #expirationsBefore: number | undefined;
+  #segmentsPerRequest = SEGMENTS_MIN;
 
   constructor(
     private readonly env: WorkerEnv,
@@ -74,6 +79,7 @@ export class Census {
     if (!link.has(Feature.CENSUS)) return;
     this.#ask(Buffer.alloc(0), (answer) => {
       if (isCount(answer)) this.#expirationsBefore = answer.extras.readUInt32LE(4);
+      if (hasCapacity(answer)) this.#segmentsPerRequest = Math.max(SEGMENTS_MIN, answer.value.readUInt32LE(8));
     });
   }
 
@@ -85,7 +91,7 @@ export class Census {
 
   /** Asks for a few segments at a time, so that the receiver serves requests in between. */
   #count(pairs: Buffer, unseen: number, onEnd: (shortfall: Shortfall | undefined) => void): void {
-    const requestBytes = SEGMENTS_MAX * PAIR_BYTES;
+    const requestBytes = this.#segmentsPerRequest * PAIR_BYTES;
     this.#ask(pairs.subarray(0, requestBytes), (answer) => {
       if (!isCount(answer) || this.#expirationsBefore === undefined) return onEnd(undefined);
       const left = unseen - answer.extras.readUInt32LE(0);
