@@ -48,6 +48,8 @@ export class WorkerCore {
   #installAtMs = Number.POSITIVE_INFINITY;
   /** Requests that this node had served at the last tick. */
   #served = 0;
+  /** Peers that were linked during a rebalance, and have not answered a heartbeat yet. Catch-up waits for that. */
+  readonly #unmet = new Set<number>();
 
   constructor(private readonly env: WorkerEnv) {
     const onEpoch = (epoch: number, number: number): void => this.#topologies.heard(epoch, number);
@@ -86,13 +88,15 @@ export class WorkerCore {
    */
   adopt(view: TopologyView): boolean {
     if (view.epoch < (this.topology?.epoch ?? 0)) return false;
-    if (view.epoch !== this.topology?.epoch) this.#enter(view);
+    const isNewEpoch = view.epoch !== this.topology?.epoch;
+    if (isNewEpoch) this.#enter(view);
     this.topology = view;
     this.#steward.pace.adopt(view.rebalance);
     this.#topologies.known(view.epoch);
     this.#peers.adopt(view.members);
     this.#forwarding.adopt(view.members);
     this.entry.review();
+    if (isNewEpoch) this.#hurryRebalance();
     this.#ticks.noticeActivity();
     return true;
   }
@@ -100,6 +104,7 @@ export class WorkerCore {
   /** A connection that dial() opened is ready. `features`: the bits of `Feature` that both nodes have. */
   dialed(number: number, connection: number, features: number): void {
     this.#peers.dialed(number, connection, features);
+    if (this.#isRebalancing) this.#unmet.add(number);
     this.#heartbeats.tick();
     this.#forwarding.linked(number);
     this.entry.review();
@@ -141,12 +146,15 @@ export class WorkerCore {
     if (nodeNumber === 0) return textFrame(Status.REFUSED, id, 'only nodes may send this request');
     switch (opcode) {
       case Opcode.HEARTBEAT:
+        if (this.#isRebalancing) this.#peers.heardFrom(nodeNumber);
         return this.#heartbeats.receive(frame) ?? textFrame(Status.REFUSED, id, 'the heartbeat is malformed');
       case Opcode.PULL:
         return this.#pulls.receive(frame);
       case Opcode.DIGESTS:
         return this.#steward.digests.receive(frame);
       case Opcode.CENSUS:
+        // The leader declares the slots in sync next. Native code takes that, and only a tick reports it.
+        if (frame.value.length > 0) this.#hurryRebalance();
         return answerCensus(this.env, frame);
       case Opcode.PROBE:
         return this.#probed(id);
@@ -159,6 +167,11 @@ export class WorkerCore {
   onAnswers(): void {
     this.#peers.takeAnswers();
     this.#steward.onAnswers();
+    for (const number of this.#unmet) {
+      if (this.#heartbeats.incarnationOf(number) === undefined) continue;
+      this.#unmet.delete(number);
+      this.#hurryRebalance();
+    }
   }
 
   /** A peer's frames wait because they are of an epoch that is not known here yet. */
@@ -180,6 +193,14 @@ export class WorkerCore {
     if (isStewardBusy || this.#mayHaveWork()) this.#ticks.noticeActivity();
   }
 
+  get #isRebalancing(): boolean {
+    return this.topology?.next !== undefined;
+  }
+
+  #hurryRebalance(): void {
+    if (this.#isRebalancing) this.#ticks.hurry();
+  }
+
   /** Whether the next tick may find work. */
   #mayHaveWork(): boolean {
     const served = this.env.arena.requests();
@@ -192,6 +213,7 @@ export class WorkerCore {
 
   #enter(view: TopologyView): void {
     this.topology = view;
+    if (!this.#isRebalancing) this.#unmet.clear();
     const layout = this.env.native.isSteward() ? new Layout(view) : undefined;
     // Before the epoch is installed, so that items that could not be sent are noted as missed in their own epoch.
     const underWay = this.#steward.stop();

@@ -144,6 +144,17 @@ export class Peers {
     this.tick();
   }
 
+  /**
+   * A peer has sent a heartbeat, so it knows this node. If it refused the first dial, it had not heard of the epoch
+   * yet, and is dialled again without the pause.
+   */
+  heardFrom(number: number): void {
+    const peer = this.#peers.get(number);
+    if (peer === undefined || peer.link !== undefined || peer.failures !== 1) return;
+    peer.dialAtMs = 0;
+    this.tick();
+  }
+
   dialed(number: number, connection: number, features: number): void {
     const peer = this.#peers.get(number);
     if (peer === undefined || peer.link !== undefined) {

@@ -3,7 +3,8 @@
  * process up, and this is most of what an idle node costs.
  *
  * A node is idle after two seconds without activity: no request, no change of slots, links or members, and no work that
- * goes on from tick to tick. The next activity brings the next tick forward.
+ * goes on from tick to tick. The next activity brings the next tick forward, and so does a step of a rebalance that
+ * only a tick can follow up.
  */
 import { untilBeat } from '../beat.js';
 import type { WorkerEnv } from './env.js';
@@ -12,6 +13,10 @@ const TICK_MS = 100;
 /** As often as heartbeats are due. */
 const IDLE_TICK_MS = 500;
 const IDLE_AFTER_MS = 2_000;
+/** Delay of a hurried tick. News that arrives together shares one tick, and requests get their turn before it. */
+const HURRY_MS = 5;
+/** Shortest time from one tick to a hurried one: in a large cluster every peer gives a reason to hurry. */
+const HURRY_GAP_MS_MIN = 20;
 
 export class Ticks {
   #hasBegun = false;
@@ -36,13 +41,23 @@ export class Ticks {
     this.#plan();
   }
 
+  /** Brings the next tick forward, because a rebalance waits for it. */
+  hurry(): void {
+    this.noticeActivity();
+    this.#runAt(Math.max(this.env.monoMs() + HURRY_MS, this.#ranAtMs + HURRY_GAP_MS_MIN));
+  }
+
   #plan(): void {
     const nowMs = this.env.monoMs();
     const isIdle = nowMs - this.#activeAtMs >= IDLE_AFTER_MS;
-    const dueAtMs = isIdle ? nowMs + untilBeat(IDLE_TICK_MS, nowMs) : this.#ranAtMs + TICK_MS;
+    this.#runAt(isIdle ? nowMs + untilBeat(IDLE_TICK_MS, nowMs) : this.#ranAtMs + TICK_MS);
+  }
+
+  /** Does nothing if the next tick is due earlier. */
+  #runAt(dueAtMs: number): void {
     if (!this.#hasBegun || dueAtMs >= this.#dueAtMs) return;
     this.#dueAtMs = dueAtMs;
-    this.env.later(Math.max(0, Math.ceil(dueAtMs - nowMs)), () => this.#tick(dueAtMs));
+    this.env.later(Math.max(0, Math.ceil(dueAtMs - this.env.monoMs())), () => this.#tick(dueAtMs));
   }
 
   #tick(dueAtMs: number): void {

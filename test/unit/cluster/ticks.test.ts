@@ -56,3 +56,20 @@ it('is not more often when the node is stirred all the time', () => {
   }
   expect(ranAtMs).toHaveLength(11);
 });
+
+it('is within milliseconds when a rebalance waits for it, and at the usual pace afterwards', () => {
+  advance(1_030);
+  ranAtMs.length = 0;
+  const hurriedAtMs = nowMs;
+  ticks.hurry();
+  advance(210);
+  expect(ranAtMs.map((ms) => ms - hurriedAtMs)).toEqual([5, 105, 205]);
+});
+
+it('is fifty times a second at most, however often it is hurried', () => {
+  for (let times = 0; times < 1_000; times++) {
+    ticks.hurry();
+    advance(1);
+  }
+  expect(ranAtMs).toHaveLength(51);
+});
