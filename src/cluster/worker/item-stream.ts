@@ -14,7 +14,7 @@ import type { WorkerEnv } from './env.js';
 import { type Lane, WINDOW_BATCHES } from './pace.js';
 import { type Answer, epochFrame, readLoad } from './peer-frames.js';
 import { LINK_LOST, type PeerLink } from './peers.js';
-import { segmentMask } from './slot-bits.js';
+import { eitherBits, firstSlotOf, noSlots, segmentMask } from './slot-bits.js';
 
 const BATCH_BYTES = 64 * 1024;
 /** A request may have to wait for one batch on each side. So batches are smaller while clients are served. */
@@ -76,6 +76,8 @@ export class ItemStream {
   #isEnded = false;
   /** A timer will call pump(). */
   #isTimerSet = false;
+  /** The slots of all portions. */
+  #slots: SlotBits | undefined;
   bytes = 0;
   items = 0;
 
@@ -184,8 +186,16 @@ export class ItemStream {
   #nextPortion(): void {
     const { segment, portion, records } = this.#at;
     const isLast = portion + 1 >= this.options.portions.length;
-    const next = isLast ? { segment: segment + 1, portion: 0 } : { segment, portion: portion + 1 };
-    this.#at = { ...next, cursor: 0, records };
+    if (isLast) this.#at = { segment: this.#segmentAfter(segment), portion: 0, cursor: 0, records };
+    else this.#at = { segment, portion: portion + 1, cursor: 0, records };
+  }
+
+  /** The next segment with a slot to send, or the end of the walk. In a large cluster most segments have none. */
+  #segmentAfter(segment: number): number {
+    const { slots, slotsPerSegment } = this.env.arena;
+    this.#slots ??= this.options.portions.reduce((all, portion) => eitherBits(all, portion.slots), noSlots(slots));
+    const slot = firstSlotOf(this.#slots, (segment + 1) * slotsPerSegment);
+    return Math.floor((slot === -1 ? slots : slot) / slotsPerSegment);
   }
 
   #sendCollected(): void {

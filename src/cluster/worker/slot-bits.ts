@@ -28,10 +28,10 @@ export function filterSlots(slots: SlotBits, isWanted: (slot: number) => boolean
   return wanted;
 }
 
-/** The lowest slot of a set; -1 if it is empty. */
-export function firstSlotOf(bits: SlotBits): number {
-  for (let at = 0; at < bits.length; at++) {
-    const byte = bits[at] as number;
+/** The lowest slot of a set that is not below `from`; -1 if there is none. */
+export function firstSlotOf(bits: SlotBits, from = 0): number {
+  for (let at = from >> 3, mask = 0xff << (from & 7); at < bits.length; at++, mask = 0xff) {
+    const byte = (bits[at] as number) & mask;
     if (byte !== 0) return at * 8 + 31 - Math.clz32(byte & -byte);
   }
   return -1;

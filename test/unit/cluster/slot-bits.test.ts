@@ -41,6 +41,7 @@ it('sets of slots behave like sets of numbers', () => {
     expect([...slotsOf(filterSlots(a, (slot) => slot < end))]).toEqual(sorted(left.filter((slot) => slot < end)));
     expect([...slotsOf(slotsBelow(a, end))]).toEqual(sorted(left.filter((slot) => slot < end)));
     expect(firstSlotOf(a)).toBe(sorted(left)[0] ?? -1);
+    expect(firstSlotOf(a, end)).toBe(sorted(left).find((slot) => slot >= end) ?? -1);
     expect([...slotsOf(a)]).toEqual(sorted(left));
   });
 });
