@@ -114,7 +114,9 @@ export class HandOvers {
 
   #poll(): void {
     const nowMs = this.env.monoMs();
-    for (const batch of [...this.#batches.values()]) {
+    // The loop also visits the batches that it begins, so their slots do not stay sealed until the next poll. Each of
+    // them shortens a queue, so the loop ends.
+    for (const batch of this.#batches.values()) {
       if (isNoSlot(batch.sealed)) continue;
       const stays = batch.goal === this.env.self.number;
       const ended = stays ? this.env.native.settle(batch.sealed) : this.env.native.give(batch.sealed);
@@ -147,14 +149,15 @@ export class HandOvers {
     const { native } = this.env;
     const { epoch } = batch.layout;
     const taken = status === Status.OK ? bothBits(slots, value) : noSlots(this.env.arena.slots);
+    const refused = withoutBits(slots, taken);
     // The receiver may have taken the slots when they were first offered, and has lost its memory or gone on to a later
     // epoch since. So only its answer to the first offer can say that it never led them.
     const isDecided = !batch.isOfferedAgain && (status === Status.OK || status === Status.STALE);
-    if (!isDecided && !isNoSlot(withoutBits(slots, taken))) {
+    if (!isDecided && !isNoSlot(refused)) {
       this.#drop(batch);
       return;
     }
-    if (this.env.arena.epoch() === epoch) native.unseal(withoutBits(slots, taken), true);
+    if (this.env.arena.epoch() === epoch && !isNoSlot(refused)) native.unseal(refused, true);
     this.#handed += countSlots(taken);
     if (!isNoSlot(taken)) batch.hasSucceeded = true;
     batch.given = withoutBits(batch.given, slots);
