@@ -59,6 +59,8 @@ const FOUND: readonly number[] = [
   31_252_915,
   // All members were away, and a clear succeeded without a mark.
   42_471_549,
+  // With four copies, quorums waited for a tick after the take-overs of a cancelled change.
+  42_472_655,
 ];
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);

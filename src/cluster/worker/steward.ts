@@ -123,9 +123,10 @@ export class Steward {
 
   /** Peers have answered, which may allow further catch-ups and hand-overs. */
   onAnswers(): void {
-    const isDue = this.#catchUp.isDue || this.#handOvers.isDue;
+    const isDue = this.#takeOvers.isCatchUpDue || this.#catchUp.isDue || this.#handOvers.isDue;
     if (!isDue || !this.#isAtWork()) return;
-    if (this.#catchUp.isDue) this.#catchUp.resume(this.#survey());
+    if (this.#takeOvers.isCatchUpDue) this.#catchUpAll();
+    else if (this.#catchUp.isDue) this.#catchUp.resume(this.#survey());
     this.#handOverAndReport();
   }
 
@@ -173,11 +174,16 @@ export class Steward {
     this.heartbeats.detachSilent(others.filter((number) => number !== this.env.self.number));
     this.#takeOvers.tick(this.#survey(), this.#history);
     this.#merges.tick(this.#survey());
-    this.#catchUp.tick(this.#survey());
+    this.#catchUpAll();
     this.#handOverAndReport();
     const survey = this.#survey();
     this.digests.tick(survey);
     this.#drops.tick(survey);
+  }
+
+  #catchUpAll(): void {
+    this.#takeOvers.isCatchUpDue = false;
+    this.#catchUp.tick(this.#survey());
   }
 
   /** Hands over the slots whose replicas are in sync, and reports the result, which may end a membership change. */

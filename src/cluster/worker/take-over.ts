@@ -96,6 +96,8 @@ interface Run {
 
 export class TakeOvers {
   #runs: Run[] = [];
+  /** Slots have become MERGING. Their quorums wait for catch-up, which should therefore not wait for a tick. */
+  isCatchUpDue = false;
 
   constructor(
     private readonly env: WorkerEnv,
@@ -277,6 +279,7 @@ export class TakeOvers {
     const isMerging = flags !== 0 || run.layout.view.rf >= MERGING_FROM_COPIES;
     const merging = isMerging ? SlotFlag.MERGING : 0;
     this.env.native.finishTakeOver(run.layout.epoch, slots, flags | merging);
+    this.isCatchUpDue ||= isMerging;
     run.slots = withoutBits(run.slots, slots);
     this.env.log(flags === 0 ? 'taken-over' : 'possible-loss', {
       epoch: run.layout.epoch,

@@ -75,6 +75,15 @@ describe('a take-over', () => {
     expect(copies.set(key, 'v', { at: 2, level: 1 })).toBe(Status.OK);
   });
 
+  it.each([4, 5])('serves quorums without waiting for a tick, with %d copies', (rf) => {
+    const copies = cluster(['a', 'b', 'c', 'd', 'e'], rf);
+    const keys = Array.from({ length: 100 }, (_, index) => `key:${index}`);
+    const key = keys.find((each) => copies.rowOf(each).join().startsWith('1,2')) as string;
+    copies.kill(1);
+    copies.change({ 1: 'away' }, { told: [5, 4, 3, 2] });
+    expect(copies.set(key, 'v', { at: 2, level: 1 })).toBe(Status.OK);
+  });
+
   it.each([2, 3])('does not wait for a resting member that has stopped, with %d copies', (rf) => {
     const copies = cluster(['a', 'b', 'c'], rf);
     const members = copies.view.members.map((one) => (one.number === 1 ? { ...one, isResting: true } : one));
