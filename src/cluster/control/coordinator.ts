@@ -16,8 +16,8 @@
  *
  * Death for good. A member that is away for longer than its grace is `gone`: the next members in its rows take its
  * place, and changes of the list of members go on without it. An operator can say so earlier (`henge remove`). While
- * any node reports that acknowledged writes may be missing, the coordinator waits for as long as the rejoin window,
- * because the missing member may have the only copy.
+ * any node reports that acknowledged writes may be missing, or a present one has not reported, the coordinator waits
+ * for as long as the rejoin window, because the missing member may have the only copy.
  *
  * Return. A member that was away and lives again is `returning`. So is a member whose memory is not the known one: it
  * has restarted empty. Returning members are restored once they report, in this very epoch, that they are in sync. A
@@ -207,9 +207,16 @@ function isReturning(known: Known, name: string): boolean {
   return returning.includes(name) ? !isRestored(known, name) : hasOtherMemory(known, name);
 }
 
-/** Whether acknowledged writes may be missing. A member that is away may have the only copy of them. */
-const mayMissWrites = ({ alive }: Known): boolean =>
-  [...alive.values()].some(({ possibleLossSlots }) => possibleLossSlots > 0);
+/**
+ * Whether acknowledged writes may be missing. A member that is away may have the only copy of them. A present member
+ * without a lease, or without a report for the current epoch, may be taking over slots and cannot say so.
+ */
+function mayMissWrites({ alive, topology: { current } }: Known): boolean {
+  const isUnreported = ({ name }: { readonly name: string }): boolean =>
+    !current.away.includes(name) && (alive.get(name)?.epoch ?? 0) < current.epoch;
+  const isReported = [...alive.values()].some(({ possibleLossSlots }) => possibleLossSlots > 0);
+  return isReported || participantsOf(current).some(isUnreported);
+}
 
 /** Removes members that the lists no longer name from `away`, `resting`, `returning` and `gone`. */
 function withoutStrangers(epoch: EpochRecord): EpochRecord {

@@ -24,6 +24,8 @@ interface Situation {
   /** Results of the last round of probes. Members not named here were not probed. */
   readonly probed?: Readonly<Record<string, Fitness | readonly [Fitness, number]>>;
   readonly awayForMs?: Readonly<Record<string, number>>;
+  /** The epochs of reports that are not for the current one. */
+  readonly reportedIn?: Readonly<Record<string, number>>;
   readonly syncedIn?: Readonly<Record<string, number>>;
   /** Members that live with another memory than their record names. */
   readonly restarted?: readonly string[];
@@ -58,7 +60,7 @@ function known(situation: Situation): Known {
       return AliveRecord.parse({
         name,
         incarnation,
-        epoch: 7,
+        epoch: situation.reportedIn?.[name] ?? 7,
         syncedEpoch: syncedIn[name] ?? 0,
         possibleLossSlots: name === 'a' ? (situation.possibleLossSlots ?? 0) : 0,
         isResting: situation.resting?.includes(name) === true,
@@ -335,6 +337,21 @@ describe('a member that does not return', () => {
     expect(published({ ...doubtful, awayForMs: { c: REJOIN_WINDOW_MS } })).toBe('8 away: returning: gone:c');
     const filling = { away: ['c'], isFilling: true };
     expect(published({ names: 'abc', epoch: filling, probed: { c: 'fit' } })).toBe('8 away: returning:c');
+  });
+
+  test.each<[string, Partial<Situation>]>([
+    ['has no lease', { lapsedForMs: { b: 1 }, probed: { b: 'fit' } }],
+    ['has not reported in this epoch', { reportedIn: { b: 6 } }],
+  ])('is counted out later while a present member %s, and may need its copies', (_, unreported) => {
+    const unknown: Situation = { names: 'abc', epoch: away, ...unreported };
+    expect(published({ ...unknown, awayForMs: { c: GRACE_MS } })).toBe('8 away:c returning: filling');
+    expect(published({ ...unknown, awayForMs: { c: REJOIN_WINDOW_MS } })).toBe('8 away: returning: gone:c');
+    expect(published({ ...unknown, removed: 'c' })).toBe('8 away: returning: gone:c');
+  });
+
+  test('is not counted out in the epoch in which another member dies, whose slots may need its copies', () => {
+    const second: Situation = { names: 'abc', epoch: away, lapsedForMs: { b: 1 }, probed: { b: 'refused' } };
+    expect(published({ ...second, awayForMs: { c: GRACE_MS } })).toBe('8 away:bc returning: filling');
   });
 
   test('is left out of the next list if it was about to join, even if an operator removed it first', () => {
