@@ -1,6 +1,7 @@
 #include "commits.h"
 
 #include <algorithm>
+#include <cassert>
 
 namespace henge {
 
@@ -110,6 +111,7 @@ Status Commits::tryCommit(std::vector<Change>* changes, uint8_t acksNeeded, size
   uint64_t growth = 0;
   *bytes = 0;
   for (Change& change : *changes) {
+    assert(change.operation.slot == slot.slot && "rule 25: one lock covers all keys of a commit");
     Entry entry = store_.findLiving(&index, change.operation);
     if (!isAsExpected(change, seenOf(index, entry, change.operation))) return Status::VERSION_MISMATCH;
     if (!isWrite(change)) continue;

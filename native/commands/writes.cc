@@ -1,5 +1,7 @@
 #include "writes.h"
 
+#include <cassert>
+
 namespace henge {
 
 namespace {
@@ -10,6 +12,15 @@ bool asksProtection(const Operation& operation) { return (operation.flags & prot
 void keepOrSetExpiry(const Operation& operation, const Record* record, uint64_t nowMs, Draft* draft) {
   draft->expiresAt = record != nullptr ? record->expiresAt() : operation.ttlMs == 0 ? 0 : nowMs + operation.ttlMs;
   draft->isProtected = record != nullptr ? record->isProtected() : asksProtection(operation);
+}
+
+// Repeats Admission's decision at the last step, which all writes of all protocols pass. HOT: loads only the slot.
+void assertMayWrite(const Slot& slot, const Version& version, const Version& base) {
+  const bool isLeader = slot.state == static_cast<uint8_t>(SlotState::PRIMARY) && (slot.flags & SlotFlag::DEPOSED) == 0;
+  assert(isLeader && "rule 4: only the newest leader writes");
+  assert((slot.flags & SlotFlag::GIVEN) == 0 && "rule 32: a slot that was given away takes no writes");
+  assert((slot.flags & SlotFlag::SEALED) == 0 && "rule 29: a sealed slot takes no writes");
+  assert(version.epoch == slot.epoch && version.time > base.time && "rule 1: a write is stamped above the last one");
 }
 
 }  // namespace
@@ -30,6 +41,7 @@ void Writes::fillItem(Draft* draft, std::string_view key, std::string_view value
 
 void noteWrite(Store& store, Copies& copies, const Operation& operation, const Draft& draft, const Version& base,
                Written* written) {
+  assertMayWrite(store.view().slots[operation.slot], draft.version, base);
   copies.links.noteWrite(operation.slot, draft.version.time >> 16, written);
   namespace Kind = protocol::ItemKind;
   const bool isTombstone = draft.kind == RecordKind::TOMBSTONE;

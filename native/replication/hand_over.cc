@@ -1,6 +1,7 @@
 #include "hand_over.h"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 #include "installer.h"
@@ -30,6 +31,7 @@ bool HandOver::isFromLeader(uint16_t slot, const Arrival& arrival) const {
 }
 
 bool HandOver::hasSay(uint16_t slot, const Arrival& arrival) {
+  assert(holdsLock(view_, locker_, slot) && "rule 4: a write is checked and applied under one lock");
   if (arrival.sender != 0) {
     const Row& row = view_.row(slot);
     const bool isKnown = view_.nodeOf(row.entries[0]) == arrival.sender && (row.entries[0].role & RowMark::GOAL) == 0;
@@ -128,6 +130,7 @@ std::string HandOver::acceptLead(uint16_t former, uint32_t epoch, std::string_vi
 // Makes this node the leader of a slot that it was given. The former leader and all partners lack nothing; any other
 // replica is marked as lacking everything.
 void HandOver::lead(uint16_t slot, const SlotMoment& before, uint32_t rank) {
+  assert(before.state == SlotState::REPLICA && "rule 29: only a replica in sync accepts a slot");
   Row row = view_.rowCopy(slot);
   const uint32_t former = peers_.find(before.leader);
   row.leaderBefore = before.leader;
@@ -188,6 +191,7 @@ void HandOver::noteOpen(uint16_t slot) {
 }
 
 void HandOver::yieldTo(uint16_t slot, const SlotMoment& before, uint32_t rank) {
+  assert((before.state != SlotState::PRIMARY || isGiven(before)) && "rule 29: a leader yields only what it has given");
   Row row = view_.rowCopy(slot);
   row.leaderBefore = before.leader;
   row.heldUntilMs = before.state == SlotState::JOINING || before.state == SlotState::TAKING_OVER ? 0 : SINCE_NOTHING;

@@ -1,6 +1,7 @@
 #include "installer.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "../store/evictor.h"
 
@@ -64,8 +65,32 @@ uint64_t watermarkOf(const View& view, const Row& row) {
   return lowest;
 }
 
+// Checks a transition of a slot whose row stays. Only the step is checked, never the state that it starts from: an
+// arena that was not closed properly may hold any state.
+void assertTransition(const SlotMoment& before, const SlotMoment& after) {
+  const bool keepsRole = isLed(before.state) == isLed(after.state) && isCopy(before.state) == isCopy(after.state);
+  assert(keepsRole && before.epoch == after.epoch && "rule 25: role and epoch change only together with the row");
+  const bool isPrimary = after.state == SlotState::PRIMARY;
+  const int added = after.flags & ~before.flags;
+  const bool seals = (added & SlotFlag::SEALED) != 0;
+  assert((!seals || isPrimary) && "rule 29: only the leader seals a slot");
+  const bool wasSealed = (before.flags & SlotFlag::SEALED) != 0;
+  assert((!isPrimary || (added & SlotFlag::GIVEN) == 0 || wasSealed) && "rule 29: only a sealed slot is given away");
+  assert((!isPrimary || (added & SlotFlag::SETTLED) == 0 || wasSealed) && "rule 30: only a sealed slot is settled");
+}
+
+// Checks the state in which an epoch leaves a slot.
+void assertInstalled(const SlotMoment& before, const SlotMoment& after, const SlotArrival& arrival) {
+  const bool stays = before.state == after.state && isContiguous(before, after.epoch);
+  assert((after.state != SlotState::REPLICA || stays) && "rule 7: no epoch makes a replica in sync");
+  const bool needsNoFailover = (stays && !isGiven(before)) || arrival.isFounding || arrival.isAlone;
+  assert((after.state != SlotState::PRIMARY || needsNoFailover) && "rule 15: a new leader takes over before it serves");
+}
+
 // One store: if the process dies, the state is the old one or the new one.
 void setState(const View& view, uint16_t slot, const SlotMoment& moment) {
+  const bool isLocked = view.segments[view.segmentOf(slot)].lock.load(std::memory_order_relaxed) != 0;
+  assert(isLocked && "rule 25: a slot's state changes under its segment's lock");
   Slot fresh = view.slots[slot];
   fresh.epoch = moment.epoch;
   fresh.state = static_cast<uint8_t>(moment.state);
@@ -89,6 +114,10 @@ SlotMoment momentOf(const View& view, uint16_t slot) {
 }
 
 void setMoment(const View& view, uint16_t slot, const SlotMoment& moment) {
+  const SlotMoment before = momentOf(view, slot);
+  if (before.epoch != 0) assertTransition(before, moment);
+  const bool beginsToLead = !isLed(before.state) && isLed(moment.state);
+  assert((!beginsToLead || before.leader == view.nodeNumber) && "rule 34: only the first node of a row leads");
   view.slots[slot].leaderEpoch = moment.leaderEpoch;  // changes only after beginRow()
   setState(view, slot, moment);
 }
@@ -232,6 +261,7 @@ void Installer::installSlot(const Installation& installation, uint16_t slot) {
   const SlotArrival arrival = arrivalOf(installation, old, row);
   const bool isHanded = wasHandedUnnoticed(view_, old, before, arrival);
   const SlotMoment after = afterInstall(isHanded ? afterYield(before, arrival.leader, 0) : before, arrival);
+  assertInstalled(before, after, arrival);
   noteReign(&row, before, after, old);
   if (isLed(after.state)) goOnAbove(slot, row.heldUntilMs);
   beginRow(view_, slot, row);

@@ -213,6 +213,7 @@ uint8_t Leader::votesFor(const Operation& operation) const {
 }
 
 void Leader::write(Pending pending, const Written& written) {
+  assert(pending.needed > 0 && "only writes at quorum or all wait for replicas");
   for (uint8_t i = 0; i < written.linkCount; i++) {
     if ((written.voters >> i & 1) != 0) pending.asked.set(written.links[i]);
   }
@@ -226,6 +227,7 @@ void Leader::write(Pending pending, const Written& written) {
 void Leader::send(const Written& written, uint64_t ticket) {
   for (uint8_t i = 0; i < written.linkCount; i++) {
     const bool isVoter = (written.voters >> i & 1) != 0;
+    assert(links_[written.links[i]] != nullptr && "rule 5: a write is in flight only on a link that is up");
     sendTo(*links_[written.links[i]], written, isVoter ? ticket : NO_TICKET);
   }
 }
@@ -291,6 +293,7 @@ void Leader::vote(int link, uint64_t ticket, bool isFor) {
   if (pending == nullptr) return;
   if (pending->kind == Pending::Kind::WRITE) return voteOnWrite(pending, static_cast<size_t>(link), isFor);
   if (pending->kind == Pending::Kind::CLEAR) return fail(*pending);
+  assert(pending->outstanding > 0 && "rule 17: each replica votes once on a quorum read");
   pending->outstanding--;
   if (isFor) pending->needed--;
   if (pending->needed == 0) confirm(*pending);
@@ -352,6 +355,8 @@ void Leader::dropVotes(Pending* pending) {
 }
 
 void Leader::confirm(const Pending& pending) {
+  const bool isReplicated = pending.needed == 0 && pending.acknowledged.any();
+  assert((pending.kind != Pending::Kind::WRITE || isReplicated) && "rule 28: a write needs all votes of its level");
   verdicts_.confirmed(pending);
   pendings_.close(pending.ticket);
 }

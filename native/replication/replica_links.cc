@@ -1,6 +1,7 @@
 #include "replica_links.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "installer.h"
 
@@ -22,7 +23,10 @@ void ReplicaLinks::closeLink(int link) {
 }
 
 void ReplicaLinks::acknowledge(int link, uint32_t count) {
-  if (links_[link].ring >= 0) rings_.pop(static_cast<uint32_t>(links_[link].ring), count);
+  if (links_[link].ring < 0) return;
+  const auto ring = static_cast<uint32_t>(links_[link].ring);
+  assert(count <= rings_.used(ring) && "rule 5: every write that was sent is noted as in flight");
+  rings_.pop(ring, count);
 }
 
 void ReplicaLinks::refuseOldest(int link, bool isDeposed, uint32_t epoch) {
@@ -70,6 +74,7 @@ uint32_t ReplicaLinks::acksFor(uint8_t level) const {
 // Called before the write is published. For each replica the write is in flight or missed (docs/replication.md, rules 5
 // and 6).
 void ReplicaLinks::noteWrite(uint16_t slot, uint64_t ms, Written* written) {
+  assert(holdsLock(view_, locker_, slot) && "rule 25: a write and the note of its replicas share one lock");
   written->linkCount = 0;
   written->voters = 0;
   eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry& entry) {
@@ -82,8 +87,15 @@ void ReplicaLinks::noteWrite(uint16_t slot, uint64_t ms, Written* written) {
   });
 }
 
+void ReplicaLinks::noteSent(int link, uint16_t slot, uint64_t ms) {
+  assert(holdsLock(view_, locker_, slot) && "rule 29: a frame is noted under the lock that seals its slot");
+  assert(canSend(static_cast<uint32_t>(link)) && "rule 6: a full link gets no more writes");
+  rings_.push(static_cast<uint32_t>(links_[link].ring), slot, ms);
+}
+
 void ReplicaLinks::notePassedOn(uint16_t slot, uint16_t sender, uint64_t ms) {
   if (sender == 0 || !peers_.isLedHere(slot)) return;
+  assert(holdsLock(view_, locker_, slot) && "rule 8: a write is marked as missed under the lock that applies it");
   eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry& entry) {
     if (view_.nodeOf(entry) != sender) peers_.miss(slot, peer, ms);
   });

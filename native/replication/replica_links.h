@@ -38,10 +38,8 @@ class ReplicaLinks {
 
   // Notes a write of this node for every replica, as in flight or missed, and names the links to send it on.
   void noteWrite(uint16_t slot, uint64_t ms, Written* written);
-  // Notes a frame as in flight on one link.
-  void noteSent(int link, uint16_t slot, uint64_t ms) {
-    rings_.push(static_cast<uint32_t>(links_[link].ring), slot, ms);
-  }
+  // Notes a frame as in flight on one link, for which canSend() is true.
+  void noteSent(int link, uint16_t slot, uint64_t ms);
   // The leader took an item from `sender`: marks it as missed by the other replicas.
   void notePassedOn(uint16_t slot, uint16_t sender, uint64_t ms);
 

@@ -8,6 +8,11 @@
 
 namespace henge {
 
+// Whether this worker holds the lock of the slot's segment. For assertions.
+inline bool holdsLock(const View& view, const Locker& locker, uint16_t slot) {
+  return view.segments[view.segmentOf(slot)].lock.load(std::memory_order_relaxed) == locker.word();
+}
+
 // Calls change(slot) for every slot of the set, under its segment's lock.
 template <typename Change>
 void changeSlots(View& view, Locker& locker, std::string_view slots, Change change) {

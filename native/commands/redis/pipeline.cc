@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bitset>
+#include <cassert>
 
 #include "../buffers.h"
 
@@ -131,6 +132,7 @@ bool Pipeline::send(Carrier& carrier, uint64_t first, uint64_t nowMs) {
   for (uint64_t number = first; errand != errands_.end(); ++errand, number++) {
     if (errand->task.slot != task.slot || errand->task.node != task.node) continue;
     if (errand->state == Errand::State::DONE) continue;
+    assert((task.node != 0 || errand->state != Errand::State::SENT) && "rule 42: a slot has one batch under way");
     if (last != nullptr && batch.size() + errand->task.commands.size() > Window::BYTES_MAX) break;
     char slot[sizeof task.slot];
     store(slot, task.slot);
@@ -155,6 +157,7 @@ bool Pipeline::send(Carrier& carrier, uint64_t first, uint64_t nowMs) {
 }
 
 void Pipeline::hear(uint64_t ticket, Status status, std::string_view outcomes, std::string* spare, uint64_t nowMs) {
+  assert(underWay_ > 0 && errandAt(ticket).state == Errand::State::SENT && "rule 41: a batch ends once");
   underWay_--;
   heardBytes_ += outcomes.size();
   window_.noteAnswer(outcomes.size());
@@ -181,6 +184,8 @@ void Pipeline::hear(uint64_t ticket, Status status, std::string_view outcomes, s
     if (status == Status::IN_DOUBT && number <= lastWrite)
       end(errand, false, errorOf(errand.task.isWrite ? LOST : Error::NO_LEADER));
     else if (status != Status::OK) repeat(errand, nowMs);
+    const bool mayHaveWritten = status == Status::IN_DOUBT && errand.task.isWrite;
+    assert((!mayHaveWritten || errand.state == Errand::State::DONE) && "rule 18: a write in doubt is not repeated");
   }
 }
 
