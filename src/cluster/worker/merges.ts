@@ -11,6 +11,7 @@
  * returning member may have quorum writes that this node lacks, and must not acknowledge others in their place (rule
  * 15).
  */
+import assert from 'node:assert';
 import { type SlotBits, SlotFlag } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
 import type { Holdings } from './holdings.js';
@@ -120,6 +121,7 @@ export class Merges {
 
   #pull(layout: Layout, number: number, slots: SlotBits, sinceMs: number): void {
     const merged = this.#mergedOf(number);
+    assert(!merged.isUnderWay, 'rule 37: a returning member gets one request for its items at a time');
     merged.isUnderWay = true;
     this.peers.ask(number, pullFrame({ epoch: layout.epoch, sinceMs, slots }), (answer) => {
       merged.isUnderWay = false;

@@ -27,6 +27,7 @@
  * in clusters of four copies and more, where the merged items may be on too few nodes for a majority, until catch-up
  * has brought them there.
  */
+import assert from 'node:assert';
 import { type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import { mayBeAsked, type TopologyMember } from '../records.js';
 import type { WorkerEnv } from './env.js';
@@ -197,6 +198,7 @@ export class TakeOvers {
   }
 
   #onAnswer(run: Run, ask: Ask, given: Answer): void {
+    assert(ask.isUnderWay, "rule 15: a node's answer counts once");
     ask.isUnderWay = false;
     const answer = readPullAnswer(given);
     if (!this.#runs.includes(run)) {
@@ -216,6 +218,7 @@ export class TakeOvers {
       if (run.layout.isPartner(slot, ask.number)) claim.partners--;
       if (hasSlot(answer.slotsInSync, slot)) claim.inSync++;
       if (claim.comingWanted > 0 && claim.coming.includes(ask.number)) claim.comingWanted--;
+      assert(claim.waiting >= 0 && claim.partners >= 0, 'rule 15: only answers of nodes that were asked count');
     }
     this.#yield(run, ask.number, bothBits(bothBits(run.slots, ask.slots), answer.slotsLed));
     this.#tellInherited(run, ask, answer.slotsInSync);
@@ -276,6 +279,7 @@ export class TakeOvers {
 
   #serve(run: Run, slots: SlotBits, flags: number): void {
     if (isNoSlot(slots)) return;
+    for (const slot of slotsOf(slots)) this.#assertMayServe(run.claims.get(slot) as Claim, flags);
     const isMerging = flags !== 0 || run.layout.view.rf >= MERGING_FROM_COPIES;
     const merging = isMerging ? SlotFlag.MERGING : 0;
     this.env.native.finishTakeOver(run.layout.epoch, slots, flags | merging);
@@ -286,5 +290,15 @@ export class TakeOvers {
       slots: countSlots(slots),
       tookMs: Math.round(this.env.monoMs() - run.startedAtMs),
     });
+  }
+
+  #assertMayServe({ waiting, inSync, wanted, partners, comingWanted }: Claim, flags: number): void {
+    assert(partners === 0, 'rule 34: a take-over waits for the other node of a hand-over');
+    if ((flags & SlotFlag.POSSIBLE_LOSS) !== 0) {
+      assert(this.env.onPartition === 'serve' || waiting === 0, 'rule 15: a cluster that fences waits for all answers');
+      return;
+    }
+    assert(inSync >= wanted, 'rule 15: a take-over with too few answers reports a possible loss');
+    assert(comingWanted === 0, 'rule 30: a take-over meets every quorum of both rows');
   }
 }

@@ -1,15 +1,18 @@
 /** What a take-over knows of the nodes that it asks. */
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { History } from '../../../src/cluster/worker/history.js';
 import { Layout } from '../../../src/cluster/worker/layout.js';
+import { PeerLink } from '../../../src/cluster/worker/peers.js';
 import { noSlots, slotsWhere } from '../../../src/cluster/worker/slot-bits.js';
 import { Opcode, readResponse, Status } from '../../../src/protocol/index.js';
 import { Copies } from '../../support/copies.js';
 import { type CopyNode, SLOTS } from '../../support/copy-node.js';
+import { opcodeOf } from '../../support/frames.js';
 
 const opened: Copies[] = [];
 
 afterEach(() => {
+  vi.restoreAllMocks();
   for (const copies of opened.splice(0)) copies.close();
 });
 
@@ -93,6 +96,19 @@ describe('a take-over', () => {
     copies.advance(200);
     expect([2, 3].map((number) => copies.node(number).count('taken-over') > 0)).toEqual([true, true]);
     expect([2, 3].map((number) => copies.node(number).count('possible-loss'))).toEqual([0, 0]);
+  });
+
+  it('throws if a link delivers an answer twice, instead of counting it as that of two nodes', () => {
+    const copies = cluster(['a', 'b', 'c'], 3);
+    const { send } = PeerLink.prototype;
+    vi.spyOn(PeerLink.prototype, 'send').mockImplementation(function (this: PeerLink, frame, onAnswer) {
+      send.call(this, frame, (answer) => {
+        onAnswer(answer);
+        if (opcodeOf(frame) === Opcode.PULL) onAnswer(answer);
+      });
+    });
+    copies.kill(1);
+    expect(() => copies.change({ 1: 'away' })).toThrow("rule 15: a node's answer counts once");
   });
 
   it('does not mistake a pause of its own process for the silence of others', () => {
