@@ -10,19 +10,18 @@ namespace henge {
 
 namespace {
 
-// A seal older than this was left behind. The worker that sealed a slot opens it or gives it away within 15 ms.
+// A seal older than this was abandoned: a running worker unseals or gives a slot within 15 ms.
 constexpr uint64_t SEAL_MS_MAX = 250;
 constexpr uint8_t BUSY_FLAGS = SlotFlag::DEPOSED | SlotFlag::MERGING | SlotFlag::SEALED | SlotFlag::GIVEN;
 
-// Whether this entry's replica must be in sync before the slot changes hands: present members of the old row and of the
-// new one. A stand-in of the old row may have a copy in the new one.
+// A partner is a replica that must be in sync before the slot changes hands: a present member of the old replica set or
+// of the new one. A stand-in of the old set may be a member of the new one.
 bool isPartner(uint8_t entry) {
   const bool isOfNext = (entry & RowMark::NEXT) != 0 && roleOf(entry) != RowRole::AWAY;
   return roleOf(entry) == RowRole::MEMBER || isOfNext;
 }
 
 }  // namespace
-
 
 bool HandOver::isFromLeader(uint16_t slot, const Arrival& arrival) const {
   if (arrival.sender == 0) return !arrival.isMerge;
@@ -106,12 +105,11 @@ std::string HandOver::endSeal(std::string_view slots, uint8_t cleared, uint8_t s
   return ended;
 }
 
-// Returns the slots that this node now leads. They include slots that it had accepted before: the answer to that may
-// have been lost.
+// The result includes slots that were accepted before, since the source may have lost that response.
 std::string HandOver::acceptLead(uint16_t former, uint32_t epoch, std::string_view slots) {
   std::string accepted = noSlots(view_);
   changeSlots(view_, locker_, slots, [&](uint16_t slot) {
-    // If this node is taking the slot over, it learns here that the other one leads.
+    // If a failover of the slot is under way here, this ends it: the source still leads.
     follow(slot, Arrival{former, epoch});
     const SlotMoment before = momentOf(view_, slot);
     if (before.epoch != epoch) return;
@@ -127,8 +125,8 @@ std::string HandOver::acceptLead(uint16_t former, uint32_t epoch, std::string_vi
   return accepted;
 }
 
-// Makes this node the leader of a slot that it was given. The former leader and all partners lack nothing; any other
-// replica is marked as lacking everything.
+// Makes this node the leader of a slot that it was given. The source and all partners are in sync; any other replica is
+// marked for a full resync.
 void HandOver::lead(uint16_t slot, const SlotMoment& before, uint32_t rank) {
   assert(before.state == SlotState::REPLICA && "rule 29: only a replica in sync accepts a slot");
   Row row = view_.rowCopy(slot);
@@ -181,8 +179,8 @@ uint32_t HandOver::heirsOf(uint16_t slot, uint8_t* links) {
   return count;
 }
 
-// The slot takes writes again, here or on its next leader: notes how long it took none. That is unknown if another
-// worker sealed the slot.
+// Records how long the slot was sealed, once it takes writes again here or on the target. The time is unknown if
+// another worker sealed the slot.
 void HandOver::noteOpen(uint16_t slot) {
   const uint64_t sealedAtMicroseconds = std::exchange(sealedAtMicroseconds_[slot], 0);
   if (sealedAtMicroseconds == 0) return;
@@ -205,9 +203,9 @@ void HandOver::yieldTo(uint16_t slot, const SlotMoment& before, uint32_t rank) {
   setMoment(view_, slot, afterYield(before, view_.nodeOf(row.entries[0]), heirsAfterGiving(slot)));
 }
 
-// Which copies have the writes that still wait here (docs/replication.md, rule 35). No present copy lacked anything
-// when the slot was given away. If copies are missing, only the next leader is sure to count, and only together with
-// this node's own copy. So this node must keep it.
+// Decides which replicas count as acknowledgements for writes that are still pending here (docs/replication.md, rule
+// 35). Every present replica was in sync when the slot was given. If the replica set is incomplete, only the target is
+// sure to count, and only together with this node's own copy. So this node must stay in the set.
 uint8_t HandOver::heirsAfterGiving(uint16_t slot) const {
   const Row& row = view_.row(slot);
   uint32_t count = 0;
@@ -221,9 +219,8 @@ uint8_t HandOver::heirsAfterGiving(uint16_t slot) const {
   return isStaying ? SlotFlag::INHERITED : uint8_t{0};
 }
 
-// Learns from a frame who leads a slot that is being handed over. A frame of the former leader counts until the goal
-// was heard, and a frame of the goal from then on. An item of a walk says so to replicas only: a leader may have asked
-// for that walk itself.
+// A frame of the source names it as the leader until the target's first frame arrives; from then on the target leads.
+// Items of a walk count only on replicas, because a leader may have requested that walk itself.
 void HandOver::follow(uint16_t slot, const Arrival& arrival) {
   const Row& row = view_.row(slot);
   const int rank = view_.rankOfNode(row, arrival.sender);

@@ -1,16 +1,16 @@
-// Hands slots over within an epoch, while the list of members changes (docs/replication.md, rules 28 to 34):
+// Hands slots over within an epoch, during a membership change (docs/replication.md, rules 28 to 34):
 //
-//   former   PRIMARY ─seal▶ SEALED: no writes; in-flight frames drain ─give▶ GIVEN: serves nothing ─yield▶ REPLICA
-//   goal     REPLICA ─────────────────────────────────────────────────── accept▶ PRIMARY
-//   others   REPLICA; the goal's first frame tells them that it leads
+//   source   PRIMARY ─seal▶ SEALED: no writes; in-flight frames drain ─give▶ GIVEN: serves nothing ─yield▶ REPLICA
+//   target   REPLICA ─────────────────────────────────────────────────── accept▶ PRIMARY
+//   others   REPLICA; the target's first frame tells them that it leads
 //
-// A slot that keeps its leader but changes other copies is settled in the same way: it is sealed and drained, and from
-// then on the new row acknowledges its writes (docs/replication.md, rule 30).
+// A slot that keeps its leader but changes replicas is settled in the same way: it is sealed and drained, and from then
+// on the new replica set acknowledges its writes (docs/replication.md, rule 30).
 //
-// The *former* node leads the slot until the hand-over, the *goal* from then on. A seal can be opened again at any
-// time. A slot that was given belongs to the goal, unless the goal says that it did not take the slot, or the next
-// epoch decides otherwise (docs/replication.md, rule 32). A slot changes hands at most once in an epoch: once a replica
-// has heard the goal, it refuses late frames of the former leader.
+// The source (RowMark::FORMER) leads the slot until the hand-over, the target (RowMark::GOAL) from then on. A seal can
+// be opened again at any time. A slot that was given belongs to the target, unless the target refuses it or the next
+// epoch decides otherwise (docs/replication.md, rule 32). A slot changes hands at most once in an epoch: after the
+// target's first frame, a replica refuses late frames of the source.
 #pragma once
 
 #include <vector>
@@ -20,7 +20,7 @@
 
 namespace henge {
 
-// Where an item from another node comes from. The slot's state and this decide whether it is taken.
+// The origin of an item from another node. This and the slot's state decide whether the item is applied.
 struct Arrival {
   uint16_t sender = 0;  // 0: trusted without a check
   uint32_t epoch = 0;
@@ -34,16 +34,21 @@ class HandOver {
   HandOver(const HandOver&) = delete;
   HandOver& operator=(const HandOver&) = delete;
 
+  // Stops writes to at most `slotsMax` slots whose replicas are all in sync, and returns them. `goal` is the target's
+  // node number, or this node's for slots that are to be settled.
   std::string seal(uint16_t goal, std::string_view slots, uint32_t slotsMax = protocol::SLOTS);
+  // Lets the slots take writes again. `isGivenToo`: also given ones, because the target has refused them.
   void unseal(std::string_view slots, bool isGivenToo);
-  // Opens seals that their worker has left behind.
+  // Unseals slots whose worker hangs or has died.
   void openForgotten();
+  // The next two end the seal of slots that have no frame in flight, and return these slots.
   std::string give(std::string_view slots) { return endSeal(slots, 0, SlotFlag::GIVEN); }
   std::string settle(std::string_view slots) { return endSeal(slots, SlotFlag::SEALED, SlotFlag::SETTLED); }
+  // On the target: begins to lead the slots that the source has given, and returns them.
   std::string acceptLead(uint16_t former, uint32_t epoch, std::string_view slots);
-  // `leader` has accepted these slots, or turned out to lead them.
+  // Makes this node a replica of slots that `leader` has accepted, or turned out to lead.
   void yield(uint16_t leader, uint32_t epoch, std::string_view slots);
-  // `leader` had every write of this node before it served these slots (docs/replication.md, rule 35).
+  // Notes that `leader` had every write of this node before it served these slots (docs/replication.md, rule 35).
   void noteHeir(uint16_t leader, uint32_t epoch, std::string_view slots);
   // Lists the links to nodes that had every write of this node before another node led the slot. Returns their number.
   uint32_t heirsOf(uint16_t slot, uint8_t* links);
@@ -52,7 +57,9 @@ class HandOver {
 
   // Whether the sender may change the slot's items here (docs/replication.md, rule 4).
   bool hasSay(uint16_t slot, const Arrival& arrival);
+  // Whether this node is a replica of the slot, and the sender its current leader.
   bool isFromLeader(uint16_t slot, const Arrival& arrival) const;
+  // Learns from a frame's sender whether the source or the target leads the slot.
   void follow(uint16_t slot, const Arrival& arrival);
 
  private:

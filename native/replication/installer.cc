@@ -14,12 +14,12 @@ uint16_t leaderOf(const View& view, const Row& row) {
   return row.length == 0 || roleOf(row.entries[0].role) == RowRole::AWAY ? 0 : view.nodeOf(row.entries[0]);
 }
 
-// Keeps a slot's leader in a new epoch while the list of members changes. If the former leader or the goal led the
-// slot, that node leads on, even if the epoch's row names the other one first (docs/replication.md, rule 34).
+// Keeps a slot's leader in a new epoch during a membership change. If the source or the target of a hand-over led the
+// slot, that node goes on leading, even if the epoch's row names the other one first (docs/replication.md, rule 34).
 //
-// After a gap this node only knows whether it led the slot itself. And if the row names this node first, it does not
-// rely on having seen the former leader lead: it may have missed the hand-over. It then takes over, and learns from the
-// other nodes if one of them leads.
+// After a missed epoch this node only knows whether it led the slot itself. And if the row names this node first, it
+// does not assume that the source still leads: it may have missed the hand-over. It then starts a failover, and learns
+// from the other nodes whether one of them leads.
 void keepLeader(const View& view, Row* row, const Row& old, const SlotMoment& before, bool isGapless) {
   const bool isSelf = before.leader == view.nodeNumber;
   if (before.leader == 0 || !(isGapless || (isSelf && isLed(before.state)))) return;
@@ -31,8 +31,8 @@ void keepLeader(const View& view, Row* row, const Row& old, const SlotMoment& be
   if (role == RowRole::MEMBER || role == RowRole::RECEIVER) putFirst(row, static_cast<uint32_t>(rank));
 }
 
-// Whether this replica's slot was handed over before the epoch, though no frame of the new leader has come yet: the
-// epoch that ends the change then names the goal as the leader.
+// Whether this replica's slot was handed over before the epoch, though no frame of the target has arrived yet: the
+// epoch that ends the change then names the target as the leader.
 bool wasHandedUnnoticed(const View& view, const Row& old, const SlotMoment& before, const SlotArrival& arrival) {
   const int rank = view.rankOfNode(old, arrival.leader);
   return isCopy(before.state) && arrival.isCopy && isContiguous(before, arrival.epoch) && rank > 0 &&
@@ -52,8 +52,8 @@ bool losesCopy(const Row& old, const Row& next) {
   return false;
 }
 
-// Up to which moment a replica has the writes to a slot. The slot may have been handed over without its knowledge, and
-// the former leader's watermark goes on rising then. So the goal's counts too (docs/replication.md, rule 38).
+// The time up to which a replica has the writes to a slot. The slot may have been handed over without its knowledge,
+// while the source's watermark goes on rising. So the target's watermark counts too (docs/replication.md, rule 38).
 uint64_t watermarkOf(const View& view, const Row& row) {
   uint64_t lowest = SINCE_NOTHING;
   for (uint32_t i = 0; i < row.length && i < ROW_MAX; i++) {
@@ -294,9 +294,9 @@ void Installer::goOnAbove(uint16_t slot, uint64_t heldUntilMs) const {
 }
 
 // Updates the bits of a slot's replicas (peers.h) for the new epoch. A leader that stays keeps them. A new leader that
-// was in sync with the old one knows that the old one lacks nothing, unless the old one has a new memory by now. It
-// marks every other replica as lacking everything. A node that does not lead keeps the bits of its leader, in which
-// meet() notes a new memory, and after a hand-over those of the copies that were in sync then.
+// was in sync with the old one knows that the old one is in sync too, unless its incarnation has changed. It marks
+// every other replica for a full resync. A replica keeps the bits of its leader, in which meet() records a new
+// incarnation, and after a hand-over those of the replicas that were in sync then.
 void Installer::noteCopies(uint16_t slot, const SlotMoment& before, const SlotMoment& after, const Row& old,
                            const Row& row) {
   Peers peers(view_);

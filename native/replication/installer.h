@@ -28,7 +28,7 @@ class Installer {
 
   // False: this epoch or a newer one is installed already.
   bool install(const Installation& installation);
-  // Adjusts all slots after this process adopted the memory of an earlier one. `isWhole`: nothing can have been lost.
+  // Adjusts all slots after this process adopted the arena of an earlier one. `isWhole`: no write can have been lost.
   void resume(bool isWhole);
 
  private:

@@ -22,7 +22,7 @@ void PeerStatus::heard(uint16_t node, uint64_t incarnation, uint64_t watermarkMs
   // First contact: adopt the sender's incarnation.
   uint64_t known = 0;
   const bool isKnown = peer.incarnation.compare_exchange_strong(known, incarnation) || known == incarnation;
-  // Another worker may notice at the same time that the peer's memory is new. The watermark is then left as it stands.
+  // Another worker may detect a new incarnation at the same time, and freeze the watermark (WATERMARK_STANDS).
   uint64_t before = peer.watermark.load();
   while (isKnown && (before & WATERMARK_STANDS) == 0 && !peer.watermark.compare_exchange_weak(before, watermarkMs)) {
   }
@@ -35,7 +35,7 @@ void PeerStatus::setClockAhead(uint16_t node, int64_t ms) {
 }
 
 // The slots are marked before the new incarnation is stored: if this process dies in between, the next one marks them
-// again. Slots that the peer itself leads are marked too: if this node leads them next, it must not take the peer for
+// again. Slots that the peer itself leads are marked too: if this node leads them next, it must not consider the peer
 // in sync.
 bool PeerStatus::meet(uint16_t node, uint64_t incarnation) {
   const uint32_t peer = addPeer(view_, place_, node);
@@ -106,8 +106,8 @@ uint64_t PeerStatus::owedSinceMs(uint16_t node) const {
   return lowest;
 }
 
-// The slot was given to this peer, whose memory is new: it may have led, and nobody can ask it. Until the next epoch
-// nobody leads the slot; then all copies are asked (docs/replication.md, rule 32).
+// The slot was given to this peer, which has since lost its arena: it may have led, and cannot say so. Nobody leads the
+// slot until the next epoch, whose failover asks all replicas (docs/replication.md, rule 32).
 void PeerStatus::abandonIfGiven(uint16_t slot, uint32_t peer) {
   const SlotMoment moment = momentOf(view_, slot);
   const int rank = peers_.rankOf(slot, peer);

@@ -1,4 +1,4 @@
-// What heartbeats tell of other nodes, and what this node tells them: incarnations, clock skew, and watermarks.
+// The state that heartbeats exchange between nodes: incarnations, clock skew, and watermarks.
 #pragma once
 
 #include "../store/rings.h"
@@ -12,21 +12,23 @@ class PeerStatus {
   PeerStatus(const PeerStatus&) = delete;
   PeerStatus& operator=(const PeerStatus&) = delete;
 
+  // The time and the watermark of the node's last heartbeat; zeros if there was none.
   PeerNews peerNews(uint16_t node) const;
+  // Records a heartbeat. Ignores a watermark from another incarnation than the known one.
   void heard(uint16_t node, uint64_t incarnation, uint64_t watermarkMs);
   // How far another node's clock is ahead of this one's; inOwnTime() subtracts it.
   void setClockAhead(uint16_t node, int64_t ms);
   // Converts a moment of another node's clock to this node's clock.
   uint64_t inOwnTime(uint64_t theirMs, uint16_t node) const;
-  // Notes the incarnation of a node's memory. True: the memory is new since the last time, so the node was marked as
-  // lacking everything.
+  // Records the incarnation of a node's arena. True: it has changed, so the node was marked for a full resync.
   bool meet(uint16_t node, uint64_t incarnation);
-  // The moment up to which `node` has every write of the slots that this node leads (docs/replication.md, rule 38).
-  // Slots that the node cannot believe to be in sync do not count. Node 0: every node.
+  // The time up to which `node` has every write of the slots that this node leads (docs/replication.md, rule 38). Only
+  // slots in which the node may consider itself in sync count. Node 0: every node.
   uint64_t watermarkMs(uint16_t node = 0) const;
-  // Whether a node has every write that was made here in earlier epochs, again where it may believe that it is in sync.
-  // The node is told so, and remembers it with noteProven() (docs/replication.md, rule 36).
+  // Whether a node has every write that this node made in earlier epochs, in the same slots (docs/replication.md, rule
+  // 36). Heartbeats carry the result.
   bool hasAllBefore(uint16_t node) const;
+  // On the replica: records that hasAllBefore() was true on `leader` in this epoch.
   void noteProven(uint16_t leader, uint32_t epoch);
 
  private:

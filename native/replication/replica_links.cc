@@ -1,6 +1,5 @@
 #include "replica_links.h"
 
-#include <algorithm>
 #include <cassert>
 
 #include "installer.h"

@@ -1,8 +1,6 @@
 #include "siblings.h"
 
-#include <algorithm>
-
-#include "installer.h"
+#include "../store/memory.h"
 
 namespace henge {
 

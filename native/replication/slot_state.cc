@@ -20,16 +20,16 @@ SlotState whenCopy(const SlotMoment& before, const SlotArrival& arrival) {
   return stays ? SlotState::REPLICA : SlotState::JOINING;
 }
 
-// A state that stays under the same leader keeps its flags, but for the PASSING ones. A state that changes leaves
-// DETACHED behind if this node was in sync: its answer then counts in the next leader's take-over. A leader with
-// POSSIBLE_LOSS was not in sync with the one before it. A node without a copy hears neither writes nor hand-overs, so
-// its DETACHED ends after one epoch.
+// A state that stays under the same leader keeps its flags, except the PASSING ones. A state that changes gets DETACHED
+// if this node was in sync: its response then counts in the next leader's failover. A leader with POSSIBLE_LOSS was not
+// in sync with its predecessor. A node without a copy receives neither writes nor hand-overs, so its DETACHED ends
+// after one epoch.
 uint8_t flagsAfter(const SlotMoment& before, const SlotArrival& arrival, SlotState state) {
   constexpr uint8_t PASSING =
       SlotFlag::DEPOSED | SlotFlag::SEALED | SlotFlag::GIVEN | SlotFlag::GOAL_HEARD | SlotFlag::SETTLED;
   const bool isGapless = isContiguous(before, arrival.epoch);
   const bool isSameLeader = isGapless && before.leader == arrival.leader;
-  // HANDED says something about the slot's leader, and lasts as long as that node leads.
+  // HANDED refers to the slot's current leader, and lasts as long as that node leads.
   const bool isHanded = before.state != SlotState::PRIMARY && isSameLeader && (before.flags & SlotFlag::HANDED) != 0;
   const uint8_t handed = isHanded ? SlotFlag::HANDED : uint8_t{0};
   if (before.state == SlotState::NONE) return handed;

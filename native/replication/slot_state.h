@@ -1,6 +1,6 @@
 // The states of a slot on one node, and every change from one to the next (docs/replication.md, rules 7, 14 and 15).
 // Pure functions; the callers hold the segment's lock. The table shows the next state when an epoch is installed, and
-// when a process resumes a memory that may have lost something:
+// when a process resumes an arena that may have lost writes:
 //
 //   state        epoch: this node leads      epoch: it has a replica      epoch: no copy       resumed, in doubt
 //   NONE         TAKING_OVER, first PRIMARY  JOINING                      NONE                 NONE
@@ -45,9 +45,9 @@ struct SlotArrival {
 // Whether this epoch follows the slot's present one. Otherwise another node may have led in between.
 bool isContiguous(const SlotMoment& before, uint32_t epoch);
 SlotMoment afterInstall(const SlotMoment& before, const SlotArrival& arrival);
-// A process has adopted the memory of an earlier one. `isWhole`: nothing can have been lost.
+// A process has adopted the arena of an earlier one. `isWhole`: no write can have been lost.
 SlotMoment afterResume(const SlotMoment& before, bool isWhole, bool isAlone);
-// Items are gone: the memory is in doubt, or the leader made this replica drop everything below a floor.
+// Items may be missing: the arena was not closed properly, or the leader's floor made this replica drop them.
 SlotMoment afterLoss(const SlotMoment& before, bool isAlone);
 // The slot's leader has declared this replica in sync.
 SlotMoment afterSynced(const SlotMoment& before);

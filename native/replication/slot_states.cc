@@ -1,7 +1,5 @@
 #include "slot_states.h"
 
-#include <algorithm>
-
 #include "installer.h"
 
 namespace henge {

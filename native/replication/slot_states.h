@@ -1,4 +1,4 @@
-// The states and flags of all slots on this node, in shared memory: reads them, installs epochs, and ends take-overs.
+// The states and flags of all slots on this node, in shared memory: reads them, installs epochs, and ends failovers.
 // slot_state.h has the transitions of a single slot.
 #pragma once
 
@@ -12,6 +12,7 @@ class SlotStates {
   SlotStates(const SlotStates&) = delete;
   SlotStates& operator=(const SlotStates&) = delete;
 
+  // False: this epoch or a newer one is installed already.
   bool install(const Installation& installation);
   uint32_t installedEpoch() const { return view_.header->epoch.load(std::memory_order_acquire); }
   // Another node may have installed some epochs earlier than this one, but not a thousand. One that names a later epoch
@@ -28,10 +29,13 @@ class SlotStates {
   bool isDeposed(uint16_t slot) const { return (view_.slots[slot].flags & SlotFlag::DEPOSED) != 0; }
   // One set of slots for each SlotState, followed by one for each bit of SlotFlag. Valid until the next call.
   const std::string& slotSets();
+  // Every slot's previous leader, and the time up to which this node has that leader's writes.
   Reigns reigns() const;
+  // Clears MERGING, POSSIBLE_LOSS or DEPOSED; ignores other flags.
   void clearFlags(std::string_view slots, uint8_t flags);
+  // Begins to serve the slots that are still TAKING_OVER in this epoch. `flags`: POSSIBLE_LOSS and MERGING.
   void finishTakeOver(uint32_t epoch, std::string_view slots, uint8_t flags);
-  // The node is silent: marks this node's replicas of the slots that it leads as DETACHED.
+  // Marks this node's replicas of the slots that a silent node leads as DETACHED.
   void detach(uint16_t node);
 
  private:

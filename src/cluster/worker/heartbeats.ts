@@ -11,14 +11,14 @@
  * The answer tells the sender
  * - that the link lives. A link whose heartbeat stays unanswered is hung up: a connection can be half open for minutes
  *   before TCP notices, and quorum writes would wait for it;
- * - which memory the receiver has. A new one lacks everything, whatever was noted of it (NativeWorker.meet);
+ * - the incarnation of the receiver's arena. A new incarnation needs a full resync (NativeWorker.meet);
  * - whether the receiver waits to be declared in sync. It may have been detached, or have missed an epoch, unnoticed by
  *   the sender; catch-up.ts then declares it again.
  *
  * Both carry readings of the nodes' clocks (clocks.ts).
  *
- * A leader that is not heard for a second and a half, or one of whose connections broke, leaves its copies *detached*:
- * good for promotion and for degraded reads, not for `nearest`.
+ * A replica is *detached* if its leader is silent for a second and a half, or if a connection from the leader broke. It
+ * may then be promoted and serve degraded reads, but no `nearest` reads.
  */
 import type { ControlFrame } from '../../store/index.js';
 import type { Clocks } from './clocks.js';
@@ -51,7 +51,7 @@ interface Beat {
   readonly link: PeerLink;
   /** The newest epoch in which the peer has answered. */
   epoch: number;
-  /** Incarnation of the peer's memory; undefined until the peer has answered on this link. */
+  /** Incarnation of the peer's arena; undefined until the peer has answered on this link. */
   incarnation: string | undefined;
 }
 
@@ -70,7 +70,7 @@ export class Heartbeats {
     private readonly news: HeartbeatNews,
   ) {}
 
-  /** Incarnation of a peer's memory; undefined until the peer has answered on the present link. */
+  /** Incarnation of a peer's arena; undefined until the peer has answered on the present link. */
   incarnationOf(number: number): string | undefined {
     const beat = this.#beats.get(number);
     return beat !== undefined && beat.link === this.peers.linkTo(number) ? beat.incarnation : undefined;
@@ -92,12 +92,12 @@ export class Heartbeats {
     }
   }
 
-  /** Whether the peer should hear of the epoch now: it has not answered in this one, and no heartbeat is unanswered. */
+  /** Whether to announce the epoch at once: the peer has not responded in it, and no heartbeat is in flight. */
   #isEpochNews({ epoch, unansweredSinceMs }: Beat): boolean {
     return unansweredSinceMs === undefined && epoch < this.env.arena.epoch();
   }
 
-  /** Detaches the copies of leaders that are no longer heard. */
+  /** Detaches this node's replicas of slots whose leaders have gone silent. */
   detachSilent(numbers: readonly number[]): void {
     const nowMs = this.env.monoMs();
     for (const number of numbers) {
@@ -133,7 +133,7 @@ export class Heartbeats {
     });
   }
 
-  /** A memory that has dropped its items counts as another one, so leaders send it everything (rule 46). */
+  /** The incarnation changes when the node drops its items, so leaders resync it in full (rule 46). */
   #ownIncarnation(): string {
     const incarnation = BigInt(`0x${this.env.self.incarnation}`) ^ BigInt(this.env.native.drops());
     return incarnation.toString(16).padStart(16, '0');

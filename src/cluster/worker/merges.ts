@@ -1,10 +1,10 @@
 /**
  * Fetches items that only one other node has, while this node leads and serves.
  *
- * A returning member may have led a slot, and have acknowledged `one` writes that no other node got. These are a great
- * many if the cluster's `serve` let it go on while it was cut off. Newer writes win every conflict with them, and the
- * rest is worth keeping. So before such a member is caught up, it is asked for everything younger than what it is known
- * to have sent to others while it led (docs/replication.md, rule 37).
+ * A returning member may have led a slot, and have acknowledged `one` writes that no other node got. There can be many
+ * if it went on serving during a partition (`--on-partition serve`). Newer writes win every conflict with them, and the
+ * rest is worth keeping. So before such a member is caught up, it is asked for all items that are younger than its last
+ * watermark as the leader (docs/replication.md, rule 37).
  *
  * For a slot in doubt (POSSIBLE_LOSS) this node asks every member of the slot's base row for everything. The doubt is
  * over when all have answered, whether they were in sync or not. Until a majority has answered, no quorum is served: a

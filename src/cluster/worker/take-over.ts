@@ -1,5 +1,5 @@
 /**
- * How a node begins to lead a slot whose leader is gone (docs/replication.md, rule 15).
+ * Failover, or take-over: how a node begins to lead a slot whose leader is gone (docs/replication.md, rule 15).
  *
  * The intuition. Every write that a quorum acknowledged is on Q of the W nodes that could acknowledge it. So among any
  * W - Q + 1 of them that were in sync, at least one has the write. The new leader asks all of them, in its own epoch.
@@ -42,7 +42,7 @@ import type { Survey } from './survey.js';
 
 /** How long a take-over waits for silent nodes. */
 const PATIENCE_MS = 1_000;
-/** Longest time between two ticks that counts as waiting: a process that stands still hears no answers meanwhile. */
+/** Longest time between two ticks that counts as waiting: a paused process cannot receive responses. */
 const WATCHED_MS_MAX = 300;
 /** The first pause is short: a node that does not know the epoch yet learns of it in a moment, and requests wait. */
 const RETRY_FIRST_MS = 10;
@@ -75,8 +75,8 @@ interface Claim {
    */
   partners: number;
   /**
-   * Answers still wanted from the nodes that could acknowledge writes by the new list of members. They count in
-   * whatever state the node is: if its acknowledgement counted, it was in sync.
+   * Responses still needed from the replica set after the membership change. They count whatever the node's state: if
+   * its acknowledgement counted, it was in sync.
    */
   comingWanted: number;
   readonly coming: readonly number[];
