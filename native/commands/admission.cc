@@ -33,9 +33,9 @@ bool Admission::mayReadOther(const Operation& operation, Answer* answer) const {
   if (isCopy(state)) return moved(answer, word);
   if (!isLeader) return refuse(answer, protocol::Status::NOT_READY);
   if (level != ReadLevel::QUORUM) return true;
-  answer->rowLinkCount = static_cast<uint8_t>(copies_.links.linksUp(operation.slot, answer->rowLinks));
+  answer->rowLinkCount = static_cast<uint8_t>(links_.linksUp(operation.slot, answer->rowLinks));
   const bool isMerging = (word.flags & SlotFlag::MERGING) != 0;
-  return !isMerging && answer->rowLinkCount >= copies_.links.acksFor(WriteLevel::QUORUM)
+  return !isMerging && answer->rowLinkCount >= links_.acksFor(WriteLevel::QUORUM)
              ? true
              : refuse(answer, protocol::Status::NOT_READY);
 }
@@ -48,9 +48,9 @@ bool Admission::mayWriteOther(const Operation& operation, Answer* answer) const 
   const bool isReady = state == SlotState::PRIMARY && (word.flags & SHUT) == 0 && !store_.memory().isFenced();
   if (!isReady) return refuse(answer, protocol::Status::NOT_READY);
   if (operation.acksNeeded == 0) return true;
-  uint8_t links[ROW_MAX - 1];
+  uint8_t voters[ROW_MAX - 1];
   const bool isMerging = (word.flags & SlotFlag::MERGING) != 0;
-  const bool canSucceed = !isMerging && copies_.links.linksUp(operation.slot, links) >= operation.acksNeeded;
+  const bool canSucceed = !isMerging && links_.linksUp(operation.slot, voters) >= operation.acksNeeded;
   return canSucceed ? true : refuse(answer, protocol::Status::NOT_READY);
 }
 

@@ -2,14 +2,14 @@
 // docs/replication.md. The caller holds the lock of the slot's segment.
 #pragma once
 
-#include "../replication/copies.h"
+#include "../replication/replica_links.h"
 #include "../store/store.h"
 
 namespace henge {
 
 class Admission {
  public:
-  Admission(Store& store, Copies& copies) : store_(store), view_(store.view()), copies_(copies) {}
+  Admission(Store& store, ReplicaLinks& links) : store_(store), view_(store.view()), links_(links) {}
 
   // False: *answer has the refusal. Hot path: a read of a slot that this node leads needs one comparison.
   bool mayRead(const Operation& operation, Answer* answer) const {
@@ -34,7 +34,7 @@ class Admission {
 
   Store& store_;
   View& view_;
-  Copies& copies_;
+  ReplicaLinks& links_;
 };
 
 }  // namespace henge

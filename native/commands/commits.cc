@@ -158,7 +158,7 @@ void Commits::draft(const Entry& entry, Change* change) {
 void Commits::publish(Index* index, Change* change) {
   const Operation& operation = change->operation;
   change->written.value = operation.value;
-  noteWrite(store_, copies_, operation, change->draft, change->before, &change->written);
+  noteWrite(store_, links_, operation, change->draft, change->before, &change->written);
   Entry entry = index->find(operation.hash, operation.slot, operation.key);
   if (!entry.exists()) entry = index->findTombstone(operation.hash, operation.slot);
   writer_.publish(index, entry, change->place, change->offset, change->draft, isTouch(*change));

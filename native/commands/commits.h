@@ -52,8 +52,8 @@ class Commits {
   // About half a millisecond under the lock.
   static constexpr size_t KEYS_MAX = 1024;
 
-  Commits(Store& store, Copies& copies, const Admission& admission)
-      : store_(store), view_(store.view()), writer_(store.writer()), copies_(copies), admission_(admission) {}
+  Commits(Store& store, ReplicaLinks& links, const Admission& admission)
+      : store_(store), view_(store.view()), writer_(store.writer()), links_(links), admission_(admission) {}
 
   // Copies an item, with at most so many bytes of its value. OK also if the key is absent.
   protocol::Status read(const Operation& operation, size_t valueBytesMax, ItemCopy* copy);
@@ -70,7 +70,7 @@ class Commits {
   Store& store_;
   View& view_;
   Writer& writer_;
-  Copies& copies_;
+  ReplicaLinks& links_;
   const Admission& admission_;
 };
 

@@ -51,12 +51,12 @@ class Worker {
   Intake intake_{store_, copies_, wholeSlots_};
   Collector collector_{store_, copies_};
   Clearing clearing_{store_, copies_};
-  Admission admission_{store_, copies_};
+  Admission admission_{store_, copies_.links};
   FillLeases leases_{store_};
   Reads reads_{store_, admission_, leases_};
-  Writes writes_{store_, copies_, admission_, leases_};
+  Writes writes_{store_, copies_.links, admission_, leases_};
   Walks walks_{store_};
-  Commits commits_{store_, copies_, admission_};
+  Commits commits_{store_, copies_.links, admission_};
 };
 
 }  // namespace henge

@@ -25,11 +25,11 @@ void assertMayWrite(const Slot& slot, const Version& version, const Version& bas
 
 }  // namespace
 
-Writes::Writes(Store& store, Copies& copies, const Admission& admission, FillLeases& leases)
+Writes::Writes(Store& store, ReplicaLinks& links, const Admission& admission, FillLeases& leases)
     : store_(store),
       view_(store.view()),
       writer_(store.writer()),
-      copies_(copies),
+      links_(links),
       admission_(admission),
       leases_(leases),
       scratch_(new char[view_.valueBytesMax]) {}
@@ -39,10 +39,10 @@ void Writes::fillItem(Draft* draft, std::string_view key, std::string_view value
   written_.value = value;
 }
 
-void noteWrite(Store& store, Copies& copies, const Operation& operation, const Draft& draft, const Version& base,
+void noteWrite(Store& store, ReplicaLinks& links, const Operation& operation, const Draft& draft, const Version& base,
                Written* written) {
   assertMayWrite(store.view().slots[operation.slot], draft.version, base);
-  copies.links.noteWrite(operation.slot, draft.version.time >> 16, written);
+  links.noteWrite(operation.slot, draft.version.time >> 16, written);
   namespace Kind = protocol::ItemKind;
   const bool isTombstone = draft.kind == RecordKind::TOMBSTONE;
   const bool isTouch = operation.opcode == protocol::Opcode::TOUCH;
@@ -93,7 +93,7 @@ Answer Writes::write(const Operation& operation, uint32_t bytesGuess, bool share
       }
       const Version before = store_.stampDraft(entry, place, &draft);
       if (Log* log = writer_.logFor(draft); log != nullptr) {
-        noteWrite(store_, copies_, operation, draft, before, &written_);
+        noteWrite(store_, links_, operation, draft, before, &written_);
         writer_.store(log, &index, entry, place, draft, sharesFragments);
         answer.version = draft.version;
         answer.ttlMs = draft.expiresAt == 0 ? 0 : draft.expiresAt - store_.chunkMs();

@@ -17,12 +17,12 @@ constexpr uint64_t TOMBSTONE_LIFE_MS = 3'600'000;
 constexpr uint32_t ROOM_TRIES_MAX = 6;
 
 // Notes a write for replicas and watchers, before it is published. *written has its value already.
-void noteWrite(Store& store, Copies& copies, const Operation& operation, const Draft& draft, const Version& base,
+void noteWrite(Store& store, ReplicaLinks& links, const Operation& operation, const Draft& draft, const Version& base,
                Written* written);
 
 class Writes {
  public:
-  Writes(Store& store, Copies& copies, const Admission& admission, FillLeases& leases);
+  Writes(Store& store, ReplicaLinks& links, const Admission& admission, FillLeases& leases);
 
   Answer set(const Operation& operation);
   Answer remove(const Operation& operation);
@@ -46,7 +46,7 @@ class Writes {
   Store& store_;
   View& view_;
   Writer& writer_;
-  Copies& copies_;
+  ReplicaLinks& links_;
   const Admission& admission_;
   FillLeases& leases_;
   Written written_;

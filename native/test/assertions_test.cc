@@ -70,7 +70,7 @@ void writeUnchecked(Node& node, const Version& base = {}) {
   Draft draft;
   draft.version = {1, 1'000, node.number};
   Written written;
-  noteWrite(node.worker().store(), node.copies(), operation(Opcode::SET, "key"), draft, base, &written);
+  noteWrite(node.worker().store(), node.copies().links, operation(Opcode::SET, "key"), draft, base, &written);
 }
 
 TEST("a write and a seal that keep the rules end no process") {
