@@ -33,7 +33,7 @@ bool Admission::mayReadOther(const Operation& operation, Answer* answer) const {
   if (isCopy(state)) return moved(answer, word);
   if (!isLeader) return refuse(answer, protocol::Status::NOT_READY);
   if (level != ReadLevel::QUORUM) return true;
-  answer->rowLinkCount = static_cast<uint8_t>(links_.linksUp(operation.slot, answer->rowLinks));
+  answer->rowLinkCount = static_cast<uint8_t>(links_.votersUp(operation.slot, answer->rowLinks));
   const bool isMerging = (word.flags & SlotFlag::MERGING) != 0;
   return !isMerging && answer->rowLinkCount >= links_.acksFor(WriteLevel::QUORUM)
              ? true
@@ -50,7 +50,7 @@ bool Admission::mayWriteOther(const Operation& operation, Answer* answer) const 
   if (operation.acksNeeded == 0) return true;
   uint8_t voters[ROW_MAX - 1];
   const bool isMerging = (word.flags & SlotFlag::MERGING) != 0;
-  const bool canSucceed = !isMerging && links_.linksUp(operation.slot, voters) >= operation.acksNeeded;
+  const bool canSucceed = !isMerging && links_.votersUp(operation.slot, voters) >= operation.acksNeeded;
   return canSucceed ? true : refuse(answer, protocol::Status::NOT_READY);
 }
 

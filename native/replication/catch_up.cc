@@ -37,9 +37,9 @@ PeerBits CatchUp::peerBits(uint16_t node) {
   return bits;
 }
 
-// The slots are `sending` until declareSynced() or failCatchUp(). One worker at a time sends to a peer; slots that
-// another worker had begun to send become missed again.
-void CatchUp::beginCatchUp(uint16_t node, std::string_view slots) {
+// The slots are `sending` until declareSynced() or fail(). One worker at a time sends to a peer; slots that another
+// worker had begun to send become missed again.
+void CatchUp::begin(uint16_t node, std::string_view slots) {
   const uint32_t index = peers_.find(node);
   if (index == NO_PEER) return;
   Peer& peer = view_.peers[index];
@@ -63,7 +63,7 @@ void CatchUp::beginCatchUp(uint16_t node, std::string_view slots) {
   peers_.settle(index);
 }
 
-void CatchUp::failCatchUp(uint16_t node, std::string_view slots, uint64_t sinceMs) {
+void CatchUp::fail(uint16_t node, std::string_view slots, uint64_t sinceMs) {
   const uint32_t peer = peers_.find(node);
   if (peer == NO_PEER) return;
   changeSlots(view_, locker_, slots, [&](uint16_t slot) {

@@ -15,9 +15,9 @@ class CatchUp {
   // The slots in which the node has missed writes, needs a full resync, or is in sync.
   PeerBits peerBits(uint16_t node);
   // Marks the missed ones of these slots as being sent by this worker.
-  void beginCatchUp(uint16_t node, std::string_view slots);
+  void begin(uint16_t node, std::string_view slots);
   // Marks the slots as missed again, from `sinceMs` on. 0: they need a full resync.
-  void failCatchUp(uint16_t node, std::string_view slots, uint64_t sinceMs);
+  void fail(uint16_t node, std::string_view slots, uint64_t sinceMs);
   // On the leader: marks the slots in which the node has missed nothing as in sync, and returns them.
   std::string declareSynced(uint16_t node, std::string_view slots);
   // On the replica: takes the leader's declaration, and returns the slots that are in sync by it.

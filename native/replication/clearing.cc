@@ -179,7 +179,7 @@ bool Clearing::resendAfterClears(uint16_t node, std::string_view slots) {
     const Hold hold(store_.locker(), store_.segmentOf(static_cast<uint16_t>(slot)));
     if (copies_.slots.leads(static_cast<uint16_t>(slot))) view_.slots[slot].raiseFloor(newest);
   }
-  copies_.catchUp.failCatchUp(node, slots, 0);
+  copies_.catchUp.fail(node, slots, 0);
   return true;
 }
 

@@ -31,7 +31,7 @@ Leader::Leader(Store& store, Copies& copies, Intake& intake, Collector& collecto
 
 bool Leader::linkUp(int32_t connection, uint16_t node, uint32_t features) {
   if (linkTo(node) != nullptr) return false;
-  const int handle = copies_.links.openLink(node);
+  const int handle = copies_.links.open(node);
   if (handle < 0) return false;
   links_[static_cast<size_t>(handle)] = std::make_unique<Link>(connection, node, handle, features);
   mustAskOthers_ = true;
@@ -51,7 +51,7 @@ void Leader::linkDown(int32_t connection) {
   }
   if (found == nullptr) return;
   const std::unique_ptr<Link> link = std::move(links_[static_cast<size_t>(found->handle())]);
-  copies_.links.closeLink(link->handle());
+  copies_.links.close(link->handle());
   for (const OwnRequest& own : link->own()) answers_.push_back({connection, own.id, LinkAnswer::LOST, "", ""});
   for (const UnderWay& request : link->queue()) vote(link->handle(), request.ticket, false);
 }
@@ -88,7 +88,7 @@ Link* Leader::linkTo(uint16_t node) {
 
 // Tells the store whether the link is full. All unanswered requests count, not only writes.
 void Leader::weigh(Link& link) {
-  copies_.links.setLinkFull(link.handle(), link.isFull(copies_.links.isLinkFull(link.handle())));
+  copies_.links.setFull(link.handle(), link.isFull(copies_.links.isFull(link.handle())));
 }
 
 bool Leader::hear(int32_t connection, const Reply& reply) {
@@ -241,7 +241,7 @@ void Leader::sendTo(Link& link, const Written& written, uint64_t ticket) {
 void Leader::sendUses() {
   for (const Use& use : store_.uses()) {
     uint8_t links[ROW_MAX];
-    const uint32_t count = copies_.slots.leads(use.slot) ? copies_.links.linksUp(use.slot, links) : 0;
+    const uint32_t count = copies_.slots.leads(use.slot) ? copies_.links.votersUp(use.slot, links) : 0;
     for (uint32_t i = 0; i < count; i++) appendUse(&links_[links[i]]->uses(), use);
   }
   store_.uses().clear();
@@ -337,7 +337,7 @@ bool Leader::askOthersFor(uint64_t ticket) {
   // A replica in a newer epoch refuses the write until this node has that epoch too.
   if (copies_.slots.isDeposed(pending->slot)) return false;
   dropVotes(pending);
-  const uint32_t count = copies_.links.linksUp(pending->slot, links);
+  const uint32_t count = copies_.links.votersUp(pending->slot, links);
   for (uint32_t i = 0; i < count; i++) {
     if (!pending->asked.test(links[i]) && !pending->acknowledged.test(links[i])) sendAgain(*links_[links[i]], ticket);
   }

@@ -37,7 +37,7 @@ std::optional<Status> Leader::clear(const ClearScope& scope, uint8_t level, cons
   Pending pending;
   for (const uint16_t node : holders->others) {
     const Link* link = linkTo(node);
-    if (link == nullptr || copies_.links.isLinkFull(link->handle())) return Status::NOT_READY;
+    if (link == nullptr || copies_.links.isFull(link->handle())) return Status::NOT_READY;
     if (link->has(protocol::Feature::CLEAR_MARKS)) pending.asked.set(static_cast<size_t>(link->handle()));
     else *isEverywhere = false;
   }

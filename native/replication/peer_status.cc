@@ -61,7 +61,7 @@ void PeerStatus::noteProven(uint16_t leader, uint32_t epoch) {
   if (peer != NO_PEER) view_.peers[peer].provenEpoch.store(epoch, std::memory_order_release);
 }
 
-PeerNews PeerStatus::peerNews(uint16_t node) const {
+PeerNews PeerStatus::news(uint16_t node) const {
   const uint32_t peer = peers_.find(node);
   if (peer == NO_PEER) return {};
   return {view_.peers[peer].heardAtMs.load(std::memory_order_acquire),

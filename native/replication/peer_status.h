@@ -13,7 +13,7 @@ class PeerStatus {
   PeerStatus& operator=(const PeerStatus&) = delete;
 
   // The time and the watermark of the node's last heartbeat; zeros if there was none.
-  PeerNews peerNews(uint16_t node) const;
+  PeerNews news(uint16_t node) const;
   // Records a heartbeat. Ignores a watermark from another incarnation than the known one.
   void heard(uint16_t node, uint64_t incarnation, uint64_t watermarkMs);
   // How far another node's clock is ahead of this one's; inOwnTime() subtracts it.

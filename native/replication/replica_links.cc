@@ -6,7 +6,7 @@
 
 namespace henge {
 
-int ReplicaLinks::openLink(uint16_t node) {
+int ReplicaLinks::open(uint16_t node) {
   const uint32_t peer = addPeer(view_, place_, node);
   if (peer == NO_PEER || links_[peer].ring >= 0) return -1;
   const int ring = rings_.claim(place_, locker_.word(), peer);
@@ -15,7 +15,7 @@ int ReplicaLinks::openLink(uint16_t node) {
   return static_cast<int>(peer);
 }
 
-void ReplicaLinks::closeLink(int link) {
+void ReplicaLinks::close(int link) {
   if (links_[link].ring < 0) return;
   rings_.lose(static_cast<uint32_t>(links_[link].ring), locker_);
   links_[link] = LinkState{};
@@ -55,7 +55,7 @@ bool ReplicaLinks::hasVote(uint16_t slot, uint32_t peer) const {
   return rank >= 0 && isVoter(view_, slot, view_.row(slot).entries[rank].role);
 }
 
-uint32_t ReplicaLinks::linksUp(uint16_t slot, uint8_t* links) const {
+uint32_t ReplicaLinks::votersUp(uint16_t slot, uint8_t* links) const {
   uint32_t count = 0;
   eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry& entry) {
     const bool isUp = roleOf(entry.role) != RowRole::AWAY && canSend(peer) && count < ROW_MAX - 1;

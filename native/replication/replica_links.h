@@ -15,22 +15,22 @@ class ReplicaLinks {
   ReplicaLinks& operator=(const ReplicaLinks&) = delete;
 
   // Returns the new link's handle; -1 if the node has a link already, or no ring is free.
-  int openLink(uint16_t node);
+  int open(uint16_t node);
   // Marks every frame in flight as missed, and none of the node's replicas as in sync.
-  void closeLink(int link);
+  void close(int link);
   // The replica has the writes of the link's oldest `count` frames.
   void acknowledge(int link, uint32_t count);
   // The replica refused the link's oldest frame. `isDeposed`: as STALE, because another node leads in `epoch`.
   void refuseOldest(int link, bool isDeposed, uint32_t epoch);
   // Writes for a full link are marked as missed instead of sent.
-  void setLinkFull(int link, bool isFull) { links_[link].isFull = isFull; }
-  bool isLinkFull(int link) const { return links_[link].isFull; }
+  void setFull(int link, bool isFull) { links_[link].isFull = isFull; }
+  bool isFull(int link) const { return links_[link].isFull; }
   bool canSend(uint32_t link) const;
   // How many acknowledgements of other nodes a write level needs.
   uint32_t acksFor(uint8_t level) const;
   // Lists the links that can take a frame for this slot now, and whose acknowledgement counts towards a level. `links`
   // has ROW_MAX - 1 places.
-  uint32_t linksUp(uint16_t slot, uint8_t* links) const;
+  uint32_t votersUp(uint16_t slot, uint8_t* links) const;
   // Whether the node's acknowledgement counts for this slot now.
   bool hasVote(uint16_t slot, uint32_t peer) const;
 

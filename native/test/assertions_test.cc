@@ -108,7 +108,7 @@ TEST("an acknowledgement aborts if its write was not noted as in flight") {
 TEST("a frame for a full link aborts") {
   CHECK(abortsWith("rule 6:", [](Pair& nodes) {
     const Hold hold = lockFirstSlot(nodes.leader);
-    nodes.leader.copies().links.setLinkFull(nodes.link.handle(), true);
+    nodes.leader.copies().links.setFull(nodes.link.handle(), true);
     nodes.leader.copies().links.noteSent(nodes.link.handle(), 0, 1);
   }));
 }

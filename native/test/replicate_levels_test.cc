@@ -139,7 +139,7 @@ void writeBeforeMove(Cluster& cluster, uint8_t level, Move move = Move::WHOLE) {
     CHECK(ids.size() == 1);
     cluster.answer(1, copy, acknowledgement(ids[0], Status::STALE, bytesOf(uint32_t{2})));
     CHECK(isAnyMissed(cluster, copy));
-    former.copies().catchUp.beginCatchUp(copy, ALL_SLOTS);
+    former.copies().catchUp.begin(copy, ALL_SLOTS);
   }
   cluster.sync();
   const std::string given = former.copies().handOver.give(former.copies().handOver.seal(2, ALL_SLOTS));
@@ -213,7 +213,7 @@ TEST("acknowledgements of the old row and of the new row are not added up") {
   for (const uint16_t number : {uint16_t{1}, uint16_t{2}, uint16_t{3}, uint16_t{4}})
     CHECK(cluster.node(number).copies().slots.install(made.installation()));
   henge::Copies& leader = cluster.node(1).copies();
-  leader.catchUp.beginCatchUp(4, ALL_SLOTS);
+  leader.catchUp.begin(4, ALL_SLOTS);
   cluster.sync();
   cluster.say(set(1, "k", "v", ALL, 0, 500));
   cluster.cut(1, 3);
@@ -261,7 +261,7 @@ TEST("a quorum read sends a newer value to a copy that lacks it before it answer
   CHECK(answers.size() == 2);
   CHECK(is(answers[0], Status::OK, 5) && answers[0].value == "v");
   CHECK(is(answers[1], Status::NOT_FOUND, 6));
-  cluster.node(1).copies().catchUp.beginCatchUp(2, ALL_SLOTS);
+  cluster.node(1).copies().catchUp.begin(2, ALL_SLOTS);
   cluster.sync();
   CHECK(onlyOf(cluster.ask(2, get(1, "k", NEAREST)), Status::OK, 1) == "v");
   onlyOf(cluster.ask(2, get(2, "gone", NEAREST)), Status::NOT_FOUND, 2);

@@ -139,7 +139,7 @@ TEST("a touch of an item that the copy lacks is refused, and then the whole item
   cluster.say(set(1, "k", "v"));
   CHECK(isAnyMissed(cluster, 2));
   cluster.link(1, 2);
-  cluster.node(1).copies().catchUp.beginCatchUp(2, ALL_SLOTS);
+  cluster.node(1).copies().catchUp.begin(2, ALL_SLOTS);
   CHECK(!isAnyMissed(cluster, 2));
   cluster.heard();
   const std::string touch = encode({TOUCH, 2, bytesOf(uint64_t{1000}), "k", "", QUORUM});

@@ -59,7 +59,7 @@ TEST("writes of a killed worker that its peer did not acknowledge count as misse
   leader.install(1, 2, "1 2", true);
   for (uint32_t run = 0; run < KILLS; run++) {
     leader.setClock(leader.ms + 10);
-    leader.copies().catchUp.beginCatchUp(2, ALL);
+    leader.copies().catchUp.begin(2, ALL);
     leader.copies().catchUp.declareSynced(2, ALL);
     diary->acknowledged.store(0);
     const uint64_t seed = random.next();
@@ -67,7 +67,7 @@ TEST("writes of a killed worker that its peer did not acknowledge count as misse
       check::Random dice(seed);
       Failure failure;
       const auto worker = Worker::open(*leader.memory, &failure);
-      const int link = worker->copies().links.openLink(2);
+      const int link = worker->copies().links.open(2);
       if (link < 0) _exit(1);
       uint32_t inFlight = 0;
       for (uint32_t i = 0; i < ITEMS_MAX; i++) {

@@ -23,7 +23,7 @@ TEST("the watermark stays below every write that a copy in sync lacks") {
   CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs + 20);
   CHECK(pair.leader.copies().peers.watermarkMs(0) == startMs + 20);
   pair.link.reopen();
-  pair.leader.copies().catchUp.beginCatchUp(2, pair.leader.copies().catchUp.peerBits(2).missed);
+  pair.leader.copies().catchUp.begin(2, pair.leader.copies().catchUp.peerBits(2).missed);
   CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs + 20);
   pair.leader.copies().catchUp.declareSynced(2, ALL);
   CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs + 30);
@@ -69,11 +69,11 @@ TEST("a copy has all writes of earlier epochs when none of them is in flight or 
 TEST("all workers share what a peer reports about itself") {
   Pair pair;
   Worker& second = pair.leader.addWorker();
-  CHECK(second.copies().peers.peerNews(2).heardAtMs == 0);
+  CHECK(second.copies().peers.news(2).heardAtMs == 0);
   pair.leader.copies().peers.heard(2, 0, 77);
-  CHECK(second.copies().peers.peerNews(2).heardAtMs == pair.leader.ms);
-  CHECK(second.copies().peers.peerNews(2).watermarkMs == 77);
-  CHECK(second.copies().peers.peerNews(9).heardAtMs == 0);
+  CHECK(second.copies().peers.news(2).heardAtMs == pair.leader.ms);
+  CHECK(second.copies().peers.news(2).watermarkMs == 77);
+  CHECK(second.copies().peers.news(9).heardAtMs == 0);
 }
 
 TEST("a leader's old watermark stays valid when it returns empty, until it leads no slots") {
@@ -82,16 +82,16 @@ TEST("a leader's old watermark stays valid when it returns empty, until it leads
   CHECK(!copy.copies().peers.meet(1, 0xaa));
   copy.copies().peers.heard(1, 0xaa, 5);
   copy.copies().peers.heard(1, 0xbb, 77);  // this memory was not met yet
-  CHECK(copy.copies().peers.peerNews(1).watermarkMs == 5);
+  CHECK(copy.copies().peers.news(1).watermarkMs == 5);
   CHECK(copy.copies().peers.meet(1, 0xbb));
   copy.copies().peers.heard(1, 0xbb, 77);
-  CHECK(copy.copies().peers.peerNews(1).watermarkMs == 5);
+  CHECK(copy.copies().peers.news(1).watermarkMs == 5);
   copy.install(2, 2, "1 2");
   copy.copies().peers.heard(1, 0xbb, 77);
-  CHECK(copy.copies().peers.peerNews(1).watermarkMs == 5);
+  CHECK(copy.copies().peers.news(1).watermarkMs == 5);
   copy.install(3, 2, "2 1");
   copy.copies().peers.heard(1, 0xbb, 77);
-  CHECK(copy.copies().peers.peerNews(1).watermarkMs == 77);
+  CHECK(copy.copies().peers.news(1).watermarkMs == 77);
 }
 
 TEST("a watermark from a new memory does not replace its predecessor's, even if neither was met") {
@@ -99,7 +99,7 @@ TEST("a watermark from a new memory does not replace its predecessor's, even if 
   Node& copy = pair.copy;
   copy.copies().peers.heard(1, 0xaa, 5);
   copy.copies().peers.heard(1, 0xbb, 77);
-  CHECK(copy.copies().peers.peerNews(1).watermarkMs == 5);
+  CHECK(copy.copies().peers.news(1).watermarkMs == 5);
   CHECK(copy.copies().peers.meet(1, 0xbb));
 }
 
@@ -160,7 +160,7 @@ TEST("a floor removes older items from a copy, and the catch-up sends the remain
   CHECK(pair.copy.worker().intake().merge(floor, 1, 1) == Applied::APPLIED);
   // Without the item this copy must not lead if the leader dies now.
   CHECK(pair.copy.state(key.slot) == SlotState::JOINING);
-  pair.leader.copies().catchUp.failCatchUp(2, ALL, 0);
+  pair.leader.copies().catchUp.fail(2, ALL, 0);
   catchUp(pair.leader, pair.leader.worker(), pair.copy);
   CHECK(pair.copy.get("stays", ReadLevel::NEAREST) == "v");
 }

@@ -24,7 +24,7 @@ TEST("a write is refused before it is applied if too few copies could acknowledg
   Link toThird(leader, leader.worker(), third);
   CHECK(leader.set("key", "value", 2).status == Status::OK);
   CHECK(leader.worker().written().linkCount == 2);
-  leader.copies().links.setLinkFull(toThird.handle(), true);
+  leader.copies().links.setFull(toThird.handle(), true);
   CHECK(leader.set("key", "value", 2).status == Status::NOT_READY);
 }
 
@@ -315,9 +315,9 @@ TEST("an epoch is installed only once, and older ones never") {
 TEST("peers are added and removed with the rows, but stay while there is a link to them") {
   Node node(1);
   node.install(1, 2, "1 2", true);
-  CHECK(node.copies().links.openLink(2) >= 0);
-  CHECK(node.copies().links.openLink(2) == -1);
-  CHECK(node.copies().links.openLink(1) == -1);
+  CHECK(node.copies().links.open(2) >= 0);
+  CHECK(node.copies().links.open(2) == -1);
+  CHECK(node.copies().links.open(1) == -1);
   for (uint32_t i = 0; i < 300; i++) {
     CHECK(node.install(2 + i, 2, "1 " + std::to_string(1000 + i)));
     CHECK(node.copies().catchUp.peerBits(static_cast<uint16_t>(1000 + i)).whole == ALL);

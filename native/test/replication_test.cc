@@ -96,13 +96,13 @@ TEST("writes that a full or broken link does not carry count as missed, and catc
   for (int i = 0; i < 50; i++) pair.set("old" + std::to_string(i), "v");
   pair.link.deliverAll();
   pair.advance(1000);
-  pair.leader.copies().links.setLinkFull(pair.link.handle(), true);
+  pair.leader.copies().links.setFull(pair.link.handle(), true);
   CHECK(pair.set("key", "value").status == Status::OK);
   CHECK(pair.leader.worker().written().linkCount == 0);
   CHECK(pair.isMissed("key") && !pair.isSynced("key"));
   const PeerBits bits = pair.leader.copies().catchUp.peerBits(2);
   CHECK(bits.sinceMs == pair.leader.ms && isEmpty(bits.whole));
-  pair.leader.copies().links.setLinkFull(pair.link.handle(), false);
+  pair.leader.copies().links.setFull(pair.link.handle(), false);
   const uint32_t slot = pair.leader.slotOf("key");
   const Collected collected = pair.leader.worker().collector().collect({slot / 4u, 0xf, bits.sinceMs, 1 << 20}, 0);
   CHECK(collected.items == 1);
@@ -167,7 +167,7 @@ TEST("a new copy of a row lacks everything") {
   catchUp(pair.leader, pair.leader.worker(), third);
   CHECK(third.get("key", ReadLevel::NEAREST) == "value");
   // The leader forgets what the copy lacks when it leaves the row.
-  pair.leader.copies().catchUp.failCatchUp(3, ALL, 0);
+  pair.leader.copies().catchUp.fail(3, ALL, 0);
   pair.leader.install(3, 2, "1 2~");
   CHECK(isEmpty(pair.leader.copies().catchUp.peerBits(3).missed));
 }
@@ -177,12 +177,12 @@ TEST("a write that a copy misses during its catch-up is caught up later") {
   pair.link.lose();
   pair.set("key", "one");
   const PeerBits bits = pair.leader.copies().catchUp.peerBits(2);
-  pair.leader.copies().catchUp.beginCatchUp(2, bits.missed);
+  pair.leader.copies().catchUp.begin(2, bits.missed);
   CHECK(!pair.isMissed("key"));
   pair.set("key", "two");
   CHECK(pair.isMissed("key"));
   CHECK(!hasSlot(pair.leader.copies().catchUp.declareSynced(2, ALL), pair.leader.slotOf("key")));
-  pair.leader.copies().catchUp.failCatchUp(2, bits.missed, bits.sinceMs);
+  pair.leader.copies().catchUp.fail(2, bits.missed, bits.sinceMs);
   CHECK(pair.leader.copies().catchUp.peerBits(2).sinceMs == bits.sinceMs);
 }
 
@@ -192,12 +192,12 @@ TEST("a worker that begins a catch-up takes over the unfinished one of another w
   pair.link.lose();
   pair.set("key", "value");
   const PeerBits bits = pair.leader.copies().catchUp.peerBits(2);
-  pair.leader.copies().catchUp.beginCatchUp(2, bits.missed);
+  pair.leader.copies().catchUp.begin(2, bits.missed);
   CHECK(!pair.isMissed("key"));
   const PeerBits seen = second.copies().catchUp.peerBits(2);
   CHECK(hasSlot(seen.missed, pair.leader.slotOf("key")) && seen.sinceMs == bits.sinceMs);
   CHECK(!hasSlot(second.copies().catchUp.declareSynced(2, ALL), pair.leader.slotOf("key")));
-  second.copies().catchUp.beginCatchUp(2, second.copies().catchUp.peerBits(2).missed);
+  second.copies().catchUp.begin(2, second.copies().catchUp.peerBits(2).missed);
   CHECK(!hasSlot(pair.leader.copies().catchUp.declareSynced(2, ALL), pair.leader.slotOf("key")));
   CHECK(hasSlot(second.copies().catchUp.declareSynced(2, ALL), pair.leader.slotOf("key")));
 }
@@ -213,7 +213,7 @@ TEST("a killed worker's writes in flight count as missed before its place is use
   CHECK(isEmpty(pair.leader.copies().catchUp.peerBits(2).synced));
   // The ring of the killed worker is free again.
   Worker& third = pair.leader.addWorker();
-  CHECK(third.copies().links.openLink(2) >= 0);
+  CHECK(third.copies().links.open(2) >= 0);
   pair.link.deliverAll();
   catchUp(pair.leader, pair.leader.worker(), pair.copy);
   CHECK(pair.copy.get("second's", ReadLevel::NEAREST) == "v");
@@ -225,12 +225,12 @@ TEST("the slots that a killed worker was catching up count as missed again") {
   pair.link.lose();
   pair.set("key", "value");
   const uint64_t sinceMs = second.copies().catchUp.peerBits(2).sinceMs;
-  second.copies().catchUp.beginCatchUp(2, second.copies().catchUp.peerBits(2).missed);
+  second.copies().catchUp.begin(2, second.copies().catchUp.peerBits(2).missed);
   pair.leader.kill(1);
   CHECK(pair.isMissed("key") && pair.leader.copies().catchUp.peerBits(2).sinceMs == sinceMs);
-  pair.leader.copies().catchUp.failCatchUp(2, ALL, 0);
+  pair.leader.copies().catchUp.fail(2, ALL, 0);
   Worker& third = pair.leader.addWorker();
-  third.copies().catchUp.beginCatchUp(2, ALL);
+  third.copies().catchUp.begin(2, ALL);
   pair.leader.kill(1);
   CHECK(pair.leader.copies().catchUp.peerBits(2).whole == ALL);
 }
@@ -274,7 +274,7 @@ TEST("a node that restarts assumes that the others lack everything") {
       CHECK(leader.get("key") == "value");
       // The copy may believe that it is in sync, so the watermark must not count anything as sent.
       CHECK(leader.copies().peers.watermarkMs(2) == 0);
-      leader.copies().links.openLink(2);
+      leader.copies().links.open(2);
     }
     leader.workers.clear();
     leader.memory.reset();

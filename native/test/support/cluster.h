@@ -141,7 +141,7 @@ class Node {
 class Link {
  public:
   Link(Node& from, Worker& worker, Node& to)
-      : from_(from), worker_(worker), to_(to), handle_(worker.copies().links.openLink(to.number)) {}
+      : from_(from), worker_(worker), to_(to), handle_(worker.copies().links.open(to.number)) {}
   int handle() const { return handle_; }
   Node& from() { return from_; }
   Node& to() { return to_; }
@@ -180,11 +180,11 @@ class Link {
   // Breaks the connection. Frames in flight may or may not have arrived.
   void lose() {
     frames_.clear();
-    if (handle_ >= 0) worker_.copies().links.closeLink(handle_);
+    if (handle_ >= 0) worker_.copies().links.close(handle_);
     handle_ = -1;
     to_.copies().slots.detach(from_.number);
   }
-  void reopen() { handle_ = worker_.copies().links.openLink(to_.number); }
+  void reopen() { handle_ = worker_.copies().links.open(to_.number); }
 
  private:
   Node& from_;
@@ -197,7 +197,7 @@ class Link {
 // Catches up one copy, like a steward does: sends everything it missed, and declares it in sync.
 inline std::string catchUp(Node& leader, Worker& steward, Node& copy, size_t bytesMax = 4096) {
   const PeerBits bits = steward.copies().catchUp.peerBits(copy.number);
-  steward.copies().catchUp.beginCatchUp(copy.number, bits.missed);
+  steward.copies().catchUp.begin(copy.number, bits.missed);
   for (uint32_t segment = 0; segment < SEGMENTS; segment++) {
     for (const bool isWhole : {true, false}) {
       uint32_t mask = 0;

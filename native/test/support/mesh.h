@@ -241,7 +241,7 @@ class Mesh {
 
   void declareSynced() {
     eachPair([this](uint16_t from, uint16_t to) {
-      copies(from).catchUp.beginCatchUp(to, EVERY_SLOT);
+      copies(from).catchUp.begin(to, EVERY_SLOT);
       const std::string declared = copies(from).catchUp.declareSynced(to, EVERY_SLOT);
       copies(to).catchUp.acceptSynced(from, copies(from).slots.installedEpoch(), declared);
     });
