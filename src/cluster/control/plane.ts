@@ -9,6 +9,7 @@
  * it was made, and only while this node holds the coordinator's record. So if two nodes believe that they coordinate,
  * one of them is refused. Every node puts back what the registry lost (restorer.ts), and nothing is decided meanwhile.
  */
+import assert from 'node:assert';
 import { untilBeat } from '../beat.js';
 import {
   AliveRecord,
@@ -345,6 +346,7 @@ export class ControlPlane {
   #publish(decided: EpochRecord): void {
     const { revision, value: before } = this.#records.topology;
     const epoch = { ...decided, epoch: Math.max(decided.epoch, this.#newestEpochSeen() + 1) };
+    assert(epoch.epoch > before.current.epoch, 'rule 22: no epoch number is published twice');
     const { away, returning, gone, isFilling, isCancelled } = epoch;
     const names = (members: EpochRecord['next']) => members?.map(({ name }) => name);
     const change = epoch.next === undefined ? {} : { next: names(epoch.next), isCancelled };

@@ -17,6 +17,7 @@
  * again (docs/replication.md, rule 26).
  */
 
+import assert from 'node:assert';
 import { Feature } from '../../protocol/index.js';
 import { RowRole } from '../../ring/index.js';
 import { type PeerBits, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
@@ -232,6 +233,7 @@ export class CatchUp {
     if (hasRoom === undefined) return false;
     const isHotOnly = !hasRoom;
     const slots = isHotOnly ? hot : this.#firstLegOf(survey, isMove ? due : repairs);
+    assert(isNoSlot(bothBits(slots, this.parts.merges.unmerged(survey, number))), 'rule 37: a merge precedes catch-up');
     const portions = isHotOnly ? [{ slots, sinceMs: 0 }] : this.#portions(number, slots, bits);
     this.#send({ number, layout: survey.layout, slots, portions, isMove, isHotOnly });
     return true;
@@ -281,6 +283,7 @@ export class CatchUp {
 
   #send(planned: Omit<Leg, 'stream'>): void {
     const { number, layout, slots, portions, isMove, isHotOnly } = planned;
+    assert(!this.#legs.has(number), 'rule 8: a replica is sent one leg at a time');
     if (!isHotOnly) this.env.native.beginCatchUp(number, slots);
     const link = this.peers.linkTo(number) as PeerLink;
     const census = isMove && !isHotOnly ? new Census(this.env, link, layout.epoch) : undefined;

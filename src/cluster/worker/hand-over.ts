@@ -14,6 +14,7 @@
  * Slots that were given are offered again until the receiver answers, or a later epoch says who leads them. The slots'
  * flags hold all of this state, so another steward can go on from there.
  */
+import assert from 'node:assert';
 import { Status } from '../../protocol/index.js';
 import { type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
@@ -106,6 +107,7 @@ export class HandOvers {
   }
 
   #open(layout: Layout, goal: number, sealed: SlotBits, isOfferedAgain: boolean): Batch {
+    assert(!this.#batches.has(goal), 'rule 31: a node gets one batch of slots at a time');
     const [sealedAtMs, given] = [this.env.monoMs(), noSlots(this.env.arena.slots)];
     const batch = { goal, layout, sealedAtMs, sealed, given, hasSucceeded: false, isOfferedAgain };
     this.#batches.set(goal, batch);
@@ -157,6 +159,7 @@ export class HandOvers {
       this.#drop(batch);
       return;
     }
+    assert(!batch.isOfferedAgain || isNoSlot(refused), 'rule 32: only a first offer is taken back');
     if (this.env.arena.epoch() === epoch && !isNoSlot(refused)) native.unseal(refused, true);
     this.#handed += countSlots(taken);
     if (!isNoSlot(taken)) batch.hasSucceeded = true;
