@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "homes.h"
 #include "peers.h"
 #include "store.h"
 
@@ -16,53 +17,100 @@ constexpr uint64_t SEGMENT_END = 1ULL << CURSOR_BITS;  // the cursor after the l
 constexpr uint64_t CURSORS_PER_RANK = 256;
 constexpr uint32_t HOMES_PER_LOCK = 8;   // some 70 items: a few microseconds
 
-// Calls visit(index, entry, place) for the entries of up to `homes` homes, from cursor `from` on and by
-// rank, under one lock. Entries of slots that are not in `mask` (bit i: the segment's i-th slot) are skipped by their
-// tags, which saves a cache miss each. If `visit` returns false, the walk stops, to come back to that rank later.
-// Returns the cursor to go on at, SEGMENT_END at the end.
-template <typename Visit>
-uint64_t Store::visitHomes(uint32_t number, uint64_t from, uint32_t homes, uint32_t mask, Visit visit) {
+// The entries of some slots whose ranks lie in a run of homes, by rank.
+//
+// HOT: every walk is made of these. Its time is that of the cache misses, so all records that may belong to the run are
+// prefetched before the first is read, and no others. Each of them is hashed once.
+class HomeRun {
+ public:
+  static constexpr uint64_t RANKS = SEGMENT_END / CURSORS_PER_RANK;
+
   struct Met {
     uint64_t hash;
-    uint32_t rank;
     Bucket* bucket;
-    uint32_t at;
+    uint32_t rank;
+    uint16_t at;
     uint16_t slot;
   };
+
+  // Takes at least one home and at most `homesMax`, from rank `from` on.
+  HomeRun(const View& view, const Index& index, uint64_t from, uint32_t homesMax, uint32_t mask) : rankEnd_(from) {
+    HomeBuckets buckets;
+    for (; homes_ < homesMax && rankEnd_ < RANKS && buckets.hasRoom(); homes_++) {
+      const Home home = index.homeOfRank(rankEnd_);
+      buckets.add(index, home);
+      rankEnd_ = std::max(rankEnd_ + 1, ((uint64_t{home.number} + 1) * RANKS + home.size - 1) / home.size);
+    }
+    gather(view, index, buckets, mask);
+    keepRanks(view, index, from);
+    std::sort(met_, met_ + count_, [](const Met& a, const Met& b) { return a.rank < b.rank; });
+  }
+
+  uint32_t homes() const { return homes_; }
+  // The first rank after the run.
+  uint64_t rankEnd() const { return rankEnd_; }
+  const Met* begin() const { return met_; }
+  const Met* end() const { return met_ + count_; }
+
+ private:
+  void gather(const View& view, const Index& index, const HomeBuckets& buckets, uint32_t mask) {
+    const uint32_t lastSlot = view.geometry.slotsPerSegment - 1;
+    for (const HomeBuckets::Reached& reached : buckets) {
+      for (uint16_t at = 0; at < ENTRIES; at++) {
+        const uint16_t slot = index.slotOfTag(reached.bucket->tag[at]);
+        if ((mask >> (slot & lastSlot) & 1) == 0 || !reached.mayHave(at)) continue;
+        const char* record = view.at(reached.bucket->offset[at]);
+        __builtin_prefetch(record);
+        __builtin_prefetch(record + CACHE_LINE);
+        met_[count_++] = Met{0, reached.bucket, 0, at, slot};
+      }
+    }
+  }
+
+  void keepRanks(const View& view, const Index& index, uint64_t from) {
+    const uint32_t gathered = count_;
+    count_ = 0;
+    for (uint32_t i = 0; i < gathered; i++) {
+      Met one = met_[i];
+      const uint32_t offset = one.bucket->offset[one.at];
+      one.hash = hashOfRecord(view, offset);
+      one.rank = index.rankOf(one.hash);
+      if (one.rank < from || one.rank >= rankEnd_) continue;
+      // Most visits read the value, or the version, whose stamp is at the end of the region.
+      __builtin_prefetch(view.at(offset) + 2 * CACHE_LINE);
+      __builtin_prefetch(view.region(view.regionOf(offset) + 1) - 1);
+      met_[count_++] = one;
+    }
+  }
+
+  Met met_[HomeBuckets::BUCKETS_MAX * ENTRIES];
+  uint32_t count_ = 0;
+  uint32_t homes_ = 0;
+  uint64_t rankEnd_;
+};
+
+// Calls visit(index, entry, place) for the entries of up to `homes` homes, from cursor `from` on and by
+// rank, under one lock. Entries of slots that are not in `mask` (bit i: the segment's i-th slot) are skipped by their
+// tags, which saves a cache miss each. `visit` may remove its entry, and must move no other. If it returns false, the
+// walk stops, to come back to that rank later. Returns the cursor to go on at, SEGMENT_END at the end.
+template <typename Visit>
+uint64_t Store::visitHomes(uint32_t number, uint64_t from, uint32_t homes, uint32_t mask, Visit visit) {
   const Guard guard(locker_, &view_.segments[number]);
   if (!guard.holds()) return from;
   Index index(view_, number, place_);
-  const uint32_t lastSlot = view_.geometry.slotsPerSegment - 1;
-  constexpr uint64_t RANKS = SEGMENT_END / CURSORS_PER_RANK;
+  if (index.segment().entries == 0) return SEGMENT_END;
   const uint64_t order = index.segment().order % CURSORS_PER_RANK;
   uint64_t at = from % CURSORS_PER_RANK == order ? from / CURSORS_PER_RANK : 0;
-  for (uint32_t i = 0; i < homes && at < RANKS; i++) {
-    const Home home = index.homeOfRank(at);
-    Bucket* buckets[STRIDE_COUNT + 1];
-    const uint32_t bucketCount = index.bucketsOf(home, buckets);
-    for (uint32_t b = 0; b < bucketCount; b++) index.prefetchRecords(buckets[b]);
-    Met met[ENTRIES * (STRIDE_COUNT + 1)];
-    Met* end = met;
-    for (uint32_t b = 0; b < bucketCount; b++) {
-      for (uint32_t e = 0; e < ENTRIES; e++) {
-        if (buckets[b]->offset[e] == 0) continue;
-        if ((mask >> (index.slotOfTag(buckets[b]->tag[e]) & lastSlot) & 1) == 0) continue;
-        const KeyPlace place = Record(view_, buckets[b]->offset[e]).place();
-        const uint32_t rank = index.rankOf(place.hash);
-        const Home its = index.homeOfRank(rank);
-        if (its.number == home.number && its.size == home.size && rank >= at)
-          *end++ = Met{place.hash, rank, buckets[b], e, place.slot};
-      }
+  for (uint32_t left = homes; left > 0 && at < HomeRun::RANKS;) {
+    const HomeRun run(view_, index, at, std::min(left, HOMES_PER_LOCK), mask);
+    for (const HomeRun::Met& one : run) {
+      if (!visit(index, Entry{one.bucket, one.at}, KeyPlace{one.hash, one.slot}))
+        return one.rank * CURSORS_PER_RANK + order;
     }
-    std::sort(met, end, [](const Met& a, const Met& b) { return a.rank < b.rank; });
-    for (const Met* one = met; one != end; one++) {
-      if (!visit(index, Entry{one->bucket, one->at}, KeyPlace{one->hash, one->slot}))
-        return one->rank * CURSORS_PER_RANK + order;
-    }
-    const uint64_t next = ((static_cast<uint64_t>(home.number) + 1) * RANKS + home.size - 1) / home.size;
-    at = next > at ? next : at + 1;
+    left -= run.homes();
+    at = run.rankEnd();
   }
-  return at < RANKS ? at * CURSORS_PER_RANK + order : SEGMENT_END;
+  return at < HomeRun::RANKS ? at * CURSORS_PER_RANK + order : SEGMENT_END;
 }
 
 }  // namespace henge

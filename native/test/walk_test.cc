@@ -1,8 +1,10 @@
 // Clients' walks through all items: scans and clears, step by step.
 #include <map>
 #include <string>
+#include <vector>
 
 #include "../replication/installer.h"
+#include "../store/visit.h"
 #include "support/check.h"
 #include "support/world.h"
 
@@ -67,6 +69,55 @@ TEST("a scan returns every key while the index grows") {
   CHECK(scanned.steps > 2 && scanned.steps < STEPS_MAX);
   CHECK(scanned.keys.size() == 3000);
   CHECK(scanned.keys.count("user:0") == 1 && scanned.keys.count("user:2999") == 1);
+}
+
+// The offsets that a walk of the slots in `mask` meets. Every seventh visit stops it.
+std::vector<uint32_t> offsetsWalked(Store& store, uint32_t segment, uint32_t mask, uint32_t homes) {
+  std::vector<uint32_t> offsets;
+  uint32_t visits = 0;
+  uint32_t lastRank = 0;
+  const auto note = [&](Index& index, const Entry& entry, const KeyPlace& place) {
+    const KeyPlace stored = Record(store.view(), entry.offset()).place();
+    const uint32_t rank = index.rankOf(place.hash);
+    CHECK(place.hash == stored.hash && place.slot == stored.slot && rank >= lastRank);
+    if (++visits % 7 == 0 && rank != lastRank) return false;
+    lastRank = rank;
+    offsets.push_back(entry.offset());
+    return true;
+  };
+  for (uint64_t at = 0; at < SEGMENT_END;) at = store.visitHomes(segment, at, homes, mask, note);
+  std::sort(offsets.begin(), offsets.end());
+  return offsets;
+}
+
+TEST("a walk meets each entry of its slots once and by rank, at every stage of the index's growth") {
+  World world(32 << 20);
+  Store& store = world.worker->store();
+  View& view = store.view();
+  const uint32_t segment = view.segmentOf(slotOf("{0}"));
+  const uint32_t lastSlot = view.geometry.slotsPerSegment - 1;
+  std::vector<std::string> tags;
+  for (int i = 0; tags.size() < 8; i++) {
+    const std::string tag = "{" + std::to_string(i) + "}";
+    if (view.segmentOf(slotOf(tag)) == segment) tags.push_back(tag);
+  }
+  check::Random random;
+  uint32_t walksInGrowth = 0;
+  for (uint32_t i = 0; i < 6'000; i++) {
+    world.set(tags[i % tags.size()] + std::to_string(i) + std::string(i % 50 == 0 ? 300 : 0, 'k'), "v");
+    const bool isGrowing = view.segments[segment].bucketsOld != 0;
+    if (random.below(isGrowing ? 4 : 100) != 0) continue;
+    if (isGrowing) walksInGrowth++;
+    const uint32_t mask = random.below(1 << 16);
+    std::vector<uint32_t> wanted;
+    Index(view, segment, store.place()).eachEntry([&](const Bucket* bucket, uint32_t, uint32_t at) {
+      const uint16_t slot = Record(view, bucket->offset[at]).place().slot;
+      if ((mask >> (slot & lastSlot) & 1) != 0) wanted.push_back(bucket->offset[at]);
+    });
+    std::sort(wanted.begin(), wanted.end());
+    CHECK(offsetsWalked(store, segment, mask, 1 + random.below(20)) == wanted);
+  }
+  CHECK(walksInGrowth > 10);
 }
 
 TEST("a scan returns all keys of a bucket that do not fit into one answer") {
