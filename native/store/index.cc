@@ -2,6 +2,7 @@
 
 #include <tuple>
 
+#include "homes.h"
 #include "retention.h"
 
 #include <cassert>
@@ -211,7 +212,7 @@ bool Index::insertEntry(uint64_t hash, uint16_t tag, uint32_t offset) {
   for (uint32_t i = 0; i <= STRIDES_ALLOWED; i++) {
     Bucket* full = bucket(i == 0 ? home.number : displaced(home, strideIndex(tag, i - 1)));
     for (uint32_t at = 0; at < ENTRIES; at++) {
-      const uint64_t its = Record(view_, full->offset[at]).place().hash;
+      const uint64_t its = hashOfRecord(view_, full->offset[at]);
       if (!putNear(homeOf(its), full->tag[at], full->offset[at])) continue;
       clear(full, at);
       return putNear(home, tag, offset);
@@ -341,24 +342,29 @@ void Index::beginGrowth() {
 // room, and is out of reach until the index is rebuilt.
 bool Index::moveHome(uint32_t home) {
   const uint32_t oldSize = segment_.bucketsOld;
-  Bucket* places[STRIDE_COUNT + 1];
-  const uint32_t count = bucketsOf(Home{home, oldSize}, places);
-  for (uint32_t i = 0; i < count; i++) prefetchRecords(places[i]);
-  places[0]->strides = 0;
+  HomeBuckets buckets;
+  buckets.add(*this, Home{home, oldSize});
+  for (const HomeBuckets::Reached& reached : buckets) {
+    for (uint32_t at = 0; at < ENTRIES; at++) {
+      if (reached.mayHave(at)) __builtin_prefetch(view_.at(reached.bucket->offset[at]));
+    }
+  }
+  bucket(home)->strides = 0;
   // From here on homeOf() uses the new size for these entries. If the process dies before all are moved, a scrub
   // repairs the index.
   publish(&segment_.frontier, home);
-  for (uint32_t i = 0; i < count; i++) {
+  for (const HomeBuckets::Reached& reached : buckets) {
+    Bucket* here = reached.bucket;
     for (uint32_t at = 0; at < ENTRIES; at++) {
-      const uint32_t offset = places[i]->offset[at];
-      if (offset == 0) continue;
-      const uint64_t hash = Record(view_, offset).place().hash;
+      if (!reached.mayHave(at)) continue;
+      const uint32_t offset = here->offset[at];
+      const uint64_t hash = hashOfRecord(view_, offset);
       if (static_cast<uint32_t>(uint64_t{rankOf(hash)} * oldSize >> 32) != home) continue;
-      const uint16_t tag = places[i]->tag[at];
-      if (bucket(homeOf(hash).number) == places[i]) continue;
+      const uint16_t tag = here->tag[at];
+      if (bucket(homeOf(hash).number) == here) continue;
       if (insertEntry(hash, tag, offset)) {
-        clear(places[i], at);
-      } else if (!reaches(hash, tag, places[i])) {
+        clear(here, at);
+      } else if (!reaches(hash, tag, here)) {
         return false;
       }
     }
@@ -423,7 +429,7 @@ bool Index::placeEntries(bool mayGiveUp) {
   bool isDone = true;
   eachEntry([&](Bucket* here, uint32_t number, uint32_t at) {
     const uint32_t offset = here->offset[at];
-    const uint64_t hash = Record(view_, offset).place().hash;
+    const uint64_t hash = hashOfRecord(view_, offset);
     if (homeOf(hash).number == number || reaches(hash, here->tag[at], here)) return;
     if (insertEntry(hash, here->tag[at], offset)) return clear(here, at);
     if (mayGiveUp) giveUp(Entry{here, at});
