@@ -2,6 +2,20 @@
 
 namespace henge {
 
+namespace {
+
+// Linux maps so much around a page of shared memory that is read for the first time, but only one page for a write.
+constexpr uint32_t FAULT_AROUND_BYTES = 64 * 1024;
+
+// Each worker has page tables of its own. Reading a region before filling it saves 15 of 16 page faults.
+void mapRegion(const View& view, uint32_t region) {
+  const volatile char* bytes = view.region(region);
+  for (uint32_t at = 0; at < view.geometry.regionBytes; at += FAULT_AROUND_BYTES) static_cast<void>(bytes[at]);
+  static_cast<void>(bytes[view.geometry.regionBytes - 1]);
+}
+
+}  // namespace
+
 void Pool::format() {
   for (uint32_t i = 0; i < view_.regionCount; i++) set(i, RegionKind::FREE, 0, NO_OWNER, 0);
   view_.header->regionsFree.store(view_.regionCount);
@@ -22,6 +36,7 @@ uint32_t Pool::claim(uint32_t log, uint32_t place, uint32_t reserve) {
     header->freeHint.store(region + 1, std::memory_order_relaxed);
     header->regionsFree.fetch_sub(1, std::memory_order_relaxed);
     reopen(region, log, place);
+    mapRegion(view_, region);
     return region;
   }
   header->regionsFree.store(0, std::memory_order_relaxed);
