@@ -10,8 +10,11 @@ namespace {
 constexpr uint64_t ITEMS_FROM = SEGMENT_END;
 constexpr uint32_t LOCKS_PER_COLLECT = 32;
 constexpr uint32_t GHOSTS_PER_LOCK = 256;
+// Room for records is reserved once, up to this much: a caller may ask for any amount.
+constexpr size_t RESERVED_BYTES_MAX = 64 * 1024;
 
-void addRecord(Collected* out, const Item& item) {
+void addRecord(const Extract& wanted, Collected* out, const Item& item) {
+  if (out->bytes.empty()) out->bytes.reserve(std::min(wanted.bytesMax, RESERVED_BYTES_MAX));
   const size_t before = out->bytes.size();
   out->bytes.resize(before + itemRecordBytes(item));
   encodeItemRecord(out->bytes.data() + before, item);
@@ -56,7 +59,7 @@ uint64_t Collector::collectGone(const Extract& wanted, uint64_t from, Collected*
       item.kind = protocol::ItemKind::FLOOR;
       item.slot = static_cast<uint16_t>(slot);
       item.version = view_.slots[slot].floor();
-      addRecord(out, item);
+      addRecord(wanted, out, item);
     }
   }
   uint64_t at = from;
@@ -70,7 +73,7 @@ uint64_t Collector::collectGone(const Extract& wanted, uint64_t from, Collected*
       item.hash = ghost.hash;
       item.slot = ghost.slot;
       item.version = ghost.version();
-      addRecord(out, item);
+      addRecord(wanted, out, item);
     }
   }
   return at;
@@ -85,7 +88,7 @@ uint64_t Collector::collectItems(const Extract& wanted, uint64_t from, Collected
   uint64_t last = SEGMENT_END;
   const auto add = [&](Index& index, const Entry& entry, const KeyPlace& place) {
     const Record record(view_, entry.offset());
-    if (record.version().time >> 16 < wanted.sinceMs) return true;
+    if (wanted.sinceMs != 0 && record.version().time >> 16 < wanted.sinceMs) return true;
     if (store_.isCleared(record)) return true;
     if (wanted.isHotOnly && Learner::isNew(record.head()->heat)) return true;
     Item item;
@@ -100,7 +103,7 @@ uint64_t Collector::collectItems(const Extract& wanted, uint64_t from, Collected
     const bool fits = out->bytes.empty() || out->bytes.size() + itemRecordBytes(item) <= wanted.bytesMax;
     if (!fits && !isSame) return false;
     last = rank;
-    addRecord(out, item);
+    addRecord(wanted, out, item);
     return true;
   };
   uint64_t at = from;

@@ -32,13 +32,9 @@ Applied Intake::accept(Item item, const Arrival& arrival) {
   if (arrival.sender != 0 && item.expiresAt != 0)
     item.expiresAt = copies_.peers.inOwnTime(item.expiresAt, arrival.sender);
   item.isYoung = item.isYoung || !arrival.isMerge;
-  KeyPlace place{item.hash, view_.localSlot(item.slot)};
-  if (!item.key.empty()) {
-    Operation operation;
-    operation.key = item.key;
-    store_.prepare(&operation, 1);
-    place = KeyPlace{operation.hash, operation.slot};
-  }
+  // The callers that take many items have prefetched for them.
+  const KeyPlace place = item.key.empty() ? KeyPlace{item.hash, view_.localSlot(item.slot)}
+                                          : KeyPlace{view_.hash(item.key), view_.localSlot(slotOf(item.key))};
   Applied applied;
   if (item.kind == protocol::ItemKind::FLOOR) applied = acceptFloor(item, arrival);
   else if (item.kind == protocol::ItemKind::GHOST) applied = acceptGhost(item, place, arrival);

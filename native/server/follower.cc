@@ -16,6 +16,17 @@ bool tookEffect(Applied applied) {
   return applied == Applied::APPLIED || applied == Applied::SUPERSEDED || applied == Applied::REFUSED_GHOST;
 }
 
+// Records of ITEMS whose buckets are prefetched together.
+constexpr uint32_t PREFETCHED_RECORDS = 16;
+
+// Prefetches the home buckets of the next records. The sender's slots and hashes will do: wrong ones only cost time.
+void prefetchHomes(Store& store, std::string_view records) {
+  Item item;
+  for (uint32_t i = 0; i < PREFETCHED_RECORDS && decodeItemRecord(&records, &item); i++) {
+    if (const Bucket* home = store.indexOf(item.slot).homeBucket(item.hash)) __builtin_prefetch(home);
+  }
+}
+
 }  // namespace
 
 // A frame may be on its way for so long that the mark which covers its item is forgotten.
@@ -55,7 +66,9 @@ Follower::Ran Follower::items(const Request& request, std::string_view records, 
   }
   auto [doneBytes, floorCursor, worst] = std::exchange(peer.itemsProgress, {});
   Item item;
+  uint32_t count = 0;
   for (std::string_view left = records.substr(doneBytes); !left.empty(); doneBytes = records.size() - left.size()) {
+    if (count++ % PREFETCHED_RECORDS == 0) prefetchHomes(worker_.store(), left);
     if (!decodeItemRecord(&left, &item)) return Ran::BROKEN;
     if (mayBeCleared(item, peer)) return Ran::OUTDATED;
     const std::optional<Applied> merged =

@@ -19,6 +19,8 @@ using State = Connection::State;
 constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
 // Memory of all connections up to which small long tasks run side by side.
 constexpr size_t SIDE_BY_SIDE_BYTES_MAX = 32 * 1024 * 1024;
+// Room that is reserved for another node's incomplete frame, so that a batch of items is not moved as its parts arrive.
+constexpr size_t PEER_RESERVED_BYTES_MAX = 256 * 1024;
 
 // Another node may have a higher --max-value. Its frames must not break the link; the store drops what is too large.
 size_t peerFrameBytesMax() {
@@ -261,6 +263,9 @@ void Session::keep(std::string_view rest) {
     chunk_.connection->heldBytes = 0;
     return;
   }
+  const bool beginsFrame = backlog.isEmpty() && !rest.empty() && chunk_.mayGoOn();
+  if (beginsFrame && chunk_.connection->gate.isPeer)
+    backlog.bytes()->reserve(std::min(rest.size() + missingBytes(rest), PEER_RESERVED_BYTES_MAX));
   backlog.append(rest);
   if (!chunk_.mayGoOn() && chunk_.connection->heldBytes == 0) {
     chunk_.connection->heldBytes = backlog.size();
