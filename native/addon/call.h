@@ -78,7 +78,7 @@ class Call {
   bool has(size_t index) const;
 
  private:
-  static constexpr size_t ARGUMENTS_MAX = 6;
+  static constexpr size_t ARGUMENTS_MAX = 7;
 
   napi_env env_;
   napi_value self_ = nullptr;

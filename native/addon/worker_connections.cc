@@ -247,7 +247,9 @@ napi_value request(const Call& call, WorkerBox& box) {
   std::string_view frame;
   if (!readConnection(call, &connection) || !call.at(1, "frame").bytes(&frame)) return nullptr;
   Session& session = box.engine().session();
-  const size_t most = session.requestBytesMax();
+  // A batch of items may be longer than this node's largest value.
+  constexpr size_t BATCH_BYTES_MAX = 256 * 1024;
+  const size_t most = std::max(session.requestBytesMax(), BATCH_BYTES_MAX);
   if (frame.size() < protocol::REQUEST_HEADER_BYTES || frame.size() > most) {
     const std::string message =
         "A frame has " + std::to_string(protocol::REQUEST_HEADER_BYTES) + " to " + std::to_string(most) + " bytes";

@@ -109,7 +109,7 @@ void Session::endBatch(const redis::Origin& origin, std::string* outcomes) {
 }
 
 uint32_t Session::request(int32_t connection, std::string frame) {
-  assert(frame.size() >= protocol::REQUEST_HEADER_BYTES && frame.size() <= requestBytesMax());
+  assert(frame.size() >= protocol::REQUEST_HEADER_BYTES && frame.size() <= peerFrameBytesMax());
   const uint32_t id = leader().beginOwn(connection, frame.size(), handOverEpochOf(frame));
   if (id == 0) return 0;
   store(frame.data() + ID_AT, id);

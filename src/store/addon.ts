@@ -284,7 +284,8 @@ export interface NativeWorker extends NativeForwarding {
   /**
    * Collects items of a segment's slots (bit i of `mask`: its i-th slot) that were written at `sinceMs` or later,
    * tombstones included. Starts at `cursor` (0 to begin), and stops at `bytesMax` or after a few hundred buckets of the
-   * index. `isHotOnly`: only items with hits.
+   * index. `isHotOnly`: only items with hits. If the records fit `into`, their bytes are its beginning, and no memory
+   * is allocated for them.
    */
   collect(
     segment: number,
@@ -293,6 +294,7 @@ export interface NativeWorker extends NativeForwarding {
     sinceMs: number,
     bytesMax: number,
     isHotOnly: boolean,
+    into?: Buffer,
   ): Collected;
   /** The number of items and tombstones that a segment has of the slots in `mask`. */
   recordsIn(segment: number, mask: number): number;

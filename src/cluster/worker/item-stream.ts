@@ -1,24 +1,31 @@
 /**
  * Sends this node's items of some slots to another node, which must catch up, or has asked for them (PULL).
  *
- * A walk, segment by segment, collects what was written at or after a given moment and packs it into batches of 32 to
- * 64 KiB, whatever the size of the segments. Some batches are under way at a time, so the link is busy and neither side
- * holds more than two megabytes for it. Items are applied by version, so sending one twice does no harm.
+ * A walk, segment by segment, collects what was written at or after a given moment and packs it into batches, whatever
+ * the size of the segments. Some batches are under way at a time, so the link is busy and neither side holds much more
+ * than two megabytes for it. Items are applied by version, so sending one twice does no harm.
  *
  * The walk takes the lock that this worker's requests take. So it goes on for a millisecond, and then gives the
  * requests their turn. A stream with a pace (pace.ts) rests between smaller batches while clients are served.
  */
-import { Status } from '../../protocol/index.js';
+import { Feature, Status } from '../../protocol/index.js';
 import type { SlotBits } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
+import { ItemBatch } from './item-batch.js';
 import { type Lane, WINDOW_BATCHES } from './pace.js';
 import { type Answer, epochFrame, readLoad } from './peer-frames.js';
 import { LINK_LOST, type PeerLink } from './peers.js';
 import { eitherBits, firstSlotOf, noSlots, segmentMask } from './slot-bits.js';
 
-const BATCH_BYTES = 64 * 1024;
-/** A request may have to wait for one batch on each side. So batches are smaller while clients are served. */
-const POLITE_BATCH_BYTES = 32 * 1024;
+/** What one step of the walk collects. A request may have to wait for one step, and at the receiver for one batch. */
+const STEP_BYTES = 64 * 1024;
+const POLITE_STEP_BYTES = 32 * 1024;
+/** Large items cost little for their bytes, so a batch of a move may have so many steps of them. */
+const BATCH_STEPS_MAX = 3;
+/** Items are large if a step has fewer of them than of this size. */
+const LARGE_ITEM_BYTES = 256;
+/** An eighth of what fills a link. At a round trip of 20 ms this allows 100 MB/s. */
+const UNDER_WAY_BYTES_MAX = 2 * 1024 * 1024;
 const NO_RECORDS = Buffer.alloc(0);
 /** How long the walk goes on without a pause, and so how long a request may have to wait for it. */
 const GO_MS_MAX = 1;
@@ -68,9 +75,9 @@ export class ItemStream {
   #at = START;
   /** Where the collected items begin. */
   #collectedFrom = START;
-  #collected: Buffer[] = [];
-  #collectedBytes = 0;
+  readonly #batch: ItemBatch;
   #underWay = 0;
+  #underWayBytes = 0;
   /** The latest place that the walk went back to, how often it did, and when it may go on. */
   #busy = { from: START, answers: 0, untilMs: 0 };
   #isEnded = false;
@@ -84,7 +91,9 @@ export class ItemStream {
   constructor(
     private readonly env: WorkerEnv,
     private readonly options: StreamOptions,
-  ) {}
+  ) {
+    this.#batch = new ItemBatch(options.epoch);
+  }
 
   /** Items and tombstones sent. Unlike `items`, this counts none twice if the walk went back. */
   get records(): number {
@@ -105,9 +114,9 @@ export class ItemStream {
     if (this.#underWay === 0 && !this.#isWalked() && this.options.lane?.isProbeDue === true) this.#probe();
     // A batch that is not full waits for more items, as long as the walk goes on and other batches are under way.
     const isLast = this.#isWalked() || this.#underWay === 0;
-    if (isLast && this.#collectedBytes > 0 && this.#mayBegin()) this.#sendCollected();
+    if (isLast && this.#batch.bytes > 0 && this.#mayBegin()) this.#sendCollected();
     if (!this.#isWalked() && this.#mayBegin()) this.#pumpIn(0);
-    if (this.#isWalked() && this.#collectedBytes + this.#underWay === 0) this.#end('done');
+    if (this.#isWalked() && this.#batch.bytes + this.#underWay === 0) this.#end('done');
   }
 
   /**
@@ -126,7 +135,7 @@ export class ItemStream {
   /** Whether another batch may be sent now. */
   #mayBegin(): boolean {
     const window = this.options.lane?.window ?? WINDOW_BATCHES;
-    return this.#underWay < window && !this.#mustWait(this.env.monoMs());
+    return this.#underWay < window && this.#underWayBytes < UNDER_WAY_BYTES_MAX && !this.#mustWait(this.env.monoMs());
   }
 
   /** Whether the pace holds the stream back. A timer then resumes it; after an operator's pause, the next tick does. */
@@ -159,7 +168,7 @@ export class ItemStream {
 
   /** Collects one piece of the present segment. */
   #step(): void {
-    const { portions, isHotOnly } = this.options;
+    const { portions, isHotOnly = false } = this.options;
     const from = this.#at;
     const portion = portions[from.portion];
     const mask = portion === undefined ? 0 : segmentMask(portion.slots, from.segment, this.env.arena.slotsPerSegment);
@@ -167,20 +176,30 @@ export class ItemStream {
       this.#nextPortion();
       return;
     }
-    const batchBytes = this.options.lane?.isPolite === true ? POLITE_BATCH_BYTES : BATCH_BYTES;
-    const room = Math.max(batchBytes / 2, batchBytes - this.#collectedBytes);
-    const { sinceMs } = portion;
-    const collected = this.env.native.collect(from.segment, mask, from.cursor, sinceMs, room, isHotOnly === true);
+    const batch = this.#batch;
+    const stepBytes = this.options.lane?.isPolite === true ? POLITE_STEP_BYTES : STEP_BYTES;
+    const batchBytes = stepBytes * this.#batchSteps();
+    const room = Math.max(stepBytes / 2, Math.min(stepBytes, batchBytes - batch.bytes));
+    const { segment, cursor } = from;
+    const collected = this.env.native.collect(segment, mask, cursor, portion.sinceMs, room, isHotOnly, batch.free);
     this.#at = { ...from, cursor: collected.next, records: from.records + collected.records };
     if (collected.next === 0) this.#nextPortion();
     this.items += collected.items;
     if (collected.bytes.length === 0) return;
     // An item that is larger than the room left travels alone, because a frame has a limit too.
-    if (collected.bytes.length > room && this.#collectedBytes > 0) this.#sendCollected();
-    if (this.#collectedBytes === 0) this.#collectedFrom = from;
-    this.#collected.push(collected.bytes);
-    this.#collectedBytes += collected.bytes.length;
-    if (this.#collectedBytes >= batchBytes / 2) this.#sendCollected();
+    if (collected.bytes.length > room && batch.bytes > 0) this.#sendCollected();
+    if (batch.bytes === 0) this.#collectedFrom = from;
+    batch.add(collected.bytes, collected.items);
+    if (batch.bytes >= batchBytes - stepBytes / 2 || batch.items >= stepBytes / LARGE_ITEM_BYTES) this.#sendCollected();
+  }
+
+  /**
+   * Batches stay short where the link's writes would wait behind them: without a pace, or on a network so slow that an
+   * operator has set a limit. And a node without CENSUS may refuse a frame that is longer than its largest value.
+   */
+  #batchSteps(): number {
+    const { lane, link } = this.options;
+    return lane?.isLimited === false && link.has(Feature.CENSUS) ? BATCH_STEPS_MAX : 1;
   }
 
   #nextPortion(): void {
@@ -199,17 +218,17 @@ export class ItemStream {
   }
 
   #sendCollected(): void {
-    const records = Buffer.concat(this.#collected);
-    this.#collected = [];
-    this.#collectedBytes = 0;
-    this.bytes += records.length;
+    const { bytes } = this.#batch;
+    this.bytes += bytes;
     const from = this.#collectedFrom;
-    const { link, epoch, lane } = this.options;
+    const { link, lane } = this.options;
     const sentAtMs = this.env.monoMs();
     this.#underWay++;
-    lane?.sent(records.length, sentAtMs);
-    link.send(epochFrame('ITEMS', epoch, records), (answer) => {
-      lane?.answered(records.length, sentAtMs, this.env.monoMs());
+    this.#underWayBytes += bytes;
+    lane?.sent(bytes, sentAtMs);
+    link.send(this.#batch.take(), (answer) => {
+      this.#underWayBytes -= bytes;
+      lane?.answered(bytes, sentAtMs, this.env.monoMs());
       this.#onAnswer(from, answer);
     });
   }
@@ -244,12 +263,11 @@ export class ItemStream {
    */
   #goBack(from: Position): void {
     // The walk has gone back further already.
-    if (!isBefore(from, this.#collectedBytes > 0 ? this.#collectedFrom : this.#at)) return;
+    if (!isBefore(from, this.#batch.bytes > 0 ? this.#collectedFrom : this.#at)) return;
     const answers = isBefore(this.#busy.from, from) ? 1 : this.#busy.answers + 1;
     this.#busy = { from, answers, untilMs: this.env.monoMs() + BUSY_REST_MS };
     this.#at = from;
-    this.#collected = [];
-    this.#collectedBytes = 0;
+    this.#batch.clear();
   }
 
   #end(end: StreamEnd): void {

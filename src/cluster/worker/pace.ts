@@ -23,7 +23,7 @@ import { Headroom, type Load } from './headroom.js';
 /** Batches under way without a network's delay: at full speed, and while clients are served. */
 export const WINDOW_BATCHES = 8;
 const POLITE_WINDOW_BATCHES = 2;
-/** 2 MiB, an eighth of what fills a link. At a round trip of 20 ms this allows 100 MB/s. */
+/** Enough for the bytes that a stream may have under way (item-stream.ts). */
 const WINDOW_BATCHES_MAX = 32;
 /** No batch is applied faster than this. */
 const BATCH_MS_MIN = 0.25;
@@ -69,6 +69,11 @@ export class Pace {
     return this.#rebalance?.isPaused === true;
   }
 
+  /** The operator's limit; 0: none. */
+  get bytesPerSecond(): number {
+    return this.#rebalance?.bytesPerSecond ?? this.env.rebalanceBytesPerSecond;
+  }
+
   laneOf(link: object): Lane {
     const lane = this.#lanes.get(link) ?? new Lane(this);
     this.#lanes.set(link, lane);
@@ -94,7 +99,7 @@ export class Pace {
   }
 
   sent(bytes: number, nowMs: number): void {
-    const bytesPerSecond = this.#rebalance?.bytesPerSecond ?? this.env.rebalanceBytesPerSecond;
+    const { bytesPerSecond } = this;
     if (bytesPerSecond === 0) return;
     this.#openAtMs = Math.max(this.#openAtMs, nowMs - CREDIT_MS) + (bytes / bytesPerSecond) * 1_000;
   }
@@ -118,6 +123,10 @@ export class Lane {
   /** Clients are served on one side or both. */
   get isPolite(): boolean {
     return this.pace.headroom.isServing || this.#receiver.isServing;
+  }
+
+  get isLimited(): boolean {
+    return this.pace.bytesPerSecond !== 0;
   }
 
   get isProbeDue(): boolean {

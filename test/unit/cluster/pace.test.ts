@@ -10,6 +10,7 @@ import { readRequest, Status } from '../../../src/protocol/index.js';
 
 /** Both the walk and the receiver get through 100 MB a second. */
 const BYTES_PER_MS = 100_000;
+const ITEM_BYTES = 128;
 const TICK_MS = 100;
 const NOTHING = Buffer.alloc(0);
 
@@ -66,7 +67,7 @@ class World {
     const collect = (_segment: number, _mask: number, _cursor: number, _sinceMs: number, room: number) => {
       // The world has one clock, so only a single sender's walk can take time.
       if (senders === 1) this.nowMs += room / BYTES_PER_MS;
-      return { bytes: Buffer.allocUnsafe(room), items: 1, next: 1 };
+      return { bytes: Buffer.allocUnsafe(room), items: room / ITEM_BYTES, next: 1 };
     };
     const env = {
       rebalanceBytesPerSecond: 0,
@@ -76,7 +77,7 @@ class World {
       later: (ms: number, run: () => void) => this.#at(this.nowMs + ms, run),
     } as unknown as WorkerEnv;
     const pace = new Pace(env);
-    const link = { send: this.#receive } as unknown as PeerLink;
+    const link = { send: this.#receive, has: () => true } as unknown as PeerLink;
     const portions = [{ slots: Buffer.alloc(2, 0xff), sinceMs: 0 }];
     const onEnd = (end: string) => expect.unreachable(`the stream ended: ${end}`);
     const stream = new ItemStream(env, { link, epoch: 1, portions, lane: pace.laneOf(link), onEnd });

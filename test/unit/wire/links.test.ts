@@ -241,6 +241,19 @@ describe('slots', () => {
     expect(copy.arena.stats().items).toBe(1);
   });
 
+  it("write their records into the caller's buffer if they fit", () => {
+    const { leader } = joined();
+    leader.receive(leader.greeted(Role.CLIENT), set(2));
+    const collect = (segment: number, into?: Buffer) => leader.worker.collect(segment, 0xffff, 0, 0, 1024, false, into);
+    const segments = Array.from({ length: SLOTS / leader.arena.slotsPerSegment }, (_, segment) => segment);
+    const segment = segments.find((one) => collect(one).items > 0) as number;
+    const { bytes } = collect(segment);
+    const [exact, short] = [Buffer.alloc(bytes.length), Buffer.alloc(bytes.length - 1)];
+    expect([collect(segment, exact).bytes, collect(segment, short).bytes]).toEqual([bytes, bytes]);
+    expect([exact, short]).toEqual([bytes, Buffer.alloc(short.length)]);
+    expect(() => collect(segment, 'buffer' as unknown as Buffer)).toThrow(/into must be/);
+  });
+
   it('refuse arguments of the wrong type, and survive numbers and sets that do not fit this memory', () => {
     const { worker } = joined().leader;
     expect(() => worker.declareSynced(COPY, 'all' as unknown as Buffer)).toThrow(/argument 2 must be a Uint8Array/);
