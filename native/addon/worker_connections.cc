@@ -3,6 +3,7 @@
 //
 // A connection may end before JavaScript hears of it. So calls for a connection that has ended are ignored.
 #include <fcntl.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -279,6 +280,12 @@ napi_value busyMs(const Call& call, WorkerBox& box) {
   return makeValue(call.env(), box.loop() == nullptr ? 0.0 : static_cast<double>(box.loop()->busyNs()) / 1e6);
 }
 
+napi_value threadMs(const Call& call, WorkerBox& box) {
+  timespec used = {};
+  if (box.loop() != nullptr) clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+  return makeValue(call.env(), static_cast<double>(used.tv_sec) * 1e3 + static_cast<double>(used.tv_nsec) / 1e6);
+}
+
 napi_value takeTraffic(const Call& call, WorkerBox& box) {
   constexpr size_t CLIENTS_MAX = 64;
   // Making the result takes longer than the I/O thread should wait.
@@ -328,6 +335,7 @@ std::vector<Method> connectionMethods() {
       {"takeNews", locked<takeNews>},
       {"connections", locked<engine<&Engine::counts>>},
       {"busyMs", locked<busyMs>},
+      {"threadMs", unlocked<threadMs>},
       {"takeTraffic", unlocked<takeTraffic>},
   };
 }

@@ -243,6 +243,8 @@ export interface NativeWorker extends NativeForwarding {
   connections(): ConnectionCounts;
   /** For how long the I/O thread has worked or waited for the lock. 0 without a thread, as in the simulator. */
   busyMs(): number;
+  /** The processor time of the calling thread. 0 without an I/O thread, so that the simulator's runs are repeatable. */
+  threadMs(): number;
   takeTraffic(): WorkerTraffic;
 
   // The methods below take segment locks one after the other, which takes microseconds to some milliseconds.

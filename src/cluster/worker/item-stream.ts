@@ -161,9 +161,9 @@ export class ItemStream {
   }
 
   #timedStep(): void {
-    const beganAtMs = this.env.monoMs();
-    this.#step();
-    this.options.lane?.walked(beganAtMs, this.env.monoMs());
+    const { lane } = this.options;
+    if (lane === undefined) this.#step();
+    else lane.walk(() => this.#step(), this.env.monoMs());
   }
 
   /** Collects one piece of the present segment. */

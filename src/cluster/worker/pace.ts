@@ -5,9 +5,11 @@
  * clients, which come first. For the requests, sender and receiver each give moving data a share of their time
  * (headroom.ts). Work of 1 ms at a share of a quarter keeps the next work 4 ms away. Both costs are measured:
  *
- *   sender     the time that the walk takes. All streams of a node share one budget.
- *   receiver   a batch's round trip, less the network's delay. This includes the time in the receiver's queue, which
- *              requests spend there too. So senders back off when requests are delayed, whatever the cause.
+ *   sender     the processor time that the walk takes. All streams of a node share one budget.
+ *   receiver   the shortest round trip of the latest batches, less that of the probes. A lasting queue at the receiver
+ *              is in every round trip, and requests wait in it too, so senders back off whatever its cause. A wait for
+ *              a processor or a garbage collection is only in some, and is no work. (CoDel tells queues apart in the
+ *              same way: Nichols and Jacobson, 2012.)
  *
  * A *probe* is a batch without items, sent while no other batch is under way. Its round trip is the network's delay,
  * and its answer has the receiver's load. A receiver that reports no load is taken to be as busy as the sender. The
@@ -38,14 +40,14 @@ const PROBE_ROUND_TRIPS = 20;
 const PROBES_KEPT = 8;
 /** A network's jitter makes a round trip at most so many times the shortest one. More is a queue at the receiver. */
 const JITTER_FACTOR_MAX = 2;
-/** The receiver's cost is the median of so many batches, so that one garbage collection does not stop a stream. */
+/** The receiver's cost is the least of so many batches. */
 const BATCHES_KEPT = 5;
 /** Smaller batches count as this size: most of their cost does not depend on their bytes. */
 const BATCH_BYTES_MIN = 16 * 1024;
 
 type PaceEnv = Pick<WorkerEnv, 'rebalanceBytesPerSecond'> & {
   readonly arena: Pick<WorkerEnv['arena'], 'requests'>;
-  readonly native: Pick<WorkerEnv['native'], 'busyMs'>;
+  readonly native: Pick<WorkerEnv['native'], 'busyMs' | 'threadMs'>;
 };
 
 /** The sender's side, which all streams of a node share. */
@@ -93,9 +95,13 @@ export class Pace {
     return Math.max(0, this.#openAtMs - nowMs, this.#restsUntilMs - nowMs);
   }
 
-  walked(fromMs: number, toMs: number): void {
-    if (!this.headroom.isServing) return;
-    this.#restsUntilMs = restEnd(this.#restsUntilMs, (toMs - fromMs) / this.headroom.share, fromMs);
+  /** Runs a step of a walk that begins at `nowMs`, and counts its work. */
+  walk(step: () => void, nowMs: number): void {
+    const beforeMs = this.headroom.isServing ? this.env.native.threadMs() : undefined;
+    step();
+    if (beforeMs === undefined) return;
+    const workMs = this.env.native.threadMs() - beforeMs;
+    this.#restsUntilMs = restEnd(this.#restsUntilMs, workMs / this.headroom.share, nowMs);
   }
 
   sent(bytes: number, nowMs: number): void {
@@ -145,8 +151,8 @@ export class Lane {
     return Math.max(this.pace.waitMs(nowMs), this.#restsUntilMs - nowMs);
   }
 
-  walked(fromMs: number, toMs: number): void {
-    this.pace.walked(fromMs, toMs);
+  walk(step: () => void, nowMs: number): void {
+    this.pace.walk(step, nowMs);
   }
 
   sent(bytes: number, nowMs: number): void {
@@ -177,7 +183,9 @@ export class Lane {
   }
 
   #msPerByte(): number {
-    return median(this.#batches.map(({ bytes, tookMs }) => Math.max(0, tookMs - this.#networkMs) / bytes));
+    if (this.#batches.length === 0) return 0;
+    const probeMs = Math.min(...this.#probesMs);
+    return Math.max(0, Math.min(...this.#batches.map(({ bytes, tookMs }) => (tookMs - probeMs) / bytes)));
   }
 }
 

@@ -80,7 +80,8 @@ function framesOf(sizes: readonly number[], { hasFeatures = true, isLimited = fa
   const later = (_ms: number, run: () => void) => due.push(run);
   const env = { arena: { slots: 16, slotsPerSegment: 16 }, native: { collect }, monoMs: () => 0, later };
   const ignore = () => {};
-  const lane = { isLimited, window: 8, waitMs: () => 0, walked: ignore, sent: ignore, answered: ignore };
+  const walk = (step: () => void) => step();
+  const lane = { isLimited, window: 8, waitMs: () => 0, walk, sent: ignore, answered: ignore };
   new ItemStream(env as unknown as WorkerEnv, {
     link: { send, has: () => hasFeatures } as unknown as PeerLink,
     epoch: 1,

@@ -27,6 +27,8 @@ interface Setting extends Loads {
   readonly isReleased?: boolean;
   /** Further time that batches wait at the receiver. */
   readonly queueMs?: number;
+  /** Time that a step of the walk waits for a processor, and so do two of three answers. */
+  readonly preemptedMs?: number;
 }
 
 class World {
@@ -35,6 +37,7 @@ class World {
   #events: { readonly atMs: number; readonly run: () => void }[] = [];
   #receivedBytes = 0;
   #receiverFreeAtMs = 0;
+  #batches = 0;
 
   constructor(private readonly setting: Setting) {
     for (let sender = 0; sender < (setting.senders ?? 1); sender++) this.#addSender();
@@ -63,16 +66,19 @@ class World {
   }
 
   #addSender(): void {
-    const { sender = 0, senders = 1 } = this.setting;
+    const { sender = 0, senders = 1, preemptedMs = 0 } = this.setting;
+    let threadMs = 0;
     const collect = (_segment: number, _mask: number, _cursor: number, _sinceMs: number, room: number) => {
       // The world has one clock, so only a single sender's walk can take time.
-      if (senders === 1) this.nowMs += room / BYTES_PER_MS;
+      const workMs = senders === 1 ? room / BYTES_PER_MS : 0;
+      threadMs += workMs;
+      this.nowMs += workMs + preemptedMs;
       return { bytes: Buffer.allocUnsafe(room), items: room / ITEM_BYTES, next: 1 };
     };
     const env = {
       rebalanceBytesPerSecond: 0,
       arena: { slots: 16, slotsPerSegment: 16, requests: () => (sender > 0 ? this.nowMs * 5 : 0) },
-      native: { collect, busyMs: () => this.nowMs * sender },
+      native: { collect, busyMs: () => this.nowMs * sender, threadMs: () => threadMs },
       monoMs: () => this.nowMs,
       later: (ms: number, run: () => void) => this.#at(this.nowMs + ms, run),
     } as unknown as WorkerEnv;
@@ -91,7 +97,7 @@ class World {
   }
 
   readonly #receive = (frame: Buffer, onAnswer: (answer: Answer) => void): void => {
-    const { receiver = 0, roundTripMs = 0.1, isReleased = false, queueMs = 0 } = this.setting;
+    const { receiver = 0, roundTripMs = 0.1, isReleased = false, queueMs = 0, preemptedMs = 0 } = this.setting;
     const { length } = readRequest(frame, 0).value;
     this.#receivedBytes += length;
     this.#receiverFreeAtMs = Math.max(this.#receiverFreeAtMs, this.nowMs + roundTripMs / 2) + length / BYTES_PER_MS;
@@ -99,7 +105,8 @@ class World {
     load.writeBigUInt64LE(BigInt(Math.round((this.nowMs * receiver + this.#receivedBytes / BYTES_PER_MS) * 1e6)), 0);
     load.writeBigUInt64LE(BigInt(receiver > 0 ? Math.round(this.nowMs * 5) : 0), 8);
     const answer = { status: Status.OK, extras: NOTHING, value: length === 0 && !isReleased ? load : NOTHING };
-    this.#at(this.#receiverFreeAtMs + roundTripMs / 2 + (length > 0 ? queueMs : 0), () => onAnswer(answer));
+    const lateMs = length === 0 ? 0 : queueMs + (this.#batches++ % 3 === 0 ? 0 : preemptedMs);
+    this.#at(this.#receiverFreeAtMs + roundTripMs / 2 + lateMs, () => onAnswer(answer));
   };
 }
 
@@ -131,6 +138,11 @@ test.each([
 
 test('a stream backs off when its batches are delayed at a receiver that is not busy itself', () => {
   expect(shareWith({ ...LIGHT, queueMs: 2 })).toBeLessThan(shareWith(LIGHT) / 4);
+});
+
+test('waiting for a processor is not counted as work', () => {
+  const busy = { sender: 0.5, receiver: 0.5 };
+  expect(shareWith({ ...busy, preemptedMs: 0.5 })).toBeGreaterThan(shareWith(busy) * 0.8);
 });
 
 test('many senders together leave a receiver idle time', () => {
