@@ -37,6 +37,11 @@ constexpr size_t COLLECTED_BYTES_MAX = 16 * 1024;
 // Queued receives that a round starts: as many as there are buffers (uring.cc).
 constexpr size_t RECEIVES_MAX = 256;
 
+// A chunk that fills a receive buffer (uring.cc) may be the beginning of a long frame.
+constexpr int LONG_CHUNK_BYTES = 16 * 1024;
+// The most that is read at once of another node's long frame: a whole batch of items.
+constexpr size_t REST_BYTES_MAX = 256 * 1024;
+
 constexpr int PROBE_MS_MAX = 1'000;
 constexpr size_t FETCHED_MAX = 16;  // at once; Worker::prepare() takes no more
 
@@ -260,6 +265,7 @@ class UringSockets final : public Sockets {
       case Kind::RECEIVE:
         if (socket != nullptr) received(*socket, done);
         if (Uring::hasBuffer(done)) uring_.giveBack(done);
+        if (done.res >= LONG_CHUNK_BYTES) receiveRest(about);
         return;
       case Kind::WRITABLE: {
         if (socket == nullptr) return;
@@ -291,6 +297,27 @@ class UringSockets final : public Sockets {
     inlet_->lost(connection);
   }
 
+  // Reads the rest of another node's incomplete frame, which would take a round for each buffer. No receive is in
+  // flight for the connection before the next round, so its bytes stay in order.
+  void receiveRest(int32_t connection) {
+    const Socket* socket = sockets_.find(connection);
+    if (socket == nullptr || !socket->isReadable || inlet_ != &engine_) return;
+    const size_t wanted = std::min(restOfFrame(connection), REST_BYTES_MAX);
+    if (wanted < size_t{LONG_CHUNK_BYTES}) return;
+    if (rest_ == nullptr) rest_.reset(new char[REST_BYTES_MAX]);
+    const ssize_t bytes = recv(socket->descriptor, rest_.get(), wanted, MSG_DONTWAIT);
+    if (bytes <= 0) return;  // the next receive finds out if the connection has ended
+    const Turn turn(engine_, lock_);
+    inlet_->receive(connection, {rest_.get(), static_cast<size_t>(bytes)});
+  }
+
+  size_t restOfFrame(int32_t number) {
+    const Turn turn(engine_, lock_);
+    const Connection* connection = engine_.session().connections().find(number);
+    if (connection == nullptr || !connection->gate.isPeer || !connection->isDrained) return 0;
+    return connection->backlog.isEmpty() ? 0 : missingBytes(connection->backlog.view());
+  }
+
   // HOT: once for each connection and round.
   void sent(Socket& socket, ssize_t result) {
     const size_t taken = takenOf(result, socket.output.size());
@@ -319,6 +346,7 @@ class UringSockets final : public Sockets {
   uint32_t sending_ = 0;             // sends in flight
   std::vector<int> attended_;        // descriptors to be polled
   std::vector<int> ready_;
+  std::unique_ptr<char[]> rest_;  // for receiveRest()
 };
 
 }  // namespace
