@@ -247,9 +247,9 @@ class Pipe {
         if (side.isClosed || this.#isReset || bytes.length === 0) return;
         side.waiting.push(bytes);
         side.waitingBytes += bytes.length;
-        // The kernel gives up a peer that accepts no bytes for this long.
-        if (side.waitingBytes > CUT_BYTES_MAX) return this.reset(undefined, true);
         this.#drain(index);
+        // The kernel gives up a peer that accepts no bytes for this long.
+        if (side.waitingBytes > CUT_BYTES_MAX) this.reset(undefined, true);
       },
       close: () => {
         if (side.isClosed) return;
