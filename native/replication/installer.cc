@@ -272,7 +272,8 @@ void Installer::installSlot(const Installation& installation, uint16_t slot) {
 // Notes who led the slot before, and up to which moment this node has that leader's writes. That is the leader's last
 // watermark: later ones say nothing about slots that it no longer leads.
 void Installer::noteReign(Row* row, const SlotMoment& before, const SlotMoment& after, const Row& old) const {
-  if (!isContiguous(before, after.epoch)) return;
+  // The target of an unanswered hand-over may have led, and no watermark says which of its writes this node has.
+  if (!isContiguous(before, after.epoch) || isGiven(before)) return;
   if (before.leader == after.leader) {
     row->leaderBefore = old.leaderBefore;
     row->heldUntilMs = old.heldUntilMs;

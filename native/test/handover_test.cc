@@ -68,6 +68,25 @@ TEST("a slot can be handed over only when all copies are in sync") {
   CHECK(nodes.three.set("new", "after").status == Status::OK);
 }
 
+TEST("a node that gave a slot away without an answer asks for all items when it leads the slot again") {
+  Trio nodes;
+  nodes.sync();
+  CHECK(nodes.handOver() == ALL);
+  CHECK(nodes.three.install(3, 2, "3 2", false));
+  rows::Epoch next = rows::epochOf(SLOTS, 4, 2, "3 2", false);
+  for (uint32_t slot = 0; slot < SLOTS; slot++) {
+    next.roles[slot * ROW_MAX] = RowMark::HOME | RowMark::FORMER | RowMark::NEXT;
+    next.roles[slot * ROW_MAX + 1] = RowMark::GOAL | RowMark::NEXT;
+  }
+  CHECK(henge::install(*nodes.three.memory, next.installation()));
+  HandOver& handOver = nodes.three.copies().handOver;
+  CHECK(handOver.give(handOver.seal(2, ALL)) == ALL);
+  // Node 2 may have led and acknowledged writes. The next epoch names no hand-over, as after the death of a joiner.
+  CHECK(nodes.three.install(5, 2, "3 2", false));
+  CHECK(nodes.three.state(0) == SlotState::TAKING_OVER);
+  CHECK(nodes.three.memory->view().row(0).heldUntilMs == 0);
+}
+
 TEST("a replica that has not heard of a hand-over relies on the lower watermark of the two nodes") {
   for (const uint64_t ofGoal : {500U, 1'500U}) {
     Trio nodes;
