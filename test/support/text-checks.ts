@@ -51,5 +51,5 @@ export async function checkStored(options: ConnectOptions, numRuns: number, size
     const stored = await new Response(await cache.getStream('text')).arrayBuffer();
     ok(Buffer.from(text).equals(Buffer.from(stored)));
   });
-  await fc.assert(property, { numRuns }).finally(() => client.close());
+  await fc.assert(property, { numRuns: numRuns + 1, examples: [['', '']] }).finally(() => client.close());
 }

@@ -216,8 +216,7 @@ function contentOf(kind: AnswerKind, frame: ResponseFrame): unknown {
     case AnswerKind.KEPT:
       return {
         encoding,
-        // Not from Node's pool: a slice would keep the whole pool alive.
-        bytes: Buffer.allocUnsafeSlow(value.length).fill(value),
+        bytes: unpooledCopyOf(value),
         ttlMs: metaOf(frame).ttlMs,
         isFromLeader: (hints & (Hint.DEGRADED | Hint.LACKING)) === 0,
       } satisfies Kept;
@@ -232,6 +231,13 @@ function contentOf(kind: AnswerKind, frame: ResponseFrame): unknown {
     default:
       return copyOf(frame);
   }
+}
+
+/** A slice of Node's pool would keep the whole pool alive. */
+function unpooledCopyOf(bytes: Buffer): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
 }
 
 /** The Entry of an answer, or a promise of it; undefined if the value is stale. */
