@@ -28,6 +28,8 @@ const PORT_STEP = 1_000;
 const PORT_TRIES_MAX = 20;
 const READY_MS_MAX = 30_000;
 const POLL_MS = 10;
+/** A node that is still stopping may write to the folder while it is being removed. */
+const REMOVE_TRIES_MAX = 10;
 
 export interface DemoCluster {
   readonly client: Henge;
@@ -77,7 +79,7 @@ export async function startCluster({ memory = MEMORY, portShift = 0 } = {}): Pro
     for (const node of added) node.signal('SIGTERM');
     dev.kill('SIGTERM');
     await Promise.all([ended, ...added.map((node) => node.ended)]);
-    await rm(folder, { recursive: true, force: true });
+    await rm(folder, { recursive: true, force: true, maxRetries: REMOVE_TRIES_MAX });
   };
   try {
     const client = await Promise.race([
@@ -122,8 +124,14 @@ export async function startCluster({ memory = MEMORY, portShift = 0 } = {}): Pro
 /** Connects as soon as all nodes answer. */
 async function connect(seeds: readonly string[]): Promise<Henge> {
   const client = await Henge.connect({ seeds, name: 'demonstration', connectDeadlineMs: READY_MS_MAX });
-  const { members } = await client.topology();
   const end = performance.now() + READY_MS_MAX;
+  // On a busy machine, a node that has just started may miss the deadline of one request.
+  const topology = (): ReturnType<Henge['topology']> =>
+    client.topology().catch((error: unknown) => {
+      if (performance.now() > end) throw error;
+      return sleep(POLL_MS).then(topology);
+    });
+  const { members } = await topology();
   for (const { name } of members) {
     while (!(await answers(client, name))) {
       if (performance.now() > end) throw new Error(`${name} did not answer within ${READY_MS_MAX} ms.`);
