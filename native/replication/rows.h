@@ -1,4 +1,4 @@
-// What the parts of Copies share: the walk over a set of slots, and questions about a slot's row.
+// Functions that the parts of Copies share: the walk over a set of slots, and questions about a slot's row.
 #pragma once
 
 #include "../store/lock.h"

@@ -8,7 +8,7 @@ import { appNow } from '../base/moment.js';
 import { entriesOf } from './batches.js';
 import type { Operations } from './operations.js';
 
-/** What is known of a call besides its client. */
+/** The context of a call, without its client. */
 export interface CommandContext {
   /** The name of the method. */
   readonly command: string;

@@ -31,7 +31,7 @@ interface Tail {
   readonly allPrepared: Promise<unknown>;
   readonly allSent: Promise<unknown>;
   readonly group: string | undefined;
-  /** What the last request waits for, and so the next one of its group. */
+  /** The promise that the last request waits for. The next request of its group waits for the same one. */
   readonly awaited: Promise<unknown> | undefined;
 }
 

@@ -50,7 +50,7 @@ const WAITING_FACTOR = 4;
 export class Sender {
   /** Requests whose turn has not ended. */
   waiting = 0;
-  /** Of the requests that take steps, or wait behind others. The rest is bounded by the encoder and the pipelines. */
+  /** Bytes of requests that take steps or wait behind others. The encoder and the pipelines bound all other bytes. */
   #waitingBytes = 0;
   readonly #order = new KeyOrder();
 

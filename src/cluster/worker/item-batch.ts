@@ -19,7 +19,7 @@ export class ItemBatch {
     this.#headBytes = this.#frame.length;
   }
 
-  /** Of the records. */
+  /** Bytes of the records, without the head of the frame. */
   get bytes(): number {
     return this.#bytes;
   }
