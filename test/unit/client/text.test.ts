@@ -9,7 +9,7 @@ import { anyBytes, checkDecoding, checkEncoding, HUGE_SIZES, ODD_BYTES, ODD_TEXT
 
 const NODE_20 = { versions: { node: '20.20.0' }, transcode };
 const fail = (): never => {
-  throw new Error('not implemented');
+  throw new Error('this runtime cannot transcode');
 };
 
 describe.for<Runtime & { name: string }>([
