@@ -155,18 +155,6 @@ Entry Index::findTombstone(uint64_t hash, uint16_t slot) const {
   });
 }
 
-uint32_t Index::bucketsOf(const Home& home, Bucket** out) const {
-  uint32_t count = 0;
-  out[count++] = bucket(home.number);
-  for (uint32_t strides = out[0]->strides; strides != 0; strides &= strides - 1) {
-    Bucket* there = bucket(displaced(home, static_cast<uint32_t>(__builtin_ctz(strides))));
-    bool isKnown = false;  // in a small index several strides may lead to the same bucket
-    for (uint32_t j = 0; j < count; j++) isKnown = isKnown || out[j] == there;
-    if (!isKnown) out[count++] = there;
-  }
-  return count;
-}
-
 // Whether one of the strides leads from the entry's home to this bucket. If so, lookups take it from now on.
 bool Index::reaches(uint64_t hash, uint16_t tag, const Bucket* there) {
   const Home home = homeOf(hash);

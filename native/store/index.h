@@ -131,8 +131,6 @@ class Index {
     return home.number >= by ? home.number - by : by % home.size;
   }
 
-  // Lists the buckets that may hold entries of a home, the home's own first; returns their number.
-  uint32_t bucketsOf(const Home& home, Bucket** out) const;
   uint32_t bytesOf(const Record& record) const;
   Segment& segment() const { return segment_; }
   uint32_t pageAt(uint32_t pageNumber) const;
