@@ -6,6 +6,7 @@
  * time and moves nothing.
  */
 import { z } from 'zod';
+import { SLOTS } from '../ring/index.js';
 import type { RecordKey } from './registry.js';
 
 /** A node's name is its identity on the ring, part of file names and of metric labels. */
@@ -70,6 +71,9 @@ export const MemberRecord = BaseMember.extend({
 });
 export type MemberRecord = Readonly<z.infer<typeof MemberRecord>>;
 
+/** Exceptions to a slot table (ring/leaders.ts). */
+const Leaders = z.array(z.object({ name: NodeName, slots: z.array(z.int().min(0).lt(SLOTS)).readonly() })).readonly();
+
 export const EpochRecord = z.object({
   epoch: z.uint32().min(1),
   base: z.array(BaseMember).min(1),
@@ -92,6 +96,10 @@ export const EpochRecord = z.object({
   isCancelled: z.boolean().default(false),
   /** The most members that the base had before it shrank (ring/redundancy.ts). Missing: it never shrank. */
   sizeMax: z.int().min(1).exactOptional(),
+  /** Preferred leaders of hot slots. */
+  leaders: Leaders.optional(),
+  /** The preferred leaders after the change. Missing: they stay. `next` is set too, even if it equals the base. */
+  nextLeaders: Leaders.optional(),
 });
 export type EpochRecord = Readonly<z.infer<typeof EpochRecord>>;
 
@@ -148,6 +156,10 @@ export const AliveRecord = z.object({
   suspects: z.array(NodeName).readonly().exactOptional(),
   /** Number of suspicions that it has answered. Missing: it answers none, so its lease is never ended early. */
   rebuttals: z.int().exactOptional(),
+  /** What its release can do beyond the first ones. The coordinator uses a feature only if all members name it. */
+  features: z.array(z.string()).readonly().exactOptional(),
+  /** It runs enough requests for swaps of leaders to matter (load/rounds.ts). */
+  isBusy: z.boolean().exactOptional(),
 });
 export type AliveRecord = Readonly<z.infer<typeof AliveRecord>>;
 
@@ -159,6 +171,16 @@ export const RebalanceRecord = z.object({
   counter: Counter,
 });
 export type RebalanceRecord = Readonly<z.infer<typeof RebalanceRecord>>;
+
+/** How leadership follows load; permanent. Older releases never read or write this record. */
+export const LeadershipRecord = z.object({
+  /** The coordinator swaps leaders by itself. A cluster without the record does not. */
+  isAuto: z.boolean(),
+  /** The swap that was asked for last. It begins only in `epoch`, and is cancelled if this field is removed. */
+  swap: z.object({ epoch: z.uint32(), leaders: Leaders }).optional(),
+  counter: Counter,
+});
+export type LeadershipRecord = Readonly<z.infer<typeof LeadershipRecord>>;
 
 export const aliveKey = (name: string): RecordKey => `alive/${name}`;
 
@@ -191,6 +213,10 @@ export const TopologyView = z.object({
   isCancelled: z.boolean().exactOptional(),
   /** The most members that the cluster had before it shrank. */
   sizeMax: z.int().min(1).exactOptional(),
+  /** Preferred leaders, which `table` includes. */
+  leaders: Leaders.exactOptional(),
+  /** The change under way swaps leaders and replicas. */
+  isSwap: z.boolean().exactOptional(),
   table: SlotTableRecord,
   /** Slot table of `next`. */
   nextTable: SlotTableRecord.exactOptional(),
@@ -241,6 +267,8 @@ export function topologyView(
     ...(current.gone.length > 0 && { gone: current.gone }),
     ...(current.next !== undefined && { next: current.next, isCancelled: current.isCancelled }),
     ...(current.sizeMax !== undefined && { sizeMax: current.sizeMax }),
+    ...(current.leaders !== undefined && { leaders: current.leaders }),
+    ...(current.nextLeaders !== undefined && { isSwap: true }),
     table: topology.table,
     ...(topology.nextTable && { nextTable: topology.nextTable }),
     ...(rebalance !== undefined && { rebalance }),

@@ -13,6 +13,7 @@ export type RecordKey =
   | 'topology'
   | 'coordinator'
   | 'rebalance'
+  | 'leadership'
   | `members/${string}`
   | `alive/${string}`
   | `numbers/${number}`;

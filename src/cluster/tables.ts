@@ -6,8 +6,10 @@
  * members are away than a row has stand-ins is the table built again, with stand-ins that are present; and once more
  * when some of the missing members are back. A member that died for good is left out at once: the next member in a row
  * takes its place.
+ *
+ * A table includes the epoch's preferred leaders. During a swap both lists are equal, and only these differ.
  */
-import { type PublishedTable, publishTable, readTable, STAND_INS, TABLE_RANKS } from '../ring/index.js';
+import { type Leaders, type PublishedTable, publishTable, readTable, STAND_INS, TABLE_RANKS } from '../ring/index.js';
 import { type BaseMember, type EpochRecord, TopologyRecord } from './records.js';
 
 /** The first topology record of a cluster: these members, in epoch 1. Only tests have fewer `slots`. */
@@ -19,32 +21,46 @@ export function foundingTopology(
   return TopologyRecord.parse({ cluster, current: { epoch: 1, base }, table });
 }
 
-/** The topology record for a new epoch. Slot tables of the record before are used again where they still fit. */
-export function topologyAfter(before: TopologyRecord, epoch: EpochRecord): TopologyRecord {
-  const tableOf = (list: readonly BaseMember[]): PublishedTable =>
-    knownTable(list, epoch, before) ??
-    publishTable(list, { ...exceptionsIn(list, epoch), slots: readTable(before.table).length / TABLE_RANKS });
-  const table = tableOf(epoch.base);
-  const { cluster } = before;
-  return { cluster, current: epoch, table, ...(epoch.next && { nextTable: tableOf(epoch.next) }) };
+/** What an epoch asks of one of its tables. */
+interface Placement {
+  readonly list: readonly BaseMember[];
+  readonly leaders: Leaders | undefined;
 }
 
-/** The table of this list, if the record before has it. */
-function knownTable(
-  list: readonly BaseMember[],
-  epoch: EpochRecord,
-  { current, table, nextTable }: TopologyRecord,
-): PublishedTable | undefined {
-  const wanted = originOf(list, epoch);
-  if (originOf(current.base, current) === wanted) return table;
-  return current.next !== undefined && originOf(current.next, current) === wanted ? nextTable : undefined;
+const presentOf = ({ base, leaders }: EpochRecord): Placement => ({ list: base, leaders });
+const nextOf = ({ next, leaders, nextLeaders = leaders }: EpochRecord): Placement | undefined =>
+  next && { list: next, leaders: nextLeaders };
+
+/**
+ * The topology record for a new epoch. Slot tables of the record before are used again where they still fit. `rf`
+ * matters only for preferred leaders.
+ */
+export function topologyAfter(before: TopologyRecord, epoch: EpochRecord, rf = 1): TopologyRecord {
+  const tableOf = (placement: Placement): PublishedTable => {
+    const { list, leaders } = placement;
+    const known = knownTable(originOf(placement, epoch), before);
+    if (known !== undefined) return known;
+    const slots = readTable(before.table).length / TABLE_RANKS;
+    return publishTable(list, { ...exceptionsIn(list, epoch), leaders, rf, slots });
+  };
+  const next = nextOf(epoch);
+  const { cluster } = before;
+  return { cluster, current: epoch, table: tableOf(presentOf(epoch)), ...(next && { nextTable: tableOf(next) }) };
+}
+
+/** The table of this origin, if the record before has it. */
+function knownTable(origin: string, { current, table, nextTable }: TopologyRecord): PublishedTable | undefined {
+  if (originOf(presentOf(current), current) === origin) return table;
+  const next = nextOf(current);
+  return next !== undefined && originOf(next, current) === origin ? nextTable : undefined;
 }
 
 /** Everything that a table depends on, as text that can be compared. */
-const originOf = (list: readonly BaseMember[], epoch: EpochRecord): string =>
+const originOf = ({ list, leaders }: Placement, epoch: EpochRecord): string =>
   JSON.stringify([
     list.map(({ name, number, zone, weight }) => [name, number, zone, weight]).sort(),
     exceptionsIn(list, epoch),
+    leaders,
   ]);
 
 /** Members of the list without a place in its rows (`gone`), and those that cannot stand in (`passedOver`). */

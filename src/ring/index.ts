@@ -1,10 +1,11 @@
 /**
- * Pure functions that compute the slot of a key (slot.ts), the slot table of a list of members (points.ts, table.ts),
- * the rows of an epoch from the published table (published.ts, rows.ts), and which copies move between two tables, and
- * at what cost (plan.ts). Other folders import this file only.
+ * Pure functions that compute the slot of a key (slot.ts), the slot table of a list of members (points.ts, table.ts,
+ * leaders.ts), the rows of an epoch from the published table (published.ts, rows.ts), and which copies move between two
+ * tables, and at what cost (plan.ts). Other folders import this file only.
  */
 
 export * from './balance.js';
+export * from './leaders.js';
 export * from './plan.js';
 export * from './points.js';
 export * from './published.js';

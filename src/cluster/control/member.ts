@@ -50,6 +50,7 @@ export class Member {
   isClockOff = false;
   /** A worker of this node moved within a lease's life. */
   isAnswering = true;
+  isBusy = false;
   #lease: ControlLease | undefined;
   #hasBegun = false;
   #isResting = false;
@@ -110,6 +111,12 @@ export class Member {
     this.step();
   }
 
+  /** Says whether the node runs so many requests that the coordinator should look at the load. */
+  setBusy(isBusy: boolean): void {
+    this.isBusy = isBusy;
+    this.step();
+  }
+
   /** Names the members that this node takes for killed (refusals.ts). */
   suspect(names: readonly string[]): void {
     this.#suspects = names;
@@ -145,6 +152,8 @@ export class Member {
       isResting: this.#isResting,
       isStarting: false,
       isClockOff,
+      features: ['swaps'],
+      ...(this.isBusy && { isBusy: true }),
     };
   }
 

@@ -9,7 +9,7 @@
  * could not reach it. Then the cluster that was founded first is right.
  */
 import type { z } from 'zod';
-import { ConfigRecord, MemberRecord, RebalanceRecord, TopologyRecord } from '../records.js';
+import { ConfigRecord, LeadershipRecord, MemberRecord, RebalanceRecord, TopologyRecord } from '../records.js';
 import type { RecordKey, RegistryRecord } from '../registry.js';
 
 export interface Revised<T> {
@@ -25,8 +25,13 @@ export interface TopologyEvents {
   readonly unreadable: () => void;
 }
 
-const SCHEMAS = { config: ConfigRecord, rebalance: RebalanceRecord, members: MemberRecord };
-type Other = ConfigRecord | RebalanceRecord | MemberRecord;
+const SCHEMAS = {
+  config: ConfigRecord,
+  rebalance: RebalanceRecord,
+  leadership: LeadershipRecord,
+  members: MemberRecord,
+};
+type Other = ConfigRecord | RebalanceRecord | LeadershipRecord | MemberRecord;
 
 export class PermanentRecords {
   readonly #others = new Map<RecordKey, Revised<Other>>();
@@ -39,6 +44,10 @@ export class PermanentRecords {
 
   get rebalance(): RebalanceRecord | undefined {
     return this.#others.get('rebalance')?.value as RebalanceRecord | undefined;
+  }
+
+  get leadership(): LeadershipRecord | undefined {
+    return this.#others.get('leadership')?.value as LeadershipRecord | undefined;
   }
 
   get config(): ConfigRecord | undefined {

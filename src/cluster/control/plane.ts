@@ -126,8 +126,17 @@ export class ControlPlane {
     return this.#progress.status(this.#snapshot);
   }
 
+  /** The coordinator swaps leaders by itself when the load is uneven. */
+  get isAuto(): boolean {
+    return this.#records.leadership?.isAuto === true;
+  }
+
+  get alive(): ReadonlyMap<string, AliveRecord> {
+    return this.#leases.alive;
+  }
+
   get #snapshot(): Snapshot {
-    return { view: this.view, alive: this.#leases.alive, nowMs: this.env.monoMs() };
+    return { view: this.view, alive: this.#leases.alive, isAuto: this.isAuto, nowMs: this.env.monoMs() };
   }
 
   /** This node as the topology lists it; undefined while it is not a member. */
@@ -331,6 +340,7 @@ export class ControlPlane {
       awaySinceMs: this.#awaySinceMs,
       round: this.#prober.last,
       isGathering: this.#leases.isGathering(nowMs),
+      swap: this.#records.leadership?.swap,
     };
   }
 
@@ -348,11 +358,12 @@ export class ControlPlane {
     const epoch = { ...decided, epoch: Math.max(decided.epoch, this.#newestEpochSeen() + 1) };
     assert(epoch.epoch > before.current.epoch, 'rule 22: no epoch number is published twice');
     const { away, returning, gone, isFilling, isCancelled } = epoch;
+    const isSwap = epoch.nextLeaders !== undefined;
     const names = (members: EpochRecord['next']) => members?.map(({ name }) => name);
-    const change = epoch.next === undefined ? {} : { next: names(epoch.next), isCancelled };
+    const change = epoch.next === undefined ? {} : { next: names(epoch.next), isCancelled, isSwap };
     const details = { epoch: epoch.epoch, base: names(epoch.base), away, returning, gone, isFilling, ...change };
     this.env.log('publish', { ...details, before: before.current.epoch });
-    this.#change('topology', { value: topologyAfter(before, epoch), revision });
+    this.#change('topology', { value: topologyAfter(before, epoch, this.options.rf), revision });
   }
 
   /**

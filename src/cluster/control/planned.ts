@@ -18,8 +18,19 @@
  * Dead members hold nothing up. A member that is `gone` in the epoch takes no part, so a change begins, goes on and
  * ends without it. The next change removes it from the list. A node that comes back under such a name waits until then,
  * and joins like a new one.
+ *
+ * A swap of leaders is a change too: `next` equals the base, and `nextLeaders` is set. Changes of members go first. A
+ * swap begins only in the epoch for which it was planned, and is cancelled when its request is withdrawn.
  */
-import { type AliveRecord, type BaseMember, type EpochRecord, type MemberRecord, participantsOf } from '../records.js';
+import { canSwap } from '../load/obstacles.js';
+import {
+  type AliveRecord,
+  type BaseMember,
+  type EpochRecord,
+  type LeadershipRecord,
+  type MemberRecord,
+  participantsOf,
+} from '../records.js';
 import { refusalsOf } from './capacity.js';
 import type { Fitness, ProbeRound } from './failure.js';
 
@@ -30,6 +41,7 @@ export interface Candidates {
   readonly round: ProbeRound | undefined;
   /** Other nodes are starting. Newcomers wait for them, because every change costs every member two epochs. */
   readonly isGathering?: boolean;
+  readonly swap?: LeadershipRecord['swap'];
 }
 
 export interface Situation {
@@ -39,25 +51,30 @@ export interface Situation {
   readonly isSettled: boolean;
 }
 
-type Change = Pick<EpochRecord, 'base' | 'next' | 'isCancelled' | 'sizeMax'>;
+type Change = Pick<EpochRecord, 'base' | 'next' | 'isCancelled' | 'sizeMax' | 'leaders' | 'nextLeaders'>;
 
 /** The list of members in the next epoch, and how far its change is. */
 export function planned(known: Candidates, { missing, isSettled }: Situation): Change {
   const { current } = known.topology;
-  const { base, next, isCancelled, gone } = current;
+  const { base, next, isCancelled, gone, leaders, nextLeaders } = current;
   const stays = { base, next, isCancelled };
-  const none = { base, next: undefined, isCancelled: false };
+  const none = { base, next: undefined, nextLeaders: undefined, isCancelled: false };
   const wanted = wantedBase(known);
   if (next === undefined) {
     const mustWait = known.isGathering === true && newcomers(known).length > 0;
     const mayBegin = isSettled && areAllIn(known) && !mustWait;
-    return mayBegin && !isSameList(wanted, base) ? { base, next: [...wanted], isCancelled: false } : stays;
+    if (!mayBegin) return stays;
+    if (!isSameList(wanted, base)) return { base, next: [...wanted], isCancelled: false };
+    const isSwapDue = known.swap?.epoch === current.epoch && base.every(({ name }) => canSwap(known.alive.get(name)));
+    return isSwapDue ? { base, next: base, nextLeaders: known.swap?.leaders, isCancelled: false } : stays;
   }
   // Members that were away or returning in the current epoch have had no part in the change yet.
   const wereAllPart = current.away.length + current.returning.length === 0;
   const shrunk = next.length < base.length && { sizeMax: Math.max(base.length, current.sizeMax ?? 0) };
-  if (isSettled && wereAllPart && isDone(known)) return isCancelled ? none : { ...none, base: next, ...shrunk };
+  const done = { ...none, base: next, leaders: nextLeaders ?? leaders, ...shrunk };
+  if (isSettled && wereAllPart && isDone(known)) return isCancelled ? none : done;
   if (isCancelled) return stays;
+  if (nextLeaders !== undefined) return { ...stays, isCancelled: known.swap === undefined && areAllIn(known) };
   const left = next.filter(({ name }) => !missing.includes(name) || base.some((member) => member.name === name));
   if (left.length < next.length) return isSameList(left, base) ? none : { base, next: left, isCancelled: false };
   const takesPart = ({ name }: BaseMember): boolean => participantsOf(current).some((member) => member.name === name);

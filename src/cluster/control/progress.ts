@@ -32,6 +32,10 @@ export interface RebalanceStatus {
   /** An operator paused moves. While idle, this applies to the next change. */
   readonly isPaused: boolean;
   readonly isCancelled: boolean;
+  /** The change swaps leaders and replicas of hot slots. */
+  readonly isSwap: boolean;
+  /** The coordinator does that by itself when the load is uneven. */
+  readonly isAuto: boolean;
   /** Limit of each node; 0: no limit; null: the limit in the node's own configuration. */
   readonly bytesPerSecond: number | null;
   readonly joining: readonly string[];
@@ -51,6 +55,7 @@ export interface NodeProgress extends Pick<AliveRecord, 'name' | 'handOvers' | '
 export interface Snapshot {
   readonly view: TopologyView;
   readonly alive: ReadonlyMap<string, AliveRecord>;
+  readonly isAuto?: boolean;
   readonly nowMs: number;
 }
 
@@ -102,6 +107,8 @@ export class ChangeProgress {
       etaMs: isMoving && !isPaused ? this.#etaMs(amounts, nowMs) : null,
       isPaused,
       isCancelled: view.isCancelled === true,
+      isSwap: view.isSwap === true,
+      isAuto: snapshot.isAuto === true,
       bytesPerSecond: view.rebalance?.bytesPerSecond ?? null,
       ...membersChanging(view),
       nodes,

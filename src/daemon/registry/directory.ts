@@ -37,7 +37,7 @@ const HINT_MS = 3;
 /** Attempts at reading a leased record. Each failure means that its holder changed. */
 const LEASED_READS_MAX = 20;
 /** Records of which there is one; the others that are listed and watched are `members/NAME` and `alive/NAME`. */
-const SINGLE_RECORDS: readonly RecordKey[] = ['config', 'topology', 'coordinator', 'rebalance'];
+const SINGLE_RECORDS: readonly RecordKey[] = ['config', 'topology', 'coordinator', 'rebalance', 'leadership'];
 
 interface Watch {
   /** Reads this record soon; without a key, all records. */

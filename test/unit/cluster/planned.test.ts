@@ -1,7 +1,13 @@
 /** The next list of members, and the state of a change that has begun. */
 import { describe, expect, test } from 'vitest';
 import { planned } from '../../../src/cluster/control/planned.js';
-import { AliveRecord, type BaseMember, EpochRecord, MemberRecord } from '../../../src/cluster/index.js';
+import {
+  AliveRecord,
+  type BaseMember,
+  EpochRecord,
+  type LeadershipRecord,
+  MemberRecord,
+} from '../../../src/cluster/index.js';
 
 const memberOf = (name: string, weight = 1): BaseMember => ({ name, number: name.charCodeAt(0), zone: 'z', weight });
 const listOf = (names: string): BaseMember[] => [...names].map((name) => memberOf(name));
@@ -23,6 +29,9 @@ interface Situation {
   /** Nodes that the coordinator cannot reach. */
   readonly unreached?: string;
   readonly isGathering?: boolean;
+  readonly swap?: LeadershipRecord['swap'];
+  /** Nodes of a release without swaps. */
+  readonly old?: string;
 }
 
 function plan(situation: Situation) {
@@ -45,6 +54,7 @@ function plan(situation: Situation) {
       epoch: behind.includes(name) ? 4 : 5,
       syncedEpoch: isDone ? 5 : 0,
       handOvers: isDone ? 0 : 3,
+      features: situation.old?.includes(name) ? [] : ['swaps'],
     }),
   );
   const examined = [...alive].map((name) => {
@@ -57,11 +67,40 @@ function plan(situation: Situation) {
       alive: new Map(lives.map((record) => [record.name, record])),
       round: { startedAtMs: 0, finishedAtMs: 0, examined: new Map(examined) },
       isGathering: situation.isGathering === true,
+      swap: situation.swap,
     },
     { missing: away, isSettled: away.length === 0 },
   );
-  return `${namesOf(change.base)}${change.next ? ` > ${namesOf(change.next)}` : ''}${change.isCancelled ? ' x' : ''}`;
+  const after = { ...current, ...change };
+  const [from, to] = [after.leaders, after.nextLeaders].map((leaders) => (leaders ? `(${leaders[0]?.name})` : ''));
+  const goal = after.next ? ` > ${namesOf(after.next)}${to}` : '';
+  return `${namesOf(after.base)}${from}${goal}${after.isCancelled ? ' x' : ''}`;
 }
+
+describe('a swap', () => {
+  const leaders = [{ name: 'b', slots: [1] }];
+  const asked = { base: 'ab', alive: 'ab', swap: { epoch: 5, leaders } };
+  const begun = { ...asked, epoch: { next: listOf('ab'), nextLeaders: leaders }, swap: { epoch: 4, leaders } };
+
+  test('begins in the epoch for which it was planned, if all members are present and can swap', () => {
+    expect(plan(asked)).toBe('ab > ab(b)');
+    expect(plan({ ...asked, swap: { epoch: 4, leaders } })).toBe('ab');
+    expect(plan({ ...asked, old: 'b' })).toBe('ab');
+    expect(plan({ ...asked, away: ['b'] })).toBe('ab');
+  });
+  test('yields to a change of members, which keeps the preferred leaders', () => {
+    expect(plan({ ...asked, alive: 'abc' })).toBe('ab > abc');
+    expect(plan({ base: 'ab', alive: 'abc', epoch: { leaders, next: listOf('abc') }, isDone: true })).toBe('abc(b)');
+  });
+  test('goes on until every slot is handed over', () => {
+    expect(plan(begun)).toBe('ab > ab(b)');
+    expect(plan({ ...begun, isDone: true })).toBe('ab(b)');
+  });
+  test('is cancelled when its request is withdrawn', () => {
+    expect(plan({ ...begun, swap: undefined })).toBe('ab > ab(b) x');
+    expect(plan({ ...begun, epoch: { ...begun.epoch, isCancelled: true }, isDone: true })).toBe('ab');
+  });
+});
 
 describe('a planned change', () => {
   test('begins at once for all living nodes that want to be members', () => {

@@ -34,6 +34,18 @@ test('a member that died for good is in no row of either table', () => {
   for (const one of [table, nextTable]) expect(readTable(one as typeof table)).not.toContain('a'.charCodeAt(0));
 });
 
+test('preferred leaders survive a member that is gone, and never put its stand-in first', () => {
+  const first = founding('abcd');
+  const leaders = [{ name: 'b', slots: [...Array(SLOTS_FEW).keys()] }];
+  const rowsOf = (gone: string[]) => readTable(topologyAfter(first, epochOf('abcd', { leaders, gone }), 2).table);
+  const [plain, swapped, rebuilt] = [readTable(first.table), rowsOf([]), rowsOf(['a'])];
+  const [a, b] = ['a'.charCodeAt(0), 'b'.charCodeAt(0)];
+  for (let at = 0; at < plain.length; at += TABLE_RANKS) {
+    expect(swapped[at]).toBe(plain[at + 1] === b ? b : plain[at]);
+    expect(rebuilt[at]).toBe(swapped[at] === a ? swapped[at + 1] : swapped[at]);
+  }
+});
+
 test('another weight or zone makes another table', () => {
   const heavier = listOf('abc').map((member) => ({ ...member, weight: member.name === 'a' ? 3 : 1 }));
   const { table, nextTable } = topologyAfter(founding('abc'), epochOf('abc', { next: heavier }));
