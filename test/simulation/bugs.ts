@@ -13,6 +13,8 @@ const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
   invalidateAtOne: { ...WORLDS['whose leaders are cut off for long'], hasTags: true },
   markersFromAnyCopy: { faults: ['clogged'], world: { rf: 3 }, hasTags: true },
   undrained: WORLDS['whose members change'],
+  swapToStandIn: WORLDS['whose members change'],
+  leadersForgotten: WORLDS['whose leaders swap while machines die'],
   hastyStop: FORWARDING_WORLDS['whose nodes stop'],
 };
 /** The search for a rare bug begins at the seed that caught it last. If the code changes, it only takes longer. */

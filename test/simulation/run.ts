@@ -58,7 +58,7 @@ export interface RunOptions {
 }
 
 /**
- * `planned`: members change and nothing else happens. `struck`: members change, and faults happen, some in the middle
+ * `planned`: members change, leaders swap, and nothing else happens. `struck`: faults happen too, some in the middle
  * of a change.
  */
 export type Changes = 'none' | 'planned' | 'struck';
@@ -186,8 +186,9 @@ function faultsOf(
   changes: Changes,
 ): { allowed: ReadonlySet<string> | undefined; always: string[] } {
   const drawn = faults === undefined ? undefined : new Set(faults);
-  if (changes === 'planned') return { allowed: drawn ?? new Set(), always: ['members changed'] };
-  return { allowed: drawn, always: changes === 'none' ? [] : ['members changed', 'change struck'] };
+  const planned = ['members changed', ...(faults === undefined ? ['leaders swapped'] : [])];
+  if (changes === 'planned') return { allowed: drawn ?? new Set(), always: planned };
+  return { allowed: drawn, always: changes === 'none' ? [] : [...planned, 'change struck'] };
 }
 
 type Work = Pick<Workload, 'load' | 'start' | 'stop' | 'readAll' | 'open'>;

@@ -54,6 +54,19 @@ export const WORLDS = {
   'whose members change': { changes: 'planned' },
   /** The same with one copy of everything. */
   'with one copy, whose members change': { changes: 'planned', world: { rf: 1 } },
+  'whose leaders swap while machines die': {
+    faults: ['leaders swapped', 'node killed', 'node fading', 'connection reset'],
+    hasDeaths: true,
+    safetyMs: 4_000,
+    world: { ttlMs: 600, graceMs: 500, nodes: 4 },
+  },
+  /** A coordinator of an older release drops the preferred leaders, also in the middle of a swap. */
+  'whose leaders swap during a downgrade': {
+    faults: ['leaders swapped', 'older coordinator', 'node killed', 'clogged'],
+    hasDeaths: true,
+    safetyMs: 4_000,
+    world: { ttlMs: 600, graceMs: 500, nodes: 4 },
+  },
   /** No fault here loses a node's memory, because with one copy its data would be gone. */
   'with one copy, whose members change while machines fail': {
     faults: [

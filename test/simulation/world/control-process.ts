@@ -216,7 +216,7 @@ export class ControlProcess {
     const view = mutatedView(this.#plane.view, node.world.mutations);
     install(installationOf(view, isFounding), node.installOptions);
     if (own.incarnation === '') this.#nameMemory(own, members);
-    for (const prefix of ['topology', 'coordinator', 'rebalance', 'members/', 'alive/']) {
+    for (const prefix of ['topology', 'coordinator', 'rebalance', 'leadership', 'members/', 'alive/']) {
       this.#watches.push(
         this.#registry.watch(
           node.name,

@@ -285,8 +285,9 @@ export class Faults {
   #all(): FaultPlan[] {
     const { world, random } = this;
     return [
-      // Not drawn: run.ts enables both faults, only the first one, or none.
+      // Not drawn: run.ts and worlds.ts enable these faults.
       { name: 'members changed', meanPauseMs: 400, isAsked: true, run: () => world.membership.change() },
+      ...world.swaps.faults,
       { name: 'change struck', meanPauseMs: Number.POSITIVE_INFINITY, isAsked: true, run: () => {} },
       {
         name: 'worker killed',

@@ -17,7 +17,14 @@ import {
   Status,
   VERSION_BYTES,
 } from '../../../src/protocol/index.js';
-import { type PublishedTable, ROW_MAX, RowRole, readTable, TABLE_RANKS } from '../../../src/ring/index.js';
+import {
+  type PublishedTable,
+  publishTable,
+  ROW_MAX,
+  RowRole,
+  readTable,
+  TABLE_RANKS,
+} from '../../../src/ring/index.js';
 import {
   type Installation,
   type NativeArena,
@@ -55,6 +62,8 @@ export const MUTATIONS = {
   refuseMoved: 'no request fails in a planned change: the former leader refuses requests for good',
   keepDropped: 'copies are where the table says: nodes keep the items of slots that moved away',
   shrunkList: 'rule 19: rows are those of the shorter list, whose first member is taken to have everything',
+  swapToStandIn: 'a swap moves no copy: a preferred leader comes first even if it has no copy of the slot',
+  leadersForgotten: 'leaders change only by a hand-over: a table that is rebuilt for a gone member has no exceptions',
   clearsUntold: 'rule 45: a node that was away is not told of the clears that it missed, so their keys come back',
   forgottenClearsIgnored: 'rule 46: a node keeps its items although it missed clears that the others have forgotten',
   missingIsValid: 'tags: a missing marker means that the tag was never invalidated',
@@ -164,6 +173,15 @@ export function mutatedPut<Put extends { readonly key: string; readonly value: u
 ): Put {
   if (put.key !== 'topology') return put;
   const topology = TopologyRecord.parse(put.value);
+  const { base, gone, nextLeaders } = topology.current;
+  const slots = readTable(topology.table).length / TABLE_RANKS;
+  if (mutations.has('swapToStandIn') && nextLeaders !== undefined) {
+    const nextTable = publishTable(base, { gone, leaders: nextLeaders, rf: TABLE_RANKS, slots });
+    return { ...put, value: { ...topology, nextTable } };
+  }
+  if (mutations.has('leadersForgotten') && gone.length > 0) {
+    return { ...put, value: { ...topology, table: publishTable(base, { gone, slots }) } };
+  }
   if (mutations.has('missedEpochIsNone')) {
     // The coordinator takes the member back at once. While it was `returning` it would lead no slot, so it could lose
     // no write.

@@ -27,6 +27,7 @@ import {
   requestFrame,
   Status,
 } from '../../../src/protocol/index.js';
+import { checkLeadersStay, checkSwap } from '../check/swaps.js';
 import type { Application } from './application.js';
 import { Membership } from './membership.js';
 import { Moves } from './moves.js';
@@ -37,6 +38,7 @@ import type { SimWorld, WorldOptions } from './parts.js';
 import { Random } from './random.js';
 import { RegistryModel } from './registry.js';
 import { Schedule } from './schedule.js';
+import { Swaps } from './swaps.js';
 
 /** Lines of the trace that are kept to be shown. */
 const NOTES_MAX = 400;
@@ -55,6 +57,7 @@ export class World implements SimWorld {
   /** The applications whose clients use the cluster. */
   readonly applications: Application[] = [];
   readonly membership: Membership;
+  readonly swaps: Swaps;
   readonly moves: Moves;
   /** Named states that this run reached. */
   readonly reached = new Set<string>();
@@ -101,6 +104,7 @@ export class World implements SimWorld {
       else if (key.startsWith('members/')) this.#members.set(key.slice('members/'.length), value as MemberRecord);
       else if (key.startsWith('alive/')) this.#reported();
     });
+    this.swaps = new Swaps(this);
     this.moves = new Moves(this, isQuiet);
     this.membership = new Membership(this, this.random.fork());
     this.nodes = base.map((member) => new SimNode(this, member, this.random.fork()));
@@ -286,10 +290,14 @@ export class World implements SimWorld {
     // A node restored a record that the registry had lost.
     if (known === text) return;
     if (current.epoch <= before.epoch) this.violation(`epoch ${before.epoch} was followed by epoch ${current.epoch}`);
+    this.#checkTables(topology);
     this.#topology = topology;
     const hasBegun = before.next === undefined && current.next !== undefined;
     if (current.next !== undefined) this.changes.add(current.epoch);
-    this.sometimes(current.isCancelled, 'a change was cancelled');
+    const isSwap = current.nextLeaders !== undefined;
+    this.sometimes(current.isCancelled, isSwap ? 'a swap was cancelled' : 'a change was cancelled');
+    this.sometimes(isSwap && current.away.length > 0, 'a swap lost a member');
+    this.sometimes(current.leaders !== undefined, 'leaders were swapped');
     this.sometimes(current.gone.length > before.gone.length, 'a dead member was counted out');
     this.sometimes(current.base.length < before.base.length, 'a member has left');
     this.sometimes(current.base.length > before.base.length, 'a member has joined');
@@ -298,6 +306,13 @@ export class World implements SimWorld {
     this.sometimes(before.next !== undefined && current.away.length > before.away.length, 'a change lost a member');
     if (hasBegun) this.moves.tell({ phase: 'doubling', ...this.#ends(current) });
     this.membership.topologyChanged(topology);
+  }
+
+  #checkTables(topology: TopologyRecord): void {
+    const { rf } = this.options;
+    const isNext = topology.current.epoch === this.#topology.current.epoch + 1;
+    const ofLeaders = isNext && !this.swaps.wereForgotten ? checkLeadersStay(this.#topology, topology, rf) : [];
+    for (const complaint of [...checkSwap(topology, rf), ...ofLeaders]) this.violation(complaint);
   }
 
   /** Detects the phase `ending`: all participants of the change but one report that they are done. */

@@ -1,0 +1,73 @@
+/**
+ * Swaps of leaders and replicas. Requests are drawn at random, not planned from a load, so they also name members that
+ * have no copy of the slot. A coordinator of an older release, which knows no swaps, is imitated too.
+ */
+import { type LeadershipRecord, TopologyRecord, topologyAfter } from '../../../src/cluster/index.js';
+import { SLOTS } from './node.js';
+import type { FaultPlan, SimWorld } from './parts.js';
+import { Random } from './random.js';
+
+const CANCEL_CHANCE = 0.25;
+/** Most swaps are under way at some moment before this. */
+const CANCEL_MS_MAX = 30;
+
+export class Swaps {
+  /** An older coordinator has dropped the preferred leaders, so a rebuilt table lacks them. */
+  wereForgotten = false;
+  readonly #random: Random;
+  #counter = 0;
+
+  constructor(private readonly world: SimWorld) {
+    this.#random = new Random(world.seed ^ 0x5a9);
+  }
+
+  get faults(): readonly FaultPlan[] {
+    return [
+      { name: 'leaders swapped', meanPauseMs: 300, isAsked: true, run: () => this.#request() },
+      { name: 'older coordinator', meanPauseMs: 500, isAsked: true, run: () => this.#forget() },
+    ];
+  }
+
+  #request(): void {
+    const random = this.#random;
+    const { epoch, members } = this.world.view;
+    const wanted = Array.from({ length: SLOTS }, () => random.pick(members).name);
+    const leaders = members.map(({ name }) => ({
+      name,
+      slots: [...wanted.keys()].filter((at) => wanted[at] === name),
+    }));
+    this.#put({ epoch, leaders });
+    if (!random.chance(CANCEL_CHANCE)) return;
+    this.world.schedule.after(random.between(0, CANCEL_MS_MAX), () => this.#put(undefined));
+  }
+
+  #put(swap: LeadershipRecord['swap']): void {
+    const { registry } = this.world;
+    this.world.note(`operator ${swap ? `asks for swaps in epoch ${swap.epoch}` : 'cancels the swaps'}`);
+    const value = { isAuto: false, ...(swap && { swap }), counter: ++this.#counter };
+    registry.put(
+      'operator',
+      { key: 'leadership', value, revision: registry.peek('leadership')?.revision ?? 0 },
+      () => {},
+    );
+  }
+
+  /** Publishes an epoch as release 3d0c1fd8 would: it drops unknown fields, and cancels a change between equal lists. */
+  #forget(): void {
+    const { registry, view } = this.world;
+    const stored = registry.peek('topology');
+    if (stored === undefined) return;
+    const topology = TopologyRecord.parse(stored.value);
+    const { leaders, nextLeaders, ...current } = topology.current;
+    if (current.epoch !== view.epoch || (leaders ?? nextLeaders) === undefined) return;
+    const epoch = {
+      ...current,
+      epoch: current.epoch + 1,
+      isCancelled: current.isCancelled || nextLeaders !== undefined,
+    };
+    this.wereForgotten = true;
+    this.world.sometimes(nextLeaders !== undefined, 'an older coordinator met a swap');
+    const value = topologyAfter({ ...topology, current }, epoch);
+    registry.put('operator', { key: 'topology', value, revision: stored.revision }, () => {});
+  }
+}
