@@ -1,6 +1,6 @@
 /**
  * The cluster's logic, without sockets or clocks: the records in the registry, what a registry must offer, a node's
- * control plane (control/), and a worker's part (worker/).
+ * control plane (control/), leadership by load (load/), and a worker's part (worker/).
  */
 export * from './beat.js';
 export { MEMBERS_MAX, membersMaxFor } from './control/capacity.js';
@@ -14,6 +14,10 @@ export { onlyLeavesOutDead } from './control/planned.js';
 export type { RebalanceStatus } from './control/progress.js';
 export { RELIEF_MS_MAX } from './control/relief.js';
 export { Silence } from './control/silence.js';
+export { obstacleToSwaps } from './load/obstacles.js';
+export { BUSY_REQUESTS_PER_SECOND, LOAD_ROUND_MS, LoadRounds } from './load/rounds.js';
+export { isMeasurable, type LoadShares, type Loads, type NodeLoad, type SlotShare, sharesOf } from './load/shares.js';
+export { ON_REQUEST, planSwaps, type SwapPlan } from './load/swaps.js';
 export * from './operator.js';
 export * from './records.js';
 export * from './registry.js';

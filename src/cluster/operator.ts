@@ -16,18 +16,23 @@ export const OperatorCommand = z.discriminatedUnion('kind', [
   z.object({ kind: z.enum(['pause', 'resume', 'cancel']) }),
   /** Speed limit of each node for data that moves. 0: no limit; null: the limit in the node's own configuration. */
   z.object({ kind: z.literal('rate'), bytesPerSecond: z.number().min(0).nullable() }),
-  /** Change nothing. The answer to every command is the progress of the change of members. */
+  /** Swap leaders and replicas by the recent load. The answer is the plan (load/swaps.ts). */
+  z.object({ kind: z.literal('balance'), isDryRun: z.boolean() }),
+  /** Whether the coordinator does that by itself. */
+  z.object({ kind: z.literal('auto'), isOn: z.boolean() }),
+  /** Change nothing. The answer to the other commands is the progress of the change of members. */
   z.object({ kind: z.literal('progress') }),
 ]);
 export type OperatorCommand = Readonly<z.infer<typeof OperatorCommand>>;
 
 /**
- * Asks a node what its clients do, what they did in the last hour, or which slots it leads. A question comes in the
- * same way as a command, but concerns only that node.
+ * Asks a node what its clients do, what they did in the last hour, which slots it leads, or its load. A question
+ * comes in the same way as a command, but concerns only that node.
  */
 export const NodeQuestion = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('traffic') }),
   z.object({ kind: z.literal('history') }),
   z.object({ kind: z.literal('slots') }),
+  z.object({ kind: z.literal('load') }),
 ]);
 export type NodeQuestion = Readonly<z.infer<typeof NodeQuestion>>;

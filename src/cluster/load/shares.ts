@@ -1,0 +1,101 @@
+/**
+ * Turns the nodes' reports into each node's share of the load, and the hottest slots. Pure.
+ *
+ * Load is requests per second. A hot slot's load counts for the node that leads it at present, whichever node measured
+ * it. So the shares are right immediately after a swap, and the same reports do not cause another one.
+ */
+import { leaderFinder, type RowsSource } from '../../ring/index.js';
+
+/** What a node has measured recently. */
+export interface NodeLoad {
+  /** All requests that the node ran, including reads from its replicas. */
+  readonly requestsPerSecond: number;
+  /** The hottest slots for which it ran requests as their leader. */
+  readonly slots: readonly (readonly [slot: number, requestsPerSecond: number])[];
+}
+
+/** Reports by the nodes' names. */
+export type Loads = ReadonlyMap<string, NodeLoad>;
+
+export interface LoadedTopology extends RowsSource {
+  readonly members: readonly (RowsSource['members'][number] & { readonly name: string; readonly weight: number })[];
+}
+
+export interface NodeShare {
+  readonly name: string;
+  readonly requestsPerSecond: number;
+  /** The node's part of the load, and the part that its weight asks for; both from 0 to 1. */
+  readonly share: number;
+  readonly target: number;
+}
+
+export interface SlotShare {
+  readonly slot: number;
+  /** The slot's leader. */
+  readonly node: string;
+  readonly requestsPerSecond: number;
+  readonly share: number;
+}
+
+export interface LoadShares {
+  readonly requestsPerSecond: number;
+  /** The highest share divided by its target; 0 without load. */
+  readonly peak: number;
+  readonly nodes: readonly NodeShare[];
+  /** The hottest first. */
+  readonly slots: readonly SlotShare[];
+  /** A slot that alone exceeds the target of its leader, which is the busiest node. No swap divides a slot. */
+  readonly limit: SlotShare | null;
+}
+
+/** With fewer requests per node, the shares are mostly chance. */
+const REQUESTS_PER_SECOND_MIN = 10;
+/** A node up to this multiple of its target counts as balanced. */
+export const PEAK_BALANCED = 1.15;
+const SLOTS_SHOWN_MAX = 5;
+const SLOT_SHARE_SHOWN_MIN = 0.01;
+
+export const isMeasurable = ({ requestsPerSecond, nodes }: LoadShares): boolean =>
+  requestsPerSecond >= REQUESTS_PER_SECOND_MIN * nodes.length;
+
+/** The load of each reported slot, the hottest first. */
+export function slotLoadsOf(loads: Loads): NodeLoad['slots'] {
+  const sums = new Map<number, number>();
+  for (const { slots } of loads.values()) {
+    for (const [slot, rate] of slots) sums.set(slot, (sums.get(slot) ?? 0) + rate);
+  }
+  return [...sums].sort((a, b) => b[1] - a[1] || a[0] - b[0]);
+}
+
+/** @param leaderOf the number of each slot's leader; by default as in the topology */
+export function sharesOf(topology: LoadedTopology, loads: Loads, leaderOf = leaderFinder(topology)): LoadShares {
+  const members = topology.members.filter(({ state }) => state !== 'away');
+  const nameOf = new Map(members.map(({ number, name }) => [number, name]));
+  const rates = new Map(members.map(({ name }) => [name, fixedLoadOf(loads.get(name))]));
+  const led = slotLoadsOf(loads).flatMap(([slot, requestsPerSecond]) => {
+    const node = nameOf.get(leaderOf(slot));
+    return node === undefined ? [] : [{ slot, node, requestsPerSecond }];
+  });
+  for (const { node, requestsPerSecond } of led) rates.set(node, (rates.get(node) ?? 0) + requestsPerSecond);
+
+  const total = [...rates.values()].reduce((sum, rate) => sum + rate, 0);
+  const shareOf = (rate: number): number => (total > 0 ? rate / total : 0);
+  const weights = members.reduce((sum, { weight }) => sum + weight, 0);
+  const nodes = members.map(({ name, weight }): NodeShare => {
+    const requestsPerSecond = rates.get(name) ?? 0;
+    return { name, requestsPerSecond, share: shareOf(requestsPerSecond), target: weight / weights };
+  });
+  const slots = led.map((slot): SlotShare => ({ ...slot, share: shareOf(slot.requestsPerSecond) }));
+  const [busiest] = nodes.toSorted((a, b) => b.share / b.target - a.share / a.target);
+  const peak = busiest === undefined ? 0 : busiest.share / busiest.target;
+  const limit = slots.find(({ node, share }) => node === busiest?.name && share > PEAK_BALANCED * busiest.target);
+  const shown = slots.slice(0, SLOTS_SHOWN_MAX).filter(({ share }) => share >= SLOT_SHARE_SHOWN_MIN);
+  return { requestsPerSecond: total, peak, nodes, slots: shown, limit: limit ?? null };
+}
+
+/** The load that no swap moves: requests for cold slots, and reads from replicas. */
+function fixedLoadOf(load: NodeLoad | undefined): number {
+  if (load === undefined) return 0;
+  const hot = load.slots.reduce((sum, [, rate]) => sum + rate, 0);
+  return Math.max(0, load.requestsPerSecond - hot);
+}
