@@ -3,7 +3,8 @@
  * all of them.
  */
 import type { Henge, HengeError, Topology } from '../client/index.js';
-import type { OperatorCommand, RebalanceStatus } from '../cluster/index.js';
+import type { OperatorCommand, RebalanceStatus, TopologyView } from '../cluster/index.js';
+import type { Leaders } from '../ring/index.js';
 import { Failure } from './command.js';
 
 /** Deadline of a command. A change of the cluster may need several writes to the registry before it is answered. */
@@ -12,19 +13,19 @@ const NAMES_SHOWN_MAX = 5;
 
 /**
  * Sends a command to one node after the other until one runs it. A node whose primary process is gone refuses every
- * command; otherwise all nodes refuse for the same reason. Resolves to the progress of the change of members.
+ * command; otherwise all nodes refuse for the same reason. Resolves to the answer (cluster/operator.ts).
  * @throws Failure when no node answers, or all refuse
  */
-export async function tellCluster(
+export async function tellCluster<Answer = RebalanceStatus>(
   cluster: Pick<Henge, 'topology' | 'operate'>,
   command: OperatorCommand,
-): Promise<RebalanceStatus> {
+): Promise<Answer> {
   const { members } = await cluster.topology();
   const reasons = new Set<string>();
   for (const { name, state } of members) {
     if (state === 'away') continue;
     try {
-      return (await cluster.operate(name, command, COMMAND_MS_MAX)) as RebalanceStatus;
+      return (await cluster.operate(name, command, COMMAND_MS_MAX)) as Answer;
     } catch (error) {
       // A node that is down says nothing about the command.
       if ((error as Partial<HengeError>).code !== 'UNREACHABLE') reasons.add((error as Error).message);
@@ -34,6 +35,9 @@ export async function tellCluster(
     [...reasons].join('; ') || 'No member of the cluster answers; henge status shows which ones are down.',
   );
 }
+
+/** The preferred leaders. Nodes send them with the topology, but applications have no use for them. */
+export const leadersIn = (topology: Topology): Leaders => (topology as Pick<TopologyView, 'leaders'>).leaders ?? [];
 
 /** Names the cluster that was changed: `the cluster at 10.0.0.5:7411 (a, b, c)`. */
 export function clusterName({ members }: Topology, seeds: string): string {

@@ -1,6 +1,6 @@
 /**
  * `henge rebalance`: shows the progress of a change of members, and pauses, resumes, limits or cancels it. The members
- * themselves change by other commands: `henge serve`, `henge drain`.
+ * themselves change by other commands: `henge serve`, `henge drain`. It also makes leadership follow load (load.ts).
  */
 import { Argument, type Command } from 'commander';
 import type { OperatorCommand, RebalanceStatus } from '../cluster/index.js';
@@ -13,48 +13,53 @@ import {
   UsageError,
   warnOfBareNumber,
 } from './command.js';
+import { rebalanceLoad } from './load.js';
 import { clusterName, tellCluster } from './operator.js';
 import { progressLines, watchProgress } from './progress.js';
 import { withCluster } from './session.js';
 import { bytes, count, limitOf, numbers, table } from './terminal.js';
 
-const ACTIONS = ['status', 'pause', 'resume', 'cancel', 'rate'] as const;
+const ACTIONS = ['status', 'pause', 'resume', 'cancel', 'rate', 'load', 'auto'] as const;
 type Action = (typeof ACTIONS)[number];
 
 interface Options extends ClusterOptions {
   readonly watch?: boolean;
+  readonly dryRun?: boolean;
 }
 
 export function define(command: Command): void {
   command
     .addArgument(new Argument('[action]', 'default: watch until nothing moves').choices(ACTIONS))
     .argument(
-      '[size]',
-      "for rate: bytes per second that each node may send; 0: no limit; 'default': as configured on each node",
+      '[value]',
+      "for rate: bytes per second that each node may send; 0: no limit; 'default': as configured on each node. " +
+        'For auto: on or off',
     )
     .option('-w, --watch', 'after the action, watch until nothing moves')
+    .option('--dry-run', 'for load: show the swaps and their effect, and change nothing')
     .addOption(jsonOption());
   clusterCommand(command, rebalance, [
     'henge rebalance # watch until nothing moves',
     'henge rebalance rate 16mb # from now on each node sends at most 16 MiB per second',
     'henge rebalance pause # nothing moves until resume, neither in this change nor in later ones',
     'henge rebalance cancel --watch # return to the previous members, and wait until their data is back',
+    'henge rebalance load --dry-run # what swapping leaders and replicas of hot slots would gain',
+    'henge rebalance auto on # swap them whenever a busy node stays above its share',
     'henge rebalance status --json | jq .etaMs',
   ]);
 }
 
-async function rebalance(action: Action | undefined, size: string | undefined, options: Options): Promise<void> {
-  if ((action === 'rate') !== (size !== undefined)) {
-    throw new UsageError(
-      action === 'rate' ? 'Give a rate: rate 16mb, rate 0, rate default.' : `Only 'rate' takes a size, not '${size}'.`,
-    );
-  }
-  const command = action === undefined ? undefined : commandOf(action, size);
+async function rebalance(action: Action | undefined, value: string | undefined, options: Options): Promise<void> {
+  checkUsage(action, value, options);
+  if (action === 'load') return withCluster(options, (cluster) => rebalanceLoad(cluster, options));
+  const command = action === undefined ? undefined : commandOf(action, value);
   await withCluster(options, async (cluster) => {
     if (command !== undefined) {
       const status = await tellCluster(cluster, command);
-      const where = clusterName(await cluster.topology(), options.seeds);
-      const text = action === 'status' ? draw(status).join('\n') : `${where}: ${sentenceFor(action, status)}`;
+      const topology = await cluster.topology();
+      const where = clusterName(topology, options.seeds);
+      const text =
+        action === 'status' ? draw(status).join('\n') : `${where}: ${sentenceFor(action, status, topology.rf)}`;
       printResult(options, status, text);
     }
     if (action === undefined || options.watch) {
@@ -64,9 +69,19 @@ async function rebalance(action: Action | undefined, size: string | undefined, o
   });
 }
 
-function commandOf(action: Action, size = ''): OperatorCommand {
+function checkUsage(action: Action | undefined, value: string | undefined, { dryRun }: Options): void {
+  if (dryRun && action !== 'load') throw new UsageError("Only 'load' takes --dry-run.");
+  if (action === 'rate') {
+    if (value === undefined) throw new UsageError('Give a rate: rate 16mb, rate 0, rate default.');
+  } else if (action === 'auto') {
+    if (value !== 'on' && value !== 'off') throw new UsageError("Give 'auto on' or 'auto off'.");
+  } else if (value !== undefined) throw new UsageError(`Only 'rate' takes a size, not '${value}'.`);
+}
+
+function commandOf(action: Exclude<Action, 'load'>, value = ''): OperatorCommand {
+  if (action === 'auto') return { kind: 'auto', isOn: value === 'on' };
   if (action === 'status') return { kind: 'progress' };
-  return action === 'rate' ? { kind: 'rate', bytesPerSecond: parseRate(size) } : { kind: action };
+  return action === 'rate' ? { kind: 'rate', bytesPerSecond: parseRate(value) } : { kind: action };
 }
 
 /** Bytes per second, or null for each node's own configuration. */
@@ -81,13 +96,20 @@ function parseRate(text: string): number | null {
   }
 }
 
-function sentenceFor(action: Action | undefined, { state, bytesPerSecond }: RebalanceStatus): string {
+function sentenceFor(
+  action: Action | undefined,
+  { state, bytesPerSecond, isAuto }: RebalanceStatus,
+  rf: number,
+): string {
   const isIdle = state === 'idle';
   switch (action) {
     case 'pause':
       return isIdle ? 'paused: nothing moves now, and the next change will wait' : 'paused';
     case 'resume':
       return isIdle ? 'no longer paused' : 'data moves again';
+    case 'auto':
+      if (!isAuto) return 'leaders stay until henge rebalance load';
+      return rf > 1 ? 'leadership follows load' : 'on, but slots have one copy, so there is no replica to swap with';
     case 'cancel':
       return 'called off: slots that were handed over go back';
     default:

@@ -1,10 +1,12 @@
 /** `henge status`: the nodes of the cluster, and what each holds. */
 import { styleText } from 'node:util';
 import type { Command } from 'commander';
+import type { LoadShares } from '../cluster/index.js';
 import { versionText } from '../daemon/wording.js';
 import { type Redundancy, redundancyOf } from '../ring/index.js';
 import { MEMORY_KINDS } from '../store/index.js';
 import { type ClusterOptions, clusterCommand, Failure, jsonOption, printResult, quietOption } from './command.js';
+import { hotSlotLines, readLoad, shareText } from './load.js';
 import { tellCluster } from './operator.js';
 import { progressLine } from './progress.js';
 import { CLOCK_ERROR_SHOWN_MS, type ClusterReport, type NodeReport, readCluster } from './report.js';
@@ -12,6 +14,7 @@ import { withCluster } from './session.js';
 import {
   bytes,
   type Colour,
+  type Column,
   copyCount,
   count,
   duration,
@@ -43,7 +46,8 @@ async function status(options: Options): Promise<void> {
     const topology = await cluster.topology();
     const isOfInterest = topology.next !== undefined || topology.rebalance?.isPaused === true;
     const progress = isOfInterest ? tellCluster(cluster, { kind: 'progress' }).catch(() => undefined) : undefined;
-    return { report: { ...(await readCluster(cluster)), ...redundancyOf(topology) }, rebalance: await progress };
+    const [nodes, load] = await Promise.all([readCluster(cluster), readLoad(cluster)]);
+    return { report: { ...nodes, ...redundancyOf(topology), load }, rebalance: await progress };
   });
   const drawn = options.memory ? drawMemory(report) : draw(report);
   const moving = rebalance === undefined ? [] : [styleText('yellow', progressLine(rebalance))];
@@ -61,7 +65,7 @@ async function status(options: Options): Promise<void> {
   if (complaints.length > 0) throw new Failure(complaints.join(' '));
 }
 
-const COLUMNS = [
+const COLUMNS: readonly Column[] = [
   { title: 'node' },
   { title: 'address', isSpare: true },
   { title: 'zone', isSpare: true },
@@ -73,14 +77,20 @@ const COLUMNS = [
   { title: 'hit ratio', align: 'right', isSpare: true },
   { title: 'up', align: 'right', isSpare: true },
   { title: 'version', isSpare: true },
-] as const;
+];
+/** The column `load` follows `slots`. */
+const LOAD_AT = 6;
 
-function draw(report: ClusterReport & Redundancy): string[] {
-  const { nodes, epoch, rf, copiesMin } = report;
+function draw(report: ClusterReport & Redundancy & { readonly load: LoadShares | undefined }): string[] {
+  const { nodes, epoch, rf, copiesMin, load } = report;
   const copies = copiesMin < rf && rf > 1 ? `${copiesMin} of ${rf} copies` : copyCount(rf);
   const items = nodes.reduce((sum, node) => sum + node.items, 0);
   const held = nodes.reduce((sum, node) => sum + node.bytes, 0);
-  const lines = table(COLUMNS, nodes.map(row));
+  // The column is left out of an idle cluster's table, which then has room for another.
+  const columns = load ? COLUMNS.toSpliced(LOAD_AT, 0, ...numbers('load')) : COLUMNS;
+  const cells = (node: NodeReport, index: number): string[] =>
+    load ? row(node, index).toSpliced(LOAD_AT, 0, shareText(load, node.name)) : row(node, index);
+  const lines = table(columns, nodes.map(cells));
   const versions = versionsOf(nodes);
   if (versions?.isMixed) lines.push(styleText('yellow', versions.text));
   // A narrow terminal has no room for the column.
@@ -89,6 +99,7 @@ function draw(report: ClusterReport & Redundancy): string[] {
     `epoch ${epoch}, ${nodeCount(nodes.length)}, ${copies}, ${itemCount(items)} counting copies, ${bytes(held)}`,
     '',
     ...lines,
+    ...hotSlotLines(load),
     ...warnings(report),
   ];
 }

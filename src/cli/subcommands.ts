@@ -31,7 +31,7 @@ export const COMMANDS: Readonly<Record<string, readonly [description: string, lo
   remove: ['remove dead nodes at once, and wait until other nodes hold their copies', members],
   weight: ["change a node's share of the slots, and wait until the data has moved", members],
   rebalance: [
-    'watch data move while nodes join or leave; pause, resume, limit or cancel the change',
+    'watch, pause, limit or cancel a change of members; balance the load of the nodes',
     () => import('./rebalance.js'),
   ],
   plan: [

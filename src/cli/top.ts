@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { styleText } from 'node:util';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Henge } from '../client/index.js';
+import type { LoadShares } from '../cluster/index.js';
 import {
   type ClusterOptions,
   clusterCommand,
@@ -15,6 +16,7 @@ import {
   print,
   valueOption,
 } from './command.js';
+import { hotSlotLines, readLoad, shareText } from './load.js';
 import { type ClusterReport, type NodeReport, readCluster } from './report.js';
 import { withCluster } from './session.js';
 import {
@@ -65,7 +67,7 @@ async function top(options: Options): Promise<void> {
   try {
     await withCluster(options, (cluster) =>
       watch(cluster, options, interruption.signal, (look) => {
-        if (options.json) print(JSON.stringify(look.report));
+        if (options.json) print(JSON.stringify({ ...look.report, load: look.load }));
         else if (panel === undefined) print(draw(look).join('\n'));
         else panel.draw([...draw(look), '', styleText('dim', 'q quits')]);
       }),
@@ -79,6 +81,7 @@ async function top(options: Options): Promise<void> {
 /** What is drawn: the newest report, and each node's operations a second so far, oldest first. */
 interface Look {
   readonly report: ClusterReport;
+  readonly load: LoadShares | undefined;
   readonly rates: ReadonlyMap<string, readonly number[]>;
   readonly hitRatios: ReadonlyMap<string, string>;
 }
@@ -105,7 +108,7 @@ async function watch(cluster: Henge, options: Options, signal: AbortSignal, show
     }
     before = new Map(report.nodes.map((node) => [node.name, node]));
     takenAt = now;
-    show({ report, rates, hitRatios });
+    show({ report, load: await readLoad(cluster), rates, hitRatios });
   }
 }
 
@@ -113,13 +116,13 @@ const COLUMNS = [
   { title: 'node' },
   ...numbers('ops/s'),
   { title: '', isSpare: true },
-  ...numbers('hits', 'items'),
+  ...numbers('load', 'hits', 'items'),
   { title: '', isSpare: true },
   ...numbers('memory'),
   { title: 'evicted', align: 'right', isSpare: true },
 ] as const;
 
-function draw({ report, rates, hitRatios }: Look): string[] {
+function draw({ report, load, rates, hitRatios }: Look): string[] {
   const latest = (node: NodeReport) => rates.get(node.name)?.at(-1) ?? 0;
   const total = report.nodes.reduce((sum, node) => sum + latest(node), 0);
   const most = Math.max(...[...rates.values()].flat(), 1);
@@ -133,6 +136,7 @@ function draw({ report, rates, hitRatios }: Look): string[] {
       name,
       count(latest(node)),
       styleText(colour, padEnd(sparkline(rates.get(node.name) ?? [], HISTORY_MAX, most), HISTORY_MAX)),
+      shareText(load, node.name),
       hitRatios.get(node.name) ?? '–',
       count(node.items),
       memoryBar,
@@ -147,6 +151,7 @@ function draw({ report, rates, hitRatios }: Look): string[] {
     `${styleText('bold', 'henge')}  epoch ${report.epoch}, ${size}, ${traffic}  ${styleText('dim', time)}`,
     '',
     ...table(COLUMNS, rows),
+    ...hotSlotLines(load),
   ];
 }
 

@@ -15,8 +15,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { foundingTopology } from '../cluster/index.js';
-import { newClusterId } from './primary/membership.js';
+import { bootstrap } from './primary/membership.js';
 import type { Ports } from './primary/ports.js';
 import { isFree } from './primary/taken.js';
 import { openRegistry } from './registry/index.js';
@@ -148,7 +147,7 @@ function redisPortOf({ nodes, basePort, baseHttpPort, baseRedisPort }: DevCluste
 export async function found(location: string, names: readonly string[]): Promise<void> {
   const registry = await openRegistry(location);
   const base = names.map((name, index) => ({ name, number: index + 1, zone: 'default', weight: 1 }));
-  await registry.put('topology', foundingTopology(base, { cluster: newClusterId() }), 0);
+  await bootstrap(registry, base);
   registry.close();
 }
 

@@ -2,9 +2,11 @@
 import type {
   BaseMember,
   ClusterReport,
+  NodeLoad,
   NodeQuestion,
   OperatorCommand,
   RebalanceStatus,
+  SwapPlan,
   TopologyView,
 } from '../cluster/index.js';
 import type { CertificateFiles, ConnectionCounts, Io } from '../store/index.js';
@@ -12,6 +14,7 @@ import type { Config } from './config/config.js';
 import type { HealthReport } from './primary/health.js';
 import type { Ports } from './primary/ports.js';
 import type { Past } from './telemetry/history.js';
+import type { SlotSample } from './telemetry/slot-load.js';
 import type { Traffic } from './telemetry/traffic.js';
 
 /** Everything a worker needs to start. It contains the cluster's secret, so it must not go into an environment. */
@@ -57,8 +60,10 @@ export interface Asker {
   readonly address: string;
 }
 
+export type OperatorAnswer = RebalanceStatus | SwapPlan | Traffic | Past | NodeLoad;
+
 /** `refusal`: why the command could not be done. */
-export type OperatorOutcome = { readonly status: RebalanceStatus | Traffic | Past } | { readonly refusal: string };
+export type OperatorOutcome = { readonly status: OperatorAnswer } | { readonly refusal: string };
 
 export type FromWorker =
   /** A worker's first message: it is ready for `boot`. */
@@ -72,7 +77,7 @@ export type FromWorker =
     }
   | { readonly kind: 'ready'; readonly ports: Ports; readonly io: Io }
   | { readonly kind: 'failed'; readonly message: string }
-  | ({ readonly kind: 'report'; readonly traffic: Traffic } & WorkerReport)
+  | ({ readonly kind: 'report'; readonly traffic: Traffic; readonly sample: SlotSample } & WorkerReport)
   /** From the worker that does the node's background work, every second and when it changes. */
   | ({ readonly kind: 'cluster' } & ClusterReport)
   /** A newer topology that the worker learned from another node and has installed. */

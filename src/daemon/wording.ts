@@ -2,7 +2,7 @@
  * How commands and the dashboard write numbers, and the progress of a change of members. The dashboard's browser runs
  * this file too, so it uses nothing of Node.
  */
-import type { RebalanceStatus } from '../cluster/index.js';
+import type { RebalanceStatus, SlotShare } from '../cluster/index.js';
 
 /** Made at first use: the first formatter costs 15 ms, and most processes that load this file need none. */
 let countFormat: Intl.NumberFormat | undefined;
@@ -61,11 +61,12 @@ export function fractionDone({ slotsDone, slotsTotal, bytesDone, bytesTotal }: R
 }
 
 /** What changes: `c joins, a leaves`. */
-export function whatChanges({ joining, leaving, changing, isCancelled }: RebalanceStatus): string {
+export function whatChanges({ joining, leaving, changing, isSwap, isCancelled }: RebalanceStatus): string {
   const all = [
     ...joining.map((name) => `${name} joins`),
     ...leaving.map((name) => `${name} leaves`),
     ...changing.map((name) => `${name} gets another weight or zone`),
+    ...(isSwap ? ['hot slots get other leaders'] : []),
   ].join(', ');
   return isCancelled ? `called off, and moved slots go back: ${all}` : all;
 }
@@ -81,6 +82,9 @@ export function figuresOf(status: RebalanceStatus): string {
     ...(etaMs === null ? [] : [`about ${duration(etaMs)} left`]),
   ].join(', ');
 }
+
+export const limitText = ({ slot, node, share }: SlotShare): string =>
+  `slot ${slot} alone is the limit: it has ${percent(share, 1)} of the load, on ${node}, and no swap divides a slot`;
 
 export function limitOf(bytesPerSecond: number): string {
   return bytesPerSecond === 0

@@ -17,7 +17,9 @@ import {
   planMovement,
   type RingMember,
   SLOTS,
+  withLeaders,
 } from '../../ring/index.js';
+import { leadersIn } from '../operator.js';
 import type { ClusterReport, NodeReport } from '../report.js';
 import { bytes, count, nodeCount } from '../terminal.js';
 import { membersAfter, type Wish } from './wishes.js';
@@ -61,7 +63,8 @@ export function lookAhead({ topology, report, wishes, rate }: Question): Outlook
   // Members that are about to join have nothing yet.
   const before = topology.members.filter(({ isJoining }) => isJoining !== true);
   const after = membersAfter(before, wishes);
-  const [from, to] = [buildSlotTable(before, rf), buildSlotTable(after, rf)];
+  const tableOf = (list: readonly RingMember[]) => withLeaders(buildSlotTable(list, rf), leadersIn(topology));
+  const [from, to] = [tableOf(before), tableOf(after)];
   const held = new Map(report.nodes.filter(({ isAnswering }) => isAnswering).map((node) => [node.name, node]));
   const { members, ...plan } = planMovement(from, to, held);
   const balance = { before: balanceOf(from, before), after: balanceOf(to, after) };

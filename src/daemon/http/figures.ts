@@ -1,5 +1,12 @@
 /** Collects what the dashboard shows of all members, over the data port. */
-import type { NodeQuestion } from '../../cluster/index.js';
+import {
+  isMeasurable,
+  type LoadShares,
+  type Loads,
+  type NodeLoad,
+  type NodeQuestion,
+  sharesOf,
+} from '../../cluster/index.js';
 import { EVERY_MS, type Past, type Summary } from '../telemetry/history.js';
 import type { Rated, Traffic } from '../telemetry/traffic.js';
 import { type Caller, hasRight } from './gate.js';
@@ -56,6 +63,17 @@ export async function readHistory(node: NodeState) {
   }
   const sorted = [...moments].sort(([one], [other]) => one - other);
   return sorted.map(([moment, nodes]) => ({ agoMs: Date.now() - moment * EVERY_MS, nodes }));
+}
+
+export async function readLoads(node: NodeState): Promise<Loads> {
+  return new Map((await askAll<NodeLoad>(node, { kind: 'load' })).map(({ name, answer }) => [name, answer]));
+}
+
+/** null if there is too little load, or a present member does not tell its load. */
+export async function readShares(node: NodeState): Promise<LoadShares | null> {
+  const loads = await readLoads(node);
+  const shares = sharesOf(node.topology, loads);
+  return isMeasurable(shares) && shares.nodes.every(({ name }) => loads.has(name)) ? shares : null;
 }
 
 export async function readTraffic(node: NodeState): Promise<ClusterTraffic> {

@@ -1,6 +1,6 @@
 /** What the HTTP face may know of the node it belongs to. */
 import type { Henge } from '../../client/index.js';
-import type { OperatorCommand, RebalanceStatus, TopologyView } from '../../cluster/index.js';
+import type { OperatorCommand, RebalanceStatus, SwapPlan, TopologyView } from '../../cluster/index.js';
 import type { Asker } from '../messages.js';
 import type { NodeFigures } from '../telemetry/metrics.js';
 
@@ -11,5 +11,5 @@ export interface NodeState {
   readonly rebalance: RebalanceStatus;
   figures(): NodeFigures;
   /** Does an operator's command. @throws ConfigError when it cannot be done */
-  operate(command: OperatorCommand, by: Asker): Promise<RebalanceStatus>;
+  operate(command: OperatorCommand, by: Asker): Promise<RebalanceStatus | SwapPlan>;
 }

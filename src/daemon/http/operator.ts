@@ -1,6 +1,5 @@
 /**
- * Operators' commands over HTTP (docs/rebalancing.md). Every command is answered with the
- * progress of the change of members, as on the data port.
+ * Operators' commands over HTTP (docs/rebalancing.md). The answers are those of the data port.
  *
  * Commands need a header that a browser sends to another origin only with the server's permission, which this server
  * never gives. So web pages of other origins cannot make such requests.
@@ -14,7 +13,7 @@ import { HttpError, respondJson } from './respond.js';
 
 const OPERATOR_HEADER = 'x-henge-operator';
 const MEMBER_PATH = /^\/v1\/members\/([^/]*)\/(drain|keep|remove|weight)$/;
-const REBALANCE_PATH = /^\/v1\/rebalance\/(pause|resume|cancel|rate)$/;
+const REBALANCE_PATH = /^\/v1\/rebalance\/(pause|resume|cancel|rate|load|auto\/on|auto\/off)$/;
 /** Room for a rate and its name. */
 const BODY_BYTES_MAX = 1_024;
 
@@ -57,6 +56,8 @@ async function commandOf({ request, path, query }: HttpCall): Promise<OperatorCo
     const text = query.get('bytes-per-second');
     return { kind: move, bytesPerSecond: text === null ? await rateInBody(request) : rateOf(text) };
   }
+  if (move === 'load') return { kind: 'balance', isDryRun: query.has('dry-run') };
+  if (move?.startsWith('auto/')) return { kind: 'auto', isOn: move === 'auto/on' };
   if (move !== undefined) return { kind: move as 'pause' | 'resume' | 'cancel' };
   const [, member = '', kind] = MEMBER_PATH.exec(path) ?? [];
   if (kind === 'weight') return { kind, member, weight: Number(query.get('value') ?? Number.NaN) };

@@ -20,7 +20,7 @@ import type { Metrics } from '../telemetry/metrics.js';
 import type { Timeline } from '../telemetry/timeline.js';
 import { CACHE_PATH, type CacheDoor } from './cache.js';
 import { readDashboard } from './dashboard.js';
-import { readCluster, readHistory, readTraffic, shared, trafficFor } from './figures.js';
+import { readCluster, readHistory, readShares, readTraffic, shared, trafficFor } from './figures.js';
 import type { Caller, Gate } from './gate.js';
 import type { NodeState } from './node-state.js';
 import { obey } from './operator.js';
@@ -75,6 +75,7 @@ export class HttpServer {
   readonly #view = shared(() => readCluster(this.#started.node));
   readonly #history = shared(() => readHistory(this.#started.node));
   readonly #traffic = shared(() => readTraffic(this.#started.node));
+  readonly #shares = shared(() => readShares(this.#started.node));
   readonly #slots = shared(() => readSlots(this.#started.node));
   #metrics: Promise<Metrics> | undefined;
 
@@ -192,6 +193,7 @@ export class HttpServer {
       respondJson(response, 200, { ...view, happened: this.parts.timeline.latest, roles });
     },
     '/v1/history': async (response) => respondJson(response, 200, await this.#history()),
+    '/v1/load': async (response) => respondJson(response, 200, { load: await this.#shares() }),
     '/v1/slots': async (response) => respondJson(response, 200, await this.#slots()),
     '/v1/traffic': async (response, caller) => {
       respondJson(response, 200, trafficFor(caller, await this.#traffic()));

@@ -20,6 +20,7 @@ import {
   type OperatorCommand,
   type RebalanceStatus,
   type Registry,
+  type SwapPlan,
   type TopologyView,
 } from '../../cluster/index.js';
 import type { NativeArena } from '../../store/index.js';
@@ -28,6 +29,7 @@ import { httpUsers, ownCredentials } from '../auth/users.js';
 import type { Config } from '../config/config.js';
 import { formatHostPort } from '../config/units.js';
 import { CacheDoor } from '../http/cache.js';
+import { readLoads } from '../http/figures.js';
 import { Gate } from '../http/gate.js';
 import type { NodeState } from '../http/node-state.js';
 import { OwnClient } from '../http/own-client.js';
@@ -38,6 +40,7 @@ import { unless, until } from '../system/until.js';
 import type { Logger } from '../telemetry/log.js';
 import type { NodeFigures } from '../telemetry/metrics.js';
 import type { Timeline } from '../telemetry/timeline.js';
+import { Balancer } from './balancer.js';
 import { daemonControlEnv } from './control-env.js';
 import { clusterFacts } from './facts.js';
 import { FootprintFile, footprintOf } from './footprint.js';
@@ -63,6 +66,7 @@ export class Daemon implements NodeState {
   readonly #plane: ControlPlane;
   readonly #supervisor: Supervisor;
   readonly #leaving: Leaving;
+  readonly #balancer: Balancer;
   #slotsLed: number;
   #ports: Ports = { port: 0 };
   #client: OwnClient | undefined;
@@ -110,6 +114,8 @@ export class Daemon implements NodeState {
     this.#adopted = this.topology;
     this.#slotsLed = countLed(this.topology, self.number);
     this.#leaving = new Leaving(registry, self, log, () => this.topology);
+    const measures = { ownLoad: () => this.#supervisor.load, loads: () => readLoads(this) };
+    this.#balancer = new Balancer({ plane: this.#plane, registry, log, ...measures });
     certificates?.follow(() => this.#supervisor.readCertificates());
     this.#supervisor = new Supervisor({
       arena,
@@ -232,7 +238,8 @@ export class Daemon implements NodeState {
   }
 
   /** @throws ConfigError when the command cannot be done */
-  async operate(command: OperatorCommand, by: Asker): Promise<RebalanceStatus> {
+  async operate(command: OperatorCommand, by: Asker): Promise<RebalanceStatus | SwapPlan> {
+    if (command.kind === 'balance') return this.#balancer.balance(command.isDryRun, by);
     const answers = async (member: MemberRecord): Promise<boolean> =>
       member.name === this.#prober.self.name || typeof (await probeMember(this.#prober, member)) !== 'string';
     const record = await operate({ registry: this.parts.registry, log: this.parts.log, answers }, command, by);
@@ -286,7 +293,7 @@ export class Daemon implements NodeState {
     face.health.starting('starting the workers');
     face.health.tellTo((report) => this.#supervisor.tellHealth(report));
     const patiently = patientWith(log, face.health);
-    const prefixes = ['config', 'members/', 'rebalance'];
+    const prefixes = ['config', 'members/', 'rebalance', 'leadership'];
     this.#plane.load((await patiently(() => Promise.all(prefixes.map((prefix) => registry.list(prefix))))).flat());
     await orphans?.drain(arena, config.workers);
     this.#ports = await this.#supervisor.start();
@@ -359,6 +366,7 @@ export class Daemon implements NodeState {
   async #drain(): Promise<void> {
     const { arena, footprint, registry, face } = this.parts;
     this.#leaving.close();
+    this.#balancer.close();
     face.certificates?.close();
     this.parts.log.info({ event: 'draining' }, 'draining');
     await this.#client?.close();

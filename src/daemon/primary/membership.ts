@@ -14,6 +14,7 @@ import {
   type BaseMember,
   ConfigRecord,
   foundingTopology,
+  type LeadershipRecord,
   listedIn,
   MemberRecord,
   memberKey,
@@ -58,7 +59,7 @@ export async function joinCluster(registry: Registry, config: Config): Promise<M
   await migrateRegistry(registry, config);
   if (!(await hasCluster(registry))) {
     const founder: BaseMember = { name: config.name, number: FIRST_NUMBER, zone: config.zone, weight: config.weight };
-    await registry.put('topology', foundingTopology([founder], { cluster: newClusterId() }), 0);
+    await bootstrap(registry, [founder]);
   }
   const topology = await readTopology(registry);
   const secret = await agreeOn(registry, config, topology.value.cluster);
@@ -70,6 +71,12 @@ export async function joinCluster(registry: Registry, config: Config): Promise<M
   return { self: { name, number, zone, weight }, secret, topology, memoryUsedAtMs: own?.memoryUsedAtMs ?? 0 };
 }
 
+/** Writes the first records of a cluster with these members, unless another node was first. */
+export async function bootstrap(registry: Registry, base: readonly BaseMember[]): Promise<void> {
+  const revision = await registry.put('topology', foundingTopology(base, { cluster: newClusterId() }), 0);
+  if (revision !== undefined) await registry.put('leadership', { isAuto: true } satisfies LeadershipRecord, 0);
+}
+
 /** Whether the registry has a cluster, also if running nodes restore it within their time. */
 function hasCluster(registry: Registry): Promise<boolean> {
   const hasTopology = async () => (await registry.get('topology')) !== undefined;
@@ -77,7 +84,7 @@ function hasCluster(registry: Registry): Promise<boolean> {
 }
 
 /** Begins with the time, so that identifiers sort by the moment of founding. */
-export const newClusterId = (): string => `${new Date().toISOString()} ${randomBytes(4).toString('hex')}`;
+const newClusterId = (): string => `${new Date().toISOString()} ${randomBytes(4).toString('hex')}`;
 
 /** Finds a number for a joining node. Versions of items contain it, so no other node may ever have used it. */
 async function claimNumber(registry: Registry, name: string, topology: TopologyRecord): Promise<number> {

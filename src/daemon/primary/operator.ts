@@ -24,11 +24,15 @@ import { ConfigError } from '../config/config.js';
 import type { Asker } from '../messages.js';
 import { until } from '../system/until.js';
 import type { Logger } from '../telemetry/log.js';
+import { directLeadership } from './balancer.js';
 import { changeMember, changeRecord, counterAfter, directMember, readTopology } from './membership.js';
 
 /** How long to wait for the lease of a member that has just died. An operator's command may take 10 s in all. */
 const LAPSE_MS_MAX = 6_000;
 const POLL_MS = 200;
+
+/** The balancer runs the remaining command. */
+type Direction = Exclude<OperatorCommand, { kind: 'balance' }>;
 
 export interface OperatorParts {
   readonly registry: Registry;
@@ -42,7 +46,7 @@ export interface OperatorParts {
  */
 export async function operate(
   parts: OperatorParts,
-  command: OperatorCommand,
+  command: Direction,
   { user, address }: Asker,
 ): Promise<RegistryRecord | undefined> {
   const record = await obey(parts, command);
@@ -53,7 +57,7 @@ export async function operate(
   return record;
 }
 
-async function obey(parts: OperatorParts, command: OperatorCommand): Promise<RegistryRecord | undefined> {
+async function obey(parts: OperatorParts, command: Direction): Promise<RegistryRecord | undefined> {
   const { registry } = parts;
   switch (command.kind) {
     case 'progress':
@@ -66,14 +70,15 @@ async function obey(parts: OperatorParts, command: OperatorCommand): Promise<Reg
     case 'weight':
       return directMember(registry, command.member, { weight: command.weight });
     case 'cancel':
-      await cancelChange(registry);
-      return undefined;
+      return cancelChange(registry);
+    case 'auto':
+      return directLeadership(registry, { isAuto: command.isOn });
     default:
       return directRebalance(registry, command);
   }
 }
 
-function sentenceOf(command: OperatorCommand): string {
+function sentenceOf(command: Direction): string {
   switch (command.kind) {
     case 'drain':
       return `${command.member} is to leave the cluster`;
@@ -83,6 +88,8 @@ function sentenceOf(command: OperatorCommand): string {
       return `${command.member} is dead for good`;
     case 'weight':
       return `${command.member} gets the weight ${command.weight}`;
+    case 'auto':
+      return command.isOn ? 'leadership follows load' : 'leadership follows load only on request';
     case 'rate':
       return command.bytesPerSecond === null
         ? 'nodes send data as fast as each is configured to'
@@ -103,11 +110,12 @@ function directRebalance(registry: Registry, word: RebalanceWord): Promise<Regis
 }
 
 /** @throws ConfigError when there is nothing to call off */
-async function cancelChange(registry: Registry): Promise<void> {
+async function cancelChange(registry: Registry): Promise<RegistryRecord | undefined> {
   const { value } = await readTopology(registry);
   const { current } = value;
   if (current.next === undefined)
     throw new ConfigError('the list of members does not change: there is nothing to call off');
+  if (current.nextLeaders !== undefined) return directLeadership(registry, { swap: undefined });
   if (onlyLeavesOutDead(current))
     throw new ConfigError(`this change spreads the copies of dead members anew (${current.gone.join(', ')}): it stays`);
   for (const member of participantsOf(current)) {
@@ -118,6 +126,7 @@ async function cancelChange(registry: Registry): Promise<void> {
     const change = isStanding ? ({ wanted: 'in', zone, weight } as const) : ({ wanted: 'drain' } as const);
     await changeMember(registry, member, (found) => ({ ...found, ...change }));
   }
+  return undefined;
 }
 
 /** @throws ConfigError when there is no such member, it lives, or nobody else is a member */

@@ -13,8 +13,8 @@ import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import {
   type ClusterReport,
+  type NodeLoad,
   type OperatorCommand,
-  type RebalanceStatus,
   Silence,
   type TopologyView,
 } from '../../cluster/index.js';
@@ -23,6 +23,7 @@ import type { Config } from '../config/config.js';
 import type {
   Asker,
   FromWorker,
+  OperatorAnswer,
   OperatorOutcome,
   ToWorker,
   WorkerBoot,
@@ -30,8 +31,9 @@ import type {
   WorkerReport,
 } from '../messages.js';
 import { Beat } from '../system/beat.js';
-import { History, type Past } from '../telemetry/history.js';
+import { History } from '../telemetry/history.js';
 import type { Logger } from '../telemetry/log.js';
+import { SlotLoadMeter } from '../telemetry/slot-load.js';
 import { addTraffic, NO_TRAFFIC, type Traffic } from '../telemetry/traffic.js';
 import type { HealthReport } from './health.js';
 import { type Ports, withPorts } from './ports.js';
@@ -70,6 +72,8 @@ interface Place {
   isReady: boolean;
   report: WorkerReport;
   traffic: Traffic;
+  /** The topology at its last report. */
+  topology: TopologyView;
   restart: NodeJS.Timeout | undefined;
 }
 
@@ -90,13 +94,14 @@ export interface SupervisorParts {
   /** A worker learned of a newer topology from another node. */
   readonly onTopology: (topology: TopologyView) => void;
   /** An operator's command came to a worker. Rejects with a sentence when it cannot be done. */
-  readonly operate: (command: OperatorCommand, by: Asker) => Promise<RebalanceStatus>;
+  readonly operate: (command: OperatorCommand, by: Asker) => Promise<OperatorAnswer>;
 }
 
 export class Supervisor {
   readonly #places: Place[];
   readonly #hungBeat: Beat;
   readonly #history: History;
+  readonly #load: SlotLoadMeter;
   #boot: WorkerBoot;
   /** False: the death of a worker makes start() fail. */
   #isStarted = false;
@@ -109,8 +114,10 @@ export class Supervisor {
     const { boot } = parts;
     this.#boot = boot;
     this.#history = new History(() => parts.arena.stats());
+    this.#load = new SlotLoadMeter(boot.self.number);
     this.#places = Array.from({ length: boot.config.workers }, () => ({
       ...VACANT,
+      topology: boot.topology,
       startedAtMs: 0,
       silence: new Silence(),
       muteness: new Silence(),
@@ -142,6 +149,10 @@ export class Supervisor {
 
   get pids(): readonly number[] {
     return this.#places.flatMap(({ worker }) => worker?.process.pid ?? []);
+  }
+
+  get load(): NodeLoad {
+    return this.#load.read(performance.now());
   }
 
   /** Sums over all workers; totals include dead ones. */
@@ -219,6 +230,8 @@ export class Supervisor {
       } else if (message.kind === 'report') {
         place.report = message;
         place.traffic = message.traffic;
+        this.#load.add(message.sample, [place.topology, this.#boot.topology], performance.now());
+        place.topology = this.#boot.topology;
         place.reports++;
       } else if (message.kind === 'cluster') {
         this.parts.onReport(message);
@@ -248,7 +261,8 @@ export class Supervisor {
     if (worker.isConnected()) worker.send({ kind: 'operated', id, outcome } satisfies ToWorker);
   }
 
-  async #answer(command: OperateMessage['command'], by: Asker): Promise<RebalanceStatus | Traffic | Past> {
+  async #answer(command: OperateMessage['command'], by: Asker): Promise<OperatorAnswer> {
+    if (command.kind === 'load') return this.load;
     if (command.kind === 'traffic') return addTraffic(this.#places.map(({ traffic }) => traffic));
     return command.kind === 'history' ? this.#history.past : this.parts.operate(command, by);
   }

@@ -6,6 +6,7 @@
  * so only those with a hundredth of all requests are reported: the others are noise.
  */
 import type { NativeWorker } from '../../store/index.js';
+import type { SlotSample } from './slot-load.js';
 
 export interface Rated {
   readonly requestsPerSecond: number;
@@ -59,10 +60,11 @@ export class TrafficMeter {
   ) {}
 
   /** To be called every few seconds. */
-  read(): Traffic {
+  read(): { readonly traffic: Traffic; readonly sample: SlotSample } {
     const now = performance.now();
     const { requests, traffic } = this.#take();
-    this.#spans.push({ seconds: (now - this.#readAtMs) / 1_000, requests, traffic });
+    const sample = { seconds: (now - this.#readAtMs) / 1_000, requests, slots: traffic.slots.map(({ slot }) => slot) };
+    this.#spans.push({ seconds: sample.seconds, requests, traffic });
     this.#readAtMs = now;
     if (this.#spans.length > SPANS) this.#spans.shift();
 
@@ -71,7 +73,8 @@ export class TrafficMeter {
     const { clients, keys, slots } = addTraffic(this.#spans.map((span) => span.traffic));
     const rate = <T extends Rated>(entry: T): T => ({ ...entry, requestsPerSecond: entry.requestsPerSecond / seconds });
     const isHot = (entry: Rated) => entry.requestsPerSecond >= requestsMin;
-    return { clients: clients.map(rate), keys: keys.filter(isHot).map(rate), slots: slots.filter(isHot).map(rate) };
+    const hot = { keys: keys.filter(isHot).map(rate), slots: slots.filter(isHot).map(rate) };
+    return { traffic: { clients: clients.map(rate), ...hot }, sample };
   }
 
   #take(): { readonly requests: number; readonly traffic: Traffic } {

@@ -13,6 +13,7 @@ import {
   fractionDone,
   latency,
   limitOf,
+  limitText,
   nodeCount,
   percent,
   versionText,
@@ -52,7 +53,7 @@ function take(at, nodes) {
 /** The member whose node is shown alone. Undefined: all are. */
 const chosenIn = ({ nodes }) => nodes.find(({ name }) => name === decodeURIComponent(location.hash.slice(1)));
 
-function drawHeader({ epoch, nodes, rf }) {
+function drawHeader({ epoch, nodes, rf }, load) {
   // With fewer nodes than copies each node has one.
   const copies = Math.min(rf, nodes.length);
   const coordinator = nodes.find(({ stats }) => stats?.isCoordinator);
@@ -64,6 +65,7 @@ function drawHeader({ epoch, nodes, rf }) {
   );
   $('trouble').textContent = [...(silent.length ? [`no answer from ${silent.join(', ')}`] : []), ...idle].join(' · ');
   const warnings = nodes.flatMap(({ name, stats }) => (stats?.warnings ?? []).map((warning) => `${name}: ${warning}`));
+  if (load?.limit) warnings.push(limitText(load.limit));
   $('warnings').replaceChildren(...warnings.map((textContent) => element('li', { textContent })));
 }
 
@@ -127,15 +129,15 @@ function drawMoving(status) {
   $('progress').textContent = isMoving ? figuresOf(status) + limit : '';
 }
 
-function drawNodes({ nodes }, latest, before) {
+function drawNodes({ nodes }, load, latest, before) {
   const rows = nodes.map((node) => {
     const ops = before && rate(only(before, node.name), only(latest, node.name), operations);
-    return rowOf(node, ops);
+    return rowOf(node, ops, load?.nodes.find(({ name }) => name === node.name)?.share);
   });
   $('nodes').replaceChildren(...rows);
 }
 
-function rowOf({ name, address, zone, state, stats }, ops) {
+function rowOf({ name, address, zone, state, stats }, ops, share) {
   const cell = (content, className = '') => element('td', { className }, [content]);
   const link = element('a', { href: `#${encodeURIComponent(name)}`, textContent: name });
   const condition = stats?.reasons.length ? `${state}, not serving` : stats || state !== 'in' ? state : 'no answer';
@@ -151,6 +153,7 @@ function rowOf({ name, address, zone, state, stats }, ops) {
       cell(count(stats.slots), 'number wide'),
       cell(count(stats.items), 'number'),
       cell(ops === undefined ? '–' : short(ops), 'number'),
+      cell(share === undefined ? '–' : percent(share, 1), 'number wide'),
       cell(percent(stats.hits, stats.hits + stats.misses), 'number wide'),
       cell(element('progress', { max, value, style: `color: ${nodeColor(name)}` })),
       cell(`${bytes(value)} of ${bytes(max)}`, 'wide'),
@@ -179,6 +182,7 @@ function drawHappened(happened) {
 
 let view;
 let traffic;
+let load;
 let slotMap;
 
 function draw() {
@@ -186,13 +190,13 @@ function draw() {
   const shown = chosen ? samples.map((sample) => only(sample, chosen.name)) : samples;
   const [latest, before] = [shown.at(-1), shown.at(-2)];
   assignLooks(view.nodes);
-  drawHeader(view);
+  drawHeader(view, load);
   drawNode(chosen);
   drawCards(latest, before, shown.findLast(({ at }) => at <= latest.at - MINUTE_MS) ?? shown[0]);
   drawMoving(view.rebalance);
   drawCurves(shown);
   if (slotMap) drawSlotMap(slotMap, view, chosen);
-  drawNodes(view, samples.at(-1), samples.at(-2));
+  drawNodes(view, load, samples.at(-1), samples.at(-2));
   if (traffic) drawTraffic(traffic, chosen);
   drawOperate(view, chosen);
   drawHappened(view.happened);
@@ -205,8 +209,8 @@ async function ask(path) {
 }
 
 async function refresh() {
-  const [answer, newTraffic] = await Promise.all(
-    ['/v1/cluster', '/v1/traffic'].map((path) => ask(path).catch(() => undefined)),
+  const [answer, newTraffic, shares] = await Promise.all(
+    ['/v1/cluster', '/v1/traffic', '/v1/load'].map((path) => ask(path).catch(() => undefined)),
   );
   const at = performance.now();
   // Slots get other leaders only with an epoch, or during a rebalance.
@@ -220,6 +224,7 @@ async function refresh() {
   }
   view = answer;
   traffic = newTraffic ?? traffic;
+  load = shares?.load;
   const known = view.nodes.filter(({ stats }) => stats);
   take(at, new Map(known.map(({ name, stats }) => [name, { ...stats, ...summaryOf(stats) }])));
   draw();

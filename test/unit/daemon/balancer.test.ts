@@ -1,0 +1,54 @@
+/** When a node asks for the members' loads, and for swaps, without an operator. */
+import { afterEach, expect, test, vi } from 'vitest';
+import {
+  AliveRecord,
+  type ControlPlane,
+  LOAD_ROUND_MS,
+  type Registry,
+  topologyView,
+} from '../../../src/cluster/index.js';
+import { LASTING_ROUNDS } from '../../../src/cluster/load/rounds.js';
+import { Balancer } from '../../../src/daemon/primary/balancer.js';
+import { createLog } from '../../../src/daemon/telemetry/log.js';
+import { leaderFinder } from '../../../src/ring/index.js';
+import { smallTopology } from '../../support/tables.js';
+
+const VIEW = topologyView(smallTopology(2), 2, new Map());
+const SLOTS = [...Array(16).keys()].filter((slot) => leaderFinder(VIEW)(slot) === 2);
+const IDLE = { requestsPerSecond: 0, slots: [] };
+const BUSY = { requestsPerSecond: 1_000 * SLOTS.length, slots: SLOTS.map((slot) => [slot, 1_000] as const) };
+
+afterEach(() => vi.useRealTimers());
+
+/** Runs n1 for the rounds of a lasting imbalance, in which n2 has all the load. */
+async function run({ isCoordinator = true, isAuto = true, isBusy = true, features = ['swaps'] }) {
+  vi.useFakeTimers();
+  const recordOf = (name: string) =>
+    AliveRecord.parse({ name, incarnation: '', epoch: 1, syncedEpoch: 1, features, isBusy });
+  const alive = new Map(['n1', 'n2'].map((name) => [name, recordOf(name)]));
+  const plane = { view: VIEW, alive, isCoordinator, isAuto, member: { setBusy: () => {} }, onRecord: () => {} };
+  const put = vi.fn(async () => 1);
+  const loads = vi.fn(async () => new Map(Object.entries({ n1: IDLE, n2: BUSY })));
+  const balancer = new Balancer({
+    plane: plane as unknown as ControlPlane,
+    registry: { get: async () => undefined, put } as unknown as Registry,
+    log: createLog({}, 'error'),
+    ownLoad: () => IDLE,
+    loads,
+  });
+  await vi.advanceTimersByTimeAsync(LASTING_ROUNDS * LOAD_ROUND_MS);
+  balancer.close();
+  return { questions: loads.mock.calls.length, puts: put.mock.calls };
+}
+
+test('the coordinator asks for swaps after a lasting imbalance', async () => {
+  const swap = { epoch: 1, leaders: [{ name: 'n1', slots: expect.any(Array) }] };
+  expect((await run({})).puts).toEqual([['leadership', expect.objectContaining({ swap }), 0]]);
+});
+
+test.for([{ isCoordinator: false }, { isAuto: false }, { isBusy: false }, { features: [] }])(
+  'no member is asked for its load with %j',
+  async (situation) => {
+    expect(await run(situation)).toEqual({ questions: 0, puts: [] });
+  },
+);
