@@ -18,6 +18,8 @@ const IDLE: RebalanceStatus = {
   etaMs: null,
   isPaused: false,
   isCancelled: false,
+  isSwap: false,
+  isAuto: false,
   bytesPerSecond: null,
   joining: [],
   leaving: [],
