@@ -98,7 +98,7 @@ export const EpochRecord = z.object({
   sizeMax: z.int().min(1).exactOptional(),
   /** Preferred leaders of hot slots. */
   leaders: Leaders.optional(),
-  /** The preferred leaders after the change. Missing: they stay. `next` is set too, even if it equals the base. */
+  /** The preferred leaders after the change. Missing: they stay. `next` is set too (control/planned.ts). */
   nextLeaders: Leaders.optional(),
 });
 export type EpochRecord = Readonly<z.infer<typeof EpochRecord>>;

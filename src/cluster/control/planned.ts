@@ -19,7 +19,7 @@
  * ends without it. The next change removes it from the list. A node that comes back under such a name waits until then,
  * and joins like a new one.
  *
- * A swap of leaders is a change too: `next` equals the base, and `nextLeaders` is set. Changes of members go first. A
+ * A swap of leaders is a change too: `next` has the base's members, and `nextLeaders` is set. Other changes go first. A
  * swap begins only in the epoch for which it was planned, and is cancelled when its request is withdrawn.
  */
 import { canSwap } from '../load/obstacles.js';
@@ -56,7 +56,7 @@ type Change = Pick<EpochRecord, 'base' | 'next' | 'isCancelled' | 'sizeMax' | 'l
 /** The list of members in the next epoch, and how far its change is. */
 export function planned(known: Candidates, { missing, isSettled }: Situation): Change {
   const { current } = known.topology;
-  const { base, next, isCancelled, gone, leaders, nextLeaders } = current;
+  const { base, next, isCancelled, gone, nextLeaders } = current;
   const stays = { base, next, isCancelled };
   const none = { base, next: undefined, nextLeaders: undefined, isCancelled: false };
   const wanted = wantedBase(known);
@@ -66,12 +66,14 @@ export function planned(known: Candidates, { missing, isSettled }: Situation): C
     if (!mayBegin) return stays;
     if (!isSameList(wanted, base)) return { base, next: [...wanted], isCancelled: false };
     const isSwapDue = known.swap?.epoch === current.epoch && base.every(({ name }) => canSwap(known.alive.get(name)));
-    return isSwapDue ? { base, next: base, nextLeaders: known.swap?.leaders, isCancelled: false } : stays;
+    return isSwapDue
+      ? { base, next: markedForSwap(base), nextLeaders: known.swap?.leaders, isCancelled: false }
+      : stays;
   }
   // Members that were away or returning in the current epoch have had no part in the change yet.
   const wereAllPart = current.away.length + current.returning.length === 0;
   const shrunk = next.length < base.length && { sizeMax: Math.max(base.length, current.sizeMax ?? 0) };
-  const done = { ...none, base: next, leaders: nextLeaders ?? leaders, ...shrunk };
+  const done = nextLeaders === undefined ? { ...none, base: next, ...shrunk } : { ...none, leaders: nextLeaders };
   if (isSettled && wereAllPart && isDone(known)) return isCancelled ? none : done;
   if (isCancelled) return stays;
   if (nextLeaders !== undefined) return { ...stays, isCancelled: known.swap === undefined && areAllIn(known) };
@@ -82,6 +84,14 @@ export function planned(known: Candidates, { missing, isSettled }: Situation): C
   const isUnwanted = isSameList(wanted.filter(takesPart), living) && !onlyLeavesOutDead(current);
   return isUnwanted && areAllIn(known) ? { ...stays, isCancelled: true } : stays;
 }
+
+/**
+ * The base with weights that differ in their last digit. A coordinator of an older release identifies a table by its
+ * members. With equal lists it would discard the next table while slots are half way, and acknowledged writes could be
+ * lost (rule 34). With these it sees a change of weights that nobody wants, and cancels it by the usual hand-over.
+ */
+const markedForSwap = (base: readonly BaseMember[]): BaseMember[] =>
+  base.map((member) => ({ ...member, weight: member.weight * (1 - Number.EPSILON) }));
 
 /** What the last round of probes found; undefined if it did not cover the node. */
 export const fitnessOf = ({ round }: Pick<Candidates, 'round'>, name: string): Fitness | undefined =>
