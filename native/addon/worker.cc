@@ -78,6 +78,7 @@ napi_value abandon(const Call&, WorkerBox& box) {
 void defineWorker(napi_env env) {
   std::vector<Method> methods = connectionMethods();
   for (const Method& one : slotMethods()) methods.push_back(one);
+  for (const Method& one : streamMethods()) methods.push_back(one);
   methods.push_back({"close", method<WorkerBox, close>});
   methods.push_back({"abandon", unlocked<abandon>});
   defineClass(env, Class::WORKER, "NativeWorker", methods);

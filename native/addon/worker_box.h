@@ -71,8 +71,10 @@ constexpr napi_callback unlocked = method<WorkerBox, whenOpen<Function>>;
 template <napi_value (*Function)(const Call&, WorkerBox&)>
 constexpr napi_callback locked = method<WorkerBox, whenLocked<Function>>;
 
-// The methods of a worker: for connections (worker_connections.cc), and for slots and peers (worker_slots.cc).
+// The methods of a worker: for connections (worker_connections.cc), slots and peers (worker_slots.cc), and streams
+// (worker_streams.cc).
 std::vector<Method> connectionMethods();
 std::vector<Method> slotMethods();
+std::vector<Method> streamMethods();
 
 }  // namespace henge

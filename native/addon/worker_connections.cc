@@ -3,10 +3,8 @@
 //
 // A connection may end before JavaScript hears of it. So calls for a connection that has ended are ignored.
 #include <fcntl.h>
-#include <time.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <string>
 
 #include "classes.h"
@@ -17,11 +15,6 @@ namespace henge {
 
 static napi_value makeValue(napi_env env, const Carried& carried) {
   return makeRecord(env, "connection, bytes", carried.connection, carried.bytes);
-}
-
-static napi_value makeValue(napi_env env, const LinkAnswer& answer) {
-  return makeRecord(env, "connection, requestId, status, extras, value", answer.connection, answer.requestId,
-                    answer.status, answer.extras, answer.value);
 }
 
 static napi_value makeValue(napi_env env, const ControlFrame& frame) {
@@ -77,11 +70,6 @@ napi_value session(const Call& call, WorkerBox& box) {
 template <auto Method>
 napi_value engine(const Call& call, WorkerBox& box) {
   return invoke(call, box.engine(), Method);
-}
-
-template <auto Method>
-napi_value leader(const Call& call, WorkerBox& box) {
-  return invoke(call, box.engine().session().leader(), Method);
 }
 
 // ---- sockets --------------------------------------------------------------------------------------------------------
@@ -248,9 +236,7 @@ napi_value request(const Call& call, WorkerBox& box) {
   std::string_view frame;
   if (!readConnection(call, &connection) || !call.at(1, "frame").bytes(&frame)) return nullptr;
   Session& session = box.engine().session();
-  // A batch of items may be longer than this node's largest value.
-  constexpr size_t BATCH_BYTES_MAX = 256 * 1024;
-  const size_t most = std::max(session.requestBytesMax(), BATCH_BYTES_MAX);
+  const size_t most = session.requestBytesMax();
   if (frame.size() < protocol::REQUEST_HEADER_BYTES || frame.size() > most) {
     const std::string message =
         "A frame has " + std::to_string(protocol::REQUEST_HEADER_BYTES) + " to " + std::to_string(most) + " bytes";
@@ -278,12 +264,6 @@ napi_value waiting(const Call& call, WorkerBox& box) {
 
 napi_value busyMs(const Call& call, WorkerBox& box) {
   return makeValue(call.env(), box.loop() == nullptr ? 0.0 : static_cast<double>(box.loop()->busyNs()) / 1e6);
-}
-
-napi_value threadMs(const Call& call, WorkerBox& box) {
-  timespec used = {};
-  if (box.loop() != nullptr) clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
-  return makeValue(call.env(), static_cast<double>(used.tv_sec) * 1e3 + static_cast<double>(used.tv_nsec) / 1e6);
 }
 
 napi_value takeTraffic(const Call& call, WorkerBox& box) {
@@ -330,12 +310,10 @@ std::vector<Method> connectionMethods() {
       {"forward", locked<session<&Session::forward>>},
       {"relay", locked<session<&Session::relay>>},
       {"request", locked<request>},
-      {"takeAnswers", locked<leader<&Leader::takeAnswers>>},
       {"waiting", locked<waiting>},
       {"takeNews", locked<takeNews>},
       {"connections", locked<engine<&Engine::counts>>},
       {"busyMs", locked<busyMs>},
-      {"threadMs", unlocked<threadMs>},
       {"takeTraffic", unlocked<takeTraffic>},
   };
 }

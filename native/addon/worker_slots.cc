@@ -89,32 +89,11 @@ napi_value slotSets(const Call& call, WorkerBox& box) {
   return sets == known ? call.argument(0) : makeValue(call.env(), sets);
 }
 
-// Copies the bytes to the beginning of a Buffer that has room for them, and returns that part of it.
-napi_value copyInto(napi_env env, napi_value buffer, void* data, const std::string& bytes) {
-  memcpy(data, bytes.data(), bytes.size());
-  const napi_value range[] = {makeValue(env, 0), makeValue(env, bytes.size())};
-  napi_value subarray = nullptr;
-  napi_value part = nullptr;
-  napi_get_named_property(env, buffer, "subarray", &subarray);
-  napi_call_function(env, buffer, subarray, 2, range, &part);
-  return part;
-}
-
 napi_value collect(const Call& call, WorkerBox& box) {
-  constexpr size_t INTO = 6;
-  const napi_env env = call.env();
-  void* into = nullptr;
-  size_t intoBytes = 0;
-  if (call.has(INTO) && !call.at(INTO, "into").array(napi_uint8_array, &into, &intoBytes)) return nullptr;
   return invoke<uint32_t, uint32_t, uint64_t, uint64_t, size_t, bool>(
       call, [&](uint32_t segment, uint32_t mask, uint64_t cursor, uint64_t sinceMs, size_t bytesMax, bool isHotOnly) {
-        // Making the result may start a garbage collection, which the I/O thread should not wait for.
-        std::unique_lock<EngineLock> hold(box.lock());
         const Collected got = box.worker().collector().collect({segment, mask, sinceMs, bytesMax, isHotOnly}, cursor);
-        hold.unlock();
-        const bool fits = !got.bytes.empty() && got.bytes.size() <= intoBytes;
-        const napi_value bytes = fits ? copyInto(env, call.argument(INTO), into, got.bytes) : makeValue(env, got.bytes);
-        return makeRecord(env, "bytes, items, records, next", bytes, got.items, got.records, got.next);
+        return makeRecord(call.env(), "bytes, items, records, next", got.bytes, got.items, got.records, got.next);
       });
 }
 
@@ -138,7 +117,7 @@ std::vector<Method> slotMethods() {
       {"hasAllBefore", locked<copies<&Copies::peers, &PeerStatus::hasAllBefore>>},
       {"noteProven", locked<copies<&Copies::peers, &PeerStatus::noteProven>>},
       {"detach", locked<copies<&Copies::slots, &SlotStates::detach>>},
-      {"collect", unlocked<collect>},  // takes the lock itself
+      {"collect", locked<collect>},
       {"recordsIn", locked<recordsIn>},
       {"beginCatchUp", locked<copies<&Copies::catchUp, &CatchUp::begin>>},
       {"failCatchUp", locked<copies<&Copies::catchUp, &CatchUp::fail>>},

@@ -10,14 +10,9 @@ namespace {
 constexpr uint64_t ITEMS_FROM = SEGMENT_END;
 constexpr uint32_t LOCKS_PER_COLLECT = 32;
 constexpr uint32_t GHOSTS_PER_LOCK = 256;
-// Room for records is reserved once, up to this much: a caller may ask for any amount.
-constexpr size_t RESERVED_BYTES_MAX = 64 * 1024;
 
-void addRecord(const Extract& wanted, Collected* out, const Item& item) {
-  if (out->bytes.empty()) out->bytes.reserve(std::min(wanted.bytesMax, RESERVED_BYTES_MAX));
-  const size_t before = out->bytes.size();
-  out->bytes.resize(before + itemRecordBytes(item));
-  encodeItemRecord(out->bytes.data() + before, item);
+void addRecord(Collected* out, const Item& item) {
+  appendItemRecord(&out->bytes, item);
   out->items++;
   if (item.kind == protocol::ItemKind::ITEM || item.kind == protocol::ItemKind::TOMBSTONE) out->records++;
 }
@@ -26,17 +21,22 @@ void addRecord(const Extract& wanted, Collected* out, const Item& item) {
 
 Collected Collector::collect(const Extract& wanted, uint64_t cursor) {
   Collected out;
-  if (wanted.segment >= view_.geometry.segments) return out;
+  collectMore(wanted, cursor, &out);
+  return out;
+}
+
+void Collector::collectMore(const Extract& wanted, uint64_t cursor, Collected* out) {
+  out->next = 0;
+  if (wanted.segment >= view_.geometry.segments) return;
   if (cursor < ITEMS_FROM) {
-    const uint64_t ghost = wanted.isHotOnly ? 0 : collectGone(wanted, cursor, &out);
+    const uint64_t ghost = wanted.isHotOnly ? 0 : collectGone(wanted, cursor, out);
     const bool isDone = wanted.isHotOnly || ghost >= view_.versionGhostsOf(wanted.segment).size();
-    out.next = isDone ? ITEMS_FROM : ghost;
-    if (!isDone || out.bytes.size() >= wanted.bytesMax) return out;
+    out->next = isDone ? ITEMS_FROM : ghost;
+    if (!isDone || out->bytes.size() >= wanted.bytesMax) return;
     cursor = ITEMS_FROM;
   }
-  const uint64_t next = collectItems(wanted, cursor - ITEMS_FROM, &out);
-  out.next = next >= SEGMENT_END ? 0 : ITEMS_FROM + next;
-  return out;
+  const uint64_t next = collectItems(wanted, cursor - ITEMS_FROM, out);
+  out->next = next >= SEGMENT_END ? 0 : ITEMS_FROM + next;
 }
 
 uint32_t Collector::recordsIn(uint32_t segment, uint32_t mask) {
@@ -59,13 +59,15 @@ uint64_t Collector::collectGone(const Extract& wanted, uint64_t from, Collected*
       item.kind = protocol::ItemKind::FLOOR;
       item.slot = static_cast<uint16_t>(slot);
       item.version = view_.slots[slot].floor();
-      addRecord(wanted, out, item);
+      addRecord(out, item);
     }
   }
   uint64_t at = from;
-  while (at < ghosts.size() && out->bytes.size() < wanted.bytesMax) {
+  // At least one ghost is passed even if the floors have filled the frame, since cursor 0 would end the segment.
+  const auto goesOn = [&] { return at < ghosts.size() && (at == 0 || out->bytes.size() < wanted.bytesMax); };
+  while (goesOn()) {
     const Hold hold(store_.locker(), &view_.segments[wanted.segment]);
-    for (uint32_t i = 0; i < GHOSTS_PER_LOCK && at < ghosts.size() && out->bytes.size() < wanted.bytesMax; i++, at++) {
+    for (uint32_t i = 0; i < GHOSTS_PER_LOCK && goesOn(); i++, at++) {
       const VersionGhosts::Ghost& ghost = ghosts.at(static_cast<uint32_t>(at));
       if (ghost.hash == 0 || !isWanted(ghost.slot) || ghost.time >> 16 < wanted.sinceMs) continue;
       Item item;
@@ -73,7 +75,7 @@ uint64_t Collector::collectGone(const Extract& wanted, uint64_t from, Collected*
       item.hash = ghost.hash;
       item.slot = ghost.slot;
       item.version = ghost.version();
-      addRecord(wanted, out, item);
+      addRecord(out, item);
     }
   }
   return at;
@@ -100,10 +102,10 @@ uint64_t Collector::collectItems(const Extract& wanted, uint64_t from, Collected
     // Items of the same rank belong together, since the cursor cannot tell them apart.
     const uint32_t rank = index.rankOf(place.hash);
     const bool isSame = rank == last;
-    const bool fits = out->bytes.empty() || out->bytes.size() + itemRecordBytes(item) <= wanted.bytesMax;
+    const bool fits = out->items == 0 || out->bytes.size() + itemRecordBytes(item) <= wanted.bytesMax;
     if (!fits && !isSame) return false;
     last = rank;
-    addRecord(wanted, out, item);
+    addRecord(out, item);
     return true;
   };
   uint64_t at = from;

@@ -20,6 +20,8 @@ class Collector {
   // Collects items as records for another node, together with tombstones, ghosts and floors, from `cursor` on (0 to
   // begin). An item that is present throughout the walk is returned at least once.
   Collected collect(const Extract& wanted, uint64_t cursor);
+  // The same, behind what *out has already, which counts towards `wanted.bytesMax`.
+  void collectMore(const Extract& wanted, uint64_t cursor, Collected* out);
   // The number of items and tombstones that a segment has of the slots in `mask` (bit i: its i-th slot).
   uint32_t recordsIn(uint32_t segment, uint32_t mask);
   // Describes the key's item or tombstone as a write to one replica that lacks it, and notes it as in flight on that

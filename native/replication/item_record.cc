@@ -32,9 +32,8 @@ bool isWellFormed(const Item& item) {
   return item.slot < protocol::SLOTS && item.key.empty() != hasKey && (isItem || item.value.empty());
 }
 
-}  // namespace
-
-size_t encodeItemRecord(char* out, const Item& item) {
+// Writes the fields before key and value, and returns the position behind them.
+char* encodeHead(char* out, const Item& item) {
   char* at = store(out, static_cast<uint32_t>(itemRecordBytes(item)));
   at = store(at, item.kind);
   at = store(at, item.encoding);
@@ -44,7 +43,19 @@ size_t encodeItemRecord(char* out, const Item& item) {
   at = store(at, item.hash);
   at = store(at, static_cast<uint16_t>(item.key.size()));
   const int flags = (item.isProtected ? ItemFlag::PROTECTED : 0) | (item.isYoung ? ItemFlag::YOUNG : 0);
-  at = store(at, static_cast<uint16_t>(flags));
+  return store(at, static_cast<uint16_t>(flags));
+}
+
+}  // namespace
+
+void appendItemRecord(std::string* to, const Item& item) {
+  char head[protocol::ITEM_RECORD_BYTES];
+  encodeHead(head, item);
+  to->append(head, sizeof head).append(item.key).append(item.value);
+}
+
+size_t encodeItemRecord(char* out, const Item& item) {
+  char* at = encodeHead(out, item);
   if (!item.key.empty()) memcpy(at, item.key.data(), item.key.size());
   if (!item.value.empty()) memcpy(at + item.key.size(), item.value.data(), item.value.size());
   return itemRecordBytes(item);

@@ -12,6 +12,7 @@ inline size_t itemRecordBytes(const Item& item) {
 
 // Writes itemRecordBytes(item) bytes.
 size_t encodeItemRecord(char* out, const Item& item);
+void appendItemRecord(std::string* to, const Item& item);
 
 // Takes the first record off `bytes`; the item's views point into them. False: there is no complete, valid record.
 bool decodeItemRecord(std::string_view* bytes, Item* item);

@@ -383,10 +383,11 @@ bool Engine::settle() {
   // The end of a link may have answered requests that waited for it.
   sendOwed();
   tellWatchers();
+  const bool isStreaming = streams_.takeTurn();
   hasRunSlow_ = false;
   slowOfRound_ = std::exchange(slowOfNextRound_, -1);
   round_++;
-  return !due_.empty() || connections_.hasResumed() || session_.watchers().isTelling();
+  return isStreaming || !due_.empty() || connections_.hasResumed() || session_.watchers().isTelling();
 }
 
 void Engine::runDue(Connection& connection) {
@@ -402,7 +403,7 @@ void Engine::runDue(Connection& connection) {
 
 uint64_t Engine::idleNs() const {
   const uint64_t nowNs = clock_();
-  const uint64_t eventsNs = session_.watchers().idleNs(nowNs);
+  const uint64_t eventsNs = std::min(session_.watchers().idleNs(nowNs), streamsDueInNs());
   const uint64_t dueMs = session_.redis().dueMs();
   if (dueMs == redis::Pipeline::NEVER_MS) return eventsNs;
   return std::min(eventsNs, std::max(dueMs * NANOSECONDS_PER_MS, nowNs) - nowNs);

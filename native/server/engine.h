@@ -27,6 +27,7 @@
 #include "flow.h"
 #include "limits.h"
 #include "session.h"
+#include "streams.h"
 
 namespace henge {
 
@@ -73,6 +74,7 @@ class Engine final : public Inlet {
   void useOutlet(Outlet& outlet) { outlet_ = &outlet; }
   void limit(const EngineLimits& limits) { limits_ = limits; }
   Session& session() { return session_; }
+  Streams& streams() { return streams_; }
   Worker& worker() { return worker_; }
   Copies& copies() { return worker().copies(); }
 
@@ -94,8 +96,11 @@ class Engine final : public Inlet {
   }
   // Ends a round. True: there is more to do, so the driver must not wait.
   bool settle();
-  // After settle(): how long there is nothing to tell watchers, and no task to repeat; UINT64_MAX: until bytes come.
+  // After settle(): how long there is nothing to tell watchers, no task to repeat and no batch to send; UINT64_MAX:
+  // until bytes come.
   uint64_t idleNs() const;
+  // The same for batches alone.
+  uint64_t streamsDueInNs() const;
   // After settle(). True: connections have freed so much memory that the allocator should return it to the system.
   bool takeFreed();
   // Whether other workers of this node may pass connections on to this one.
@@ -147,6 +152,7 @@ class Engine final : public Inlet {
   void write(Connection& connection, std::string_view bytes);
   void write(Connection& connection, Piece piece);
   void sendOwed();
+  void sendBatch(int32_t connection, std::string_view frame);
   void tellWatchers();
   void keep(Connection& connection, Piece piece);
   void end(Connection& connection, uint32_t atTick);
@@ -162,6 +168,7 @@ class Engine final : public Inlet {
   const Clock clock_;
   Session session_;
   ConnectionTable& connections_;  // the session's
+  Streams streams_{worker_, session_, clock_, [this](auto... batch) { sendBatch(batch...); }};
   Outlet* outlet_;
   EngineLimits limits_;
   std::unique_ptr<char[]> output_;

@@ -1,5 +1,5 @@
-// The engine's side of JavaScript's calls: admitting and dismissing clients, frames to send, and news. They are noted
-// here, and carried out by the next settle().
+// The engine's side of JavaScript's calls: admitting and dismissing clients, frames and streams to send, and news. They
+// are noted here, and carried out by the next settle().
 #include <utility>
 
 #include "../protocol/peer/tasks.h"
@@ -84,8 +84,22 @@ void Engine::sayFarewell(std::string frame) {
   }
 }
 
+// The outbox has the clear marks that must go ahead (docs/replication.md, rule 45).
+void Engine::sendBatch(int32_t number, std::string_view frame) {
+  sendOwed();
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr || connection->isEnding) return;
+  worker_.counters().bytesOut += frame.size();
+  write(*connection, frame);
+}
+
+uint64_t Engine::streamsDueInNs() const {
+  const uint64_t dueNs = streams_.dueAtNs();
+  return dueNs == UINT64_MAX ? dueNs : dueNs - std::min(dueNs, clock_());
+}
+
 bool Engine::tellsNews() {
-  if (news_.ended.empty() && news_.ahead.empty() && !session_.hasNews()) return false;
+  if (news_.ended.empty() && news_.ahead.empty() && !session_.hasNews() && !streams_.hasResponses()) return false;
   if (toldAtNs_ == 0) toldAtNs_ = clock_();
   return true;
 }

@@ -149,6 +149,7 @@ bool Loop::open(Io io) {
   engine_.useOutlet(*sockets_);
   pthread_getcpuclockid(pthread_self(), &processorClock_);
   engine_.session().follower().useBusyClock([this] { return busyNs(); });
+  engine_.streams().useBusyClock([this] { return busyNs(); });
   if (certificates_ != nullptr) {
     encryption_ = std::make_unique<Encryption>(engine_, *sockets_, [this] { wake(); });
     sockets_->useInlet(*encryption_);

@@ -7,6 +7,7 @@
 import type { Carried, ConnectionCounts, EngineOptions, Io, WorkerNews, WorkerTraffic } from './connections.js';
 import type { NativeForwarding } from './forwarding.js';
 import type { Installation, PeerBits, PeerNews, Reigns, SlotBits } from './slots.js';
+import type { NativeStreams, StreamReport } from './streams.js';
 import type { CertificateFiles, NativeCertificates, NativeTlsStream, TlsState } from './tls.js';
 
 /** Options of an arena. Sizes are in bytes. Missing geometry is chosen from `bytes`. */
@@ -166,7 +167,7 @@ interface Digest {
  * A connection may end at any time, and takeNews() reports it later. Calls about a connection that has ended are
  * ignored.
  */
-export interface NativeWorker extends NativeForwarding {
+export interface NativeWorker extends NativeForwarding, NativeStreams {
   /**
    * Begins to serve. Returns the system interface in use: epoll if io_uring was chosen and the kernel refuses it.
    * `onNews` is called when takeNews() or takeAnswers() have something.
@@ -234,7 +235,7 @@ export interface NativeWorker extends NativeForwarding {
    * way on it.
    */
   request(connection: number, frame: Uint8Array): number;
-  /** Answers to request(). `status` is 0xff when the link was lost. */
+  /** Answers to request() and stream(). `status` is 0xff when the link was lost. */
   takeAnswers(): LinkAnswer[];
   /** Number of requests that have run or were forwarded, and wait for other nodes. Redis commands do not count. */
   waiting(): number;
@@ -243,8 +244,6 @@ export interface NativeWorker extends NativeForwarding {
   connections(): ConnectionCounts;
   /** For how long the I/O thread has worked or waited for the lock. 0 without a thread, as in the simulator. */
   busyMs(): number;
-  /** The processor time of the calling thread. 0 without an I/O thread, so that the simulator's runs are repeatable. */
-  threadMs(): number;
   takeTraffic(): WorkerTraffic;
 
   // The methods below take segment locks one after the other, which takes microseconds to some milliseconds.
@@ -286,8 +285,7 @@ export interface NativeWorker extends NativeForwarding {
   /**
    * Collects items of a segment's slots (bit i of `mask`: its i-th slot) that were written at `sinceMs` or later,
    * tombstones included. Starts at `cursor` (0 to begin), and stops at `bytesMax` or after a few hundred buckets of the
-   * index. `isHotOnly`: only items with hits. If the records fit `into`, their bytes are its beginning, and no memory
-   * is allocated for them.
+   * index. `isHotOnly`: only items with hits. For tests: stream() sends items without JavaScript.
    */
   collect(
     segment: number,
@@ -296,7 +294,6 @@ export interface NativeWorker extends NativeForwarding {
     sinceMs: number,
     bytesMax: number,
     isHotOnly: boolean,
-    into?: Buffer,
   ): Collected;
   /** The number of items and tombstones that a segment has of the slots in `mask`. */
   recordsIn(segment: number, mask: number): number;
@@ -364,6 +361,8 @@ export interface LinkAnswer {
   readonly status: number;
   readonly extras: Buffer;
   readonly value: Buffer;
+  /** Only in the answer to stream(). */
+  readonly report?: StreamReport;
 }
 
 export interface Pulse {

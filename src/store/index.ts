@@ -4,4 +4,5 @@ export * from './connections.js';
 export * from './forwarding.js';
 export { loadAddon } from './load.js';
 export * from './slots.js';
+export * from './streams.js';
 export * from './tls.js';

@@ -225,7 +225,7 @@ export class CopyWorker {
         if (bytes.length > 0) this.#sockets.get(connection)?.stream.other?.receive(this.node.spoil(bytes));
         else this.node.world.later(() => this.#close(connection));
       }
-      isQuiet = carried.length === 0;
+      isQuiet = carried.length === 0 && !this.#dispatcher.dispatch();
     }
   }
 

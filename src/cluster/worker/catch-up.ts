@@ -20,13 +20,13 @@
 import assert from 'node:assert';
 import { Feature } from '../../protocol/index.js';
 import { RowRole } from '../../ring/index.js';
-import { type PeerBits, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
+import { type PeerBits, type Portion, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import { askFreeBytes, Census, type Shortfall } from './census.js';
 import type { DroppedItems } from './dropped-items.js';
 import type { ClusterReport, WorkerEnv } from './env.js';
 import type { Heartbeats } from './heartbeats.js';
 import type { Holdings } from './holdings.js';
-import { ItemStream, type Portion, type StreamEnd } from './item-stream.js';
+import { ItemStream, type StreamEnd } from './item-stream.js';
 import type { Layout } from './layout.js';
 import type { Merges } from './merges.js';
 import type { Pace } from './pace.js';
@@ -51,8 +51,6 @@ const LEG_SEGMENTS = 128;
 const SINGLE_LEG_BYTES_MAX = 1024 * 1024;
 /** Under a rate limit, a single leg must also be this short, so that a slow rebalance hands slots over as it goes. */
 const SINGLE_LEG_SECONDS_MAX = 0.05;
-/** Legs that one tick begins for a peer, as long as each of them ends at once for want of items. */
-const EMPTY_LEGS_MAX = 4;
 const DECLARE_AGAIN_FIRST_MS = 500;
 const DECLARE_AGAIN_MS_MAX = 8_000;
 /** How often a leg is sent again if the receiver has room and still lacks items. A change must end some time. */
@@ -142,10 +140,7 @@ export class CatchUp {
     this.parts.holdings.adopt(survey.layout);
     for (const number of numbers) {
       this.#resendToOldRelease(survey, number);
-      if (!this.#declareComplete(survey, number)) continue;
-      for (let legs = 0; !this.#legs.has(number) && legs < EMPTY_LEGS_MAX; legs++) {
-        if (!this.#beginLeg(survey, number)) break;
-      }
+      if (this.#declareComplete(survey, number) && !this.#legs.has(number)) this.#beginLeg(survey, number);
     }
     this.#endMerging(survey);
   }
@@ -220,23 +215,22 @@ export class CatchUp {
     if (!isNoSlot(declared)) this.peers.ask(number, epochFrame('SYNCED', epoch, declared));
   }
 
-  /** False: the peer needs nothing, moves are paused, or the peer has yet to report its free memory. */
-  #beginLeg(survey: Survey, number: number): boolean {
+  /** Begins none if the peer needs nothing, moves are paused, or the peer has yet to report its free memory. */
+  #beginLeg(survey: Survey, number: number): void {
     const bits = this.env.native.peerBits(number);
     const due = bothBits(this.#lacking(survey, number, bits), bits.missed);
     const repairs = withoutBits(due, survey.layout.slotsOf(number, RowRole.RECEIVER));
     const isMove = isNoSlot(repairs);
-    if (isMove && (isNoSlot(due) || this.parts.pace.isPaused)) return false;
+    if (isMove && (isNoSlot(due) || this.parts.pace.isPaused)) return;
     const hotSent = this.#hotSent.get(number) ?? noSlots(this.env.arena.slots);
     const hot = isMove ? withoutBits(bothBits(due, bits.whole), hotSent) : noSlots(this.env.arena.slots);
     const hasRoom = isNoSlot(hot) || this.#hasRoom(survey, number);
-    if (hasRoom === undefined) return false;
+    if (hasRoom === undefined) return;
     const isHotOnly = !hasRoom;
     const slots = isHotOnly ? hot : this.#firstLegOf(survey, isMove ? due : repairs);
     assert(isNoSlot(bothBits(slots, this.parts.merges.unmerged(survey, number))), 'rule 37: a merge precedes catch-up');
     const portions = isHotOnly ? [{ slots, sinceMs: 0 }] : this.#portions(number, slots, bits);
     this.#send({ number, layout: survey.layout, slots, portions, isMove, isHotOnly });
-    return true;
   }
 
   /**

@@ -8,7 +8,7 @@ import type { Load } from './headroom.js';
 const ID = 0;
 
 /** The answer to a request of this worker. */
-export type Answer = Pick<LinkAnswer, 'status' | 'extras' | 'value'>;
+export type Answer = Pick<LinkAnswer, 'status' | 'extras' | 'value' | 'report'>;
 
 /** A heartbeat, or its answer. */
 export interface Heartbeat {
@@ -80,7 +80,7 @@ export function readHeartbeat(extras: Buffer, incarnation: string): Heartbeat | 
   };
 }
 
-type OfOneEpoch = 'SYNCED' | 'INHERITED' | 'HANDOVER' | 'ITEMS' | 'DIGESTS' | 'CENSUS';
+type OfOneEpoch = 'SYNCED' | 'INHERITED' | 'HANDOVER' | 'DIGESTS' | 'CENSUS';
 
 /** A request that is valid in one epoch only. */
 export function epochFrame(what: OfOneEpoch, epoch: number, bytes: Uint8Array): Buffer {
@@ -88,9 +88,9 @@ export function epochFrame(what: OfOneEpoch, epoch: number, bytes: Uint8Array): 
   return requestFrame({ opcode: Opcode[what], id: ID, extras: u32(epoch), value });
 }
 
-/** Reads the answer to ITEMS without items. Undefined: the node is of a release that does not report its load. */
-export function readLoad({ status, value }: Answer): Load | undefined {
-  if (status !== Status.OK || value.length < LOAD_BYTES) return undefined;
+/** Reads the answer to a run's probe. Undefined: the node is of a release that does not report its load. */
+export function readLoad({ value }: Answer): Load | undefined {
+  if (value.length < LOAD_BYTES) return undefined;
   return { busyMs: Number(value.readBigUInt64LE(0)) / 1e6, requests: Number(value.readBigUInt64LE(8)) };
 }
 

@@ -8,7 +8,7 @@
  * what it misses from then on is noted, and nothing is queued for it.
  */
 import { Role, Status } from '../../protocol/index.js';
-import type { LinkAnswer } from '../../store/index.js';
+import type { LinkAnswer, StreamOrder } from '../../store/index.js';
 import { mayBeAsked, type TopologyMember } from '../records.js';
 import type { WorkerEnv } from './env.js';
 import { type Answer, epochOf } from './peer-frames.js';
@@ -56,9 +56,18 @@ export class PeerLink {
 
   /** If the link is gone, or has too many requests under way, the answer is LINK_LOST, at once. */
   send(frame: Buffer, onAnswer: OnAnswer): void {
-    const requestId = this.#isLost ? 0 : this.env.native.request(this.connection, frame);
+    this.#await(this.#isLost ? 0 : this.env.native.request(this.connection, frame), onAnswer);
+  }
+
+  /** Begins a run of a stream, which is answered like a request. Returns its id; 0: it has been answered already. */
+  stream(order: StreamOrder, onAnswer: OnAnswer): number {
+    return this.#await(this.#isLost ? 0 : this.env.native.stream(this.connection, order), onAnswer);
+  }
+
+  #await(requestId: number, onAnswer: OnAnswer): number {
     if (requestId === 0) onAnswer(LOST);
     else this.#waiting.set(requestId, onAnswer);
+    return requestId;
   }
 
   hangUp(): void {

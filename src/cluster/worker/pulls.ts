@@ -60,7 +60,6 @@ export class Pulls {
     });
     const pull: Pull = { frame, epoch, stream };
     this.#pulls.add(pull);
-    stream.confirm();
     stream.pump();
     return undefined;
   }

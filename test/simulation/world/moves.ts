@@ -48,7 +48,6 @@ interface Named {
 export class Moves {
   /** The longest time that a slot was sealed. */
   longestMs = 0;
-  readonly #walks = new WeakMap<NativeWorker, NativeWorker['collect']>();
   readonly #sealed = new Map<string, Map<number, number>>();
   #told: (moment: Moment) => void = () => {};
   #toldOfLeader: (name: string, slots: readonly number[]) => void = () => {};
@@ -75,12 +74,7 @@ export class Moves {
 
   /** Wraps the native calls of this worker to observe them. */
   watch(node: Named, native: NativeWorker): void {
-    const [seal, give, collect] = [native.seal, native.give, native.collect].map((one) => one.bind(native)) as [
-      NativeWorker['seal'],
-      NativeWorker['give'],
-      NativeWorker['collect'],
-    ];
-    this.#walks.set(native, collect);
+    const [seal, give] = [native.seal.bind(native), native.give.bind(native)];
     native.seal = (goal, slots, slotsMax) => {
       const sealed = seal(goal, slots, slotsMax);
       if (isNoSlot(sealed)) return sealed;
@@ -101,13 +95,13 @@ export class Moves {
       finishTakeOver(epoch, slots, flags);
       if ((flags & SlotFlag.POSSIBLE_LOSS) === 0) this.#led(node, native, slots);
     };
-    native.collect = (...wanted) => {
-      const collected = collect(...wanted);
-      if (collected.items > 0 && this.world.view.next !== undefined) {
-        this.tell({ phase: 'streaming', source: node.name, receiver: this.#newcomer(node.name) });
-      }
-      return collected;
-    };
+  }
+
+  /** A node sends these frames on a link. */
+  sent({ name }: Named, bytes: Buffer): void {
+    if (this.world.view.next === undefined) return;
+    const isBatch = (frame: Buffer) => opcodeOf(frame) === Opcode.ITEMS && readRequest(frame, 0).value.length > 0;
+    if (framesOf(bytes).some(isBatch)) this.tell({ phase: 'streaming', source: name, receiver: this.#newcomer(name) });
   }
 
   /** A node has answered these frames of another node, which may have handed slots over to it. */
@@ -123,11 +117,6 @@ export class Moves {
       name,
       [...slotsOf(slots)].filter((slot) => states[slot] === SlotState.PRIMARY),
     );
-  }
-
-  /** The worker's original collect(): reads its memory without reporting a phase. */
-  walkOf(native: NativeWorker): NativeWorker['collect'] | undefined {
-    return this.#walks.get(native);
   }
 
   /** Notes which of the sealed slots are open again. */

@@ -225,15 +225,6 @@ export function mutatedNative(native: NativeWorker, options: InstallOptions): Na
       finishTakeOver: (epoch: number, slots: SlotBits, flags: number) =>
         native.finishTakeOver(epoch, slots, flags & ~SlotFlag.MERGING),
     }),
-    collect: (...wanted) => {
-      const collected = native.collect(...wanted);
-      const records = recordsOf(collected.bytes);
-      const left = mutations.has('forgetDeletes') ? records.filter(isItem) : records;
-      if (mutations.has('loseItems')) left.pop();
-      const isFiltered = mutations.has('filteredWalk') && wanted[IS_HOT_ONLY] === false;
-      const kept = isFiltered ? left.filter((record) => record.readUInt16LE(HEAT_AT) === 0) : left;
-      return { ...collected, bytes: Buffer.concat(kept), items: kept.length };
-    },
   };
   return new Proxy(native, {
     get: (target, name) => {
@@ -306,23 +297,7 @@ export function forgetMissed(native: NativeWorker, node: number, missedBefore: U
   native.declareSynced(node, missed);
 }
 
-const KIND_AT = 4;
-/** Offset of the heat in an item's record; index of an argument of a walk; offset of the slot in REPLICATE's extras. */
-const HEAT_AT = 22;
-const IS_HOT_ONLY = 5;
+/** Offset of the slot in REPLICATE's extras. */
 const SLOT_AT = 4;
 /** The bits of a row's entry that hold the role; the upper ones are marks. */
 const ROLE = 0x0f;
-
-/** Splits ITEMS into records. Each begins with its length, a u32, and its kind. */
-function recordsOf(bytes: Buffer): Buffer[] {
-  const records: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
-    const length = bytes.readUInt32LE(at);
-    records.push(bytes.subarray(at, at + length));
-    at += length;
-  }
-  return records;
-}
-
-const isItem = (record: Buffer): boolean => record[KIND_AT] === 0;

@@ -320,7 +320,7 @@ export class SimNode implements Machine {
   /** Undefined if no worker lives. */
   get walk(): NativeWorker['collect'] | undefined {
     const worker = this.workers.find(({ isDead }) => !isDead);
-    return worker && this.world.moves.walkOf(worker.native);
+    return worker?.native.collect.bind(worker.native);
   }
 
   /** Whether the node has all its copies and no slot waits for anything. */

@@ -20,6 +20,7 @@ import {
 } from '../../../src/protocol/index.js';
 import { type ControlFrame, type NativeWorker, SlotFlag, SlotState } from '../../../src/store/index.js';
 import { flagsOf, statesOf } from '../../support/slot-words.js';
+import { Alarm } from './alarm.js';
 import { dial } from './dial.js';
 import { EntryBugs } from './forwarding-mutations.js';
 import {
@@ -39,6 +40,7 @@ import {
 import type { End, EndEvents } from './network.js';
 import type { Machine, Socket } from './parts.js';
 import type { Event } from './schedule.js';
+import { StreamBugs } from './stream-mutations.js';
 
 const TICK_MS = 50;
 /** The most bytes that a daemon's socket reads at once. */
@@ -66,6 +68,7 @@ export class SimWorker {
   readonly #node: Machine;
   readonly #dispatcher: Dispatcher;
   readonly #bugs: EntryBugs;
+  readonly #streamBugs: StreamBugs;
   readonly #sockets = new Map<number, Socket>();
   readonly #timers = new Set<Event>();
   #view: TopologyView;
@@ -77,6 +80,8 @@ export class SimWorker {
   #hasSaidFarewell = false;
   /** The process is busy until then, on the world's clock. */
   #busyUntilMs = 0;
+  /** Ends the rests of streams. */
+  readonly #alarm = new Alarm(this.#later.bind(this), () => this.#wake());
 
   constructor(node: Machine, published: TopologyView) {
     this.#node = node;
@@ -85,6 +90,7 @@ export class SimWorker {
     this.native = node.arena.worker();
     node.world.moves.watch(node, this.native);
     if (node.world.mutations.has('sealLong')) sealLong(this.native, () => node.monoMs);
+    this.#streamBugs = new StreamBugs(this.native, node.world.mutations);
     this.core = new WorkerCore({
       self: node.identity,
       onPartition: node.world.options.onPartition,
@@ -255,6 +261,11 @@ export class SimWorker {
     this.#later(TICK_MS, () => this.#tick());
   }
 
+  #wake(): void {
+    this.#enter();
+    this.#settle();
+  }
+
   /** Runs a callback later, unless the process is dead by then. A paused process runs it when it is resumed. */
   #later(delayMs: number, run: () => void): void {
     const event = this.#node.world.schedule.after(delayMs, () => {
@@ -275,14 +286,13 @@ export class SimWorker {
   #settle(): void {
     this.#dispatcher.dispatch();
     do {
-      const carried = this.native.deliver();
-      for (const { connection, bytes } of carried) {
+      for (const { connection, bytes } of this.native.deliver()) {
         if (bytes.length > 0) this.#write(connection, this.#mutated(connection, bytes));
         else this.#finish(connection);
       }
-      if (carried.length === 0) break;
     } while (this.#dispatcher.dispatch());
     this.#node.world.moves.look(this.#node, this.native);
+    this.#alarm.set(this.#node.monoMs, this.native.streamsDueInMs());
   }
 
   #mutated(connection: number, bytes: Buffer): Buffer {
@@ -290,6 +300,7 @@ export class SimWorker {
     if (socket === undefined || this.#mutations.size === 0) return bytes;
     const { isGreeted, number } = socket.guest;
     if (number !== 0) return mutatedAnswers(bytes, this.#mutations);
+    if (socket.linkedNumber !== 0) return this.#streamBugs.sent(connection, this.#bugs.sent(socket, bytes));
     return this.#bugs.sent(socket, isGreeted ? mutatedReplies(bytes, this.#mutations) : bytes);
   }
 
@@ -351,6 +362,7 @@ export class SimWorker {
     const socket = this.#sockets.get(connection);
     if (socket === undefined) return;
     socket.leaving.push(bytes);
+    if (socket.linkedNumber !== 0) this.#node.world.moves.sent(this.#node, bytes);
     const busyMs = Math.max(0, this.#busyUntilMs - this.#node.world.schedule.nowMs);
     this.#later(busyMs + this.#node.random.next() * LEAVE_MS_MAX, () => {
       const next = socket.leaving.shift();

@@ -1,23 +1,17 @@
 /** A hand-over checks that the receiver holds what was sent, and items that a change costs are reported. */
 import { afterEach, expect, it } from 'vitest';
 import { Copies } from '../../support/copies.js';
+import { withRecords } from '../../support/item-records.js';
 
 let copies: Copies;
 afterEach(() => copies.close());
 
 const keysOf = (count: number) => Array.from({ length: count }, (_, index) => `key:${index}`);
 
-/** Makes node 1 lose this many pieces of its walks after it has counted them. */
+/** Makes node 1 lose the records of this many batches after it has counted them. */
 function losePieces(count: number): void {
   let left = count;
-  for (const { native } of copies.node(1).workers) {
-    const collect = native.collect.bind(native);
-    native.collect = (...parts) => {
-      const collected = collect(...parts);
-      const isHotOnly = parts[5];
-      return collected.records > 0 && !isHotOnly && left-- > 0 ? { ...collected, bytes: Buffer.alloc(0) } : collected;
-    };
-  }
+  copies.node(1).spoil = (bytes) => withRecords(bytes, (records) => (left-- > 0 ? [] : records));
 }
 
 function join(keys: readonly string[], value = 'value'): void {

@@ -1,4 +1,4 @@
-/** Real streams and their pace, with a model of nodes and network on a clock that the test moves. */
+/** Real streams and their pace, with a model of engines and network on a clock that the test moves. */
 import { expect, test } from 'vitest';
 import type { WorkerEnv } from '../../../src/cluster/worker/env.js';
 import { Headroom, SHARE_MIN } from '../../../src/cluster/worker/headroom.js';
@@ -6,11 +6,11 @@ import { ItemStream } from '../../../src/cluster/worker/item-stream.js';
 import { Pace } from '../../../src/cluster/worker/pace.js';
 import type { Answer } from '../../../src/cluster/worker/peer-frames.js';
 import type { PeerLink } from '../../../src/cluster/worker/peers.js';
-import { readRequest, Status } from '../../../src/protocol/index.js';
+import { Status } from '../../../src/protocol/index.js';
+import type { RoundTrip, StreamOrder } from '../../../src/store/index.js';
 
 /** Both the walk and the receiver get through 100 MB a second. */
 const BYTES_PER_MS = 100_000;
-const ITEM_BYTES = 128;
 const TICK_MS = 100;
 const NOTHING = Buffer.alloc(0);
 
@@ -29,6 +29,15 @@ interface Setting extends Loads {
   readonly queueMs?: number;
   /** Time that a step of the walk waits for a processor, and so do two of three answers. */
   readonly preemptedMs?: number;
+}
+
+/** A sender's engine, as far as the pace can tell (native/server/stream_pace.h). */
+interface Engine {
+  isPaused: boolean;
+  bytesPerSecond: number;
+  share: number;
+  openAtMs: number;
+  workedMs: number;
 }
 
 class World {
@@ -66,24 +75,21 @@ class World {
   }
 
   #addSender(): void {
-    const { sender = 0, senders = 1, preemptedMs = 0 } = this.setting;
-    let threadMs = 0;
-    const collect = (_segment: number, _mask: number, _cursor: number, _sinceMs: number, room: number) => {
-      // The world has one clock, so only a single sender's walk can take time.
-      const workMs = senders === 1 ? room / BYTES_PER_MS : 0;
-      threadMs += workMs;
-      this.nowMs += workMs + preemptedMs;
-      return { bytes: Buffer.allocUnsafe(room), items: room / ITEM_BYTES, next: 1 };
-    };
+    const { sender = 0 } = this.setting;
+    const engine: Engine = { isPaused: false, bytesPerSecond: 0, share: 1_000, openAtMs: 0, workedMs: 0 };
     const env = {
       rebalanceBytesPerSecond: 0,
-      arena: { slots: 16, slotsPerSegment: 16, requests: () => (sender > 0 ? this.nowMs * 5 : 0) },
-      native: { collect, busyMs: () => this.nowMs * sender, threadMs: () => threadMs },
+      arena: { requests: () => (sender > 0 ? this.nowMs * 5 : 0) },
+      native: {
+        busyMs: () => this.nowMs * sender + engine.workedMs,
+        paceStreams: (isPaused: boolean, bytesPerSecond: number, share: number) =>
+          Object.assign(engine, { isPaused, bytesPerSecond, share }),
+      },
       monoMs: () => this.nowMs,
-      later: (ms: number, run: () => void) => this.#at(this.nowMs + ms, run),
     } as unknown as WorkerEnv;
     const pace = new Pace(env);
-    const link = { send: this.#receive, has: () => true } as unknown as PeerLink;
+    const run = (order: StreamOrder, onAnswer: (answer: Answer) => void) => this.#stream(engine, order, onAnswer);
+    const link = { stream: run, has: () => true } as unknown as PeerLink;
     const portions = [{ slots: Buffer.alloc(2, 0xff), sinceMs: 0 }];
     const onEnd = (end: string) => expect.unreachable(`the stream ended: ${end}`);
     const stream = new ItemStream(env, { link, epoch: 1, portions, lane: pace.laneOf(link), onEnd });
@@ -96,18 +102,55 @@ class World {
     this.#at(this.nowMs, tick);
   }
 
-  readonly #receive = (frame: Buffer, onAnswer: (answer: Answer) => void): void => {
+  #stream(engine: Engine, order: StreamOrder, onAnswer: (answer: Answer) => void): number {
+    const beganAtMs = this.nowMs;
+    const latest: RoundTrip[] = [];
+    const bytes = order.stepBytes;
+    let [underWay, nextAtMs] = [0, 0];
+    this.#send(0, (value) => {
+      const [probeMs, untilMs] = [this.nowMs - beganAtMs, this.nowMs + order.forMs];
+      const step = (): void => {
+        const atMs = Math.max(nextAtMs, engine.openAtMs);
+        if (engine.isPaused || Math.max(this.nowMs, atMs) >= untilMs) {
+          const report = { next: order.from, isComplete: false, items: 0, bytes: 0, probeMs, latest };
+          const end = () => onAnswer({ status: Status.OK, extras: NOTHING, value, report });
+          if (underWay === 0) this.#at(Math.max(untilMs, nextAtMs), end);
+          return;
+        }
+        if (underWay >= order.window) return;
+        const [workMs, { preemptedMs = 0 }] = [bytes / BYTES_PER_MS, this.setting];
+        const fromMs = Math.max(this.nowMs, atMs);
+        const limitMs = engine.bytesPerSecond === 0 ? 0 : (bytes * 1_000) / engine.bytesPerSecond;
+        const sentAtMs = fromMs + workMs + preemptedMs;
+        engine.workedMs += workMs;
+        engine.openAtMs = Math.max(sentAtMs, fromMs + Math.max(limitMs, (workMs * 1_000) / engine.share));
+        nextAtMs = fromMs + (bytes * order.restNsPerKib) / 1024e6;
+        underWay++;
+        this.#at(sentAtMs, () => {
+          this.#send(engine.isPaused ? 0 : bytes, () => {
+            underWay--;
+            latest.push({ bytes, tookMs: this.nowMs - sentAtMs });
+            step();
+          });
+          step();
+        });
+      };
+      step();
+    });
+    return 1;
+  }
+
+  #send(length: number, onAnswer: (value: Buffer) => void): void {
     const { receiver = 0, roundTripMs = 0.1, isReleased = false, queueMs = 0, preemptedMs = 0 } = this.setting;
-    const { length } = readRequest(frame, 0).value;
     this.#receivedBytes += length;
     this.#receiverFreeAtMs = Math.max(this.#receiverFreeAtMs, this.nowMs + roundTripMs / 2) + length / BYTES_PER_MS;
     const load = Buffer.alloc(16);
     load.writeBigUInt64LE(BigInt(Math.round((this.nowMs * receiver + this.#receivedBytes / BYTES_PER_MS) * 1e6)), 0);
     load.writeBigUInt64LE(BigInt(receiver > 0 ? Math.round(this.nowMs * 5) : 0), 8);
-    const answer = { status: Status.OK, extras: NOTHING, value: length === 0 && !isReleased ? load : NOTHING };
+    const answer = length === 0 && !isReleased ? load : NOTHING;
     const lateMs = length === 0 ? 0 : queueMs + (this.#batches++ % 3 === 0 ? 0 : preemptedMs);
     this.#at(this.#receiverFreeAtMs + roundTripMs / 2 + lateMs, () => onAnswer(answer));
-  };
+  }
 }
 
 const shareWith = (setting: Setting): number => new World(setting).share();
@@ -162,6 +205,20 @@ test("an operator's pause stops a stream until it is lifted, and an operator's l
   expect(world.run(2_000)).toBe(0);
   world.paces[0]?.adopt({ isPaused: false, bytesPerSecond: 1e6 });
   expect(world.run(10_000) / 1e7).toBeCloseTo(1, 1);
+});
+
+test('batches of a move may be long, but neither under a limit nor for a node without features', () => {
+  const env = {
+    rebalanceBytesPerSecond: 0,
+    arena: { requests: () => 0 },
+    native: { busyMs: () => 0, paceStreams() {} },
+  };
+  const stepsOf = (hasFeatures: boolean, bytesPerSecond: number) => {
+    const pace = new Pace({ ...env, rebalanceBytesPerSecond: bytesPerSecond });
+    const speed = pace.laneOf({ has: () => hasFeatures } as unknown as PeerLink).speed(0);
+    return speed && speed.batchBytes / speed.stepBytes;
+  };
+  expect([stepsOf(true, 0), stepsOf(true, 1e6), stepsOf(false, 0)]).toEqual([3, 1, 1]);
 });
 
 test('a node counts as serving until two recent readings show otherwise, and for half a second after a burst', () => {

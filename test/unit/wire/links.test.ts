@@ -4,7 +4,6 @@
  */
 import { afterEach, describe, expect, it } from 'vitest';
 import {
-  helloExtras,
   Opcode,
   Role,
   readRequest,
@@ -14,84 +13,15 @@ import {
   SLOTS,
   Status,
 } from '../../../src/protocol/index.js';
-import { ROW_MAX } from '../../../src/ring/index.js';
-import { loadAddon, type NativeArena, type NativeWorker, SlotState } from '../../../src/store/index.js';
+import { SlotState } from '../../../src/store/index.js';
+import { COPY, closeNodes, joined, LEADER } from '../../support/linked-nodes.js';
 import { statesOf } from '../../support/slot-words.js';
 
-const addon = loadAddon();
-const LEADER = 1;
-const COPY = 2;
 const QUORUM = 1;
 const LOST = 0xff;
 const ALL_SLOTS = Buffer.alloc(SLOTS / 8, 0xff);
 
 const NOTHING = Buffer.alloc(0);
-
-/** A node with one worker, whose bytes the test carries. */
-class Node {
-  readonly arena: NativeArena;
-  readonly worker: NativeWorker;
-
-  constructor(readonly number: number) {
-    this.arena = addon.create({
-      bytes: 16 * 1024 * 1024,
-      valueBytesMax: 64 * 1024,
-      nodeName: `node-${number}`,
-      nodeNumber: number,
-      isClockManual: true,
-      hashSeed: 7n,
-    });
-    this.arena.setClock(1_700_000_000_000, 1_700_000_000_000);
-    this.worker = this.arena.worker();
-    this.install(1);
-  }
-
-  install(epoch: number, row = [LEADER, COPY]): boolean {
-    const [rowOf, rows, roles] = [new Uint16Array(SLOTS), new Uint16Array(ROW_MAX), new Uint8Array(ROW_MAX)];
-    rows.set(row);
-    return this.worker.install({ epoch, rf: 2, rowOf, rows, roles, isFounding: true });
-  }
-
-  /** Gives `bytes` to one connection, and returns what all connections are sent afterwards. */
-  receive(connection: number, bytes: Buffer): Map<number, Buffer> {
-    this.worker.receive(connection, bytes);
-    return this.delivered();
-  }
-
-  delivered(): Map<number, Buffer> {
-    const sent = new Map<number, Buffer>();
-    for (const { connection, bytes } of this.worker.deliver()) {
-      sent.set(connection, Buffer.concat([sent.get(connection) ?? NOTHING, bytes]));
-    }
-    return sent;
-  }
-
-  greeted(role: (typeof Role)[keyof typeof Role], nodeNumber = 0): number {
-    const connection = this.worker.connect(false);
-    this.receive(connection, requestFrame({ opcode: Opcode.HELLO, id: 1, extras: helloExtras(role) }));
-    this.worker.takeNews();
-    this.worker.greet(connection, role, nodeNumber, NOTHING);
-    this.delivered();
-    return connection;
-  }
-
-  close(): void {
-    this.worker.close();
-    this.arena.close(false);
-  }
-}
-
-const nodes: Node[] = [];
-
-/** A leader with a link to its replica, and both ends of the link. */
-function joined() {
-  const [leader, copy] = [new Node(LEADER), new Node(COPY)];
-  nodes.push(leader, copy);
-  const inbound = copy.greeted(Role.PEER, LEADER);
-  const link = leader.worker.connect(true);
-  leader.worker.linkUp(link, COPY, 0);
-  return { leader, copy, link, inbound };
-}
 
 const set = (id: number, level = 0, deadlineMs = 0) =>
   requestFrame({
@@ -106,9 +36,7 @@ const set = (id: number, level = 0, deadlineMs = 0) =>
 
 const probe = () => requestFrame({ opcode: Opcode.PROBE, id: 1 });
 
-afterEach(() => {
-  for (const node of nodes.splice(0)) node.close();
-});
+afterEach(closeNodes);
 
 describe('a link', () => {
   it("carries a write to the replica, and its acknowledgement leads to the client's answer", () => {
@@ -239,19 +167,6 @@ describe('slots', () => {
     }
     expect(items).toBe(1);
     expect(copy.arena.stats().items).toBe(1);
-  });
-
-  it("write their records into the caller's buffer if they fit", () => {
-    const { leader } = joined();
-    leader.receive(leader.greeted(Role.CLIENT), set(2));
-    const collect = (segment: number, into?: Buffer) => leader.worker.collect(segment, 0xffff, 0, 0, 1024, false, into);
-    const segments = Array.from({ length: SLOTS / leader.arena.slotsPerSegment }, (_, segment) => segment);
-    const segment = segments.find((one) => collect(one).items > 0) as number;
-    const { bytes } = collect(segment);
-    const [exact, short] = [Buffer.alloc(bytes.length), Buffer.alloc(bytes.length - 1)];
-    expect([collect(segment, exact).bytes, collect(segment, short).bytes]).toEqual([bytes, bytes]);
-    expect([exact, short]).toEqual([bytes, Buffer.alloc(short.length)]);
-    expect(() => collect(segment, 'buffer' as unknown as Buffer)).toThrow(/into must be/);
   });
 
   it('refuse arguments of the wrong type, and survive numbers and sets that do not fit this memory', () => {
