@@ -1,7 +1,14 @@
 /** Reads and draws the nodes' shares of the load, for `status` and `top`, and runs `henge rebalance load`. */
 import { styleText } from 'node:util';
 import type { Henge } from '../client/index.js';
-import { isMeasurable, type LoadShares, type NodeLoad, type SwapPlan, sharesOf } from '../cluster/index.js';
+import {
+  isMeasurable,
+  LOAD_ROUND_MS,
+  type LoadShares,
+  type NodeLoad,
+  type SwapPlan,
+  sharesOf,
+} from '../cluster/index.js';
 import { until } from '../daemon/system/until.js';
 import { type ClusterOptions, Failure, printResult } from './command.js';
 import { leadersIn, tellCluster } from './operator.js';
@@ -11,6 +18,9 @@ const ANSWER_MS_MAX = 1_000;
 /** Swaps move no data and take less than a second, unless a member fails meanwhile. */
 const SWAP_MS_MAX = 30_000;
 const POLL_MS = 100;
+/** The node may measure for a round before it plans. */
+const PLAN_MS_MAX = 2 * LOAD_ROUND_MS;
+const SILENT_MS_MAX = 2_000;
 
 /** Undefined if there is too little load, or a member does not tell its load: an older release, or not to this user. */
 export async function readLoad(cluster: Henge): Promise<LoadShares | undefined> {
@@ -41,11 +51,21 @@ export function hotSlotLines(load: LoadShares | undefined): string[] {
 /** @throws Failure when leaders cannot be swapped, or the swaps were not completed */
 export async function rebalanceLoad(cluster: Henge, options: ClusterOptions & { readonly dryRun?: boolean }) {
   const isDryRun = options.dryRun === true;
-  const { leaders, ...plan } = await tellCluster<SwapPlan>(cluster, { kind: 'balance', isDryRun });
+  const { leaders, ...plan } = await askForPlan(cluster, isDryRun);
   if (plan.verdict === 'swap' && !isDryRun) await awaitSwaps(cluster, { ...plan, leaders });
   printResult(options, { ...plan, isDryRun }, draw(plan, isDryRun).join('\n'));
   if (plan.verdict === 'one-copy') {
     throw new Failure('Slots have one copy, so there is no replica to swap with. henge weight moves slots off a node.');
+  }
+}
+
+async function askForPlan(cluster: Henge, isDryRun: boolean): Promise<SwapPlan> {
+  const note = `Measuring the load, for about ${LOAD_ROUND_MS / 1_000} s at most.\n`;
+  const timer = setTimeout(() => process.stderr.isTTY && process.stderr.write(note), SILENT_MS_MAX);
+  try {
+    return await tellCluster<SwapPlan>(cluster, { kind: 'balance', isDryRun }, PLAN_MS_MAX);
+  } finally {
+    clearTimeout(timer);
   }
 }
 

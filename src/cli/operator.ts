@@ -19,13 +19,14 @@ const NAMES_SHOWN_MAX = 5;
 export async function tellCluster<Answer = RebalanceStatus>(
   cluster: Pick<Henge, 'topology' | 'operate'>,
   command: OperatorCommand,
+  deadlineMs = COMMAND_MS_MAX,
 ): Promise<Answer> {
   const { members } = await cluster.topology();
   const reasons = new Set<string>();
   for (const { name, state } of members) {
     if (state === 'away') continue;
     try {
-      return (await cluster.operate(name, command, COMMAND_MS_MAX)) as Answer;
+      return (await cluster.operate(name, command, deadlineMs)) as Answer;
     } catch (error) {
       // A node that is down says nothing about the command.
       if ((error as Partial<HengeError>).code !== 'UNREACHABLE') reasons.add((error as Error).message);

@@ -15,9 +15,19 @@ export type { RebalanceStatus } from './control/progress.js';
 export { RELIEF_MS_MAX } from './control/relief.js';
 export { Silence } from './control/silence.js';
 export { obstacleToSwaps } from './load/obstacles.js';
-export { BUSY_REQUESTS_PER_SECOND, LOAD_ROUND_MS, LoadRounds } from './load/rounds.js';
-export { isMeasurable, type LoadShares, type Loads, type NodeLoad, type SlotShare, sharesOf } from './load/shares.js';
-export { ON_REQUEST, planSwaps, type SwapPlan } from './load/swaps.js';
+export { BUSY_REQUESTS_PER_SECOND, LoadRounds } from './load/rounds.js';
+export {
+  isMeasurable,
+  LOAD_ROUND_MS,
+  type LoadShares,
+  type Loads,
+  type NodeLoad,
+  REQUESTS_PER_SECOND_MIN,
+  SLOT_SHARE_MIN,
+  type SlotShare,
+  sharesOf,
+} from './load/shares.js';
+export { ON_REQUEST, planSwaps, type SwapPlan, verdictWithoutSearch } from './load/swaps.js';
 export * from './operator.js';
 export * from './records.js';
 export * from './registry.js';

@@ -8,8 +8,6 @@ import type { TopologyView } from '../records.js';
 import { type Loads, type NodeLoad, sharesOf } from './shares.js';
 import { AUTOMATIC, planSwaps, type SwapPlan } from './swaps.js';
 
-/** The length of a round, and of the time that a report covers. No request counts in two rounds. */
-export const LOAD_ROUND_MS = 15_000;
 export const LASTING_ROUNDS = 4;
 /** A node with fewer requests gains nothing from swaps. */
 export const BUSY_REQUESTS_PER_SECOND = 1_000;
@@ -43,12 +41,16 @@ export class LoadRounds {
 }
 
 function meanOf(rounds: readonly Loads[]): Loads {
+  const partOf = (slots: NodeLoad['slots']) => slots.map(([slot, rate]) => [slot, rate / rounds.length] as const);
   const means = new Map<string, NodeLoad>();
-  for (const [name, { requestsPerSecond, slots }] of rounds.flatMap((loads) => [...loads])) {
-    const sum = means.get(name) ?? { requestsPerSecond: 0, slots: [] };
+  for (const [name, load] of rounds.flatMap((loads) => [...loads])) {
+    const { requestsPerSecond = 0, samples = 0, slots = [], replicaReads = [] } = means.get(name) ?? {};
     means.set(name, {
-      requestsPerSecond: sum.requestsPerSecond + requestsPerSecond / rounds.length,
-      slots: [...sum.slots, ...slots.map(([slot, rate]) => [slot, rate / rounds.length] as const)],
+      requestsPerSecond: requestsPerSecond + load.requestsPerSecond / rounds.length,
+      samples: samples + load.samples,
+      hasLasted: true,
+      slots: [...slots, ...partOf(load.slots)],
+      replicaReads: [...replicaReads, ...partOf(load.replicaReads)],
     });
   }
   return means;

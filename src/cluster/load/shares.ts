@@ -6,13 +6,26 @@
  */
 import { leaderFinder, type RowsSource } from '../../ring/index.js';
 
+/** The length of a round (rounds.ts), and of the time that a report covers. */
+export const LOAD_ROUND_MS = 15_000;
+
 /** What a node has measured recently. */
 export interface NodeLoad {
   /** All requests that the node ran, including reads from its replicas. */
   readonly requestsPerSecond: number;
-  /** The hottest slots for which it ran requests as their leader. */
-  readonly slots: readonly (readonly [slot: number, requestsPerSecond: number])[];
+  /** The number of requests whose slots it has looked at. */
+  readonly samples: number;
+  /** The figures cover a whole round of this load, in the present epoch. True for an idle node. */
+  readonly hasLasted: boolean;
+  /** The hottest slots for which it ran requests as their leader, and as a replica. */
+  readonly slots: SlotLoads;
+  readonly replicaReads: SlotLoads;
 }
+
+type SlotLoads = readonly (readonly [slot: number, requestsPerSecond: number])[];
+
+/** A node reports no slot with a smaller part of its requests. So a report has at most 500 slots. */
+export const SLOT_SHARE_MIN = 0.002;
 
 /** Reports by the nodes' names. */
 export type Loads = ReadonlyMap<string, NodeLoad>;
@@ -49,7 +62,7 @@ export interface LoadShares {
 }
 
 /** With fewer requests per node, the shares are mostly chance. */
-const REQUESTS_PER_SECOND_MIN = 10;
+export const REQUESTS_PER_SECOND_MIN = 10;
 /** A node up to this multiple of its target counts as balanced. */
 export const PEAK_BALANCED = 1.15;
 const SLOTS_SHOWN_MAX = 5;
@@ -59,10 +72,10 @@ export const isMeasurable = ({ requestsPerSecond, nodes }: LoadShares): boolean 
   requestsPerSecond >= REQUESTS_PER_SECOND_MIN * nodes.length;
 
 /** The load of each reported slot, the hottest first. */
-export function slotLoadsOf(loads: Loads): NodeLoad['slots'] {
+export function slotLoadsOf(loads: Loads, kind: 'slots' | 'replicaReads' = 'slots'): SlotLoads {
   const sums = new Map<number, number>();
-  for (const { slots } of loads.values()) {
-    for (const [slot, rate] of slots) sums.set(slot, (sums.get(slot) ?? 0) + rate);
+  for (const load of loads.values()) {
+    for (const [slot, rate] of load[kind]) sums.set(slot, (sums.get(slot) ?? 0) + rate);
   }
   return [...sums].sort((a, b) => b[1] - a[1] || a[0] - b[0]);
 }

@@ -6,7 +6,8 @@
  * busy too, they pass slots on and so make room.
  *
  * Three things keep noise from causing swaps. A slot counts for more at its new leader than at its old one. The search
- * goes on to well below the load at which it begins. And a plan that gains little is dropped as a whole.
+ * goes on to well below the load at which it begins. And a plan is dropped as a whole if it gains little, or no more
+ * than the error of the measurement.
  */
 import {
   buildSlotTable,
@@ -18,7 +19,16 @@ import {
   TABLE_RANKS,
 } from '../../ring/index.js';
 import type { TopologyView } from '../records.js';
-import { isMeasurable, type LoadShares, type Loads, PEAK_BALANCED, sharesOf, slotLoadsOf } from './shares.js';
+import {
+  isMeasurable,
+  LOAD_ROUND_MS,
+  type LoadShares,
+  type Loads,
+  PEAK_BALANCED,
+  SLOT_SHARE_MIN,
+  sharesOf,
+  slotLoadsOf,
+} from './shares.js';
 
 export interface Thresholds {
   /** Swaps begin above this multiple of a node's target. */
@@ -30,14 +40,16 @@ export interface Thresholds {
 export const ON_REQUEST: Thresholds = { peakMax: PEAK_BALANCED, gainMin: 0.05 };
 export const AUTOMATIC: Thresholds = { peakMax: 1.25, gainMin: 0.1 };
 
+/** A plan must gain this many standard errors of the busiest node's load. */
+const GAIN_ERRORS_MIN = 4;
 /** The search ends at this peak. */
 const PEAK_GOAL = 1.05;
 /** A slot's load is multiplied by this at its new leader. */
 const SWAP_PRICE = 1.25;
 /** Further swaps are left out if all of them together lower the peak by less than this part. */
 const TAIL_GAIN_MIN = 0.01;
-/** These bound the search to a million steps for each replica. */
-const STEPS_MAX = 256;
+/** These bound the search to two million steps for each replica. */
+const STEPS_MAX = PREFERRED_SLOTS_MAX;
 const CANDIDATES_MAX = 4_096;
 
 export interface Swap {
@@ -67,15 +79,15 @@ interface Candidate {
 }
 
 /** Plans for a cluster in which every member is present, and no change is under way. */
-export function planSwaps(view: TopologyView, loads: Loads, { peakMax, gainMin }: Thresholds): SwapPlan {
+export function planSwaps(view: TopologyView, reports: Loads, thresholds: Thresholds): SwapPlan {
   const { epoch, members, leaders = [] } = view;
-  const before = sharesOf(view, loads);
+  const before = sharesOf(view, reports);
   const none = { epoch, before, after: before, swaps: [], leaders };
-  if (Math.min(view.rf, members.length) === 1) return { verdict: 'one-copy', ...none };
-  if (!isMeasurable(before)) return { verdict: 'no-load', ...none };
-  if (before.peak <= peakMax) return { verdict: 'balanced', ...none };
+  const verdict = verdictWithoutSearch(view, before, thresholds);
+  if (verdict !== undefined) return { verdict, ...none };
 
   const rows = new Rows(view);
+  const loads = movableOf(reports, replicasIn(view));
   const hot = slotLoadsOf(loads).slice(0, CANDIDATES_MAX);
   const candidates = hot.map(([slot, rate]): Candidate => {
     return { slot, share: rate / before.requestsPerSecond, copies: rows.copiesOf(slot), leader: rows.leaderOf(slot) };
@@ -86,17 +98,62 @@ export function planSwaps(view: TopologyView, loads: Loads, { peakMax, gainMin }
   ]);
   const exceptions = rows.exceptionsWith(chosen);
   const leaderAfter = (slot: number): number => exceptions.get(slot) ?? rows.homeOf(slot);
-  const after = sharesOf(view, loads, (slot) => members[leaderAfter(slot)]?.number ?? 0);
-  if (after.peak > before.peak * (1 - gainMin)) return { verdict: 'no-gain', ...none };
-
   const nameOf = (index: number): string => members[index]?.name ?? '';
   const swaps = rows.slots
     .filter((slot) => leaderAfter(slot) !== rows.leaderOf(slot))
     .map((slot): Swap => ({ slot, from: nameOf(rows.leaderOf(slot)), to: nameOf(leaderAfter(slot)) }));
+  const unreported = swaps.filter(({ slot }) => !chosen.has(slot));
+  const after = sharesOf(view, withUnreported(loads, unreported), (slot) => members[leaderAfter(slot)]?.number ?? 0);
+  const gainMin = Math.max(thresholds.gainMin, GAIN_ERRORS_MIN * errorOf(before, loads));
+  if (after.peak > before.peak * (1 - gainMin)) return { verdict: 'no-gain', ...none };
+
   const preferred = members
     .map(({ name }, index) => ({ name, slots: rows.slots.filter((slot) => exceptions.get(slot) === index) }))
     .filter(({ slots }) => slots.length > 0);
   return { verdict: 'swap', epoch, before, after, swaps, leaders: preferred };
+}
+
+/** Undefined if the load is uneven, and only a search tells whether swaps would help. */
+export function verdictWithoutSearch(view: TopologyView, shares: LoadShares, { peakMax }: Thresholds) {
+  if (replicasIn(view) === 0) return 'one-copy';
+  if (!isMeasurable(shares)) return 'no-load';
+  return shares.peak <= peakMax ? 'balanced' : undefined;
+}
+
+const replicasIn = ({ rf, members }: TopologyView): number => Math.min(rf, members.length) - 1;
+
+/** The reports with only the load that follows a slot's leader. A former leader goes on answering a replica's reads. */
+function movableOf(loads: Loads, replicas: number): Loads {
+  const [led, read] = [new Map(slotLoadsOf(loads)), new Map(slotLoadsOf(loads, 'replicaReads'))];
+  const partOf = (slot: number): number => Math.max(0, 1 - (read.get(slot) ?? 0) / replicas / (led.get(slot) ?? 1));
+  const movable = [...loads].map(([name, load]) => {
+    const slots = load.slots.map(([slot, rate]) => [slot, rate * partOf(slot)] as const);
+    return [name, { ...load, slots }] as const;
+  });
+  return new Map(movable);
+}
+
+/**
+ * Adds cold slots that go back to make room for other exceptions. Each counts with the most load that goes unreported.
+ * If they counted for nothing, equally warm slots would replace each other in plan after plan.
+ */
+function withUnreported(loads: Loads, swaps: readonly Swap[]): Loads {
+  const completed = [...loads].map(([name, load]) => {
+    const rate = SLOT_SHARE_MIN * load.requestsPerSecond;
+    const cold = swaps.filter(({ from }) => from === name).map(({ slot }) => [slot, rate] as const);
+    return [name, { ...load, slots: [...load.slots, ...cold] }] as const;
+  });
+  return new Map(completed);
+}
+
+/** The relative standard error of the busiest node's load: of its count (Poisson), and of a sampled part (binomial). */
+function errorOf({ nodes, peak }: LoadShares, loads: Loads): number {
+  const busiest = nodes.find(({ share, target }) => share / target === peak);
+  // The node may have got its slots so recently that other nodes took the samples.
+  const all = [...loads.values()].reduce((sum, { samples }) => sum + samples, 0);
+  const samples = Math.max(loads.get(busiest?.name ?? '')?.samples ?? 0, all / loads.size);
+  const requests = Math.max(samples, ((busiest?.requestsPerSecond ?? 0) * LOAD_ROUND_MS) / 1_000);
+  return Math.sqrt(1 / requests + 0.25 / samples);
 }
 
 /** Returns new leaders as pairs of slot and member. A later pair overrides an earlier one. */

@@ -20,6 +20,8 @@ import {
   type Registry,
   type RegistryRecord,
   type SwapPlan,
+  sharesOf,
+  verdictWithoutSearch,
 } from '../../cluster/index.js';
 import { ConfigError } from '../config/config.js';
 import type { Asker } from '../messages.js';
@@ -30,6 +32,9 @@ import { changeRecord, counterAfter } from './membership.js';
 /** An operator's request waits this long for the end of a swap that is under way. */
 const SWAP_MS_MAX = 3_000;
 const POLL_MS = 50;
+/** It then waits this long for a whole round of measurement: a round, and the sample that was begun before it. */
+const MEASURE_MS_MAX = LOAD_ROUND_MS + 2_000;
+const MEASURE_POLL_MS = 1_000;
 /** A busy node stays so down to this part of the limit, so that its alive record seldom changes. */
 const STILL_BUSY = 0.5;
 
@@ -42,9 +47,16 @@ export interface BalancerParts {
   readonly loads: () => Promise<Loads>;
 }
 
+export interface LoadFigures {
+  readonly load: NodeLoad;
+  /** Slots for which this node has asked for another leader. */
+  readonly swapsAsked: number;
+}
+
 export class Balancer {
   readonly #rounds = new LoadRounds();
   readonly #timer: NodeJS.Timeout;
+  #swapsAsked = 0;
 
   constructor(private readonly parts: BalancerParts) {
     const onFailure = (error: unknown): void => {
@@ -58,11 +70,24 @@ export class Balancer {
     clearInterval(this.#timer);
   }
 
-  /** Plans swaps by the recent load, and asks for them. @throws ConfigError when no swap may begin */
+  get figures(): LoadFigures {
+    return { load: this.parts.ownLoad(), swapsAsked: this.#swapsAsked };
+  }
+
+  /**
+   * Plans swaps by the recent load, and asks for them. An uneven load that is younger than a round is measured first.
+   * @throws ConfigError when no swap may begin
+   */
   async balance(isDryRun: boolean, by: Asker): Promise<SwapPlan> {
     const { plane } = this.parts;
     await until(() => plane.view.isSwap !== true, POLL_MS, SWAP_MS_MAX);
-    const loads = await this.#allLoads();
+    let loads: Loads = new Map();
+    const isKnown = async (): Promise<boolean> => {
+      loads = await this.#allLoads();
+      const hasLasted = [...loads.values()].every((load) => load.hasLasted);
+      return hasLasted || verdictWithoutSearch(plane.view, sharesOf(plane.view, loads), ON_REQUEST) !== undefined;
+    };
+    await until(isKnown, MEASURE_POLL_MS, MEASURE_MS_MAX);
     const plan = planSwaps(plane.view, loads, ON_REQUEST);
     if (plan.verdict === 'swap' && !isDryRun) await this.#request(plan, by);
     return plan;
@@ -94,6 +119,7 @@ export class Balancer {
   async #request({ epoch, leaders, swaps, before, after }: SwapPlan, by?: Asker): Promise<void> {
     const { plane, registry, log } = this.parts;
     const record = await directLeadership(registry, { swap: { epoch, leaders } });
+    this.#swapsAsked += swaps.length;
     const [from, to] = [before.peak.toFixed(2), after.peak.toFixed(2)];
     log.info(
       { event: 'swaps', epoch, slots: swaps.length, peakBefore: before.peak, peakAfter: after.peak, ...by },

@@ -401,6 +401,7 @@ export class Daemon implements NodeState {
   figures(): NodeFigures {
     return {
       ...this.#facts(),
+      ...this.#balancer.figures,
       name: this.parts.config.name,
       stats: this.parts.arena.stats(),
       report: this.#supervisor.report(),

@@ -152,7 +152,7 @@ export class Supervisor {
   }
 
   get load(): NodeLoad {
-    return this.#load.read(performance.now());
+    return this.#load.read(performance.now(), this.#boot.topology.epoch);
   }
 
   /** Sums over all workers; totals include dead ones. */

@@ -5,17 +5,24 @@
  * contain keys or clients.
  */
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
-import type { ClusterReport, RebalanceStatus, TopologyView } from '../../cluster/index.js';
+import {
+  type ClusterReport,
+  type Loads,
+  type RebalanceStatus,
+  sharesOf,
+  type TopologyView,
+} from '../../cluster/index.js';
 import { redundancyOf } from '../../ring/index.js';
 import { type Durations, type NativeStats, TIMED } from '../../store/index.js';
 import type { WorkerReport } from '../messages.js';
+import type { LoadFigures } from '../primary/balancer.js';
 import { examine, type NodeFacts } from '../primary/health.js';
 import { COMMIT, VERSION } from '../version.js';
 import { DEPRECATED_METRICS } from './deprecated-metrics.js';
 import { EventLoopLag, LAG_STATISTICS, NO_LAG } from './event-loop-lag.js';
 
 /** The figures behind all metrics, at one moment. */
-export interface NodeFigures extends NodeFacts {
+export interface NodeFigures extends NodeFacts, LoadFigures {
   readonly name: string;
   readonly stats: NativeStats;
   readonly report: WorkerReport;
@@ -95,6 +102,23 @@ const METRICS: readonly (readonly [name: string, help: string, reading: Reading,
   ],
   ['henge_hand_over_slots', 'Slots that this node still has to hand over or settle', 'handOvers'],
   ['henge_slots', 'Slots this node leads', 'slotsLed'],
+  [
+    'henge_load_requests_per_second',
+    'Requests that this node ran in the last 15 seconds, per second; without those that it forwarded',
+    ({ load }) => load.requestsPerSecond,
+  ],
+  ['henge_load_target_ratio', "The share of the cluster's load that this node's weight asks for", targetOf],
+  [
+    'henge_rebalance_auto',
+    '1 while the coordinator swaps leaders by itself if the load is uneven',
+    ({ rebalance }) => Number(rebalance.isAuto),
+  ],
+  [
+    'henge_swapped_slots',
+    'Slots of the cluster that have a preferred leader because of a swap',
+    ({ topology: { leaders = [] } }) => leaders.flatMap(({ slots }) => slots).length,
+  ],
+  ['henge_swaps_total', 'Swaps of leader and replica that this node has asked for, one for each slot', 'swapsAsked'],
   [
     'henge_sealed_seconds_max',
     'The longest time for which a hand-over kept a slot from taking writes',
@@ -186,6 +210,12 @@ function isJoining(figures: NodeFigures): number {
   const isQueued = figures.topology.next !== undefined;
   const waits = reasons.filter(({ code }) => code === 'joining' || (code === 'not-a-member' && isQueued));
   return Number(waits.length > 0 && waits.length === reasons.length);
+}
+
+const NO_LOADS: Loads = new Map();
+
+function targetOf({ topology, name }: NodeFigures): number {
+  return sharesOf(topology, NO_LOADS).nodes.find((node) => node.name === name)?.target ?? 0;
 }
 
 const progress = (done: number, total: number) => [['done', done] as const, ['left', total - done] as const];

@@ -4,6 +4,7 @@ import {
   AliveRecord,
   type BaseMember,
   foundingTopology,
+  LOAD_ROUND_MS,
   LoadRounds,
   type Loads,
   ON_REQUEST,
@@ -17,12 +18,16 @@ import {
   topologyView,
 } from '../../../src/cluster/index.js';
 import { LASTING_ROUNDS } from '../../../src/cluster/load/rounds.js';
+import { SlotLoadMeter } from '../../../src/daemon/telemetry/slot-load.js';
 import { leaderFinder, PREFERRED_SLOTS_MAX, readTable, slotOf, TABLE_RANKS } from '../../../src/ring/index.js';
+import { nodeLoad } from '../../support/node-load.js';
 import { seededRandom } from '../../support/seeded-random.js';
 
 /** Few slots keep the tests quick. */
 const SLOTS = 2_048;
 const BUSY = 60_000;
+/** As in native/commands/key_sample.h. */
+const SAMPLE_SIZE = 256;
 
 /** Each slot's part of the load. */
 type Demand = readonly (readonly [slot: number, part: number])[];
@@ -56,7 +61,28 @@ class Cluster {
     const reports = this.view.members.map(({ name, number }) => {
       const led = demand.filter(([slot]) => leaderOf(slot) === number);
       const slots = led.map(([slot, part]) => [slot, part * requestsPerSecond * factor()] as const);
-      return [name, { requestsPerSecond: slots.reduce((sum, [, rate]) => sum + rate, 0), slots }] as const;
+      return [name, nodeLoad({ slots })] as const;
+    });
+    return new Map(reports);
+  }
+
+  /** The reports of real meters after a round in which workers sample random requests. */
+  sampled(demand: Demand, requestsPerSecond: number, random: () => number): Loads {
+    const { view } = this;
+    const leaderOf = leaderFinder(view);
+    const reports = view.members.map(({ name, number }) => {
+      const led = demand.filter(([slot]) => leaderOf(slot) === number);
+      let share = 0;
+      const ends = led.map(([, part]) => (share += part));
+      const draw = (at: number): number => led[ends.findIndex((end) => end >= at)]?.[0] ?? 0;
+      const meter = new SlotLoadMeter(number);
+      for (let endMs = 2_000; endMs < LOAD_ROUND_MS; endMs += 2_000) {
+        const mean = 2 * share * requestsPerSecond;
+        const requests = Math.max(0, Math.round(mean + Math.sqrt(6 * mean) * (random() - random())));
+        const slots = Array.from({ length: Math.min(requests, SAMPLE_SIZE) }, () => draw(random() * share));
+        meter.add({ requests, seconds: 2, slots }, [view], endMs);
+      }
+      return [name, meter.read(LOAD_ROUND_MS, view.epoch)] as const;
     });
     return new Map(reports);
   }
@@ -135,8 +161,27 @@ describe('a plan', () => {
 
   test('cannot move reads from replicas', () => {
     const { view } = new Cluster(3);
-    const loads = new Map(view.members.map(({ name }, at) => [name, { requestsPerSecond: 1e4 * at, slots: [] }]));
+    const loads = new Map(view.members.map(({ name }, at) => [name, nodeLoad({ requestsPerSecond: 1e4 * at })]));
     expect(planSwaps(view, loads, ON_REQUEST)).toMatchObject({ verdict: 'no-gain', before: { peak: 2 } });
+  });
+
+  test('swaps no slot whose replica answers as many reads as its leader', () => {
+    const cluster = new Cluster(6);
+    const reads = [...cluster.loads(UNEVEN).values()].flatMap(({ slots }) => slots);
+    const loads = [...cluster.loads(UNEVEN)].map(
+      ([name, load], at) => [name, { ...load, replicaReads: at === 0 ? reads : [] }] as const,
+    );
+    expect(planSwaps(cluster.view, new Map(loads), ON_REQUEST).verdict).toBe('no-gain');
+  });
+
+  test('does not trade its exceptions for others that are hardly warmer', () => {
+    const cluster = new Cluster(2);
+    const ofFirst = [...Array(SLOTS).keys()].filter((slot) => leaderFinder(cluster.view)(slot) === 1);
+    cluster.apply({ leaders: [{ name: 'n1', slots: ofFirst.slice(0, PREFERRED_SLOTS_MAX) }] });
+    const slots = ofFirst.slice(PREFERRED_SLOTS_MAX).slice(0, 200);
+    const busy = nodeLoad({ requestsPerSecond: 15_000, slots: slots.map((slot) => [slot, 30]) });
+    const loads = new Map(Object.entries({ n0: busy, n1: nodeLoad({ requestsPerSecond: 10_000 }) }));
+    expect(planSwaps(cluster.view, loads, ON_REQUEST).verdict).toBe('no-gain');
   });
 
   test('makes room for its exceptions by dropping those of cold slots', () => {
@@ -159,6 +204,32 @@ describe('a plan', () => {
     const other = UNEVEN.map(([slot, part]) => [slot, leaderOf(slot) === 1 ? 3 * part : part] as const);
     expect(kept.plan(other).verdict).toBe('swap');
     expect(dropped.plan(other)).toEqual(kept.plan(other));
+  });
+});
+
+describe('repeated commands under a steady load, measured by samples,', () => {
+  const EVEN: Demand = Array.from({ length: SLOTS }, (_, slot) => [slot, 1 / SLOTS]);
+  const DEMANDS = {
+    tenants: (seed: number) => tenants(`s${seed}-`),
+    'one hot slot': (seed: number): Demand => [[seed, 0.2], ...EVEN.map(([slot, part]) => [slot, 0.8 * part] as const)],
+    even: () => EVEN,
+  };
+
+  test.for([
+    { demand: 'tenants', nodes: 6, rate: BUSY, timesMax: 1 },
+    { demand: 'tenants', nodes: 6, rate: 100, timesMax: 1 },
+    { demand: 'one hot slot', nodes: 2, rate: BUSY, timesMax: 1 },
+    { demand: 'even', nodes: 6, rate: 70, timesMax: 0 },
+  ] as const)('swap at most $timesMax times: $demand, $rate requests/s', ({ demand, nodes, rate, timesMax }) => {
+    for (let seed = 1; seed <= 6; seed++) {
+      const [cluster, parts, random] = [new Cluster(nodes), DEMANDS[demand](seed), seededRandom(seed)];
+      const swapped = [1, 2, 3, 4, 5].filter(() => {
+        const plan = planSwaps(cluster.view, cluster.sampled(parts, rate, random), ON_REQUEST);
+        cluster.apply(plan);
+        return plan.verdict === 'swap';
+      });
+      expect(swapped.length, `seed ${seed}: commands ${swapped}`).toBeLessThanOrEqual(timesMax);
+    }
   });
 });
 

@@ -11,12 +11,13 @@ import { LASTING_ROUNDS } from '../../../src/cluster/load/rounds.js';
 import { Balancer } from '../../../src/daemon/primary/balancer.js';
 import { createLog } from '../../../src/daemon/telemetry/log.js';
 import { leaderFinder } from '../../../src/ring/index.js';
+import { nodeLoad } from '../../support/node-load.js';
 import { smallTopology } from '../../support/tables.js';
 
 const VIEW = topologyView(smallTopology(2), 2, new Map());
 const SLOTS = [...Array(16).keys()].filter((slot) => leaderFinder(VIEW)(slot) === 2);
-const IDLE = { requestsPerSecond: 0, slots: [] };
-const BUSY = { requestsPerSecond: 1_000 * SLOTS.length, slots: SLOTS.map((slot) => [slot, 1_000] as const) };
+const IDLE = nodeLoad({});
+const BUSY = nodeLoad({ slots: SLOTS.map((slot) => [slot, 1_000]) });
 
 afterEach(() => vi.useRealTimers());
 
