@@ -56,12 +56,18 @@ async function commandOf({ request, path, query }: HttpCall): Promise<OperatorCo
     const text = query.get('bytes-per-second');
     return { kind: move, bytesPerSecond: text === null ? await rateInBody(request) : rateOf(text) };
   }
-  if (move === 'load') return { kind: 'balance', isDryRun: query.has('dry-run') };
+  if (move === 'load') return { kind: 'balance', isDryRun: isDryRun(query) };
   if (move?.startsWith('auto/')) return { kind: 'auto', isOn: move === 'auto/on' };
   if (move !== undefined) return { kind: move as 'pause' | 'resume' | 'cancel' };
   const [, member = '', kind] = MEMBER_PATH.exec(path) ?? [];
   if (kind === 'weight') return { kind, member, weight: Number(query.get('value') ?? Number.NaN) };
   return { kind: kind as 'drain' | 'keep' | 'remove', member };
+}
+
+/** @throws HttpError for any other query, so that a misspelt dry run swaps nothing */
+function isDryRun(query: HttpCall['query']): boolean {
+  if (/^(dry-run=(true|1)?)?$/.test(query.toString())) return query.has('dry-run');
+  throw new HttpError(400, `give ?dry-run or no query, not '?${query}'`);
 }
 
 /** @throws HttpError */
