@@ -11,6 +11,7 @@ import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { Henge } from '../../src/index.js';
 import { slotOf } from '../../src/ring/index.js';
 import { complaintsOf, hasChromium, launchChromium, overflowOf, pixelsOf, valuesAt } from '../support/browser.js';
+import { TestCluster } from '../support/cluster.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 
 const PATIENT = { timeout: 20_000 };
@@ -174,6 +175,21 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     expect(complaints).toEqual([]);
   });
 
+  it("shows each node's share of the load, and a slot that alone is the limit", async () => {
+    await using cluster = await TestCluster.start('ab', '--workers=1');
+    await using client = await Henge.connect({ seeds: cluster.seeds });
+    await using page = await browser.newPage();
+    await page.goto(`${cluster.node('b').http}/`);
+    const warnings = async () => {
+      await Promise.all(Array.from({ length: 200 }, (_, index) => client.get(`{hot}:${index}`)));
+      return page.locator('#warnings').textContent();
+    };
+    await expect.poll(warnings, PATIENT).toContain(`slot ${slotOf('hot')} alone is the limit: it has 100.0 %`);
+    const column = (await page.locator('table:has(#nodes) th').allTextContents()).indexOf('load');
+    const shares = await page.locator(`#nodes td:nth-child(${column + 1})`).allTextContents();
+    expect(shares.sort()).toEqual(['0.0 %', '100.0 %']);
+  });
+
   it('drains a node, and says why if that is impossible', async () => {
     page.on('dialog', (dialog) => void dialog.accept());
     const drain = async (name: string) => {
@@ -224,7 +240,12 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     const headers = { authorization: `Basic ${Buffer.from('boss:b').toString('base64')}` };
     const answer = await fetch(`${daemon.http}/v1/rebalance`, { headers });
     expect(await answer.json()).toMatchObject({ isPaused: false });
-    expect((await fetch(`${daemon.http}/v1/slots`)).status).toBe(401);
+    for (const path of ['slots', 'load']) expect((await fetch(`${daemon.http}/v1/${path}`)).status).toBe(401);
+    const asReader = { authorization: `Basic ${btoa('reader:r')}`, 'x-henge-operator': '1' };
+    for (const path of ['load', 'load?dry-run', 'auto/off']) {
+      const refused = await fetch(`${daemon.http}/v1/rebalance/${path}`, { method: 'POST', headers: asReader });
+      expect(refused.status).toBe(403);
+    }
   });
 });
 

@@ -1,9 +1,13 @@
 /** Leadership follows load: `henge rebalance load` and `auto`, and the shares that operators see. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { Henge } from '../../src/client/index.js';
 import type { LoadShares, SwapPlan } from '../../src/cluster/index.js';
+import { slotOf } from '../../src/ring/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { commandFor, type Finished } from '../support/command.js';
+import type { TestDaemon } from '../support/daemon.js';
 import { RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { SteadyLoad } from '../support/steady-load.js';
@@ -27,67 +31,110 @@ async function keysOfA(henge: Command): Promise<string[]> {
   return places.flatMap(({ key, node }) => (node === 'a' ? [key] : [])).slice(0, HOT_KEYS);
 }
 
-const plansSwaps = (henge: Command): Promise<SwapPlan> =>
+/** Resolves when the nodes have reported the load. */
+const isMeasured = (henge: Command): Promise<void> =>
   vi.waitFor(async () => {
-    const plan = await jsonOf<SwapPlan>(henge, 'rebalance', 'load', '--dry-run');
-    expect(plan.verdict).toBe('swap');
-    return plan;
+    expect((await jsonOf<{ load?: LoadShares }>(henge, 'status')).load?.slots.length).toBeGreaterThan(2);
   }, PATIENT);
+
+const post = (node: TestDaemon, path: string, headers: Record<string, string> = { 'x-henge-operator': '1' }) =>
+  fetch(`${node.http}/v1/rebalance/${path}`, { method: 'POST', headers });
+
+/** Increments keys over the Redis port, one after the other. stop() resolves to the number of increments. */
+function redisLoad(redis: Redis, keys: readonly string[]) {
+  let [count, isOn] = [0, true];
+  const running = (async () => {
+    for (; isOn; count += keys.length) await Promise.all([...keys.map((key) => redis.incr(key)), sleep(10)]);
+  })();
+  return async (): Promise<number> => {
+    isOn = false;
+    await running;
+    return count;
+  };
+}
 
 describe('a cluster with one busy node', { timeout: TIMEOUT_MS }, () => {
   let cluster: TestCluster;
   let client: Henge;
+  let redis: Redis;
   let load: SteadyLoad;
+  let counters: string[];
+  let stopRedis: () => Promise<number>;
   const henge: Command = (...words) => commandFor(cluster.node('b').address)(...words);
   const sharesNow = async () => (await jsonOf<{ load: LoadShares }>(henge, 'status')).load;
   const isAuto = async () => (await jsonOf<{ isAuto: boolean }>(henge, 'rebalance', 'status')).isAuto;
 
   beforeAll(async () => {
-    cluster = await TestCluster.start('abc', '--rf=2', '--workers=1');
+    cluster = await TestCluster.start('abc', '--rf=2', '--workers=1', '--redis=127.0.0.1:0');
     await cluster.isInSync();
     client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 5_000 });
+    redis = new Redis(`redis://${cluster.node('c').redis}`);
   }, TIMEOUT_MS);
   afterAll(async () => {
-    await load?.stop();
+    await Promise.all([load?.stop(), stopRedis?.()]);
+    redis?.disconnect();
     await client?.close();
     await cluster?.[Symbol.asyncDispose]();
   });
 
+  test('swaps nothing without load, or while it is paused', async () => {
+    expect(await henge('rebalance', 'load')).toMatchObject({ status: 0, stdout: expect.stringContaining('too few') });
+    const keys = await keysOfA(henge);
+    load = new SteadyLoad(client, keys, 'quorum');
+    counters = keys.map((key) => `{${key}}:count`);
+    stopRedis = redisLoad(redis, counters);
+    await henge('rebalance', 'pause');
+    expect(await henge('rebalance', 'load')).toMatchObject({ status: 1, stderr: expect.stringContaining('paused') });
+    await henge('rebalance', 'resume');
+  });
+
   test('is new, so leadership follows load until an operator says otherwise', async () => {
     expect(await isAuto()).toBe(true);
+    expect(await (await post(cluster.node('a'), 'auto/off')).json()).toMatchObject({ isAuto: false });
+    expect(await (await post(cluster.node('a'), 'auto/on')).json()).toMatchObject({ isAuto: true });
     expect((await henge('rebalance', 'auto', 'off')).status).toBe(0);
-    await vi.waitFor(async () => expect(await isAuto()).toBe(false), PATIENT);
+    await expect.poll(() => cluster.node('c').metric('henge_rebalance_auto'), PATIENT).toBe(0);
     expect((await henge('rebalance', 'auto', 'maybe')).stderr).toContain("Give 'auto on' or 'auto off'.");
     expect((await henge('rebalance', 'pause', '--dry-run')).stderr).toContain("Only 'load' takes --dry-run.");
   });
 
-  test('swaps nothing without load, in a dry run, or while it is paused', async () => {
-    expect(await henge('rebalance', 'load')).toMatchObject({ status: 0, stdout: expect.stringContaining('too few') });
-    load = new SteadyLoad(client, await keysOfA(henge), 'quorum');
-    expect((await plansSwaps(henge)).before.peak).toBeCloseTo(3, 1);
-    await henge('rebalance', 'pause');
-    expect(await henge('rebalance', 'load')).toMatchObject({ status: 1, stderr: expect.stringContaining('paused') });
-    await henge('rebalance', 'resume');
-    expect((await client.topology()).epoch).toBe(1);
-  });
-
-  test('shows the shares and the hottest slots', async () => {
+  test("shows the shares and the hottest slots, and counts a Redis command at its key's leader", async () => {
+    await isMeasured(henge);
     for (const words of [['status'], ['top', '--count=1']]) {
       expect((await henge(...words)).stdout).toMatch(/ load .*\na .* 100\.0 %[\s\S]*hottest slots: \d+ on a \(/);
     }
     const answer = (await (await fetch(`${cluster.node('c').http}/v1/load`)).json()) as { load: LoadShares };
     expect(answer.load.nodes.map(({ share }) => Math.round(share))).toEqual([1, 0, 0]);
+    expect(await cluster.node('a').metric('henge_load_requests_per_second')).toBeGreaterThan(0);
+    expect(await cluster.node('a').metric('henge_load_target_ratio')).toBeCloseTo(1 / 3);
+  });
+
+  test('swaps nothing in a dry run, or if that is misspelt', async () => {
+    const [plan, answer] = await Promise.all([
+      jsonOf<SwapPlan>(henge, 'rebalance', 'load', '--dry-run'),
+      post(cluster.node('c'), 'load?dry-run'),
+    ]);
+    expect(plan).toMatchObject({ verdict: 'swap', before: { peak: expect.closeTo(3, 1) } });
+    expect(await answer.json()).toMatchObject({ verdict: 'swap' });
+    expect((await post(cluster.node('c'), 'load?dryRun')).status).toBe(400);
+    expect((await post(cluster.node('c'), 'load', {})).status).toBe(403);
+    expect((await client.topology()).epoch).toBe(1);
   });
 
   test('is balanced by one command, which fails no call and need not be repeated', async () => {
     const { status, stdout } = await henge('rebalance', 'load');
-    expect(stdout).toMatch(/3\.00 × its share before, 1\.\d\d × after\n\d+ slots got another leader/);
-    expect(status).toBe(0);
+    const [, swapped] = /3\.00 × its share before, 1\.\d\d × after\n(\d+) slots got another leader/.exec(stdout) ?? [];
+    expect([status, swapped], stdout).toEqual([0, expect.any(String)]);
+    for (const name of ['henge_swaps_total', 'henge_swapped_slots']) {
+      await expect.poll(() => cluster.node('a').metric(name), PATIENT).toBe(Number(swapped));
+    }
     await load.goesOn(1_000);
     expect((await sharesNow()).peak).toBeLessThan(1.3);
     expect((await jsonOf<SwapPlan>(henge, 'rebalance', 'load')).swaps).toEqual([]);
     expect((await client.topology()).epoch).toBe(3);
     expect(load.failures).toBe(0);
+    const increments = await stopRedis();
+    expect((await redis.mget(counters)).reduce((sum, count) => sum + Number(count), 0)).toBe(increments);
   });
 
   test('keeps its preferred leaders through a join, as henge plan predicts', async () => {
@@ -99,6 +146,39 @@ describe('a cluster with one busy node', { timeout: TIMEOUT_MS }, () => {
     await vi.waitFor(async () => expect(await slotsNow()).toEqual(nodes.map(({ slotsAfter }) => slotsAfter)), PATIENT);
     await load.stop();
     expect([load.failures, await load.lost()]).toEqual([0, []]);
+  });
+});
+
+describe('a swap that is half done', { tags: ['slow'], timeout: TIMEOUT_MS }, () => {
+  test.for(['a replica', 'the coordinator'])('ends and loses nothing if %s dies for good', async (role) => {
+    await using cluster = await TestCluster.start('abcd', '--rf=2', '--workers=1', '--lease-ttl=3s', '--grace=2s');
+    await cluster.isInSync();
+    await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 5_000 });
+    const nodes = [...'abcd'].map((name) => cluster.node(name));
+    const roles = await Promise.all(nodes.map((node) => node.metric('henge_coordinator')));
+    const coordinator = nodes[roles.indexOf(1)] as TestDaemon;
+    const [frozen, witness] = nodes.filter((node) => node !== coordinator) as [TestDaemon, TestDaemon];
+    const load = new SteadyLoad(client, KEYS, 'quorum');
+    try {
+      await load.goesOn(2 * KEYS.length);
+      // Hand-overs to a frozen node cannot end. Of a slot's two copies, the one that is later in the list will lead.
+      await frozen.freeze();
+      const leaders = [...'abcd'].map((name) => ({ name, slots: KEYS.map((key) => slotOf(key)) }));
+      await cluster.rewrite('leadership', () => ({ isAuto: false, swap: { epoch: 1, leaders }, counter: 1 }));
+      await expect.poll(() => witness.metric('henge_epoch'), { ...PATIENT, interval: 10 }).toBeGreaterThan(1);
+      expect(await cluster.record('topology')).toHaveProperty('current.nextLeaders');
+      (role === 'a replica' ? frozen : coordinator).killAll();
+      if (role !== 'a replica') frozen.signalAll('SIGCONT');
+      await vi.waitFor(async () => {
+        const topology = await client.topology();
+        expect([topology.members.length, topology.next, topology.gone]).toEqual([3, undefined, undefined]);
+        expect(topology).toHaveProperty('leaders', leaders);
+      }, PATIENT);
+      await load.goesOn(KEYS.length);
+    } finally {
+      await load.stop();
+    }
+    expect(await load.lost()).toEqual([]);
   });
 });
 
@@ -120,7 +200,7 @@ describe.for(RELEASES)('a cluster of $name', { tags: ['slow'], timeout: 2 * TIME
       expect(await henge('rebalance', 'load')).toMatchObject({ status: 1, stderr: expect.stringMatching(/upgrade c/) });
       await restart(TODAY, 'c');
       expect(await jsonOf(henge, 'rebalance', 'status')).toMatchObject({ isAuto: false });
-      await plansSwaps(henge);
+      await isMeasured(henge);
       expect((await henge('rebalance', 'load')).status).toBe(0);
       const ring = async () => (await jsonOf<{ nodes: unknown }>(henge, 'ring')).nodes;
       const swapped = await ring();

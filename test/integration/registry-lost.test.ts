@@ -50,6 +50,7 @@ async function losesNothing(cluster: TestCluster, loseRegistry: () => Promise<vo
   const client = await Henge.connect({ seeds: cluster.seeds });
   await Promise.all(keys.map((key, index) => client.set(key, index, { ack: 'quorum' })));
   const config = await cluster.record('config');
+  const leadership = await cluster.record('leadership');
   const reader = new Reader(client);
   const from = cluster.node('a').log.length;
 
@@ -68,6 +69,7 @@ async function losesNothing(cluster: TestCluster, loseRegistry: () => Promise<vo
   await client.close();
 
   expect(await cluster.record('config')).toEqual(config);
+  expect([leadership, await cluster.record('leadership')]).toEqual([{ isAuto: true }, { isAuto: true }]);
   expect(await cluster.record('members/a')).toMatchObject({ address: cluster.node('a').address, number: 1 });
   expect(await cluster.record('members/b')).toMatchObject({ address: restarted.address, number: 2 });
 }

@@ -2,10 +2,11 @@
 import { expect, vi } from 'vitest';
 import { Henge } from '../../../src/client/index.js';
 import { TestCluster } from '../cluster.js';
-import { commandFor, henge } from '../command.js';
+import { type Command, commandFor, henge } from '../command.js';
 
 /** Run in this order, each with --json. */
 const COMMAND_LINES = [
+  'rebalance load --dry-run',
   'set key value --ttl 1h',
   'get key',
   'ttl key',
@@ -23,6 +24,7 @@ const COMMAND_LINES = [
   'verify --duration 500ms --keys 20 --allow slow',
   'bench --duration 200ms --warmup 100ms --keys 100',
   'rebalance status',
+  'rebalance auto on',
 ];
 
 /** Sent in this order. Commands that would change the members name one that does not exist. */
@@ -44,6 +46,8 @@ const REQUESTS = [
   'POST /v1/rebalance/pause',
   'POST /v1/rebalance/resume',
   'POST /v1/rebalance/cancel',
+  'POST /v1/rebalance/auto/off',
+  'POST /v1/rebalance/auto/on',
   'POST /v1/members/a/keep',
   'POST /v1/members/a/weight?value=1',
   'POST /v1/members/nobody/drain',
@@ -83,7 +87,8 @@ export async function clusterSurface(): Promise<string[]> {
   await cluster.isInSync();
   const { http, address } = cluster.node('a');
   const command = commandFor(address);
-  const found: string[] = [];
+  // Under an uneven load a plan would take a round of measurement.
+  const found = await routeSurface(http, 'POST /v1/rebalance/load?dry-run');
   for (const line of COMMAND_LINES) {
     const words = line.split(' ');
     const { stdout, stderr } = await command(...words, '--json', '--deadline=10s');
@@ -100,8 +105,26 @@ export async function clusterSurface(): Promise<string[]> {
     for (const list of ['clients', 'keys', 'slots']) expect(traffic).toContain(`json GET /v1/traffic $.${list}[]`);
     found.push(...traffic);
   }, 30_000);
+  found.push(...(await loadSurface(client, command, http)));
   for (const request of REQUESTS) found.push(...(await routeSurface(http, request)));
   return [...found, ...metricsOf(await (await fetch(`${http}/metrics`)).text())];
+}
+
+/** The fields that appear only under load. */
+async function loadSurface(client: Henge, command: Command, http: string): Promise<string[]> {
+  const found: string[] = [];
+  await vi.waitFor(async () => {
+    await Promise.all(Array.from({ length: 1_000 }, () => client.get('key')));
+    const shares = await routeSurface(http, 'GET /v1/load');
+    expect(shares).toContain('json GET /v1/load $.load.slots[]');
+    found.push(...shares);
+  }, 30_000);
+  for (const line of ['status', 'top --count 1 --interval 200ms']) {
+    const words = line.split(' ');
+    found.push(...fieldsOf(JSON.parse((await command(...words, '--json')).stdout), `json henge ${words[0]} $`));
+  }
+  // The fields of `limit` depend on the load of earlier commands.
+  return found.filter((line) => !line.includes('.limit.'));
 }
 
 async function routeSurface(http: string, request: string): Promise<string[]> {
