@@ -1,15 +1,16 @@
 /**
  * A registry in a folder, for clusters on one machine. versions.ts keeps the records, lease-files.ts the leases.
  *
- * fs.watch says when to read the records. Polling notices changes that fs.watch misses. Every node rewrites its alive
- * record each second during a rebalance, so a change of such a record makes the others read only that one.
+ * fs.watch says when to read the records. Polling notices changes that fs.watch misses. Every node watches every other
+ * one, so reading all records for each change would cost the cluster the cube of its size. A new version makes the
+ * others read only that record, and the end of a lease only the records that it held.
  *
  * A guard is checked between writing a version and linking it, not in one step with the link. So a coordinator that is
  * stopped in between, and replaced meanwhile, publishes one version too late. That version is still a compare-and-set
  * on its record: the new coordinator has not changed the record yet, and must build on it. Taking the version back
  * would be worse, because nodes may have adopted it and its number would be used twice.
  */
-import { type FSWatcher, statSync, watch as watchFolder } from 'node:fs';
+import { existsSync, type FSWatcher, statSync, watch as watchFolder } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
@@ -26,7 +27,7 @@ import { monotonicMs } from './clock.js';
 import { DirectoryLease, LeasedContent } from './directory-lease.js';
 import { KnownRecords, oneAtATime, type RegistryListener } from './known.js';
 import { LeaseFiles } from './lease-files.js';
-import { aliveKeyOfStaged, makeFolders, STAGING, VersionedFiles } from './versions.js';
+import { keyOfStaged, makeFolders, STAGING, VersionedFiles } from './versions.js';
 
 /** The longest time until a change is noticed, also without fs.watch and when the folder is replaced. */
 const POLL_MS = 500;
@@ -38,6 +39,9 @@ const HINT_MS = 3;
 const LEASED_READS_MAX = 20;
 /** Records of which there is one; the others that are listed and watched are `members/NAME` and `alive/NAME`. */
 const SINGLE_RECORDS: readonly RecordKey[] = ['config', 'topology', 'coordinator', 'rebalance', 'leadership'];
+
+const isWatched = (key: string): key is RecordKey =>
+  SINGLE_RECORDS.includes(key as RecordKey) || key.startsWith('members/') || key.startsWith('alive/');
 
 interface Watch {
   /** Reads this record soon; without a key, all records. */
@@ -57,13 +61,15 @@ export class DirectoryRegistry implements Registry {
   /** The folder that fs.watch looks at. Another folder may have its name by now, and even its inode number. */
   #hintedFolder: string | undefined;
   #hintTimer: NodeJS.Timeout | undefined;
-  /** Records that changed since the timer was set, one entry for each node at most. Undefined stands for any record. */
+  /** Records that changed since the timer was set, one entry each. Undefined stands for any record. */
   readonly #hinted = new Set<RecordKey | undefined>();
+  /** The lease of each leased record when it was last read. */
+  readonly #holders = new Map<RecordKey, string>();
 
   private constructor(private readonly folder: string) {
     this.location = `dir:${folder}`;
     this.#records = new VersionedFiles(folder);
-    this.#leaseFiles = new LeaseFiles(folder, () => this.#readAll());
+    this.#leaseFiles = new LeaseFiles(folder, (lease) => this.#readHeldBy(lease));
     // One timer looks at leases and records, so that an idle process wakes up once for both.
     this.#beat = new Beat(POLL_MS, () => {
       this.#leaseFiles.look();
@@ -90,6 +96,7 @@ export class DirectoryRegistry implements Registry {
       // lease of its newest version has ended.
       if (content === undefined || newest.revision === ended) return undefined;
       const { lease, value } = content;
+      this.#holders.set(key, lease);
       if (await this.#leaseFiles.isAlive(lease)) return { key, revision: newest.revision, value };
       ended = newest.revision;
     }
@@ -166,16 +173,29 @@ export class DirectoryRegistry implements Registry {
     for (const watch of this.#watches) watch.read();
   }
 
+  #readHeldBy(lease: string): void {
+    for (const [key, holder] of this.#holders) {
+      if (holder !== lease) continue;
+      this.#holders.delete(key);
+      for (const watch of this.#watches) watch.read(key);
+    }
+  }
+
   /** Every version and every lease is first written to the staging folder, and leaves it when others can read it. */
   #watchHints(folder: string | undefined): void {
     this.#stopHints();
     if (folder === undefined) return;
     this.#hintedFolder = folder;
     this.#hint(join(this.folder, STAGING), (file) => {
-      this.#hinted.add(aliveKeyOfStaged(file));
+      const key = keyOfStaged(file);
+      // While the file is there, another notice is still to come.
+      if (key !== undefined && (!isWatched(key) || existsSync(`${this.folder}/${STAGING}/${file}`))) return;
+      this.#hinted.add(key);
       this.#hintTimer ??= setTimeout(() => this.#readHinted(), HINT_MS);
     });
-    this.#hint(this.#leaseFiles.folder, () => this.#leaseFiles.look());
+    this.#hint(this.#leaseFiles.folder, (token) =>
+      token === '' ? this.#leaseFiles.look() : this.#leaseFiles.lookAt(token),
+    );
   }
 
   #readHinted(): void {

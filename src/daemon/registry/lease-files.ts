@@ -54,7 +54,7 @@ export class LeaseFiles {
   /** `onEnded` is called when a lease was found ended. */
   constructor(
     private readonly registry: string,
-    private readonly onEnded: () => void,
+    private readonly onEnded: (token: string) => void,
   ) {
     this.folder = join(registry, LEASES);
   }
@@ -67,7 +67,7 @@ export class LeaseFiles {
   async create(token: string, ttlMs: number): Promise<LeaseFile> {
     const releaseLock = await takeLock(lockName(token));
     await makeFolders(this.registry);
-    const staged = join(this.registry, STAGING, token);
+    const staged = join(this.registry, STAGING, `lease+${token}`);
     const file = await open(staged, 'wx', 0o600);
     await file.writeFile(`${JSON.stringify({ ttlMs, place: this.#place })}\n`);
     await file.utimes(0, 0);
@@ -75,10 +75,15 @@ export class LeaseFiles {
     return { file, inode: (await file.stat()).ino, releaseLock };
   }
 
+  /** Looks at a lease that may have begun or ended. Errors are ignored, because the next look() covers it too. */
+  lookAt(token: string): void {
+    this.isAlive(token).catch(() => undefined);
+  }
+
   /** Whether a lease is alive. Ends it if it has lapsed. */
   async isAlive(token: string): Promise<boolean> {
     const beganMs = monotonicMs();
-    const file = statSync(join(this.folder, token), { throwIfNoEntry: false });
+    const file = statSync(`${this.folder}/${token}`, { throwIfNoEntry: false });
     const endedMs = monotonicMs();
     const observed = file && (this.#observed.get(token) ?? (await this.#observe(token)));
     if (file === undefined || observed === undefined) {
@@ -115,7 +120,7 @@ export class LeaseFiles {
     const observed = {
       place: terms.place,
       counter: new CounterObservation(terms.ttlMs),
-      lock: new LockReader(lockName(token), () => this.look()),
+      lock: new LockReader(lockName(token), () => this.lookAt(token)),
     };
     this.#observed.set(token, observed);
     return observed;
@@ -126,7 +131,7 @@ export class LeaseFiles {
     if (observed === undefined) return;
     this.#observed.delete(token);
     observed.lock.close();
-    this.onEnded();
+    this.onEnded(token);
   }
 }
 

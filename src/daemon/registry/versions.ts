@@ -27,16 +27,13 @@ const READ_ATTEMPTS_MAX = 20;
 export const STAGING = '.staging';
 /** The folder with a file for each lease (lease-files.ts). */
 export const LEASES = '.leases';
-const STAGED_ALIVE = /^alive\+([^+]+)\+/;
+const STAGED = /^(.+)\+[^+]+$/;
 
 /**
- * The alive record of which a file in the staging folder is a new version. Undefined: the file belongs to another kind
- * of record, to a lease, or to a release whose staged files have random names.
+ * The key of the record of which a file in the staging folder is a new version; `lease` for a new lease. Undefined: the
+ * file is from a release whose staged files have random names.
  */
-export function aliveKeyOfStaged(file: string): RecordKey | undefined {
-  const name = STAGED_ALIVE.exec(file)?.[1];
-  return name === undefined ? undefined : `alive/${name}`;
-}
+export const keyOfStaged = (file: string): string | undefined => STAGED.exec(file)?.[1]?.replaceAll('+', '/');
 
 export const isCode = (error: unknown, code: string): boolean => (error as NodeJS.ErrnoException)?.code === code;
 
@@ -116,11 +113,11 @@ export class VersionedFiles {
   }
 
   #folderOf(key: RecordKey): string {
-    return join(this.folder, key);
+    return `${this.folder}/${key}`;
   }
 
   #fileOf(key: RecordKey, revision: number): string {
-    return join(this.folder, key, `${revision}.json`);
+    return `${this.folder}/${key}/${revision}.json`;
   }
 }
 

@@ -76,6 +76,28 @@ test('a new version of an alive record makes a watch read that record, and not a
   await lease.close();
 });
 
+test('a node that starts and stops makes a watch read its records, and not all of them', async () => {
+  const seen = new Map<string, unknown>();
+  await registry.put('config', 'first', 0);
+  other.watch('', ({ key, value }) => seen.set(key, value));
+  await expect.poll(() => seen.size).toBe(1);
+  const list = vi.spyOn(other, 'list');
+  const names = ['a', 'b', 'c', 'd', 'e'];
+  for (const [at, name] of names.entries()) {
+    const lease = await registry.openLease(20_000);
+    await registry.put(`numbers/${at}`, name, 0);
+    await registry.put(`members/${name}`, name, 0);
+    await lease.hold(`alive/${name}`, {});
+    await expect.poll(() => seen.get(`alive/${name}`), { interval: 5 }).toEqual({});
+    expect(seen.get(`members/${name}`)).toBe(name);
+    await lease.close();
+    await expect.poll(() => seen.get(`alive/${name}`), { interval: 5 }).toBeUndefined();
+  }
+  // A poll may fall into this time.
+  expect(list.mock.calls.length).toBeLessThan(names.length);
+  expect(seen.has('numbers/0')).toBe(false);
+});
+
 test('a version from a release whose staged files have random names is noticed before the next poll', async () => {
   const seen: unknown[] = [];
   await registry.put('config', 'first', 0);
