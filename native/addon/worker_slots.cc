@@ -1,6 +1,7 @@
 // A worker's methods for slots and peers, most of which are methods of the parts of Copies (replication/copies.h).
 #include <cstring>
 
+#include "../replication/unsynced.h"
 #include "classes.h"
 #include "invoke.h"
 #include "worker_box.h"
@@ -89,6 +90,11 @@ napi_value slotSets(const Call& call, WorkerBox& box) {
   return sets == known ? call.argument(0) : makeValue(call.env(), sets);
 }
 
+napi_value unsynced(const Call& call, WorkerBox& box) {
+  return invoke<uint16_t, std::string_view, std::string_view>(
+      call, [&](auto... values) { return countUnsynced(box.memory().view(), values...); });
+}
+
 napi_value collect(const Call& call, WorkerBox& box) {
   return invoke<uint32_t, uint32_t, uint64_t, uint64_t, size_t, bool>(
       call, [&](uint32_t segment, uint32_t mask, uint64_t cursor, uint64_t sinceMs, size_t bytesMax, bool isHotOnly) {
@@ -105,6 +111,7 @@ std::vector<Method> slotMethods() {
       // installing an epoch delays requests by no more than the time for one segment.
       {"install", unlocked<install>},
       {"slotSets", unlocked<slotSets>},
+      {"countUnsynced", unlocked<unsynced>},
       {"isSteward", unlocked<copies<&Copies::siblings, &Siblings::isSteward>>},
       {"reigns", locked<copies<&Copies::slots, &SlotStates::reigns>>},
       {"peerBits", locked<copies<&Copies::catchUp, &CatchUp::peerBits>>},

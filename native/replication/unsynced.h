@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstring>
 #include <string_view>
 
 #include "../store/peers.h"
@@ -18,10 +19,17 @@ inline uint32_t countUnsynced(View& view, uint16_t node, std::string_view led, s
   const auto isSynced = [&](uint16_t slot) {
     return (__atomic_load_n(&peers.slotsOf(slot, peer).synced, __ATOMIC_ACQUIRE) & peers.bitOf(slot)) != 0;
   };
+  const auto wordAt = [&](std::string_view set, size_t at) {
+    uint64_t word = 0;
+    // A copy of constant length compiles to one load.
+    if (at + sizeof word <= bytes) memcpy(&word, set.data() + at, sizeof word);
+    else memcpy(&word, set.data() + at, bytes - at);
+    return word;
+  };
   uint32_t count = 0;
-  for (size_t at = 0; at < bytes; at++) {
-    for (uint32_t left = static_cast<uint8_t>(led[at] & held[at]); left != 0; left &= left - 1) {
-      const auto slot = static_cast<uint16_t>(at * 8 + static_cast<uint32_t>(__builtin_ctz(left)));
+  for (size_t at = 0; at < bytes; at += sizeof(uint64_t)) {
+    for (uint64_t left = wordAt(led, at) & wordAt(held, at); left != 0; left &= left - 1) {
+      const auto slot = static_cast<uint16_t>(at * 8 + static_cast<uint32_t>(__builtin_ctzll(left)));
       if (slot >= view.slotCount()) break;
       if (peer == NO_PEER || !isSynced(slot)) count++;
     }

@@ -257,6 +257,8 @@ export interface NativeWorker extends NativeForwarding, NativeStreams {
   slotSets(known?: Uint8Array): Uint8Array;
   reigns(): Reigns;
   peerBits(nodeNumber: number): PeerBits;
+  /** Counts the slots that are in both sets and not in the peer's `synced`. Much cheaper than peerBits(). */
+  countUnsynced(nodeNumber: number, led: SlotBits, held: SlotBits): number;
   peerNews(nodeNumber: number): PeerNews;
   /**
    * Notes a peer's heartbeat. The watermark counts only if it is of the memory that the peer had at the last meet(). If

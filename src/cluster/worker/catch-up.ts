@@ -139,6 +139,7 @@ export class CatchUp {
     this.#due.clear();
     this.parts.holdings.adopt(survey.layout);
     for (const number of numbers) {
+      if (this.env.native.countUnsynced(number, survey.sets.led, survey.layout.copiesOf(number)) === 0) continue;
       this.#resendToOldRelease(survey, number);
       if (this.#declareComplete(survey, number) && !this.#legs.has(number)) this.#beginLeg(survey, number);
     }
@@ -150,8 +151,7 @@ export class CatchUp {
     if (survey.layout.view.next === undefined) return { movedBytes: 0, toMoveBytes: 0 };
     let copies = 0;
     for (const number of this.peers.linked) {
-      const received = bothBits(survey.sets.led, survey.layout.slotsOf(number, RowRole.RECEIVER));
-      if (!isNoSlot(received)) copies += countSlots(withoutBits(received, this.env.native.peerBits(number).synced));
+      copies += this.env.native.countUnsynced(number, survey.sets.led, survey.layout.slotsOf(number, RowRole.RECEIVER));
     }
     let underWayBytes = 0;
     for (const { isMove, isHotOnly, stream } of this.#legs.values()) {

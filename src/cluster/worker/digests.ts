@@ -69,7 +69,14 @@ export class Digests {
     if (nowMs < this.#roundAtMs || !this.#isCalm()) return;
     this.#roundAtMs = nowMs + ROUND_MS;
     this.#segment = (this.#segment + 1) % (this.env.arena.slots / this.env.arena.slotsPerSegment);
-    for (const number of this.peers.linked) this.#compare(survey, number);
+    const { slotsPerSegment } = this.env.arena;
+    const inSegment = Array.from({ length: slotsPerSegment }, (_, at) => this.#segment * slotsPerSegment + at);
+    const led = inSegment.filter((slot) => hasSlot(survey.sets.led, slot));
+    // In a large cluster most peers have none of these slots.
+    const holders = new Set(led.flatMap((slot) => survey.layout.presentIn(slot)));
+    for (const number of this.peers.linked) {
+      if (holders.has(number) || this.#suspects.get(number)?.size) this.#compare(survey, number, led);
+    }
   }
 
   /** Takes a peer's request for digests. Returns a refusal; undefined if the answer comes later. */
@@ -98,12 +105,9 @@ export class Digests {
     return this.env.monoMs() - this.#evictedAtMs > CALM_MS;
   }
 
-  #compare(survey: Survey, number: number): void {
+  #compare(survey: Survey, number: number, inSegment: readonly number[]): void {
     if (this.#asked.has(number)) return;
     const synced = bothBits(survey.sets.led, this.env.native.peerBits(number).synced);
-    const { slotsPerSegment } = this.env.arena;
-    const first = this.#segment * slotsPerSegment;
-    const inSegment = Array.from({ length: slotsPerSegment }, (_, at) => first + at);
     const suspects = [...(this.#suspects.get(number)?.keys() ?? [])];
     const slots = [...new Set([...suspects, ...inSegment])].filter((slot) => hasSlot(synced, slot));
     if (slots.length === 0) return;

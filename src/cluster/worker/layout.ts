@@ -22,8 +22,8 @@ export class Layout {
   readonly settling: SlotBits;
   /** The slots in whose rows a node has a role, by node number and role. */
   #slotsByRole: ReadonlyMap<number, readonly SlotBits[]> | undefined;
-  /** Results of slotsOf(), because every tick asks. */
-  readonly #slotsOf = new Map<string, SlotBits>();
+  /** Results of slotsOf(), by node number and a bit for each role, because every tick asks. */
+  readonly #slotsOf = new Map<number, SlotBits>();
 
   constructor(readonly view: TopologyView) {
     const made = epochRows(view);
@@ -48,7 +48,8 @@ export class Layout {
 
   /** Slots in whose rows a node has one of these roles. Nobody changes the sets it returns. */
   slotsOf(number: number, ...roles: readonly RowRole[]): SlotBits {
-    const question = `${number} ${roles}`;
+    let question = number << ANY_ROLE.length;
+    for (const role of roles) question |= 1 << role;
     const known = this.#slotsOf.get(question);
     if (known !== undefined) return known;
     this.#slotsByRole ??= slotsByRole(this.installation);

@@ -76,6 +76,7 @@ export class Merges {
   tick(survey: Survey): void {
     this.#adopt(survey.layout);
     const doubtful = survey.sets.ledWith(SlotFlag.POSSIBLE_LOSS);
+    if (this.#suspects.size === 0 && isNoSlot(doubtful)) return;
     for (const number of this.peers.linked) {
       const merged = this.#mergedOf(number);
       if (merged.isUnderWay || this.env.monoMs() < merged.askAtMs) continue;
@@ -152,17 +153,16 @@ export class Merges {
     if (layout === this.#layout) return;
     this.#layout = layout;
     this.#suspects.clear();
-    const own = slotsWhere(this.env.arena.slots, (slot) => layout.leaderOf(slot) === this.env.self.number);
+    const isOwn = (slot: number): boolean => layout.leaderOf(slot) === this.env.self.number;
     for (const merged of this.#merged.values()) {
-      merged.whole = bothBits(merged.whole, own);
-      merged.recent = bothBits(merged.recent, own);
-      merged.acknowledged = bothBits(merged.acknowledged, own);
+      merged.whole = filterSlots(merged.whole, isOwn);
+      merged.recent = filterSlots(merged.recent, isOwn);
+      merged.acknowledged = filterSlots(merged.acknowledged, isOwn);
     }
     for (const { number, state } of layout.view.members) {
       if (state === 'away') this.#merged.delete(number);
       if (state !== 'returning' || number === this.env.self.number) continue;
-      const isSuspect = (slot: number): boolean =>
-        layout.leaderOf(slot) === this.env.self.number && layout.precedes(slot, number, this.env.self.number);
+      const isSuspect = (slot: number): boolean => isOwn(slot) && layout.precedes(slot, number, this.env.self.number);
       this.#suspects.set(number, slotsWhere(this.env.arena.slots, isSuspect));
     }
   }

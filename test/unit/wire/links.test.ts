@@ -133,6 +133,17 @@ describe('a link', () => {
 });
 
 describe('slots', () => {
+  it('are counted as unsynced if they are in both sets and were not declared in sync', () => {
+    const { worker } = joined().leader;
+    const everyByte = (bits: number): Buffer => Buffer.alloc(ALL_SLOTS.length, bits);
+    worker.declareSynced(COPY, everyByte(0b0001));
+    expect(worker.countUnsynced(COPY, everyByte(0b0111), everyByte(0b1011))).toBe(SLOTS / 8);
+    expect(worker.countUnsynced(COPY, ALL_SLOTS, everyByte(0b0001))).toBe(0);
+    expect(worker.countUnsynced(COPY, ALL_SLOTS, Buffer.alloc(1, 0xff))).toBe(7);
+    const tooLong = Buffer.alloc(SLOTS, 0xff);
+    expect(worker.countUnsynced(COPY + 100, tooLong, tooLong)).toBe(SLOTS);
+  });
+
   it('are led by one node and joining on the other, until that one is declared in sync', () => {
     const { leader, copy, inbound } = joined();
     expect(statesOf(leader.worker).every((state) => state === SlotState.PRIMARY)).toBe(true);
