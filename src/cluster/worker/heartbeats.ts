@@ -58,6 +58,9 @@ interface Beat {
 export class Heartbeats {
   readonly #beats = new Map<number, Beat>();
   readonly #silent = new Set<number>();
+  /** Each peer's last heartbeat that detachSilent() has seen. A later one may have reached any worker. */
+  readonly #heardAtMs = new Map<number, number>();
+  #incarnation: { readonly drops: number; readonly text: string } | undefined;
   /** The slots' states at the last heartbeat. All peers ask, and the states seldom change in between. */
   #sets: SlotSets | undefined;
   /** Some peer is late with a heartbeat or an answer. */
@@ -79,6 +82,7 @@ export class Heartbeats {
   tick(): void {
     const nowMs = this.env.monoMs();
     this.isAnyLate = false;
+    const due: Beat[] = [];
     for (const number of this.peers.linked) {
       const beat = this.#beatOf(number, this.peers.linkTo(number) as PeerLink);
       if (beat.unansweredSinceMs !== undefined && nowMs - beat.unansweredSinceMs > LATE_MS) this.isAnyLate = true;
@@ -87,9 +91,10 @@ export class Heartbeats {
         this.peers.linkTo(number)?.hangUp();
       } else if (nowMs >= beat.nextAtMs || this.#isEpochNews(beat)) {
         beat.nextAtMs = nowMs + HEARTBEAT_MS - EARLY_MS_MAX;
-        this.#send(number, beat);
+        due.push(beat);
       }
     }
+    if (due.length > 0) this.#sendAll(due);
   }
 
   /** Whether to announce the epoch at once: the peer has not responded in it, and no heartbeat is in flight. */
@@ -101,7 +106,9 @@ export class Heartbeats {
   detachSilent(numbers: readonly number[]): void {
     const nowMs = this.env.monoMs();
     for (const number of numbers) {
+      if (nowMs - (this.#heardAtMs.get(number) ?? Number.NEGATIVE_INFINITY) <= LATE_MS) continue;
       const { heardAtMs } = this.env.native.peerNews(number);
+      if (heardAtMs > 0) this.#heardAtMs.set(number, heardAtMs);
       const silentMs = heardAtMs > 0 ? nowMs - heardAtMs : 0;
       if (silentMs > LATE_MS) this.isAnyLate = true;
       if (silentMs <= SILENT_MS_MAX) this.#silent.delete(number);
@@ -135,8 +142,12 @@ export class Heartbeats {
 
   /** The incarnation changes when the node drops its items, so leaders resync it in full (rule 46). */
   #ownIncarnation(): string {
-    const incarnation = BigInt(`0x${this.env.self.incarnation}`) ^ BigInt(this.env.native.drops());
-    return incarnation.toString(16).padStart(16, '0');
+    const drops = this.env.native.drops();
+    if (this.#incarnation?.drops !== drops) {
+      const incarnation = BigInt(`0x${this.env.self.incarnation}`) ^ BigInt(drops);
+      this.#incarnation = { drops, text: incarnation.toString(16).padStart(16, '0') };
+    }
+    return this.#incarnation.text;
   }
 
   #beatOf(number: number, link: PeerLink): Beat {
@@ -149,15 +160,19 @@ export class Heartbeats {
     return beat;
   }
 
-  #send(number: number, beat: Beat): void {
+  /** Makes all frames first: sending wakes the I/O thread, and the other native calls would wait for its lock. */
+  #sendAll(beats: readonly Beat[]): void {
     const { native } = this.env;
-    const frame = heartbeatFrame({
-      epoch: this.env.arena.epoch(),
-      incarnation: this.#ownIncarnation(),
-      clocks: this.clocks.read(),
-      watermarkMs: native.watermarkMs(number),
-      hasAllBefore: native.hasAllBefore(number),
+    const [epoch, incarnation, clocks] = [this.env.arena.epoch(), this.#ownIncarnation(), this.clocks.read()];
+    const frames = beats.map(({ link: { number } }) => {
+      const watermarkMs = native.watermarkMs(number);
+      return heartbeatFrame({ epoch, incarnation, clocks, watermarkMs, hasAllBefore: native.hasAllBefore(number) });
     });
+    for (let at = 0; at < beats.length; at++) this.#send(beats[at] as Beat, frames[at] as Buffer);
+  }
+
+  #send(beat: Beat, frame: Buffer): void {
+    const { number } = beat.link;
     const sentAtMs = this.env.monoMs();
     beat.unansweredSinceMs ??= sentAtMs;
     beat.link.send(frame, ({ extras, value }) => {

@@ -57,26 +57,38 @@ function beatExtras(beat: Partial<Heartbeat> & Pick<Heartbeat, 'epoch' | 'clocks
   extras.writeUInt32LE(epoch, 0);
   extras[4] = Number(isLacking);
   extras[5] = Number(hasAllBefore);
-  extras.writeBigUInt64LE(BigInt(Math.floor(clocks.storeMs)), 8);
-  extras.writeBigUInt64LE(BigInt(Math.floor(clocks.machineMs)), 16);
-  extras.writeBigUInt64LE(BigInt(Math.floor(watermarkMs)), 24);
+  writeMoment(extras, clocks.storeMs, 8);
+  writeMoment(extras, clocks.machineMs, 16);
+  writeMoment(extras, watermarkMs, 24);
   return extras;
 }
 
+/** A moment is a u64 of milliseconds. It is written and read in halves, which needs no BigInt. */
+function writeMoment(extras: Buffer, ms: number, at: number): void {
+  extras.writeUInt32LE(Math.floor(ms) % 2 ** 32, at);
+  extras.writeUInt32LE(Math.floor(ms / 2 ** 32), at + 4);
+}
+
+const momentAt = (extras: Buffer, at: number): number =>
+  extras.readUInt32LE(at) + extras.readUInt32LE(at + 4) * 2 ** 32;
+
 /** Whether a clock can have shown these milliseconds. If not, the sender is broken. */
-const isMoment = (extras: Buffer, at: number): boolean => extras.readBigUInt64LE(at) <= VERSION_MS_MAX;
+const isMoment = (extras: Buffer, at: number): boolean => momentAt(extras, at) <= VERSION_MS_MAX;
 
 /** Reads the extras of a heartbeat or of an answer; undefined if they are malformed. */
 export function readHeartbeat(extras: Buffer, incarnation: string): Heartbeat | undefined {
   if (extras.length !== HEARTBEAT_BYTES || !INCARNATION.test(incarnation)) return undefined;
-  if (![8, 16, 24].every((at) => isMoment(extras, at))) return undefined;
+  const storeMs = momentAt(extras, 8);
+  const machineMs = momentAt(extras, 16);
+  const watermarkMs = momentAt(extras, 24);
+  if (Math.max(storeMs, machineMs, watermarkMs) > VERSION_MS_MAX) return undefined;
   return {
     epoch: extras.readUInt32LE(0),
     incarnation,
-    clocks: { storeMs: Number(extras.readBigUInt64LE(8)), machineMs: Number(extras.readBigUInt64LE(16)) },
+    clocks: { storeMs, machineMs },
     isLacking: extras[4] !== 0,
     hasAllBefore: extras[5] !== 0,
-    watermarkMs: Number(extras.readBigUInt64LE(24)),
+    watermarkMs,
   };
 }
 
