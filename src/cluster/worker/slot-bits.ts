@@ -68,17 +68,20 @@ export const isNoSlot = (bits: SlotBits): boolean => Buffer.compare(bits, ZEROS)
 
 export function countSlots(bits: SlotBits): number {
   if (isNoSlot(bits)) return 0;
+  const words = isAligned(bits) ? wordsIn(bits) : bits;
   let count = 0;
-  for (let at = 0; at < bits.length; at++) for (let byte = bits[at] as number; byte !== 0; byte &= byte - 1) count++;
+  for (let at = 0; at < words.length; at++) for (let word = words[at] as number; word !== 0; word &= word - 1) count++;
   return count;
 }
 
 // HOT: a steward combines sets several times a tick for each peer, and most sets are empty. So these three may return
-// an operand instead of a new set, and callers must not change what they get.
+// an operand instead of a new set, and callers must not change what they get. Hand-overs mostly combine equal
+// sets, which one comparison in native code finds.
 
 export function bothBits(a: SlotBits, b: SlotBits): SlotBits {
   if (isNoSlot(a)) return a;
   if (a.length === b.length && isNoSlot(b)) return b;
+  if (Buffer.compare(a, b) === 0) return a;
   const [both, left, right] = wordsOf(a, b);
   for (let at = 0; at < both.length; at++) both[at] = (left[at] as number) & (right[at] ?? 0);
   return new Uint8Array(both.buffer);
@@ -86,6 +89,7 @@ export function bothBits(a: SlotBits, b: SlotBits): SlotBits {
 
 export function eitherBits(a: SlotBits, b: SlotBits): SlotBits {
   if (isNoSlot(b)) return a;
+  if (a.length === b.length && isNoSlot(a)) return new Uint8Array(b);
   const [either, left, right] = wordsOf(a, b);
   for (let at = 0; at < either.length; at++) either[at] = (left[at] as number) | (right[at] ?? 0);
   return new Uint8Array(either.buffer);
@@ -93,6 +97,7 @@ export function eitherBits(a: SlotBits, b: SlotBits): SlotBits {
 
 export function withoutBits(a: SlotBits, b: SlotBits): SlotBits {
   if (isNoSlot(a) || isNoSlot(b)) return a;
+  if (Buffer.compare(a, b) === 0) return new Uint8Array(a.length);
   const [rest, left, right] = wordsOf(a, b);
   for (let at = 0; at < rest.length; at++) rest[at] = (left[at] as number) & ~(right[at] ?? 0);
   return new Uint8Array(rest.buffer);
@@ -102,10 +107,13 @@ type Words = Int32Array | Uint8Array;
 
 /** An empty set as long as `a`, and both operands: in words of four bytes if their addresses and lengths allow it. */
 function wordsOf(a: SlotBits, b: SlotBits): readonly [result: Words, a: Words, b: Words] {
-  if (((a.byteOffset | a.length | b.byteOffset | b.length) & 3) !== 0) return [new Uint8Array(a.length), a, b];
-  const view = (bits: SlotBits): Words => new Int32Array(bits.buffer, bits.byteOffset, bits.length / 4);
-  return [new Int32Array(a.length / 4), view(a), view(b)];
+  if (!isAligned(a) || !isAligned(b)) return [new Uint8Array(a.length), a, b];
+  return [new Int32Array(a.length / 4), wordsIn(a), wordsIn(b)];
 }
+
+const isAligned = (bits: SlotBits): boolean => ((bits.byteOffset | bits.length) & 3) === 0;
+
+const wordsIn = (bits: SlotBits): Words => new Int32Array(bits.buffer, bits.byteOffset, bits.length / 4);
 
 /** Bit i: the segment's i-th slot. */
 export function segmentMask(bits: SlotBits, segment: number, slotsPerSegment: number): number {

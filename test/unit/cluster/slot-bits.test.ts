@@ -18,6 +18,11 @@ import { forAll } from '../../support/for-all.js';
 
 const SLOTS = 64;
 const some = fc.uniqueArray(fc.nat({ max: SLOTS - 1 }));
+/** Equal sets take a shortcut, and seldom come up by chance. */
+const pair = fc.oneof(
+  fc.tuple(some, some),
+  some.map((one) => [one, one] as const),
+);
 
 /** Sets that come from the wire begin at any address. */
 const offset = fc.constantFrom(0, 0, 1, 4);
@@ -31,7 +36,7 @@ function bitsOf(numbers: readonly number[], byteOffset: number): Uint8Array {
 const sorted = (numbers: readonly number[]): number[] => [...numbers].sort((a, b) => a - b);
 
 it('sets of slots behave like sets of numbers', () => {
-  forAll(some, some, fc.nat({ max: SLOTS }), fc.tuple(offset, offset), (left, right, end, offsets) => {
+  forAll(pair, fc.nat({ max: SLOTS }), fc.tuple(offset, offset), ([left, right], end, offsets) => {
     const [a, b] = [bitsOf(left, offsets[0]), bitsOf(right, offsets[1])];
     expect([...slotsOf(a)]).toEqual(sorted(left));
     expect([countSlots(a), isNoSlot(a)]).toEqual([left.length, left.length === 0]);
