@@ -108,6 +108,7 @@ napi_value makeArena(napi_env env, const std::shared_ptr<Memory>& memory) {
   const napi_value object = makeObject(env, Class::ARENA, std::make_unique<ArenaBox>(memory));
   setField(env, object, "slots", makeNumber(env, memory->view().slotCount()));
   setField(env, object, "slotsPerSegment", makeNumber(env, memory->view().geometry.slotsPerSegment));
+  setField(env, object, "rfMax", makeNumber(env, memory->view().rowEntries / ROW_ENTRIES_A_COPY));
   setField(env, object, "linksMax", makeNumber(env, memory->view().ringCount));
   setField(env, object, "origin", makeText(env, ORIGINS[static_cast<size_t>(memory->origin())]));
   setField(env, object, "incarnation", makeText(env, memory->incarnation()));
@@ -134,6 +135,8 @@ bool readOptions(const Fields& fields, napi_env env, MemoryOptions* options) {
          fields.optional("epochMax").integer(0, UINT32_MAX, &options->epochMax) &&
          fields.optional("usedAtMsMin").integer(0, SAFE_INTEGER_MAX, &options->usedAtMsMin) &&
          fields.optional("copies").integer(1, RF_MAX, &options->copies) &&
+         fields.optional("copiesMin").integer(1, RF_MAX, &options->copiesMin) &&
+         fields.optional("mayWiden").boolean(&options->mayWiden) &&
          fields.optional("isClockManual").boolean(&options->manualClock) &&
          readGeometry(fields, env, &options->geometry);
 }

@@ -30,6 +30,7 @@ bool readInstallation(napi_env env, napi_value value, const View& view, Installa
   const uint32_t slots = view.slotCount();
   if (!fields.isObject() || !fields.at("epoch").integer(1, UINT32_MAX, &installation->epoch) ||
       !fields.at("rf").integer(1, RF_MAX, &installation->rf) ||
+      !fields.optional("settledRf").integer(0, RF_MAX, &installation->settledRf) ||
       !fields.at("isFounding").boolean(&installation->isFounding) ||
       !readEntries(env, fields, "rowOf", napi_uint16_array, slots, &installation->rowOf)) {
     return false;
@@ -46,7 +47,7 @@ bool readInstallation(napi_env env, napi_value value, const View& view, Installa
                            (std::to_string(installation->roles[i]) + " is not a role of a row's entry").c_str());
     return false;
   }
-  if (installation->rf * ROW_ENTRIES_A_COPY <= view.rowEntries) return true;
+  if (std::max(installation->rf, installation->settledRf) * ROW_ENTRIES_A_COPY <= view.rowEntries) return true;
   napi_throw_range_error(env, nullptr, "The arena was made for fewer copies of everything");
   return false;
 }

@@ -33,9 +33,10 @@ bool Admission::mayReadOther(const Operation& operation, Answer* answer) const {
   if (isCopy(state)) return moved(answer, word);
   if (!isLeader) return refuse(answer, protocol::Status::NOT_READY);
   if (level != ReadLevel::QUORUM) return true;
+  if (isMiscounted(operation)) return refuse(answer, protocol::Status::NOT_READY);
   answer->rowLinkCount = static_cast<uint8_t>(links_.votersUp(operation.slot, answer->rowLinks));
   const bool isMerging = (word.flags & SlotFlag::MERGING) != 0;
-  return !isMerging && answer->rowLinkCount >= links_.acksFor(WriteLevel::QUORUM)
+  return !isMerging && answer->rowLinkCount >= links_.acksFor(WriteLevel::QUORUM, operation.slot)
              ? true
              : refuse(answer, protocol::Status::NOT_READY);
 }
@@ -46,12 +47,17 @@ bool Admission::mayWriteOther(const Operation& operation, Answer* answer) const 
   if (!isLed(state) || (word.flags & SlotFlag::GIVEN) != 0) return moved(answer, word);
   constexpr uint8_t SHUT = SlotFlag::DEPOSED | SlotFlag::SEALED;
   const bool isReady = state == SlotState::PRIMARY && (word.flags & SHUT) == 0 && !store_.memory().isFenced();
-  if (!isReady) return refuse(answer, protocol::Status::NOT_READY);
+  if (!isReady || isMiscounted(operation)) return refuse(answer, protocol::Status::NOT_READY);
   if (operation.acksNeeded == 0) return true;
   uint8_t voters[ROW_MAX - 1];
   const bool isMerging = (word.flags & SlotFlag::MERGING) != 0;
   const bool canSucceed = !isMerging && links_.votersUp(operation.slot, voters) >= operation.acksNeeded;
   return canSucceed ? true : refuse(answer, protocol::Status::NOT_READY);
+}
+
+// The acknowledgements were counted before the lock was taken. The slot's replication factor may have changed since.
+bool Admission::isMiscounted(const Operation& operation) const {
+  return operation.level != WriteLevel::ONE && !links_.needsAcks(operation.level, operation.slot, operation.acksNeeded);
 }
 
 // Names the slot's epoch, which is ahead of the store's during an installation. With the older epoch, repeated

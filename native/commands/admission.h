@@ -22,7 +22,7 @@ class Admission {
   bool mayWrite(const Operation& operation, Answer* answer) const {
     const Slot& word = view_.slots[operation.slot];
     const bool isPlain =
-        word.state == static_cast<uint8_t>(SlotState::PRIMARY) && (word.flags | operation.acksNeeded) == 0;
+        word.state == static_cast<uint8_t>(SlotState::PRIMARY) && (word.flags | operation.level) == 0;
     if (__builtin_expect(isPlain && view_.header->fenceAtMs.load(std::memory_order_relaxed) == 0, 1)) return true;
     return mayWriteOther(operation, answer);
   }
@@ -30,6 +30,7 @@ class Admission {
  private:
   bool mayReadOther(const Operation& operation, Answer* answer) const;
   bool mayWriteOther(const Operation& operation, Answer* answer) const;
+  bool isMiscounted(const Operation& operation) const;
   bool moved(Answer* answer, const Slot& word) const;
 
   Store& store_;

@@ -59,7 +59,7 @@ Status Commits::read(const Operation& operation, size_t valueBytesMax, ItemCopy*
   }
 }
 
-Status Commits::commit(std::vector<Change>* changes, uint8_t acksNeeded) {
+Status Commits::commit(std::vector<Change>* changes, uint8_t level, uint8_t acksNeeded) {
   const auto isTooLarge = [&](const Change& change) { return change.operation.value.size() > view_.valueBytesMax; };
   if (std::any_of(changes->begin(), changes->end(), isTooLarge)) return Status::TOO_LARGE;
   // A new expiry shares the fragments of the present record. It goes first, since an insertion may evict that record.
@@ -71,7 +71,7 @@ Status Commits::commit(std::vector<Change>* changes, uint8_t acksNeeded) {
   const bool isStaged = mayFit && stage(changes, &bytes);
   for (uint32_t tries = 0; isStaged && tries < ROOM_TRIES_MAX && status == Status::OUT_OF_MEMORY; tries++) {
     if (bytes > 0 && !writer_.makeRoomForMany(bytes)) break;
-    status = tryCommit(changes, acksNeeded, &bytes);
+    status = tryCommit(changes, level, acksNeeded, &bytes);
   }
   // All fragments are given up before their regions are, which another worker may then evict and fill anew.
   for (const Change& change : *changes) {
@@ -99,8 +99,9 @@ bool Commits::stage(std::vector<Change>* changes, size_t* bytes) {
 }
 
 // OUT_OF_MEMORY: *bytes is the room that the records need.
-Status Commits::tryCommit(std::vector<Change>* changes, uint8_t acksNeeded, size_t* bytes) {
+Status Commits::tryCommit(std::vector<Change>* changes, uint8_t level, uint8_t acksNeeded, size_t* bytes) {
   Operation slot = changes->front().operation;
+  slot.level = level;
   slot.acksNeeded = acksNeeded;
   const bool writes = std::any_of(changes->begin(), changes->end(), isWrite);
   const Guard guard(store_.locker(), store_.segmentOf(slot.slot));

@@ -58,12 +58,12 @@ class Commits {
   // Copies an item, with at most so many bytes of its value. OK also if the key is absent.
   protocol::Status read(const Operation& operation, size_t valueBytesMax, ItemCopy* copy);
   // VERSION_MISMATCH: a key is not as expected. After OK the caller sends the writes in the order of the list.
-  protocol::Status commit(std::vector<Change>* changes, uint8_t acksNeeded);
+  protocol::Status commit(std::vector<Change>* changes, uint8_t level, uint8_t acksNeeded);
 
  private:
   Seen seenOf(const Index& index, const Entry& living, const Operation& operation) const;
   bool stage(std::vector<Change>* changes, size_t* bytes);
-  protocol::Status tryCommit(std::vector<Change>* changes, uint8_t acksNeeded, size_t* bytes);
+  protocol::Status tryCommit(std::vector<Change>* changes, uint8_t level, uint8_t acksNeeded, size_t* bytes);
   void draft(const Entry& entry, Change* change);
   void publish(Index* index, Change* change);
 

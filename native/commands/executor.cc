@@ -13,6 +13,7 @@ bool wasRead(const Answer& answer) { return answer.status == Status::OK || answe
 Pending pendingOf(const Operation& operation, const Asker& asker) {
   Pending pending;
   pending.needed = operation.acksNeeded;
+  pending.level = operation.level;
   pending.slot = operation.slot;
   pending.asker = asker;
   pending.opcode = operation.opcode;
@@ -40,13 +41,14 @@ bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char
 }
 
 Status Executor::commit(std::vector<Change>* changes, uint8_t level, const Asker& asker, size_t* waiting) {
-  const auto acksNeeded = static_cast<uint8_t>(worker_.copies().links.acksFor(level));
+  const auto acksNeeded = static_cast<uint8_t>(worker_.copies().links.acksFor(level, changes->front().operation.slot));
   size_t keyBytes = 0;
   for (const Change& change : *changes) keyBytes += change.operation.key.size();
   if (acksNeeded > 0 && !leader_.hasRoomFor(changes->size(), keyBytes)) return Status::BUSY;
-  const Status status = worker_.commits().commit(changes, acksNeeded);
+  const Status status = worker_.commits().commit(changes, level, acksNeeded);
   if (status != Status::OK) return status;
   for (Change& change : *changes) {
+    change.operation.level = level;
     change.operation.acksNeeded = acksNeeded;
     if (acksNeeded == 0) {
       leader_.send(change.written);
@@ -72,11 +74,12 @@ void Executor::outdated(Pending pending) {
   operation.opcode = pending.opcode;
   operation.flags = pending.flags;
   operation.key = pending.key;
-  operation.acksNeeded = pending.needed = leader_.votesFor(operation);
   worker_.prepare(&operation, 1);
+  leader_.countVotes(&operation);
+  pending.needed = operation.acksNeeded;
   pending.answer = worker_.execute(operation, scratch_.get());
   pending.value.assign(scratch_.get(), pending.answer.valueBytes);
-  if (wasRead(pending.answer)) leader_.read(std::move(pending));
+  if (wasRead(pending.answer) && pending.needed > 0) leader_.read(std::move(pending));
   else confirmed(pending);
 }
 

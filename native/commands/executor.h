@@ -35,7 +35,8 @@ class Executor final : private Verdicts {
   // HOT: once for each operation; allocates only for one that waits.
   bool run(Operation* operation, const Asker& asker, char* out, Answer* answer) {
     const bool isOne = (operation->flags & protocol::RequestFlag::LEVEL_MASK) == 0;
-    operation->acksNeeded = isOne ? uint8_t{0} : leader_.votesFor(*operation);
+    operation->level = operation->acksNeeded = 0;
+    if (!isOne) leader_.countVotes(operation);
     if (operation->acksNeeded > 0) return runWithVotes(*operation, asker, out, answer);
     *answer = worker_.execute(*operation, out);
     if (worker_.written().linkCount > 0) leader_.send(worker_.written());

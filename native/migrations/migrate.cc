@@ -24,6 +24,7 @@ constexpr uint32_t FIRST_LAYOUT = 4;
 constexpr uint64_t LOCK_WAIT_MS = 3000;
 constexpr uint64_t DAY_MS = 86'400'000;
 constexpr uint32_t ITEMS_PER_CHUNK = 64;
+constexpr uint32_t WIDEN_FREE_PART = 8;  // an arena with less than an eighth free counts as full
 
 // A file, mapped for reading. `base` is null if it is missing, or too short to be an arena.
 struct MappedFile {
@@ -147,10 +148,12 @@ bool syncPath(const std::string& path) {
   return isSynced;
 }
 
-bool replace(Source& source, const std::string& path, MemoryOptions options, Migration* migration, Failure* failure) {
+// `isOptional`: the old file stays if the new one lacks anything.
+bool replace(Source& source, const std::string& path, MemoryOptions options, bool isOptional, Migration* migration,
+             Failure* failure) {
   options.file = path + ".migrating";
   unlink(options.file.c_str());  // left by an interrupted migration
-  if (writeCopy(source, options, migration, failure)) {
+  if (writeCopy(source, options, migration, failure) && !(isOptional && migration->dropped > 0)) {
     if (syncPath(options.file) && rename(options.file.c_str(), path.c_str()) == 0) {
       syncPath(path.substr(0, path.rfind('/') + 1));
       return true;
@@ -161,6 +164,23 @@ bool replace(Source& source, const std::string& path, MemoryOptions options, Mig
   failure->message = "The arena " + path + " keeps its items, but cannot be copied for this version and these sizes. " +
                      "Make room for a second file beside it, or remove it to start empty. " + failure->message;
   return false;
+}
+
+// Copies an arena whose only fault is that its rows are too short for a higher replication factor. The node can run
+// without that, so any obstacle leaves the file as it is. A full arena is not tried: the longer rows would push items
+// out. Nor is one that was not closed gracefully, whose node is missed already.
+void widen(const MappedFile& file, const MemoryOptions& options, const Constants& wanted, Migration* migration) {
+  const auto* header = reinterpret_cast<const Header*>(file.base);
+  const Constants& found = header->constants;
+  const bool hasRoom = header->regionsFree.load() >= found.regionCount / WIDEN_FREE_PART;
+  if (found.rowEntries >= wanted.rowEntries || header->clean.load() != CLEAN || !hasRoom || !file.lock()) return;
+  const auto source = readCurrentLayout(file.base, file.bytes);
+  const bool isOurs = source->nodeName == options.nodeName && isOfCluster(*source, options, wanted);
+  if (!isOurs || source->usedAtMs < options.usedAtMsMin || source->isHandingOver) return;
+  Migration done;
+  done.layout = found.layoutVersion;
+  Failure ignored;
+  if (replace(*source, file.path, options, true, &done, &ignored)) *migration = done;
 }
 
 }  // namespace
@@ -175,7 +195,11 @@ bool migrateArena(const MemoryOptions& options, Migration* migration, Failure* f
   if (!isFirst) {
     if (layout < LAYOUT_VERSION_MIN || layout > LAYOUT_VERSION) return refuseLayout(options.file, layout, failure);
     const Constants* found = findConstants(file.base, file.bytes);
-    if (found == nullptr || sameShape(options, *found)) return true;
+    if (found == nullptr) return true;
+    if (sameShape(options, *found)) {
+      if (options.mayWiden) widen(file, options, wanted, migration);
+      return true;
+    }
     const bool isClean = reinterpret_cast<const Header*>(file.base)->clean.load() == CLEAN;
     if (!isClean && !scrub(options, *found, failure)) return false;
   }
@@ -195,7 +219,7 @@ bool migrateArena(const MemoryOptions& options, Migration* migration, Failure* f
   }
   if (isOurs && source->isConsistent && source->usedAtMs >= options.usedAtMsMin) {
     migration->layout = layout;
-    return replace(*source, file.path, options, migration, failure);
+    return replace(*source, file.path, options, false, migration, failure);
   }
   // The items cannot be trusted (Memory::adopt), so the node starts empty.
   if (ftruncate(file.fd, 0) == 0) return true;

@@ -18,7 +18,7 @@ constexpr uint8_t BUSY_FLAGS = SlotFlag::DEPOSED | SlotFlag::MERGING | SlotFlag:
 // of the new one. A stand-in of the old set may be a member of the new one.
 bool isPartner(uint8_t entry) {
   const bool isOfNext = (entry & RowMark::NEXT) != 0 && roleOf(entry) != RowRole::AWAY;
-  return roleOf(entry) == RowRole::MEMBER || isOfNext;
+  return roleOf(entry) == RowRole::MEMBER || roleOf(entry) == RowRole::RECEIVER || isOfNext;
 }
 
 }  // namespace

@@ -40,12 +40,14 @@ bool wasHandedUnnoticed(const View& view, const Row& old, const SlotMoment& befo
 }
 
 // Whether a node that may have acknowledged writes is missing from the next row (docs/replication.md, rule 36). The end
-// of a change of members does not count: every member that stays has been sent everything before.
+// of a change of members does not count, unless a node is lost with it: every member that stays has been sent
+// everything before.
 bool losesCopy(const Row& old, const Row& next) {
   const auto isOfChange = [](const Row& row) { return (row.entries[0].role & ~RowMark::ROLE) != 0; };
-  if (isOfChange(old) && !isOfChange(next)) return false;
+  const bool endsChange = isOfChange(old) && !isOfChange(next);
   for (uint32_t i = 0; i < old.length && i < ROW_MAX; i++) {
     const int rank = next.rankOf(old.entries[i].peer);
+    if (endsChange && rank < 0) continue;
     const bool isHere = rank >= 0 && roleOf(next.entries[rank].role) != RowRole::AWAY;
     if (roleOf(old.entries[i].role) != RowRole::AWAY && !isHere) return true;
   }
@@ -101,6 +103,14 @@ void setState(const View& view, uint16_t slot, const SlotMoment& moment) {
   view.header->slotChanges.fetch_add(1, std::memory_order_release);
 }
 
+// The epoch is stored first: a reader of the new factor then knows that it is not for slots of older epochs.
+void installFactor(Header* header, const Installation& installation) {
+  if (header->rf.load() == installation.rf && header->settledRf.load() == installation.settledRf) return;
+  header->rfEpoch.store(installation.epoch);
+  header->rf.store(installation.rf);
+  header->settledRf.store(installation.settledRf);
+}
+
 }  // namespace
 
 void putFirst(Row* row, uint32_t rank) {
@@ -140,7 +150,7 @@ bool Installer::install(const Installation& installation) {
   if (header->epoch.load(std::memory_order_acquire) >= installation.epoch) return false;
   uint64_t clock = 0;
   enlist(installation);
-  header->rf.store(installation.rf, std::memory_order_release);
+  installFactor(header, installation);
   for (uint32_t i = 0; i < view_.geometry.segments; i++) {
     const Hold hold(locker_, &view_.segments[i]);
     for (uint32_t j = 0; j < view_.geometry.slotsPerSegment; j++) {

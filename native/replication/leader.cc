@@ -206,10 +206,11 @@ void Leader::mergeNewer(Link& link, uint64_t ticket, std::string_view record) {
   }
 }
 
-uint8_t Leader::votesFor(const Operation& operation) const {
-  const auto level = static_cast<uint8_t>(operation.flags & Flag::LEVEL_MASK);
-  if (level == WriteLevel::ONE || (operation.opcode == Opcode::GET && level != ReadLevel::QUORUM)) return 0;
-  return static_cast<uint8_t>(copies_.links.acksFor(level));
+void Leader::countVotes(Operation* operation) const {
+  const auto level = static_cast<uint8_t>(operation->flags & Flag::LEVEL_MASK);
+  const bool isPlainRead = operation->opcode == Opcode::GET && level != ReadLevel::QUORUM;
+  operation->level = isPlainRead ? WriteLevel::ONE : level;
+  operation->acksNeeded = static_cast<uint8_t>(copies_.links.acksFor(operation->level, operation->slot));
 }
 
 void Leader::write(Pending pending, const Written& written) {
@@ -303,6 +304,7 @@ void Leader::vote(int link, uint64_t ticket, bool isFor) {
 // Each node's acknowledgement counts once, however often the node was sent the write.
 void Leader::voteOnWrite(Pending* pending, size_t link, bool isFor) {
   pending->asked.reset(link);
+  isFor = isFor && (!pending->isLowered || copies_.links.hasVote(pending->slot, static_cast<uint32_t>(link)));
   if (isFor && !pending->acknowledged.test(link)) {
     pending->acknowledged.set(link);
     pending->needed--;
@@ -337,6 +339,11 @@ bool Leader::askOthersFor(uint64_t ticket) {
   // A replica in a newer epoch refuses the write until this node has that epoch too.
   if (copies_.slots.isDeposed(pending->slot)) return false;
   dropVotes(pending);
+  lowerNeed(pending);
+  if (pending->needed == 0) {
+    confirm(*pending);
+    return true;
+  }
   const uint32_t count = copies_.links.votersUp(pending->slot, links);
   for (uint32_t i = 0; i < count; i++) {
     if (!pending->asked.test(links[i]) && !pending->acknowledged.test(links[i])) sendAgain(*links_[links[i]], ticket);
@@ -354,8 +361,17 @@ void Leader::dropVotes(Pending* pending) {
   }
 }
 
+// A write from before the replication factor fell would wait for copies that are gone (docs/replication.md, rule 48).
+void Leader::lowerNeed(Pending* pending) {
+  const uint32_t acks = copies_.links.acksFor(pending->level, pending->slot);
+  const auto acknowledged = static_cast<uint32_t>(pending->acknowledged.count());
+  if (acks >= acknowledged + pending->needed || !copies_.links.needsAcks(pending->level, pending->slot, acks)) return;
+  pending->isLowered = true;
+  pending->needed = static_cast<uint8_t>(acks - std::min(acks, acknowledged));
+}
+
 void Leader::confirm(const Pending& pending) {
-  const bool isReplicated = pending.needed == 0 && pending.acknowledged.any();
+  const bool isReplicated = pending.needed == 0 && (pending.acknowledged.any() || pending.isLowered);
   assert((pending.kind != Pending::Kind::WRITE || isReplicated) && "rule 28: a write needs all votes of its level");
   verdicts_.confirmed(pending);
   pendings_.close(pending.ticket);

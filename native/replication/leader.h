@@ -73,8 +73,8 @@ class Leader {
 
   // ---- requests ----
 
-  // Acknowledgements of other nodes that an operation needs before it is answered.
-  uint8_t votesFor(const Operation& operation) const;
+  // Fills in the level of a prepared operation, and the acknowledgements of other nodes that it needs.
+  void countVotes(Operation* operation) const;
   bool isFull() const { return pendings_.isFull(); }
   bool hasRoomFor(size_t requests, size_t bytes) const { return pendings_.hasRoomFor(requests, bytes); }
   // The number of requests that were run and wait for other nodes.
@@ -113,6 +113,7 @@ class Leader {
   void askOthers(uint64_t nowMs);
   bool askOthersFor(uint64_t ticket);
   void dropVotes(Pending* pending);
+  void lowerNeed(Pending* pending);
   void confirm(const Pending& pending);
   void fail(const Pending& pending);
   void weigh(Link& link);

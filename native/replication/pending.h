@@ -62,6 +62,8 @@ struct Pending {
   // WRITE: the first epoch in which this node led the slot without a gap, and the last one that was checked.
   uint32_t leaderEpoch = 0;
   uint32_t ledInEpoch = 0;
+  uint8_t level = 0;       // WRITE
+  bool isLowered = false;  // WRITE: it needs fewer votes than at first, so some replicas that were asked have none
   // WRITE, by link: the write is in flight; the replica has acknowledged it.
   std::bitset<PEERS_MAX> asked;
   std::bitset<PEERS_MAX> acknowledged;

@@ -6,6 +6,15 @@
 
 namespace henge {
 
+namespace {
+
+uint32_t acksOf(uint8_t level, uint32_t rf) {
+  if (level == WriteLevel::QUORUM) return rf / 2;
+  return level == WriteLevel::ALL && rf > 0 ? rf - 1 : 0;
+}
+
+}  // namespace
+
 int ReplicaLinks::open(uint16_t node) {
   const uint32_t peer = addPeer(view_, place_, node);
   if (peer == NO_PEER || links_[peer].ring >= 0) return -1;
@@ -64,10 +73,16 @@ uint32_t ReplicaLinks::votersUp(uint16_t slot, uint8_t* links) const {
   return count;
 }
 
-uint32_t ReplicaLinks::acksFor(uint8_t level) const {
-  const uint32_t rf = view_.header->rf.load(std::memory_order_relaxed);
-  if (level == WriteLevel::QUORUM) return rf / 2;
-  return level == WriteLevel::ALL && rf > 0 ? rf - 1 : 0;
+uint32_t ReplicaLinks::acksFor(uint8_t level) const { return acksOf(level, view_.header->rf.load()); }
+
+uint32_t ReplicaLinks::acksFor(uint8_t level, uint16_t slot) const {
+  const uint32_t settledRf = view_.header->settledRf.load();
+  const bool isSettled = settledRf != 0 && (view_.slots[slot].flags & SlotFlag::SETTLED) != 0;
+  return isSettled ? acksOf(level, settledRf) : acksFor(level);
+}
+
+bool ReplicaLinks::needsAcks(uint8_t level, uint16_t slot, uint32_t acks) const {
+  return acksFor(level, slot) == acks && view_.slots[slot].epoch >= view_.header->rfEpoch.load();
 }
 
 // Called before the write is published. For each replica the write is in flight or missed (docs/replication.md, rules 5

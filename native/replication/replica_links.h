@@ -26,8 +26,12 @@ class ReplicaLinks {
   void setFull(int link, bool isFull) { links_[link].isFull = isFull; }
   bool isFull(int link) const { return links_[link].isFull; }
   bool canSend(uint32_t link) const;
-  // How many acknowledgements of other nodes a write level needs.
+  // How many acknowledgements of other nodes a write level needs: by the epoch's replication factor, and in one slot.
+  // Without the lock of the slot's segment the second is a guess, which needsAcks() checks under the lock.
   uint32_t acksFor(uint8_t level) const;
+  uint32_t acksFor(uint8_t level, uint16_t slot) const;
+  // False too while an epoch with another replication factor is being installed, and has not reached the slot.
+  bool needsAcks(uint8_t level, uint16_t slot, uint32_t acks) const;
   // Lists the links that can take a frame for this slot now, and whose acknowledgement counts towards a level. `links`
   // has ROW_MAX - 1 places.
   uint32_t votersUp(uint16_t slot, uint8_t* links) const;

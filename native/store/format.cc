@@ -166,6 +166,9 @@ bool sameShape(const MemoryOptions& options, const Constants& constants) {
   if (!makeConstants(options, &wanted, &ignored)) return false;
   // An arena keeps the rings that it was made with, which are fewer in layout 17.
   wanted.ringCount = constants.ringCount;
+  // It keeps its rows too, if they are long enough. Older releases made them for one replication factor.
+  const uint32_t entriesMin = ROW_ENTRIES_A_COPY * std::min(options.copies, options.copiesMin);
+  if (constants.rowEntries >= entriesMin && constants.rowEntries <= ROW_MAX) wanted.rowEntries = constants.rowEntries;
   wanted.regionCount = 0;  // as in makeConstants(): the regions' own tables are counted with the regions
   wanted.regionCount = countRegions(wanted);
   return wanted.bytes == constants.bytes &&

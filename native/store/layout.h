@@ -402,6 +402,10 @@ struct alignas(4096) Header {
   std::atomic<uint64_t> sealedAtMs;      // the last slot, monotonic; 0: none is sealed any more
   std::atomic<uint32_t> watchingPlaces;  // bits of the workers that have watchers, and
   std::atomic<uint32_t> toldPlaces;      // of those among them that have events to read
+  // While the replication factor changes: the factor of settled slots; otherwise 0. And the epoch in which it or `rf`
+  // last changed (docs/replication.md, rule 48). Both are 0 in an arena of an older release.
+  std::atomic<uint32_t> settledRf;
+  std::atomic<uint32_t> rfEpoch;
   alignas(CACHE_LINE) std::atomic<uint64_t> regionSequence;
   std::atomic<uint32_t> regionsFree;     // a hint; the states are the truth
   std::atomic<uint32_t> freeHint;

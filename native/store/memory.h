@@ -16,7 +16,9 @@ struct MemoryOptions {
   uint32_t valueBytesMax = protocol::Limit::VALUE_BYTES_DEFAULT;
   std::string nodeName;
   uint16_t nodeNumber = 0;
-  uint32_t copies = RF_MAX;  // of everything in the cluster, at most
+  uint32_t copies = RF_MAX;  // the highest replication factor that a new arena has room for
+  uint32_t copiesMin = RF_MAX;  // a file with room for this factor is good enough
+  bool mayWiden = false;  // such a file is migrated all the same, if that loses nothing
   std::string file;      // empty: anonymous memory
   Geometry geometry;     // fields left 0 are chosen from bytes
   bool manualClock = false;

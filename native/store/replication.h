@@ -84,6 +84,7 @@ constexpr uint8_t ONE = 0, QUORUM = 1, ALL = 2;
 struct Installation {
   uint32_t epoch = 0;
   uint32_t rf = 1;
+  uint32_t settledRf = 0;  // the replication factor of settled slots, if it differs
   const uint16_t* rowOf = nullptr;
   const uint16_t* rows = nullptr;
   const uint8_t* roles = nullptr;

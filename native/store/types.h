@@ -36,7 +36,9 @@ struct Operation {
   std::string_view key;
   std::string_view value;
   uint64_t ttlMs = 0;    // 0: none
-  uint8_t acksNeeded = 0;  // acknowledgements of replicas before the request is answered
+  // Filled by the executor: the WriteLevel that the request waits for, and how many replicas must acknowledge it.
+  uint8_t level = 0;
+  uint8_t acksNeeded = 0;
   Version ifVersion;
   int64_t delta = 0;
   int64_t initial = 0;

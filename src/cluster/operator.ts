@@ -20,6 +20,8 @@ export const OperatorCommand = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('balance'), isDryRun: z.boolean() }),
   /** Whether the coordinator does that by itself. */
   z.object({ kind: z.literal('auto'), isOn: z.boolean() }),
+  /** Change the replication factor. `isForced`: also if nodes must evict items for the new copies. */
+  z.object({ kind: z.literal('rf'), rf: z.number(), isForced: z.boolean().default(false) }),
   /** Change nothing. The answer to the other commands is the progress of the change of members. */
   z.object({ kind: z.literal('progress') }),
 ]);

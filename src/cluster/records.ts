@@ -6,7 +6,7 @@
  * time and moves nothing.
  */
 import { z } from 'zod';
-import { SLOTS } from '../ring/index.js';
+import { RF_MAX, SLOTS } from '../ring/index.js';
 import type { RecordKey } from './registry.js';
 
 /** A node's name is its identity on the ring, part of file names and of metric labels. */
@@ -32,6 +32,7 @@ const Counter = z.int().min(0).exactOptional();
  */
 export const ConfigRecord = z.object({
   cluster: ClusterId,
+  /** Once the epoch names a factor, the coordinator copies it here for older releases. */
   rf: z.int().min(1),
   /** A node without the registry goes on (`serve`), or stops writing before its lease can have ended (`fence`). */
   onPartition: z.enum(['serve', 'fence']).default('serve'),
@@ -74,6 +75,8 @@ export type MemberRecord = Readonly<z.infer<typeof MemberRecord>>;
 /** Exceptions to a slot table (ring/leaders.ts). */
 const Leaders = z.array(z.object({ name: NodeName, slots: z.array(z.int().min(0).lt(SLOTS)).readonly() })).readonly();
 
+const Factor = z.int().min(1).max(RF_MAX);
+
 export const EpochRecord = z.object({
   epoch: z.uint32().min(1),
   base: z.array(BaseMember).min(1),
@@ -94,12 +97,18 @@ export const EpochRecord = z.object({
   next: z.array(BaseMember).min(1).optional(),
   /** The change was cancelled: slots go back to the nodes that led them. */
   isCancelled: z.boolean().default(false),
+  /** It is cancelled only until members of `next` are back (control/planned.ts). */
+  isSuspended: z.boolean().optional(),
   /** The most members that the base had before it shrank (ring/redundancy.ts). Missing: it never shrank. */
   sizeMax: z.int().min(1).exactOptional(),
   /** Preferred leaders of hot slots. */
   leaders: Leaders.optional(),
   /** The preferred leaders after the change. Missing: they stay. `next` is set too (control/planned.ts). */
   nextLeaders: Leaders.optional(),
+  /** The replication factor. Missing: it was never changed, and is that of the ConfigRecord. */
+  rf: Factor.optional(),
+  /** The factor after the change, one more or one less. `next` is set too (control/factor.ts). */
+  nextRf: Factor.optional(),
 });
 export type EpochRecord = Readonly<z.infer<typeof EpochRecord>>;
 
@@ -152,6 +161,8 @@ export const AliveRecord = z.object({
   isClockOff: z.boolean().default(false),
   /** The size of the largest cluster that it has links for (control/capacity.ts). */
   membersMax: z.int().min(1).exactOptional(),
+  /** The highest replication factor that its arena has room for. Missing: its release cannot change the factor. */
+  rfMax: z.int().min(1).exactOptional(),
   /** Members whose port refuses this node. Each loses its lease unless it rewrites its own record at once. */
   suspects: z.array(NodeName).readonly().exactOptional(),
   /** Number of suspicions that it has answered. Missing: it answers none, so its lease is never ended early. */
@@ -163,11 +174,13 @@ export const AliveRecord = z.object({
 });
 export type AliveRecord = Readonly<z.infer<typeof AliveRecord>>;
 
-/** How fast data moves while the list of members changes. Set by an operator; permanent. */
+/** How fast data moves while the cluster changes, and how many copies are wanted. Set by an operator; permanent. */
 export const RebalanceRecord = z.object({
   isPaused: z.boolean(),
   /** Limit of each node; 0: no limit. Undefined: the limit in the node's own configuration. */
   bytesPerSecond: z.number().min(0).optional(),
+  /** The replication factor that is wanted. Undefined: the present one. */
+  rf: Factor.optional(),
   counter: Counter,
 });
 export type RebalanceRecord = Readonly<z.infer<typeof RebalanceRecord>>;
@@ -203,6 +216,8 @@ export type TopologyMember = Readonly<z.infer<typeof TopologyMember>>;
 export const TopologyView = z.object({
   epoch: z.uint32().min(1),
   rf: z.int().min(1),
+  /** The replication factor after the change under way, if it differs. */
+  nextRf: Factor.exactOptional(),
   isFilling: z.boolean().exactOptional(),
   /** All members that take part, including those that are joining. */
   members: z.array(TopologyMember).min(1).readonly(),
@@ -211,6 +226,8 @@ export const TopologyView = z.object({
   /** The new list of members, while the list changes. */
   next: z.array(BaseMember).readonly().exactOptional(),
   isCancelled: z.boolean().exactOptional(),
+  /** It is cancelled only until absent members are back. */
+  isSuspended: z.boolean().exactOptional(),
   /** The most members that the cluster had before it shrank. */
   sizeMax: z.int().min(1).exactOptional(),
   /** Preferred leaders, which `table` includes. */
@@ -235,7 +252,10 @@ export const mayBeAsked = ({ state, isResting }: TopologyMember): boolean => sta
 export const baseOf = ({ members }: Pick<TopologyView, 'members'>): readonly TopologyMember[] =>
   members.filter(({ isJoining }) => isJoining !== true);
 
-/** Combines the topology record with the members' addresses. Members are sorted by name. */
+/**
+ * Combines the topology record with the members' addresses. Members are sorted by name. `rf` counts if the epoch names
+ * no replication factor.
+ */
 export function topologyView(
   topology: TopologyRecord,
   rf: number,
@@ -261,11 +281,13 @@ export function topologyView(
   members.sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
   return {
     epoch: current.epoch,
-    rf,
+    rf: current.rf ?? rf,
+    ...(current.nextRf !== undefined && { nextRf: current.nextRf }),
     isFilling: current.isFilling,
     members,
     ...(current.gone.length > 0 && { gone: current.gone }),
     ...(current.next !== undefined && { next: current.next, isCancelled: current.isCancelled }),
+    ...(current.isSuspended === true && { isSuspended: true }),
     ...(current.sizeMax !== undefined && { sizeMax: current.sizeMax }),
     ...(current.leaders !== undefined && { leaders: current.leaders }),
     ...(current.nextLeaders !== undefined && { isSwap: true }),

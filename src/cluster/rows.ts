@@ -8,6 +8,7 @@ import {
   RowRole,
   readTable,
   roleOf,
+  settledRfOf,
   TABLE_RANKS,
 } from '../ring/index.js';
 import type { Installation } from '../store/index.js';
@@ -16,7 +17,8 @@ import type { TopologyView } from './records.js';
 /** What a node's store installs. `isFounding`: there was no epoch before, so this memory may lead at once. */
 export function installationOf(view: TopologyView, isFounding = false, made = epochRows(view)): Installation {
   const { rowOf, rows, roles } = made;
-  return { epoch: view.epoch, rf: view.rf, rowOf, rows, roles, isFounding };
+  const { epoch, rf, nextRf } = view;
+  return { epoch, rf, ...(nextRf && { settledRf: settledRfOf(view) }), rowOf, rows, roles, isFounding };
 }
 
 /** For each row the node that leads its slots, by the old list while the list of members changes; 0 if none does. */

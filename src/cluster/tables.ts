@@ -33,7 +33,7 @@ const nextOf = ({ base, next, leaders, nextLeaders }: EpochRecord): Placement | 
 
 /**
  * The topology record for a new epoch. Slot tables of the record before are used again where they still fit. `rf`
- * matters only for preferred leaders.
+ * matters only for preferred leaders, and only if the epoch names no replication factor.
  */
 export function topologyAfter(before: TopologyRecord, epoch: EpochRecord, rf = 1): TopologyRecord {
   const tableOf = (placement: Placement): PublishedTable => {
@@ -41,7 +41,7 @@ export function topologyAfter(before: TopologyRecord, epoch: EpochRecord, rf = 1
     const known = knownTable(originOf(placement, epoch), before);
     if (known !== undefined) return known;
     const slots = readTable(before.table).length / TABLE_RANKS;
-    return publishTable(list, { ...exceptionsIn(list, epoch), leaders, rf, slots });
+    return publishTable(list, { ...exceptionsIn(list, epoch), leaders, rf: epoch.rf ?? rf, slots });
   };
   const next = nextOf(epoch);
   const { cluster } = before;

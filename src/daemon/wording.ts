@@ -55,13 +55,17 @@ export function duration(ms: number): string {
 }
 
 /** Progress from 0 to 1. Bytes sent and slots handed over count half each, because one ends long before the other. */
-export function fractionDone({ slotsDone, slotsTotal, bytesDone, bytesTotal }: RebalanceStatus): number {
+export function fractionDone({ slotsDone, slotsTotal, bytesDone, bytesTotal, isSuspended }: RebalanceStatus): number {
+  if (isSuspended) return 0;
   const slots = slotsTotal === 0 ? 1 : slotsDone / slotsTotal;
   return bytesTotal === 0 ? slots : (slots + bytesDone / bytesTotal) / 2;
 }
 
 /** What changes: `c joins, a leaves`. */
-export function whatChanges({ joining, leaving, changing, isSwap, isCancelled }: RebalanceStatus): string {
+export function whatChanges(status: RebalanceStatus): string {
+  const { joining, leaving, changing, isSwap, isCancelled, rf, nextRf, rfWanted } = status;
+  if (nextRf)
+    return `the replication factor goes from ${rf} to ${nextRf}${rfWanted === nextRf ? '' : `, then to ${rfWanted}`}`;
   const all = [
     ...joining.map((name) => `${name} joins`),
     ...leaving.map((name) => `${name} leaves`),
@@ -74,6 +78,7 @@ export function whatChanges({ joining, leaving, changing, isSwap, isCancelled }:
 /** `62.1 %, 10,174 of 16,384 slots, 12 MiB of 40 MiB, about 8.0 s left` */
 export function figuresOf(status: RebalanceStatus): string {
   const { slotsDone, slotsTotal, bytesDone, bytesTotal, etaMs, state } = status;
+  if (status.isSuspended) return 'waits until all members are back or removed';
   return [
     percent(fractionDone(status), 1),
     `${count(slotsDone)} of ${count(slotsTotal)} slots`,

@@ -9,7 +9,6 @@
  * much of that is in which slot. Keys spread evenly, so all copies on a member are taken to be of equal size.
  */
 
-import assert from 'node:assert';
 import { SLOTS } from './slot.js';
 import type { SlotTable } from './table.js';
 
@@ -53,14 +52,12 @@ export interface MovementPlan {
 /**
  * The movement from one table to another.
  * @param held what the members of the first table hold; for a member that is left out the mean of the others is assumed
- * @throws AssertionError when they differ in the number of copies, which a cluster never changes.
  */
 export function planMovement(
   from: SlotTable,
   to: SlotTable,
   held: ReadonlyMap<string, Amount> = new Map(),
 ): MovementPlan {
-  assert(from.rf === to.rf, `no movement leads from a table with ${from.rf} copies of each slot to one with ${to.rf}`);
   const names = [...new Set([...from.members, ...to.members])].sort();
   const members = new Map(names.map((name) => [name, new MemberMovement(name)]));
   /** Leader first. There are fewer members than copies in a small cluster. */

@@ -22,6 +22,12 @@
  * leader keeps its copy until the change ends, so that the change can be cancelled at any moment: then GOAL and FORMER
  * change places. Only the nodes know which of the two leads at a given moment. A client asks one, and is sent to the
  * other if necessary.
+ *
+ * While the replication factor changes, by one, both tables are the same and no leader changes. One of the two factors
+ * is even, and its majorities are majorities of the other too. So NEXT marks the copies of the even one (rule 47):
+ *
+ *   2 to 3      A NEXT   B NEXT   C RECEIVER          3 to 2      A NEXT   B NEXT   C
+ *   1 to 2      A NEXT   B RECEIVER+NEXT              2 to 1      A NEXT   B NEXT
  */
 import { type PublishedTable, RF_MAX, readTable, TABLE_RANKS } from './published.js';
 
@@ -62,6 +68,8 @@ export const ROW_MAX = 3 * RF_MAX;
 /** The parts of a topology that decide its rows. */
 export interface RowsSource {
   readonly rf: number;
+  /** The replication factor after the change under way, if it differs. */
+  readonly nextRf?: number;
   readonly table: PublishedTable;
   /** The table of the new list of members, while the list changes. */
   readonly nextTable?: PublishedTable;
@@ -70,6 +78,10 @@ export interface RowsSource {
   /** 'away' and 'returning' are struck out of the copies. */
   readonly members: readonly { readonly number: number; readonly state: string }[];
 }
+
+/** The replication factor by which settled slots count acknowledgements. */
+export const settledRfOf = ({ rf, nextRf = rf }: Pick<RowsSource, 'rf' | 'nextRf'>): number =>
+  rf % 2 === 0 ? rf : nextRf;
 
 /**
  * Most slots share their row with others: 30 members with two copies have 870 different rows, and each is worked out
@@ -91,14 +103,17 @@ export function epochRows(source: RowsSource, slot?: number): EpochRows {
   const tables = [source.table, ...(source.nextTable === undefined ? [] : [source.nextTable])].map(readTable);
   const struck = struckRoles(source.members);
   // A row reaches one rank beyond the copies for each member that is struck out.
-  const ranks = Math.min(TABLE_RANKS, source.rf + source.members.filter(({ number }) => struck[number] !== 0).length);
+  const copies = Math.max(source.rf, source.nextRf ?? 0);
+  const ranks = Math.min(TABLE_RANKS, copies + source.members.filter(({ number }) => struck[number] !== 0).length);
   const { rowOf, examples } =
     slot === undefined ? differentRows(tables, ranks) : { rowOf: Uint16Array.of(0), examples: [slot] };
   const [table = new Uint16Array(), next] = tables.map((one) => picked(one, examples));
   const size = examples.length * ROW_MAX;
   const made = { rowOf, rows: new Uint16Array(size), roles: new Uint8Array(size), table };
   writeRows(made, source.rf, struck);
-  if (next !== undefined) addNextRows(made, next, { ...source, struck });
+  const [voters, isCancelled] = [settledRfOf(source), source.isCancelled === true];
+  if (next !== undefined)
+    addNextRows(made, next, { copies: Math.max(source.nextRf ?? 0, voters), voters, isCancelled, struck });
   return made;
 }
 
@@ -184,6 +199,14 @@ function writeRows({ rows, roles, table }: EpochRows, rf: number, struck: Uint8A
   }
 }
 
+interface NextRows {
+  /** Ranks of the next table that have a copy, and those that acknowledge writes once a slot has changed. */
+  readonly copies: number;
+  readonly voters: number;
+  readonly isCancelled: boolean;
+  readonly struck: Uint8Array;
+}
+
 /**
  * Adds the members of the next table behind them. A member that is missing takes no part in the change, and gets
  * stand-ins only with the next epoch that has this table as its base. HOT as writeRows().
@@ -191,11 +214,11 @@ function writeRows({ rows, roles, table }: EpochRows, rf: number, struck: Uint8A
 function addNextRows(
   { rows, roles }: EpochRows,
   next: Uint16Array,
-  { rf, isCancelled, struck }: Pick<RowsSource, 'rf' | 'isCancelled'> & { readonly struck: Uint8Array },
+  { copies, voters, isCancelled, struck }: NextRows,
 ): void {
   for (let first = 0, from = 0; first < next.length; first += TABLE_RANKS, from += ROW_MAX) {
     let goal = -1;
-    for (let at = first; at < first + rf && next[at] !== 0; at++) {
+    for (let at = first; at < first + copies && next[at] !== 0; at++) {
       const number = next[at] as number;
       if (struck[number] !== 0) continue;
       let place = from;
@@ -204,7 +227,7 @@ function addNextRows(
         rows[place] = number;
         roles[place] = RowRole.RECEIVER;
       }
-      roles[place] = (roles[place] as number) | RowMark.NEXT;
+      if (at < first + voters) roles[place] = (roles[place] as number) | RowMark.NEXT;
       if (goal < 0) goal = place;
     }
     const leader = roles[from] as number;

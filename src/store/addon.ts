@@ -19,8 +19,11 @@ export interface ArenaOptions {
   /** A file made for a node of another name is refused with `WRONG_NODE`, one of another number is made anew. */
   readonly nodeName: string;
   readonly nodeNumber: number;
-  /** Copies of everything that the cluster has at most; 5 when missing. Fewer take less memory. */
+  /** The highest replication factor that a new arena has room for; 5 when missing. */
   readonly copies?: number;
+  /** A file with room for this factor is good enough. With `mayWiden` it is migrated anyway, if that loses nothing. */
+  readonly copiesMin?: number;
+  readonly mayWiden?: boolean;
   /** Path of an arena that outlives the daemon; anonymous memory (memfd) when missing. */
   readonly file?: string;
   /** Tests and the simulator: small worlds and a clock of their own. */
@@ -391,6 +394,8 @@ export interface NativeArena {
   readonly slotsPerSegment: number;
   /** Links that all workers together can have to other nodes. */
   readonly linksMax: number;
+  /** The highest replication factor that the arena has room for. */
+  readonly rfMax: number;
   /** Installs an epoch, segment by segment under the locks. False: this one, or a newer one, is installed already. */
   install(installation: Installation): boolean;
   /**

@@ -24,6 +24,8 @@ export const SlotFlag = {
 export interface Installation extends Pick<EpochRows, 'rowOf' | 'rows' | 'roles'> {
   readonly epoch: number;
   readonly rf: number;
+  /** While the replication factor changes: the factor by which settled slots count acknowledgements. */
+  readonly settledRf?: number;
   /** The cluster begins with this epoch, so this memory may lead at once. */
   readonly isFounding: boolean;
 }

@@ -58,8 +58,8 @@ export interface RunOptions {
 }
 
 /**
- * `planned`: members change, leaders swap, and nothing else happens. `struck`: faults happen too, some in the middle
- * of a change.
+ * `planned`: members and the factor change, leaders swap, and nothing else happens. `struck`: faults happen too, some
+ * in the middle of a change.
  */
 export type Changes = 'none' | 'planned' | 'struck';
 
@@ -89,6 +89,8 @@ const BALLAST_MS = 100;
 const BALLAST_KEYS = 100;
 /** Of eight seeds, two only change the list of members, and three more also inject faults during the changes. */
 const CHANGES: readonly Changes[] = ['planned', 'none', 'struck', 'none', 'struck', 'none', 'struck', 'none'];
+/** In three of so many seeds with changes, the replication factor changes too. */
+const FACTOR_SEEDS = 7;
 /** Faults that may make no call at `quorum` fail. */
 const HARMLESS: ReadonlySet<string> = new Set(['node stopped', 'application still']);
 const SAFETY_MS = 2_500;
@@ -182,12 +184,13 @@ function changesOf({ seed, faults, changes }: RunOptions): Changes {
 }
 
 function faultsOf(
-  { faults }: RunOptions,
+  { faults, seed }: RunOptions,
   changes: Changes,
 ): { allowed: ReadonlySet<string> | undefined; always: string[] } {
   const drawn = faults === undefined ? undefined : new Set(faults);
-  const planned = ['members changed', ...(faults === undefined ? ['leaders swapped'] : [])];
-  if (changes === 'planned') return { allowed: drawn ?? new Set(), always: planned };
+  const further = ['leaders swapped', ...(seed % FACTOR_SEEDS < 3 ? ['factor changed'] : [])];
+  const planned = ['members changed', ...(faults === undefined ? further : [])];
+  if (changes === 'planned') return { allowed: drawn ?? new Set(), always: drawn === undefined ? planned : [] };
   return { allowed: drawn, always: changes === 'none' ? [] : [...planned, 'change struck'] };
 }
 
@@ -218,7 +221,7 @@ interface Life {
 /** Runs both phases: calls under faults, and then the time without faults in which the world must converge. */
 async function live(world: World, { workload, faults, safetyMs }: Life): Promise<void> {
   await world.schedule.runUntil(world.schedule.nowMs + CONNECT_MS);
-  if (faults.names.includes('members changed')) {
+  if (faults.names.includes('members changed') || faults.names.includes('factor changed')) {
     workload.load(BALLAST_KEYS, BALLAST_MS);
     await world.schedule.runUntil(world.schedule.nowMs + BALLAST_MS);
   }

@@ -67,6 +67,21 @@ export const WORLDS = {
     safetyMs: 4_000,
     world: { ttlMs: 600, graceMs: 500, nodes: 4 },
   },
+  /** Nothing else happens, so every call must succeed, at every level. */
+  'whose replication factor changes': { changes: 'planned', faults: ['factor changed'], world: { nodes: 5 } },
+  'whose replication factor changes while machines die': {
+    faults: ['factor changed', 'node killed', 'node fading', 'worker killed', 'connection reset', 'clogged'],
+    hasDeaths: true,
+    safetyMs: 5_000,
+    world: { ttlMs: 600, graceMs: 500, nodes: 5 },
+  },
+  /** With one copy a slot is lost with its node, which must then be reported. */
+  'with one copy at times, whose machines fail': {
+    faults: ['factor changed', 'node killed', 'node paused', 'connection reset', 'clogged'],
+    safetyMs: 5_000,
+    mayLoseMore: true,
+    world: { rf: 1, ttlMs: 600, graceMs: 500, onPartition: 'serve' },
+  },
   /** No fault here loses a node's memory, because with one copy its data would be gone. */
   'with one copy, whose members change while machines fail': {
     faults: [

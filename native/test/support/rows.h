@@ -22,7 +22,7 @@ struct Epoch {
   std::vector<uint8_t> roles;
 
   henge::Installation installation() const {
-    return {epoch, rf, rowOf.data(), rows.data(), roles.data(), rowOf.size(), isFounding};
+    return {epoch, rf, 0, rowOf.data(), rows.data(), roles.data(), rowOf.size(), isFounding};
   }
   void set(uint32_t slot, const std::string& row) {
     size_t at = slot * henge::ROW_MAX;

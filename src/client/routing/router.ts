@@ -56,6 +56,8 @@ export interface Topology {
   readonly epoch: number;
   /** The replication factor. */
   readonly rf: number;
+  /** While the replication factor changes: the next one. */
+  readonly nextRf?: number;
   /** Sorted by name. */
   readonly members: readonly RouteMember[];
   /** Members that died for good. The next change of the list removes them. */
@@ -178,7 +180,7 @@ export class Routes {
    * nodes know whether a slot's quorums are of its present members or of its new ones. So the copies cover both.
    */
   detourOf(slot: number, isUsable: (member: number) => boolean): readonly Quota<number>[] | undefined {
-    const { rf } = this.topology;
+    const { rf, nextRf } = this.topology;
     if (rf === 1) return undefined;
     const quorum = Math.floor(rf / 2) + 1;
     const leader = this.leaderOf(slot);
@@ -186,7 +188,8 @@ export class Routes {
       [...members.filter((member) => member !== leader), ...members.filter((member) => member === leader)].filter(
         isUsable,
       );
-    const coming = this.isChanging ? this.#inRow(slot, (entry) => (entry & RowMark.NEXT) !== 0) : [];
+    const hasOtherQuorums = this.isChanging && nextRf === undefined;
+    const coming = hasOtherQuorums ? this.#inRow(slot, (entry) => (entry & RowMark.NEXT) !== 0) : [];
     const quotas = [
       { copies: leaderLast(this.copiesOf(slot)), needed: rf - quorum + 1, mayLack: false },
       { copies: leaderLast(coming), needed: coming.length - quorum + 1, mayLack: true },

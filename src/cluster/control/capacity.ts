@@ -33,6 +33,10 @@ export function refusalsOf(
   let smallest = names.reduce(smaller, '');
   for (const { name } of applicants.toSorted((one, other) => one.number - other.number)) {
     if (names.includes(name)) continue;
+    if (current.rf !== undefined && alive.has(name) && alive.get(name)?.rfMax === undefined) {
+      refusals.set(name, `${name} has an older release, and the cluster's replication factor was changed: upgrade it`);
+      continue;
+    }
     const limiting = smaller(smallest, name);
     if (names.length < limitOf(limiting)) {
       names.push(name);

@@ -189,8 +189,9 @@ function nextEpoch(known: Known, dead: readonly string[], nowMs: number): EpochR
 
   const gone = [...current.gone, ...fallen];
   const epoch: EpochRecord = { ...current, epoch: current.epoch + 1, away, resting, returning, gone, isFilling };
-  const isSettled = away.length + returning.length === 0;
-  const after = { ...epoch, ...planned(known, { missing, isSettled }) };
+  const absent = [...away, ...returning];
+  const isSteady = JSON.stringify([away, returning]) === JSON.stringify([current.away, current.returning]);
+  const after = { ...epoch, ...planned(known, { missing, absent, isSteady }) };
   const isSame = JSON.stringify({ ...after, epoch: 0 }) === JSON.stringify({ ...current, epoch: 0 });
   const isOutdated = [...known.alive.values()].some((record) => record.epoch > current.epoch);
   return isSame && !isOutdated ? undefined : withoutStrangers(after);

@@ -13,6 +13,7 @@
  * held when it is back. It takes no writes then, and ends if the name is still held when a dead process's lease would
  * have lapsed: two nodes of one number would stamp different writes with the same version.
  */
+import { RF_MAX } from '../../ring/index.js';
 import { type AliveRecord, aliveKey } from '../records.js';
 import type { RecordKey } from '../registry.js';
 import { type ClusterReport, NO_REPORT } from '../worker/env.js';
@@ -31,11 +32,13 @@ export const LAPSE_SLACK_MS = 1_000;
 export interface MemberOptions {
   readonly name: string;
   readonly incarnation: string;
-  readonly rf: number;
   readonly ttlMs: number;
   readonly isFencing: boolean;
   /** The size of the largest cluster that this node has links for; MEMBERS_MAX by default. */
   readonly membersMax?: number;
+  /** The highest replication factor that this node has room for; RF_MAX by default. */
+  readonly rfMax?: number;
+  readonly hasReplicas: () => boolean;
   /** Whether this node is a member. Members refuse a stranger's probes, so it would take all of them for dead. */
   readonly mayCoordinate: () => boolean;
   /** This node's lease has begun, or was lost. In both cases other leases may have changed unnoticed. */
@@ -137,16 +140,17 @@ export class Member {
   }
 
   #aliveRecord(): AliveRecord {
-    const { name, incarnation, rf, membersMax = MEMBERS_MAX } = this.options;
+    const { name, incarnation, hasReplicas, membersMax = MEMBERS_MAX, rfMax = RF_MAX } = this.options;
     // Clock readings and links change all the time, and each change would be sent to every node.
     const { clocks, brokenLinks, lostPeers, ...holdings } = this.copies;
     // With one copy of everything no other node has the items that this node leads.
-    const isClockOff = rf > 1 && this.isClockOff;
+    const isClockOff = hasReplicas() && this.isClockOff;
     const suspicions = { rebuttals: this.#rebuttals, ...(this.#suspects.length > 0 && { suspects: this.#suspects }) };
     return {
       name,
       incarnation,
       membersMax,
+      rfMax,
       ...holdings,
       ...suspicions,
       isResting: this.#isResting,

@@ -49,8 +49,10 @@ const TICKS_PER_LEASE = 4;
 /** A living member adopts a new epoch within this time. */
 const ADOPT_MS_MAX = 2_000;
 
-export interface ControlOptions extends Patience, Pick<MemberOptions, 'name' | 'incarnation' | 'rf' | 'membersMax'> {
+export interface ControlOptions extends Patience, Pick<MemberOptions, 'name' | 'incarnation' | 'membersMax' | 'rfMax'> {
   readonly number: number;
+  /** The replication factor when the node started. */
+  readonly rf: number;
 }
 
 export class ControlPlane {
@@ -64,6 +66,8 @@ export class ControlPlane {
   readonly #awaySinceMs = new Map<string, number>();
   readonly #progress = new ChangeProgress();
   #epochSinceMs: number;
+  /** The last replication factor that an epoch named. A coordinator of an older release leaves it out. */
+  #rf: number;
   /** A view that a peer sent before the registry's watch reported it. */
   #peerView: TopologyView | undefined;
   #shownView = '';
@@ -82,12 +86,14 @@ export class ControlPlane {
       outranked: () => env.misplaced('the registry belongs to a cluster that was founded before'),
       unreadable: () => env.log('topology-unreadable', {}),
     });
+    this.#rf = topology.value.current.rf ?? options.rf;
     this.#restorer = new Restorer(env, this.#records, () => this.#goOn());
     this.#epochSinceMs = env.monoMs();
     this.#leases = new Leases(env.monoMs());
     this.#prober = new Prober(env);
     this.member = new Member(env, {
       ...options,
+      hasReplicas: () => this.#rf > 1,
       mayCoordinate: () => this.isMember,
       onLease: (hasLease) => this.#onLease(hasLease),
     });
@@ -117,7 +123,7 @@ export class ControlPlane {
 
   get view(): TopologyView {
     const { memberRecords, rebalance } = this.#records;
-    const view = topologyView(this.#topology, this.options.rf, memberRecords, rebalance);
+    const view = topologyView(this.#topology, this.#rf, memberRecords, rebalance);
     return this.#peerView !== undefined && this.#peerView.epoch > view.epoch ? this.#peerView : view;
   }
 
@@ -168,8 +174,7 @@ export class ControlPlane {
   /** Why the cluster has no room for this node; undefined if it has, or if this node is a member. */
   get whyNoRoom(): string | undefined {
     if (this.isMember) return undefined;
-    const known = { topology: this.#topology, members: this.#records.memberRecords, alive: this.#leases.alive };
-    return refused(known).get(this.options.name);
+    return refused(this.#known(this.env.monoMs())).get(this.options.name);
   }
 
   /** Some member has a lease. Without one nobody coordinates, and no node is taken in. */
@@ -234,6 +239,7 @@ export class ControlPlane {
   #onTopology({ current }: TopologyRecord): void {
     const { name, number } = this.options;
     this.#epochSinceMs = this.env.monoMs();
+    this.#rf = current.rf ?? this.#rf;
     this.#noteAway(current);
     if (listedIn(current).some((member) => (member.name === name) !== (member.number === number))) {
       this.env.misplaced('the registry has another number for this node, or another node for its number');
@@ -303,7 +309,17 @@ export class ControlPlane {
       else this.#publish(decision.epoch);
     } else if (decision.kind === 'renew') {
       this.#renew(decision.member);
+    } else {
+      this.#copyFactor();
     }
+  }
+
+  /** A node of an older release takes the factor from its flag, and refuses to start unless `config` has the same. */
+  #copyFactor(): void {
+    const { rf } = this.#topology.current;
+    const { config } = this.#records;
+    if (rf === undefined || config === undefined || config.rf === rf) return;
+    this.#change('config', { value: { ...config, rf }, revision: this.#records.revisedOf('config')?.revision ?? 0 });
   }
 
   #probe(names: readonly string[]): void {
@@ -341,6 +357,8 @@ export class ControlPlane {
       round: this.#prober.last,
       isGathering: this.#leases.isGathering(nowMs),
       swap: this.#records.leadership?.swap,
+      rf: this.#rf,
+      rfWanted: this.#records.rebalance?.rf,
     };
   }
 
@@ -357,13 +375,13 @@ export class ControlPlane {
     const { revision, value: before } = this.#records.topology;
     const epoch = { ...decided, epoch: Math.max(decided.epoch, this.#newestEpochSeen() + 1) };
     assert(epoch.epoch > before.current.epoch, 'rule 22: no epoch number is published twice');
-    const { away, returning, gone, isFilling, isCancelled } = epoch;
+    const { away, returning, gone, isFilling, isCancelled, nextRf } = epoch;
     const isSwap = epoch.nextLeaders !== undefined;
     const names = (members: EpochRecord['next']) => members?.map(({ name }) => name);
-    const change = epoch.next === undefined ? {} : { next: names(epoch.next), isCancelled, isSwap };
+    const change = epoch.next === undefined ? {} : { next: names(epoch.next), isCancelled, isSwap, nextRf };
     const details = { epoch: epoch.epoch, base: names(epoch.base), away, returning, gone, isFilling, ...change };
     this.env.log('publish', { ...details, before: before.current.epoch });
-    this.#change('topology', { value: topologyAfter(before, epoch, this.options.rf), revision });
+    this.#change('topology', { value: topologyAfter(before, epoch, this.#rf), revision });
   }
 
   /**

@@ -15,12 +15,17 @@
  * that come together make one change and not several. A node joins only if the coordinator can reach it: otherwise the
  * change would never end, and clients would ask the node in vain. It also needs room in the cluster (capacity.ts).
  *
+ * A change is suspended while a member of the new list is absent, because new rows have no stand-ins (rule 28). Nodes
+ * and clients see it as cancelled, so slots go back to their old rows. Receivers keep what they have.
+ *
  * Dead members hold nothing up. A member that is `gone` in the epoch takes no part, so a change begins, goes on and
  * ends without it. The next change removes it from the list. A node that comes back under such a name waits until then,
  * and joins like a new one.
  *
  * A swap of leaders is a change too: `next` has the base's members, and `nextLeaders` is set. Other changes go first. A
  * swap begins only in the epoch for which it was planned, and is cancelled when its request is withdrawn.
+ *
+ * So is each step of the replication factor (factor.ts), which comes after changes of members and before swaps.
  */
 import { canSwap } from '../load/obstacles.js';
 import {
@@ -32,9 +37,10 @@ import {
   participantsOf,
 } from '../records.js';
 import { refusalsOf } from './capacity.js';
+import { type Factors, isStepWanted, stepToBegin } from './factor.js';
 import type { Fitness, ProbeRound } from './failure.js';
 
-export interface Candidates {
+export interface Candidates extends Factors {
   readonly topology: { readonly current: EpochRecord };
   readonly members: ReadonlyMap<string, MemberRecord>;
   readonly alive: ReadonlyMap<string, AliveRecord>;
@@ -47,24 +53,41 @@ export interface Candidates {
 export interface Situation {
   /** Members that are absent, whether they may return or have just been given up. */
   readonly missing: readonly string[];
-  /** Nobody is away or returning. */
-  readonly isSettled: boolean;
+  /** Members that are away or returning. */
+  readonly absent: readonly string[];
+  /** The same members are away and returning as in the current epoch. */
+  readonly isSteady: boolean;
 }
 
-type Change = Pick<EpochRecord, 'base' | 'next' | 'isCancelled' | 'sizeMax' | 'leaders' | 'nextLeaders'>;
+type Change = Pick<EpochRecord, 'base' | 'isCancelled'> & Partial<EpochRecord>;
 
 /** The list of members in the next epoch, and how far its change is. */
-export function planned(known: Candidates, { missing, isSettled }: Situation): Change {
+export function planned(known: Candidates, situation: Situation): Change {
+  const change = advanced(known, situation);
+  const hasQuorums = Math.max(known.rf, known.topology.current.nextRf ?? 0) > 1;
+  const isShort = hasQuorums && change.next?.some(({ name }) => situation.absent.includes(name)) === true;
+  if (isShort && !change.isCancelled) return { ...change, isCancelled: true, isSuspended: true };
+  return { ...change, isSuspended: undefined };
+}
+
+/** The same, as if no change were ever suspended. */
+function advanced(known: Candidates, { missing, absent, isSteady }: Situation): Change {
   const { current } = known.topology;
-  const { base, next, isCancelled, gone, nextLeaders } = current;
+  const { base, next, gone, nextLeaders, nextRf } = current;
+  const isCancelled = current.isCancelled && current.isSuspended !== true;
+  const isSettled = absent.length === 0;
   const stays = { base, next, isCancelled };
-  const none = { base, next: undefined, nextLeaders: undefined, isCancelled: false };
+  const none = { base, next: undefined, nextLeaders: undefined, nextRf: undefined, isCancelled: false };
   const wanted = wantedBase(known);
   if (next === undefined) {
     const mustWait = known.isGathering === true && newcomers(known).length > 0;
     const mayBegin = isSettled && areAllIn(known) && !mustWait;
     if (!mayBegin) return stays;
     if (!isSameList(wanted, base)) return { base, next: [...wanted], isCancelled: false };
+    const step = stepToBegin(known);
+    // A preferred leader may be a copy that the other factor lacks. So leaders first go back to their places.
+    if (step !== undefined && current.leaders?.length) return { ...stays, next: markedForSwap(base), nextLeaders: [] };
+    if (step !== undefined) return { ...stays, next: base, rf: known.rf, nextRf: step };
     const isSwapDue = known.swap?.epoch === current.epoch && base.every(({ name }) => canSwap(known.alive.get(name)));
     return isSwapDue
       ? { base, next: markedForSwap(base), nextLeaders: known.swap?.leaders, isCancelled: false }
@@ -72,11 +95,17 @@ export function planned(known: Candidates, { missing, isSettled }: Situation): C
   }
   // Members that were away or returning in the current epoch have had no part in the change yet.
   const wereAllPart = current.away.length + current.returning.length === 0;
+  if (nextRf !== undefined) {
+    // Nodes take a copy that leaves at the end of a change for a planned one (rule 36), so nothing else may change.
+    if (!isStepWanted(known)) return isSteady ? none : stays;
+    return isSettled && wereAllPart && isDone(known) ? { ...none, rf: nextRf } : stays;
+  }
   const shrunk = next.length < base.length && { sizeMax: Math.max(base.length, current.sizeMax ?? 0) };
   const done = nextLeaders === undefined ? { ...none, base: next, ...shrunk } : { ...none, leaders: nextLeaders };
   if (isSettled && wereAllPart && isDone(known)) return isCancelled ? none : done;
   if (isCancelled) return stays;
-  if (nextLeaders !== undefined) return { ...stays, isCancelled: known.swap === undefined && areAllIn(known) };
+  const isWithdrawn = known.swap === undefined && (known.rfWanted ?? known.rf) === known.rf;
+  if (nextLeaders !== undefined) return { ...stays, isCancelled: isWithdrawn && areAllIn(known) };
   const left = next.filter(({ name }) => !missing.includes(name) || base.some((member) => member.name === name));
   if (left.length < next.length) return isSameList(left, base) ? none : { base, next: left, isCancelled: false };
   const takesPart = ({ name }: BaseMember): boolean => participantsOf(current).some((member) => member.name === name);
@@ -100,7 +129,7 @@ export const fitnessOf = ({ round }: Pick<Candidates, 'round'>, name: string): F
 /** Whether the list of members has to change, or is changing. */
 export function isChangeWanted(known: Candidates): boolean {
   const { base, next } = known.topology.current;
-  return next !== undefined || !isSameList(wantedBase(known), base);
+  return next !== undefined || !isSameList(wantedBase(known), base) || stepToBegin(known) !== undefined;
 }
 
 /** Nodes that want to join, live, and fit into the cluster. */

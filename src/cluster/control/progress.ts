@@ -9,6 +9,7 @@
  */
 import { type AliveRecord, type BaseMember, baseOf, type TopologyView } from '../records.js';
 import { changingSlots } from '../rows.js';
+import { obstacleToFactor } from './factor.js';
 
 /** A pace that was measured for less time than this says nothing. */
 const PACE_MS_MIN = 1_000;
@@ -32,10 +33,19 @@ export interface RebalanceStatus {
   /** An operator paused moves. While idle, this applies to the next change. */
   readonly isPaused: boolean;
   readonly isCancelled: boolean;
+  /** The change waits for a member that is away or returning. Slots that were handed over go back meanwhile. */
+  readonly isSuspended: boolean;
   /** The change swaps leaders and replicas of hot slots. */
   readonly isSwap: boolean;
   /** The coordinator does that by itself when the load is uneven. */
   readonly isAuto: boolean;
+  /** The replication factor, and the one that an operator wants. It gets there one copy at a time. */
+  readonly rf: number;
+  readonly rfWanted: number;
+  /** The factor after the change under way; null if that change keeps it. */
+  readonly nextRf: number | null;
+  /** Why the wanted factor has to wait; null if it does not. */
+  readonly rfWaitsFor: string | null;
   /** Limit of each node; 0: no limit; null: the limit in the node's own configuration. */
   readonly bytesPerSecond: number | null;
   readonly joining: readonly string[];
@@ -78,13 +88,13 @@ export class ChangeProgress {
 
   /** If a change has begun, or was given another pace, the pace is measured from now on. */
   notice(snapshot: Snapshot): void {
-    const { next, isCancelled, rebalance } = snapshot.view;
+    const { next, nextRf, isCancelled, rebalance } = snapshot.view;
     if (next === undefined) {
       this.#start = undefined;
       this.#changing = undefined;
       return;
     }
-    const change = JSON.stringify([next, isCancelled, rebalance]);
+    const change = JSON.stringify([next, nextRf, isCancelled, rebalance]);
     if (this.#start?.change === change) return;
     this.#start = { change, snapshot: { ...snapshot, alive: new Map(snapshot.alive) }, amounts: undefined };
   }
@@ -93,6 +103,7 @@ export class ChangeProgress {
     const { view, alive, nowMs } = snapshot;
     const isMoving = view.next !== undefined;
     const isPaused = view.rebalance?.isPaused === true;
+    const rfWanted = view.rebalance?.rf ?? view.rf;
     const amounts = this.#amounts(snapshot);
     const nodes = view.members.map(({ name }): NodeProgress => {
       const { epoch = null, handOvers = 0, movedBytes = 0, toMoveBytes = 0, droppedItems = 0 } = alive.get(name) ?? {};
@@ -104,11 +115,16 @@ export class ChangeProgress {
       next: isMoving ? view.epoch + 1 : null,
       ...amounts,
       droppedItems: nodes.reduce((sum, node) => sum + node.droppedItems, 0),
-      etaMs: isMoving && !isPaused ? this.#etaMs(amounts, nowMs) : null,
+      etaMs: isMoving && !isPaused && view.isSuspended !== true ? this.#etaMs(amounts, nowMs) : null,
       isPaused,
-      isCancelled: view.isCancelled === true,
+      isCancelled: view.isCancelled === true && view.isSuspended !== true,
+      isSuspended: view.isSuspended === true,
       isSwap: view.isSwap === true,
       isAuto: snapshot.isAuto === true,
+      rf: view.rf,
+      rfWanted,
+      nextRf: view.nextRf ?? null,
+      rfWaitsFor: (rfWanted !== view.rf && obstacleToFactor(view, alive, rfWanted)) || null,
       bytesPerSecond: view.rebalance?.bytesPerSecond ?? null,
       ...membersChanging(view),
       nodes,

@@ -12,7 +12,8 @@ export function obstacleToSwaps(view: TopologyView, alive: ReadonlyMap<string, A
   const old = members.filter(({ name }) => !canSwap(alive.get(name)));
   if (old.length > 0) return `leaders stay until all members can swap them: upgrade ${namesOf(old)}`;
   if (rebalance?.isPaused === true) return 'rebalancing is paused: run henge rebalance resume first';
-  if (next !== undefined || gone !== undefined) return 'another change is under way: henge rebalance shows its end';
+  const isChanging = next !== undefined || gone !== undefined || (rebalance?.rf ?? view.rf) !== view.rf;
+  if (isChanging) return 'another change is under way: henge rebalance shows its end';
   return undefined;
 }
 

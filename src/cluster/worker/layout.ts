@@ -80,8 +80,12 @@ export class Layout {
     return this.#inRow(slot, (entry) => roleOf(entry) !== RowRole.AWAY && roleOf(entry) !== RowRole.RECEIVER);
   }
 
-  /** While the list of members changes: numbers of the present nodes in the slot's new row. */
+  /**
+   * While the list of members changes: numbers of the present nodes in the slot's new row. While the replication factor
+   * changes there are none to ask, because every quorum is one of the old row too (docs/replication.md, rule 47).
+   */
   comingRow(slot: number): number[] {
+    if (this.view.nextRf !== undefined) return [];
     return this.#inRow(slot, (entry) => (entry & RowMark.NEXT) !== 0 && roleOf(entry) !== RowRole.AWAY);
   }
 

@@ -67,6 +67,8 @@ interface Claim {
   /** Answers so far from nodes that were in sync, and how many of them are wanted. */
   inSync: number;
   readonly wanted: number;
+  /** The nodes whose answers count for that; empty: all. A receiver in sync may lack what the old row acknowledged. */
+  readonly voters: readonly number[];
   /** All nodes that could know of acknowledged writes are asked. */
   readonly isEverybody: boolean;
   /**
@@ -94,6 +96,8 @@ interface Run {
   slots: SlotBits;
   readonly claims: ReadonlyMap<number, Claim>;
 }
+
+const isAmong = (voters: readonly number[], number: number): boolean => voters.length === 0 || voters.includes(number);
 
 export class TakeOvers {
   #runs: Run[] = [];
@@ -160,8 +164,9 @@ export class TakeOvers {
         number === this.env.self.number || others.includes(number) || !listed.has(number);
       claims.set(slot, {
         waiting: others.length,
-        inSync: Number(isSelfInSync),
+        inSync: Number(isSelfInSync && isAmong(rowBefore, this.env.self.number)),
         wanted,
+        voters: rowBefore,
         isEverybody: rowBefore.every(isAsked) && layout.baseRow(slot).every(isAsked),
         partners: others.filter((number) => layout.isPartner(slot, number)).length,
         comingWanted: Math.max(0, coming.length - layout.quorum + 1 - ownAnswer),
@@ -216,7 +221,7 @@ export class TakeOvers {
       const claim = run.claims.get(slot) as Claim;
       claim.waiting--;
       if (run.layout.isPartner(slot, ask.number)) claim.partners--;
-      if (hasSlot(answer.slotsInSync, slot)) claim.inSync++;
+      if (hasSlot(answer.slotsInSync, slot) && isAmong(claim.voters, ask.number)) claim.inSync++;
       if (claim.comingWanted > 0 && claim.coming.includes(ask.number)) claim.comingWanted--;
       assert(claim.waiting >= 0 && claim.partners >= 0, 'rule 15: only answers of nodes that were asked count');
     }

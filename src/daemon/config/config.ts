@@ -150,7 +150,7 @@ const HELP: Readonly<Record<Spelling, string>> = {
   workers: 'N  worker processes (default: one per available core)',
   zone: 'NAME  failure domain; replicas are placed in different zones if possible (default: default)',
   weight: 'W  share of the slots relative to other nodes (default: 1)',
-  rf: `N  replication factor, at most ${RF_MAX}, the same on all nodes (default: 2)`,
+  rf: `N  replication factor, at most ${RF_MAX}, the same on all nodes; see henge rf (default: 2)`,
   onPartition: 'serve|fence  when the registry is unreachable: keep serving, or refuse writes (default: serve)',
   leaseTtl: "TIME  TTL of the node's lease; failover starts when it expires (default: 3s)",
   deadTimeout: 'TIME  time after which a node that is down counts as dead and is re-replicated (default: 30s)',

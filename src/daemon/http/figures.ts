@@ -7,6 +7,7 @@ import {
   type NodeQuestion,
   sharesOf,
 } from '../../cluster/index.js';
+import type { MemoryKinds } from '../../ring/index.js';
 import { EVERY_MS, type Past, type Summary } from '../telemetry/history.js';
 import type { Rated, Traffic } from '../telemetry/traffic.js';
 import { type Caller, hasRight } from './gate.js';
@@ -38,6 +39,14 @@ export async function readCluster(node: NodeState) {
     }
   });
   return { epoch, rf, rebalance: node.rebalance, nodes: await Promise.all(nodes) };
+}
+
+/** The bytes by kind of the members that answer. */
+export async function readMemories(node: NodeState): Promise<ReadonlyMap<string, MemoryKinds>> {
+  const { nodes } = await readCluster(node);
+  return new Map(
+    nodes.flatMap((one) => ('stats' in one && one.stats ? [[one.name, one.stats.memory as MemoryKinds]] : [])),
+  );
 }
 
 /** The traffic of all nodes, each part with the name of its node. The busiest come first. */

@@ -13,7 +13,7 @@ import { HttpError, respondJson } from './respond.js';
 
 const OPERATOR_HEADER = 'x-henge-operator';
 const MEMBER_PATH = /^\/v1\/members\/([^/]*)\/(drain|keep|remove|weight)$/;
-const REBALANCE_PATH = /^\/v1\/rebalance\/(pause|resume|cancel|rate|load|auto\/on|auto\/off)$/;
+const REBALANCE_PATH = /^\/v1\/rebalance\/(pause|resume|cancel|rate|rf|load|auto\/on|auto\/off)$/;
 /** Room for a rate and its name. */
 const BODY_BYTES_MAX = 1_024;
 
@@ -55,6 +55,10 @@ async function commandOf({ request, path, query }: HttpCall): Promise<OperatorCo
   if (move === 'rate') {
     const text = query.get('bytes-per-second');
     return { kind: move, bytesPerSecond: text === null ? await rateInBody(request) : rateOf(text) };
+  }
+  if (move === 'rf') {
+    const isForced = ['', 'true', '1'].includes(query.get('force') ?? 'false');
+    return { kind: move, rf: Number(query.get('value') ?? Number.NaN), isForced };
   }
   if (move === 'load') return { kind: 'balance', isDryRun: isDryRun(query) };
   if (move?.startsWith('auto/')) return { kind: 'auto', isOn: move === 'auto/on' };

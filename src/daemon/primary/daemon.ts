@@ -5,8 +5,7 @@
  * them alive, holds the node's lease, follows the topology (cluster/control/), and serves HTTP. It has no data socket,
  * so no request waits when it is slow or dies.
  *
- * The daemon holds the node's name before it writes any other record (name.ts). Other nodes see it alive only when its
- * workers serve.
+ * Other nodes see it alive only when its workers serve.
  */
 
 import type { Henge } from '../../client/index.js';
@@ -14,50 +13,43 @@ import {
   ControlPlane,
   countLed,
   installationOf,
-  type Lease,
   type MemberRecord,
   membersMaxFor,
   type OperatorCommand,
   type RebalanceStatus,
-  type Registry,
   type SwapPlan,
   type TopologyView,
 } from '../../cluster/index.js';
-import type { NativeArena } from '../../store/index.js';
 import { Certificates } from '../auth/certificates.js';
 import { httpUsers, ownCredentials } from '../auth/users.js';
 import type { Config } from '../config/config.js';
 import { formatHostPort } from '../config/units.js';
 import { CacheDoor } from '../http/cache.js';
-import { readLoads } from '../http/figures.js';
+import { readLoads, readMemories } from '../http/figures.js';
 import { Gate } from '../http/gate.js';
 import type { NodeState } from '../http/node-state.js';
 import { OwnClient } from '../http/own-client.js';
 import { HttpServer } from '../http/server.js';
 import type { Asker } from '../messages.js';
-import { openRegistry, whenReached } from '../registry/index.js';
-import { unless, until } from '../system/until.js';
+import { until } from '../system/until.js';
 import type { Logger } from '../telemetry/log.js';
 import type { NodeFigures } from '../telemetry/metrics.js';
 import type { Timeline } from '../telemetry/timeline.js';
 import { Balancer } from './balancer.js';
 import { daemonControlEnv } from './control-env.js';
 import { clusterFacts } from './facts.js';
-import { FootprintFile, footprintOf } from './footprint.js';
+import { footprintOf } from './footprint.js';
 import { Health, type NodeFacts } from './health.js';
 import { Leaving } from './leaving.js';
 import { changesOf } from './member-news.js';
-import { changeMember, claimMemory, joinCluster, type Membership, readTopology, whereaboutsOf } from './membership.js';
-import { configured, openMemory } from './memory.js';
-import { claimName } from './name.js';
+import { changeMember, whereaboutsOf } from './membership.js';
+import { type DaemonParts, type Face, openParts } from './opening.js';
 import { operate } from './operator.js';
-import { Orphans } from './orphans.js';
 import { patientWith } from './patience.js';
 import { announce, type Ports, withPorts } from './ports.js';
 import { type Prober, probeMember } from './probe.js';
 import { rest } from './resting.js';
 import { Supervisor } from './supervisor.js';
-import { refuseTakenAddress } from './taken.js';
 
 const ALIVE_POLL_MS = 5;
 
@@ -102,7 +94,8 @@ export class Daemon implements NodeState {
         name: self.name,
         number: self.number,
         incarnation: arena.incarnation,
-        rf: config.rf,
+        rf: membership.rf,
+        rfMax: arena.rfMax,
         membersMax: membersMaxFor(arena.linksMax, config.workers),
         isFencing: config.onPartition === 'fence',
         ttlMs: config.leaseTtl,
@@ -160,42 +153,9 @@ export class Daemon implements NodeState {
   }
 
   static async #start(config: Config, { log, stop }: Omit<Surroundings, 'timeline'>, face: Face): Promise<Daemon> {
-    const { health, certificates } = face;
-    const footprint = new FootprintFile(config);
-    const found = Orphans.find(footprint.read(), { farewell: config.farewell, log });
-    await refuseTakenAddress(config, found?.ports);
-    health.starting('reading the registry');
-    const registry = await openRegistry(config.registry, certificates, log);
-    const joined = await unless(stop, () => whenReached(() => joinCluster(registry, config), log, health));
-    health.starting('opening the memory');
-    const adopted = await found?.adoptMemory(config, joined.topology.value.cluster);
-    const arena = configured(adopted ?? (await openMemory(config, joined, log)), config);
-    const orphans = adopted && found;
-    const origin = adopted ? 'adopted' : arena.origin;
-    log.info({ event: 'arena', origin, incarnation: arena.incarnation, bytes: config.memory }, `memory ${origin}`);
-    if (stop.aborted && orphans === undefined) {
-      // The next daemon may trust this memory if this one could.
-      arena.close(arena.origin === 'warm');
-      throw stop.reason;
-    }
-    health.starting(`waiting for the lease of an earlier process named ${config.name} to end`);
-    // The name is claimed after the memory is open: checking a memory can take longer than a lease lasts.
-    const patiently = patientWith(log, health);
-    const lease = await patiently(() => claimName(registry, config, arena.incarnation));
-    const isFirst = await patiently(() => claimMemory(registry, joined.self, arena));
-    const topology = await patiently(() => readTopology(registry));
-    const daemon = new Daemon({
-      config,
-      log,
-      face,
-      registry,
-      footprint,
-      lease,
-      arena,
-      orphans,
-      membership: { ...joined, topology },
-    });
-    daemon.#prepare(isFirst && topology.value.current.epoch === 1);
+    const parts = await openParts(config, { log, stop }, face);
+    const daemon = new Daemon(parts);
+    daemon.#prepare(parts.isFounding);
     try {
       await daemon.#serve();
     } catch (error) {
@@ -242,7 +202,12 @@ export class Daemon implements NodeState {
     if (command.kind === 'balance') return this.#balancer.balance(command.isDryRun, by);
     const answers = async (member: MemberRecord): Promise<boolean> =>
       member.name === this.#prober.self.name || typeof (await probeMember(this.#prober, member)) !== 'string';
-    const record = await operate({ registry: this.parts.registry, log: this.parts.log, answers }, command, by);
+    const { registry, log } = this.parts;
+    const record = await operate(
+      { registry, log, answers, plane: this.#plane, memories: () => readMemories(this) },
+      command,
+      by,
+    );
     // The answer to the caller must include the change, so this does not wait for the registry's watch.
     if (record !== undefined) this.#plane.onRecord(record);
     return this.rebalance;
@@ -264,9 +229,8 @@ export class Daemon implements NodeState {
    */
   async prepareToStop(signal: AbortSignal): Promise<void> {
     this.#isStopping = true;
-    const { rf, drainOnStop } = this.parts.config;
-    if (drainOnStop) await this.#leaving.beforeStop(signal);
-    else if (rf > 1) await rest(this.#plane, this.parts.log, signal);
+    if (this.parts.config.drainOnStop) await this.#leaving.beforeStop(signal);
+    else if (this.topology.rf > 1) await rest(this.#plane, this.parts.log, signal);
   }
 
   /** Stops accepting, lets connections end, and closes the memory in order. Then the process may exit with 0. */
@@ -422,25 +386,4 @@ export interface Surroundings {
   readonly timeline: Timeline;
   /** Aborted when the node is told to stop while it starts. */
   readonly stop: AbortSignal;
-}
-
-/** What a starting node shows already. */
-interface Face {
-  readonly health: Health;
-  readonly http: HttpServer;
-  readonly certificates: Certificates | undefined;
-}
-
-interface DaemonParts {
-  readonly face: Face;
-  readonly config: Config;
-  readonly log: Logger;
-  readonly registry: Registry;
-  readonly footprint: FootprintFile;
-  /** Holds the node's name during the start. */
-  readonly lease: Lease;
-  readonly arena: NativeArena;
-  /** Workers of a dead daemon that still use this memory, until they are told to end. */
-  readonly orphans: Orphans | undefined;
-  readonly membership: Membership;
 }

@@ -23,8 +23,9 @@ const Footprint = z.object({
   /** The settings that the memory was made for. A daemon with other settings cannot use it. */
   memory: z.int(),
   maxValue: z.int(),
-  rf: z.int(),
   arena: z.string().optional(),
+  /** Only older releases compare it. */
+  rf: z.int(),
   primary: ProcessMark,
   workers: z.array(ProcessMark),
 });

@@ -19,6 +19,7 @@ import {
   MemberRecord,
   memberKey,
   participantsOf,
+  RebalanceRecord,
   type RecordKey,
   type Registry,
   type RegistryRecord,
@@ -47,6 +48,8 @@ export interface Membership {
   readonly self: BaseMember;
   /** The cluster's secret, by which nodes authenticate each other. */
   readonly secret: string;
+  /** The cluster's replication factor when this node found it. */
+  readonly rf: number;
   readonly topology: { readonly revision: number; readonly value: TopologyRecord };
   /** The node's memory was in use at this moment of its own clock (MemberRecord); 0: it never had one. */
   readonly memoryUsedAtMs: number;
@@ -62,13 +65,13 @@ export async function joinCluster(registry: Registry, config: Config): Promise<M
     await bootstrap(registry, [founder]);
   }
   const topology = await readTopology(registry);
-  const secret = await agreeOn(registry, config, topology.value.cluster);
+  const { secret, rf } = await agreeOn(registry, config, topology.value);
   await admitLeaseTtl(registry, config, topology.value);
   const member = listedIn(topology.value.current).find(({ name }) => name === config.name);
   const number = member?.number ?? (await claimNumber(registry, config.name, topology.value));
   const { name, zone, weight } = config;
   const own = MemberRecord.safeParse((await registry.get(memberKey(name)))?.value).data;
-  return { self: { name, number, zone, weight }, secret, topology, memoryUsedAtMs: own?.memoryUsedAtMs ?? 0 };
+  return { self: { name, number, zone, weight }, secret, rf, topology, memoryUsedAtMs: own?.memoryUsedAtMs ?? 0 };
 }
 
 /** Writes the first records of a cluster with these members, unless another node was first. */
@@ -245,14 +248,19 @@ export async function changeRecord(
 /**
  * Writes the cluster's configuration, or compares this node's settings with it. Resolves to the cluster's secret. It
  * comes from a file; nodes whose registry is a folder share a machine and a user, so there the first node makes a
- * secret and keeps it in this record.
+ * secret and keeps it in this record. Once an operator has changed the replication factor, `--rf` no longer counts.
  */
-async function agreeOn(registry: Registry, config: Config, cluster: string): Promise<string> {
+async function agreeOn(
+  registry: Registry,
+  config: Config,
+  { cluster, current }: TopologyRecord,
+): Promise<Pick<Membership, 'secret' | 'rf'>> {
   const own = config.secretFile === undefined ? '' : await secretInFile(config.secretFile);
   if ((await registry.get('config')) === undefined) {
     const isKept = own === '' && parseRegistryLocation(config.registry).kind === 'directory';
     const secret = isKept ? freshSecret() : own;
-    const { rf, onPartition, leaseTtl, maxValue } = config;
+    const { onPartition, leaseTtl, maxValue } = config;
+    const rf = current.rf ?? config.rf;
     const shared = { cluster, rf, onPartition, leaseTtl, maxValue, secretFingerprint: secretFingerprint(secret) };
     await registry.put('config', { ...shared, ...(isKept && { secret }) } satisfies ConfigRecord, 0);
   }
@@ -264,9 +272,11 @@ async function agreeOn(registry: Registry, config: Config, cluster: string): Pro
   const refuse = (option: OptionName, difference: string): never => {
     throw new ConfigError(`${flagOf(option)} ${difference} the cluster in ${registry.location}; all nodes must agree`);
   };
-  for (const option of ['rf', 'onPartition'] as const) {
+  const wanted = RebalanceRecord.safeParse((await registry.get('rebalance'))?.value).data?.rf;
+  const wasChanged = (current.rf ?? wanted) !== undefined;
+  for (const option of wasChanged ? (['onPartition'] as const) : (['rf', 'onPartition'] as const)) {
     if (found[option] !== config[option]) refuse(option, `is ${config[option]} here but ${found[option]} in`);
   }
   if (found.secretFingerprint !== secretFingerprint(secret)) refuse('secretFile', 'is not the secret of');
-  return secret;
+  return { secret, rf: current.rf ?? found.rf };
 }

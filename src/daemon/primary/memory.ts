@@ -20,14 +20,16 @@ export async function openMemory(config: Config, membership: Membership, log: Lo
   if (config.arena === undefined && config.memory > free) {
     throw new ConfigError(`--memory ${config.memory}: only ${free} bytes are free on this machine`);
   }
-  const { self, secret, topology, memoryUsedAtMs } = membership;
+  const { self, secret, rf, topology, memoryUsedAtMs } = membership;
   const { cluster, current } = topology.value;
   const options = {
     bytes: config.memory,
     valueBytesMax: config.maxValue,
     nodeName: config.name,
     nodeNumber: self.number,
-    copies: config.rf,
+    copiesMin: Math.max(rf, current.nextRf ?? 0),
+    // The file may be in memory, and then its copy is too.
+    mayWiden: config.memory < free,
     hashSeed: hashSeedOf(secret, cluster),
     epochMax: current.epoch,
     usedAtMsMin: memoryUsedAtMs,

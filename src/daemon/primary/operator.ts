@@ -25,6 +25,7 @@ import type { Asker } from '../messages.js';
 import { until } from '../system/until.js';
 import type { Logger } from '../telemetry/log.js';
 import { directLeadership } from './balancer.js';
+import { checkFactor, type FactorParts } from './factor.js';
 import { changeMember, changeRecord, counterAfter, directMember, readTopology } from './membership.js';
 
 /** How long to wait for the lease of a member that has just died. An operator's command may take 10 s in all. */
@@ -34,7 +35,7 @@ const POLL_MS = 200;
 /** The balancer runs the remaining command. */
 type Direction = Exclude<OperatorCommand, { kind: 'balance' }>;
 
-export interface OperatorParts {
+export interface OperatorParts extends FactorParts {
   readonly registry: Registry;
   readonly log: Logger;
   readonly answers: (member: MemberRecord) => Promise<boolean>;
@@ -70,11 +71,16 @@ async function obey(parts: OperatorParts, command: Direction): Promise<RegistryR
     case 'weight':
       return directMember(registry, command.member, { weight: command.weight });
     case 'cancel':
-      return cancelChange(registry);
+      return cancelChange(parts);
+    case 'rf':
+      await checkFactor(parts, command);
+      return directRebalance(registry, { rf: command.rf });
+    case 'rate':
+      return directRebalance(registry, { bytesPerSecond: command.bytesPerSecond ?? undefined });
     case 'auto':
       return directLeadership(registry, { isAuto: command.isOn });
     default:
-      return directRebalance(registry, command);
+      return directRebalance(registry, { isPaused: command.kind === 'pause' });
   }
 }
 
@@ -88,6 +94,8 @@ function sentenceOf(command: Direction): string {
       return `${command.member} is dead for good`;
     case 'weight':
       return `${command.member} gets the weight ${command.weight}`;
+    case 'rf':
+      return `the replication factor is to be ${command.rf}`;
     case 'auto':
       return command.isOn ? 'leadership follows load' : 'leadership follows load only on request';
     case 'rate':
@@ -99,20 +107,21 @@ function sentenceOf(command: Direction): string {
   }
 }
 
-type RebalanceWord = Extract<OperatorCommand, { kind: 'pause' | 'resume' | 'cancel' | 'rate' }>;
-function directRebalance(registry: Registry, word: RebalanceWord): Promise<RegistryRecord | undefined> {
+function directRebalance(registry: Registry, change: Partial<RebalanceRecord>): Promise<RegistryRecord | undefined> {
   return changeRecord(registry, 'rebalance', (found) => {
     const before = RebalanceRecord.parse(found ?? { isPaused: false });
-    const change =
-      word.kind === 'rate' ? { bytesPerSecond: word.bytesPerSecond ?? undefined } : { isPaused: word.kind === 'pause' };
     return RebalanceRecord.parse({ ...before, ...change, counter: counterAfter(before.counter) });
   });
 }
 
 /** @throws ConfigError when there is nothing to call off */
-async function cancelChange(registry: Registry): Promise<RegistryRecord | undefined> {
+async function cancelChange({ registry, plane }: OperatorParts): Promise<RegistryRecord | undefined> {
   const { value } = await readTopology(registry);
   const { current } = value;
+  const rf = current.rf ?? plane.view.rf;
+  const rfWanted = RebalanceRecord.safeParse((await registry.get('rebalance'))?.value).data?.rf ?? rf;
+  const movesMembers = current.next !== undefined && (current.nextRf ?? current.nextLeaders) === undefined;
+  if (!movesMembers && (rfWanted !== rf || current.nextRf !== undefined)) return directRebalance(registry, { rf });
   if (current.next === undefined)
     throw new ConfigError('the list of members does not change: there is nothing to call off');
   if (current.nextLeaders !== undefined) return directLeadership(registry, { swap: undefined });

@@ -47,11 +47,10 @@ export class Orphans {
 
   /** Takes over the orphans' memory. Undefined: it does not fit this daemon's settings, and the orphans were ended. */
   async adoptMemory(config: Config, cluster: string): Promise<NativeArena | undefined> {
-    const { memory, maxValue, rf, arena, incarnation, primary, workers } = this.footprint;
+    const { memory, maxValue, arena, incarnation, primary, workers } = this.footprint;
     const isFit =
       memory === config.memory &&
       maxValue === config.maxValue &&
-      rf === config.rf &&
       arena === config.arena &&
       this.footprint.cluster === cluster;
     const path = isFit ? (arena ?? this.#descriptorOf()) : undefined;

@@ -23,13 +23,16 @@ export interface Acknowledged {
 }
 
 export function checkCopies(world: World, write: Acknowledged): Complaint[] {
-  const { layout, options } = world;
+  const { layout } = world;
   // The write belongs to another epoch, whose row is not known here.
   if (Number.parseInt(write.version.slice(0, 8), 16) !== layout.epoch) return [];
-  const needed = write.level === 'all' ? options.rf : Math.floor(options.rf / 2) + 1;
+  const { rf, nextRf } = layout.view;
+  const needed = write.level === 'all' ? Math.min(rf, nextRf ?? rf) : layout.quorum;
   const holders = new Set(world.nodes.filter((node) => node.isUp && holds(node.walk, write)).map(numberOf));
   const count = (row: readonly number[]): number => row.filter((number) => holders.has(number)).length;
-  const most = Math.max(count(layout.votersIn(write.slot)), count(nextRow(world, write.slot)));
+  // While the factor changes, released clients know only the old row (rule 47).
+  const coming = nextRf === undefined ? nextRow(world, write.slot) : [];
+  const most = Math.max(count(layout.votersIn(write.slot)), count(coming));
   if (most >= needed) return [];
   return [
     `${write.key} ${write.version} was acknowledged at ${write.level} and is on ${most} of slot ${write.slot}'s row`,
@@ -47,6 +50,17 @@ export function checkLeader(world: World, name: string, writes: readonly Acknowl
     .map(({ key, version, slot, level }) => {
       return `${name} began to lead slot ${slot} without ${key} ${version}, which was acknowledged at ${level}`;
     });
+}
+
+/** When the replication factor has changed, every earlier write at a level must be on a quorum of the new row. */
+export function checkFactor(world: World, writes: readonly Acknowledged[]): Complaint[] {
+  const { layout, nodes, reportedLosses } = world;
+  return writes.flatMap((write) => {
+    const row = layout.votersIn(write.slot);
+    const { length } = nodes.filter((node) => row.includes(numberOf(node)) && holds(node.walk, write));
+    if (length >= Math.min(layout.quorum, row.length) || reportedLosses.has(write.slot)) return [];
+    return `${write.key} ${write.version} is on ${length} nodes when the replication factor becomes ${layout.view.rf}`;
+  });
 }
 
 const numberOf = ({ member }: World['nodes'][number]): number => member.number;

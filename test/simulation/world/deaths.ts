@@ -27,7 +27,7 @@ export class Deaths {
 
   /** Decides whether a node that was just killed stays dead. */
   takes(node: SimNode): boolean {
-    const { rf } = this.world.options;
+    const rf = this.world.factors.most;
     const living = this.world.nodes.filter(({ isUp, hasLeft }) => isUp && !hasLeft).length;
     const isBearable = living >= Math.max(LIVING_MIN, Math.floor(rf / 2) + 1);
     if (!isBearable || this.#dead.length === DEATHS_MAX || !this.#random.chance(0.7)) return false;

@@ -1,14 +1,9 @@
 /**
  * The faults of a run's first phase. Each kind of fault is active in half of the runs, at its own rate. Every fault
  * that can be mended ends after a while, and all end before the second phase.
- *
- * Losses stay within the promises that are checked: one node is lost at a time, and the next one only after all copies
- * are restored.
  */
-import { hasSlot } from '../../../src/cluster/worker/slot-bits.js';
-import { RowRole } from '../../../src/ring/index.js';
-import { SlotState } from '../../../src/store/index.js';
 import { Deaths } from './deaths.js';
+import { Losses } from './losses.js';
 import type { SimNode } from './node.js';
 import type { FaultPlan } from './parts.js';
 import type { Random } from './random.js';
@@ -35,14 +30,7 @@ export interface FaultChoice {
 export class Faults {
   readonly #plans: readonly FaultPlan[];
   readonly #undo = new Set<() => void>();
-  /**
-   * Isolated nodes, paused nodes and one-way cuts, which keep a node that takes over from asking all other copies. They
-   * count only under `serve`, where such a node goes on after a second without an answer and reports a possible loss.
-   */
-  readonly #cutOff = new Set<symbol>();
-  #hasCutOffQuorum = false;
-  /** Nodes that were lost and whose copies are not all restored yet. */
-  readonly #lost = new Set<SimNode>();
+  readonly #losses: Losses;
   readonly #deaths: Deaths | undefined;
   #strikes: Strikes | undefined;
   #isOver = false;
@@ -53,6 +41,7 @@ export class Faults {
     private readonly random: Random,
     { allowed, always, hasDeaths }: FaultChoice,
   ) {
+    this.#losses = new Losses(world);
     if (hasDeaths) this.#deaths = new Deaths(world);
     this.#plans = this.#all().filter(({ name, isAsked }) => {
       if (always.includes(name)) return true;
@@ -67,7 +56,7 @@ export class Faults {
    * copies to acknowledge writes among themselves, while the other nodes and stand-ins did the same.
    */
   get hasCutOffQuorum(): boolean {
-    return this.#hasCutOffQuorum;
+    return this.#losses.hasCutOffQuorum;
   }
 
   get names(): string[] {
@@ -80,7 +69,7 @@ export class Faults {
     if (!this.names.includes('change struck')) return;
     this.#strikes = new Strikes(this.world, this.random.fork(), {
       mendAfter: (meanMs, undo) => this.#for(meanMs, undo),
-      mayLose: (node) => this.#mayLose(node),
+      mayLose: (node) => this.#losses.mayLose(node),
       isForGood: (node) => this.#deaths?.takes(node) === true,
     });
   }
@@ -143,63 +132,10 @@ export class Faults {
     ];
   }
 
-  /**
-   * Allows one lost node at a time, and only while all copies are in place. More would exceed the promises that are
-   * checked.
-   */
-  #mayLose(node: SimNode): boolean {
-    const { view } = this.world;
-    if (view.members.some(({ state }) => state === 'away' || state === 'returning')) return false;
-    if (this.world.isLastToKnow(node)) return false;
-    const parts = this.#parts();
-    // The last member has the only copy.
-    if (parts.length < 2) return false;
-    // Right after a change is published, nodes are still in the epoch before it, and all copies are where they were.
-    const isInEpoch = ({ arena }: SimNode): boolean => arena.epoch() >= view.epoch - Number(view.next !== undefined);
-    const mayBe =
-      parts.includes(node) && this.#cutOff.size === 0 && this.#isAllInPlace(parts) && parts.every(isInEpoch);
-    if (mayBe) this.#lost.add(node);
-    this.#lookForStill();
-    return mayBe;
-  }
-
-  /** Whether a lost node's copies are not restored yet. Until then the nodes that have them must stay reachable. */
-  #isOneLost(): boolean {
-    for (const node of this.#lost) if (this.#isMadeGood(node)) this.#lost.delete(node);
-    return this.#lost.size > 0;
-  }
-
-  /** Whether the lost copies exist again: on the node itself, or on others if it never returns. */
-  #isMadeGood(node: SimNode): boolean {
-    if (!node.hasLeft) return this.#isAllInPlace([node]);
-    return this.world.view.members.every(({ name }) => name !== node.name) && this.#isAllInPlace(this.#parts());
-  }
-
-  /** Nodes that are members in the current epoch, dead ones included. */
-  #parts(): SimNode[] {
-    const { members } = this.world.view;
-    return this.world.nodes.filter(({ name }) => members.some((member) => member.name === name));
-  }
-
-  /**
-   * Whether all these nodes run, are not about to stop, and have all their copies. Receivers of a slot need not have it
-   * yet.
-   */
-  #isAllInPlace(nodes: readonly SimNode[]): boolean {
-    return nodes.every((node) => {
-      if (!node.isUp || node.isStopping || node.livingWorkers === 0) return false;
-      const received = this.world.layout.slotsOf(node.member.number, RowRole.RECEIVER);
-      return node.states().every((state, slot) => {
-        if (state === SlotState.TAKING_OVER) return false;
-        return state !== SlotState.JOINING || hasSlot(received, slot);
-      });
-    });
-  }
-
   /** Cuts a node off from the registry and from all other nodes except `friend`. Returns a function that undoes it. */
   #isolate({ name }: SimNode, friend?: SimNode): () => void {
     const { network, registry } = this.world;
-    const mendCut = this.#noteCut();
+    const mendCut = this.#losses.noteCut();
     const cut = this.#here().filter((other) => other.name !== name && other !== friend);
     for (const other of cut) for (const way of this.#ways(name, other.name)) network.cut(...way);
     registry.faults.unreachable.add(name);
@@ -213,34 +149,13 @@ export class Faults {
   /** Silences nodes for a while. Under `serve` nobody waits for them, so not while another node's copies are lost. */
   #silence(meanMs: number, { begin, end }: { begin: () => void; end: () => void }): void {
     const isServing = this.world.options.onPartition === 'serve';
-    if (isServing && this.#isOneLost()) return;
-    const mendCut = isServing ? this.#noteCut() : undefined;
+    if (isServing && this.#losses.isOneLost()) return;
+    const mendCut = isServing ? this.#losses.noteCut() : undefined;
     begin();
     this.#for(meanMs, () => {
       end();
       mendCut?.();
     });
-  }
-
-  /** Counts a cut until it is mended. Two faults may hit the same node at once, so each cut has its own symbol. */
-  #noteCut(): () => void {
-    const { nodes, rf, onPartition } = this.world.options;
-    const cut = Symbol();
-    this.#cutOff.add(cut);
-    if (onPartition === 'serve' && nodes > rf && this.#cutOff.size > rf / 2) this.#hasCutOffQuorum = true;
-    return () => this.#cutOff.delete(cut);
-  }
-
-  /**
-   * Under `serve` nobody waits for a worker that stands still. If it does so while another node is lost, nobody may be
-   * left to tell of a quorum's writes, as if both nodes were cut off.
-   */
-  #lookForStill(): void {
-    const { nodes, rf, onPartition } = this.world.options;
-    const isStill = (node: SimNode): boolean =>
-      !this.#lost.has(node) && node.workers.some(({ isPaused, isDead }) => isPaused && !isDead);
-    const isOneLost = [...this.#lost].some((node) => !this.#isMadeGood(node));
-    if (onPartition === 'serve' && nodes > rf && isOneLost && this.#here().some(isStill)) this.#hasCutOffQuorum = true;
   }
 
   /**
@@ -249,7 +164,7 @@ export class Faults {
    */
   #returnLate(): void {
     const node = this.#node();
-    if (this.#cutOff.size > 0 || !this.#isAllInPlace(this.#here())) return;
+    if (this.#losses.cutOff.size > 0 || !this.#losses.isAllInPlace(this.#here())) return;
     node.isDeaf = true;
     const mend = this.#isolate(node);
     const end = (): void => {
@@ -273,7 +188,7 @@ export class Faults {
 
   /** For 6 s at least: longer than an entry looks for a leader, and than it waits for a silent node. */
   #isolateForLong(): void {
-    if (this.#cutOff.size === 0) this.#for(20_000, this.#isolate(this.#node()));
+    if (this.#losses.cutOff.size === 0) this.#for(20_000, this.#isolate(this.#node()));
   }
 
   #when(isSo: () => boolean, run: () => void): void {
@@ -287,7 +202,7 @@ export class Faults {
     return [
       // Not drawn: run.ts and worlds.ts enable these faults.
       { name: 'members changed', meanPauseMs: 400, isAsked: true, run: () => world.membership.change() },
-      ...world.swaps.faults,
+      ...[world.swaps, world.factors].flatMap(({ faults }) => faults),
       { name: 'change struck', meanPauseMs: Number.POSITIVE_INFINITY, isAsked: true, run: () => {} },
       {
         name: 'worker killed',
@@ -296,7 +211,7 @@ export class Faults {
           const node = this.#node();
           // Without a primary process nobody replaces the last worker, so the whole node is lost.
           const isLast = node.isUp && !node.hasControl && node.livingWorkers === 1;
-          if (!isLast || this.#mayLose(node)) node.killWorker();
+          if (!isLast || this.#losses.mayLose(node)) node.killWorker();
         },
       },
       {
@@ -305,7 +220,7 @@ export class Faults {
         run: () => {
           const worker = this.#node().pauseWorker();
           if (worker !== undefined) this.#for(600, () => worker.resume());
-          this.#lookForStill();
+          this.#losses.lookForStill();
         },
       },
       {
@@ -323,7 +238,7 @@ export class Faults {
         meanPauseMs: 1_200,
         run: () => {
           const node = this.#node();
-          if (!node.isUp || !this.#mayLose(node)) return;
+          if (!node.isUp || !this.#losses.mayLose(node)) return;
           node.crash(random.chance(0.5));
           if (this.#deaths?.takes(node) === true) return;
           this.#for(3_000, () => {
@@ -338,13 +253,13 @@ export class Faults {
         isAsked: true,
         run: () => {
           const node = this.#node();
-          if (!node.isUp || !this.#mayLose(node)) return;
+          if (!node.isUp || !this.#losses.mayLose(node)) return;
           for (const { name } of this.#here()) {
             if (random.chance(0.5))
               world.network.direction(node.name, name).cloggedUntilMs = world.schedule.nowMs + FADING_MS;
           }
           // Meanwhile no other node may be lost.
-          const mendCut = this.#noteCut();
+          const mendCut = this.#losses.noteCut();
           this.#for(FADING_MS / 2, () => {
             mendCut();
             if (node.isUp) node.crash(random.chance(0.5));
@@ -359,7 +274,7 @@ export class Faults {
         meanPauseMs: 800,
         run: () => {
           const node = this.#node();
-          if (!node.isUp || !this.#mayLose(node)) return;
+          if (!node.isUp || !this.#losses.mayLose(node)) return;
           const losesMemory = random.chance(0.5);
           node.stop(losesMemory, () => {
             this.#for(500, () => {
@@ -410,7 +325,7 @@ export class Faults {
         meanPauseMs: 500,
         run: () => {
           const node = this.#node();
-          if (!this.#isOneLost()) this.#for(2_000, this.#isolate(node));
+          if (!this.#losses.isOneLost()) this.#for(2_000, this.#isolate(node));
         },
       },
       { name: 'isolated for long', meanPauseMs: 200, isAsked: true, run: () => this.#isolateForLong() },
@@ -422,7 +337,7 @@ export class Faults {
         isAsked: true,
         run: () => {
           const [node, friend] = random.shuffled(this.#here());
-          if (node !== undefined && this.#cutOff.size === 0) this.#for(2_000, this.#isolate(node, friend));
+          if (node !== undefined && this.#losses.cutOff.size === 0) this.#for(2_000, this.#isolate(node, friend));
         },
       },
       // The first epoch that the node hears of is the one in which it is back.
@@ -441,7 +356,7 @@ export class Faults {
         isAsked: world.seed % 4 !== 1,
         run: () => {
           this.#node().pauseWorker();
-          this.#lookForStill();
+          this.#losses.lookForStill();
         },
       },
     ];

@@ -9,6 +9,7 @@
  * Enough members always stay for a quorum.
  */
 import { type MemberRecord, memberKey, participantsOf, type TopologyRecord } from '../../../src/cluster/index.js';
+import type { Factors } from './factors.js';
 import type { SimNode } from './node.js';
 import type { SimWorld } from './parts.js';
 import type { Random } from './random.js';
@@ -25,6 +26,7 @@ type Amendment = Partial<Pick<MemberRecord, 'wanted' | 'weight' | 'zone'>>;
 /** The part of the world that this file needs. */
 interface MembersWorld extends SimWorld {
   readonly nodes: readonly SimNode[];
+  readonly factors: Factors;
   addNode(zone: string, weight: number): SimNode;
 }
 
@@ -124,7 +126,7 @@ export class Membership {
 
   #drain(): void {
     const staying = this.#names('in').filter((name) => this.#isMember(name, false));
-    if (staying.length <= Math.max(2, this.world.options.rf)) return;
+    if (staying.length <= Math.max(2, this.world.factors.most)) return;
     const name = this.random.pick(staying);
     this.#amend(name, { wanted: 'drain' });
     if (this.random.chance(0.4)) this.#soon(() => this.#amend(name, { wanted: 'in' }));

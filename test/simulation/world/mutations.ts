@@ -21,6 +21,7 @@ import {
   type PublishedTable,
   publishTable,
   ROW_MAX,
+  RowMark,
   RowRole,
   readTable,
   TABLE_RANKS,
@@ -64,6 +65,9 @@ export const MUTATIONS = {
   shrunkList: 'rule 19: rows are those of the shorter list, whose first member is taken to have everything',
   swapToStandIn: 'a swap moves no copy: a preferred leader comes first even if it has no copy of the slot',
   leadersForgotten: 'leaders change only by a hand-over: a table that is rebuilt for a gone member has no exceptions',
+  newCopyVotes: 'rule 47: the third copy acknowledges quorum writes before the factor is 3',
+  quorumStays: 'rule 48: settled slots go on counting by the old factor',
+  factorAtOnce: 'rule 49: the coordinator publishes the next factor without filling the copies first',
   clearsUntold: 'rule 45: a node that was away is not told of the clears that it missed, so their keys come back',
   forgottenClearsIgnored: 'rule 46: a node keeps its items although it missed clears that the others have forgotten',
   missingIsValid: 'tags: a missing marker means that the tag was never invalidated',
@@ -179,6 +183,10 @@ export function mutatedPut<Put extends { readonly key: string; readonly value: u
     const nextTable = publishTable(base, { gone, leaders: nextLeaders, rf: TABLE_RANKS, slots });
     return { ...put, value: { ...topology, nextTable } };
   }
+  if (mutations.has('factorAtOnce') && topology.current.nextRf !== undefined) {
+    const { next, nextRf, ...current } = topology.current;
+    return { ...put, value: { cluster: topology.cluster, table: topology.table, current: { ...current, rf: nextRf } } };
+  }
   if (mutations.has('leadersForgotten') && gone.length > 0) {
     return { ...put, value: { ...topology, table: publishTable(base, { gone, slots }) } };
   }
@@ -204,6 +212,11 @@ export function install(installation: Installation, { arena, self, mutations }: 
   }
   if (mutations.has('countReceivers')) {
     const roles = installation.roles.map((entry) => ((entry & ROLE) === RowRole.RECEIVER ? entry & ~ROLE : entry));
+    return arena.install({ ...installation, roles });
+  }
+  if (mutations.has('quorumStays')) return arena.install({ ...installation, settledRf: 0 });
+  if (mutations.has('newCopyVotes')) {
+    const roles = installation.roles.map((entry) => (entry === RowRole.RECEIVER ? entry | RowMark.NEXT : entry));
     return arena.install({ ...installation, roles });
   }
   if (!mutations.has('secondLeader')) return arena.install(installation);

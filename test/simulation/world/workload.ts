@@ -12,7 +12,7 @@
  */
 import type { Version } from '../../../src/protocol/index.js';
 import { slotOf } from '../../../src/ring/index.js';
-import { type Acknowledged, checkCopies, checkLeader } from '../check/copies.js';
+import { type Acknowledged, checkCopies, checkFactor, checkLeader } from '../check/copies.js';
 import type { Level, Operation, ReadLevel, Write } from '../check/history.js';
 import type { Ended, SimClient } from './client.js';
 import { keyOf } from './keys.js';
@@ -57,6 +57,10 @@ export class Workload {
       if (world.options.isFull) return;
       const writes = [...this.#acknowledged.values()].filter(({ slot }) => slots.includes(slot));
       for (const complaint of checkLeader(world, name, writes)) world.violation(complaint);
+    });
+    world.factors.onStep((beganAtMs) => {
+      if (world.options.isFull || !world.keptMemoriesSince(beganAtMs) || world.isSomebodyDown()) return;
+      for (const complaint of checkFactor(world, [...this.#acknowledged.values()])) world.violation(complaint);
     });
   }
 

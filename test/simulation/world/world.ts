@@ -29,6 +29,7 @@ import {
 } from '../../../src/protocol/index.js';
 import { checkLeadersStay, checkSwap } from '../check/swaps.js';
 import type { Application } from './application.js';
+import { Factors } from './factors.js';
 import { Membership } from './membership.js';
 import { Moves } from './moves.js';
 import type { Mutations } from './mutations.js';
@@ -58,6 +59,7 @@ export class World implements SimWorld {
   readonly applications: Application[] = [];
   readonly membership: Membership;
   readonly swaps: Swaps;
+  readonly factors: Factors;
   readonly moves: Moves;
   /** Named states that this run reached. */
   readonly reached = new Set<string>();
@@ -105,6 +107,7 @@ export class World implements SimWorld {
       else if (key.startsWith('alive/')) this.#reported();
     });
     this.swaps = new Swaps(this);
+    this.factors = new Factors(this, isQuiet);
     this.moves = new Moves(this, isQuiet);
     this.membership = new Membership(this, this.random.fork());
     this.nodes = base.map((member) => new SimNode(this, member, this.random.fork()));
@@ -292,10 +295,16 @@ export class World implements SimWorld {
     if (current.epoch <= before.epoch) this.violation(`epoch ${before.epoch} was followed by epoch ${current.epoch}`);
     this.#checkTables(topology);
     this.#topology = topology;
+    this.#viewed = undefined;
+    this.factors.epochChanged(before, current);
     const hasBegun = before.next === undefined && current.next !== undefined;
     if (current.next !== undefined) this.changes.add(current.epoch);
     const isSwap = current.nextLeaders !== undefined;
-    this.sometimes(current.isCancelled, isSwap ? 'a swap was cancelled' : 'a change was cancelled');
+    this.sometimes(current.isSuspended === true, 'a change was suspended');
+    this.sometimes(
+      current.isCancelled && !current.isSuspended,
+      isSwap ? 'a swap was cancelled' : 'a change was cancelled',
+    );
     this.sometimes(isSwap && current.away.length > 0, 'a swap lost a member');
     this.sometimes(current.leaders !== undefined, 'leaders were swapped');
     this.sometimes(current.gone.length > before.gone.length, 'a dead member was counted out');
@@ -309,7 +318,7 @@ export class World implements SimWorld {
   }
 
   #checkTables(topology: TopologyRecord): void {
-    const { rf } = this.options;
+    const { rf = this.options.rf } = topology.current;
     const isNext = topology.current.epoch === this.#topology.current.epoch + 1;
     const ofLeaders = isNext && !this.swaps.wereForgotten ? checkLeadersStay(this.#topology, topology, rf) : [];
     for (const complaint of [...checkSwap(topology, rf), ...ofLeaders]) this.violation(complaint);

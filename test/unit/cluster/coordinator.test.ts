@@ -83,6 +83,7 @@ function known(situation: Situation): Known {
   const ago = (times: Readonly<Record<string, number>>) =>
     new Map(Object.entries(times).map(([name, forMs]) => [name, NOW_MS - forMs]));
   return {
+    rf: 2,
     self: 'a',
     isFencing: situation.isFencing ?? false,
     ttlMs: TTL_MS,

@@ -12,7 +12,7 @@ interface Hold {
 const OPTIONS: MemberOptions = {
   name: 'a',
   incarnation: 'memory',
-  rf: 2,
+  hasReplicas: () => true,
   ttlMs: 3_000,
   isFencing: false,
   mayCoordinate: () => false,

@@ -32,6 +32,9 @@ interface Situation {
   readonly swap?: LeadershipRecord['swap'];
   /** Nodes of a release without swaps. */
   readonly old?: string;
+  readonly rfWanted?: number;
+  /** Nodes whose arena has room for two copies only. */
+  readonly narrow?: string;
 }
 
 function plan(situation: Situation) {
@@ -55,6 +58,7 @@ function plan(situation: Situation) {
       syncedEpoch: isDone ? 5 : 0,
       handOvers: isDone ? 0 : 3,
       features: situation.old?.includes(name) ? [] : ['swaps'],
+      ...(!situation.old?.includes(name) && { rfMax: situation.narrow?.includes(name) ? 2 : 5 }),
     }),
   );
   const examined = [...alive].map((name) => {
@@ -68,14 +72,70 @@ function plan(situation: Situation) {
       round: { startedAtMs: 0, finishedAtMs: 0, examined: new Map(examined) },
       isGathering: situation.isGathering === true,
       swap: situation.swap,
+      rf: current.rf ?? 2,
+      rfWanted: situation.rfWanted,
     },
-    { missing: away, isSettled: away.length === 0 },
+    { missing: away, absent: away, isSteady: String(away) === String(current.away) },
   );
   const after = { ...current, ...change };
   const [from, to] = [after.leaders, after.nextLeaders].map((leaders) => (leaders ? `(${leaders[0]?.name})` : ''));
   const goal = after.next ? ` > ${namesOf(after.next)}${to}` : '';
-  return `${namesOf(after.base)}${from}${goal}${after.isCancelled ? ' x' : ''}`;
+  const factors = after.rf === undefined ? '' : ` rf ${after.rf}${after.nextRf ? ` > ${after.nextRf}` : ''}`;
+  const state = after.isSuspended ? ' suspended' : after.isCancelled ? ' x' : '';
+  return `${namesOf(after.base)}${from}${goal}${factors}${state}`;
 }
+
+describe('a step of the replication factor', () => {
+  const asked = { base: 'abcd', alive: 'abcd', rfWanted: 4 };
+  const begun = { ...asked, epoch: { next: listOf('abcd'), rf: 2, nextRf: 3 } };
+
+  test('goes by one, when all nodes have room and the members can hold the copies', () => {
+    expect(plan(asked)).toBe('abcd > abcd rf 2 > 3');
+    expect(plan({ ...asked, rfWanted: 1 })).toBe('abcd > abcd rf 2 > 1');
+    for (const obstacle of [{ old: 'b' }, { narrow: 'b' }, { away: ['b'] }]) {
+      expect(plan({ ...asked, ...obstacle })).toBe('abcd');
+    }
+    expect(plan({ ...asked, base: 'ab', alive: 'ab' })).toBe('ab');
+  });
+
+  test('waits for changes of members, and for preferred leaders to go back', () => {
+    expect(plan({ ...asked, alive: 'abcde' })).toBe('abcd > abcde');
+    const leaders = [{ name: 'b', slots: [1] }];
+    expect(plan({ ...asked, epoch: { leaders } })).toBe('abcd(b) > abcd(undefined)');
+    expect(plan({ ...asked, epoch: { leaders, next: listOf('abcd'), nextLeaders: [] } })).not.toContain('x');
+  });
+
+  test('ends when all nodes are done', () => {
+    expect(plan(begun)).toBe('abcd > abcd rf 2 > 3');
+    expect(plan({ ...begun, isDone: true })).toBe('abcd rf 3');
+  });
+
+  test('is cancelled by one epoch that changes nothing else', () => {
+    expect(plan({ ...begun, rfWanted: 2 })).toBe('abcd rf 2');
+    expect(plan({ ...begun, old: 'b', isDone: true })).toBe('abcd rf 2');
+    expect(plan({ ...begun, rfWanted: 2, away: ['b'] })).toBe('abcd > abcd rf 2 > 3 suspended');
+    expect(plan({ ...begun, rfWanted: 2, away: ['b'], epoch: { ...begun.epoch, away: ['b'] } })).toBe('abcd rf 2');
+  });
+
+  test('keeps nodes of an older release out afterwards', () => {
+    expect(plan({ base: 'ab', alive: 'abc', old: 'c', epoch: { rf: 1 } })).toBe('ab rf 1');
+  });
+});
+
+describe('a change', () => {
+  const joining = { base: 'abc', alive: 'abcd', epoch: { next: listOf('abcd') } };
+  const suspended = { ...joining, epoch: { ...joining.epoch, away: ['b'], isCancelled: true, isSuspended: true } };
+
+  test('is suspended while a member of the new list is absent, and then goes on', () => {
+    expect(plan({ ...joining, away: ['b'] })).toBe('abc > abcd suspended');
+    expect(plan({ ...suspended, away: ['b'], isDone: true })).toBe('abc > abcd suspended');
+    expect(plan({ ...suspended, isDone: true })).toBe('abc > abcd');
+  });
+
+  test('can be cancelled while it is suspended', () => {
+    expect(plan({ ...suspended, away: ['b'], wanted: { d: 'drain' } })).toBe('abc > abcd x');
+  });
+});
 
 describe('a swap', () => {
   const leaders = [{ name: 'b', slots: [1] }];

@@ -74,11 +74,10 @@ describe('a movement plan', () => {
     expect(plan.copiesMoved).toBeGreaterThanOrEqual(plan.copiesMovedIdeal);
   });
 
-  it('is refused between tables with different numbers of copies', () => {
+  it('copies every slot once for one more copy, and moves no leader', () => {
     const members = equalMembers(3);
-    expect(() => planMovement(buildSlotTable(members, 1), buildSlotTable(members, 2))).toThrow(
-      '1 copies of each slot to one with 2',
-    );
+    const plan = planMovement(buildSlotTable(members, 1), buildSlotTable(members, 2));
+    expect(plan).toMatchObject({ copiesMoved: 16_384, primariesMoved: 0 });
   });
 });
 

@@ -1,0 +1,79 @@
+/**
+ * The first half of a node's start: finds its place in the registry, opens its arena, and takes its name. The daemon
+ * holds the name before it writes any other record (name.ts).
+ */
+import type { Lease, Registry } from '../../cluster/index.js';
+import type { NativeArena } from '../../store/index.js';
+import type { Certificates } from '../auth/certificates.js';
+import type { Config } from '../config/config.js';
+import type { HttpServer } from '../http/server.js';
+import { openRegistry, whenReached } from '../registry/index.js';
+import { unless } from '../system/until.js';
+import type { Logger } from '../telemetry/log.js';
+import { warnOfOtherFactor } from './factor.js';
+import { FootprintFile } from './footprint.js';
+import type { Health } from './health.js';
+import { claimMemory, joinCluster, type Membership, readTopology } from './membership.js';
+import { configured, openMemory } from './memory.js';
+import { claimName } from './name.js';
+import { Orphans } from './orphans.js';
+import { patientWith } from './patience.js';
+import { refuseTakenAddress } from './taken.js';
+
+/** What a starting node shows already. */
+export interface Face {
+  readonly health: Health;
+  readonly http: HttpServer;
+  readonly certificates: Certificates | undefined;
+}
+
+export interface DaemonParts {
+  readonly face: Face;
+  readonly config: Config;
+  readonly log: Logger;
+  readonly registry: Registry;
+  readonly footprint: FootprintFile;
+  /** Holds the node's name during the start. */
+  readonly lease: Lease;
+  readonly arena: NativeArena;
+  /** Workers of a dead daemon that still use this memory, until they are told to end. */
+  readonly orphans: Orphans | undefined;
+  readonly membership: Membership;
+  /** The cluster begins with this arena, so the node may lead at once. */
+  readonly isFounding: boolean;
+}
+
+/** @throws ConfigError, an error of the system, or the reason of `stop` */
+export async function openParts(
+  config: Config,
+  { log, stop }: { readonly log: Logger; readonly stop: AbortSignal },
+  face: Face,
+): Promise<DaemonParts> {
+  const { health, certificates } = face;
+  const footprint = new FootprintFile(config);
+  const found = Orphans.find(footprint.read(), { farewell: config.farewell, log });
+  await refuseTakenAddress(config, found?.ports);
+  health.starting('reading the registry');
+  const registry = await openRegistry(config.registry, certificates, log);
+  const joined = await unless(stop, () => whenReached(() => joinCluster(registry, config), log, health));
+  warnOfOtherFactor(config, joined, log);
+  health.starting('opening the memory');
+  const adopted = await found?.adoptMemory(config, joined.topology.value.cluster);
+  const arena = configured(adopted ?? (await openMemory(config, joined, log)), config);
+  const orphans = adopted && found;
+  const origin = adopted ? 'adopted' : arena.origin;
+  log.info({ event: 'arena', origin, incarnation: arena.incarnation, bytes: config.memory }, `memory ${origin}`);
+  if (stop.aborted && orphans === undefined) {
+    // The next daemon may trust this memory if this one could.
+    arena.close(arena.origin === 'warm');
+    throw stop.reason;
+  }
+  health.starting(`waiting for the lease of an earlier process named ${config.name} to end`);
+  // The name is claimed after the memory is open: checking a memory can take longer than a lease lasts.
+  const patiently = patientWith(log, health);
+  const lease = await patiently(() => claimName(registry, config, arena.incarnation));
+  const isFirst = await patiently(() => claimMemory(registry, joined.self, arena));
+  const topology = await patiently(() => readTopology(registry));
+  const [membership, isFounding] = [{ ...joined, topology }, isFirst && topology.value.current.epoch === 1];
+  return { config, log, face, registry, footprint, lease, arena, orphans, membership, isFounding };
+}

@@ -1,0 +1,100 @@
+/**
+ * Keeps the faults of a run within the promises that are checked: one node is lost at a time, and the next one only
+ * after all copies are restored. Notes when cuts go beyond the promises.
+ */
+import { hasSlot } from '../../../src/cluster/worker/slot-bits.js';
+import { RowRole } from '../../../src/ring/index.js';
+import { SlotState } from '../../../src/store/index.js';
+import type { SimNode } from './node.js';
+import type { World } from './world.js';
+
+export class Losses {
+  /**
+   * Isolated nodes, paused nodes and one-way cuts, which keep a node that takes over from asking all other copies. They
+   * count only under `serve`, where such a node goes on after a second without an answer and reports a possible loss.
+   */
+  readonly cutOff = new Set<symbol>();
+  hasCutOffQuorum = false;
+  /** Nodes that were lost and whose copies are not all restored yet. */
+  readonly #lost = new Set<SimNode>();
+
+  constructor(private readonly world: World) {}
+
+  /**
+   * Allows one lost node at a time, and only while all copies are in place. More would exceed the promises that are
+   * checked.
+   */
+  mayLose(node: SimNode): boolean {
+    const { view } = this.world;
+    if (view.members.some(({ state }) => state === 'away' || state === 'returning')) return false;
+    if (this.world.isLastToKnow(node)) return false;
+    const parts = this.#parts();
+    // The last member has the only copy.
+    if (parts.length < 2) return false;
+    // Right after a change is published, nodes are still in the epoch before it, and all copies are where they were.
+    const isInEpoch = ({ arena }: SimNode): boolean => arena.epoch() >= view.epoch - Number(view.next !== undefined);
+    const mayBe = parts.includes(node) && this.cutOff.size === 0 && this.isAllInPlace(parts) && parts.every(isInEpoch);
+    if (mayBe) this.#lost.add(node);
+    this.lookForStill();
+    return mayBe;
+  }
+
+  /** Whether a lost node's copies are not restored yet. Until then the nodes that have them must stay reachable. */
+  isOneLost(): boolean {
+    for (const node of this.#lost) if (this.#isMadeGood(node)) this.#lost.delete(node);
+    return this.#lost.size > 0;
+  }
+
+  /** Whether the lost copies exist again: on the node itself, or on others if it never returns. */
+  #isMadeGood(node: SimNode): boolean {
+    if (!node.hasLeft) return this.isAllInPlace([node]);
+    return this.world.view.members.every(({ name }) => name !== node.name) && this.isAllInPlace(this.#parts());
+  }
+
+  /** Nodes that are members in the current epoch, dead ones included. */
+  #parts(): SimNode[] {
+    const { members } = this.world.view;
+    return this.world.nodes.filter(({ name }) => members.some((member) => member.name === name));
+  }
+
+  /**
+   * Whether all these nodes run, are not about to stop, and have all their copies. Receivers of a slot need not have it
+   * yet.
+   */
+  isAllInPlace(nodes: readonly SimNode[]): boolean {
+    return nodes.every((node) => {
+      if (!node.isUp || node.isStopping || node.livingWorkers === 0) return false;
+      const received = this.world.layout.slotsOf(node.member.number, RowRole.RECEIVER);
+      return node.states().every((state, slot) => {
+        if (state === SlotState.TAKING_OVER) return false;
+        return state !== SlotState.JOINING || hasSlot(received, slot);
+      });
+    });
+  }
+
+  /** Under `serve` nodes outside a row may acknowledge writes in the place of its members. */
+  get #hasStandIns(): boolean {
+    const { options, factors } = this.world;
+    return options.onPartition === 'serve' && options.nodes > factors.least;
+  }
+
+  /** Counts a cut until it is mended. Two faults may hit the same node at once, so each cut has its own symbol. */
+  noteCut(): () => void {
+    const cut = Symbol();
+    this.cutOff.add(cut);
+    if (this.#hasStandIns && this.cutOff.size > this.world.factors.least / 2) this.hasCutOffQuorum = true;
+    return () => this.cutOff.delete(cut);
+  }
+
+  /**
+   * Under `serve` nobody waits for a worker that stands still. If it does so while another node is lost, nobody may be
+   * left to tell of a quorum's writes, as if both nodes were cut off.
+   */
+  lookForStill(): void {
+    const isStill = (node: SimNode): boolean =>
+      !this.#lost.has(node) && node.workers.some(({ isPaused, isDead }) => isPaused && !isDead);
+    const isOneLost = [...this.#lost].some((node) => !this.#isMadeGood(node));
+    if (this.#hasStandIns && isOneLost && this.world.nodes.some((node) => !node.hasLeft && isStill(node)))
+      this.hasCutOffQuorum = true;
+  }
+}
