@@ -9,6 +9,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { FORWARD_MODES, type ForwardMode } from '../client/connection/forward-mode.js';
 import { locationOf } from '../client/connection/seeds.js';
 import { parseSize, parseDuration as parseTime, sizeAdvice, ungrouped } from '../daemon/config/units.js';
+import { RF_MAX } from '../ring/index.js';
 
 /** The command could not do what was asked. The message is one sentence for a person. */
 export class Failure extends Error {}
@@ -170,6 +171,12 @@ export function parseCount(text: string): number {
   const value = Number(ungrouped(text).replaceAll('_', ''));
   if (!Number.isSafeInteger(value) || value < 1) throw new InvalidArgumentError('Give a whole number above 0.');
   return value;
+}
+
+export function parseFactor(text: string): number {
+  const rf = /^\d+$/.test(text) ? Number(text) : 0;
+  if (rf < 1 || rf > RF_MAX) throw new InvalidArgumentError(`Give a whole number from 1 to ${RF_MAX}.`);
+  return rf;
 }
 
 export function parseNumber(text: string): number {

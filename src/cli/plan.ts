@@ -5,7 +5,16 @@
 import { styleText } from 'node:util';
 import { type Command, Option } from 'commander';
 import { SLOTS } from '../ring/index.js';
-import { type ClusterOptions, clusterCommand, jsonOption, parseBytes, printResult, valueOption } from './command.js';
+import {
+  type ClusterOptions,
+  clusterCommand,
+  jsonOption,
+  parseBytes,
+  parseFactor,
+  printResult,
+  UsageError,
+  valueOption,
+} from './command.js';
 import { lookAhead, type NodeOutlook, type Outlook, type RateSource } from './plan/outlook.js';
 import { parseAdd, parseRemove, parseReweight, parseRezone, type Wish } from './plan/wishes.js';
 import { readCluster } from './report.js';
@@ -17,6 +26,7 @@ interface Options extends ClusterOptions {
   readonly remove: readonly Wish[];
   readonly weight: readonly Wish[];
   readonly zone: readonly Wish[];
+  readonly rf?: number;
   readonly rate?: number;
 }
 
@@ -30,6 +40,7 @@ export function define(command: Command): void {
     .addOption(wish('--remove <node>', 'a node that leaves', parseRemove))
     .addOption(wish('--weight <node=weight>', 'a new weight for a node', parseReweight))
     .addOption(wish('--zone <node=zone>', 'a new zone for a node', parseRezone))
+    .addOption(valueOption('--rf <factor>', 'a new replication factor', parseFactor))
     .addOption(
       valueOption('--rate <bytes>', 'bytes per second that each node sends (default: the present limit)', parseBytes),
     )
@@ -37,16 +48,20 @@ export function define(command: Command): void {
   clusterCommand(command, plan, [
     'henge plan --add d # one more node',
     'henge plan --add d:2:east --remove a # a replaced by d, which is twice as large and in another zone',
+    'henge plan --rf 3 # a third copy of each item',
     'henge plan --weight b=0.5 --zone b=west --json | jq .bytesMoved',
   ]);
 }
 
 async function plan(options: Options): Promise<void> {
-  const { add, remove, weight, zone, rate } = options;
+  const { add, remove, weight, zone, rf, rate } = options;
   const wishes = [...add, ...remove, ...weight, ...zone];
+  if (wishes.length === 0 && rf === undefined) {
+    throw new UsageError('Say what is to change: --add, --remove, --weight, --zone or --rf.');
+  }
   const outlook = await withCluster(options, async (cluster) => {
     const [topology, report] = await Promise.all([cluster.topology(), readCluster(cluster)]);
-    return lookAhead({ topology, report, wishes, rate });
+    return lookAhead({ topology, report, wishes, rf, rate });
   });
   printResult(options, outlook, draw(outlook).join('\n'));
 }
@@ -71,9 +86,10 @@ const RATE_WORDS: Readonly<Record<RateSource, string>> = {
 function draw(outlook: Outlook): string[] {
   const { nodes, copiesMoved, copiesMovedIdeal, ratio, primariesMoved, itemsMoved, bytesMoved, rate, rateFrom } =
     outlook;
+  const copies = [...new Set([outlook.rf, outlook.rfAfter])].map(copyCount);
   const against = ratio === undefined ? '' : `, ${ratio.toFixed(3)} × the fewest possible, ${count(copiesMovedIdeal)}`;
   return [
-    `epoch ${outlook.epoch}, ${copyCount(outlook.rf)} of ${count(SLOTS)} slots`,
+    `epoch ${outlook.epoch}, ${copies.join(' → ')} of ${count(SLOTS)} slots`,
     '',
     ...table(COLUMNS, nodes.map(row)),
     '',

@@ -26,7 +26,8 @@ function droppedLines({ state, nodes }: RebalanceStatus): string[] {
   return counts.length === 0 ? [] : [`items dropped during ${change}: ${counts.join(', ')}`];
 }
 
-function idleLine({ isPaused }: RebalanceStatus): string {
+function idleLine({ isPaused, rfWanted, rfWaitsFor }: RebalanceStatus): string {
+  if (rfWaitsFor) return `the replication factor is to be ${rfWanted}, and waits: ${rfWaitsFor}`;
   return isPaused ? 'nothing moves: paused until henge rebalance resume' : 'nothing moves';
 }
 

@@ -17,7 +17,7 @@ import { rebalanceLoad } from './load.js';
 import { clusterName, tellCluster } from './operator.js';
 import { progressLines, watchProgress } from './progress.js';
 import { withCluster } from './session.js';
-import { bytes, count, limitOf, numbers, table } from './terminal.js';
+import { bytes, copyCount, count, limitOf, numbers, table } from './terminal.js';
 
 const ACTIONS = ['status', 'pause', 'resume', 'cancel', 'rate', 'load', 'auto'] as const;
 type Action = (typeof ACTIONS)[number];
@@ -64,10 +64,14 @@ async function rebalance(action: Action | undefined, value: string | undefined, 
     }
     if (action === undefined || options.watch) {
       const look = () => tellCluster(cluster, { kind: 'progress' });
-      await watchProgress({ look, isDone: (status) => status?.state === 'idle', isJson: options.json === true });
+      await watchProgress({ look, isDone: isOver, isJson: options.json === true });
     }
   });
 }
+
+/** Nothing moves, and no further step of the replication factor is about to begin. */
+const isOver = (status: RebalanceStatus | undefined): boolean =>
+  status?.state === 'idle' && (status.rfWanted === status.rf || status.rfWaitsFor !== null);
 
 function checkUsage(action: Action | undefined, value: string | undefined, { dryRun }: Options): void {
   if (dryRun && action !== 'load') throw new UsageError("Only 'load' takes --dry-run.");
@@ -98,7 +102,7 @@ function parseRate(text: string): number | null {
 
 function sentenceFor(
   action: Action | undefined,
-  { state, bytesPerSecond, isAuto }: RebalanceStatus,
+  { state, bytesPerSecond, isAuto, nextRf }: RebalanceStatus,
   rf: number,
 ): string {
   const isIdle = state === 'idle';
@@ -111,6 +115,7 @@ function sentenceFor(
       if (!isAuto) return 'leaders stay until henge rebalance load';
       return rf > 1 ? 'leadership follows load' : 'on, but slots have one copy, so there is no replica to swap with';
     case 'cancel':
+      if (nextRf || isIdle) return `called off: the cluster keeps ${copyCount(rf)}`;
       return 'called off: slots that were handed over go back';
     default:
       return bytesPerSecond === null

@@ -30,14 +30,12 @@ export const COMMANDS: Readonly<Record<string, readonly [description: string, lo
   drain: ['ask a node to leave, and wait until other nodes have all its data', members],
   remove: ['remove dead nodes at once, and wait until other nodes hold their copies', members],
   weight: ["change a node's share of the slots, and wait until the data has moved", members],
+  rf: ['show or change the replication factor, and wait until the copies are in place', () => import('./rf.js')],
   rebalance: [
     'watch, pause, limit or cancel a change of members; balance the load of the nodes',
     () => import('./rebalance.js'),
   ],
-  plan: [
-    'show what would move if nodes joined, left, or changed weight or zone; changes nothing',
-    () => import('./plan.js'),
-  ],
+  plan: ['show what would move with other nodes, weights, zones or copies; changes nothing', () => import('./plan.js')],
   user: ['add, list and remove users of nodes with --users', () => import('./user.js')],
   cert: ['make a certificate for a node or a client, and an authority that signs it', () => import('./cert.js')],
   verify: [

@@ -17,6 +17,8 @@ import {
   planMovement,
   type RingMember,
   SLOTS,
+  type SlotTable,
+  shortagesOf,
   withLeaders,
 } from '../../ring/index.js';
 import { leadersIn } from '../operator.js';
@@ -40,6 +42,7 @@ export interface NodeOutlook extends Readonly<MemberMovement> {
 export interface Outlook extends Pace, Omit<MovementPlan, 'members'> {
   readonly epoch: number;
   readonly rf: number;
+  readonly rfAfter: number;
   /** Copies moved, divided by the fewest possible; undefined if none would have to move. */
   readonly ratio: number | undefined;
   readonly itemsMoved: number;
@@ -54,23 +57,27 @@ export interface Question {
   readonly topology: Topology;
   readonly report: ClusterReport;
   readonly wishes: readonly Wish[];
+  /** Undefined: the replication factor stays. */
+  readonly rf?: number | undefined;
   /** Bytes per second that each node sends; undefined: the limits of the cluster. */
   readonly rate: number | undefined;
 }
 
-export function lookAhead({ topology, report, wishes, rate }: Question): Outlook {
+export function lookAhead({ topology, report, wishes, rf: rfAfter = topology.rf, rate }: Question): Outlook {
   const { epoch, rf } = topology;
   // Members that are about to join have nothing yet.
   const before = topology.members.filter(({ isJoining }) => isJoining !== true);
   const after = membersAfter(before, wishes);
-  const tableOf = (list: readonly RingMember[]) => withLeaders(buildSlotTable(list, rf), leadersIn(topology));
-  const [from, to] = [tableOf(before), tableOf(after)];
+  const from = withLeaders(buildSlotTable(before, rf), leadersIn(topology));
+  // Preferred leaders go back to their places before the factor changes.
+  const to = withLeaders(buildSlotTable(after, rfAfter), rfAfter === rf ? leadersIn(topology) : []);
   const held = new Map(report.nodes.filter(({ isAnswering }) => isAnswering).map((node) => [node.name, node]));
   const { members, ...plan } = planMovement(from, to, held);
   const balance = { before: balanceOf(from, before), after: balanceOf(to, after) };
   return {
     epoch,
     rf,
+    rfAfter,
     ...plan,
     ratio: plan.copiesMovedIdeal === 0 ? undefined : plan.copiesMoved / plan.copiesMovedIdeal,
     itemsMoved: members.reduce((sum, { receivesItems }) => sum + receivesItems, 0),
@@ -79,7 +86,10 @@ export function lookAhead({ topology, report, wishes, rate }: Question): Outlook
       .map(({ name, sendsBytes }) => paceOf(sendsBytes, rate, topology, held.get(name)))
       .reduce((slowest, pace) => (pace.seconds > slowest.seconds ? pace : slowest)),
     ...balance,
-    warnings: warningsOf({ topology, after, balance: balance.after, members, held }),
+    warnings: [
+      ...warningsOf({ topology: { ...topology, rf: rfAfter }, after, balance: balance.after, members, held }),
+      ...(rfAfter > rf ? refusalsOf(from, to, held) : []),
+    ],
     nodes: members.map((member) => nodeOutlook(member, before, after)),
   };
 }
@@ -152,6 +162,14 @@ function warningsOf({ topology, after, balance, members, held }: Findings): stri
     }),
     ...(silent.length > 0 ? [`${silent.join(', ')} did not answer: assumed to hold as much as the others`] : []),
   ];
+}
+
+/** Why `henge rf` would refuse. */
+function refusalsOf(from: SlotTable, to: SlotTable, held: ReadonlyMap<string, NodeReport>): string[] {
+  if (to.members.length < to.rf) return [`henge rf ${to.rf} refuses: add nodes first`];
+  const short = shortagesOf(from, to, new Map([...held].map(([name, { memory }]) => [name, memory])));
+  const names = short.map(({ name }) => name).join(', ');
+  return short.length === 0 ? [] : [`henge rf ${to.rf} refuses without --force: the copies do not fit on ${names}`];
 }
 
 function excess({ fullest, peak, copiesOverBound }: Balance): string {

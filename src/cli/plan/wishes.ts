@@ -64,7 +64,6 @@ export function membersAfter<Member extends RingMember>(
   members: readonly Member[],
   wishes: readonly Wish[],
 ): readonly (Member | RingMember)[] {
-  if (wishes.length === 0) throw new UsageError('Say what is to change: --add, --remove, --weight or --zone.');
   const after = new Map<string, Member | RingMember>(members.map((member) => [member.name, member]));
   const named = new Map<string, Wish['kind']>();
   for (const wish of wishes) {

@@ -46,7 +46,6 @@ describe('the members after some wishes', () => {
   });
 
   it('are not returned if a wish does not fit them', () => {
-    expect(() => membersAfter(MEMBERS, [])).toThrow('what is to change');
     expect(() => membersAfter(MEMBERS, [parseAdd('a')])).toThrow("'a' is a member already");
     expect(() => membersAfter(MEMBERS, [parseRemove('c')])).toThrow('there are a, b');
     expect(() => membersAfter(MEMBERS, [parseReweight('c=2')])).toThrow("no node 'c'");

@@ -1,0 +1,89 @@
+/** `henge rf`: shows or changes the replication factor, and waits until that is done (docs/rebalancing.md). */
+import type { Command } from 'commander';
+import type { Henge } from '../client/index.js';
+import type { RebalanceStatus } from '../cluster/index.js';
+import { RF_MAX } from '../ring/index.js';
+import {
+  type ClusterOptions,
+  clusterCommand,
+  Failure,
+  jsonOption,
+  parseDuration,
+  parseFactor,
+  printResult,
+  valueOption,
+} from './command.js';
+import { clusterName, tellCluster } from './operator.js';
+import { watchProgress } from './progress.js';
+import { withCluster } from './session.js';
+import { copyCount } from './terminal.js';
+
+interface Options extends ClusterOptions {
+  readonly wait: number;
+  readonly force?: boolean;
+}
+
+type Wish = number | 'cancel';
+
+export function define(command: Command): void {
+  command
+    .argument('[factor]', `copies of each item, 1 to ${RF_MAX}; or 'cancel' (default: show the factor)`, parseWish)
+    .option('--force', 'also if nodes must evict items to hold the new copies')
+    .addOption(valueOption('--wait <duration>', 'longest time to wait', parseDuration, '1h'))
+    .addOption(jsonOption());
+  clusterCommand(command, run, [
+    'henge plan --rf 3 # what a third copy needs',
+    'henge rf 3',
+    'henge rf cancel # stay at the factor that was reached',
+  ]);
+}
+
+const parseWish = (text: string): Wish => (text === 'cancel' ? text : parseFactor(text));
+
+function run(wish: Wish | undefined, options: Options): Promise<void> {
+  return withCluster(options, async (cluster) => {
+    const before = await tellCluster(cluster, { kind: 'progress' });
+    const topology = await cluster.topology();
+    const where = clusterName(topology, options.seeds);
+    // Nodes of older releases report no factor with the progress.
+    const { rf = topology.rf, rfWanted = rf } = before as Partial<RebalanceStatus>;
+    if (wish === undefined) {
+      const goal = rfWanted === rf ? '' : `, and is on its way to ${rfWanted}`;
+      return printResult(options, { rf, rfWanted }, `${where} keeps ${copyCount(rf)}${goal}`);
+    }
+    if (before.rf === undefined) throw new Failure('this release cannot change the replication factor: upgrade it');
+    if (wish === 'cancel' && rfWanted === rf) throw new Failure(`nothing to cancel: ${where} keeps ${copyCount(rf)}`);
+    const wanted = wish === 'cancel' ? rf : wish;
+    const startedAtMs = performance.now();
+    if (wanted !== rf || rfWanted !== rf) {
+      await tellCluster(cluster, { kind: 'rf', rf: wanted, isForced: options.force === true });
+      await waitFor(cluster, wanted, options);
+    }
+    const took = wanted === rf ? '' : ` after ${((performance.now() - startedAtMs) / 1_000).toFixed(1)} s`;
+    printResult(options, { rf: wanted, rfWanted: wanted }, `${where} keeps ${copyCount(wanted)}${took}`);
+  });
+}
+
+/** @throws Failure if another factor is asked for meanwhile, or the time is over */
+async function waitFor(cluster: Henge, rf: number, { wait, json }: Options): Promise<void> {
+  const deadlineMs = performance.now() + wait;
+  let latest: RebalanceStatus | undefined;
+  let wasSeen = false;
+  await watchProgress({
+    look: async () => {
+      // A node may fail meanwhile. The next look asks another.
+      latest = await tellCluster(cluster, { kind: 'progress' }).catch(() => undefined);
+      const isNews = latest?.state !== 'idle' || latest.rfWaitsFor !== null;
+      return isNews && json !== true ? latest : undefined;
+    },
+    isDone: () => {
+      if (latest?.rf === rf && latest.rfWanted === rf && latest.nextRf === null) return true;
+      if (wasSeen && latest !== undefined && latest.rfWanted !== rf) {
+        throw new Failure(`the change was cancelled: the replication factor is to be ${latest.rfWanted}`);
+      }
+      wasSeen ||= latest?.rfWanted === rf;
+      if (performance.now() > deadlineMs) throw new Failure('the change is still under way, and goes on');
+      return false;
+    },
+  });
+}
