@@ -26,6 +26,7 @@ int print(FILE* file, const char* pattern, va_list values) asm("vfprintf");
 int open(const char* path, int flags, ...) asm("open");
 int poll(pollfd* files, nfds_t count, int timeoutMs) asm("poll");
 ssize_t read(int file, void* target, size_t bytes) asm("read");
+ssize_t readAt(int file, void* target, size_t bytes, off_t offset) asm("pread");
 ssize_t readLink(const char* path, char* target, size_t bytes) asm("readlink");
 ssize_t receive(int socket, void* target, size_t bytes, int flags) asm("recv");
 
@@ -120,6 +121,10 @@ REDIRECT("__poll_chk", int poll(pollfd* files, nfds_t count, int timeoutMs, size
 
 REDIRECT("__read_chk", ssize_t read(int file, void* target, size_t bytes, size_t room)) {
   return plain::read(file, target, within(room, bytes));
+}
+
+REDIRECT("__pread_chk", ssize_t readAt(int file, void* target, size_t bytes, off_t offset, size_t room)) {
+  return plain::readAt(file, target, within(room, bytes), offset);
 }
 
 REDIRECT("__readlink_chk", ssize_t readLink(const char* path, char* target, size_t bytes, size_t room)) {

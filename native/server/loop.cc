@@ -15,6 +15,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "crowding.h"
 #include "precedence.h"
 
 // Glibc keeps freed memory that lies between used blocks until it is asked to return it. Musl has no such function.
@@ -150,6 +151,7 @@ bool Loop::open(Io io) {
   pthread_getcpuclockid(pthread_self(), &processorClock_);
   engine_.session().follower().useBusyClock([this] { return busyNs(); });
   engine_.streams().useBusyClock([this] { return busyNs(); });
+  engine_.streams().useCrowding([crowding = std::make_shared<Crowding>()] { return crowding->isCrowded(); });
   if (certificates_ != nullptr) {
     encryption_ = std::make_unique<Encryption>(engine_, *sockets_, [this] { wake(); });
     sockets_->useInlet(*encryption_);

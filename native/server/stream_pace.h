@@ -27,6 +27,8 @@ class Rest {
 class StreamPace {
  public:
   static constexpr uint32_t WHOLE = 1'000;
+  // The share on a crowded machine (crowding.h): that of a saturated worker, which guarantees that a change ends.
+  static constexpr uint32_t CROWDED_SHARE = WHOLE / 16;
 
   // `bytesPerSecond`: 0 is no limit. `share`: thousandths of the thread's time.
   void set(bool isPaused, uint64_t bytesPerSecond, uint32_t share) {
@@ -37,10 +39,13 @@ class StreamPace {
   }
   // When the next batch may go; UINT64_MAX during a pause.
   uint64_t openAtNs() const { return isPaused_ ? UINT64_MAX : std::max(limit_.untilNs(), work_.untilNs()); }
+  // Whether clients are served here, so that the streams have only a part of the time.
+  bool isShared() const { return share_ < WHOLE; }
   // Counts a step that began at `nowNs`.
-  void spend(size_t bytes, uint64_t workNs, uint64_t nowNs) {
+  void spend(size_t bytes, uint64_t workNs, uint64_t nowNs, bool isCrowded) {
     if (bytesPerSecond_ != 0) limit_.add(bytes * 1'000'000'000 / bytesPerSecond_, nowNs);
-    if (share_ < WHOLE) work_.add(std::min(workNs * WHOLE / share_, Rest::WORK_NS_MAX), nowNs);
+    const uint32_t share = isCrowded ? std::min(share_, CROWDED_SHARE) : share_;
+    if (isShared()) work_.add(std::min(workNs * WHOLE / share, Rest::WORK_NS_MAX), nowNs);
   }
 
  private:

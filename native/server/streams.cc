@@ -180,6 +180,7 @@ uint64_t Streams::stepAtNs(const Run& run) const {
 void Streams::step(Run& run) {
   const uint64_t nowNs = clock_();
   const uint64_t busyNs = run.order.isPaced ? busyNs_() : 0;
+  const bool isCrowded = run.order.isPaced && pace_.isShared() && isCrowded_();
   const WalkPosition from = run.report.next;
   fill(run.order, &run.report.next);
   run.report.isComplete = seek(run.order, &run.report.next) == 0;
@@ -203,7 +204,7 @@ void Streams::step(Run& run) {
     run.rest.add(std::min(std::max(bytes, BATCH_BYTES_MIN) * run.order.restNsPerKib / 1024, Rest::WORK_NS_MAX), nowNs);
     send_(run.answer.connection, frame);
   }
-  if (run.order.isPaced) pace_.spend(bytes, busyNs_() - busyNs, nowNs);
+  if (run.order.isPaced) pace_.spend(bytes, busyNs_() - busyNs, nowNs, isCrowded);
   if (frame.capacity() > UNDER_WAY_BYTES_MAX) std::string().swap(frame);
 }
 

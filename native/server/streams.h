@@ -82,6 +82,7 @@ class Streams {
       : worker_(worker), session_(session), clock_(std::move(clock)), send_(std::move(send)) {}
   // `busyNs` tells for how long the calling thread has been busy. Without it, steps cost no time.
   void useBusyClock(Clock busyNs) { busyNs_ = std::move(busyNs); }
+  void useCrowding(std::function<bool()> isCrowded) { isCrowded_ = std::move(isCrowded); }
 
   // Returns the id that the run's response will have. 0: there is no link, or too much is under way.
   uint32_t begin(int32_t connection, StreamOrder order);
@@ -131,11 +132,12 @@ class Streams {
   const Clock clock_;
   const Send send_;
   Clock busyNs_ = [] { return uint64_t{0}; };
+  std::function<bool()> isCrowded_ = [] { return false; };
   StreamPace pace_;
   std::list<Run> runs_;  // the one that has waited longest for a step comes first
   std::vector<LinkResponse> responses_;
-  Collected frame_;               // of the current step: the head of ITEMS, and records
-  uint64_t requestsAtTurn_ = 0;   // that this worker had served at the last turn
+  Collected frame_;                     // of the current step: the head of ITEMS, and records
+  uint64_t requestsAtTurn_ = 0;         // that this worker had served at the last turn
   std::optional<uint64_t> dueSinceNs_;  // the end of the last turn, if it left a step due
 };
 

@@ -7,6 +7,7 @@
  * (headroom.ts). Work of 1 ms at a share of a quarter keeps the next work 4 ms away. Both costs are measured:
  *
  *   sender     the processor time that it takes to walk and send. All streams of a node share one budget.
+ *              The engine takes less of it while the machine has no free processor (native/server/crowding.h).
  *   receiver   the shortest round trip of the latest batches, less that of the probes. A lasting queue at the receiver
  *              is in every round trip, and requests wait in it too, so senders back off whatever its cause. A wait for
  *              a processor or a garbage collection is only in some, and is no work. (CoDel tells queues apart in the
