@@ -4,7 +4,7 @@
  * Load is requests per second. A hot slot's load counts for the node that leads it at present, whichever node measured
  * it. So the shares are right immediately after a swap, and the same reports do not cause another one.
  */
-import { leaderFinder, type RowsSource } from '../../ring/index.js';
+import { leaderFinder, type RowsSource, readTable, TABLE_RANKS } from '../../ring/index.js';
 
 /** The length of a round (rounds.ts), and of the time that a report covers. */
 export const LOAD_ROUND_MS = 15_000;
@@ -57,7 +57,7 @@ export interface LoadShares {
   readonly nodes: readonly NodeShare[];
   /** The hottest first. */
   readonly slots: readonly SlotShare[];
-  /** A slot that alone exceeds the target of its leader, which is the busiest node. No swap divides a slot. */
+  /** A slot of the busiest node that alone exceeds the target of every node with a copy. No swap divides a slot. */
   readonly limit: SlotShare | null;
 }
 
@@ -101,9 +101,16 @@ export function sharesOf(topology: LoadedTopology, loads: Loads, leaderOf = lead
   const slots = led.map((slot): SlotShare => ({ ...slot, share: shareOf(slot.requestsPerSecond) }));
   const [busiest] = nodes.toSorted((a, b) => b.share / b.target - a.share / a.target);
   const peak = busiest === undefined ? 0 : busiest.share / busiest.target;
-  const limit = slots.find(({ node, share }) => node === busiest?.name && share > PEAK_BALANCED * busiest.target);
+  const hottest = slots.find(({ node }) => node === busiest?.name);
+  const isLimit = hottest && hottest.share > (PEAK_BALANCED * weightMaxFor(hottest.slot, topology)) / weights;
   const shown = slots.slice(0, SLOTS_SHOWN_MAX).filter(({ share }) => share >= SLOT_SHARE_SHOWN_MIN);
-  return { requestsPerSecond: total, peak, nodes, slots: shown, limit: limit ?? null };
+  return { requestsPerSecond: total, peak, nodes, slots: shown, limit: isLimit ? hottest : null };
+}
+
+/** The highest weight of the members that have a copy of a slot. */
+function weightMaxFor(slot: number, { table, rf, members }: LoadedTopology): number {
+  const copies = readTable(table).subarray(slot * TABLE_RANKS, slot * TABLE_RANKS + rf);
+  return Math.max(...members.filter(({ number }) => copies.includes(number)).map(({ weight }) => weight));
 }
 
 /** The load that no swap moves: requests for cold slots, and reads from replicas. */

@@ -149,6 +149,13 @@ describe('a plan', () => {
     expect(cluster.plan(demand)).toMatchObject({ verdict: 'no-gain', swaps: [], after: { limit: { slot: 7 } } });
   });
 
+  test('names no slot as the limit if a larger replica can take it', () => {
+    const cluster = new Cluster(2, 2, (index) => ({ weight: index === 0 ? 1 : 4 }));
+    const slotOfNode = (node: number) => [...Array(SLOTS).keys()].find((at) => leaderFinder(cluster.view)(at) === node);
+    const demand = [1, 2].map((node) => [slotOfNode(node) ?? 0, 0.5] as const);
+    expect(cluster.plan(demand)).toMatchObject({ verdict: 'swap', before: { limit: null } });
+  });
+
   test('swaps nothing with one copy, one node, an even load or hardly any', () => {
     expect(new Cluster(6, 1).plan(UNEVEN).verdict).toBe('one-copy');
     expect(new Cluster(1).plan(UNEVEN).verdict).toBe('one-copy');
