@@ -29,6 +29,9 @@ export const hotKeysSuite: Suite = {
     context.defer(() => plain.close());
     const hot = await Henge.connect({ seeds: cluster.seeds, hotKeys: true });
     context.defer(() => hot.close());
+    // Swaps of leaders would even out the same load, in the middle of the comparison.
+    const { members } = await plain.topology();
+    await plain.operate(members[0]?.name ?? '', { kind: 'auto', isOn: false }, 30_000);
     const items = Array.from({ length: KEYS }, (_, key) => [`k${key}`, 'x'.repeat(1_000)] as const);
     await plain.setMany(items, { deadlineMs: 30_000 });
     const [rounds, ms] = context.isQuick ? [1, 2_000] : [3, 4_000];
