@@ -32,9 +32,11 @@ import { changeRecord, counterAfter } from './membership.js';
 /** An operator's request waits this long for the end of a swap that is under way. */
 const SWAP_MS_MAX = 3_000;
 const POLL_MS = 50;
-/** It then waits this long for a whole round of measurement: a round, and the sample that was begun before it. */
-const MEASURE_MS_MAX = LOAD_ROUND_MS + 2_000;
-const MEASURE_POLL_MS = 1_000;
+/** Workers report a request within this time. */
+const REPORTED_MS = 2_200;
+/** The request then waits this long for a whole round of measurement. */
+const MEASURE_MS_MAX = LOAD_ROUND_MS + REPORTED_MS;
+const MEASURE_POLL_MS = 750;
 /** A busy node stays so down to this part of the limit, so that its alive record seldom changes. */
 const STILL_BUSY = 0.5;
 
@@ -82,10 +84,13 @@ export class Balancer {
     const { plane } = this.parts;
     await until(() => plane.view.isSwap !== true, POLL_MS, SWAP_MS_MAX);
     let loads: Loads = new Map();
+    const askedAtMs = performance.now();
     const isKnown = async (): Promise<boolean> => {
       loads = await this.#allLoads();
-      const hasLasted = [...loads.values()].every((load) => load.hasLasted);
-      return hasLasted || verdictWithoutSearch(plane.view, sharesOf(plane.view, loads), ON_REQUEST) !== undefined;
+      const verdict = verdictWithoutSearch(plane.view, sharesOf(plane.view, loads), ON_REQUEST);
+      // A load that has just begun is not reported yet.
+      if (verdict === 'no-load') return performance.now() - askedAtMs >= REPORTED_MS;
+      return verdict !== undefined || [...loads.values()].every(({ hasLasted }) => hasLasted);
     };
     await until(isKnown, MEASURE_POLL_MS, MEASURE_MS_MAX);
     const plan = planSwaps(plane.view, loads, ON_REQUEST);

@@ -10,7 +10,7 @@ export interface Happening {
 const COUNT_MAX = 100;
 const WARNING = 40;
 /** Events that are shown although they are not warnings. */
-const TOLD = /^(certificates|coordinator|draining|member-.+|operator|ready|serving-again)$/;
+const TOLD = /^(certificates|coordinator|draining|member-.+|operator|ready|serving-again|swaps)$/;
 
 export class Timeline {
   readonly #happenings: Happening[] = [];

@@ -21,15 +21,17 @@ const BUSY = nodeLoad({ slots: SLOTS.map((slot) => [slot, 1_000]) });
 
 afterEach(() => vi.useRealTimers());
 
-/** Runs n1 for the rounds of a lasting imbalance, in which n2 has all the load. */
-async function run({ isCoordinator = true, isAuto = true, isBusy = true, features = ['swaps'] }) {
-  vi.useFakeTimers();
+/** The balancer of n1, in a cluster in which n2 has all the load. */
+function balancerWith(
+  { isCoordinator = true, isAuto = true, isBusy = true, features = ['swaps'] },
+  report = () => BUSY,
+) {
   const recordOf = (name: string) =>
     AliveRecord.parse({ name, incarnation: '', epoch: 1, syncedEpoch: 1, features, isBusy });
   const alive = new Map(['n1', 'n2'].map((name) => [name, recordOf(name)]));
   const plane = { view: VIEW, alive, isCoordinator, isAuto, member: { setBusy: () => {} }, onRecord: () => {} };
   const put = vi.fn(async () => 1);
-  const loads = vi.fn(async () => new Map(Object.entries({ n1: IDLE, n2: BUSY })));
+  const loads = vi.fn(async () => new Map(Object.entries({ n1: IDLE, n2: report() })));
   const balancer = new Balancer({
     plane: plane as unknown as ControlPlane,
     registry: { get: async () => undefined, put } as unknown as Registry,
@@ -37,6 +39,13 @@ async function run({ isCoordinator = true, isAuto = true, isBusy = true, feature
     ownLoad: () => IDLE,
     loads,
   });
+  return { balancer, loads, put };
+}
+
+/** Runs the rounds of a lasting imbalance. */
+async function run(situation: Parameters<typeof balancerWith>[0]) {
+  vi.useFakeTimers();
+  const { balancer, loads, put } = balancerWith(situation);
   await vi.advanceTimersByTimeAsync(LASTING_ROUNDS * LOAD_ROUND_MS);
   balancer.close();
   return { questions: loads.mock.calls.length, puts: put.mock.calls };
@@ -45,6 +54,14 @@ async function run({ isCoordinator = true, isAuto = true, isBusy = true, feature
 test('the coordinator asks for swaps after a lasting imbalance', async () => {
   const swap = { epoch: 1, leaders: [{ name: 'n1', slots: expect.any(Array) }] };
   expect((await run({})).puts).toEqual([['leadership', expect.objectContaining({ swap }), 0]]);
+});
+
+test('a command waits until a load that has just begun is reported, and has lasted', async () => {
+  const reports = [IDLE, { ...BUSY, hasLasted: false }, BUSY];
+  const { balancer } = balancerWith({}, () => reports.shift() ?? IDLE);
+  expect(await balancer.balance(true, { address: '' })).toMatchObject({ verdict: 'swap' });
+  balancer.close();
+  expect(reports).toEqual([]);
 });
 
 test.for([{ isCoordinator: false }, { isAuto: false }, { isBusy: false }, { features: [] }])(
