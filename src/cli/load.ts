@@ -70,14 +70,18 @@ async function askForPlan(cluster: Henge, isDryRun: boolean): Promise<SwapPlan> 
 }
 
 async function awaitSwaps(cluster: Henge, { epoch, leaders }: SwapPlan): Promise<void> {
+  let leadersAfter: SwapPlan['leaders'] = [];
   const isOver = async (): Promise<boolean> => {
-    const topology = await cluster.topology();
+    // The node that is asked may have died. The next try asks another.
+    const topology = await cluster.topology().catch(() => undefined);
+    if (topology === undefined) return false;
+    leadersAfter = leadersIn(topology);
     return topology.epoch > epoch && topology.next === undefined;
   };
   if (!(await until(isOver, POLL_MS, SWAP_MS_MAX))) {
     throw new Failure(`The swaps have not ended after ${SWAP_MS_MAX / 1_000} s. henge rebalance shows their progress.`);
   }
-  if (JSON.stringify(leadersIn(await cluster.topology())) !== JSON.stringify(leaders)) {
+  if (JSON.stringify(leadersAfter) !== JSON.stringify(leaders)) {
     throw new Failure('The swaps were cancelled, or another change came first. Try again.');
   }
 }
