@@ -1,4 +1,5 @@
 /** Leadership follows load: `henge rebalance load` and `auto`, and the shares that operators see. */
+import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -8,7 +9,7 @@ import { slotOf } from '../../src/ring/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { commandFor, type Finished } from '../support/command.js';
 import type { TestDaemon } from '../support/daemon.js';
-import { RELEASES, TODAY } from '../support/releases/builds.js';
+import { PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { SteadyLoad } from '../support/steady-load.js';
 
@@ -190,6 +191,8 @@ describe.for(RELEASES)('a cluster of $name', { tags: ['slow'], timeout: 2 * TIME
     const restart = async (build: typeof release, names: string): Promise<void> => {
       for (const name of names) {
         await cluster.stopNode(name);
+        // This release cannot open a converted arena.
+        if (PLAIN_RELEASES.includes(build)) rmSync(cluster.path(`${name}.arena`));
         await cluster.startNode(build, name);
         await cluster.settles();
       }
