@@ -15,6 +15,7 @@ import { loadsSuite } from './features/loads.js';
 import { nearSuite } from './features/near.js';
 import { stampedeSuite } from './features/stampede.js';
 import { tagsSuite } from './features/tags.js';
+import { unevenLoadSuite } from './features/uneven-load.js';
 import { heavySuite } from './heavy.js';
 import { hitsSuite } from './hits.js';
 import { httpSuite } from './http.js';
@@ -43,7 +44,7 @@ interface SuiteGroup {
 const alone = (part: Suite): SuiteGroup => ({ name: part.name, summary: part.summary, parts: [part] });
 const merged = (name: string, summary: string, ...parts: Suite[]): SuiteGroup => ({ name, summary, parts });
 
-const FEATURES = [nearSuite, loadsSuite, stampedeSuite, tagsSuite, hotKeysSuite];
+const FEATURES = [nearSuite, loadsSuite, stampedeSuite, tagsSuite, hotKeysSuite, unevenLoadSuite];
 
 const TOPICS: Readonly<Record<string, readonly SuiteGroup[]>> = {
   'The client': [

@@ -51,7 +51,8 @@ async function read(client: Henge, draw: () => number, ms: number): Promise<void
   await generate({ operation, inFlight: CALLERS, durationMs: ms, isStrict: true });
 }
 
-async function imbalanceOf(cluster: BenchCluster, load: () => Promise<void>): Promise<number> {
+/** The hits of the busiest node during a load, over the mean. */
+export async function imbalanceOf(cluster: BenchCluster, load: () => Promise<void>): Promise<number> {
   const before = await hitsOf(cluster);
   await load();
   await sleep(METRICS_MS);
