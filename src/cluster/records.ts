@@ -103,7 +103,7 @@ export const EpochRecord = z.object({
   sizeMax: z.int().min(1).exactOptional(),
   /** Preferred leaders of hot slots. */
   leaders: Leaders.optional(),
-  /** The preferred leaders after the change. Missing: they stay. `next` is set too (control/planned.ts). */
+  /** The preferred leaders after the change. Missing: they stay. `next` is set too, even if it equals the base. */
   nextLeaders: Leaders.optional(),
   /** The replication factor. Missing: it was never changed, and is that of the ConfigRecord. */
   rf: Factor.optional(),

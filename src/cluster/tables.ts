@@ -7,7 +7,7 @@
  * when some of the missing members are back. A member that died for good is left out at once: the next member in a row
  * takes its place.
  *
- * A table includes the epoch's preferred leaders. During a swap both tables are of the base, and only these differ.
+ * A table includes the epoch's preferred leaders. During a swap both lists are equal, and only these differ.
  */
 import { type Leaders, type PublishedTable, publishTable, readTable, STAND_INS, TABLE_RANKS } from '../ring/index.js';
 import { type BaseMember, type EpochRecord, TopologyRecord } from './records.js';
@@ -28,8 +28,8 @@ interface Placement {
 }
 
 const presentOf = ({ base, leaders }: EpochRecord): Placement => ({ list: base, leaders });
-const nextOf = ({ base, next, leaders, nextLeaders }: EpochRecord): Placement | undefined =>
-  next && (nextLeaders === undefined ? { list: next, leaders } : { list: base, leaders: nextLeaders });
+const nextOf = ({ next, leaders, nextLeaders = leaders }: EpochRecord): Placement | undefined =>
+  next && { list: next, leaders: nextLeaders };
 
 /**
  * The topology record for a new epoch. Slot tables of the record before are used again where they still fit. `rf`

@@ -22,7 +22,7 @@
  * ends without it. The next change removes it from the list. A node that comes back under such a name waits until then,
  * and joins like a new one.
  *
- * A swap of leaders is a change too: `next` has the base's members, and `nextLeaders` is set. Other changes go first. A
+ * A swap of leaders is a change too: `next` equals the base, and `nextLeaders` is set. Changes of members go first. A
  * swap begins only in the epoch for which it was planned, and is cancelled when its request is withdrawn.
  *
  * So is each step of the replication factor (factor.ts), which comes after changes of members and before swaps.
@@ -73,7 +73,7 @@ export function planned(known: Candidates, situation: Situation): Change {
 /** The same, as if no change were ever suspended. */
 function advanced(known: Candidates, { missing, absent, isSteady }: Situation): Change {
   const { current } = known.topology;
-  const { base, next, gone, nextLeaders, nextRf } = current;
+  const { base, next, gone, leaders, nextLeaders, nextRf } = current;
   const isCancelled = current.isCancelled && current.isSuspended !== true;
   const isSettled = absent.length === 0;
   const stays = { base, next, isCancelled };
@@ -86,12 +86,10 @@ function advanced(known: Candidates, { missing, absent, isSteady }: Situation): 
     if (!isSameList(wanted, base)) return { base, next: [...wanted], isCancelled: false };
     const step = stepToBegin(known);
     // A preferred leader may be a copy that the other factor lacks. So leaders first go back to their places.
-    if (step !== undefined && current.leaders?.length) return { ...stays, next: markedForSwap(base), nextLeaders: [] };
+    if (step !== undefined && leaders?.length) return { ...stays, next: base, nextLeaders: [] };
     if (step !== undefined) return { ...stays, next: base, rf: known.rf, nextRf: step };
     const isSwapDue = known.swap?.epoch === current.epoch && base.every(({ name }) => canSwap(known.alive.get(name)));
-    return isSwapDue
-      ? { base, next: markedForSwap(base), nextLeaders: known.swap?.leaders, isCancelled: false }
-      : stays;
+    return isSwapDue ? { base, next: base, nextLeaders: known.swap?.leaders, isCancelled: false } : stays;
   }
   // Members that were away or returning in the current epoch have had no part in the change yet.
   const wereAllPart = current.away.length + current.returning.length === 0;
@@ -101,7 +99,7 @@ function advanced(known: Candidates, { missing, absent, isSteady }: Situation): 
     return isSettled && wereAllPart && isDone(known) ? { ...none, rf: nextRf } : stays;
   }
   const shrunk = next.length < base.length && { sizeMax: Math.max(base.length, current.sizeMax ?? 0) };
-  const done = nextLeaders === undefined ? { ...none, base: next, ...shrunk } : { ...none, leaders: nextLeaders };
+  const done = { ...none, base: next, leaders: nextLeaders ?? leaders, ...shrunk };
   if (isSettled && wereAllPart && isDone(known)) return isCancelled ? none : done;
   if (isCancelled) return stays;
   const isWithdrawn = known.swap === undefined && (known.rfWanted ?? known.rf) === known.rf;
@@ -113,14 +111,6 @@ function advanced(known: Candidates, { missing, absent, isSteady }: Situation): 
   const isUnwanted = isSameList(wanted.filter(takesPart), living) && !onlyLeavesOutDead(current);
   return isUnwanted && areAllIn(known) ? { ...stays, isCancelled: true } : stays;
 }
-
-/**
- * The base with weights that differ in their last digit. A coordinator of an older release identifies a table by its
- * members. With equal lists it would discard the next table while slots are half way, and acknowledged writes could be
- * lost (rule 34). With these it sees a change of weights that nobody wants, and cancels it by the usual hand-over.
- */
-const markedForSwap = (base: readonly BaseMember[]): BaseMember[] =>
-  base.map((member) => ({ ...member, weight: member.weight * (1 - Number.EPSILON) }));
 
 /** What the last round of probes found; undefined if it did not cover the node. */
 export const fitnessOf = ({ round }: Pick<Candidates, 'round'>, name: string): Fitness | undefined =>

@@ -52,7 +52,7 @@ export class Swaps {
     );
   }
 
-  /** Publishes an epoch as release 3d0c1fd8 would: it drops unknown fields, and keeps the tables that it can. */
+  /** Publishes an epoch as release 3d0c1fd8 would: it drops unknown fields, and so cancels a swap. */
   #forget(): void {
     const { registry, view } = this.world;
     const stored = registry.peek('topology');
@@ -60,7 +60,11 @@ export class Swaps {
     const topology = TopologyRecord.parse(stored.value);
     const { leaders, nextLeaders, ...current } = topology.current;
     if (current.epoch !== view.epoch || (leaders ?? nextLeaders) === undefined) return;
-    const epoch = { ...current, epoch: current.epoch + 1 };
+    const epoch = {
+      ...current,
+      epoch: current.epoch + 1,
+      isCancelled: current.isCancelled || nextLeaders !== undefined,
+    };
     this.wereForgotten = true;
     this.world.sometimes(nextLeaders !== undefined, 'an older coordinator met a swap');
     const value = topologyAfter({ ...topology, current }, epoch);
