@@ -92,7 +92,7 @@ class Node {
   Answer run(const Operation& made) { return run(worker(), made); }
   Answer set(std::string_view key, std::string_view value, uint8_t acks = 0) {
     Operation made = operation(Opcode::SET, key, value);
-    made.level = acks == 0 ? WriteLevel::ONE : WriteLevel::QUORUM;
+    made.level = acks;  // with two or three copies, `quorum` needs one acknowledgement
     made.acksNeeded = acks;
     return run(made);
   }
