@@ -3,13 +3,17 @@
  * may still ask for the items, and the next epoch may bring the slot back. It works in steps of a millisecond, because
  * a step holds the lock that requests take, and one slot may have millions of items.
  *
+ * After a completed change it does not wait. The other copies have everything then, and these items only grow older:
+ * if this node had to stand in for all copies of a slot, they would bring old values and deleted keys back.
+ *
  * A member that is away serves nothing, but is still in the rows of its slots. It keeps its items, so that on its
  * return it is sent only what it missed.
  */
 import { type SlotBits, SlotState } from '../../store/index.js';
+import type { TopologyView } from '../records.js';
 import type { WorkerEnv } from './env.js';
 import { ANY_ROLE, type Layout } from './layout.js';
-import { bothBits, isNoSlot, withoutBits } from './slot-bits.js';
+import { bothBits, isNoSlot, noSlots, withoutBits } from './slot-bits.js';
 import type { Survey } from './survey.js';
 
 /** The delay in a daemon. */
@@ -25,20 +29,34 @@ interface Batch {
   readonly cursor: number;
 }
 
+/** Whether the epoch ends a change in which no member was missing. */
+function completes({ epoch, members, next }: TopologyView, after: TopologyView): boolean {
+  if (next === undefined || after.next !== undefined || after.epoch !== epoch + 1) return false;
+  const isAnyAbsent = [...members, ...after.members].some(({ state }) => state === 'away' || state === 'returning');
+  return !isAnyAbsent && next.every(({ name }) => after.members.some((member) => member.name === name));
+}
+
 export class Drops {
   /** Slots in which this node takes no part. */
   #free: SlotBits = new Uint8Array();
   /** Free slots that have yet to be dropped, the earliest first. */
   #waiting: readonly Batch[] = [];
+  /** Slots that a completed change took from this node, and that tick() has not seen yet. */
+  #spent: SlotBits;
   /** What tick() saw last. */
   #looked: Survey | undefined;
   #isTimerSet = false;
 
-  constructor(private readonly env: WorkerEnv) {}
+  constructor(private readonly env: WorkerEnv) {
+    this.#spent = noSlots(env.arena.slots);
+  }
 
   /** Notes the slots of a new epoch, which may end before the next tick, and leave items behind. */
-  enter(layout: Layout): void {
-    this.#free = withoutBits(this.#free, layout.slotsOf(this.env.self.number, ...ANY_ROLE));
+  enter(layout: Layout, before: Layout | undefined): void {
+    const slotsIn = (one: Layout): SlotBits => one.slotsOf(this.env.self.number, ...ANY_ROLE);
+    if (before !== undefined && completes(before.view, layout.view)) this.#spent = slotsIn(before);
+    this.#spent = withoutBits(this.#spent, slotsIn(layout));
+    this.#free = withoutBits(this.#free, slotsIn(layout));
   }
 
   /** Some slots wait to be dropped now. */
@@ -60,7 +78,13 @@ export class Drops {
     const still = withoutBits(free, fresh);
     this.#free = free;
     const before = this.#waiting.map((batch) => ({ ...batch, slots: bothBits(batch.slots, still) }));
-    const batches = [...before, { slots: fresh, dueAtMs: this.env.monoMs() + this.env.dropDelayMs, cursor: 0 }];
+    const spent = bothBits(this.#spent, fresh);
+    this.#spent = noSlots(layout.slots);
+    const batches = [
+      { slots: spent, dueAtMs: 0, cursor: 0 },
+      ...before,
+      { slots: withoutBits(fresh, spent), dueAtMs: this.env.monoMs() + this.env.dropDelayMs, cursor: 0 },
+    ];
     this.#waiting = batches.filter(({ slots }) => !isNoSlot(slots));
   }
 

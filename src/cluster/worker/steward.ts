@@ -106,7 +106,7 @@ export class Steward {
     if (before !== undefined && layout?.epoch === before.epoch + 1 && layout.epoch === this.env.arena.epoch())
       this.#history.advance(before, this.#survey().sets.inState(SlotState.TAKING_OVER), underWay);
     else this.#history.forget();
-    if (layout !== undefined) this.#drops.enter(layout);
+    if (layout !== undefined) this.#drops.enter(layout, before);
     if (this.#isAtWork()) this.#takeOvers.tick(this.#survey(), this.#history);
   }
 

@@ -68,6 +68,22 @@ it.each([
   copies.close();
 });
 
+it('a copy that was given up brings no old value back when its node stands in', () => {
+  const copies = new Copies(['a', 'b'], 2, { workers: 1 });
+  copies.set(KEY, 'old');
+  begin(copies, 1);
+  copies.advance(1_000);
+  end(copies);
+  copies.advance(500);
+  const leader = copies.leaderOf(KEY);
+  copies.set(KEY, 'new');
+  copies.kill(leader);
+  copies.change({ [leader]: 'away' });
+  copies.advance(2_000);
+  expect(copies.get(KEY)).toBe('');
+  copies.close();
+});
+
 it("a take-over does not count a receiver's answer for the old row", () => {
   const copies = new Copies(NAMES, 3, { workers: 1 });
   begin(copies, 4);
