@@ -104,7 +104,7 @@ function draw({ verdict, before, after, swaps }: Omit<SwapPlan, 'leaders'>, isDr
     shareText(after, name),
     percent(target, 1),
   ]);
-  const lines = [...table(COLUMNS, rows), '', ...hotSlotLines(after)];
+  const lines = [...table(COLUMNS, rows), '', ...hotSlotLines(before)];
   const peak = `the busiest node has ${before.peak.toFixed(2)} × its share`;
   if (verdict !== 'swap') return [...lines, peak, WHY_NONE[verdict]];
   const slots = swaps.length === 1 ? '1 slot' : `${count(swaps.length)} slots`;

@@ -10,6 +10,8 @@ import { Failure } from './command.js';
 /** Deadline of a command. A change of the cluster may need several writes to the registry before it is answered. */
 const COMMAND_MS_MAX = 10_000;
 const NAMES_SHOWN_MAX = 5;
+/** The answer of a node whose release lacks the command. */
+const UNKNOWN = 'unknown command for operators';
 
 /**
  * Sends a command to one node after the other until one runs it. A node whose primary process is gone refuses every
@@ -32,6 +34,8 @@ export async function tellCluster<Answer = RebalanceStatus>(
       if ((error as Partial<HengeError>).code !== 'UNREACHABLE') reasons.add((error as Error).message);
     }
   }
+  if (reasons.delete(UNKNOWN) && reasons.size === 0)
+    reasons.add('The nodes are too old for this command: upgrade them.');
   throw new Failure(
     [...reasons].join('; ') || 'No member of the cluster answers; henge status shows which ones are down.',
   );

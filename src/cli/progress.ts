@@ -18,7 +18,7 @@ export function progressLine(status: RebalanceStatus): string {
 }
 
 /** Names the nodes that dropped items. Nodes of older releases do not report them. */
-function droppedLines({ state, nodes }: RebalanceStatus): string[] {
+export function droppedLines({ state, nodes }: RebalanceStatus): string[] {
   const counts = nodes
     .filter((node) => node.droppedItems > 0)
     .map((node) => `${node.name} ${count(node.droppedItems)}`);
@@ -61,7 +61,7 @@ export async function watchProgress({ look, isDone, isJson = false }: Watching):
   let shown = '';
   let hasMoved = false;
   const show = (status: RebalanceStatus): void => {
-    const isOver = hasMoved && status.state === 'idle';
+    const isOver = hasMoved && status.state === 'idle' && !status.rfWaitsFor;
     hasMoved ||= status.state !== 'idle';
     const done = [`done, with epoch ${status.epoch}`, ...droppedLines(status)].join('; ');
     const line = isJson ? JSON.stringify(status) : isOver ? done : progressLine(status);

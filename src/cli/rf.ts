@@ -14,7 +14,7 @@ import {
   valueOption,
 } from './command.js';
 import { clusterName, tellCluster } from './operator.js';
-import { watchProgress } from './progress.js';
+import { droppedLines, watchProgress } from './progress.js';
 import { withCluster } from './session.js';
 import { copyCount } from './terminal.js';
 
@@ -48,24 +48,29 @@ function run(wish: Wish | undefined, options: Options): Promise<void> {
     // Nodes of older releases report no factor with the progress.
     const { rf = topology.rf, rfWanted = rf } = before as Partial<RebalanceStatus>;
     if (wish === undefined) {
-      const goal = rfWanted === rf ? '' : `, and is on its way to ${rfWanted}`;
+      const waits = before.rfWaitsFor ? `: ${before.rfWaitsFor}` : '';
+      const goal = rfWanted === rf ? '' : `, and is to keep ${rfWanted}${waits}`;
       return printResult(options, { rf, rfWanted }, `${where} keeps ${copyCount(rf)}${goal}`);
     }
-    if (before.rf === undefined) throw new Failure('this release cannot change the replication factor: upgrade it');
     if (wish === 'cancel' && rfWanted === rf) throw new Failure(`nothing to cancel: ${where} keeps ${copyCount(rf)}`);
     const wanted = wish === 'cancel' ? rf : wish;
     const startedAtMs = performance.now();
+    let dropped: readonly string[] = [];
     if (wanted !== rf || rfWanted !== rf) {
       await tellCluster(cluster, { kind: 'rf', rf: wanted, isForced: options.force === true });
-      await waitFor(cluster, wanted, options);
+      dropped = droppedLines(await waitFor(cluster, wanted, options));
     }
     const took = wanted === rf ? '' : ` after ${((performance.now() - startedAtMs) / 1_000).toFixed(1)} s`;
-    printResult(options, { rf: wanted, rfWanted: wanted }, `${where} keeps ${copyCount(wanted)}${took}`);
+    printResult(
+      options,
+      { rf: wanted, rfWanted: wanted },
+      [`${where} keeps ${copyCount(wanted)}${took}`, ...dropped].join('; '),
+    );
   });
 }
 
-/** @throws Failure if another factor is asked for meanwhile, or the time is over */
-async function waitFor(cluster: Henge, rf: number, { wait, json }: Options): Promise<void> {
+/** Resolves to the last progress. @throws Failure if another factor is asked for meanwhile, or the time is over */
+async function waitFor(cluster: Henge, rf: number, { wait, json }: Options): Promise<RebalanceStatus> {
   const deadlineMs = performance.now() + wait;
   let latest: RebalanceStatus | undefined;
   let wasSeen = false;
@@ -86,4 +91,5 @@ async function waitFor(cluster: Henge, rf: number, { wait, json }: Options): Pro
       return false;
     },
   });
+  return latest as RebalanceStatus;
 }

@@ -64,7 +64,9 @@ export function fractionDone({ slotsDone, slotsTotal, bytesDone, bytesTotal, isS
 /** What changes: `c joins, a leaves`. */
 export function whatChanges(status: RebalanceStatus): string {
   const { joining, leaving, changing, isSwap, isCancelled, rf, nextRf, rfWanted } = status;
-  if (nextRf)
+  const isStep = nextRf && rfWanted !== rf;
+  if (nextRf && !isStep) return `called off: the replication factor stays ${rf}`;
+  if (isStep)
     return `the replication factor goes from ${rf} to ${nextRf}${rfWanted === nextRf ? '' : `, then to ${rfWanted}`}`;
   const all = [
     ...joining.map((name) => `${name} joins`),
@@ -79,6 +81,8 @@ export function whatChanges(status: RebalanceStatus): string {
 export function figuresOf(status: RebalanceStatus): string {
   const { slotsDone, slotsTotal, bytesDone, bytesTotal, etaMs, state } = status;
   if (status.isSuspended) return 'waits until all members are back or removed';
+  const silent = status.nodes.filter(({ epoch }) => epoch === null).map(({ name }) => name);
+  if (silent.length > 0) return `waits for a report of ${silent.join(', ')}: see henge status`;
   return [
     percent(fractionDone(status), 1),
     `${count(slotsDone)} of ${count(slotsTotal)} slots`,

@@ -34,7 +34,7 @@ async function missing(client: Henge): Promise<string[]> {
   return ITEMS.filter((key, at) => values[at]?.trimEnd() !== key);
 }
 
-/** Waits until the nodes hold so many copies of each slot. Items of copies that were given up stay for a while. */
+/** Waits until the nodes hold so many copies of each slot. */
 function holdsCopies(henge: Command, copies: number): Promise<void> {
   return vi.waitFor(async () => {
     const { nodes } = await jsonOf<{ nodes: Record<string, number>[] }>(henge, 'status');

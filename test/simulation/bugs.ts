@@ -15,9 +15,9 @@ const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
   undrained: WORLDS['whose members change'],
   swapToStandIn: WORLDS['whose members change'],
   leadersForgotten: WORLDS['whose leaders swap while machines die'],
-  newCopyVotes: WORLDS['whose replication factor changes'],
-  quorumStays: WORLDS['whose replication factor changes'],
-  factorAtOnce: WORLDS['whose replication factor changes'],
+  newCopyVotes: WORLDS['whose replication factor changes on clogged links'],
+  quorumStays: WORLDS['whose replication factor changes on clogged links'],
+  factorAtOnce: WORLDS['whose replication factor changes on clogged links'],
   hastyStop: FORWARDING_WORLDS['whose nodes stop'],
 };
 /** The search for a rare bug begins at the seed that caught it last. If the code changes, it only takes longer. */

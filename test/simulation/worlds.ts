@@ -69,6 +69,8 @@ export const WORLDS = {
   },
   /** Nothing else happens, so every call must succeed, at every level. */
   'whose replication factor changes': { changes: 'planned', faults: ['factor changed'], world: { nodes: 5 } },
+  /** Some copies get a write much later than others. */
+  'whose replication factor changes on clogged links': { faults: ['factor changed', 'clogged'], world: { nodes: 4 } },
   'whose replication factor changes while machines die': {
     faults: ['factor changed', 'node killed', 'node fading', 'worker killed', 'connection reset', 'clogged'],
     hasDeaths: true,

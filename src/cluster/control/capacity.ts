@@ -34,7 +34,7 @@ export function refusalsOf(
   for (const { name } of applicants.toSorted((one, other) => one.number - other.number)) {
     if (names.includes(name)) continue;
     if (current.rf !== undefined && alive.has(name) && alive.get(name)?.rfMax === undefined) {
-      refusals.set(name, `${name} has an older release, and the cluster's replication factor was changed: upgrade it`);
+      refusals.set(name, 'it has an older release, and the replication factor was changed: upgrade it');
       continue;
     }
     const limiting = smaller(smallest, name);

@@ -55,7 +55,7 @@ export function obstacleToFactor(
   if (narrow.length === 0) return undefined;
   return (
     `the arena of ${namesOf(narrow)} is from an older release, and has no room for ${rf} copies of a slot: ` +
-    'restart with more --memory, which migrates it'
+    'a graceful restart migrates it, and needs more --memory if it is full'
   );
 }
 

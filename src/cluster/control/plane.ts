@@ -159,16 +159,18 @@ export class ControlPlane {
     return participantsOf(this.#topology.current).some(({ name }) => name === this.options.name);
   }
 
-  /** Nodes that cannot join because this node, the coordinator, does not reach them. */
+  /** Why nodes cannot join: this node, the coordinator, refuses them or does not reach them. */
   get unreached(): readonly string[] {
     if (!this.isCoordinator || this.#topology.current.next !== undefined) return [];
     const known = this.#known(this.env.monoMs());
-    return newcomers(known).flatMap(({ name, address }) => {
+    const refusals = [...refused(known)].map(([name, why]) => `${name} cannot join: ${why}`);
+    const silent = newcomers(known).flatMap(({ name, address }) => {
       const fitness = fitnessOf(known, name) ?? 'fit';
       if (fitness === 'fit') return [];
       const why = fitness === 'refused' ? 'connection refused' : (this.env.whySilent?.(name) ?? 'no answer');
       return [`cannot reach ${name} at ${address}: ${why}`];
     });
+    return [...refusals, ...silent];
   }
 
   /** Why the cluster has no room for this node; undefined if it has, or if this node is a member. */

@@ -102,7 +102,7 @@ function advanced(known: Candidates, { missing, absent, isSteady }: Situation): 
   const done = { ...none, base: next, leaders: nextLeaders ?? leaders, ...shrunk };
   if (isSettled && wereAllPart && isDone(known)) return isCancelled ? none : done;
   if (isCancelled) return stays;
-  const isWithdrawn = known.swap === undefined && (known.rfWanted ?? known.rf) === known.rf;
+  const isWithdrawn = known.swap === undefined && stepToBegin(known) === undefined;
   if (nextLeaders !== undefined) return { ...stays, isCancelled: isWithdrawn && areAllIn(known) };
   const left = next.filter(({ name }) => !missing.includes(name) || base.some((member) => member.name === name));
   if (left.length < next.length) return isSameList(left, base) ? none : { base, next: left, isCancelled: false };

@@ -169,7 +169,7 @@ export class ChangeProgress {
 
 function membersChanging(view: TopologyView): Pick<RebalanceStatus, 'joining' | 'leaving' | 'changing'> {
   const base = baseOf(view);
-  const next = view.isSwap ? base : (view.next ?? base);
+  const next = view.isSwap ? base : (view.next ?? base).filter(({ name }) => !view.gone?.includes(name));
   const isOther = (one: BaseMember, other: BaseMember): boolean =>
     one.weight !== other.weight || one.zone !== other.zone;
   const namesOf = (members: readonly BaseMember[]): readonly string[] => members.map(({ name }) => name);

@@ -1,4 +1,5 @@
 /** The states of a cluster in which no swap may begin. */
+import { obstacleToFactor } from '../control/factor.js';
 import type { AliveRecord, TopologyView } from '../records.js';
 
 /** Whether a node's release knows preferred leaders. An older one would drop them when it coordinates. */
@@ -12,8 +13,10 @@ export function obstacleToSwaps(view: TopologyView, alive: ReadonlyMap<string, A
   const old = members.filter(({ name }) => !canSwap(alive.get(name)));
   if (old.length > 0) return `leaders stay until all members can swap them: upgrade ${namesOf(old)}`;
   if (rebalance?.isPaused === true) return 'rebalancing is paused: run henge rebalance resume first';
-  const isChanging = next !== undefined || gone !== undefined || (rebalance?.rf ?? view.rf) !== view.rf;
-  if (isChanging) return 'another change is under way: henge rebalance shows its end';
+  const { rf = view.rf } = rebalance ?? {};
+  const isStepDue = rf !== view.rf && !obstacleToFactor(view, alive, view.rf + Math.sign(rf - view.rf));
+  if (next !== undefined || gone !== undefined || isStepDue)
+    return 'another change is under way: henge rebalance shows its end';
   return undefined;
 }
 
