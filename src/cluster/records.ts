@@ -165,6 +165,8 @@ export const AliveRecord = z.object({
   rfMax: z.int().min(1).exactOptional(),
   /** Members whose port refuses this node. Each loses its lease unless it rewrites its own record at once. */
   suspects: z.array(NodeName).readonly().exactOptional(),
+  /** Present members that it has had no link to for some seconds (control/cut-off.ts). */
+  unreachable: z.array(NodeName).readonly().exactOptional(),
   /** Number of suspicions that it has answered. Missing: it answers none, so its lease is never ended early. */
   rebuttals: z.int().exactOptional(),
   /** What its release can do beyond the first ones. The coordinator uses a feature only if all members name it. */

@@ -193,6 +193,10 @@ export class WorkerCore {
     if (isStewardBusy || this.#mayHaveWork()) this.#ticks.noticeActivity();
   }
 
+  get unreachable(): readonly string[] {
+    return this.#peers.unreachable;
+  }
+
   get #isRebalancing(): boolean {
     return this.topology?.next !== undefined;
   }

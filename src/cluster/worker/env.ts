@@ -25,6 +25,8 @@ export interface ClusterReport
   readonly clocks: ClockReport;
   /** Why members that this node needs cannot be reached. */
   readonly brokenLinks: readonly string[];
+  /** Names of the members that it has had no link to for some seconds. */
+  readonly unreachable: readonly string[];
   /** Names of the members whose link has ended, and is not open again. */
   readonly lostPeers: readonly string[];
 }
@@ -38,6 +40,7 @@ export const NO_REPORT: ClusterReport = {
   toMoveBytes: 0,
   clocks: { peersAheadMs: {} },
   brokenLinks: [],
+  unreachable: [],
   lostPeers: [],
 };
 

@@ -17,6 +17,8 @@ const REDIAL_FIRST_MS = 100;
 const REDIAL_MS_MAX = 1_000;
 /** Links are reported as broken after so many failures: members learn of a new one at different moments. */
 const FAILURES_REPORTED = 4;
+/** A peer is unreachable after so long without a link. A restarted worker is dialled again within a second. */
+const UNREACHABLE_MS = 3_000;
 const NO_ROOM = 'this node has no room for another link; start it with more --memory or fewer --workers';
 
 /** Status of an answer that will never come: the link was lost. */
@@ -34,6 +36,8 @@ interface Peer {
   /** The reason of the last failure. */
   why: string;
   dialAtMs: number;
+  /** When the first of the failures happened. */
+  failedAtMs: number;
 }
 
 /** Requests on one connection. They may be answered in any order; when the link is lost, all get LINK_LOST. */
@@ -107,6 +111,14 @@ export class Peers {
   get brokenLinks(): readonly string[] {
     const broken = [...this.#peers.values()].filter(({ failures }) => failures >= FAILURES_REPORTED);
     return broken.map(({ member, why }) => `cannot reach ${member.name} at ${why}`);
+  }
+
+  /** Names of the present members that this worker has tried in vain to reach for some seconds. */
+  get unreachable(): readonly string[] {
+    const sinceMs = this.env.monoMs() - UNREACHABLE_MS;
+    return [...this.#peers.values()]
+      .filter(({ member, failures, failedAtMs }) => failures > 1 && failedAtMs <= sinceMs && member.state !== 'away')
+      .map(({ member }) => member.name);
   }
 
   linkTo(number: number): PeerLink | undefined {
@@ -221,7 +233,7 @@ export class Peers {
   #keep(member: TopologyMember): void {
     const peer = this.#peers.get(member.number);
     if (peer === undefined) {
-      const fresh = { member, link: undefined, isDialling: false, failures: 0, why: '', dialAtMs: 0 };
+      const fresh = { member, link: undefined, isDialling: false, failures: 0, why: '', dialAtMs: 0, failedAtMs: 0 };
       this.#peers.set(member.number, fresh);
       return;
     }
@@ -234,7 +246,7 @@ export class Peers {
 
   #backOff(peer: Peer): void {
     const pauseMs = Math.min(REDIAL_FIRST_MS * 2 ** peer.failures, REDIAL_MS_MAX);
-    peer.failures++;
+    if (peer.failures++ === 0) peer.failedAtMs = this.env.monoMs();
     peer.dialAtMs = this.env.monoMs() + pauseMs * (0.5 + this.env.random() / 2);
   }
 }

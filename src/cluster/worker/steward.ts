@@ -224,9 +224,10 @@ export class Steward {
     this.#reported = awaited;
     this.#isUnsettled = standing.syncedEpoch === 0 || standing.possibleLossSlots + handOvers > 0;
     this.#reportAtMs = nowMs + REPORT_MS;
-    const { brokenLinks, linked } = this.peers;
+    const { brokenLinks, unreachable, linked } = this.peers;
+    const links = { brokenLinks, unreachable, lostPeers };
     const moving = { ...this.#catchUp.moving(survey), droppedItems: this.#dropped.items };
-    this.env.report({ ...standing, handOvers, ...moving, clocks: this.clocks.report(linked), brokenLinks, lostPeers });
+    this.env.report({ ...standing, handOvers, ...moving, clocks: this.clocks.report(linked), ...links });
   }
 
   #lostPeers({ members }: TopologyView): readonly string[] {

@@ -243,6 +243,7 @@ export class Control {
       rebalanceBytesPerSecond: config.rebalanceRate,
       reasons: this.health.reasons.map(({ text }) => text),
       warnings: this.health.warnings.map(({ text }) => text),
+      unreachable: this.core.unreachable,
       isCoordinator: this.health.isCoordinator,
       isFenced: this.health.reasons.some(({ code }) => code === 'fenced'),
       clockAheadMs: this.core.clocks.aheadMs ?? 0,
