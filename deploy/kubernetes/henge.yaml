@@ -27,6 +27,9 @@ metadata:
   labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge }
 rules:
   - { apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [henge], verbs: [get] }
+  # The registry: records are ConfigMaps, and each node holds a Lease.
+  - { apiGroups: [""], resources: [configmaps], verbs: [get, list, watch, create, update] }
+  - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, list, watch, create, update, delete] }
 ---
 # Source: henge/templates/henge.yaml
 apiVersion: rbac.authorization.k8s.io/v1

@@ -158,6 +158,9 @@ metadata:
   labels: {{ $labels }}
 rules:
   - { apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [{{ $name }}], verbs: [get] }
+  # The registry: records are ConfigMaps, and each node holds a Lease.
+  - { apiGroups: [""], resources: [configmaps], verbs: [get, list, watch, create, update] }
+  - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, list, watch, create, update, delete] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
