@@ -100,7 +100,10 @@ const MACHINE: readonly ((config: Config) => Finding | Promise<Finding>)[] = [
       return { level: 'ok', text };
     } catch (error) {
       if (error instanceof ConfigError) return { level: 'problem', text: error.message };
-      const remedy = 'Start etcd, or open its port to this machine; nodes wait for it.';
+      const remedy =
+        location.kind === 'kubernetes'
+          ? "Check the service account's Role, and that network policies let the pod reach the API server."
+          : 'Start etcd, or open its port to this machine; nodes wait for it.';
       return { level: 'problem', text: `the registry does not answer: ${(error as Error).message}`, remedy };
     }
   },

@@ -26,7 +26,9 @@ describe.for(isEtcdInstalled ? ['folder', 'etcd'] : ['folder'])('records in a re
     location = etcd === undefined ? `dir:${folder.path}/registry` : `etcd:${etcd.url}`;
     const parsed = parseRegistryLocation(location);
     stored =
-      parsed.kind === 'directory' ? await DirectoryRegistry.open(parsed.path) : new EtcdRegistry(location, parsed);
+      parsed.kind === 'etcd'
+        ? new EtcdRegistry(location, parsed)
+        : await DirectoryRegistry.open(`${folder.path}/registry`);
     writeFileSync(join(folder.path, 'secret'), 'a secret that is long enough', { mode: 0o600 });
     words = [`--registry=${location}`, `--secret-file=${folder.path}/secret`, '--workers=1'];
   });

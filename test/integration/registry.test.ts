@@ -1,12 +1,13 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Etcd } from '../../bench/targets/etcd.js';
 import type { Registry } from '../../src/cluster/index.js';
 import { monotonicMs } from '../../src/daemon/registry/clock.js';
 import { openRegistry } from '../../src/daemon/registry/index.js';
 import { isEtcdInstalled } from '../support/etcd.js';
+import { chartRules, hasKubernetes, START_MS_MAX, TestKubernetes } from '../support/kubernetes.js';
 import { follow, Holder, sleep } from '../support/registry.js';
 
 /** Long enough for a process that a busy machine keeps waiting. For tests that are not about the end of a lease. */
@@ -54,6 +55,18 @@ const TERRAINS: readonly Terrain[] = [
       return { locate: async () => `etcd:${etcd.url}/test-${count++}`, close: () => etcd[Symbol.asyncDispose]() };
     },
   },
+  {
+    name: 'in Kubernetes',
+    isHere: hasKubernetes,
+    fatalTtlMs: SHORT_MS,
+    lay: async () => {
+      const kubernetes = await TestKubernetes.start();
+      const variables = await kubernetes.account('contract', chartRules());
+      for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+      let count = 0;
+      return { locate: async () => `kubernetes:test-${count++}`, close: () => kubernetes[Symbol.asyncDispose]() };
+    },
+  },
 ];
 
 describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ lay, fatalTtlMs }) => {
@@ -64,7 +77,7 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
 
   beforeAll(async () => {
     ground = await lay();
-  });
+  }, START_MS_MAX);
   afterAll(() => ground.close());
   beforeEach(async () => {
     location = await ground.locate();

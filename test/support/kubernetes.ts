@@ -4,8 +4,12 @@
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
-import { existsSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { request } from 'node:https';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { parseAllDocuments } from 'yaml';
 import { ROOT } from '../../bench/paths.js';
 import { Etcd } from '../../bench/targets/etcd.js';
 import { freePort } from '../../bench/targets/process.js';
@@ -21,7 +25,7 @@ export const hasKubernetes = isEtcdInstalled && existsSync(join(PROGRAMS, 'kube-
 if (!hasKubernetes && process.env.CI === 'true') throw new Error(`CI needs ${PROGRAMS}: npm test installs it`);
 if (!hasKubernetes)
   console.warn(
-    "skipped: Kubernetes's own checks of deploy/, because npm test installs its programs with micromamba only",
+    "skipped: the tests with Kubernetes' API server, because npm test installs its programs with micromamba only",
   );
 
 /** Runs `helm` or `kubectl`, and returns what it prints. @throws with its complaint */
@@ -36,15 +40,33 @@ export function run(
   return stdout;
 }
 
+export interface Rule {
+  readonly apiGroups: readonly string[];
+  readonly resources: readonly string[];
+  readonly verbs: readonly string[];
+}
+
+/** The rights that the chart gives its pods. */
+export function chartRules(): readonly Rule[] {
+  const documents = parseAllDocuments(run('helm', ['template', 'henge', 'deploy/helm/henge']));
+  return documents.map((document) => document.toJS()).find((object) => object?.kind === 'Role').rules;
+}
+
+/** The variables with which a process outside a pod uses a service account. */
+export type AccountVariables = Readonly<
+  Record<'KUBERNETES_SERVICE_HOST' | 'KUBERNETES_SERVICE_PORT' | 'HENGE_KUBERNETES_ACCOUNT', string>
+>;
+
 export class TestKubernetes implements AsyncDisposable {
   readonly #folder = scratch();
   readonly #kubeconfig = join(this.#folder.path, 'kubeconfig');
   readonly #kill = () => this.#server.kill('SIGKILL');
-  readonly #server: ChildProcess;
+  readonly #words: readonly string[];
+  #server: ChildProcess;
 
   private constructor(
     readonly etcd: Etcd,
-    port: number,
+    readonly port: number,
   ) {
     const file = (name: string, content: string): string => {
       writeFileSync(join(this.#folder.path, name), content);
@@ -80,27 +102,84 @@ export class TestKubernetes implements AsyncDisposable {
         'current-context': 'test',
       }),
     );
-    const words = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
-    this.#server = spawn(join(PROGRAMS, 'kube-apiserver'), words, { stdio: 'ignore' });
+    this.#words = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
+    this.#server = this.#spawn();
     process.once('exit', this.#kill);
   }
 
   /** Resolves when the server answers. */
   static async start(): Promise<TestKubernetes> {
     const kubernetes = new TestKubernetes(await Etcd.start(), await freePort());
-    const untilMs = performance.now() + START_MS_MAX;
-    while (!kubernetes.#isReady()) {
-      if (performance.now() > untilMs) throw new Error('the API server of Kubernetes does not start');
-      await new Promise((resolve) => setTimeout(resolve, 200));
-    }
+    await kubernetes.#untilReady();
     return kubernetes;
   }
 
-  #isReady(): boolean {
-    try {
-      return this.run('kubectl', 'get', '--raw', '/readyz') === 'ok';
-    } catch {
-      return false;
+  /** Kills the server, and starts it again after `meanwhile`. */
+  async restart(meanwhile: () => Promise<unknown>): Promise<void> {
+    this.#kill();
+    await once(this.#server, 'exit');
+    await meanwhile().finally(() => {
+      this.#server = this.#spawn();
+      return this.#untilReady();
+    });
+  }
+
+  /** Stops the server's process during `meanwhile`: its connections stay open, and requests wait. */
+  async freeze(meanwhile: () => Promise<unknown>): Promise<void> {
+    this.#server.kill('SIGSTOP');
+    await meanwhile().finally(() => this.#server.kill('SIGCONT'));
+  }
+
+  /** The server's certificate, followed by its authority's, and its key. */
+  get identity(): { readonly cert: string; readonly key: string } {
+    const read = (name: string) => readFileSync(join(this.#folder.path, name), 'utf8');
+    return { cert: read('apiserver.crt'), key: read('apiserver.key') };
+  }
+
+  /** A request as the administrator. Resolves to the response's body. @throws unless it succeeds */
+  async request(method: string, path: string, body?: object): Promise<string> {
+    const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
+    const headers = { authorization: `Bearer ${TOKEN}`, 'content-type': type };
+    const sent = request({ host: '127.0.0.1', port: this.port, method, path, headers, ca: this.identity.cert });
+    const [response] = await once(sent.end(body && JSON.stringify(body)), 'response');
+    const told = await text(response);
+    if (response.statusCode >= 300) throw new Error(`${method} ${path}: ${told}`);
+    return told;
+  }
+
+  /** Makes a namespace with the service account `henge`, which has only these rights, and a pod's files for it. */
+  async account(namespace: string, rules: readonly Rule[]): Promise<AccountVariables> {
+    const metadata = { name: 'henge' };
+    const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/${namespace}`;
+    const subjects = [{ kind: 'ServiceAccount', name: 'henge', namespace }];
+    await this.request('POST', '/api/v1/namespaces', { metadata: { name: namespace } });
+    await this.request('POST', `${rbac}/roles`, { metadata, rules });
+    await this.request('POST', `${rbac}/rolebindings`, { metadata, subjects, roleRef: { kind: 'Role', ...metadata } });
+    await this.request('POST', `/api/v1/namespaces/${namespace}/serviceaccounts`, { metadata });
+    const folder = join(this.#folder.path, `account-${namespace}`);
+    mkdirSync(folder);
+    writeFileSync(join(folder, 'namespace'), namespace);
+    writeFileSync(join(folder, 'ca.crt'), this.identity.cert);
+    writeFileSync(join(folder, 'token'), await this.token(namespace));
+    const port = String(this.port);
+    return { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: port, HENGE_KUBERNETES_ACCOUNT: folder };
+  }
+
+  /** A new token of the service account that account() made. */
+  async token(namespace: string): Promise<string> {
+    const path = `/api/v1/namespaces/${namespace}/serviceaccounts/henge/token`;
+    return JSON.parse(await this.request('POST', path, { spec: {} })).status.token;
+  }
+
+  #spawn(): ChildProcess {
+    return spawn(join(PROGRAMS, 'kube-apiserver'), this.#words, { stdio: 'ignore' });
+  }
+
+  async #untilReady(): Promise<void> {
+    const untilMs = performance.now() + START_MS_MAX;
+    while ((await this.request('GET', '/readyz').catch(String)) !== 'ok') {
+      if (performance.now() > untilMs) throw new Error('the API server of Kubernetes does not start');
+      await new Promise((resolve) => setTimeout(resolve, 200));
     }
   }
 

@@ -40,6 +40,8 @@ const ARENA_BYTES_DEFAULT = 256 * 2 ** 20;
 /** With shorter leases, a short pause of a process would cost its lease. With longer ones, failover takes too long. */
 const LEASE_MS_MIN = 1_000;
 const LEASE_MS_MAX = 60_000;
+/** The default with Kubernetes as the registry, whose API server sends each renewal to every node. */
+const KUBERNETES_LEASE_MS = 10_000;
 
 const text = z.coerce.string().min(1, 'must not be empty');
 const absolutePath = text.transform((path) => resolve(path));
@@ -143,7 +145,7 @@ const HELP: Readonly<Record<Spelling, string>> = {
   advertiseHttp: 'HOST:PORT  address of the HTTP port for other machines (default: as for --advertise)',
   redis: 'HOST:PORT  also serve Redis clients on this port, with the keys of the whole cluster (default: off)',
   redisAck: 'one|quorum|all  copies that must have a write before a Redis client gets its reply (default: one)',
-  registry: 'dir:PATH|etcd:URL  registry of the cluster: a folder or etcd (default: dir:~/.henge/registry)',
+  registry: 'dir:PATH|etcd:URL|kubernetes:NAME  registry of the cluster (default: dir:~/.henge/registry)',
   memory: "SIZE  memory for the store (default: 256mb, at most half of the machine's memory)",
   maxValue: 'SIZE  largest value accepted, at most 16mb (default: 1mb, or less to fit a sixteenth of --memory)',
   maxProtected: 'SIZE  most bytes that clients may protect from eviction (default: a quarter of --memory)',
@@ -152,7 +154,7 @@ const HELP: Readonly<Record<Spelling, string>> = {
   weight: 'W  share of the slots relative to other nodes (default: 1)',
   rf: `N  replication factor, at most ${RF_MAX}, the same on all nodes; see henge rf (default: 2)`,
   onPartition: 'serve|fence  when the registry is unreachable: keep serving, or refuse writes (default: serve)',
-  leaseTtl: "TIME  TTL of the node's lease; failover starts when it expires (default: 3s)",
+  leaseTtl: "TIME  TTL of the node's lease; failover starts when it expires (default: 3s; 10s with kubernetes:NAME)",
   deadTimeout: 'TIME  time after which a node that is down counts as dead and is re-replicated (default: 30s)',
   grace: 'TIME  alias of --dead-timeout',
   rejoinWindow: 'TIME  replaces --dead-timeout after a graceful shutdown of a node with an --arena (default: 10m)',
@@ -237,10 +239,12 @@ export function loadConfig({ flags, environment }: ConfigInput): LoadedConfig {
     });
     throw new ConfigError(mistakes.join('\n'));
   }
-  const { memory, maxValue } = parsed.data;
-  const config = chosen.has('maxValue')
-    ? parsed.data
-    : { ...parsed.data, maxValue: Math.min(maxValue, largestValueIn(memory)) };
+  const { memory, maxValue, registry } = parsed.data;
+  const config = {
+    ...parsed.data,
+    ...(!chosen.has('maxValue') && { maxValue: Math.min(maxValue, largestValueIn(memory)) }),
+    ...(!chosen.has('leaseTtl') && registry.startsWith('kubernetes:') && { leaseTtl: KUBERNETES_LEASE_MS }),
+  };
   checkNames(environment);
   checkTogether(config);
   const sources = OPTIONS.map(({ option }) => [option, chosen.get(option)?.source ?? 'default']);

@@ -90,7 +90,12 @@ function folderFor(registry: string): { readonly folder: string; readonly obstac
     }
   }
   const user = process.getuid?.() ?? 0;
-  const digest = createHash('sha256').update(registry).digest('hex').slice(0, 16);
+  // Outside pods, one name may mean clusters in several namespaces.
+  const account = location.kind === 'kubernetes' ? (process.env.HENGE_KUBERNETES_ACCOUNT ?? '') : '';
+  const digest = createHash('sha256')
+    .update(registry + account)
+    .digest('hex')
+    .slice(0, 16);
   const above = join(process.env.XDG_RUNTIME_DIR || tmpdir(), `henge-${user}`);
   try {
     return { folder: made(join(made(above), digest)) };

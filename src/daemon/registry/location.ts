@@ -1,10 +1,11 @@
 /**
- * The values of `--registry`: `dir:PATH`, or `etcd:URL[,URL...][/PREFIX]` with the addresses of one etcd cluster's
- * members. One of them may have a user: `https://NAME:PASSWORD@HOST:2379`.
+ * The values of `--registry`: `dir:PATH`, `kubernetes:NAME`, or `etcd:URL[,URL...][/PREFIX]` with the addresses of one
+ * etcd cluster's members. One of them may have a user: `https://NAME:PASSWORD@HOST:2379`.
  */
 
 export type RegistryLocation =
   | { readonly kind: 'directory'; readonly path: string }
+  | { readonly kind: 'kubernetes'; readonly name: string }
   | {
       readonly kind: 'etcd';
       /** Addresses without a path, for instance `http://10.0.0.1:2379`. */
@@ -29,6 +30,9 @@ const USER = /^([^@]*?\/\/[^/:]*|[^@]*?etcd:[^/:]*(?=:(?!\/\/))):.*@/s;
 const ADDRESS = 'http://HOST:PORT or https://HOST:PORT';
 const ENCODE = 'write / ? # , % in a password as %2F %3F %23 %2C %25';
 
+/** Whether Kubernetes takes this text both as part of an object's name and as a label's value. */
+export const isDnsLabel = (text: string): boolean => /^[a-z\d]([a-z\d-]{0,61}[a-z\d])?$/.test(text);
+
 /** Replaces passwords in URLs, for people and logs: also passwords with signs that a URL does not allow. */
 export const maskPasswords = (text: string): string =>
   text
@@ -38,12 +42,19 @@ export const maskPasswords = (text: string): string =>
 
 /** @throws RangeError with a sentence for the person who typed it */
 export function parseRegistryLocation(location: string): RegistryLocation {
-  const [, kind, rest] = /^(dir|etcd):(.+)$/.exec(location) ?? [];
+  const [, kind, rest] = /^(dir|etcd|kubernetes):(.+)$/.exec(location) ?? [];
   if (kind === undefined || rest === undefined) {
     const shown = JSON.stringify(maskPasswords(location));
-    throw new RangeError(`registry ${shown} is not understood; write dir:PATH or etcd:URL[,URL]`);
+    throw new RangeError(`registry ${shown} is not understood; write dir:PATH or etcd:URL[,URL] or kubernetes:NAME`);
   }
   if (kind === 'dir') return { kind: 'directory', path: rest };
+  if (kind === 'kubernetes') {
+    if (isDnsLabel(rest)) return { kind, name: rest };
+    throw new RangeError(
+      `registry ${maskPasswords(location)}: the name must be 1 to 63 lower-case letters, digits or dashes, with no ` +
+        "dash at either end; the server and the namespace are the pod's",
+    );
+  }
 
   if (rest.split(NEXT_ADDRESS).some(hasUnencodedPassword)) {
     throw new RangeError(`registry ${maskPasswords(location)} is not understood; ${ENCODE}`);

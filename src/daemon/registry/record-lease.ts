@@ -1,5 +1,5 @@
 /**
- * The holder's side of a lease: which records it holds, and whether it has ended. Both registries hold records in the
+ * The holder's side of a lease: which records it holds, and whether it has ended. All registries hold records in the
  * same way, by compare-and-set on the version that was read, and keep leases alive at the same pace: three times in a
  * TTL, and sooner after a failure.
  */
