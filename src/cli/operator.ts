@@ -25,8 +25,9 @@ export async function tellCluster<Answer = RebalanceStatus>(
 ): Promise<Answer> {
   const { members } = await cluster.topology();
   const reasons = new Set<string>();
-  for (const { name, state } of members) {
-    if (state === 'away') continue;
+  const present = members.filter(({ state }) => state !== 'away').map(({ name }) => name);
+  // A seed that waits to join is asked first to remove members, since none of them may be left.
+  for (const name of command.kind === 'remove' ? ['', ...present] : present) {
     try {
       return (await cluster.operate(name, command, deadlineMs)) as Answer;
     } catch (error) {

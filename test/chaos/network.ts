@@ -15,7 +15,8 @@ let networksMade = 0;
 
 /** A node's name, `clients` or `registry`. */
 export type Host = string;
-export type Way = readonly [from: Host, to: Host];
+/** With a port, only packets to it are dropped, so connections that `to` opens still work. */
+export type Way = readonly [from: Host, to: Host, port?: number];
 
 export class Network implements Disposable {
   readonly #id = `${process.pid}x${networksMade++}`;
@@ -77,7 +78,10 @@ export class Network implements Disposable {
 
   /** Cuts exactly these connections, in one step; all others work again. */
   cut(ways: readonly Way[]): void {
-    const rules = ways.map(([from, to]) => `ip saddr ${this.addressOf(from)} ip daddr ${this.addressOf(to)} drop`);
+    const rules = ways.map(([from, to, port]) => {
+      const hosts = `ip saddr ${this.addressOf(from)} ip daddr ${this.addressOf(to)}`;
+      return port === undefined ? `${hosts} drop` : `${hosts} tcp dport ${port} drop`;
+    });
     const chain = ['chain ways {', 'type filter hook forward priority 0; policy accept;', ...rules, '}'];
     const table = `table inet ${NFT_TABLE}`;
     const text = [`${table} {`, '}', `delete ${table}`, `${table} {`, ...chain, '}', ''].join('\n');

@@ -140,3 +140,33 @@ test('the only member serves again after its return, even if another node waits 
   await becomes(client, 'ab');
   expect(await missing(client)).toBe(0);
 });
+
+describe('nodes with new names', { timeout: TIMEOUT_MS }, () => {
+  async function serves({ address }: TestDaemon, names: string): Promise<void> {
+    await using client = await Henge.connect({ seeds: address, deadlineMs: 5_000 });
+    await becomes(client, names);
+    await client.setMany(
+      KEYS.map((key) => [key, 1]),
+      { ack: 'quorum' },
+    );
+  }
+
+  test('take over by themselves from members that are certainly dead', async () => {
+    await using cluster = await TestCluster.start('ab', ...QUICK, '--dead-timeout=1s');
+    for (const name of 'ab') cluster.node(name).killAll();
+    await Promise.all([...'xy'].map((name) => cluster.startNode(name)));
+    await serves(cluster.node('y'), 'xy');
+  });
+
+  test('name the command that gives up a member with an arena', async () => {
+    using folder = scratch();
+    const words = [...QUICK, '--dead-timeout=1s'];
+    await (await TestDaemon.start(folder.path, ...words, `--arena=${folder.path}/a`))[Symbol.asyncDispose]();
+    await using x = await TestDaemon.start(folder.path, ...words, '--name=x');
+    await using y = await TestDaemon.start(folder.path, ...words, '--name=y');
+    await sleep(2_000);
+    expect(await (await fetch(`${y.http}/readyz`)).text()).toContain('henge remove a;');
+    expect(await henge(['remove', 'a', `--seeds=${y.address}`])).toMatchObject({ status: 0 });
+    await serves(x, 'xy');
+  });
+});

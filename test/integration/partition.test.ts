@@ -130,4 +130,34 @@ describe.skipIf(!mayPartition || !isEtcdInstalled)('a node on the wrong side of 
     expect(await load.lost()).toEqual([]);
     expect(await divided.writtenFar('one')).toEqual(['OK']);
   });
+
+  test('steps aside while its data port is blocked, and then comes back', {
+    tags: ['slow'],
+    timeout: TIMEOUT_MS,
+  }, async () => {
+    using folder = scratch();
+    await using divided = await Divided.start(folder.path);
+    const { network, cluster, client } = divided;
+    const load = new SteadyLoad(client, KEYS, 'quorum');
+    await load.goesOn(KEYS.length);
+
+    const unblock = network.block('sport', cluster.node('c').address);
+    while ((await client.topology().catch(() => undefined))?.members[2]?.state !== 'away') await sleep(100);
+    await client.setMany(
+      FAR_KEYS.map((key) => [key, 1]),
+      { ack: 'quorum' },
+    );
+    const readiness = await fetch(`${cluster.node('a').http}/readyz`);
+    expect([readiness.status, await cluster.node('c').event('not-serving')]).toMatchObject([
+      200,
+      { reasons: expect.arrayContaining(['cut-off']) },
+    ]);
+    await load.goesOn(2 * KEYS.length);
+    await load.stop();
+    unblock();
+    await divided.heal([...KEYS, ...FAR_KEYS]);
+
+    expect(await load.lost()).toEqual([]);
+    expect(cluster.changes('a')).toEqual(['-c ~', '- ~c', '- ~']);
+  });
 });

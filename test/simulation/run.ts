@@ -40,6 +40,8 @@ export interface RunOptions {
   /** Whether some killed machines never return; if undefined, they do so in every third seed. */
   readonly hasDeaths?: boolean;
   readonly safetyMs?: number;
+  /** Mean pause between a client's calls, for long runs; drawn from the seed if undefined. */
+  readonly pauseMs?: number;
   /**
    * The run may lose more nodes at once than Henge promises to bear. Slots with a reported possible loss are then not
    * judged.
@@ -123,7 +125,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
       await bulk?.write();
       const clients = makeClients(world, random);
       if (options.hasTags) tagged = new TagWorkload(world, clients, random.fork());
-      const workload = tagged ?? makeWorkload(world, clients, random);
+      const workload = tagged ?? makeWorkload(world, clients, random, options.pauseMs);
       history = workload.history;
       const { redisAck: level } = world.options;
       const isCalm = faults.names.every((name) => HARMLESS.has(name)) || isQuiet;
@@ -280,8 +282,8 @@ function makeClients(world: World, random: Random): SimClient[] {
   return Array.from({ length: CLIENTS }, (_, index) => new SimClient(world, `c${index}`, random.fork(), DEADLINE_MS));
 }
 
-function makeWorkload(world: World, clients: readonly SimClient[], random: Random): Workload {
-  const pauseMs = random.pick([5, 10, 20]);
+function makeWorkload(world: World, clients: readonly SimClient[], random: Random, wantedMs?: number): Workload {
+  const pauseMs = wantedMs ?? random.pick([5, 10, 20]);
   const options = { keys: 3 + random.below(10), pauseMs, isQuiet: world.isQuiet };
   return new Workload(world, clients, random.fork(), options);
 }

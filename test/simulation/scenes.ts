@@ -14,7 +14,7 @@ import { firstProblem } from './bugs.js';
 import { type RunOptions, simulate } from './run.js';
 import type { Mutation } from './world/mutations.js';
 import { STRIKES, type Strike, strikeState } from './world/strikes.js';
-import { stopsWith, tagWorldOf, UNEVEN_WORLDS, WORLDS, worldOf } from './worlds.js';
+import { firewallWorldOf, stopsWith, tagWorldOf, UNEVEN_WORLDS, WORLDS, worldOf } from './worlds.js';
 
 /** Plays the scene and returns the problems found. */
 type Scene = () => Promise<readonly string[]>;
@@ -23,6 +23,7 @@ const WORLD_SEEDS = 16;
 const UNEVEN_SEEDS = 4;
 const TAG_SEEDS = 14;
 const STOP_SEEDS = 8;
+const FIREWALL_SEEDS = 8;
 /**
  * The seed decides the first strike. Several seeds may be needed: a strike waits until the victim may be lost, which
  * may not happen in time.
@@ -79,6 +80,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
       () => problems({ ...world, seed }),
     ]),
   ),
+  ...upTo(FIREWALL_SEEDS).map((seed): [string, Scene] => [
+    `firewall: seed ${seed}`,
+    () => problems(firewallWorldOf(seed)),
+  ]),
   ...STRIKES.flatMap((strike, index): [string, Scene][] => {
     const { victim, phase } = strike;
     const struck: [string, Scene] = [`struck: ${victim} while ${phase}`, () => survived(strike, index, false)];

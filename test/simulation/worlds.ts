@@ -4,6 +4,7 @@
  * worlds lose more nodes at once than Henge promises to bear. Slots with a reported possible loss are then not judged.
  */
 import type { RunOptions } from './run.js';
+import { FIREWALL_MS } from './world/firewalls.js';
 
 type WorldOf = Omit<RunOptions, 'seed' | 'mutations'>;
 
@@ -111,6 +112,15 @@ export const UNEVEN_WORLDS = {
   'with one giant slot, whose machines fail': { changes: 'struck', bulk: { items: 15_000, tags: 1 }, world: ROOMY },
   'with a few large slots, whose machines fail': { changes: 'struck', bulk: { items: 10_000, tags: 5 }, world: ROOMY },
 } satisfies Readonly<Record<string, WorldOf>>;
+
+/** One node is cut off in one direction for long. Seeds take turns in the direction, and in `serve` and `fence`. */
+export const firewallWorldOf = (seed: number): RunOptions => ({
+  seed,
+  faults: [seed % 4 < 2 ? 'inbound blocked' : 'outbound blocked'],
+  safetyMs: FIREWALL_MS + 500,
+  pauseMs: 150,
+  world: { onPartition: seed % 3 === 0 ? 'fence' : 'serve', graceMs: seed % 5 === 0 ? 2_000 : 30_000 },
+});
 
 /** The worlds in which seeds with tags take turns. Their number is odd, because run.ts counts seeds in fours. */
 const TAG_WORLDS: readonly WorldOf[] = [

@@ -53,10 +53,17 @@ export class TestNetwork implements Disposable {
     must('-n', this.namespace, 'link', 'set', this.#farDevice, 'down');
   }
 
+  /** Lets the far host send nothing from a port (`sport`) or to a port (`dport`). Returns a function that undoes it. */
+  block(end: 'sport' | 'dport', address: string): () => void {
+    const rule = ['ipproto', 'tcp', end, address.slice(address.lastIndexOf(':') + 1), 'blackhole'];
+    must('-n', this.namespace, 'rule', 'add', ...rule);
+    return () => must('-n', this.namespace, 'rule', 'del', ...rule);
+  }
+
   mend(): void {
     const [device, source] = [this.#farDevice, this.farAddress];
     must('-n', this.namespace, 'link', 'set', device, 'up');
-    must('-n', this.namespace, 'route', 'add', `${this.nearAddress}/32`, 'dev', device, 'src', source);
+    must('-n', this.namespace, 'route', 'replace', `${this.nearAddress}/32`, 'dev', device, 'src', source);
   }
 
   [Symbol.dispose](): void {

@@ -201,7 +201,9 @@ export class ClusterMap {
     return this.routes.turn(slot, this.#links.indexOf(link));
   }
 
+  /** The empty name stands for a seed that answers and is no member. */
   linkNamed(nodeName: string): NodeLink | undefined {
+    if (nodeName === '') return this.#seeds.links.find((link) => link.isUp);
     return this.#links[this.routes?.topology.members.findIndex(({ name }) => name === nodeName) ?? -1];
   }
 

@@ -46,6 +46,7 @@ export class Leases {
   /** Nodes that hold their names and do not serve yet, and since when there has been one. */
   readonly #starting = new Set<string>();
   #startingSinceMs = 0;
+  #desertedSinceMs: number | undefined;
 
   constructor(
     /** When a lease was last seen to begin or to lapse. */
@@ -56,6 +57,7 @@ export class Leases {
 
   reset(nowMs: number): void {
     this.#lapsedAtMs.clear();
+    this.#desertedSinceMs = undefined;
     this.resetAtMs = nowMs;
   }
 
@@ -63,6 +65,16 @@ export class Leases {
     if (this.#starting.size === 0) this.#startingSinceMs = nowMs;
     if (isStarting) this.#starting.add(name);
     else this.#starting.delete(name);
+  }
+
+  /**
+   * Called at every tick: for how long none of these members has lived or been starting; undefined if one does.
+   * @param names undefined: this node cannot tell at the moment
+   */
+  desertedMs(names: readonly string[] | undefined, nowMs: number): number | undefined {
+    const isDeserted = names?.every((name) => !this.alive.has(name) && !this.#starting.has(name)) === true;
+    this.#desertedSinceMs = isDeserted ? (this.#desertedSinceMs ?? nowMs) : undefined;
+    return this.#desertedSinceMs === undefined ? undefined : nowMs - this.#desertedSinceMs;
   }
 
   /** Whether more nodes are about to join. */

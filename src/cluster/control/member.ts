@@ -57,6 +57,7 @@ export class Member {
   #lease: ControlLease | undefined;
   #hasBegun = false;
   #isResting = false;
+  #isAside = false;
   #suspects: readonly string[] = [];
   #rebuttals = 0;
   /** The registry was asked for a lease, or to hold a record. */
@@ -114,6 +115,15 @@ export class Member {
     this.step();
   }
 
+  /** While the node is aside it has no lease and takes no writes, so probes find it unfit (cut-off.ts). */
+  stepAside(isAside: boolean): void {
+    this.#isAside = isAside;
+    // With `fence` the next lease lifts the fence.
+    if (isAside || !this.options.isFencing) this.env.setFence(Number(isAside));
+    if (isAside) this.#giveUpLease();
+    this.step();
+  }
+
   /** Says whether the node runs so many requests that the coordinator should look at the load. */
   setBusy(isBusy: boolean): void {
     this.isBusy = isBusy;
@@ -165,7 +175,7 @@ export class Member {
   step(): void {
     if (!this.#hasBegun || this.#isClosed) return;
     this.#watchWorkers();
-    if (!this.isAnswering) return;
+    if (!this.isAnswering || this.#isAside) return;
     this.#moveFence();
     if (this.#isAsking || this.env.monoMs() < this.#retryAtMs) return;
     if (this.#lease === undefined) this.#open();
@@ -203,8 +213,12 @@ export class Member {
     const isAnswering = silentMs < this.options.ttlMs;
     if (isAnswering !== this.isAnswering) this.env.log(isAnswering ? 'workers-answer' : 'workers-silent', {});
     this.isAnswering = isAnswering;
+    if (!isAnswering) this.#giveUpLease();
+  }
+
+  #giveUpLease(): void {
     const lease = this.#lease;
-    if (isAnswering || lease === undefined) return;
+    if (lease === undefined) return;
     this.#forgetLease();
     lease.close(() => {});
     this.options.onLease(false);
@@ -220,7 +234,7 @@ export class Member {
     this.env.openLease(this.options.ttlMs, this.#onLost, (lease) => {
       this.#isAsking = false;
       if (lease === undefined) return this.#retryLater();
-      if (this.#isClosed) return lease.close(() => {});
+      if (this.#isClosed || this.#isAside) return lease.close(() => {});
       this.#lease = lease;
       this.options.onLease(true);
       this.step();

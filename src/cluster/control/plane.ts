@@ -28,15 +28,17 @@ import { isLeased, type RecordKey, type RegistryRecord } from '../registry.js';
 import { topologyAfter } from '../tables.js';
 import type { ClusterReport } from '../worker/env.js';
 import { decide, isInOrder, type Known, type Patience } from './coordinator.js';
+import { CutOff } from './cut-off.js';
 import type { ControlEnv, Timer } from './env.js';
 import { type Expectation, Leases, Prober } from './failure.js';
 import { Member, type MemberOptions } from './member.js';
 import { PermanentRecords, type Revised } from './permanent.js';
-import { fitnessOf, newcomers, refused } from './planned.js';
+import { refused, whyNotJoining } from './planned.js';
 import { ChangeProgress, type RebalanceStatus, type Snapshot } from './progress.js';
 import { Refusals } from './refusals.js';
 import { isRelieved } from './relief.js';
 import { Restorer } from './restorer.js';
+import { succession } from './succession.js';
 
 /** Lease TTLs before a member that was never seen can be declared dead; the grace period if it never started. */
 const PATIENCE_LIVES = 2;
@@ -62,6 +64,7 @@ export class ControlPlane {
   readonly #prober: Prober;
   readonly #records: PermanentRecords;
   readonly #refusals: Refusals;
+  readonly #cutOff: CutOff;
   readonly #restorer: Restorer;
   readonly #awaySinceMs = new Map<string, number>();
   readonly #progress = new ChangeProgress();
@@ -103,6 +106,7 @@ export class ControlPlane {
       alive: this.#leases.alive,
       presentMember: (name) => this.#presentMember(name),
     });
+    this.#cutOff = new CutOff(env, { self: options.name, ttlMs: options.ttlMs, member: this.member });
     this.#noteAway(topology.value.current);
   }
 
@@ -162,15 +166,7 @@ export class ControlPlane {
   /** Why nodes cannot join: this node, the coordinator, refuses them or does not reach them. */
   get unreached(): readonly string[] {
     if (!this.isCoordinator || this.#topology.current.next !== undefined) return [];
-    const known = this.#known(this.env.monoMs());
-    const refusals = [...refused(known)].map(([name, why]) => `${name} cannot join: ${why}`);
-    const silent = newcomers(known).flatMap(({ name, address }) => {
-      const fitness = fitnessOf(known, name) ?? 'fit';
-      if (fitness === 'fit') return [];
-      const why = fitness === 'refused' ? 'connection refused' : (this.env.whySilent?.(name) ?? 'no answer');
-      return [`cannot reach ${name} at ${address}: ${why}`];
-    });
-    return [...refusals, ...silent];
+    return whyNotJoining(this.#known(this.env.monoMs()), (name) => this.env.whySilent?.(name));
   }
 
   /** Why the cluster has no room for this node; undefined if it has, or if this node is a member. */
@@ -179,7 +175,12 @@ export class ControlPlane {
     return refused(this.#known(this.env.monoMs())).get(this.options.name);
   }
 
-  /** Some member has a lease. Without one nobody coordinates, and no node is taken in. */
+  /** This node has stepped aside because it is cut off from most members, and is not back yet. */
+  get isCutOff(): boolean {
+    return this.#cutOff.isOut;
+  }
+
+  /** Some member has a lease. Without one nobody coordinates, and new nodes wait to succeed them. */
   get hasLivingMembers(): boolean {
     return this.view.members.some(({ name }) => this.#leases.alive.has(name));
   }
@@ -280,6 +281,8 @@ export class ControlPlane {
 
   #tick(): void {
     this.member.step();
+    this.#cutOff.look({ current: this.#topology.current, alive: this.#leases.alive, rf: this.#rf });
+    this.#succeed();
     if (!this.#isSettled) this.#step();
     const isIdle = this.#isSettled || !this.isCoordinator;
     const idleTickMs = Math.max(TICK_MS, Math.min(IDLE_TICK_MS, this.options.ttlMs / TICKS_PER_LEASE));
@@ -298,7 +301,7 @@ export class ControlPlane {
 
   #step(): void {
     this.#isSettled = false;
-    if (!this.isCoordinator || this.#isChanging || this.#restorer.isBusy || this.#prober.isRunning) return;
+    if (!this.isCoordinator || this.#isBusy) return;
     const nowMs = this.env.monoMs();
     const known = this.#known(nowMs);
     const decision = decide(known, nowMs);
@@ -322,6 +325,23 @@ export class ControlPlane {
     const { config } = this.#records;
     if (rf === undefined || config === undefined || config.rf === rf) return;
     this.#change('config', { value: { ...config, rf }, revision: this.#records.revisedOf('config')?.revision ?? 0 });
+  }
+
+  /** Takes the cluster over if none of its members is left. */
+  #succeed(): void {
+    const nowMs = this.env.monoMs();
+    const members = participantsOf(this.#topology.current).map(({ name }) => name);
+    const desertedMs = this.#leases.desertedMs(this.member.hasLease && !this.isMember ? members : undefined, nowMs);
+    if (desertedMs === undefined || this.#isBusy) return;
+    const decision = succession(this.#known(nowMs), desertedMs, nowMs);
+    if (decision.kind === 'probe') this.#probe(decision.names);
+    if (decision.kind !== 'publish') return;
+    this.env.log('succession', { members });
+    this.#publish(decision.epoch);
+  }
+
+  get #isBusy(): boolean {
+    return this.#isChanging || this.#restorer.isBusy || this.#prober.isRunning;
   }
 
   #probe(names: readonly string[]): void {
@@ -402,10 +422,11 @@ export class ControlPlane {
 
   #change(key: RecordKey, { value, revision }: Revised<unknown>): void {
     const token = this.member.coordinatorRevision;
-    if (token === undefined) return;
+    if (token === undefined && this.isMember) return;
     this.#isChanging = true;
-    const guard = { key: 'coordinator', revision: token } as const;
-    this.env.put({ key, value, revision, guard }, (published) => {
+    // A node that succeeds all members cannot have a token yet.
+    const guarded = token !== undefined && { guard: { key: 'coordinator', revision: token } as const };
+    this.env.put({ key, value, revision, ...guarded }, (published) => {
       if (published === undefined) return this.#readAgain(key);
       this.#records.take(key, { key, value, revision: published });
       this.#goOn();

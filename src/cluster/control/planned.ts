@@ -128,6 +128,16 @@ export function newcomers(known: Candidates): readonly MemberRecord[] {
   return applicants(known).filter(({ name }) => !refusals.has(name));
 }
 
+/** For operators: why nodes that want to join do not, because they are refused or out of the coordinator's reach. */
+export function whyNotJoining(known: Candidates, whySilent: (name: string) => string | undefined): readonly string[] {
+  const silent = newcomers(known).flatMap(({ name, address }) => {
+    const fitness = fitnessOf(known, name) ?? 'fit';
+    const why = fitness === 'refused' ? 'connection refused' : (whySilent(name) ?? 'no answer');
+    return fitness === 'fit' ? [] : [`cannot reach ${name} at ${address}: ${why}`];
+  });
+  return [...[...refused(known)].map(([name, why]) => `${name} cannot join: ${why}`), ...silent];
+}
+
 /** Why nodes that want to join do not fit into the cluster, by their names. */
 export const refused = (known: Omit<Candidates, 'round'>): ReadonlyMap<string, string> =>
   refusalsOf(applicants(known), known.topology.current, known.alive);

@@ -12,6 +12,8 @@ export function clusterFacts(
   return {
     hasLease: plane.member.hasLease,
     self: plane.self,
+    isCutOff: plane.isCutOff,
+    members: plane.view.members.map(({ name }) => name),
     whyNoRoom: plane.whyNoRoom,
     hasLivingMembers: plane.hasLivingMembers,
     isCoordinator: plane.isCoordinator,

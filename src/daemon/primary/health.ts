@@ -21,6 +21,10 @@ export interface NodeFacts {
   readonly hasLease: boolean;
   /** This node as the topology lists it; undefined while it is not a member. */
   readonly self: TopologyMember | undefined;
+  /** The node has stepped aside because it is cut off from most members. */
+  readonly isCutOff?: boolean;
+  /** Names of the members. */
+  readonly members?: readonly string[];
   /** Some member of the cluster has a lease. */
   readonly hasLivingMembers: boolean;
   /** Why the cluster has no room for this node, which is not a member. */
@@ -76,9 +80,13 @@ const isPassedOver = ({ self, slotsLed }: NodeFacts, state: TopologyMember['stat
 const REASONS: Rules = {
   draining: ['draining: the node is about to stop', ({ isDraining }) => isDraining],
   'no-worker': ['no worker answers: requests to this node hang or are refused', ({ isAnswering }) => !isAnswering],
+  'cut-off': [
+    'cut off from most other nodes, which lead its slots until connections to and from its data port work again',
+    ({ isCutOff }) => isCutOff === true,
+  ],
   fenced: [
     'writes are refused: the node has lost its lease, and the cluster runs with --on-partition fence',
-    ({ isFenced }) => isFenced,
+    ({ isFenced, isCutOff }) => isFenced && !isCutOff,
   ],
   'certificate-invalid': [
     ({ certificate }) => `${certificate?.whyInvalid}: clients and other nodes refuse new connections`,
@@ -93,7 +101,9 @@ const REASONS: Rules = {
     ({ self, hasLivingMembers, whyNoRoom }) => self === undefined && hasLivingMembers && whyNoRoom === undefined,
   ],
   'no-member-lives': [
-    'no member of the cluster lives to admit this node; if this lasts, start a member again',
+    ({ members = [] }) =>
+      'no member of the cluster lives to admit this node: start one again, or give up their items with ' +
+      `henge remove ${members.join(' ')}; new nodes take over by themselves after --rejoin-window at the latest`,
     ({ self, hasLivingMembers }) => self === undefined && !hasLivingMembers,
   ],
   joining: [

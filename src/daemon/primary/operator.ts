@@ -139,12 +139,16 @@ async function cancelChange({ registry, plane }: OperatorParts): Promise<Registr
 }
 
 /** @throws ConfigError when there is no such member, it lives, or nobody else is a member */
-async function removeMember({ registry, answers }: OperatorParts, name: string): Promise<RegistryRecord | undefined> {
+async function removeMember(
+  { registry, answers, plane }: OperatorParts,
+  name: string,
+): Promise<RegistryRecord | undefined> {
   const { current } = (await readTopology(registry)).value;
   const member = listedIn(current).find((one) => one.name === name);
   if (member === undefined) throw new ConfigError(`there is no member ${name}`);
   if (current.gone.includes(name)) return undefined;
-  if (participantsOf(current).length === 1) {
+  // A node that is no member can succeed the last one (cluster/control/succession.ts).
+  if (participantsOf(current).length === 1 && plane.isMember) {
     throw new ConfigError(
       `${name} is the only member, so no other node can take its place: start a node with --name ${name}, anywhere`,
     );
@@ -154,8 +158,9 @@ async function removeMember({ registry, answers }: OperatorParts, name: string):
     if (record !== undefined && (await answers(record.value as MemberRecord))) {
       throw new ConfigError(`${name} answers, and has data to hand over: use henge drain ${name}`);
     }
-    // Members do not answer a node that is no member. Then the lease shows whether the member lives.
-    return (await registry.get(aliveKey(name))) === undefined;
+    // Members do not answer a node that is no member. Then the lease shows whether the member lives. A member
+    // that is away, and out of reach despite its lease, is cut off.
+    return (await registry.get(aliveKey(name))) === undefined || (plane.isMember && current.away.includes(name));
   };
   if (!(await until(isDead, POLL_MS, LAPSE_MS_MAX))) {
     throw new ConfigError(`${name} does not answer, but still has its lease: try again when that has ended`);

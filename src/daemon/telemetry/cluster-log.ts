@@ -13,6 +13,11 @@ const LINES: Readonly<Record<string, Line>> = {
     'no worker of this node answers: it ends its lease, so that other nodes lead its slots until a worker answers',
   ],
   'workers-answer': ['info', 'a worker of this node answers again: the node asks for a lease'],
+  'cut-off': [
+    'error',
+    'this node is cut off from most other nodes: it steps aside, and they lead its slots; check firewalls and routes',
+  ],
+  succession: ['warn', 'no member of the cluster is left: this node takes their place, without their items'],
   suspect: ['info', "a member's port refuses connections: it loses its lease unless it shows that it lives"],
   suspected: ['info', "this node's port refuses another node's connections: it shows that it lives"],
   'lease-ended': [

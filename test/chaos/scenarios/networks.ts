@@ -1,8 +1,21 @@
 /** Whole and partial partitions. Each node has its own network; etcd and the clients have their own hosts. */
-import { around } from '../network.js';
+import { around, type Way } from '../network.js';
 import type { Scenario } from '../scenario.js';
+import type { Stage } from '../stage.js';
 
 const NETWORK = { registry: 'etcd', hasNetwork: true } as const;
+
+/** A node steps aside after some 13 s, and asks for a lease again 5 s later. */
+const FIREWALL_MS = 25_000;
+
+const portOf = ({ cluster }: Stage, name: string): number => Number(cluster.node(name).address.split(':').at(-1));
+
+async function stepsAside(stage: Stage, victim: string, ways: readonly Way[]): Promise<void> {
+  await stage.cutFor(FIREWALL_MS, `a firewall cuts ${victim} off in one direction`, ways, 'silence');
+  const topologies = stage.cluster.node(victim).log.filter(({ event }) => event === 'topology');
+  const away = [...new Set(topologies.flatMap(({ away }) => away as string[]))].join(', ');
+  if (away !== victim) stage.complain(`only ${victim} should have been away, but these were: ${away}`);
+}
 
 export const networks: readonly Scenario[] = [
   {
@@ -39,6 +52,26 @@ export const networks: readonly Scenario[] = [
       const [victim = 'a', ...others] = stage.random.shuffled([...'abc']);
       const ways = others.map((other) => [victim, other] as const);
       await stage.cutFor(5_000, `what ${victim} sends to ${others.join(' and ')} is lost`, ways, 'division');
+    },
+  },
+  {
+    name: 'port-blocked',
+    about: "A firewall drops everything to one node's data port, until the node has stepped aside.",
+    cluster: NETWORK,
+    play: (stage) => {
+      const [victim = 'a', ...others] = stage.random.shuffled([...'abc']);
+      const ways = [...others, 'clients'].map((other): Way => [other, victim, portOf(stage, victim)]);
+      return stepsAside(stage, victim, ways);
+    },
+  },
+  {
+    name: 'dialling-blocked',
+    about: 'A node cannot open connections to the others, until it has stepped aside. They still reach it.',
+    cluster: NETWORK,
+    play: (stage) => {
+      const [victim = 'a', ...others] = stage.random.shuffled([...'abc']);
+      const ways = others.map((other): Way => [victim, other, portOf(stage, other)]);
+      return stepsAside(stage, victim, ways);
     },
   },
   {

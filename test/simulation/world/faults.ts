@@ -3,6 +3,7 @@
  * that can be mended ends after a while, and all end before the second phase.
  */
 import { Deaths } from './deaths.js';
+import { Firewalls } from './firewalls.js';
 import { Losses } from './losses.js';
 import type { SimNode } from './node.js';
 import type { FaultPlan } from './parts.js';
@@ -202,7 +203,7 @@ export class Faults {
     return [
       // Not drawn: run.ts and worlds.ts enable these faults.
       { name: 'members changed', meanPauseMs: 400, isAsked: true, run: () => world.membership.change() },
-      ...[world.swaps, world.factors].flatMap(({ faults }) => faults),
+      ...[world.swaps, world.factors, new Firewalls(world, random)].flatMap(({ faults }) => faults),
       { name: 'change struck', meanPauseMs: Number.POSITIVE_INFINITY, isAsked: true, run: () => {} },
       {
         name: 'worker killed',

@@ -35,6 +35,9 @@ interface Direction {
   isCut: boolean;
 }
 
+/** When bytes sent now will arrive; undefined if they cannot be sent. */
+type Arrival = (way: Direction, bytes: number) => number | undefined;
+
 /** While a direction is cut, writes wait in the send buffer. A kernel would take about this many bytes. */
 const CUT_BYTES_MAX = 256 * 1024;
 
@@ -44,6 +47,8 @@ export class Network {
   readonly #directions = new Map<string, Direction>();
   readonly #listeners = new Map<string, (end: End) => EndEvents>();
   readonly #pipes = new Set<Pipe>();
+  /** `FROM>TO`: a firewall drops all packets of connections that one host opens to the other. */
+  readonly #blocked = new Set<string>();
 
   /** `bytesPerMs` is the default bandwidth of a direction between two hosts. */
   constructor(
@@ -75,6 +80,9 @@ export class Network {
   ): { cancel(): void } {
     let isCancelled = false;
     const to = hostOf(address);
+    const arrival: Arrival = (way, bytes) =>
+      this.#blocked.has(`${from}>${to}`) ? undefined : this.#arrival(way, bytes);
+    if (this.#blocked.has(`${from}>${to}`)) return { cancel: () => {} };
     this.#send(from, to, 64, () => {
       const accept = this.#listeners.get(address);
       this.#send(to, from, 64, () => {
@@ -82,7 +90,7 @@ export class Network {
         const stillThere = this.#listeners.get(address);
         if (accept === undefined || stillThere !== accept) return failed();
         const ways = [this.direction(from, to), this.direction(to, from)] as const;
-        const pipe = new Pipe(this.#schedule, this.#arrival, { from, to, ways }, () => this.#pipes.delete(pipe));
+        const pipe = new Pipe(this.#schedule, arrival, { from, to, ways }, () => this.#pipes.delete(pipe));
         this.#pipes.add(pipe);
         pipe.attach(1, accept(pipe.ends[1]));
         pipe.attach(0, opened(pipe.ends[0]));
@@ -128,7 +136,13 @@ export class Network {
     for (const pipe of [...this.#pipes]) pipe.wake();
   }
 
+  /** Lasts until mendAll(). Connections that `to` opens still work. */
+  block(from: string, to: string): void {
+    if (from !== to) this.#blocked.add(`${from}>${to}`);
+  }
+
   mendAll(): void {
+    this.#blocked.clear();
     for (const direction of this.#directions.values()) {
       direction.isCut = false;
       direction.cloggedUntilMs = 0;
@@ -181,7 +195,7 @@ class Pipe {
 
   constructor(
     private readonly schedule: Schedule,
-    private readonly arrival: (way: Direction, bytes: number) => number | undefined,
+    private readonly arrival: Arrival,
     { from, to, ways }: { readonly from: string; readonly to: string; readonly ways: readonly [Direction, Direction] },
     private readonly gone: () => void,
   ) {

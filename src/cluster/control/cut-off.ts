@@ -1,0 +1,104 @@
+/**
+ * Makes a node step aside if it reaches the registry but is cut off from most other members, in either direction
+ * (docs/replication.md, rule 51). Its lease would otherwise keep it the leader of slots that it cannot serve.
+ *
+ *   most links broken for some seconds ─▶ takes no writes, ends its lease ─▶ away ─▶ asks for a lease again
+ *
+ * Every node reports the members that it cannot reach, and judges only itself. So no node evicts another, and a
+ * coordinator that is cut off loses its role with its lease. A report counts against both ends of the link: a node that
+ * reaches nobody has only broken links, and each of the others has one.
+ *
+ * The node comes back like any other, when the coordinator's probe reaches it. It waits longer after each time, because
+ * the coordinator may reach it although most others do not.
+ */
+import { type AliveRecord, type EpochRecord, participantsOf } from '../records.js';
+import type { ControlEnv } from './env.js';
+import type { Member } from './member.js';
+import { Silence } from './silence.js';
+
+/** Reports of a node that has just restarted are outdated for up to two seconds. */
+const CONFIRM_MS = 4_000;
+const ASIDE_FIRST_MS = 5_000;
+const ASIDE_MS_MAX = 300_000;
+/** If no coordinator has declared the node away by then, plus a lease's life, stepping aside helps nobody. */
+const UNNOTICED_MS_MAX = 30_000;
+
+export interface Links {
+  readonly current: EpochRecord;
+  readonly alive: ReadonlyMap<string, AliveRecord>;
+  readonly rf: number;
+}
+
+/**
+ * The member that should step aside, if any. It must be cut off from most others, the rest must be a majority, and
+ * every slot must keep a copy without it. One goes at a time.
+ */
+export function memberCutOff({ current, alive, rf }: Links): string | undefined {
+  if (![...alive.values()].some(({ unreachable = [] }) => unreachable.length > 0)) return undefined;
+  const names = participantsOf(current).map(({ name }) => name);
+  const present = names.filter((name) => alive.has(name) && !current.away.includes(name)).sort();
+  const fails = (from: string, to: string): boolean => alive.get(from)?.unreachable?.includes(to) === true;
+  const brokenLinksOf = (name: string): number => present.filter((one) => fails(name, one) || fails(one, name)).length;
+  const cutOff = present.filter((name) => 2 * brokenLinksOf(name) > present.length - 1);
+  const [first] = cutOff;
+  if (first === undefined || 2 * cutOff.length >= present.length) return undefined;
+  const holders = current.base.filter(({ name }) => !current.gone.includes(name));
+  const isLacking = (name: string): boolean =>
+    name === first || !present.includes(name) || current.returning.includes(name);
+  return holders.filter(({ name }) => isLacking(name)).length < Math.min(rf, holders.length) ? first : undefined;
+}
+
+export interface CutOffParts {
+  readonly self: string;
+  readonly ttlMs: number;
+  readonly member: Pick<Member, 'copies' | 'stepAside'>;
+}
+
+export class CutOff {
+  /** The node has stepped aside, and has not been taken back yet. */
+  isOut = false;
+  readonly #confirmation = new Silence();
+  #calmLooks = 0;
+  /** When the node last stepped aside, and for how long at least. */
+  #last: { readonly atMs: number; readonly forMs: number } | undefined;
+  #isAside = false;
+
+  constructor(
+    private readonly env: ControlEnv,
+    private readonly parts: CutOffParts,
+  ) {}
+
+  /** Called at every tick. */
+  look(links: Links): void {
+    const { self } = this.parts;
+    const nowMs = this.env.monoMs();
+    const { current } = links;
+    const isPresent = !current.away.includes(self) && participantsOf(current).some(({ name }) => name === self);
+    const isCutOff = !this.#isAside && memberCutOff(links) === self;
+    const cutOffMs = this.#confirmation.look(isCutOff ? this.#calmLooks : ++this.#calmLooks, nowMs);
+    if (cutOffMs >= CONFIRM_MS) this.#stepAside(nowMs);
+    else if (!this.#isAside) this.isOut &&= !isPresent;
+    else if (this.#mayReturn(links, isPresent, nowMs)) this.#setAside(false);
+  }
+
+  #stepAside(nowMs: number): void {
+    const last = this.#last;
+    const isAgain = last !== undefined && nowMs - last.atMs < 2 * ASIDE_MS_MAX;
+    this.#last = { atMs: nowMs, forMs: isAgain ? Math.min(2 * last.forMs, ASIDE_MS_MAX) : ASIDE_FIRST_MS };
+    this.isOut = true;
+    this.env.log('cut-off', {});
+    this.#setAside(true);
+  }
+
+  /** The coordinator's probe tests only the way to this node. The ways from it are tested by its own links. */
+  #mayReturn({ alive }: Links, isPresent: boolean, nowMs: number): boolean {
+    const { atMs = 0, forMs = 0 } = this.#last ?? {};
+    if (isPresent) return nowMs - atMs >= UNNOTICED_MS_MAX + this.parts.ttlMs;
+    return nowMs - atMs >= forMs && !this.parts.member.copies.unreachable.some((name) => alive.has(name));
+  }
+
+  #setAside(isAside: boolean): void {
+    this.#isAside = isAside;
+    this.parts.member.stepAside(isAside);
+  }
+}

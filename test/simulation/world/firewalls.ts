@@ -1,0 +1,53 @@
+/**
+ * One-way partitions that last: a firewall drops the connections to one node, or those that it opens. The node still
+ * reaches the registry. It must step aside in time, and no other member may become away (docs/replication.md, rule 51).
+ */
+import type { FaultPlan } from './parts.js';
+import type { Random } from './random.js';
+import type { World } from './world.js';
+
+/** Heartbeats time out after 5 s, a link counts as broken 3 s later, and the node waits for 4 s more. */
+const AWAY_MS_MAX = 16_000;
+/** Long enough for the node to ask for a lease again while the firewall still stands. */
+export const FIREWALL_MS = 22_000;
+const LOOK_MS = 100;
+
+export class Firewalls {
+  #hasStruck = false;
+
+  constructor(
+    private readonly world: World,
+    private readonly random: Random,
+  ) {}
+
+  get faults(): readonly FaultPlan[] {
+    return (['inbound', 'outbound'] as const).map((way) => {
+      return { name: `${way} blocked`, meanPauseMs: 200, isAsked: true, run: () => this.#block(way) };
+    });
+  }
+
+  #block(way: 'inbound' | 'outbound'): void {
+    if (this.#hasStruck) return;
+    this.#hasStruck = true;
+    const { world } = this;
+    const names = world.nodes.map(({ name }) => name);
+    const coordinator = (world.registry.peek('coordinator')?.value as { name: string } | undefined)?.name;
+    const victim = (world.seed % 2 === 0 && coordinator) || this.random.pick(names);
+    world.note(`${way} connections of ${victim} are dropped`);
+    for (const other of names) {
+      if (way === 'inbound') world.network.block(other, victim);
+      else world.network.block(victim, other);
+    }
+    this.#look(victim, world.schedule.nowMs);
+  }
+
+  #look(victim: string, sinceMs: number): void {
+    const { world } = this;
+    const tookMs = world.schedule.nowMs - sinceMs;
+    const present = world.view.members.filter(({ state }) => state === 'in').map(({ name }) => name);
+    const evicted = world.nodes.find(({ name }) => name !== victim && !present.includes(name));
+    if (evicted !== undefined) world.violation(`${evicted.name} is evicted, although ${victim} is cut off`);
+    else if (tookMs > AWAY_MS_MAX && present.includes(victim)) world.violation(`${victim} is cut off, and still in`);
+    else if (tookMs < FIREWALL_MS) world.schedule.after(LOOK_MS, () => this.#look(victim, sinceMs));
+  }
+}

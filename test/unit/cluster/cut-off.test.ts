@@ -1,0 +1,90 @@
+/** Which member steps aside when links are broken, and when new nodes succeed members that do not return. */
+import { describe, expect, test } from 'vitest';
+import { memberCutOff } from '../../../src/cluster/control/cut-off.js';
+import { succession } from '../../../src/cluster/control/succession.js';
+import { AliveRecord, EpochRecord, type Known, MemberRecord } from '../../../src/cluster/index.js';
+
+const memberOf = (name: string) => ({ name, number: name.charCodeAt(0), zone: '', weight: 1 });
+const epochOf = (names: string, more = {}) => EpochRecord.parse({ epoch: 5, base: [...names].map(memberOf), ...more });
+
+/** `broken` has a word for each link that fails: `ab` if a cannot reach b. */
+function aliveOf(names: string, broken = '') {
+  return new Map(
+    [...names].map((name) => {
+      const unreachable = broken.split(' ').flatMap(([from, to]) => (from === name ? [to] : []));
+      return [name, AliveRecord.parse({ name, incarnation: name, epoch: 5, syncedEpoch: 5, unreachable })];
+    }),
+  );
+}
+
+describe('the member that steps aside', () => {
+  const cutOff = (names: string, broken: string, rf = 2, epoch = {}) =>
+    memberCutOff({ current: epochOf(names, epoch), alive: aliveOf(names, broken), rf });
+
+  test('is the one that most others cannot reach, or that cannot reach them', () => {
+    expect(cutOff('abc', 'ab cb')).toBe('b');
+    expect(cutOff('abc', 'ba bc')).toBe('b');
+    expect(cutOff('abc', 'ab bc')).toBe('b');
+    expect(cutOff('abcde', 'ea eb ec')).toBe('e');
+  });
+
+  test('is nobody if the reports do not single out a minority', () => {
+    expect(cutOff('abc', '')).toBeUndefined();
+    expect(cutOff('abc', 'ab ba')).toBeUndefined();
+    expect(cutOff('ab', 'ab')).toBeUndefined();
+    expect(cutOff('abcde', 'ea eb')).toBeUndefined();
+    expect(cutOff('abc', 'ab ac bc cb')).toBeUndefined();
+    expect(cutOff('abcd', 'ac ad bc bd')).toBeUndefined();
+  });
+
+  test('is one at a time, and leaves a copy of every slot', () => {
+    const twoBlocked = 'ad bd cd ed ae be ce de';
+    expect(cutOff('abcde', twoBlocked)).toBe('d');
+    expect(cutOff('abcde', twoBlocked, 3, { away: ['d'] })).toBe('e');
+    expect(cutOff('abcde', twoBlocked, 2, { away: ['d'] })).toBeUndefined();
+    expect(cutOff('abc', 'ab cb', 2, { returning: ['a'] })).toBeUndefined();
+    expect(cutOff('abc', 'ab cb', 1)).toBeUndefined();
+  });
+});
+
+describe('a new node in a cluster whose members do not live', () => {
+  const [GRACE_MS, WINDOW_MS] = [30_000, 600_000];
+
+  function decision(desertedMs: number, old: Partial<MemberRecord>, fitness?: string, self = 'x'): string {
+    const record = (name: string, more = {}) =>
+      MemberRecord.parse({ ...memberOf(name), address: `${name}:1`, wanted: 'in', incarnation: name, ...more });
+    const examined = new Map([['a', { fitness, rounds: 1 }]]);
+    const known = {
+      self,
+      topology: { current: epochOf('a', { rf: 3 }) },
+      members: new Map([record('a', old), record('x'), record('y')].map((one) => [one.name, one])),
+      alive: aliveOf('xy'),
+      round: fitness && { startedAtMs: 0, finishedAtMs: 0, examined },
+      graceMs: GRACE_MS,
+      rejoinWindowMs: WINDOW_MS,
+    };
+    const found = succession(known as unknown as Known, desertedMs, 0);
+    if (found.kind === 'publish') expect(found.epoch).toEqual(epochOf('x', { epoch: 6, rf: 3 }));
+    return found.kind;
+  }
+
+  test('takes over after the grace if their items are certainly lost', () => {
+    expect(decision(GRACE_MS - 1, { address: '' })).toBe('nothing');
+    expect(decision(GRACE_MS, { address: '' })).toBe('publish');
+    expect(decision(GRACE_MS, { address: 'y:1' })).toBe('publish');
+    expect(decision(GRACE_MS, {})).toBe('probe');
+    expect(decision(GRACE_MS, {}, 'refused')).toBe('publish');
+    expect(decision(GRACE_MS, {}, 'refused', 'y')).toBe('nothing');
+  });
+
+  test('waits for the rejoin window, or for an operator, if a member is silent or has an arena', () => {
+    for (const [old, fitness] of [
+      [{}, 'unfit'],
+      [{ hasArena: true }, 'refused'],
+    ] as const) {
+      expect(decision(WINDOW_MS - 1, old, fitness)).toBe('nothing');
+      expect(decision(WINDOW_MS, old, fitness)).toBe('publish');
+      expect(decision(0, { ...old, wanted: 'gone' }, fitness)).toBe('publish');
+    }
+  });
+});
