@@ -67,6 +67,8 @@ const FOUND: readonly number[] = [
   42_471_549,
   // With four copies, quorums waited for a tick after the take-overs of a cancelled change.
   42_472_655,
+  // A degraded read asked a further copy after its deadline.
+  1_880_168_877,
 ];
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);

@@ -26,6 +26,7 @@ export interface DetourEvents {
    * yet, so the wrong copies may have been asked.
    */
   short(call: Call, newer?: { readonly link: NodeLink; readonly epoch: number }): void;
+  isOverdue(call: Call): boolean;
 }
 
 /** Time that a waiting read keeps for one more pause (retry.ts) and for a degraded read. */
@@ -59,8 +60,10 @@ export class Detours {
     const epochKnown = this.map.routes?.topology.epoch ?? 0;
     let isOver = false;
     const advance = (): void => {
-      for (let copy = isOver ? undefined : read.next(); copy !== undefined; copy = read.next()) ask(copy);
-      if (isOver || read.state === 'waiting') return;
+      // Another copy would hold an overdue call until the next look at the deadlines.
+      const isOverdue = this.events.isOverdue(call);
+      for (let copy = isOver || isOverdue ? undefined : read.next(); copy !== undefined; copy = read.next()) ask(copy);
+      if (isOver || (read.state === 'waiting' && !isOverdue)) return;
       isOver = true;
       if (call.isSettled) return;
       if (read.newest === undefined || read.state !== 'done') {

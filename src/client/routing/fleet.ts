@@ -84,6 +84,7 @@ export class Fleet {
     );
     this.#shared = new SharedReads(this.#clock.now, (call) => deadlineError(call, call.isUnsent, this.#map.lastError));
     this.#detours = new Detours(this.#map, {
+      isOverdue: (call) => call.deadlineAt <= this.#clock.now(),
       degraded: (reads) => this.#countDegraded(reads),
       short: (call, newer) => this.#retry(call, 'short', Status.NOT_READY, newer),
     });
