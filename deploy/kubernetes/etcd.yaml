@@ -21,6 +21,7 @@ spec:
     metadata:
       labels: { app: etcd }
     spec:
+      securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
       containers:
         - name: etcd
           image: quay.io/coreos/etcd:v3.5.21
@@ -31,6 +32,7 @@ spec:
             - --advertise-client-urls=http://etcd:2379
             - --auto-compaction-retention=1h
           ports: [{ name: client, containerPort: 2379 }]
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           volumeMounts: [{ name: data, mountPath: /data }]
   volumeClaimTemplates:
     - metadata: { name: data }

@@ -3,53 +3,50 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: henge
-  labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge }
+  name: "henge"
+  labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" }
 spec:
   # With two copies of each item, only one node may be down at a time.
   maxUnavailable: 1
   selector:
-    matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge }
+    matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" }
 ---
 # Source: henge/templates/henge.yaml
-# Before a pod stops, it asks how many replicas there should be.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: henge
-  labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge }
+  name: "henge"
+  labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" }
 ---
 # Source: henge/templates/henge.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: henge
-  labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge }
+  name: "henge"
+  labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" }
 rules:
-  - { apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [henge], verbs: [get] }
-  # The registry: records are ConfigMaps, and each node holds a Lease.
-  - { apiGroups: [""], resources: [configmaps], verbs: [get, list, watch, create, update] }
-  - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, list, watch, create, update, delete] }
+  # Before a pod stops, it asks how many replicas there should be.
+  - { apiGroups: [apps], resources: [statefulsets/scale], resourceNames: ["henge"], verbs: [get] }
 ---
 # Source: henge/templates/henge.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: henge
-  labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge }
-roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: henge }
-subjects: [{ kind: ServiceAccount, name: henge }]
+  name: "henge"
+  labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: "henge" }
+subjects: [{ kind: ServiceAccount, name: "henge" }]
 ---
 # Source: henge/templates/henge.yaml
 # Clients connect to any node by the name of this service, and learn the addresses of the others from it.
 apiVersion: v1
 kind: Service
 metadata:
-  name: henge
-  labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge }
+  name: "henge"
+  labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" }
 spec:
   clusterIP: None
-  selector: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge }
+  selector: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" }
   ports: [{ name: data, port: 7411 }, { name: http, port: 7480 }]
 ---
 # Source: henge/templates/henge.yaml
@@ -57,20 +54,20 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: henge
-  labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge }
+  name: "henge"
+  labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" }
 spec:
   replicas: 3
-  serviceName: henge
+  serviceName: "henge"
   # Starts all nodes at once, so that they found the cluster together. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   selector:
-    matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge }
+    matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" }
   template:
     metadata:
-      labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge }
+      labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" }
     spec:
-      serviceAccountName: henge
+      serviceAccountName: "henge"
       # Time to hand all data over, if that takes so long. Before a restart a node needs at most 45 s.
       terminationGracePeriodSeconds: 21600
       securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
@@ -81,12 +78,12 @@ spec:
           whenUnsatisfiable: DoNotSchedule
           # Otherwise a machine that takes no pods, such as one of the control plane, limits all others to one pod.
           nodeTaintsPolicy: Honor
-          labelSelector: { matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge } }
+          labelSelector: { matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" } }
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
           nodeTaintsPolicy: Honor
-          labelSelector: { matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge } }
+          labelSelector: { matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" } }
       containers:
         - name: henge
           image: henge:latest
@@ -95,24 +92,29 @@ spec:
           env:
             - name: MACHINE
               valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: POD_IP
+              valueFrom: { fieldRef: { fieldPath: status.podIP } }
             - name: HENGE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             # Kubernetes sets this label on pods from 1.35 on.
             - name: HENGE_ZONE
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
-            - { name: HENGE_LISTEN, value: '[::]:7411' }
-            - { name: HENGE_HTTP, value: '[::]:7480' }
-            - { name: HENGE_SECRET_FILE, value: /identity/secret }
-            - { name: HENGE_TLS_CA, value: /identity/ca.crt }
-            - { name: HENGE_TLS_CERT, value: /identity/node.crt }
-            - { name: HENGE_TLS_KEY, value: /identity/node.key }
-            - { name: HENGE_TLS_CLIENT_AUTH, value: 'true' }
-            # The nodes share one certificate, so commands in a pod check this name instead of a node's address.
-            - { name: HENGE_TLS_NAME, value: henge }
-            - { name: HENGE_MEMORY, value: !!str "1gb" }
-            - { name: HENGE_REGISTRY, value: !!str "etcd:http://etcd:2379" }
-            - { name: HENGE_RF, value: !!str 2 }
-            - { name: HENGE_WORKERS, value: !!str 2 }
+            - { name: HENGE_ADVERTISE, value: "[$(POD_IP)]:7411" }
+            - { name: HENGE_ADVERTISE_HTTP, value: "[$(POD_IP)]:7480" }
+            - { name: HENGE_HTTP, value: "[::]:7480" }
+            - { name: HENGE_LISTEN, value: "[::]:7411" }
+            - { name: HENGE_MEMORY, value: "1gb" }
+            - { name: HENGE_RF, value: "2" }
+            - { name: HENGE_SECRET_FILE, value: "/identity/secret" }
+            - { name: HENGE_TLS_CA, value: "/identity/ca.crt" }
+            - { name: HENGE_TLS_CERT, value: "/identity/node.crt" }
+            - { name: HENGE_TLS_CLIENT_AUTH, value: "true" }
+            - { name: HENGE_TLS_KEY, value: "/identity/node.key" }
+            - { name: HENGE_TLS_NAME, value: "henge" }
+            - { name: HENGE_WORKERS, value: "2" }
+            - { name: HENGE_REGISTRY, value: "etcd:http://etcd:2379" }
           ports:
             - { name: data, containerPort: 7411 }
             - { name: http, containerPort: 7480 }
@@ -147,13 +149,14 @@ spec:
                     
                     const node = process.env.HENGE_NAME;
                     const [, statefulSet, ordinal] = /^(.+)-(\d+)$/.exec(node);
-                    const [namespace, token, ca] = ['namespace', 'token', 'ca.crt'].map((file) =>
-                      readFileSync(`/var/run/secrets/kubernetes.io/serviceaccount/${file}`, 'utf8'),
-                    );
-                    const url = `https://kubernetes.default.svc/apis/apps/v1/namespaces/${namespace}/statefulsets/${statefulSet}/scale`;
+                    const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process.env;
+                    const account = process.env.HENGE_KUBERNETES_ACCOUNT || '/var/run/secrets/kubernetes.io/serviceaccount';
+                    const read = (file) => readFileSync(`${account}/${file}`, 'utf8');
+                    const [namespace, token, ca] = ['namespace', 'token', 'ca.crt'].map(read);
+                    const path = `/apis/apps/v1/namespaces/${namespace}/statefulsets/${statefulSet}/scale`;
                     const headers = { authorization: `Bearer ${token}` };
                     
-                    get(url, { ca, headers, signal: AbortSignal.timeout(API_MS_MAX) }, async (response) => {
+                    get({ host, port, path, ca, headers, signal: AbortSignal.timeout(API_MS_MAX) }, async (response) => {
                       const { spec } = JSON.parse(Buffer.concat(await response.toArray()).toString());
                       // A deleted StatefulSet has no `spec`. With no replicas nobody would be left to take the data.
                       if (spec?.replicas > 0 && Number(ordinal) >= spec.replicas) await drain();
@@ -161,8 +164,8 @@ spec:
                     
                     // The pod's grace period is the only limit of the waiting.
                     async function drain() {
-                      const options = { stdio: 'inherit', env: { ...process.env, ...login() } };
                       for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+                        const options = { stdio: 'inherit', env: { ...process.env, ...login(attempts) } };
                         if (spawnSync('henge', ['drain', node, '--wait', '365d'], options).status === 0) return;
                         await sleep(PAUSE_MS);
                       }
@@ -170,9 +173,11 @@ spec:
                     }
                     
                     // With users, a drain needs the role admin. The nodes' own user has it; its password follows from their secret.
-                    function login() {
+                    // While the secret is being replaced, the file has several, and the node may have started with any of them.
+                    function login(attempts) {
                       if (!process.env.HENGE_USERS) return {};
-                      const secret = readFileSync(process.env.HENGE_SECRET_FILE, 'utf8').trim();
+                      const secrets = readFileSync(process.env.HENGE_SECRET_FILE, 'utf8').split('\nprevious-secret:');
+                      const secret = secrets[attempts % secrets.length].trim();
                       return { HENGE_USER: '.node', HENGE_PASSWORD: createHmac('sha256', secret).update('henge own client').digest('hex') };
                     }
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
@@ -181,5 +186,5 @@ spec:
             - { name: identity, mountPath: /identity, readOnly: true }
       volumes:
         - name: identity
-          secret: { secretName: henge-identity, defaultMode: 0440 }
+          secret: { secretName: "henge-identity", defaultMode: 0440 }
 

@@ -4,11 +4,11 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: henge
+  name: "henge"
 spec:
   jobLabel: app.kubernetes.io/name
   selector:
-    matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: henge }
+    matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" }
   endpoints:
     - port: http
       scheme: https

@@ -1,62 +1,22 @@
 /** What the Helm chart puts into a pod: its settings and its hook, tried on real nodes. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { runInNewContext } from 'node:vm';
-import { describe, expect, it } from 'vitest';
-import { parseAllDocuments } from 'yaml';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { freePort } from '../../bench/targets/process.js';
+import { Henge } from '../../src/client/index.js';
 import { userWith, writeUsers } from '../../src/daemon/auth/users.js';
 import { loadConfig } from '../../src/daemon/config/config.js';
-import { TestCluster } from '../support/cluster.js';
+import { CHART, Namespace, podOf, render, set, statefulSetIn } from '../support/chart.js';
 import { henge } from '../support/command.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
-import { hasKubernetes, run } from '../support/kubernetes.js';
+import { RunningPod } from '../support/kubelet.js';
+import { hasKubernetes, START_MS_MAX, TestKubernetes } from '../support/kubernetes.js';
 
-interface Pod {
-  readonly topologySpreadConstraints: readonly object[];
-  readonly volumes: readonly object[];
-  readonly containers: readonly [Container];
-}
+const podWith = (...values: readonly string[]) => podOf(statefulSetIn(render(...set(...values))));
 
-interface Container {
-  readonly command: readonly [string, ...string[]];
-  readonly env: readonly { readonly name: string; readonly value?: string }[];
-  readonly ports: readonly object[];
-  readonly volumeMounts: readonly object[];
-  readonly lifecycle: { readonly preStop: { readonly exec: { readonly command: readonly string[] } } };
-}
-
-const render = (...values: readonly string[]): string =>
-  run('helm', ['template', 'henge', 'deploy/helm/henge', ...values.map((value) => `--set=${value}`)]);
-
-function podWith(...values: readonly string[]) {
-  const objects = parseAllDocuments(render(...values)).map((document) => document.toJS());
-  const pod: Pod = objects.find(({ kind }) => kind === 'StatefulSet').spec.template.spec;
-  const [container] = pod.containers;
-  return { ...pod, ...container, variables: Object.fromEntries(container.env.map(({ name, value }) => [name, value])) };
-}
-
-/** Runs a pod's hook after a scale-down to no more than its ordinal, and returns the first command that it starts. */
-function commandOfHook(hook: string, env: Record<string, string>) {
-  return new Promise<{ words: string[]; env: Record<string, string> }>((resolve) => {
-    const scale = { toArray: async () => [Buffer.from('{ "spec": { "replicas": 1 } }')] };
-    const replaced: Record<string, object> = {
-      'node:https': { get: (_url: string, _options: object, respond: (response: object) => void) => respond(scale) },
-      'node:fs': { readFileSync: (file: string) => (file.startsWith('/var/run/') ? '' : readFileSync(file, 'utf8')) },
-      'node:child_process': {
-        spawnSync: (_program: string, words: string[], options: { env: Record<string, string> }) => {
-          resolve({ words, env: options.env });
-          return { status: 0 };
-        },
-      },
-    };
-    const require = (name: string): unknown => replaced[name] ?? createRequire(import.meta.url)(name);
-    runInNewContext(hook, { require, process: { env }, Buffer, AbortSignal });
-  });
-}
+const hasIpv6 = networkInterfaces().lo?.some(({ family }) => family === 'IPv6');
 
 describe.skipIf(!hasKubernetes)('a pod of the Helm chart', () => {
   it('is spread over those machines only whose taints it tolerates', () => {
@@ -76,7 +36,7 @@ describe.skipIf(!hasKubernetes)('a pod of the Helm chart', () => {
     expect(startedWith('west')).toBe('serve in west\n');
     expect(startedWith('')).toBe('serve in machine-1\n');
     expect(startedWith('west', 'failureDomain=machine')).toBe('serve in machine-1\n');
-    expect(() => render('failureDomain=rack')).toThrow('failureDomain must be zone or machine, not rack');
+    expect(() => podWith('failureDomain=rack')).toThrow('failureDomain must be zone or machine, not rack');
   });
 
   it("uses cert-manager's Secret, and so does Prometheus", () => {
@@ -89,7 +49,7 @@ describe.skipIf(!hasKubernetes)('a pod of the Helm chart', () => {
     });
     expect(volumes[1]).toMatchObject({ name: 'tls', secret: { secretName: 'issued' } });
     expect(volumeMounts[1]).toMatchObject({ name: 'tls', mountPath: '/tls' });
-    const rendered = render('tlsSecret=issued', 'serviceMonitor=true', 'monitorLogin=login');
+    const rendered = render(...set('tlsSecret=issued', 'serviceMonitor=true', 'monitorLogin=login'));
     expect(rendered).toContain('keySecret: { name: issued, key: tls.key }');
     expect(rendered).toContain('password: { name: login, key: password }');
   });
@@ -100,12 +60,13 @@ describe.skipIf(!hasKubernetes)('a pod of the Helm chart', () => {
     expect(ports).toContainEqual({ name: 'redis', containerPort: 6379 });
     // Kubernetes adds such variables for the Service henge-redis.
     const added = { HENGE_REDIS_PORT: 'tcp://10.96.0.7:6379', HENGE_REDIS_SERVICE_HOST: '10.96.0.7' };
-    const { config } = loadConfig({ flags: { memory: '32mb' }, environment: { ...variables, ...added } });
+    const flags = { memory: '32mb', advertise: '10.0.0.1:7411', advertiseHttp: '10.0.0.1:7480' };
+    const { config } = loadConfig({ flags, environment: { ...variables, ...added } });
     expect(config.redis).toEqual({ host: '::', port: 6379 });
   });
 
   it('answers over IPv6 and IPv4', { timeout: 30_000 }, async ({ skip }) => {
-    skip(!networkInterfaces().lo?.some(({ family }) => family === 'IPv6'), 'loopback has no IPv6 address');
+    skip(!hasIpv6, 'loopback has no IPv6 address');
     using folder = scratch();
     const { HENGE_LISTEN = '', HENGE_HTTP = '' } = podWith().variables;
     const [data, http] = [await freePort(), await freePort()];
@@ -121,20 +82,103 @@ describe.skipIf(!hasKubernetes)('a pod of the Helm chart', () => {
       expect(await henge(['status', `--seeds=${host}:${data}`, '--deadline=5s'])).toMatchObject({ status: 0 });
     }
   });
+});
 
-  it('drains its node at a scale-down although the cluster has users', { timeout: 60_000 }, async () => {
-    using folder = scratch();
-    const [users, secret] = [join(folder.path, 'users.json'), join(folder.path, 'secret')];
+describe.skipIf(!hasKubernetes)('the pods of an installed release', { tags: ['slow'] }, () => {
+  const SMALL = set('image=henge:1', 'replicas=2', 'settings.memory=32mb', 'settings.workers=1');
+  const LONG = { timeout: 240_000 };
+  const SOON = { timeout: 60_000, interval: 500 };
+  const IPS = ['127.0.0.2', hasIpv6 ? '::1' : '127.0.0.3'] as const;
+  let kubernetes: TestKubernetes;
+
+  beforeAll(async () => {
+    kubernetes = await TestKubernetes.start();
+  }, 2 * START_MS_MAX);
+  afterAll(() => kubernetes?.[Symbol.asyncDispose]());
+
+  /** Installs the release `cache` in a new namespace. Its pods end with the test. */
+  function install(name: string, ...values: readonly string[]) {
+    const namespace = new Namespace(kubernetes, name);
+    namespace.helm('install', 'cache', CHART, ...SMALL, ...set(...values));
+    const folder = scratch();
+    onTestFinished(() => folder[Symbol.dispose]());
+    const start = async (ordinal: 0 | 1): Promise<RunningPod> => {
+      const pod = await RunningPod.launch(namespace, {
+        name: `cache-${ordinal}`,
+        ip: IPS[ordinal],
+        folder: folder.path,
+      });
+      onTestFinished(() => pod[Symbol.asyncDispose]());
+      await pod.ready();
+      return pod;
+    };
+    return { namespace, folder: folder.path, start };
+  }
+
+  /** An app, as the chart's notes describe it. */
+  function connect(pod: RunningPod, files: Record<string, string> = {}): Promise<Henge> {
+    const tls = { ca: files['ca.crt'], cert: files['tls.crt'], key: files['tls.key'], servername: 'henge' };
+    return Henge.connect({ seeds: pod.variables.HENGE_SEEDS ?? '', tls, deadlineMs: 10_000 });
+  }
+
+  const joined = (pod: RunningPod) =>
+    expect.poll(() => pod.exec('henge', 'status').catch(String), SOON).toMatch(/^cache-0 .* in .*\ncache-1 .* in /m);
+
+  it('form a secured cluster, which has its arenas again after an uninstall and a new install', LONG, async () => {
+    const { namespace, folder, start } = install('secured', 'arena.enabled=true');
+    const pods = await Promise.all([start(0), start(1)]);
+    await joined(pods[0]);
+    const status = await pods[1].exec('henge', 'status');
+    expect(status).toContain('127.0.0.2:');
+    expect(status).toContain(hasIpv6 ? '[::1]:' : '127.0.0.3:');
+    const { 'cache-client': client = {}, 'cache-authority': authority = {} } = namespace.secrets();
+    {
+      await using app = await connect(pods[0], client);
+      await app.set('greeting', 'hello', { ack: 'all' });
+    }
+    await expect(connect(pods[0], { 'ca.crt': client['ca.crt'] ?? '' })).rejects.toThrow(/certificate/);
+
+    // The authority's Secret is a folder for `henge cert`.
+    for (const [file, content] of Object.entries(authority)) writeFileSync(join(folder, file), content);
+    await henge(['cert', '--client', 'shop', '--dir', folder]);
+    const asShop = [`--tls-cert=${folder}/shop.crt`, `--tls-key=${folder}/shop.key`];
+    expect(await pods[0].exec('henge', 'get', 'greeting', ...asShop)).toContain('hello');
+
+    namespace.helm('uninstall', 'cache');
+    for (const pod of pods) expect(await pod.stop()).toBe('');
+    namespace.helm('install', 'cache', CHART, ...SMALL, ...set('arena.enabled=true'));
+    const next = await Promise.all([start(0), start(1)]);
+    await using app = await connect(next[1], client);
+    await expect.poll(() => app.get('greeting').catch(String), SOON).toBe('hello');
+  });
+
+  it('get a new secret only after the records of the former cluster are deleted', LONG, async () => {
+    const { namespace, start } = install('renewed');
+    await (await start(0))[Symbol.asyncDispose]();
+    namespace.helm('uninstall', 'cache');
+    namespace.kubectl('delete', 'secret', 'cache-identity');
+    const words = ['delete', 'configmaps,leases', '--selector', 'henge.dev/cluster=cache'];
+    expect(() => namespace.helm('install', 'cache', CHART, ...SMALL)).toThrow(words.join(' '));
+
+    namespace.kubectl(...words);
+    namespace.helm('install', 'cache', CHART, ...SMALL);
+    await using app = await connect(await start(0), namespace.secrets()['cache-client']);
+    expect(await app.get('greeting')).toBeUndefined();
+  });
+
+  it('drain at a scale-down only, although the cluster has users and its secret is being replaced', LONG, async () => {
+    const { namespace, folder, start } = install('drained', 'settings.users=/identity/users.json');
+    const users = join(folder, 'users.json');
     writeUsers(users, { app: userWith('password', { roles: ['read'], prefixes: [''] }) });
-    writeFileSync(secret, 'the secret of this cluster\n', { mode: 0o600 });
-    await using cluster = await TestCluster.start('a', '--workers=1', `--users=${users}`, `--secret-file=${secret}`);
-    const leaving = await cluster.startNode('henge-1');
-    await cluster.node('a').event('member-joined');
+    const patch = JSON.stringify({ stringData: { 'users.json': readFileSync(users, 'utf8') } });
+    namespace.kubectl('patch', 'secret', 'cache-identity', `--patch=${patch}`);
+    const [first, second] = await Promise.all([start(0), start(1)]);
+    await expect.poll(() => [...first.log, ...second.log].map(({ event }) => event), SOON).toContain('member-joined');
+    expect(await second.exec(...podWith().lifecycle.preStop.exec.command)).toBe('');
 
-    const hook = podWith().lifecycle.preStop.exec.command.at(-1) ?? '';
-    const variables = { HENGE_NAME: 'henge-1', HENGE_USERS: users, HENGE_SECRET_FILE: secret };
-    const { words, env } = await commandOfHook(hook, variables);
-    const { stdout, stderr } = await henge([...words, `--seeds=${leaving.address}`, '--deadline=5s'], env);
-    expect(stdout + stderr).toContain('henge-1 has left');
+    const secret = second.variables.HENGE_SECRET_FILE ?? '';
+    writeFileSync(secret, `the next secret of this cluster\nprevious-secret: ${readFileSync(secret, 'utf8')}`);
+    namespace.helm('upgrade', 'cache', CHART, '--reuse-values', ...set('replicas=1'));
+    expect(await second.stop()).toContain('cache-1 has left');
   });
 });

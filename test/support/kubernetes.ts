@@ -48,7 +48,8 @@ export interface Rule {
 
 /** The rights that the chart gives its pods. */
 export function chartRules(): readonly Rule[] {
-  const documents = parseAllDocuments(run('helm', ['template', 'henge', 'deploy/helm/henge']));
+  const values = '--set=settings.registry=kubernetes,identity=henge-identity';
+  const documents = parseAllDocuments(run('helm', ['template', 'henge', 'deploy/helm/henge', values]));
   return documents.map((document) => document.toJS()).find((object) => object?.kind === 'Role').rules;
 }
 

@@ -13,21 +13,38 @@ settings:
   memory: 1gb
   # Worker processes of a node. By default there would be one for each core of the machine.
   workers: 2
-  # Copies of each item. This cannot be changed later.
+  # Copies of each item in a new cluster. `henge rf` changes it later.
   rf: 2
-  # The etcd of deploy/kubernetes/etcd.yaml, or your own.
-  registry: etcd:http://etcd:2379
+  # `kubernetes`, or an etcd such as etcd:http://etcd:2379. Without it a release keeps its registry, and a new release
+  # uses Kubernetes' API. `helm template` and Argo CD need this and `identity`: see docs/kubernetes.md.
+  # registry: kubernetes
+
+# Whether pods may write ConfigMaps and Leases although their registry is etcd, as `henge registry move` needs it.
+registryRights: false
+
+# A volume for the store's memory, so that a restarted node still has its data.
+arena:
+  # Gives each pod a PersistentVolumeClaim. Kubernetes cannot add or change it in an upgrade: see docs/kubernetes.md.
+  enabled: false
+  # At least `settings.memory`, and twice that when a new version of Henge converts the file.
+  size: 4Gi
+  # Empty: the default class.
+  storageClass: ''
+  # Any other volume in place of a claim, for instance { emptyDir: { medium: Memory } }.
+  volume: {}
 
 # Whether Redis clients are served, at the Service RELEASE-redis on port 6379. They need TLS and a certificate, like all
 # clients.
 redis: false
 
-# What a pod gets. The memory must be at least `settings.memory` and 512 MiB for each worker.
+# What a pod gets. The memory must be at least `settings.memory` and 512 MiB for each worker. A limit that is
+# not above `settings.memory` is refused.
 resources: { requests: { cpu: 1, memory: 2Gi }, limits: { memory: 2Gi } }
 
 # Name of the Secret with the cluster's secret and certificates: secret, ca.crt, node.crt and node.key.
 # It is mounted at /identity. For users, add users.json to it and set `settings.users` to /identity/users.json.
-identity: henge-identity
+# Empty: a release keeps its Secret. A new release takes RELEASE-identity, and makes it if it is missing.
+identity: ''
 
 # Name of a Secret with ca.crt, tls.crt and tls.key, as cert-manager makes it. Then `identity` needs only `secret`.
 tlsSecret: ''

@@ -1,5 +1,5 @@
 /** Nodes accept the settings in deploy/. */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
@@ -42,9 +42,11 @@ const inCompose = Object.entries(services).flatMap(([service, { hostname, enviro
 const objects = parseAllDocuments(read('kubernetes/henge.yaml')).map((document) => document.toJS() as StatefulSet);
 const pods = objects.flatMap(({ kind, spec }) => (kind === 'StatefulSet' ? [spec.template.spec] : []));
 const containers = pods.flatMap((pod) => pod.containers);
-// Kubernetes fills in the variables without a value: the name of the pod and its zone.
+// Kubernetes fills in the variables without a value: the pod's name, address and zone.
 const inKubernetes = Object.fromEntries(
-  containers.flatMap(({ env }) => env.map(({ name, value = 'henge-0' }) => [name, value])),
+  containers.flatMap(({ env }) =>
+    env.map(({ name, value = 'henge-0' }) => [name, value.replace('$(POD_IP)', '10.0.0.1')]),
+  ),
 );
 
 it.each([...inCompose, ['a pod', inKubernetes] as const])('%s has settings that a node accepts', (_, environment) => {
@@ -61,7 +63,9 @@ it("the compose file publishes a node's Redis port to this machine only", () => 
 });
 
 it('the Helm chart uses each of its values', () => {
-  const templates = ['henge', 'monitor'].map((name) => read(`${CHART}/templates/${name}.yaml`)).join('');
+  const templates = readdirSync(`deploy/${CHART}/templates`)
+    .map((file) => read(`${CHART}/templates/${file}`))
+    .join('');
   const values = Object.keys(parse(read(`${CHART}/values.yaml`)) as object);
   expect(values.filter((name) => !templates.includes(`.Values.${name}`))).toEqual([]);
 });
@@ -78,7 +82,7 @@ async function stopPod(replicas: number, statuses: readonly number[]): Promise<r
     spawnSync: (_: string, words: string[]) => ({ status: statuses[commands.push([...words]) - 1] }),
     readFileSync: () => 'content',
     setTimeout: async () => {},
-    get: (_url: string, _options: object, onResponse: (answer: object) => unknown) => {
+    get: (_options: object, onResponse: (answer: object) => unknown) => {
       ended = onResponse(response);
     },
   };

@@ -1,11 +1,16 @@
-{{- $name := .Release.Name }}
-{{- $host := .Values.listenHost | default "[::]" }}
+{{- $name := include "henge.name" . | quote }}
+{{- $labels := include "henge.labels" . }}
+{{- $release := include "henge.release" . | fromJson }}
+{{- $variables := include "henge.variables" . | fromJson }}
+{{- $dataPort := include "henge.portOf" $variables.HENGE_LISTEN | default 7411 }}
+{{- $httpPort := include "henge.portOf" $variables.HENGE_HTTP | default 7480 }}
+{{- $arena := include "henge.arenaKind" . }}
 {{- $domain := .Values.failureDomain | default "zone" }}
 {{- if not (has $domain (list "zone" "machine")) }}
 {{- fail (printf "failureDomain must be zone or machine, not %v" $domain) }}
 {{- end }}
-{{- $tls := ternary "/identity/node" "/tls/tls" (empty .Values.tlsSecret) }}
-{{- $labels := printf "{ app.kubernetes.io/name: henge, app.kubernetes.io/instance: %s }" $name -}}
+{{- include "henge.checkMemory" . }}
+{{- include "henge.checkClaim" . -}}
 # Clients connect to any node by the name of this service, and learn the addresses of the others from it.
 apiVersion: v1
 kind: Service
@@ -15,18 +20,18 @@ metadata:
 spec:
   clusterIP: None
   selector: {{ $labels }}
-  ports: [{ name: data, port: 7411 }, { name: http, port: 7480 }]
+  ports: [{ name: data, port: {{ $dataPort }} }, { name: http, port: {{ $httpPort }} }]
 {{- if .Values.redis }}
 ---
 # Every node takes every key, so Redis clients use one address for all of them.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $name }}-redis
+  name: {{ include "henge.name" . }}-redis
   labels: {{ $labels }}
 spec:
   selector: {{ $labels }}
-  ports: [{ name: redis, port: 6379 }]
+  ports: [{ name: redis, port: 6379, targetPort: redis }]
 {{- end }}
 ---
 # Each node has the name of its pod, so a replaced pod takes the place of the same node.
@@ -74,33 +79,30 @@ spec:
           env:
             - name: MACHINE
               valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: POD_IP
+              valueFrom: { fieldRef: { fieldPath: status.podIP } }
+            {{- if not (hasKey $variables "HENGE_NAME") }}
             - name: HENGE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            {{- if eq $domain "zone" }}
+            {{- end }}
+            {{- if and (eq $domain "zone") (not (hasKey $variables "HENGE_ZONE")) }}
             # Kubernetes sets this label on pods from 1.35 on.
             - name: HENGE_ZONE
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
             {{- end }}
-            - { name: HENGE_LISTEN, value: '{{ $host }}:7411' }
-            - { name: HENGE_HTTP, value: '{{ $host }}:7480' }
-            {{- if .Values.redis }}
-            - { name: HENGE_REDIS, value: '{{ $host }}:6379' }
+            {{- range $variable, $text := $variables }}
+            - { name: {{ $variable }}, value: {{ toJson $text }} }
             {{- end }}
-            - { name: HENGE_SECRET_FILE, value: /identity/secret }
-            - { name: HENGE_TLS_CA, value: {{ dir $tls }}/ca.crt }
-            - { name: HENGE_TLS_CERT, value: {{ $tls }}.crt }
-            - { name: HENGE_TLS_KEY, value: {{ $tls }}.key }
-            - { name: HENGE_TLS_CLIENT_AUTH, value: 'true' }
-            # The nodes share one certificate, so commands in a pod check this name instead of a node's address.
-            - { name: HENGE_TLS_NAME, value: henge }
-            {{- range $setting, $value := .Values.settings }}
-            - { name: HENGE_{{ $setting | snakecase | upper }}, value: !!str {{ $value | toJson }} }
+            {{- range $field, $content := $release.registry }}
+            - { name: HENGE_REGISTRY, {{ $field }}: {{ toJson $content }} }
             {{- end }}
           ports:
-            - { name: data, containerPort: 7411 }
-            - { name: http, containerPort: 7480 }
+            - { name: data, containerPort: {{ $dataPort }} }
+            - { name: http, containerPort: {{ $httpPort }} }
             {{- if .Values.redis }}
-            - { name: redis, containerPort: 6379 }
+            - { name: redis, containerPort: {{ include "henge.portOf" $variables.HENGE_REDIS | default 6379 }} }
             {{- end }}
           readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 2 }
           # /livez also holds while a node joins or leaves. A node that hangs does not get the pod's long grace period.
@@ -125,13 +127,26 @@ spec:
             {{- if .Values.tlsSecret }}
             - { name: tls, mountPath: /tls, readOnly: true }
             {{- end }}
+            {{- if $arena }}
+            - { name: arena, mountPath: /arena }
+            {{- end }}
       volumes:
         - name: identity
-          secret: { secretName: {{ .Values.identity }}, defaultMode: 0440 }
+          secret: { secretName: {{ $release.identity | quote }}, defaultMode: 0440 }
         {{- with .Values.tlsSecret }}
         - name: tls
           secret: { secretName: {{ . }}, defaultMode: 0440 }
         {{- end }}
+        {{- if eq $arena "volume" }}
+        - {{ merge (dict "name" "arena") .Values.arena.volume | toJson }}
+        {{- end }}
+  {{- if eq $arena "claim" }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: { name: arena }
+      spec: {{ include "henge.claim" . }}
+  {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -144,7 +159,6 @@ spec:
   selector:
     matchLabels: {{ $labels }}
 ---
-# Before a pod stops, it asks how many replicas there should be.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -157,10 +171,13 @@ metadata:
   name: {{ $name }}
   labels: {{ $labels }}
 rules:
+  # Before a pod stops, it asks how many replicas there should be.
   - { apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [{{ $name }}], verbs: [get] }
+  {{- if or (include "henge.isOn" .Values.registryRights) (hasPrefix "kubernetes:" ($release.registry.value | default "")) }}
   # The registry: records are ConfigMaps, and each node holds a Lease.
   - { apiGroups: [""], resources: [configmaps], verbs: [get, list, watch, create, update] }
   - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, list, watch, create, update, delete] }
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -168,4 +185,4 @@ metadata:
   name: {{ $name }}
   labels: {{ $labels }}
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }} }
-subjects: [{ kind: ServiceAccount, name: {{ $name }} }]
+subjects: [{ kind: ServiceAccount, name: {{ (.Values.pod).serviceAccountName | default $name }} }]

@@ -1,15 +1,15 @@
 {{- if .Values.serviceMonitor -}}
-{{- $secret := .Values.tlsSecret | default .Values.identity }}
+{{- $secret := .Values.tlsSecret | default (include "henge.release" . | fromJson).identity }}
 {{- $file := ternary "node" "tls" (empty .Values.tlsSecret) -}}
 # For the Prometheus operator. The job is called henge, as the rules in deploy/monitoring expect.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "henge.name" . | quote }}
 spec:
   jobLabel: app.kubernetes.io/name
   selector:
-    matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: {{ .Release.Name }} }
+    matchLabels: {{ include "henge.labels" . }}
   endpoints:
     - port: http
       scheme: https

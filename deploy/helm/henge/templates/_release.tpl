@@ -1,0 +1,120 @@
+{{- /*
+Decides the two things that a release must keep for life: its registry and the Secret with its identity.
+
+Each comes from the values, or else from the release's StatefulSet, or else is that of a new cluster. The last two need
+`lookup`. Without it a new release looks like an old one, so the chart refuses to guess.
+*/}}
+
+{{- /* The name of the release's objects. Pods get a label that is 11 characters longer, and Services take no dots. */}}
+{{- define "henge.name" }}
+{{- $name := .Release.Name }}
+{{- $isUsable := and (le (len $name) 52) (not (contains "." $name)) }}
+{{- if or $isUsable (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
+{{- $name }}
+{{- else }}
+{{- printf "%s-%s" ($name | replace "." "-" | trunc 43 | trimAll "-") ($name | sha256sum | trunc 8) }}
+{{- end }}
+{{- end }}
+
+{{- define "henge.labels" -}}
+{ app.kubernetes.io/name: henge, app.kubernetes.io/instance: {{ .Release.Name | quote }} }
+{{- end }}
+
+{{- /* Of a pod's specification, as JSON: `registry`, its entry for HENGE_REGISTRY, and `identity`, a Secret's name. */}}
+{{- define "henge.choicesOf" }}
+{{- $choices := dict }}
+{{- range .containers }}
+{{- if eq .name "henge" }}
+{{- range .env }}
+{{- if eq .name "HENGE_REGISTRY" }}{{ $_ := set $choices "registry" (omit . "name") }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range .volumes }}
+{{- if eq .name "identity" }}{{ $_ := set $choices "identity" (dig "secret" "secretName" "" .) }}{{ end }}
+{{- end }}
+{{- toJson $choices }}
+{{- end }}
+
+{{- /*
+The decision, as JSON:
+  registry         `value` or `valueFrom` of HENGE_REGISTRY; empty if the running pods have none
+  identity         name of the Secret
+  isIdentityMade   whether this install makes that Secret
+  before           the choices of the running pods; empty for a new release
+  others           the choices of the namespace's other StatefulSets, by name
+*/}}
+{{- define "henge.release" }}
+{{- $name := include "henge.name" . }}
+{{- $namespace := .Release.Namespace }}
+{{- $written := get (include "henge.settings" . | fromJson) "HENGE_REGISTRY" | trim }}
+{{- $identity := .Values.identity | default "" | toString | trim }}
+
+{{- /* With a connection even an empty list has fields. */}}
+{{- $statefulSets := lookup "apps/v1" "StatefulSet" $namespace "" }}
+{{- $before := dict }}
+{{- $others := dict }}
+{{- range get $statefulSets "items" | default list }}
+{{- $choices := include "henge.choicesOf" .spec.template.spec | fromJson }}
+{{- if eq .metadata.name $name }}{{ $before = $choices }}{{ else }}{{ $_ := set $others .metadata.name $choices }}{{ end }}
+{{- end }}
+{{- if and .Release.IsUpgrade (not $before) }}
+{{- /* Pods outlive `kubectl delete --cascade=orphan`. */}}
+{{- with lookup "v1" "Pod" $namespace (printf "%s-0" $name) }}
+{{- $before = include "henge.choicesOf" .spec | fromJson }}
+{{- end }}
+{{- end }}
+
+{{- $isNew := and $statefulSets .Release.IsInstall (not $before) }}
+{{- if not (or $isNew $before (and $written $identity)) }}
+{{- $why := ternary "Helm renders without access to Kubernetes (helm template, Argo CD, --dry-run=client)" (printf "The StatefulSet %s is missing" $name) (empty $statefulSets) }}
+{{- fail (include "henge.cannotTell" (dict "why" $why "name" $name)) }}
+{{- end }}
+
+{{- $registry := dict "value" (printf "kubernetes:%s" $name) }}
+{{- if and $written (ne (lower $written) "kubernetes") }}
+{{- $registry = dict "value" $written }}
+{{- else if and $before (not $written) }}
+{{- $registry = $before.registry | default dict }}
+{{- end }}
+
+{{- $isIdentityMade := false }}
+{{- $identity = $identity | default $before.identity }}
+{{- if not $identity }}
+{{- if not $isNew }}{{ fail (printf "The pods of %s mount no Secret as their identity. Set the value identity." $name) }}{{ end }}
+{{- $users := dict }}
+{{- range $other, $choices := $others }}{{ $_ := set $users ($choices.identity | default "") $other }}{{ end }}
+{{- $identity = printf "%s-identity" $name }}
+{{- with get $users $identity }}
+{{- fail (printf "The Secret %s belongs to the StatefulSet %s. Choose another release name, or set the value identity." $identity .) }}
+{{- end }}
+{{- if not (lookup "v1" "Secret" $namespace $identity) }}
+{{- /* Install scripts for the chart 0.1.0 make henge-identity, whatever the release is called. */}}
+{{- $common := lookup "v1" "Secret" $namespace "henge-identity" }}
+{{- if and $common (not (include "henge.madeFor" $common)) (not (hasKey $users "henge-identity")) }}
+{{- $identity = "henge-identity" }}
+{{- else }}
+{{- $isIdentityMade = true }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- dict "registry" $registry "identity" $identity "isIdentityMade" $isIdentityMade "before" $before "others" $others | toJson }}
+{{- end }}
+
+{{- /* The name of the release for which the chart made this Secret; empty if somebody else made it. */}}
+{{- define "henge.madeFor" }}
+{{- dig "metadata" "labels" "henge.dev/made-for" "" . }}
+{{- end }}
+
+{{- define "henge.cannotTell" -}}
+{{ .why }}, so the chart cannot tell which registry and secret this release has. A wrong guess would split the cluster. Set both values:
+
+  for a release that began with the chart 0.1.0, unless you had set others:
+    settings.registry=etcd:http://etcd:2379
+    identity=henge-identity
+  for a release that `helm install` made with a later chart, or a new one:
+    settings.registry=kubernetes
+    identity={{ .name }}-identity
+
+For a new release, create that Secret yourself: see "Argo CD and helm template" in docs/kubernetes.md.
+{{- end }}
