@@ -1,6 +1,7 @@
 // A worker's methods for slots and peers, most of which are methods of the parts of Copies (replication/copies.h).
 #include <cstring>
 
+#include "../replication/item_counts.h"
 #include "../replication/unsynced.h"
 #include "classes.h"
 #include "invoke.h"
@@ -73,6 +74,11 @@ napi_value recordsIn(const Call& call, WorkerBox& box) {
   return invoke(call, box.worker().collector(), &Collector::recordsIn);
 }
 
+napi_value itemCounts(const Call& call, WorkerBox& box) {
+  return invoke<std::string_view, uint32_t, uint32_t, uint32_t>(
+      call, [&](auto... values) { return countItems(box.worker().store(), values...); });
+}
+
 napi_value install(const Call& call, WorkerBox& box) {
   Installation installation;
   if (!readInstallation(call.env(), call.argument(0), box.memory().view(), &installation)) return nullptr;
@@ -126,6 +132,7 @@ std::vector<Method> slotMethods() {
       {"detach", locked<copies<&Copies::slots, &SlotStates::detach>>},
       {"collect", locked<collect>},
       {"recordsIn", locked<recordsIn>},
+      {"countItems", locked<itemCounts>},
       {"beginCatchUp", locked<copies<&Copies::catchUp, &CatchUp::begin>>},
       {"failCatchUp", locked<copies<&Copies::catchUp, &CatchUp::fail>>},
       {"declareSynced", locked<copies<&Copies::catchUp, &CatchUp::declareSynced>>},

@@ -302,6 +302,8 @@ export interface NativeWorker extends NativeForwarding, NativeStreams {
   ): Collected;
   /** The number of items and tombstones that a segment has of the slots in `mask`. */
   recordsIn(segment: number, mask: number): number;
+  /** Counts items by their slots' groups, in a sample of the index (native/replication/item_counts.h). */
+  countItems(groups: Uint8Array, first: number, end: number, stride: number): Buffer;
   /**
    * Notes that the writes that a peer missed in these slots are about to be sent: clears missed and whole. If this
    * worker dies before it reports how that ended, they are missed again.

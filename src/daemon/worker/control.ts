@@ -37,6 +37,7 @@ import type { Rights, UserDoor } from '../auth/users.js';
 import type { WorkerBoot } from '../messages.js';
 import type { HealthReport } from '../primary/health.js';
 import { COMMIT, VERSION } from '../version.js';
+import { Inventory } from './inventory.js';
 
 export interface ControlAnswer {
   readonly frame: Buffer;
@@ -72,16 +73,23 @@ const PUSHED = 0;
 export class Control {
   /** The node's health, as the primary process reported it last. */
   health: HealthReport;
+  readonly #inventory: Inventory;
 
   constructor(
     private readonly boot: WorkerBoot,
     private readonly arena: NativeArena,
-    private readonly native: Pick<NativeWorker, 'slotSets' | 'tls' | 'address'>,
+    private readonly native: Pick<NativeWorker, 'slotSets' | 'countItems' | 'tls' | 'address'>,
     private readonly core: Pick<WorkerCore, 'clocks' | 'topology'>,
     /** Undefined: clients need no user. */
     private readonly users?: UserDoor,
   ) {
     this.health = boot.health;
+    this.#inventory = new Inventory(boot.self.number, arena.slotsPerSegment, native);
+  }
+
+  /** Notes which copies are out of sync. Call this every two seconds or so. */
+  look(): void {
+    this.#inventory.look(this.#topology);
   }
 
   get #topology(): TopologyView {
@@ -232,6 +240,7 @@ export class Control {
 
   #stats(): Record<string, unknown> {
     const { self, config, startedAtMs } = this.boot;
+    const stats = this.arena.stats();
     return {
       name: self.name,
       number: self.number,
@@ -248,7 +257,8 @@ export class Control {
       isFenced: this.health.reasons.some(({ code }) => code === 'fenced'),
       clockAheadMs: this.core.clocks.aheadMs ?? 0,
       ...this.#slotCounts(),
-      ...this.arena.stats(),
+      ...this.#inventory.read(this.#topology, stats),
+      ...stats,
     };
   }
 

@@ -130,7 +130,10 @@ class NodeWorker {
     this.#core.begin();
     const ports = { redisPort: this.#listenForRedis(), port: await this.#listen() };
     const { io, traffic } = this.#plane;
-    new Beat(REPORT_MS, () => tell({ kind: 'report', ...this.#plane.report(), ...traffic.read() }));
+    new Beat(REPORT_MS, () => {
+      this.#control.look();
+      tell({ kind: 'report', ...this.#plane.report(), ...traffic.read() });
+    });
     tell({ kind: 'ready', ports, io });
     log.debug({ event: 'worker-serving' }, 'worker serves');
   }

@@ -1,0 +1,145 @@
+/**
+ * What a node holds, as far as the topology cannot tell: the items of the slots that it leads, and the slots of which
+ * its copy is incomplete. STATS carries both, and daemon/assessment.ts adds them up for the cluster.
+ *
+ * Items are counted in the index, because keys may be spread over the slots in any way. A large store is sampled.
+ */
+import {
+  bothBits,
+  eitherBits,
+  hasSlot,
+  isNoSlot,
+  noSlots,
+  SlotSets,
+  slotsWhere,
+  type TopologyView,
+} from '../../cluster/index.js';
+import { epochRows, ROW_MAX, RowMark, RowRole, roleOf } from '../../ring/index.js';
+import { type NativeStats, type NativeWorker, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
+
+/** Bounds of one count. It takes a few milliseconds then, and a sample of this size errs by less than one per cent. */
+const RECORDS_READ_MAX = 50_000;
+const INDEX_BYTES_READ_MAX = 4 * 1024 * 1024;
+/** Requests wait during a native call, so a count takes several. */
+const SEGMENTS_PER_CALL = 128;
+/** A count is used again for so long, however many clients ask. */
+const FRESH_MS = 200;
+/** Every change of a leader puts replicas out of sync for a moment. A copy lags if so many looks found it so. */
+const LOOKS_UNTIL_LAGGING = 3;
+
+/** Groups of slots. The members follow, by their index in the topology. */
+const [OTHER, LED, FIRST_MEMBER] = [0, 1, 2];
+const GROUPS = 256;
+
+export interface ItemCounts {
+  /** Items of the slots that the node leads. */
+  readonly ledItems: number;
+  /** By their leader's name: items of the slots in which the node is next in line. */
+  readonly backedItems: readonly (readonly [leader: string, items: number])[];
+}
+
+export interface Holdings extends ItemCounts {
+  /** Slots of which the node's copy is not in sync, as bits in base64; empty if there are none. */
+  readonly incomplete: string;
+}
+
+/** This node's place in the rows of an epoch. */
+interface Places {
+  readonly epoch: number;
+  readonly standIn: SlotBits;
+  /** For each slot the group of the member that this node would succeed as leader, or OTHER. */
+  readonly backed: Uint8Array;
+  /** Slots that this node led when the epoch began. */
+  readonly handed: SlotBits;
+}
+
+export class Inventory {
+  #places: Places | undefined;
+  #counted: { readonly atMs: number; readonly sets: SlotSets; readonly counts: ItemCounts } | undefined;
+  /** The slots that were not in sync at the last looks in one epoch. */
+  #looks: { readonly epoch: number; readonly lacking: readonly SlotBits[] } = { epoch: 0, lacking: [] };
+  #sets: SlotSets | undefined;
+
+  constructor(
+    private readonly self: number,
+    private readonly slotsPerSegment: number,
+    private readonly native: Pick<NativeWorker, 'slotSets' | 'countItems'>,
+  ) {}
+
+  /** Call this every two seconds or so. */
+  look({ epoch }: TopologyView): void {
+    const earlier = this.#looks.epoch === epoch ? this.#looks.lacking : [];
+    this.#looks = { epoch, lacking: [...earlier, this.#readSets().lacking].slice(-LOOKS_UNTIL_LAGGING) };
+  }
+
+  read(topology: TopologyView, stats: NativeStats): Holdings {
+    if (this.#places?.epoch !== topology.epoch) this.#places = placesOf(topology, this.self);
+    const [places, sets, atMs] = [this.#places, this.#readSets(), performance.now()];
+    if (this.#counted?.sets !== sets || atMs - this.#counted.atMs >= FRESH_MS) {
+      this.#counted = { atMs, sets, counts: this.#count(groupsOf(places, sets), topology, stats) };
+    }
+    const empty = bothBits(places.standIn, eitherBits(sets.lacking, sets.flagged(SlotFlag.POSSIBLE_LOSS)));
+    const takenOver = bothBits(places.standIn, sets.inState(SlotState.TAKING_OVER));
+    const incomplete = [empty, takenOver].reduce(eitherBits, this.#lagging(topology, sets));
+    return {
+      ...this.#counted.counts,
+      incomplete: isNoSlot(incomplete) ? '' : Buffer.from(incomplete).toString('base64'),
+    };
+  }
+
+  #readSets(): SlotSets {
+    this.#sets = SlotSets.read(this.native, this.#sets);
+    return this.#sets;
+  }
+
+  #lagging({ epoch, gone }: TopologyView, { lacking }: SlotSets): SlotBits {
+    // The members that took the places of a dead one began empty.
+    if (gone !== undefined) return lacking;
+    const looks = this.#looks.epoch === epoch ? this.#looks.lacking : [];
+    return looks.length < LOOKS_UNTIL_LAGGING ? noSlots(lacking.length * 8) : looks.reduce(bothBits, lacking);
+  }
+
+  #count(groups: Uint8Array, { members }: TopologyView, { items, tombstones, memory }: NativeStats): ItemCounts {
+    const stride = Math.ceil(Math.max((items + tombstones) / RECORDS_READ_MAX, memory.index / INDEX_BYTES_READ_MAX));
+    const seen = new Uint32Array(GROUPS);
+    for (let first = 0; first < groups.length / this.slotsPerSegment; first += SEGMENTS_PER_CALL) {
+      const counts = this.native.countItems(groups, first, first + SEGMENTS_PER_CALL, stride);
+      for (let group = 0; group < GROUPS; group++) (seen[group] as number) += counts.readUInt32LE(group * 4);
+    }
+    const scale = items / (seen.reduce((sum, count) => sum + count) || 1);
+    const itemsOf = (group: number): number => Math.round((seen[group] ?? 0) * scale);
+    const backed = members.map(({ name }, index) => [name, itemsOf(FIRST_MEMBER + index)] as const);
+    return { ledItems: itemsOf(LED), backedItems: backed.filter(([, count]) => count > 0) };
+  }
+}
+
+function placesOf(topology: TopologyView, self: number): Places {
+  const { rowOf, rows, roles } = epochRows(topology);
+  const groups = new Map(topology.members.map(({ number }, index) => [number, FIRST_MEMBER + index]));
+  const ofRows = Array.from({ length: rows.length / ROW_MAX }, (_, row) => {
+    const numbers = rows.subarray(row * ROW_MAX, (row + 1) * ROW_MAX);
+    const marks = roles.subarray(row * ROW_MAX, (row + 1) * ROW_MAX);
+    const place = numbers.indexOf(self);
+    const heir = marks.findIndex((mark, at) => at > 0 && (mark & (RowMark.GOAL | RowMark.FORMER)) !== 0);
+    const leader = place === 1 ? numbers[0] : place === 0 ? numbers[heir] : undefined;
+    const isStandIn = place >= 0 && roleOf(marks[place] as number) === RowRole.STAND_IN;
+    return { isStandIn, isHanded: place === 0, group: groups.get(leader ?? 0) ?? OTHER };
+  });
+  const ofSlot = (slot: number) => ofRows[rowOf[slot] as number] as (typeof ofRows)[number];
+  return {
+    epoch: topology.epoch,
+    standIn: slotsWhere(rowOf.length, (slot) => ofSlot(slot).isStandIn),
+    handed: slotsWhere(rowOf.length, (slot) => ofSlot(slot).isHanded),
+    backed: Uint8Array.from(rowOf, (_, slot) => ofSlot(slot).group),
+  };
+}
+
+function groupsOf({ backed, handed }: Places, sets: SlotSets): Uint8Array {
+  const led = eitherBits(sets.led, sets.inState(SlotState.TAKING_OVER));
+  const moved = sets.flagged(SlotFlag.GOAL_HEARD);
+  // Once a slot is handed over, its former leader is next in line instead of the first replica.
+  return backed.map((group, slot) => {
+    if (hasSlot(led, slot)) return LED;
+    return hasSlot(moved, slot) && !hasSlot(handed, slot) ? OTHER : group;
+  });
+}
