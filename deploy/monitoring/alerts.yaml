@@ -34,6 +34,13 @@ groups:
         annotations:
           summary: '{{ $value }} slots have fewer copies than the replication factor'
           runbook: docs/monitoring.md#under-replicated-slots
+      - alert: HengeLinkCut
+        expr: henge_peer_unreachable == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} cannot reach {{ $labels.peer }}; mend the network, or stop one of the two'
+          runbook: docs/monitoring.md#cut-links
       - alert: HengeCertificateExpiring
         expr: henge_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }

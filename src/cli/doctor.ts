@@ -18,7 +18,8 @@ import {
 } from '../daemon/index.js';
 import { loadAddon } from '../store/index.js';
 import { type ClusterOptions, clusterCommand, Failure, jsonOption, printResult } from './command.js';
-import { CLOCK_ERROR_SHOWN_MS, type ClusterReport, readCluster } from './report.js';
+import { progressLine } from './progress.js';
+import { type AssessedCluster, assessCluster, CLOCK_ERROR_SHOWN_MS } from './report.js';
 import { withCluster } from './session.js';
 import { bytes, type Colour, duration } from './terminal.js';
 import { versionsOf } from './versions.js';
@@ -125,21 +126,24 @@ async function examineMachine(file: string | undefined): Promise<Finding[]> {
 /** Every full cache evicts. A hit ratio below this suggests that items are evicted before they are read again. */
 const HIT_RATIO_LOW = 0.5;
 
-const CLUSTER: readonly ((report: ClusterReport) => readonly Finding[])[] = [
+const CLUSTER: readonly ((report: AssessedCluster) => readonly Finding[])[] = [
   function answers({ nodes }) {
-    const silent = nodes.filter(({ isAnswering }) => !isAnswering);
-    const remedy = 'Is it running, and does --advertise give an address that this machine and the other nodes reach?';
-    if (silent.length === 0) return [{ level: 'ok', text: 'all nodes answer' }];
-    const texts = silent.map(({ name, address }) => `${name} does not answer at ${address}`);
-    return texts.map((text) => ({ level: 'problem', text, remedy }));
+    return nodes.every(({ isAnswering }) => isAnswering) ? [{ level: 'ok', text: 'all nodes answer' }] : [];
   },
-  function serves({ nodes }) {
-    return nodes.flatMap(({ name, reasons, warnings }) => [
-      ...reasons.map((reason): Finding => ({ level: 'problem', text: `${name} does not serve: ${reason}` })),
-      ...warnings.map((warning): Finding => ({ level: 'warning', text: `${name}: ${warning}` })),
-    ]);
+  function assessment({ findings }) {
+    return findings.map(({ level, text, cause, remedy }) => ({
+      level,
+      text: cause === undefined ? text : `${text}: ${cause}`,
+      ...(remedy !== undefined && { remedy }),
+    }));
   },
-  function copies({ nodes, rf }) {
+  function change({ rebalance }) {
+    if (rebalance === undefined) return [];
+    return [expected(!rebalance.isPaused, progressLine(rebalance), 'Data moves again after henge rebalance resume.')];
+  },
+  function copies({ nodes, rf, underReplicatedSlots }) {
+    // The assessment has said what is missing.
+    if (underReplicatedSlots > 0) return [];
     const text = `nodes: ${nodes.length}, copies wanted: ${rf}`;
     return [expected(nodes.length >= rf, text, 'Start another node: until then a node that dies takes items with it.')];
   },
@@ -178,7 +182,7 @@ async function examineCluster(options: ClusterOptions): Promise<Finding[]> {
   try {
     const forwarded: Finding[] = [];
     const report = await withCluster({ ...options, quiet: true }, (cluster) =>
-      readCluster(cluster.on('forwarding', (name, seed) => forwarded.push(forwardedFinding(name, seed)))),
+      assessCluster(cluster.on('forwarding', (name, seed) => forwarded.push(forwardedFinding(name, seed)))),
     );
     return [...CLUSTER.flatMap((check) => check(report)), ...forwarded];
   } catch (error) {

@@ -5,8 +5,11 @@
  */
 import type { Henge, Member, Topology } from '../client/index.js';
 import { Routes } from '../client/routing/router.js';
+import type { RebalanceStatus } from '../cluster/index.js';
+import { type Assessment, assess, type MemberAssessment, type MemberStats } from '../daemon/assessment.js';
 import { OPERATIONS } from '../daemon/telemetry/history.js';
 import { NO_NODE, SLOTS, slotOf } from '../ring/index.js';
+import { tellCluster } from './operator.js';
 
 /** What a node tells of itself, with the values that stand for a node that does not answer. */
 const SILENT = {
@@ -58,22 +61,49 @@ export interface ClusterReport {
   readonly nodes: readonly NodeReport[];
 }
 
+export type AssessedNode = NodeReport & MemberAssessment;
+
+export interface AssessedCluster extends ClusterReport, Omit<Assessment, 'members'> {
+  readonly nodes: readonly AssessedNode[];
+  readonly rebalance: RebalanceStatus | undefined;
+}
+
 export async function readCluster(cluster: Henge): Promise<ClusterReport> {
   const topology = await cluster.topology();
+  const nodes = await readNodes(cluster, topology);
+  return { epoch: topology.epoch, rf: topology.rf, nodes: nodes.map(({ report }) => report) };
+}
+
+/** The report with its assessment, and the progress of a change if there is one, or if moves are paused. */
+export async function assessCluster(cluster: Henge): Promise<AssessedCluster> {
+  const topology = await cluster.topology();
+  const { epoch, rf, next, rebalance: wish } = topology;
+  const isOfInterest = next !== undefined || wish?.isPaused === true;
+  const [read, rebalance] = await Promise.all([
+    readNodes(cluster, topology),
+    isOfInterest ? tellCluster(cluster, { kind: 'progress' }).catch(() => undefined) : undefined,
+  ]);
+  const answers = read.flatMap(({ report, answer }) => (answer === undefined ? [] : [[report.name, answer] as const]));
+  const { members, ...assessment } = assess(topology, new Map(answers));
+  const nodes = read.map(({ report }, index) => ({ ...report, ...(members[index] as MemberAssessment) }));
+  return { epoch, rf, nodes, ...assessment, rebalance };
+}
+
+function readNodes(cluster: Henge, topology: Topology) {
   const slots = slotsLed(leadersOf(topology), topology.members.length);
   const nodes = topology.members.map(async (member, index) => {
     // A node that does not answer is a finding here, and not an error.
-    let failure: unknown;
+    let why: string | undefined;
     const stats = await cluster.stats(member.name).catch(({ cause }) => {
-      failure = cause;
+      if (cause instanceof Error) why = cause.message;
       return undefined;
     });
     // While slots are handed over one by one, only the nodes know which of them they lead.
     const led = topology.next === undefined ? slots[index] : (stats?.slots as number | undefined);
-    const report = nodeReport(member, led ?? 0, stats);
-    return failure instanceof Error ? { ...report, reasons: [failure.message] } : report;
+    const report: NodeReport = { ...nodeReport(member, led ?? 0, stats), ...(why !== undefined && { reasons: [why] }) };
+    return { report, answer: (stats as MemberStats | undefined) ?? why };
   });
-  return { epoch: topology.epoch, rf: topology.rf, nodes: await Promise.all(nodes) };
+  return Promise.all(nodes);
 }
 
 function nodeReport(

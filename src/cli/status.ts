@@ -3,19 +3,24 @@ import { styleText } from 'node:util';
 import type { Command } from 'commander';
 import type { LoadShares } from '../cluster/index.js';
 import { versionText } from '../daemon/wording.js';
-import { type Redundancy, redundancyOf } from '../ring/index.js';
 import { MEMORY_KINDS } from '../store/index.js';
 import { type ClusterOptions, clusterCommand, Failure, jsonOption, printResult, quietOption } from './command.js';
+import { conditionText, findingLines } from './findings.js';
 import { hotSlotLines, readLoad, shareText } from './load.js';
-import { tellCluster } from './operator.js';
 import { progressLine } from './progress.js';
-import { CLOCK_ERROR_SHOWN_MS, type ClusterReport, type NodeReport, readCluster } from './report.js';
+import {
+  type AssessedCluster,
+  type AssessedNode,
+  assessCluster,
+  CLOCK_ERROR_SHOWN_MS,
+  type ClusterReport,
+  type NodeReport,
+} from './report.js';
 import { withCluster } from './session.js';
 import {
   bytes,
-  type Colour,
   type Column,
-  copyCount,
+  copiesText,
   count,
   duration,
   itemCount,
@@ -42,27 +47,31 @@ export function define(command: Command): void {
 }
 
 async function status(options: Options): Promise<void> {
-  const { report, rebalance } = await withCluster(options, async (cluster) => {
-    const topology = await cluster.topology();
-    const isOfInterest = topology.next !== undefined || topology.rebalance?.isPaused === true;
-    const progress = isOfInterest ? tellCluster(cluster, { kind: 'progress' }).catch(() => undefined) : undefined;
-    const [nodes, load] = await Promise.all([readCluster(cluster), readLoad(cluster)]);
-    return { report: { ...nodes, ...redundancyOf(topology), load }, rebalance: await progress };
-  });
-  const drawn = options.memory ? drawMemory(report) : draw(report);
-  const moving = rebalance === undefined ? [] : [styleText('yellow', progressLine(rebalance))];
-  printResult(options, { ...report, rebalance }, [...drawn, ...moving].join('\n'));
-  const silent = report.nodes.filter((node) => !node.isAnswering).map((node) => node.name);
-  const idle = report.nodes
-    .filter(({ isAnswering, reasons }) => isAnswering && reasons.length > 0)
-    .map((node) => node.name);
-  const complaints = [
-    ...(silent.length > 0 ? [`No answer from ${silent.join(', ')}.`] : []),
-    ...(silent.length === report.nodes.length ? ['Start a member: new nodes wait until one of them runs.'] : []),
-    ...(idle.length > 0 ? [`Not serving: ${idle.join(', ')}.`] : []),
-    ...(report.underReplicatedSlots > 0 ? [`${count(report.underReplicatedSlots)} slots are under-replicated.`] : []),
-  ];
+  const [report, load] = await withCluster(options, (cluster) =>
+    Promise.all([assessCluster(cluster), readLoad(cluster)]),
+  );
+  const drawn = options.memory ? drawMemory(report) : draw(report, load);
+  const moving = report.rebalance === undefined ? [] : [styleText('yellow', progressLine(report.rebalance))];
+  printResult(options, { ...report, load }, [...drawn, ...moving].join('\n'));
+  const complaints = complaintsOf(report);
   if (complaints.length > 0) throw new Failure(complaints.join(' '));
+}
+
+/** Stricter than `henge doctor`: a rolling restart waits for this, so a member that stops or returns counts too. */
+function complaintsOf({ nodes, findings, underReplicatedSlots }: AssessedCluster): string[] {
+  const silent = nodes.filter((node) => !node.isAnswering).map((node) => node.name);
+  const idle = nodes
+    .filter(({ isAnswering, reasons }) => isAnswering && reasons.length > 0)
+    .filter(({ condition }) => condition !== 'joining' && condition !== 'in')
+    .map((node) => node.name);
+  const cut = findings.filter(({ code }) => code === 'cut-link');
+  return [
+    ...(silent.length > 0 ? [`No answer from ${silent.join(', ')}.`] : []),
+    ...(silent.length === nodes.length ? ['Start a member: new nodes wait until one of them runs.'] : []),
+    ...(idle.length > 0 ? [`Not serving: ${idle.join(', ')}.`] : []),
+    ...cut.map(({ text }) => `${text}.`),
+    ...(underReplicatedSlots > 0 ? [`${count(underReplicatedSlots)} slots are under-replicated.`] : []),
+  ];
 }
 
 const COLUMNS: readonly Column[] = [
@@ -81,14 +90,14 @@ const COLUMNS: readonly Column[] = [
 /** The column `load` follows `slots`. */
 const LOAD_AT = 6;
 
-function draw(report: ClusterReport & Redundancy & { readonly load: LoadShares | undefined }): string[] {
-  const { nodes, epoch, rf, copiesMin, load } = report;
-  const copies = copiesMin < rf && rf > 1 ? `${copiesMin} of ${rf} copies` : copyCount(rf);
+function draw(report: AssessedCluster, load: LoadShares | undefined): string[] {
+  const { nodes, epoch, rf, copiesMin } = report;
+  const copies = copiesText(copiesMin, rf);
   const items = nodes.reduce((sum, node) => sum + node.items, 0);
   const held = nodes.reduce((sum, node) => sum + node.bytes, 0);
   // The column is left out of an idle cluster's table, which then has room for another.
   const columns = load ? COLUMNS.toSpliced(LOAD_AT, 0, ...numbers('load')) : COLUMNS;
-  const cells = (node: NodeReport, index: number): string[] =>
+  const cells = (node: AssessedNode, index: number): string[] =>
     load ? row(node, index).toSpliced(LOAD_AT, 0, shareText(load, node.name)) : row(node, index);
   const lines = table(columns, nodes.map(cells));
   const versions = versionsOf(nodes);
@@ -100,6 +109,7 @@ function draw(report: ClusterReport & Redundancy & { readonly load: LoadShares |
     '',
     ...lines,
     ...hotSlotLines(load),
+    ...findingLines(report.findings),
     ...warnings(report),
   ];
 }
@@ -115,13 +125,13 @@ function drawMemory({ nodes }: ClusterReport): string[] {
   return table([{ title: '' }, ...numbers(...nodes.map(({ name }) => name)), { title: '' }], [...lines, limits]);
 }
 
-function row(node: NodeReport, index: number): string[] {
+function row(node: AssessedNode, index: number): string[] {
   return [
     styleText(nodeColour(index), node.name),
     node.address,
     node.zone === '' ? '–' : node.zone,
     String(node.weight),
-    styleText(colourOf(node), node.state),
+    conditionText(node),
     count(node.slots),
     ...(node.isAnswering
       ? [
@@ -137,11 +147,6 @@ function row(node: NodeReport, index: number): string[] {
   ];
 }
 
-function colourOf({ state, isAnswering, reasons }: NodeReport): Colour {
-  if (!isAnswering || reasons.length > 0) return 'red';
-  return state === 'in' ? 'green' : 'yellow';
-}
-
 /** Number of replicas on the node; `120 of 5,461` while only 120 of them are known to be complete. */
 function copiesOf({ copySlots, joiningSlots }: NodeReport): string {
   return joiningSlots === 0 ? count(copySlots) : `${count(copySlots - joiningSlots)} of ${count(copySlots)}`;
@@ -150,13 +155,8 @@ function copiesOf({ copySlots, joiningSlots }: NodeReport): string {
 const clockText = (aheadMs: number): string => `${duration(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead of' : 'behind'}`;
 
 function warnings({ nodes }: ClusterReport): string[] {
-  return nodes.flatMap(({ name, reasons, warnings: noted, takingOverSlots, possibleLossSlots, clockAheadMs }) => [
-    ...reasons.map((reason) => styleText('red', `${name} does not serve: ${reason}`)),
-    ...noted.map((warning) => styleText('yellow', `${name}: ${warning}`)),
+  return nodes.flatMap(({ name, takingOverSlots, clockAheadMs }) => [
     ...(takingOverSlots > 0 ? [styleText('yellow', `${name} is taking over ${count(takingOverSlots)} slots`)] : []),
-    ...(possibleLossSlots > 0
-      ? [styleText('red', `${name} may lack acknowledged writes in ${count(possibleLossSlots)} slots`)]
-      : []),
     ...(Math.abs(clockAheadMs) >= CLOCK_ERROR_SHOWN_MS
       ? [styleText('yellow', `the clock of ${name} is ${clockText(clockAheadMs)} the cluster's`)]
       : []),

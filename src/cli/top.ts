@@ -16,12 +16,15 @@ import {
   print,
   valueOption,
 } from './command.js';
+import { conditionText, findingLines } from './findings.js';
 import { hotSlotLines, readLoad, shareText } from './load.js';
-import { type ClusterReport, type NodeReport, readCluster } from './report.js';
+import { progressLines } from './progress.js';
+import { type AssessedCluster, assessCluster, type NodeReport } from './report.js';
 import { withCluster } from './session.js';
 import {
   bar,
   bytes,
+  copiesText,
   count,
   isTerminal,
   nodeColour,
@@ -80,7 +83,7 @@ async function top(options: Options): Promise<void> {
 
 /** What is drawn: the newest report, and each node's operations a second so far, oldest first. */
 interface Look {
-  readonly report: ClusterReport;
+  readonly report: AssessedCluster;
   readonly load: LoadShares | undefined;
   readonly rates: ReadonlyMap<string, readonly number[]>;
   readonly hitRatios: ReadonlyMap<string, string>;
@@ -94,7 +97,7 @@ async function watch(cluster: Henge, options: Options, signal: AbortSignal, show
     // An abort rejects the sleep; the next line then ends the loop.
     if (looks > 0) await sleep(options.interval, undefined, { signal }).catch(() => undefined);
     if (signal.aborted) return;
-    const report = await readCluster(cluster);
+    const report = await assessCluster(cluster);
     const now = performance.now();
     const hitRatios = new Map<string, string>();
     for (const node of report.nodes) {
@@ -114,6 +117,7 @@ async function watch(cluster: Henge, options: Options, signal: AbortSignal, show
 
 const COLUMNS = [
   { title: 'node' },
+  { title: 'state' },
   ...numbers('ops/s'),
   { title: '', isSpare: true },
   ...numbers('load', 'hits', 'items'),
@@ -129,11 +133,12 @@ function draw({ report, load, rates, hitRatios }: Look): string[] {
   const rows = report.nodes.map((node, index) => {
     const colour = nodeColour(index);
     const name = styleText(colour, node.name);
-    if (!node.isAnswering) return [name, styleText('red', 'no answer')];
+    if (!node.isAnswering) return [name, conditionText(node)];
     const filled = node.memoryLimit > 0 ? node.memoryUsed / node.memoryLimit : 0;
     const memoryBar = bar(filled, MEMORY_BAR_COLUMNS, colour);
     return [
       name,
+      conditionText(node),
       count(latest(node)),
       styleText(colour, padEnd(sparkline(rates.get(node.name) ?? [], HISTORY_MAX, most), HISTORY_MAX)),
       shareText(load, node.name),
@@ -145,13 +150,15 @@ function draw({ report, load, rates, hitRatios }: Look): string[] {
     ];
   });
   const time = new Date().toTimeString().slice(0, 8);
-  const size = nodeCount(report.nodes.length);
+  const size = `${nodeCount(report.nodes.length)}, ${copiesText(report.copiesMin, report.rf)}`;
   const traffic = `${styleText('bold', count(total))} operations a second`;
   return [
     `${styleText('bold', 'henge')}  epoch ${report.epoch}, ${size}, ${traffic}  ${styleText('dim', time)}`,
     '',
     ...table(COLUMNS, rows),
     ...hotSlotLines(load),
+    ...(report.rebalance === undefined ? [] : ['', ...progressLines(report.rebalance)]),
+    ...(report.findings.length === 0 ? [] : ['', ...findingLines(report.findings)]),
   ];
 }
 

@@ -16,6 +16,10 @@ export const nodeCount = (nodes: number): string => (nodes === 1 ? '1 node' : `$
 export const itemCount = (items: number): string => (items === 1 ? '1 item' : `${count(items)} items`);
 export const copyCount = (copies: number): string => (copies === 1 ? 'one copy' : `${copies} copies`);
 
+/** `2 copies`, or `1 of 2 copies` if some slot has fewer than the replication factor. */
+export const copiesText = (copiesMin: number, rf: number): string =>
+  copiesMin < rf ? `${copiesMin} of ${rf} copies` : copyCount(rf);
+
 /** `33.4 %`, or a dash if `whole` is 0. */
 export function percent(part: number, whole: number): string {
   return whole > 0 ? `${((part / whole) * 100).toFixed(1)} %` : '–';

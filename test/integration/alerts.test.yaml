@@ -18,6 +18,14 @@ tests:
     promql_expr_test:
       - { eval_time: 2m, expr: *firing, exp_samples: [] }
       - { eval_time: 7m, expr: *firing, exp_samples: [] }
+  - name: a link stays cut, and another one is down for a moment
+    interval: 1m
+    input_series:
+      - { series: 'henge_peer_unreachable{instance="a",peer="b"}', values: 0x4 1x5 }
+      - { series: 'henge_peer_unreachable{instance="a",peer="c"}', values: 0 1 0x8 }
+    promql_expr_test:
+      - { eval_time: 2m, expr: *firing, exp_samples: [] }
+      - { eval_time: 7m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeLinkCut"}', value: 1 }] }
   - name: a long join is quiet
     interval: 1m
     input_series:

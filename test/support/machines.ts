@@ -63,6 +63,11 @@ export class TestMachines implements AsyncDisposable {
     return child;
   }
 
+  /** The words that run a command on a machine. */
+  commandOn(host: string): readonly string[] {
+    return ['ip', 'netns', 'exec', this.#nameOf(host)];
+  }
+
   /** Ends all processes of the line at once, as when its machine loses power. */
   async kill(child: ChildProcess): Promise<void> {
     signal(-(child.pid ?? 0), 'SIGKILL');

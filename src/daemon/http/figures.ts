@@ -6,8 +6,10 @@ import {
   type NodeLoad,
   type NodeQuestion,
   sharesOf,
+  type TopologyView,
 } from '../../cluster/index.js';
 import type { MemoryKinds } from '../../ring/index.js';
+import { assess } from '../assessment.js';
 import { EVERY_MS, type Past, type Summary } from '../telemetry/history.js';
 import type { Rated, Traffic } from '../telemetry/traffic.js';
 import { type Caller, hasRight } from './gate.js';
@@ -28,9 +30,8 @@ export function shared<T>(ask: () => Promise<T>): () => Promise<T> {
   };
 }
 
-/** The members, each with its statistics, and the progress of a change. A silent node has an `error` instead. */
-export async function readCluster(node: NodeState) {
-  const { epoch, rf, members } = node.topology;
+/** The members, each with its statistics. A silent node has an `error` instead. */
+function readNodes(node: NodeState, { members }: TopologyView) {
   const nodes = members.map(async (member) => {
     try {
       return { ...member, stats: await (await node.client())?.stats(member.name) };
@@ -38,12 +39,22 @@ export async function readCluster(node: NodeState) {
       return { ...member, error: (error as Error).message };
     }
   });
-  return { epoch, rf, rebalance: node.rebalance, nodes: await Promise.all(nodes) };
+  return Promise.all(nodes);
+}
+
+/** The members, the progress of a change, and the assessment of it all. */
+export async function readCluster(node: NodeState) {
+  const { topology } = node;
+  const answered = await readNodes(node, topology);
+  const answers = answered.flatMap((one) => ('stats' in one && one.stats ? [[one.name, one.stats] as const] : []));
+  const { members, ...assessment } = assess(topology, new Map(answers));
+  const nodes = answered.map((one, index) => ({ ...one, ...members[index] }));
+  return { epoch: topology.epoch, rf: topology.rf, rebalance: node.rebalance, nodes, ...assessment };
 }
 
 /** The bytes by kind of the members that answer. */
 export async function readMemories(node: NodeState): Promise<ReadonlyMap<string, MemoryKinds>> {
-  const { nodes } = await readCluster(node);
+  const nodes = await readNodes(node, node.topology);
   return new Map(
     nodes.flatMap((one) => ('stats' in one && one.stats ? [[one.name, one.stats.memory as MemoryKinds]] : [])),
   );

@@ -370,6 +370,7 @@ export class Daemon implements NodeState {
       stats: this.parts.arena.stats(),
       report: this.#supervisor.report(),
       topology: this.topology,
+      alive: this.#plane.alive,
       rebalance: this.rebalance,
       copies: this.#plane.member.copies,
       isInSync: this.#plane.member.copies.syncedEpoch === this.topology.epoch,

@@ -6,6 +6,7 @@
  */
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import {
+  type AliveRecord,
   type ClusterReport,
   type Loads,
   type RebalanceStatus,
@@ -14,6 +15,7 @@ import {
 } from '../../cluster/index.js';
 import { redundancyOf } from '../../ring/index.js';
 import { type Durations, type NativeStats, TIMED } from '../../store/index.js';
+import { cutLinksOf, observeRecords } from '../assessment.js';
 import type { WorkerReport } from '../messages.js';
 import type { LoadFigures } from '../primary/balancer.js';
 import { examine, type NodeFacts } from '../primary/health.js';
@@ -27,6 +29,7 @@ export interface NodeFigures extends NodeFacts, LoadFigures {
   readonly stats: NativeStats;
   readonly report: WorkerReport;
   readonly topology: TopologyView;
+  readonly alive: ReadonlyMap<string, AliveRecord>;
   readonly rebalance: RebalanceStatus;
   readonly copies: ClusterReport;
   readonly isInSync: boolean;
@@ -98,7 +101,21 @@ const METRICS: readonly (readonly [name: string, help: string, reading: Reading,
   [
     'henge_under_replicated_slots',
     'Slots of the cluster with fewer copies than the replication factor, or than the most members it ever had if less',
-    ({ topology }) => redundancyOf(topology).underReplicatedSlots,
+    ({ topology, alive }) => redundancyOf(topology, observeRecords(topology, alive)).underReplicatedSlots,
+  ],
+  [
+    'henge_cut_slots',
+    'Slots of the cluster whose leader cannot reach a living node that should get their writes',
+    ({ topology, alive }) => cutLinksOf(topology, observeRecords(topology, alive)).slots,
+  ],
+  [
+    'henge_peer_unreachable',
+    '1 while this node has had no link for some seconds to a member that is not away',
+    ({ copies, name, topology: { members } }) =>
+      members
+        .filter((member) => member.name !== name)
+        .map((member) => [member.name, Number(member.state !== 'away' && copies.unreachable.includes(member.name))]),
+    'peer',
   ],
   ['henge_hand_over_slots', 'Slots that this node still has to hand over or settle', 'handOvers'],
   ['henge_slots', 'Slots this node leads', 'slotsLed'],

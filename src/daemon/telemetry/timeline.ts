@@ -11,6 +11,8 @@ const COUNT_MAX = 100;
 const WARNING = 40;
 /** Events that are shown although they are not warnings. */
 const TOLD = /^(certificates|coordinator|draining|member-.+|operator|ready|serving-again|swaps)$/;
+/** Reasons not to serve that are steps of a planned change. The log warns of them, but they are no trouble. */
+const PLANNED: readonly string[] = ['not-a-member', 'joining', 'returning', 'draining'];
 
 export class Timeline {
   readonly #happenings: Happening[] = [];
@@ -22,9 +24,13 @@ export class Timeline {
 
   /** Called by pino's hook `logMethod` for every line that is logged. */
   note([details, text]: Parameters<LogFn>, level: number): void {
-    const { event } = details as { event?: unknown };
+    const { event, reasons } = details as { event?: unknown; reasons?: readonly string[] };
     if (typeof text !== 'string' || (level < WARNING && !TOLD.test(String(event)))) return;
-    this.#happenings.push({ atMs: Date.now(), isTrouble: level >= WARNING, text });
+    const isPlanned = event === 'not-serving' && reasons?.every((code) => PLANNED.includes(code)) === true;
+    const told = isPlanned
+      ? { isTrouble: false, text: text.replace('not serving: ', '') }
+      : { isTrouble: level >= WARNING, text };
+    this.#happenings.push({ atMs: Date.now(), ...told });
     if (this.#happenings.length > COUNT_MAX) this.#happenings.shift();
   }
 }

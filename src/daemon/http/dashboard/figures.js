@@ -31,7 +31,3 @@ export function percentile(from, to, part) {
 
 /** The sample of one node. */
 export const only = ({ at, nodes }, name) => ({ at, nodes: new Map(nodes.has(name) ? [[name, nodes.get(name)]] : []) });
-
-/** Estimates how many of a node's items it leads, from the numbers of slots that it leads and that it has copies of. */
-export const ownItems = ({ items, slots, copySlots }) =>
-  slots + copySlots > 0 ? (items * slots) / (slots + copySlots) : 0;

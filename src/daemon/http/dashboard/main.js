@@ -6,6 +6,7 @@
 import { summaryOf } from '../../telemetry/history.ts';
 import {
   bytes,
+  copiesText,
   copyCount,
   count,
   duration,
@@ -20,7 +21,7 @@ import {
   whatChanges,
 } from '../../wording.ts';
 import { drawCurves } from './curves.js';
-import { growth, only, ownItems, percentile, rate } from './figures.js';
+import { growth, only, percentile, rate } from './figures.js';
 import { assignLooks, nodeColor, swatch } from './looks.js';
 import { drawOperate } from './operate.js';
 import { drawSlotMap } from './slot-map.js';
@@ -53,26 +54,23 @@ function take(at, nodes) {
 /** The member whose node is shown alone. Undefined: all are. */
 const chosenIn = ({ nodes }) => nodes.find(({ name }) => name === decodeURIComponent(location.hash.slice(1)));
 
-function drawHeader({ epoch, nodes, rf }, load) {
-  // With fewer nodes than copies each node has one.
-  const copies = Math.min(rf, nodes.length);
+function drawHeader({ epoch, nodes, rf, copiesMin, underReplicatedSlots, findings }, load) {
   const coordinator = nodes.find(({ stats }) => stats?.isCoordinator);
-  const facts = [`epoch ${epoch}`, nodeCount(nodes.length), `${copyCount(copies)} of each item`];
+  const copies =
+    underReplicatedSlots > 0 ? `as few as ${copiesText(copiesMin, rf)}` : `${copyCount(copiesMin)} of each item`;
+  const facts = [`epoch ${epoch}`, nodeCount(nodes.length), copies];
   $('summary').textContent = [...facts, `${coordinator?.name ?? 'nobody'} coordinates`].join(' · ');
-  const silent = nodes.filter(({ stats }) => !stats).map(({ name }) => name);
-  const idle = nodes.flatMap(({ name, stats }) =>
-    (stats?.reasons ?? []).map((why) => `${name} does not serve: ${why}`),
-  );
-  $('trouble').textContent = [...(silent.length ? [`no answer from ${silent.join(', ')}`] : []), ...idle].join(' · ');
-  const warnings = nodes.flatMap(({ name, stats }) => (stats?.warnings ?? []).map((warning) => `${name}: ${warning}`));
-  if (load?.limit) warnings.push(limitText(load.limit));
+  const textsOf = (wanted) =>
+    findings.filter(({ level }) => level === wanted).map(({ text, remedy }) => (remedy ? `${text}. ${remedy}` : text));
+  $('trouble').textContent = textsOf('problem').join('\n');
+  const warnings = [...textsOf('warning'), ...(load?.limit ? [limitText(load.limit)] : [])];
   $('warnings').replaceChildren(...warnings.map((textContent) => element('li', { textContent })));
 }
 
 function drawNode(node) {
   $('node').hidden = node === undefined;
   if (node === undefined) return;
-  const { name, address, http, zone, weight, state, stats } = node;
+  const { name, address, http, zone, weight, condition: state, stats } = node;
   $('node-name').textContent = name;
   const facts = { state, address, zone, weight };
   // The port takes both http:// and https://; with certificates only the second works from elsewhere.
@@ -103,18 +101,23 @@ function drawCards(latest, before, minuteAgo) {
   const total = (reading) => known.reduce((sum, stats) => sum + reading(stats), 0);
   const [hits, misses] = ['hits', 'misses'].map((name) => growth(minuteAgo, latest, (stats) => stats[name]));
   const [half, most] = [0.5, 0.99].map((part) => percentile(minuteAgo, latest, part));
-  // With copies the number is an estimate.
-  const format = total((stats) => stats.copySlots) > 0 ? short : count;
   $('ops').textContent = before ? short(rate(before, latest, operations)) : '–';
   const time = (microseconds) => element('span', { textContent: latency(microseconds) });
   $('times').replaceChildren(...(most ? [time(half), ', ', time(most)] : ['–']));
   $('refused').textContent = count(growth(minuteAgo, latest, refused));
   $('ratio').textContent = percent(hits, hits + misses);
-  $('items').textContent = format(Math.round(total(ownItems)));
   $('memory').textContent = percent(
     total((stats) => stats.memoryUsed),
     total((stats) => stats.memoryLimit),
   );
+}
+
+/** Nodes with more items count a sample, so further digits would be noise. */
+const ITEMS_EXACT_MAX = 50_000;
+
+function drawItems({ distinctItems, nodes }, chosen) {
+  const items = chosen?.ledItems ?? distinctItems;
+  $('items').textContent = items > ITEMS_EXACT_MAX && nodes.length > 1 ? short(items) : count(items);
 }
 
 function drawMoving(status) {
@@ -137,15 +140,14 @@ function drawNodes({ nodes }, load, latest, before) {
   $('nodes').replaceChildren(...rows);
 }
 
-function rowOf({ name, address, zone, state, stats }, ops, share) {
+function rowOf({ name, address, zone, condition, hasProblem, stats }, ops, share) {
   const cell = (content, className = '') => element('td', { className }, [content]);
   const link = element('a', { href: `#${encodeURIComponent(name)}`, textContent: name });
-  const condition = stats?.reasons.length ? `${state}, not serving` : stats || state !== 'in' ? state : 'no answer';
   const cells = [
     cell(element('span', {}, [swatch(name), link])),
     cell(address, 'wide'),
     cell(zone, 'wide'),
-    cell(condition),
+    cell(condition, hasProblem ? 'trouble' : ''),
   ];
   if (stats) {
     const { memoryUsed: value, memoryLimit: max } = stats;
@@ -193,6 +195,7 @@ function draw() {
   drawHeader(view, load);
   drawNode(chosen);
   drawCards(latest, before, shown.findLast(({ at }) => at <= latest.at - MINUTE_MS) ?? shown[0]);
+  drawItems(view, chosen);
   drawMoving(view.rebalance);
   drawCurves(shown);
   if (slotMap) drawSlotMap(slotMap, view, chosen);

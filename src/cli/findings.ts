@@ -1,0 +1,13 @@
+/** Draws an assessment of the cluster (daemon/assessment.ts) for `henge status` and `henge top`. */
+import { styleText } from 'node:util';
+import type { ClusterFinding } from '../daemon/assessment.js';
+import type { AssessedNode } from './report.js';
+
+export const conditionText = ({ condition, hasProblem }: AssessedNode): string =>
+  styleText(hasProblem ? 'red' : condition === 'in' ? 'green' : 'yellow', condition);
+
+export const findingLines = (findings: readonly ClusterFinding[]): string[] =>
+  findings.flatMap(({ level, text, cause, remedy }) => [
+    styleText(level === 'problem' ? 'red' : 'yellow', text),
+    ...[cause, remedy].flatMap((line) => (line === undefined ? [] : `  ${line}`)),
+  ]);

@@ -1,0 +1,147 @@
+/** What `status`, `top`, `doctor`, `/v1/cluster` and the dashboard say while real clusters change and break. */
+import { spawnSync } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { describe, expect, test } from 'vitest';
+import { MAIN } from '../../bench/paths.js';
+import type { AssessedCluster } from '../../src/cli/report.js';
+import type { readCluster } from '../../src/daemon/http/figures.js';
+import type { Happening } from '../../src/daemon/telemetry/timeline.js';
+import { Henge } from '../../src/index.js';
+import { hasChromium, launchChromium } from '../support/browser.js';
+import { TestCluster } from '../support/cluster.js';
+import { commandFor } from '../support/command.js';
+import { scratch, type TestDaemon } from '../support/daemon.js';
+import { TestMachines } from '../support/machines.js';
+import { mayPartition } from '../support/network.js';
+
+const PATIENCE = { timeout: 40_000, interval: 250 };
+const SLOW = { timeout: 180_000, tags: ['slow'] };
+const ITEMS = 6_000;
+
+type View = Awaited<ReturnType<typeof readCluster>> & { readonly happened: readonly Happening[] };
+const viewOf = async ({ http }: TestDaemon) => (await (await fetch(`${http}/v1/cluster`)).json()) as View;
+
+/** Half of the items are in one slot, and as many keys of another slot are deleted. */
+async function fill(cluster: TestCluster): Promise<void> {
+  await cluster.isInSync();
+  await using client = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 20_000 });
+  const keys = Array.from({ length: ITEMS }, (_, i) => (i % 2 === 0 ? `{hot}:${i}` : `key:${i}`));
+  await client.setMany(
+    keys.map((key) => [key, 'v'.repeat(200)] as const),
+    { ack: 'all' },
+  );
+  await Promise.all(keys.slice(0, 500).map((key) => client.delete(`${key}:absent`, { ack: 'all' })));
+}
+
+describe.skipIf(!hasChromium('the views of a cluster that changes'))('a cluster that changes', () => {
+  test('shows planned changes as no trouble, and counts each item once through a loss and a return', SLOW, async () => {
+    await using cluster = await TestCluster.start('abc', '--workers=1', '--dead-timeout=10m');
+    const a = cluster.node('a');
+    const henge = commandFor(a.address);
+    await fill(cluster);
+    await using browser = await launchChromium();
+    const page = await browser.newPage();
+    const textOf = (id: string) => page.locator(id).textContent();
+    const isWhole = (copiesMin: number) =>
+      expect.poll(() => viewOf(a), PATIENCE).toMatchObject({ distinctItems: ITEMS, copiesMin, findings: [] });
+    /** Waits for a state, and fails at a problem on the way. */
+    const calmUntil = async (isReached: (view: View) => boolean) => {
+      for (let isDone = false; !isDone; await sleep(100)) {
+        const view = await viewOf(a);
+        expect(view.findings.filter(({ level }) => level === 'problem')).toEqual([]);
+        isDone = isReached(view);
+      }
+    };
+    const calmDuring = async <T>(work: Promise<T>): Promise<T> => {
+      let isDone = false;
+      const done = work.finally(() => {
+        isDone = true;
+      });
+      return (await Promise.all([done, calmUntil(() => isDone)]))[0];
+    };
+    const change = async (...words: readonly string[]) =>
+      expect(await calmDuring(henge(...words))).toMatchObject({ status: 0 });
+    await isWhole(2);
+
+    await henge('rebalance', 'rate', '20k');
+    const d = await calmDuring(cluster.startNode('d'));
+    await calmUntil(({ rebalance }) => rebalance.slotsDone > 0);
+    await henge('rebalance', 'pause');
+    await isWhole(2);
+    await page.goto(`${d.http}/`);
+    await page.locator('#nodes').getByText('joining', { exact: true }).waitFor();
+    expect(await textOf('#summary')).toContain('2 copies of each item');
+    expect(await page.locator('.trouble').allTextContents()).toEqual(['', '']);
+    const [status, top, doctor] = await Promise.all([henge('status'), henge('top', '-n', '1'), henge('doctor')]);
+    expect(status).toMatchObject({ status: 0, stdout: expect.stringMatching(/^d .* joining /m) });
+    expect(top.stdout).toMatch(/^d +joining .*d joins\n.* of [\d,]+ slots/ms);
+    expect(doctor).toMatchObject({ status: 0, stdout: expect.stringContaining('d joins') });
+    await henge('rebalance', 'rate', '0');
+    await henge('rebalance', 'resume');
+    await calmUntil(({ rebalance }) => rebalance.state === 'idle');
+    await change('rf', '3');
+    await isWhole(3);
+    await change('rf', '2');
+    await change('drain', 'd');
+    await isWhole(2);
+
+    await page.goto(`${a.http}/`);
+    cluster.node('c').killAll();
+    await cluster.topology('a', ({ away }) => String(away) === 'c');
+    await expect.poll(() => textOf('#summary'), PATIENCE).toContain('as few as 1 of 2 copies');
+    await expect.poll(() => textOf('#items'), PATIENCE).toBe('6,000');
+    expect(await textOf('#trouble')).toContain('c does not answer');
+    expect(await henge('doctor')).toMatchObject({ status: 1, stderr: 'henge: There is a problem.\n' });
+
+    await cluster.startNode('c');
+    await expect.poll(async () => (await viewOf(a)).nodes[2]?.state, PATIENCE).not.toBe('away');
+    await calmUntil(({ copiesMin }) => copiesMin === 2);
+    await isWhole(2);
+  });
+});
+
+const hasNft = spawnSync('nft', ['--version']).status === 0;
+if (!hasNft) console.warn('skipped: cut links, because nft is not installed');
+
+test.skipIf(!mayPartition || !hasNft)('every view names a cut link, until it is mended', SLOW, async () => {
+  using folder = scratch();
+  const hosts = { a: '10.0.0.1', b: '10.0.0.2', c: '10.0.0.3' };
+  await using machines = new TestMachines(folder.path, process.env, ...Object.values(hosts));
+  const places = Object.entries(hosts).map(([name, host]) => [
+    name,
+    { command: machines.commandOn(host), words: [`--listen=${host}:7411`, '--http=127.0.0.1:7480'] },
+  ]);
+  await using _cluster = await TestCluster.startIn(Object.fromEntries(places), 'abc', '--workers=1', '--insecure');
+  const henge = (line: string) => machines.run(hosts.c, `${process.execPath} ${MAIN} ${line} --seeds ${hosts.c}:7411`);
+  const get = async (host: string, path: string) => {
+    const script = `fetch("http://127.0.0.1:7480${path}").then((response) => response.text()).then(console.log)`;
+    return (await machines.run(host, `${process.execPath} -e '${script}'`)).text;
+  };
+  const nft = async (rules: string) =>
+    expect(await machines.run(hosts.b, `nft '${rules}'`)).toMatchObject({ status: 0 });
+  const cut = (rule: string) =>
+    nft(`add table inet t; add chain inet t i { type filter hook input priority 0; }; add rule inet t i ${rule}`);
+  const SELDOM = { ...PATIENCE, interval: 2_000 };
+  const exitOfStatus = async () => (await henge('status -q')).status;
+  await expect.poll(exitOfStatus, SELDOM).toBe(0);
+
+  await cut(`ip saddr ${hosts.a} tcp dport 7411 reject with tcp reset`);
+  const text = /a cannot reach b: 2,\d{3} slots miss a copy, and quorum writes fail there/;
+  await expect.poll(async () => (await henge('status')).text, SELDOM).toMatch(text);
+  const [status, doctor, top] = await Promise.all([henge('status'), henge('doctor'), henge('top -n 1')]);
+  expect(status).toMatchObject({ status: 1, text: expect.stringMatching(/1 of 2 copies.*or stop one of the two/s) });
+  expect(doctor).toMatchObject({ status: 1, text: expect.stringContaining('There is a problem.') });
+  for (const shown of [doctor, top]) expect(shown.text).toMatch(text);
+  // This node does not reach b either, so c has to stand for it.
+  const { cutLinks, cutSlots, underReplicatedSlots } = JSON.parse(await get(hosts.a, '/v1/cluster')) as AssessedCluster;
+  expect(cutLinks).toEqual([{ nodes: ['a', 'b'], isBothWays: false, slots: cutSlots, noQuorumSlots: cutSlots }]);
+  expect(underReplicatedSlots).toBe(cutSlots);
+  expect(await get(hosts.a, '/metrics')).toContain('henge_peer_unreachable{peer="b"} 1\n');
+  await expect.poll(() => get(hosts.c, '/metrics'), SELDOM).toContain(`henge_cut_slots ${cutSlots}\n`);
+
+  await cut(`ip saddr ${hosts.a} drop`);
+  await expect.poll(async () => (await henge('status')).text, SELDOM).toMatch(/a and b cannot reach each other: 5,/);
+
+  await nft('delete table inet t');
+  await expect.poll(exitOfStatus, SELDOM).toBe(0);
+});
