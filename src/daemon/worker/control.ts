@@ -79,7 +79,7 @@ export class Control {
     private readonly boot: WorkerBoot,
     private readonly arena: NativeArena,
     private readonly native: Pick<NativeWorker, 'slotSets' | 'countItems' | 'tls' | 'address'>,
-    private readonly core: Pick<WorkerCore, 'clocks' | 'topology'>,
+    private readonly core: Pick<WorkerCore, 'clocks' | 'topology' | 'unreachable'>,
     /** Undefined: clients need no user. */
     private readonly users?: UserDoor,
   ) {

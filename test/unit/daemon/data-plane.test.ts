@@ -70,7 +70,11 @@ function serve({ clientsMax = 10, workers = 1, farewellMs = 5_000, onAnswers = (
     (native) =>
       new DataPlane({
         native,
-        control: new Control(boot, arena, native, { clocks: { peersAheadMs: {} }, topology: TOPOLOGY }),
+        control: new Control(boot, arena, native, {
+          clocks: { peersAheadMs: {} },
+          topology: TOPOLOGY,
+          unreachable: [],
+        }),
         // These tests send no frames to these.
         operators: {} as OperatorDoor,
         entry: { take: () => false, ended: () => {} },

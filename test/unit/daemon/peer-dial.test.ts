@@ -59,7 +59,11 @@ class Listener {
       topology: TOPOLOGY,
       secret,
     };
-    this.#control = new Control(boot, arena, this.#native, { clocks: { peersAheadMs: {} }, topology: TOPOLOGY });
+    this.#control = new Control(boot, arena, this.#native, {
+      clocks: { peersAheadMs: {} },
+      topology: TOPOLOGY,
+      unreachable: [],
+    });
     this.#server = createServer((socket) => this.#serve(socket));
   }
 
