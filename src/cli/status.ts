@@ -60,6 +60,9 @@ async function status(options: Options): Promise<void> {
 /** Stricter than `henge doctor`: a rolling restart waits for this, so a member that stops or returns counts too. */
 function complaintsOf({ nodes, findings, underReplicatedSlots }: AssessedCluster): string[] {
   const silent = nodes.filter((node) => !node.isAnswering).map((node) => node.name);
+  if (silent.length === nodes.length) {
+    return [`No answer from ${silent.join(', ')}.`, 'Start a member: new nodes wait until one of them runs.'];
+  }
   const idle = nodes
     .filter(({ isAnswering, reasons }) => isAnswering && reasons.length > 0)
     .filter(({ condition }) => condition !== 'joining' && condition !== 'in')
@@ -67,7 +70,6 @@ function complaintsOf({ nodes, findings, underReplicatedSlots }: AssessedCluster
   const cut = findings.filter(({ code }) => code === 'cut-link');
   return [
     ...(silent.length > 0 ? [`No answer from ${silent.join(', ')}.`] : []),
-    ...(silent.length === nodes.length ? ['Start a member: new nodes wait until one of them runs.'] : []),
     ...(idle.length > 0 ? [`Not serving: ${idle.join(', ')}.`] : []),
     ...cut.map(({ text }) => `${text}.`),
     ...(underReplicatedSlots > 0 ? [`${count(underReplicatedSlots)} slots are under-replicated.`] : []),
