@@ -144,6 +144,7 @@ bool readOptions(const Fields& fields, napi_env env, MemoryOptions* options) {
 // An arena that another thread makes.
 struct Creation {
   MemoryOptions options;
+  bool mayCopy = true;
   Failure failure;
   Migration migration;
   std::unique_ptr<Memory> memory;
@@ -153,7 +154,7 @@ struct Creation {
 
 void runCreation(napi_env, void* data) {
   auto* creation = static_cast<Creation*>(data);
-  if (!migrateArena(creation->options, &creation->migration, &creation->failure)) return;
+  if (!migrateArena(creation->options, &creation->migration, &creation->failure, creation->mayCopy)) return;
   creation->memory = Memory::create(creation->options, &creation->failure);
 }
 
@@ -192,6 +193,7 @@ napi_value createLater(napi_env env, napi_callback_info info) {
   const Call call(env, info);
   auto creation = std::make_unique<Creation>();
   if (!readOptions(Fields(env, call.argument(0)), env, &creation->options)) return nullptr;
+  if (!Fields(env, call.argument(0)).optional("mayCopy").boolean(&creation->mayCopy)) return nullptr;
   creation->options.isReserved = true;  // only daemons use this; tests have many small arenas
   napi_value promise = nullptr;
   napi_create_promise(env, &creation->deferred, &promise);

@@ -1,8 +1,10 @@
-// What Node cannot do with descriptors: open a worker's own listening TCP socket, and write without waiting.
+// What Node cannot do with descriptors: open a worker's own listening TCP socket, write without waiting, count the free
+// ones, and give back the memory of a file's empty pages.
 #include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <sys/file.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -12,8 +14,10 @@
 #include <cstring>
 #include <string>
 
+#include "../server/reserve.h"
 #include "call.h"
 #include "classes.h"
+#include "invoke.h"
 
 // A function of Node's libuv: the name of an error, such as EADDRINUSE, by the negative errno.
 extern "C" const char* uv_err_name(int error);
@@ -95,11 +99,51 @@ napi_value writeNow(napi_env env, napi_callback_info info) {
   return makeNumber(env, static_cast<double>(std::max<ssize_t>(0, writeWithoutWaiting(descriptor, bytes))));
 }
 
+// Counts free descriptors from the limit downwards, where they are most likely, until it has found `most`.
+napi_value descriptors(napi_env env, napi_callback_info info) {
+  const Call call(env, info);
+  int most = 0;
+  if (!call.at(0, "most").integer(1, INT_MAX, &most)) return nullptr;
+  const int limit = descriptorLimit();
+  int free = 0;
+  for (int end = limit; end > 0 && free < most; end -= most) free += countFreeDescriptors(std::max(0, end - most), end);
+  return makeRecord(env, "limit, free", limit, std::min(free, most));
+}
+
+// Turns blocks of zeros in a part of a file into holes, which read the same. False: the file is in use, or its file
+// system has no holes.
+bool punchZeros(int file, off_t from, off_t end) {
+  constexpr off_t BLOCK_BYTES = 64 * 1024;
+  if (flock(file, LOCK_EX | LOCK_NB) != 0) return false;
+  const std::string zeros(BLOCK_BYTES, '\0');
+  std::string block = zeros;
+  for (off_t at = from; at < end && pread(file, block.data(), block.size(), at) == BLOCK_BYTES; at += BLOCK_BYTES) {
+    if (block != zeros) continue;
+    if (fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, at, BLOCK_BYTES) != 0) return false;
+  }
+  return true;
+}
+
+napi_value punchHoles(napi_env env, napi_callback_info info) {
+  const Call call(env, info);
+  int descriptor = 0;
+  uint64_t from = 0;
+  uint64_t end = 0;
+  if (!call.at(0, "descriptor").integer(0, INT_MAX, &descriptor) ||
+      !call.at(1, "from").integer(0, SAFE_INTEGER_MAX, &from) ||
+      !call.at(2, "end").integer(0, SAFE_INTEGER_MAX, &end)) {
+    return nullptr;
+  }
+  return makeValue(env, punchZeros(descriptor, static_cast<off_t>(from), static_cast<off_t>(end)));
+}
+
 }  // namespace
 
 void defineDescriptors(napi_env env, napi_value exports) {
   defineFunction(env, exports, "listenTcp", listenTcp);
   defineFunction(env, exports, "writeNow", writeNow);
+  defineFunction(env, exports, "descriptors", descriptors);
+  defineFunction(env, exports, "punchHoles", punchHoles);
 }
 
 }  // namespace henge

@@ -39,6 +39,11 @@ static napi_value makeValue(napi_env env, const ConnectionCounts& counts) {
                     counts.forwardsInDoubt);
 }
 
+static napi_value makeValue(napi_env env, const FailedHandshakes& failed) {
+  return makeRecord(env, "address, reason, count", makeText(env, failed.address), makeText(env, failed.reason),
+                    failed.count);
+}
+
 static napi_value makeValue(napi_env env, const Busy& busy) {
   return makeRecord(env, "connection, requests", busy.connection, busy.requests);
 }
@@ -150,6 +155,11 @@ napi_value address(const Call& call, WorkerBox& box) {
   return makeText(call.env(), box.loop() == nullptr ? "" : box.loop()->addressOf(connection));
 }
 
+napi_value takeRefusals(const Call& call, WorkerBox& box) {
+  const Refusals refusals = box.loop() == nullptr ? Refusals() : box.loop()->takeRefusals();
+  return makeRecord(call.env(), "outOfDescriptors, handshakes", refusals.outOfDescriptors, refusals.handshakes);
+}
+
 napi_value tls(const Call& call, WorkerBox& box) {
   int32_t connection = -1;
   if (!readConnection(call, &connection)) return nullptr;
@@ -218,8 +228,10 @@ napi_value greet(const Call& call, WorkerBox& box) {
   std::shared_ptr<Rights> rights;
   if (!readRights(call, 4, &rights)) return nullptr;
   box.wake();
+  const bool isRefused =
+      role == protocol::Role::CLIENT && box.loop() != nullptr && box.loop()->refusesClient(connection);
   return makeValue(call.env(),
-                   box.engine().greet(connection, role, node, std::string(answer), std::move(rights)));
+                   !isRefused && box.engine().greet(connection, role, node, std::string(answer), std::move(rights)));
 }
 
 // Calls a method of the engine. The thread that has the sockets then does what the method noted.
@@ -290,6 +302,7 @@ std::vector<Method> connectionMethods() {
       {"adopt", locked<adopt>},
       {"address", locked<address>},
       {"tls", locked<tls>},
+      {"takeRefusals", locked<takeRefusals>},
       {"connect", locked<connect>},
       {"connectRedis", locked<connectRedis>},
       {"receive", locked<byHand<&Engine::receive>>},

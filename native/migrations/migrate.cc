@@ -185,7 +185,7 @@ void widen(const MappedFile& file, const MemoryOptions& options, const Constants
 
 }  // namespace
 
-bool migrateArena(const MemoryOptions& options, Migration* migration, Failure* failure) {
+bool migrateArena(const MemoryOptions& options, Migration* migration, Failure* failure, bool mayCopy) {
   Constants wanted;
   if (!makeConstants(options, &wanted, failure)) return false;
   const MappedFile file(options.file);
@@ -218,6 +218,7 @@ bool migrateArena(const MemoryOptions& options, Migration* migration, Failure* f
                     "unchanged: start with its own registry and secret, or remove it to start empty.");
   }
   if (isOurs && source->isConsistent && source->usedAtMs >= options.usedAtMsMin) {
+    if (!mayCopy) return fail(failure, "NEEDS_COPY", "The arena " + options.file + " must be copied.");
     migration->layout = layout;
     return replace(*source, file.path, options, false, migration, failure);
   }

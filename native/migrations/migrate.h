@@ -13,6 +13,7 @@ struct Migration {
 
 // Prepares `options.file` for Memory::create(). The new file is written beside the old one and then takes its name, so
 // an interruption loses nothing. False and *failure: the file cannot be used, and its items are untouched.
-bool migrateArena(const MemoryOptions& options, Migration* migration, Failure* failure);
+// Without `mayCopy`, a file that must be copied fails with NEEDS_COPY.
+bool migrateArena(const MemoryOptions& options, Migration* migration, Failure* failure, bool mayCopy = true);
 
 }  // namespace henge

@@ -7,6 +7,7 @@
 #include "../protocol/henge/encoder.h"
 #include "../protocol/henge/parser.h"
 #include "../store/bytes.h"
+#include "address.h"
 
 namespace henge {
 
@@ -32,8 +33,12 @@ bool isTls(std::string_view bytes) {
 
 }  // namespace
 
-Encryption::Encryption(Engine& engine, Sockets& sockets, std::function<void()> wake)
-    : engine_(engine), sockets_(sockets), plain_(new char[PLAIN_BYTES]), handshakes_(std::move(wake)) {}
+Encryption::Encryption(Engine& engine, Sockets& sockets, std::function<void()> wake, OnFailure onFailure)
+    : engine_(engine),
+      sockets_(sockets),
+      onFailure_(std::move(onFailure)),
+      plain_(new char[PLAIN_BYTES]),
+      handshakes_(std::move(wake)) {}
 
 void Encryption::begin(int32_t connection, std::unique_ptr<TlsStream> stream) {
   lines_.add(connection).stream = std::move(stream);
@@ -69,11 +74,14 @@ void Encryption::shake(Line& line, std::string_view bytes) {
     return;
   }
   if (line.stream->isFresh() && !isTls(bytes)) return refuse(line, bytes);
-  handshakes_.begin({line.connection, std::move(line.stream), std::string(bytes), {}});
+  handshakes_.begin({line.connection, std::move(line.stream), std::string(bytes), {},
+                     addressOf(sockets_.descriptorOf(line.connection))});
 }
 
 void Encryption::goOn() {
   for (HandshakeStep& step : handshakes_.takeDone()) {
+    // Also if the other end has left meanwhile, as a TLS 1.3 client may: it does not wait for the verdict.
+    if (step.stream->state() == TlsStream::State::BROKEN) onFailure_(step.address, step.stream->failure());
     Line* line = lines_.find(step.connection);
     if (line == nullptr || line->isOver) continue;
     line->stream = std::move(step.stream);

@@ -28,8 +28,10 @@ namespace henge {
 
 class Encryption final : public Inlet, public Outlet {
  public:
-  // `wake` is called on another thread when goOn() has something to do.
-  Encryption(Engine& engine, Sockets& sockets, std::function<void()> wake);
+  using OnFailure = std::function<void(const std::string& address, const std::string& reason)>;
+
+  // `wake` is called on another thread when goOn() has something to do. `onFailure` hears of failed handshakes.
+  Encryption(Engine& engine, Sockets& sockets, std::function<void()> wake, OnFailure onFailure);
   Encryption(const Encryption&) = delete;
   Encryption& operator=(const Encryption&) = delete;
 
@@ -73,6 +75,7 @@ class Encryption final : public Inlet, public Outlet {
 
   Engine& engine_;
   Sockets& sockets_;
+  const OnFailure onFailure_;
   const std::unique_ptr<char[]> plain_;
   std::string output_;       // encrypted bytes of the present call
   ByConnection<Line> lines_;

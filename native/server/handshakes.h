@@ -24,6 +24,7 @@ struct HandshakeStep {
   std::unique_ptr<TlsStream> stream;
   std::string input;
   std::string output;
+  std::string address;  // of the other end, which may be gone when the step is done
 };
 
 class Handshakes {

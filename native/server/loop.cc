@@ -1,6 +1,5 @@
 #include "loop.h"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -15,6 +14,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "address.h"
 #include "crowding.h"
 #include "precedence.h"
 
@@ -33,6 +33,10 @@ constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
 // The loop waits so long at rest, and then makes up the missed ticks together: waking up costs an idle node more than
 // its ticks.
 constexpr uint64_t REST_MS = 5 * Engine::TICK_MS;
+// How often the reserve of descriptors is checked while no connection enters it: the limit may have been lowered.
+constexpr uint64_t RESERVE_LOOK_MS = 1'000;
+// Failed handshakes that wait for takeRefusals(), each with another address or reason.
+constexpr size_t FAILURES_MAX = 64;
 
 constexpr uint64_t nextMultiple(uint64_t of, uint64_t from) { return (from + of - 1) / of * of; }
 
@@ -115,18 +119,15 @@ void Loop::adopt(int32_t connection, int descriptor, std::unique_ptr<TlsStream> 
   newcomers_.push_back({connection, descriptor, std::move(stream)});
 }
 
-std::string Loop::addressOf(int32_t connection) {
-  sockaddr_storage address = {};
-  socklen_t bytes = sizeof address;
-  char text[INET6_ADDRSTRLEN] = "";
-  const int descriptor = sockets_->descriptorOf(connection);
-  if (descriptor < 0 || getpeername(descriptor, reinterpret_cast<sockaddr*>(&address), &bytes) != 0) return text;
-  const void* at = nullptr;
-  if (address.ss_family == AF_INET) at = &reinterpret_cast<const sockaddr_in*>(&address)->sin_addr;
-  if (address.ss_family == AF_INET6) at = &reinterpret_cast<const sockaddr_in6*>(&address)->sin6_addr;
-  if (at != nullptr) inet_ntop(address.ss_family, at, text, sizeof text);
-  return text;
+std::string Loop::addressOf(int32_t connection) { return henge::addressOf(sockets_->descriptorOf(connection)); }
+
+bool Loop::refusesClient(int32_t connection) {
+  if (!reserve_.has(sockets_->descriptorOf(connection))) return false;
+  refusals_.outOfDescriptors++;
+  return true;
 }
+
+Refusals Loop::takeRefusals() { return std::exchange(refusals_, {}); }
 
 uint64_t Loop::busyNs() const {
   timespec used = {};
@@ -153,7 +154,8 @@ bool Loop::open(Io io) {
   engine_.streams().useBusyClock([this] { return busyNs(); });
   engine_.streams().useCrowding([crowding = std::make_shared<Crowding>()] { return crowding->isCrowded(); });
   if (certificates_ != nullptr) {
-    encryption_ = std::make_unique<Encryption>(engine_, *sockets_, [this] { wake(); });
+    encryption_ = std::make_unique<Encryption>(engine_, *sockets_, [this] { wake(); },
+                                               [this](const auto&... failure) { noteFailure(failure...); });
     sockets_->useInlet(*encryption_);
     engine_.useOutlet(*encryption_);
   }
@@ -174,7 +176,7 @@ void Loop::run() {
       } else if (descriptor == neighbours_.mailbox()) {
         takePassed();
       } else {
-        for (const Listener& listener : listeners_) {
+        for (Listener& listener : listeners_) {
           if (listener.descriptor == descriptor) acceptAll(listener);
         }
       }
@@ -195,6 +197,7 @@ int Loop::endRound() {
     const uint64_t nowMs = monotonicMs();
     takeIn();
     runTicks(nowMs);
+    keepReserve(nowMs);
     if (encryption_ != nullptr) encryption_->goOn();
     if (!engine_.settle()) waitMs = idleMs(nowMs);
     hasNews = engine_.tellsNews();
@@ -233,17 +236,44 @@ void Loop::takeIn() {
   for (Newcomer& newcomer : std::exchange(newcomers_, {})) place(std::move(newcomer));
 }
 
+void Loop::keepReserve(uint64_t nowMs) {
+  if (std::exchange(arrivals_, 0) == 0 && nowMs < reserveDueMs_) return;
+  for (const int32_t connection : reserve_.crowdedOut(engine_.session().connections(), *sockets_, encryption_.get())) {
+    // One that is ending was counted when it was refused.
+    if (!engine_.session().connections().find(connection)->isEnding) refusals_.outOfDescriptors++;
+    engine_.hangUp(connection);
+  }
+  if (nowMs < reserveDueMs_) return;
+  reserveDueMs_ = nowMs + RESERVE_LOOK_MS;
+  if (spare_ < 0) spare_ = openSpare();
+  for (Listener& listener : listeners_) {
+    if (std::exchange(listener.isPaused, false)) sockets_->attend(listener.descriptor);
+  }
+}
+
+void Loop::noteFailure(const std::string& address, const std::string& reason) {
+  std::vector<FailedHandshakes>& failures = refusals_.handshakes;
+  // In a full list one entry for each reason takes all further addresses. OpenSSL has a few hundred reasons.
+  const std::string from = failures.size() < FAILURES_MAX ? address : "";
+  const auto same = std::find_if(failures.begin(), failures.end(), [&](const FailedHandshakes& failure) {
+    return failure.address == from && failure.reason == reason;
+  });
+  if (same == failures.end()) failures.push_back({from, reason, 1});
+  else same->count++;
+}
+
 void Loop::place(Newcomer newcomer) {
   prepare(newcomer.descriptor);
   if (newcomer.stream != nullptr) encryption_->begin(newcomer.connection, std::move(newcomer.stream));
   sockets_->place(newcomer.connection, newcomer.descriptor);
 }
 
-void Loop::acceptAll(const Listener& listener) {
-  for (int i = 0; i < ACCEPTS_MAX; i++) {
+void Loop::acceptAll(Listener& listener) {
+  // Each listener gets one turn, so that clients of one port cannot keep nodes from the other.
+  for (int i = 0; i < ACCEPTS_MAX && (i == 0 || arrivals_ < Reserve::ARRIVALS_MAX); i++) {
     const int descriptor = accept4(listener.descriptor, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (descriptor < 0) {
-      if (errno == EMFILE || errno == ENFILE) refuseOne(listener.descriptor);
+      if (errno == EMFILE || errno == ENFILE) refuseOne(listener);
       return;
     }
     const uint32_t next = engine_.copies().siblings.idlest();
@@ -255,10 +285,18 @@ void Loop::acceptAll(const Listener& listener) {
 
 void Loop::takePassed() {
   Speaks speaks = Speaks::HENGE;
-  for (int descriptor = -1; (descriptor = neighbours_.take(&speaks)) >= 0;) serve(descriptor, speaks);
+  do {
+    const int descriptor = neighbours_.take(&speaks);
+    if (descriptor == -1) return;
+    if (descriptor >= 0) serve(descriptor, speaks);
+    else noteShortage();
+  } while (arrivals_ < Reserve::ARRIVALS_MAX);
 }
 
 void Loop::serve(int descriptor, Speaks speaks) {
+  const bool isInReserve = reserve_.has(descriptor);
+  if (isInReserve && speaks == Speaks::REDIS) return refuseRedis(descriptor);
+  if (isInReserve) arrivals_++;
   const Turn turn(engine_, lock_);
   std::unique_ptr<TlsStream> stream;
   if (certificates_ != nullptr) stream = certificates_->open(TlsStream::Side::LISTENER);
@@ -268,13 +306,33 @@ void Loop::serve(int descriptor, Speaks speaks) {
   else place({connection, descriptor, std::move(stream)});
 }
 
+// No node comes to the Redis port. With TLS the client gets no reason, because that would take a handshake.
+void Loop::refuseRedis(int descriptor) {
+  static constexpr std::string_view FULL = "-ERR max number of clients reached\r\n";
+  if (certificates_ == nullptr) send(descriptor, FULL.data(), FULL.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+  // Closing a socket with unread bytes resets the connection, and the client may lose the reply.
+  char unread[1024];
+  [[maybe_unused]] const ssize_t taken = recv(descriptor, unread, sizeof unread, MSG_DONTWAIT);
+  ::close(descriptor);
+  noteShortage();
+}
+
 // Accepts a connection and closes it, when the process has no descriptor left. If it stayed in the kernel's queue, it
-// would wake this thread again and again.
-void Loop::refuseOne(int listener) {
+// would wake this thread again and again. So if even that fails, the listener pauses until keepReserve() is due.
+void Loop::refuseOne(Listener& listener) {
   if (spare_ >= 0) ::close(spare_);
-  const int descriptor = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
+  const int descriptor = accept4(listener.descriptor, nullptr, nullptr, SOCK_CLOEXEC);
+  listener.isPaused = descriptor < 0 && (errno == EMFILE || errno == ENFILE);
   if (descriptor >= 0) ::close(descriptor);
   spare_ = openSpare();
+  if (listener.isPaused) sockets_->ignore(listener.descriptor);
+  if (descriptor >= 0 || listener.isPaused) noteShortage();
+}
+
+void Loop::noteShortage() {
+  arrivals_++;
+  const Turn turn(engine_, lock_);
+  refusals_.outOfDescriptors++;
 }
 
 }  // namespace henge

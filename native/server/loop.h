@@ -21,11 +21,24 @@
 #include "engine.h"
 #include "lock.h"
 #include "neighbours.h"
+#include "reserve.h"
 #include "sockets.h"
 
 namespace henge {
 
 enum class Io { EPOLL, IO_URING };
+
+struct FailedHandshakes {
+  std::string address;  // empty: unknown, or several
+  std::string reason;   // in OpenSSL's words
+  uint32_t count;
+};
+
+// Connections that were turned away before the engine could serve them.
+struct Refusals {
+  uint32_t outOfDescriptors = 0;
+  std::vector<FailedHandshakes> handshakes;
+};
 
 class Loop {
  public:
@@ -51,6 +64,10 @@ class Loop {
   void adopt(int32_t connection, int descriptor, std::unique_ptr<TlsStream> stream);
   // The IP address of the other end; empty: it has none, or the connection has ended.
   std::string addressOf(int32_t connection);
+  // Whether the connection must not stay as a client's, because its descriptor is kept for nodes. Counts the refusal.
+  bool refusesClient(int32_t connection);
+  // Those since the last call.
+  Refusals takeRefusals();
   // nullptr: the connection does not use TLS.
   const TlsStream* streamOf(int32_t connection) { return encryption_ ? encryption_->streamOf(connection) : nullptr; }
   // For how long the thread has not been idle: its processor time, and its waits for the lock.
@@ -66,15 +83,20 @@ class Loop {
   struct Listener {
     int descriptor;
     Speaks speaks;
+    bool isPaused = false;
   };
 
   void listenFor(int descriptor, Speaks speaks);
   bool open(Io io);
   void run();
-  void acceptAll(const Listener& listener);
+  void acceptAll(Listener& listener);
   void takePassed();
   void serve(int descriptor, Speaks speaks);
-  void refuseOne(int listener);
+  void refuseRedis(int descriptor);
+  void refuseOne(Listener& listener);
+  void noteShortage();
+  void noteFailure(const std::string& address, const std::string& reason);
+  void keepReserve(uint64_t nowMs);
   void place(Newcomer newcomer);
   void takeIn();
   int endRound();
@@ -93,6 +115,8 @@ class Loop {
   Io io_ = Io::EPOLL;
   std::vector<Listener> listeners_;
   uint64_t nextTickMs_ = 0;  // a multiple of TICK_MS, so that ticks fire together with JavaScript's timers
+  int arrivals_ = 0;         // connections of this round that met the reserve of descriptors
+  uint64_t reserveDueMs_ = 0;
   std::thread thread_;
   clockid_t processorClock_ = CLOCK_THREAD_CPUTIME_ID;  // of the thread, for all threads to read
   std::atomic<bool> isWoken_{false};
@@ -102,6 +126,8 @@ class Loop {
   std::vector<Newcomer> newcomers_;
   std::vector<Listener> newListeners_;
   bool isDeaf_ = false;
+  Reserve reserve_;  // changed only by the I/O thread, which may read it without the lock
+  Refusals refusals_;
 };
 
 }  // namespace henge

@@ -94,6 +94,8 @@ int Neighbours::take(Speaks* speaks) const {
       if (part->cmsg_type == SCM_CREDENTIALS) memcpy(&sender, CMSG_DATA(part), sizeof sender);
       if (part->cmsg_type == SCM_RIGHTS) memcpy(&descriptor, CMSG_DATA(part), sizeof descriptor);
     }
+    const bool isCut = (letter.message.msg_flags & MSG_CTRUNC) != 0;
+    if (descriptor < 0 && isCut && sender.uid == geteuid()) return LOST;
     if (descriptor < 0) continue;  // a message of wake(), which has done its work
     *speaks = letter.byte == static_cast<char>(Speaks::REDIS) ? Speaks::REDIS : Speaks::HENGE;
     if (sender.uid == geteuid()) return descriptor;

@@ -31,7 +31,9 @@ class Neighbours {
   bool pass(int descriptor, uint32_t place, Speaks speaks = Speaks::HENGE) const;
   // Wakes workers, a bit for each place, so that they read events.
   void wake(uint32_t places) const;
-  // Takes the next connection that was passed to this worker; -1: there is none.
+  // Takes the next connection that was passed to this worker; -1: there is none. LOST: the kernel has closed one,
+  // because this process has no descriptor left.
+  static constexpr int LOST = -2;
   int take(Speaks* speaks) const;
 
  private:

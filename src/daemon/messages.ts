@@ -14,6 +14,7 @@ import type { Config } from './config/config.js';
 import type { HealthReport } from './primary/health.js';
 import type { Ports } from './primary/ports.js';
 import type { Past } from './telemetry/history.js';
+import type { RefusalCounts } from './telemetry/refusals.js';
 import type { SlotSample } from './telemetry/slot-load.js';
 import type { Traffic } from './telemetry/traffic.js';
 
@@ -48,7 +49,7 @@ export type ToWorker =
   /** Stop accepting, send what is owed, close, exit. */
   | { readonly kind: 'drain' };
 
-export interface WorkerReport extends ConnectionCounts {
+export interface WorkerReport extends ConnectionCounts, RefusalCounts {
   /** Processor time of the whole process, its native thread included. */
   readonly cpuSeconds: number;
 }

@@ -4,7 +4,16 @@
  * The addon checks every argument, and throws a TypeError or RangeError for a programmer's error. What can go wrong in
  * operation (no memory, a foreign file) throws an Error with a `code` of its own, such as NO_MEMORY.
  */
-import type { Carried, ConnectionCounts, EngineOptions, Io, WorkerNews, WorkerTraffic } from './connections.js';
+import type {
+  Carried,
+  ConnectionCounts,
+  EngineOptions,
+  Io,
+  NativeRefusals,
+  WorkerNews,
+  WorkerTraffic,
+} from './connections.js';
+import type { NativeDescriptors } from './descriptors.js';
 import type { NativeForwarding } from './forwarding.js';
 import type { Installation, PeerBits, PeerNews, Reigns, SlotBits } from './slots.js';
 import type { NativeStreams, StreamReport } from './streams.js';
@@ -24,6 +33,8 @@ export interface ArenaOptions {
   /** A file with room for this factor is good enough. With `mayWiden` it is migrated anyway, if that loses nothing. */
   readonly copiesMin?: number;
   readonly mayWiden?: boolean;
+  /** False: createLater() refuses a file that must be migrated with `NEEDS_COPY`. */
+  readonly mayCopy?: boolean;
   /** Path of an arena that outlives the daemon; anonymous memory (memfd) when missing. */
   readonly file?: string;
   /** Tests and the simulator: small worlds and a clock of their own. */
@@ -245,6 +256,7 @@ export interface NativeWorker extends NativeForwarding, NativeStreams {
   /** Undefined: there is no news, and takeAnswers() has nothing either. */
   takeNews(): WorkerNews | undefined;
   connections(): ConnectionCounts;
+  takeRefusals(): NativeRefusals;
   /** For how long the I/O thread has worked or waited for the lock. 0 without a thread, as in the simulator. */
   busyMs(): number;
   takeTraffic(): WorkerTraffic;
@@ -427,7 +439,7 @@ export interface NativeArena {
   close(clean: boolean): void;
 }
 
-export interface Addon {
+export interface Addon extends NativeDescriptors {
   create(options: ArenaOptions): NativeArena;
   /** As create(), on another thread, since gigabytes take seconds. Migrates a file of another layout or size first. */
   createLater(options: ArenaOptions): Promise<NativeArena>;
@@ -439,11 +451,4 @@ export interface Addon {
   takeOver(path: string): NativeArena;
   /** @throws Error `TLS` with a sentence when a file cannot be used */
   certificates(files: CertificateFiles): NativeCertificates;
-  /** A listening TCP socket with SO_REUSEPORT: the kernel spreads connections over all workers. Port 0: a free one. */
-  listenTcp(host: string, port: number, backlog: number): { readonly descriptor: number; readonly port: number };
-  /**
-   * Writes what it can without waiting for the reader, even if the descriptor blocks. Returns the number of bytes: 0
-   * also if the descriptor cannot be written to.
-   */
-  writeNow(descriptor: number, bytes: Uint8Array): number;
 }

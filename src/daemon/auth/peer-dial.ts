@@ -47,6 +47,13 @@ export interface PeerSocket {
   readonly features: number;
 }
 
+/** The cause of a dial that failed in TLS. `reason` is in OpenSSL's words. */
+export class TlsFailure extends Error {
+  constructor(readonly reason: string) {
+    super(`TLS: ${reason}`);
+  }
+}
+
 type Outcome = Pick<PeerSocket, 'answer' | 'features'>;
 
 /** Resolves to an authenticated connection. @throws Error saying what went wrong, after closing it */
@@ -75,7 +82,7 @@ async function converse(socket: Socket, stream: NativeTlsStream | undefined, ste
   const take = (bytes: Buffer): void => {
     const { plain, output, isOpen, failure } = stream?.receive(bytes) ?? unencrypted(bytes);
     if (output.length > 0) socket.write(output);
-    if (failure !== '') throw new Error(`TLS: ${failure}`);
+    if (failure !== '') throw new TlsFailure(failure);
     received = Buffer.concat([received, plain]);
     const answer = answerIn(received);
     const isDue = isOpen && (step === undefined || answer !== undefined);

@@ -13,6 +13,7 @@ import type { TLSSocket } from 'node:tls';
 import { type Entitled, EVERYTHING, type USER_ROLES, type UserDoor } from '../auth/users.js';
 import type { Config } from '../config/config.js';
 import { isLoopback } from '../config/units.js';
+import type { Refusals } from '../telemetry/refusals.js';
 import { HttpError } from './respond.js';
 
 export interface HttpCall {
@@ -43,7 +44,7 @@ export class Gate {
   }
 
   /** @throws HttpError */
-  async admit(request: IncomingMessage, response: ServerResponse): Promise<Caller> {
+  async admit(request: IncomingMessage, response: ServerResponse, refusals: Refusals): Promise<Caller> {
     const socket = request.socket as Partial<TLSSocket>;
     const { insecure, tlsCert, tlsClientAuth } = this.config;
     const address = socket.remoteAddress ?? '';
@@ -51,6 +52,7 @@ export class Gate {
       throw new HttpError(403, 'this node speaks TLS with other machines: use https://');
     }
     if (socket.encrypted && tlsClientAuth && !isProven(request.socket as TLSSocket)) {
+      refusals.certificate(address, whyUnproven(request.socket as TLSSocket));
       throw new HttpError(403, 'this node serves clients with a certificate that it can check (--tls-client-auth)');
     }
     if (this.users !== undefined) return this.#signIn(this.users, request, response);
@@ -85,6 +87,15 @@ export class Gate {
 
 /** `authorized` is not enough: it is also true for a client without a certificate that resumes a TLS 1.3 session. */
 const isProven = (socket: TLSSocket): boolean => socket.authorized && socket.getPeerX509Certificate() !== undefined;
+
+/** Node gives the code of OpenSSL's reason, such as CERT_HAS_EXPIRED. */
+function whyUnproven(socket: TLSSocket): string {
+  if (socket.getPeerX509Certificate() === undefined) return 'peer did not return a certificate';
+  return String(socket.authorizationError)
+    .toLowerCase()
+    .replaceAll('_', ' ')
+    .replace(/\bcert\b/, 'certificate');
+}
 
 export function hasRight(caller: Caller, role: (typeof USER_ROLES)[number], key?: Buffer): boolean {
   const isCovered = key === undefined || caller.prefixes.some((prefix) => key.indexOf(prefix) === 0);

@@ -11,12 +11,15 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { withoutRows } from '../../cluster/index.js';
+import { loadAddon } from '../../store/index.js';
 import type { Certificates } from '../auth/certificates.js';
 import { formatHostPort, type HostPort, isLoopback } from '../config/units.js';
 import type { Health } from '../primary/health.js';
 import { explained } from '../primary/taken.js';
+import { Beat } from '../system/beat.js';
 import type { Logger } from '../telemetry/log.js';
 import type { Metrics } from '../telemetry/metrics.js';
+import { Refusals } from '../telemetry/refusals.js';
 import type { Timeline } from '../telemetry/timeline.js';
 import { CACHE_PATH, type CacheDoor } from './cache.js';
 import { readDashboard } from './dashboard.js';
@@ -31,6 +34,12 @@ import { serveTls } from './tls.js';
 
 /** Enough for probes, scrapes and dashboards. */
 const CONNECTIONS_MAX = 1_000;
+/** File descriptors that stay free for the registry, probes of other nodes and new workers; a quarter of a low limit. */
+const SPARE_DESCRIPTORS_MAX = 64;
+/** Connections that stay although descriptors are short, so that probes and scrapes get through. */
+const CONNECTIONS_MIN = 8;
+/** How often spare descriptors are counted without a new connection: with none left, Node drops those unseen. */
+const SPARE_LOOK_MS = 2_000;
 const HEADERS_MS_MAX = 10_000;
 /** Enough for a value of 16 MiB over a slow line. */
 const REQUEST_MS_MAX = 60_000;
@@ -71,6 +80,8 @@ export class HttpServer {
   readonly #connections = new Map<string, Connection>();
   /** The address that listen() has bound. */
   address: HostPort = { host: '', port: 0 };
+  readonly refusals: Refusals;
+  readonly #spareBeat = new Beat(SPARE_LOOK_MS, () => this.#spareDescriptors());
   #shown: Shown | undefined;
   readonly #view = shared(() => readCluster(this.#started.node));
   readonly #history = shared(() => readHistory(this.#started.node));
@@ -80,6 +91,7 @@ export class HttpServer {
   #metrics: Promise<Metrics> | undefined;
 
   constructor(private readonly parts: HttpParts) {
+    this.refusals = new Refusals(parts.log);
     const limits = { headersTimeout: HEADERS_MS_MAX, requestTimeout: REQUEST_MS_MAX, keepAliveTimeout: KEEPALIVE_MS };
     const options = { ...limits, IncomingMessage: SingleRequest };
     this.#server = createServer(options, (request, response) => void this.#serve(request, response));
@@ -95,6 +107,24 @@ export class HttpServer {
     socket.once('close', () => this.#connections.delete(address));
     const [oldest] = this.#connections.values();
     if (this.#connections.size > CONNECTIONS_MAX) oldest?.socket.destroy();
+    this.#spareDescriptors();
+  }
+
+  /** Closes the oldest connections while the process is short of file descriptors. */
+  #spareDescriptors(): void {
+    for (;;) {
+      const { limit, free } = loadAddon().descriptors(SPARE_DESCRIPTORS_MAX);
+      if (free >= Math.min(SPARE_DESCRIPTORS_MAX, limit / 4)) return;
+      const [oldest] = this.#connections;
+      if (oldest === undefined || this.#connections.size <= CONNECTIONS_MIN) {
+        if (free === 0) this.refusals.descriptors(0, limit);
+        return;
+      }
+      const [address, { socket }] = oldest;
+      this.#connections.delete(address);
+      socket.destroy();
+      this.refusals.descriptors(1, limit);
+    }
   }
 
   async listen({ host, port }: HostPort): Promise<void> {
@@ -116,6 +146,7 @@ export class HttpServer {
 
   /** Answers the requests in flight, and closes all connections. */
   async close(): Promise<void> {
+    this.#spareBeat.close();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     for (const { socket, isAsking } of this.#connections.values()) if (!isAsking) socket.destroy();
     const killing = setTimeout(() => {
@@ -157,7 +188,7 @@ export class HttpServer {
     const target = request.url ?? '/';
     const path = target.split('?', 1)[0] ?? '/';
     const query = new URLSearchParams(target.slice(path.length));
-    const caller = PROBES.includes(path) ? NOBODY : await this.parts.gate.admit(request, response);
+    const caller = PROBES.includes(path) ? NOBODY : await this.parts.gate.admit(request, response, this.refusals);
     const page = this.#pages[path];
     if (page !== undefined) {
       if (request.method === 'GET' || request.method === 'HEAD') return page(response, caller);

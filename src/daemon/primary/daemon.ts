@@ -369,6 +369,7 @@ export class Daemon implements NodeState {
       name: this.parts.config.name,
       stats: this.parts.arena.stats(),
       report: this.#supervisor.report(),
+      httpRefusals: this.parts.face.http.refusals.counts,
       topology: this.topology,
       alive: this.#plane.alive,
       rebalance: this.rebalance,

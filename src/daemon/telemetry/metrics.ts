@@ -22,12 +22,15 @@ import { examine, type NodeFacts } from '../primary/health.js';
 import { COMMIT, VERSION } from '../version.js';
 import { DEPRECATED_METRICS } from './deprecated-metrics.js';
 import { EventLoopLag, LAG_STATISTICS, NO_LAG } from './event-loop-lag.js';
+import type { RefusalCounts } from './refusals.js';
 
 /** The figures behind all metrics, at one moment. */
 export interface NodeFigures extends NodeFacts, LoadFigures {
   readonly name: string;
   readonly stats: NativeStats;
   readonly report: WorkerReport;
+  /** Those of the HTTP port. */
+  readonly httpRefusals: RefusalCounts;
   readonly topology: TopologyView;
   readonly alive: ReadonlyMap<string, AliveRecord>;
   readonly rebalance: RebalanceStatus;
@@ -198,7 +201,21 @@ const METRICS: readonly (readonly [name: string, help: string, reading: Reading,
   ['henge_scrubs_total', 'Segments checked after the death of a lock holder', 'scrubs'],
   ['henge_worker_restarts_total', 'Workers started in the place of dead ones', 'workerRestarts'],
   ['henge_connections_accepted_total', 'Connections accepted', 'accepted'],
-  ['henge_connections_rejected_total', 'Connections refused or dropped at a limit', 'refused'],
+  [
+    'henge_connections_rejected_total',
+    'Connections refused or dropped at a limit',
+    (figures) => figures.report.refused + refusedFor('outOfDescriptors')(figures),
+  ],
+  [
+    'henge_out_of_descriptors_total',
+    'Connections refused or dropped for want of file descriptors; part of henge_connections_rejected_total',
+    refusedFor('outOfDescriptors'),
+  ],
+  [
+    'henge_certificates_refused_total',
+    'Connections and HTTP requests refused because the certificate of a client or node was missing or not valid',
+    refusedFor('certificatesRefused'),
+  ],
   ['henge_connections_timed_out_total', 'Connections closed after too long a silence', 'timedOut'],
   ['henge_worker_cpu_seconds_total', 'Processor time of the workers', 'cpuSeconds'],
   [
@@ -227,6 +244,10 @@ function isJoining(figures: NodeFigures): number {
   const isQueued = figures.topology.next !== undefined;
   const waits = reasons.filter(({ code }) => code === 'joining' || (code === 'not-a-member' && isQueued));
   return Number(waits.length > 0 && waits.length === reasons.length);
+}
+
+function refusedFor(reason: keyof RefusalCounts): (figures: NodeFigures) => number {
+  return ({ report, httpRefusals }) => report[reason] + httpRefusals[reason];
 }
 
 const NO_LOADS: Loads = new Map();

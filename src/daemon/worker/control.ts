@@ -74,6 +74,7 @@ export class Control {
   /** The node's health, as the primary process reported it last. */
   health: HealthReport;
   readonly #inventory: Inventory;
+  onRefusedCertificate: (connection: number, reason: string) => void = () => {};
 
   constructor(
     private readonly boot: WorkerBoot,
@@ -173,7 +174,9 @@ export class Control {
     const name = key.toString();
     const { self, certificateFiles } = this.boot;
     if (certificateFiles !== undefined && !this.native.tls(connection)?.isNode) {
-      return last(Status.REFUSED, id, 'a node needs a certificate that may be used by servers');
+      const reason = 'a node needs a certificate that may be used by servers';
+      this.onRefusedCertificate(connection, reason);
+      return last(Status.REFUSED, id, reason);
     }
     const isMember = this.#topology.members.some((member) => member.number === number && member.name === name);
     // A drained node forwards for its last clients after it has left the list (docs/replication.md, rule 43).

@@ -13,6 +13,7 @@ import { Opcode, Role, Status, textFrame, UserRole } from '../../protocol/index.
 import type { ControlFrame, EngineOptions, Io, NativeTlsStream, NativeWorker } from '../../store/index.js';
 import type { WorkerReport } from '../messages.js';
 import { until } from '../system/until.js';
+import type { RefusalCounts } from '../telemetry/refusals.js';
 import { TrafficMeter } from '../telemetry/traffic.js';
 import type { Control, Guest } from './control.js';
 import type { OperatorDoor } from './operator-door.js';
@@ -77,7 +78,7 @@ export class DataPlane {
     return connection < 0 ? undefined : connection;
   }
 
-  report(): WorkerReport {
+  report(): Omit<WorkerReport, keyof RefusalCounts> {
     const { user, system } = process.cpuUsage();
     return { ...this.parts.native.connections(), cpuSeconds: (user + system) / 1e6 };
   }
@@ -152,7 +153,9 @@ export class DataPlane {
   }
 
   #refuseClient(connection: number, id: number): void {
-    const sentence = `${this.parts.clientsMax} clients are connected, the most it serves (--max-connections)`;
+    const { clients } = this.parts.native.connections();
+    const limit = clients >= this.parts.clientsMax ? '--max-connections' : 'it is out of file descriptors';
+    const sentence = `${clients} clients are connected, the most it serves (${limit})`;
     this.parts.native.answer(connection, textFrame(Status.BUSY, id, sentence));
     this.parts.native.finish(connection);
   }

@@ -14,7 +14,7 @@ import { once } from 'node:events';
 import { DROP_DELAY_MS, type NodeRole, SlotSets, type TopologyMember, WorkerCore } from '../../cluster/index.js';
 import { Role } from '../../protocol/index.js';
 import { loadAddon, type NativeCertificates, type NativeWorker } from '../../store/index.js';
-import { dialPeer } from '../auth/peer-dial.js';
+import { dialPeer, TlsFailure } from '../auth/peer-dial.js';
 import { UserDoor } from '../auth/users.js';
 import type { FromWorker, ToWorker, WorkerBoot } from '../messages.js';
 import { ORPHANED } from '../primary/health.js';
@@ -24,6 +24,7 @@ import { surviveClosedTerminal } from '../system/closed-terminal.js';
 import { optimizeLater } from '../system/compiler.js';
 import { logClusterEvent } from '../telemetry/cluster-log.js';
 import { createLog } from '../telemetry/log.js';
+import { Refusals } from '../telemetry/refusals.js';
 import { Control } from './control.js';
 import { DataPlane } from './data-plane.js';
 import { OperatorDoor } from './operator-door.js';
@@ -75,6 +76,7 @@ class NodeWorker {
   readonly #redis: RedisPort;
   readonly #operators = new OperatorDoor(tell, () => SlotSets.read(this.#native).led);
   readonly #certificates: NativeCertificates | undefined;
+  readonly #refusals = new Refusals(log);
   #isDraining = false;
 
   constructor(private readonly boot: WorkerBoot) {
@@ -103,6 +105,8 @@ class NodeWorker {
     });
     const users = config.users === undefined ? undefined : new UserDoor(config.users, secret, log);
     this.#control = new Control(boot, arena, this.#native, this.#core, users);
+    this.#control.onRefusedCertificate = (connection, reason) =>
+      this.#refusals.certificate(this.#native.address(connection), reason);
     this.#redis = new RedisPort(boot, this.#native, users);
     this.#plane = new DataPlane({
       native: this.#native,
@@ -129,13 +133,15 @@ class NodeWorker {
     this.#core.adopt(this.boot.topology);
     this.#core.begin();
     const ports = { redisPort: this.#listenForRedis(), port: await this.#listen() };
-    const { io, traffic } = this.#plane;
-    new Beat(REPORT_MS, () => {
-      this.#control.look();
-      tell({ kind: 'report', ...this.#plane.report(), ...traffic.read() });
-    });
-    tell({ kind: 'ready', ports, io });
+    new Beat(REPORT_MS, () => this.#report());
+    tell({ kind: 'ready', ports, io: this.#plane.io });
     log.debug({ event: 'worker-serving' }, 'worker serves');
+  }
+
+  #report(): void {
+    this.#control.look();
+    this.#refusals.take(this.#native.takeRefusals(), this.#addon.descriptors(1).limit);
+    tell({ kind: 'report', ...this.#plane.report(), ...this.#refusals.counts, ...this.#plane.traffic.read() });
   }
 
   /** Resolves to the TCP port. */
@@ -182,6 +188,8 @@ class NodeWorker {
       if (role === Role.FORWARDER) this.#core.forwardingDialed(number, connection);
       else this.#core.dialed(number, connection, peer.features);
     } catch (error) {
+      const { cause } = error as Error;
+      if (cause instanceof TlsFailure) this.#refusals.handshake(address, cause.reason);
       if (role === Role.FORWARDER) this.#core.forwardingFailed(number, (error as Error).message);
       else this.#core.dialFailed(number, (error as Error).message);
     }

@@ -1,0 +1,14 @@
+/** The part of the addon that does with file descriptors what Node cannot. */
+export interface NativeDescriptors {
+  /** A listening TCP socket with SO_REUSEPORT: the kernel spreads connections over all workers. Port 0: a free one. */
+  listenTcp(host: string, port: number, backlog: number): { readonly descriptor: number; readonly port: number };
+  /**
+   * Writes what it can without waiting for the reader, even if the descriptor blocks. Returns the number of bytes: 0
+   * also if the descriptor cannot be written to.
+   */
+  writeNow(descriptor: number, bytes: Uint8Array): number;
+  /** How many file descriptors this process may have, and how many are free, counted up to `most`. */
+  descriptors(most: number): { readonly limit: number; readonly free: number };
+  /** Frees the blocks of zeros in a part of a file, and locks it. False: it is in use, or cannot have holes. */
+  punchHoles(descriptor: number, from: number, end: number): boolean;
+}
