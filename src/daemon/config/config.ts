@@ -17,6 +17,7 @@ import { bytes } from '../wording.js';
 import { ConfigError } from './error.js';
 import { readConfigFile } from './file.js';
 import { memoryLimit, processorLimit, reachableAddress } from './machine.js';
+import { ARENA_BYTES_MIN, memoryAdvice } from './memory-advice.js';
 import { isOneEditApart, suggestionFor } from './spelling.js';
 import {
   formatHostPort,
@@ -29,12 +30,12 @@ import {
   ungrouped,
 } from './units.js';
 import { isVerbatim, plainValue, variableValue } from './values.js';
+import { reachable } from './wildcard.js';
 
 export { ConfigError };
 
 /** A store has 16 places for processes, and the primary process needs one. */
 const WORKERS_MAX = 15;
-const ARENA_BYTES_MIN = 8 * 2 ** 20;
 const ARENA_BYTES_DEFAULT = 256 * 2 ** 20;
 
 /** With shorter leases, a short pause of a process would cost its lease. With longer ones, failover takes too long. */
@@ -247,8 +248,11 @@ export function loadConfig({ flags, environment }: ConfigInput): LoadedConfig {
   };
   checkNames(environment);
   checkTogether(config);
+  const reach = (option: 'listen' | 'http', told: 'advertise' | 'advertiseHttp') =>
+    config[told] ? config[option] : reachable(config[option], config.insecure, warnAbout(flagOf(option)));
+  const listeners = { listen: reach('listen', 'advertise'), http: reach('http', 'advertiseHttp') };
   const sources = OPTIONS.map(({ option }) => [option, chosen.get(option)?.source ?? 'default']);
-  return { config, sources: Object.fromEntries(sources), file, warnings };
+  return { config: { ...config, ...listeners }, sources: Object.fromEntries(sources), file, warnings };
 }
 
 function settingsOf(lookUp: (name: Spelling) => readonly [value: unknown, source: Source]): Setting[] {
@@ -319,7 +323,8 @@ function checkTogether(config: Config): void {
   if (config.memory > bytesMax) {
     throw new ConfigError(
       `a store of ${bytes(config.memory)} (--memory) is more than this machine, ` +
-        `or the control group of this process, has: ${bytes(bytesMax)}`,
+        `or the control group of this process, has: ${bytes(bytesMax)}; ` +
+        memoryAdvice(bytesMax - process.memoryUsage.rss(), config.workers),
     );
   }
   const valueBytesMax = largestValueIn(config.memory);

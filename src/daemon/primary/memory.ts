@@ -5,6 +5,7 @@ import { type Config, ConfigError } from '../config/config.js';
 import { isMigratedCluster } from '../migrations/registry.js';
 import type { Logger } from '../telemetry/log.js';
 import type { Membership } from './membership.js';
+import { withinRoom } from './room.js';
 
 /**
  * Makes a memory, or reads it from its file. A file of an older layout or of other sizes is copied into a new one.
@@ -15,11 +16,6 @@ import type { Membership } from './membership.js';
  * acknowledged since. Works on another thread: the node must answer `/livez` and `/readyz` meanwhile.
  */
 export async function openMemory(config: Config, membership: Membership, log: Logger): Promise<NativeArena> {
-  const free = process.availableMemory();
-  // A file's pages may be in memory already, so free memory says nothing about them.
-  if (config.arena === undefined && config.memory > free) {
-    throw new ConfigError(`--memory ${config.memory}: only ${free} bytes are free on this machine`);
-  }
   const { self, secret, rf, topology, memoryUsedAtMs } = membership;
   const { cluster, current } = topology.value;
   const options = {
@@ -28,14 +24,13 @@ export async function openMemory(config: Config, membership: Membership, log: Lo
     nodeName: config.name,
     nodeNumber: self.number,
     copiesMin: Math.max(rf, current.nextRf ?? 0),
-    // The file may be in memory, and then its copy is too.
-    mayWiden: config.memory < free,
     hashSeed: hashSeedOf(secret, cluster),
     epochMax: current.epoch,
     usedAtMsMin: memoryUsedAtMs,
     ...(config.arena !== undefined && { file: config.arena }),
   };
-  const arena = await loadAddon().createLater(options).catch(refuseFile);
+  const create = (copying: object) => loadAddon().createLater({ ...options, ...copying });
+  const arena = await withinRoom(config, log, create).catch(refuseFile);
   if (arena.migration !== undefined) {
     const { items, dropped } = arena.migration;
     const message = `arena migrated: ${items} items kept, ${dropped} dropped`;

@@ -1,0 +1,19 @@
+/** What a node's processes need besides the arena, and the `--memory` that follows from it (docs/sizing.md). */
+const MIB = 2 ** 20;
+
+/** A worker at rest has more private memory than this, so a node with less for each cannot start. */
+export const WORKER_BYTES_MIN = 16 * MIB;
+/** A worker under ordinary load, with its share of Node's code. */
+export const WORKER_BYTES = 60 * MIB;
+export const ARENA_BYTES_MIN = 8 * MIB;
+
+/** Names settings that fit if the arena and the workers may take `roomBytes` together. */
+export function memoryAdvice(roomBytes: number, workers: number): string {
+  // Workers get at most half of the room, unless there is only one.
+  const fewer = Math.max(1, Math.min(workers, Math.floor(roomBytes / 2 / WORKER_BYTES)));
+  const arenaBytes = (count: number): number => roomBytes - count * WORKER_BYTES;
+  const count = arenaBytes(workers) >= ARENA_BYTES_MIN ? workers : fewer;
+  if (arenaBytes(count) < ARENA_BYTES_MIN) return 'no --memory fits: give the node more memory';
+  const size = `--memory ${Math.floor(arenaBytes(count) / ARENA_BYTES_MIN) * (ARENA_BYTES_MIN / MIB)}mb`;
+  return count === workers ? `${size} fits` : `${size} fits with --workers ${count}`;
+}
