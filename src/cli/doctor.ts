@@ -12,6 +12,8 @@ import {
   type Config,
   ConfigError,
   loadConfig,
+  memoryRoom,
+  NoGatewayError,
   openRegistry,
   parseRegistryLocation,
   silentLog,
@@ -73,7 +75,7 @@ const MACHINE: readonly ((config: Config) => Finding | Promise<Finding>)[] = [
     }
   },
   function room({ memory }) {
-    const free = process.availableMemory();
+    const { free } = memoryRoom();
     const text = `--memory ${bytes(memory)}, ${bytes(free)} are free`;
     return expected(memory <= free, text, 'Set a lower --memory, unless the node is already running here.');
   },
@@ -100,6 +102,9 @@ const MACHINE: readonly ((config: Config) => Finding | Promise<Finding>)[] = [
       const text = `the registry answers in ${Math.ceil(performance.now() - beganMs)} ms: ${registry.location}`;
       return { level: 'ok', text };
     } catch (error) {
+      if (error instanceof NoGatewayError) {
+        return { level: 'problem', text: error.diagnosis.cause, remedy: error.diagnosis.remedy };
+      }
       if (error instanceof ConfigError) return { level: 'problem', text: error.message };
       const remedy =
         location.kind === 'kubernetes'

@@ -7,13 +7,20 @@
  * member, provided that repeating it does no harm or that it was never sent. Each attempt has a deadline.
  */
 import { once } from 'node:events';
-import { type ClientRequest, Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http';
+import {
+  type ClientRequest,
+  Agent as HttpAgent,
+  request as httpRequest,
+  type IncomingMessage,
+  type RequestOptions,
+} from 'node:http';
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { rootCertificates } from 'node:tls';
 import { z } from 'zod';
 import { reasonOf } from '../../protocol/index.js';
 import type { Certificates } from '../auth/certificates.js';
 import { contentOf, readBody } from '../system/body.js';
+import { type Diagnosis, diagnose, excerptOf, NOT_ETCD } from './etcd-diagnosis.js';
 import type { EtcdUser } from './location.js';
 
 /** How long a member may take to answer. A linearizable read takes a round trip between members, an election 1 s. */
@@ -26,6 +33,11 @@ const TRIES_MIN = 2;
 /** gRPC status codes that are worth another attempt: cancelled, deadline exceeded, unavailable. */
 const TRANSIENT_CODES: readonly number[] = [1, 4, 14];
 const NOT_FOUND_CODE = 5;
+/** Every error of the gateway has a gRPC code, which streaming calls nest. */
+const GRPC_CODE = /"(grpc_)?code": ?\d\d?\b/;
+const NOT_FOUND_STATUS = 404;
+/** HTTP statuses of a proxy whose etcd is down or busy. */
+const BUSY_STATUSES: readonly number[] = [408, 429, 502, 503, 504];
 /** etcd's message for a token that has expired or is older than the last change of its users. */
 const OLD_TOKEN = /invalid auth token|auth store is old/;
 
@@ -71,6 +83,18 @@ export class EtcdError extends Error {
   /** Another member may answer: etcd has not decided about the call. */
   get isTransient(): boolean {
     return this.code === undefined || TRANSIENT_CODES.includes(this.code);
+  }
+}
+
+/** Something answers, but not etcd's gateway. A node waits as for a silent etcd: the operator may correct the server. */
+export class NoGatewayError extends EtcdError {
+  /** The two parts of the message. */
+  readonly diagnosis: Diagnosis;
+
+  constructor(url: string, said: string, { cause, remedy }: Diagnosis) {
+    const found = `${cause} (${url}: ${said})`;
+    super(`${found}. ${remedy}`);
+    this.diagnosis = { cause: found, remedy };
   }
 }
 
@@ -201,14 +225,22 @@ export class EtcdGateway {
     const url = `${member}${path}`;
     const { status, text } = await this.#exchange(this.#post(url, body, token), url, tryMsMax);
     const content = contentOf(text);
-    if (status !== 200) {
-      const refusal = ErrorAnswer.safeParse(content).data;
-      const why = refusal?.error ?? refusal?.message ?? `HTTP status ${status}: ${text.slice(0, 200).trim()}`;
-      throw new EtcdError(`${url}: ${why}`, refusal?.code);
-    }
-    const parsed = answer.safeParse(content);
-    if (parsed.success) return parsed.data;
-    throw new EtcdError(`${url} gave an answer that is not etcd's: ${text.slice(0, 200)}`);
+    const parsed = status === 200 ? answer.safeParse(content) : undefined;
+    if (parsed?.success) return parsed.data;
+    const refusal = ErrorAnswer.safeParse(content).data;
+    const said = refusal?.error ?? refusal?.message ?? `HTTP status ${status}: ${excerptOf(text)}`;
+    if (GRPC_CODE.test(text) || BUSY_STATUSES.includes(status)) throw new EtcdError(`${url}: ${said}`, refusal?.code);
+    const version = status === NOT_FOUND_STATUS ? await this.#versionAt(member) : undefined;
+    throw new NoGatewayError(url, said, diagnose(said, version));
+  }
+
+  /** Undefined: the server does not say that it is etcd. Etcd answers this without its gateway too. */
+  async #versionAt(member: string): Promise<string | undefined> {
+    const url = `${member}/version`;
+    const answer = await this.#exchange(this.#request(url, { method: 'GET' }).end(), url, TRY_MS_MAX).catch(() => {
+      // The caller has an error to report already, and the version would only have made it more exact.
+    });
+    return z.object({ etcdserver: z.string() }).safeParse(contentOf(answer?.text ?? '')).data?.etcdserver;
   }
 
   async #exchange(request: ClientRequest, url: string, tryMsMax: number): Promise<{ status: number; text: string }> {
@@ -233,6 +265,9 @@ export class EtcdGateway {
       return { status: response.statusCode ?? 0, text: bytes.toString() };
     } catch (error) {
       request.destroy();
+      // Node's HTTP parser says this of an answer that does not begin with `HTTP/`.
+      if ((error as NodeJS.ErrnoException).code === 'HPE_INVALID_CONSTANT')
+        throw new NoGatewayError(url, 'no HTTP', NOT_ETCD);
       throw new EtcdError(`${url}: ${reasonOf(error)}`, undefined, !isConnected);
     } finally {
       clearTimeout(deadline);
@@ -250,11 +285,13 @@ export class EtcdGateway {
         ...(token !== undefined && { authorization: token }),
       },
     };
-    const request = url.startsWith('https:')
+    return this.#request(url, options).end(bytes);
+  }
+
+  #request(url: string, options: RequestOptions): ClientRequest {
+    return url.startsWith('https:')
       ? httpsRequest(url, { ...options, agent: this.#agents.https })
       : httpRequest(url, { ...options, agent: this.#agents.http });
-    request.end(bytes);
-    return request;
   }
 
   get #preferred(): string {

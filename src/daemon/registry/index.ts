@@ -35,14 +35,18 @@ const ASK_AGAIN_MS = 1_000;
 
 /** Repeats `run` until the registry is within reach. @throws ConfigError when Kubernetes refuses a request */
 export async function whenReached<T>(run: () => Promise<T>, log: Logger, health: Health): Promise<T> {
-  for (let isFirst = true; ; isFirst = false) {
+  // Each kind of error is logged once: a server may be silent at first, and then turn out to be the wrong one.
+  const logged = new Set<unknown>();
+  for (;;) {
     try {
       return await run();
     } catch (error) {
       if (error instanceof KubernetesError && !error.isTransient) throw new ConfigError(error.message);
       if (!((error instanceof EtcdError || error instanceof KubernetesError) && error.isTransient)) throw error;
       health.starting(`waiting for the registry: ${error.message}`);
-      if (isFirst) log.warn({ event: 'registry-failed', err: error }, 'the registry does not answer: the node waits');
+      const message = `the registry does not answer, and the node waits: ${error.message}`;
+      if (!logged.has(error.constructor)) log.warn({ event: 'registry-failed', err: error }, message);
+      logged.add(error.constructor);
       await sleep(ASK_AGAIN_MS);
     }
   }
