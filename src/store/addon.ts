@@ -4,16 +4,8 @@
  * The addon checks every argument, and throws a TypeError or RangeError for a programmer's error. What can go wrong in
  * operation (no memory, a foreign file) throws an Error with a `code` of its own, such as NO_MEMORY.
  */
-import type {
-  Carried,
-  ConnectionCounts,
-  EngineOptions,
-  Io,
-  NativeRefusals,
-  WorkerNews,
-  WorkerTraffic,
-} from './connections.js';
-import type { NativeDescriptors } from './descriptors.js';
+import type { Carried, ConnectionCounts, EngineOptions, Io, WorkerNews, WorkerTraffic } from './connections.js';
+import type { NativeDescriptors, NativeRefusals } from './descriptors.js';
 import type { NativeForwarding } from './forwarding.js';
 import type { Installation, PeerBits, PeerNews, Reigns, SlotBits } from './slots.js';
 import type { NativeStreams, StreamReport } from './streams.js';

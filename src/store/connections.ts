@@ -59,13 +59,6 @@ export interface ConnectionCounts {
   readonly unsentBytes: number;
 }
 
-/** Connections that were turned away since the last look, and are not in `ConnectionCounts.refused`. */
-export interface NativeRefusals {
-  readonly outOfDescriptors: number;
-  /** Failed TLS handshakes, with OpenSSL's reason. An empty address is unknown, or stands for several. */
-  readonly handshakes: readonly { readonly address: string; readonly reason: string; readonly count: number }[];
-}
-
 /** What clients have sent since the last look. */
 export interface WorkerTraffic {
   readonly clients: readonly { readonly connection: number; readonly requests: number }[];

@@ -1,4 +1,12 @@
-/** The part of the addon that does with file descriptors what Node cannot. */
+/** The part of the addon that is about file descriptors, and about sockets that never become connections. */
+
+/** Connections that were turned away since the last look, and are not in `ConnectionCounts.refused`. */
+export interface NativeRefusals {
+  readonly outOfDescriptors: number;
+  /** Failed TLS handshakes, with OpenSSL's reason. An empty address is unknown, or stands for several. */
+  readonly handshakes: readonly { readonly address: string; readonly reason: string; readonly count: number }[];
+}
+
 export interface NativeDescriptors {
   /** A listening TCP socket with SO_REUSEPORT: the kernel spreads connections over all workers. Port 0: a free one. */
   listenTcp(host: string, port: number, backlog: number): { readonly descriptor: number; readonly port: number };

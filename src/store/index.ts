@@ -1,6 +1,7 @@
 /** The typed face of the native store: what the daemon may use of it. */
 export * from './addon.js';
 export * from './connections.js';
+export * from './descriptors.js';
 export * from './forwarding.js';
 export { loadAddon } from './load.js';
 export * from './slots.js';

@@ -3,8 +3,8 @@ import { isLinkLocal, reachableAddress } from './machine.js';
 import { type HostPort, isWildcard } from './units.js';
 
 /**
- * The address to listen on. `0.0.0.0` takes only IPv4, so it becomes `::` where the node advertises IPv6. A node without
- * authentication is never opened to more networks than it was told.
+ * The address to listen on. `0.0.0.0` takes only IPv4, so it becomes `::` where the node advertises IPv6. A node
+ * without authentication is never opened to more networks than it was told.
  */
 export function reachable(listener: HostPort, isInsecure: boolean, warn: (message: string) => void): HostPort {
   const advertised = (isWildcard(listener.host) && reachableAddress()) || '';

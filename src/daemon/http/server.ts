@@ -34,7 +34,7 @@ import { serveTls } from './tls.js';
 
 /** Enough for probes, scrapes and dashboards. */
 const CONNECTIONS_MAX = 1_000;
-/** File descriptors that stay free for the registry, probes of other nodes and new workers; a quarter of a low limit. */
+/** File descriptors that stay free for the registry, probes and new workers; a quarter of a low limit. */
 const SPARE_DESCRIPTORS_MAX = 64;
 /** Connections that stay although descriptors are short, so that probes and scrapes get through. */
 const CONNECTIONS_MIN = 8;

@@ -1,6 +1,6 @@
 /**
- * Opens an arena only if the memory is there. The kernel does not refuse memory beyond a control group's limit: it kills
- * the process, which then cannot say why.
+ * Opens an arena only if the memory is there. The kernel does not refuse memory beyond a control group's limit: it
+ * kills the process, which then cannot say why.
  *
  * An arena in anonymous memory or in a file on tmpfs is *resident*: all of it stays in memory. The pages of a file on a
  * disk are page cache, which the kernel writes back and reuses. The check refuses only what cannot start, and warns of
@@ -109,7 +109,7 @@ function siteOf(file: string | undefined): Site {
   }
 }
 
-/** Frees the pages that the old file has never used, which changes no byte of it. @throws Error if that is too little */
+/** Frees the old file's unused pages, which changes no byte of it. @throws Error if that is too little */
 async function makeRoomForCopy(file: string, memory: number, { fileBytes }: Site): Promise<void> {
   const handle = await open(file, 'r+');
   try {
@@ -124,9 +124,10 @@ async function makeRoomForCopy(file: string, memory: number, { fileBytes }: Site
   const lacking = memory + refilled - free - swap;
   if (lacking < 0) return;
   throw new Error(
-    `The arena ${file} keeps its items, but must be copied for this version and these sizes, and both files do not fit ` +
-      `into the limit of ${bytes(limit)}: ${bytes(Math.ceil(lacking))} are missing. Give the node that much more for one ` +
-      `start, go back to the file's settings (--memory ${fileBytes}), or remove the file to start empty.`,
+    `The arena ${file} keeps its items, but must be copied for this version and these sizes, ` +
+      `and both files do not fit into the limit of ${bytes(limit)}: ${bytes(Math.ceil(lacking))} are missing. ` +
+      `Give the node that much more for one start, go back to the file's settings (--memory ${fileBytes}), ` +
+      'or remove the file to start empty.',
   );
 }
 

@@ -86,7 +86,7 @@ export class EtcdError extends Error {
   }
 }
 
-/** Something answers, but not etcd's gateway. A node waits as for a silent etcd: the operator may correct the server. */
+/** Something answers, but not etcd's gateway. A node waits, because the operator may correct the server. */
 export class NoGatewayError extends EtcdError {
   /** The two parts of the message. */
   readonly diagnosis: Diagnosis;
