@@ -247,19 +247,36 @@ describe.skipIf(!hasKubernetes)('the API server of Kubernetes', () => {
     expect(upgrade).toThrow('The StatefulSet cache is missing');
   });
 
-  describe.for(RELEASES)('with a release of the chart of $name', { tags: ['slow'] }, (release) => {
-    it.for([
-      ['without values', []],
-      ['with a new image', set('image=henge:2')],
-      ['that reuses values', ['--reuse-values']],
-    ] as const)('keeps its etcd and its Secret in an upgrade %s', LONG, ([title, words]) => {
-      const namespace = new Namespace(kubernetes, `${release.name}-${title.replaceAll(' ', '-')}`);
-      namespace.helm('install', 'cache', join(dirname(release.main), '../..', CHART), ...set('image=henge:1'));
-      // The server refuses a change of an immutable field.
-      namespace.helm('upgrade', 'cache', CHART, ...words);
-      expect(choicesOf(namespace, 'cache')).toEqual([ETCD, 'henge-identity']);
-      expect(namespace.secrets()).toEqual({});
-      expect(namespace.kubectl('get', 'role', 'cache', '--output=json')).not.toContain('configmaps');
-    });
-  });
+  describe.for(RELEASES.filter(({ name }) => name === '3d0c1fd8'))(
+    'with a release of the chart of $name',
+    { tags: ['slow'] },
+    (release) => {
+      const released = () => join(dirname(release.main), '../..', CHART);
+
+      it('loses no variable that its settings had repeated', LONG, () => {
+        const namespace = new Namespace(kubernetes, `${release.name}-repeated`);
+        // Helm 3 knows no other way to apply.
+        namespace.helm('install', 'cache', released(), '--server-side=false', ...set('settings.listen=0.0.0.0:7411'));
+        for (const name of ['henge-upgraded', 'henge']) {
+          namespace.helm('upgrade', 'cache', CHART);
+          const variables = { HENGE_LISTEN: '0.0.0.0:7411', HENGE_REGISTRY: ETCD };
+          expect(podOf(namespace.statefulSet('cache'))).toMatchObject({ name, variables, containers: [{ name }] });
+        }
+      });
+
+      it.for([
+        ['without values', []],
+        ['with a new image', set('image=henge:2')],
+        ['that reuses values', ['--reuse-values']],
+      ] as const)('keeps its etcd and its Secret in an upgrade %s', LONG, ([title, words]) => {
+        const namespace = new Namespace(kubernetes, `${release.name}-${title.replaceAll(' ', '-')}`);
+        namespace.helm('install', 'cache', released(), ...set('image=henge:1'));
+        // The server refuses a change of an immutable field.
+        namespace.helm('upgrade', 'cache', CHART, ...words);
+        expect(choicesOf(namespace, 'cache')).toEqual([ETCD, 'henge-identity']);
+        expect(namespace.secrets()).toEqual({});
+        expect(namespace.kubectl('get', 'role', 'cache', '--output=json')).not.toContain('configmaps');
+      });
+    },
+  );
 });

@@ -24,7 +24,7 @@ Each comes from the values, or else from the release's StatefulSet, or else is t
 {{- define "henge.choicesOf" }}
 {{- $choices := dict }}
 {{- range .containers }}
-{{- if eq .name "henge" }}
+{{- if has .name (list "henge" "henge-upgraded") }}
 {{- range .env }}
 {{- if eq .name "HENGE_REGISTRY" }}{{ $_ := set $choices "registry" (omit . "name") }}{{ end }}
 {{- end }}
@@ -99,6 +99,26 @@ The decision, as JSON:
 {{- end }}
 {{- end }}
 {{- dict "registry" $registry "identity" $identity "isIdentityMade" $isIdentityMade "before" $before "others" $others | toJson }}
+{{- end }}
+
+{{- /*
+The chart 0.1.0 repeats a variable that a setting overrides. Helm's client-side patch from two entries to one deletes
+both. A container with another name is replaced as a whole instead, so it has one for that revision.
+*/}}
+{{- define "henge.containerName" }}
+{{- $statefulSet := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "henge.name" .) }}
+{{- $names := list }}
+{{- range dig "spec" "template" "spec" "containers" list $statefulSet }}
+{{- if eq .name "henge" }}{{ range .env }}{{ $names = append $names .name }}{{ end }}{{ end }}
+{{- end }}
+{{- $isRepeated := ne (len $names) (len (uniq $names)) }}
+{{- /* An earlier patch may have merged the entries in the StatefulSet, while Helm's record still has both. */}}
+{{- if and $names (not (has "POD_IP" $names)) }}
+{{- range keys (include "henge.settings" . | fromJson) }}
+{{- if regexMatch "^HENGE_(NAME|ZONE|LISTEN|HTTP|REDIS|SECRET_FILE|TLS_.*)$" . }}{{ $isRepeated = true }}{{ end }}
+{{- end }}
+{{- end }}
+{{- ternary "henge-upgraded" "henge" $isRepeated }}
 {{- end }}
 
 {{- /* The name of the release for which the chart made this Secret; empty if somebody else made it. */}}

@@ -72,7 +72,7 @@ spec:
       {{- toYaml . | nindent 6 }}
       {{- end }}
       containers:
-        - name: henge
+        - name: {{ include "henge.containerName" . }}
           image: {{ .Values.image }}
           # Copies are kept in different zones. Without a zone the machine is one, since it may run several pods.
           command: [sh, -c, 'export HENGE_ZONE="${HENGE_ZONE:-$MACHINE}"; exec henge serve']
