@@ -61,7 +61,10 @@ async function status(options: Options): Promise<void> {
 function complaintsOf({ nodes, findings, underReplicatedSlots }: AssessedCluster): string[] {
   const silent = nodes.filter((node) => !node.isAnswering).map((node) => node.name);
   if (silent.length === nodes.length) {
-    return [`No answer from ${silent.join(', ')}.`, 'Start a member: new nodes wait until one of them runs.'];
+    return [
+      `No answer from ${silent.join(', ')}.`,
+      `Start a member, or let new nodes take over without the items: henge remove ${silent.join(' ')}`,
+    ];
   }
   const idle = nodes
     .filter(({ isAnswering, reasons }) => isAnswering && reasons.length > 0)

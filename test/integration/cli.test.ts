@@ -313,7 +313,7 @@ describe('a command that cannot be carried out', () => {
     await using waiting = await TestDaemon.start(folder.path, '--name=b');
     const ask = commandFor(waiting.address);
     expect((await ask('status')).stderr).toBe(
-      'henge: No answer from a. Start a member: new nodes wait until one of them runs.\n',
+      'henge: No answer from a. Start a member, or let new nodes take over without the items: henge remove a\n',
     );
     for (const words of [
       ['get', 'key'],
