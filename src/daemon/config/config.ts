@@ -6,7 +6,7 @@
  * are checked here, so other code can trust them.
  */
 import { homedir, hostname } from 'node:os';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
 import { NodeName } from '../../cluster/index.js';
 import { Limit } from '../../protocol/spec.js';
@@ -35,7 +35,7 @@ import { reachable } from './wildcard.js';
 export { ConfigError };
 
 /** A store has 16 places for processes, and the primary process needs one. */
-const WORKERS_MAX = 15;
+export const WORKERS_MAX = 15;
 const ARENA_BYTES_DEFAULT = 256 * 2 ** 20;
 
 /** With shorter leases, a short pause of a process would cost its lease. With longer ones, failover takes too long. */
@@ -262,6 +262,9 @@ function settingsOf(lookUp: (name: Spelling) => readonly [value: unknown, source
   });
 }
 
+/** Begins a path in the file's own folder. Other relative paths start at the working directory. */
+const BESIDE_FILE = /(?<=^(?:dir:)?)\$CONFIG_DIR(?=\/)/;
+
 /** The keys `maxValue`, `max-value` and `MAX_VALUE` are the same. An empty value counts as unset. */
 function settingsInFile(file: string): Setting[] {
   return readConfigFile(file).flatMap(({ key, typed, verbatim }) => {
@@ -283,11 +286,12 @@ function settingsInFile(file: string): Setting[] {
     }
     // YAML reads 10.000 as 10, where its writer may mean ten thousand.
     const isDoubtful = (argument === 'SIZE' || option === 'maxConnections') && sizeAdvice(String(verbatim));
+    const written = String(isVerbatim(argument) || isDoubtful ? verbatim : typed);
     return [
       {
         option,
         argument,
-        text: String(isVerbatim(argument) || isDoubtful ? verbatim : typed),
+        text: written.replace(BESIDE_FILE, () => dirname(resolve(file))),
         source: `file ${file}`,
         place,
       },
