@@ -14,7 +14,7 @@ const PATIENCE = { timeout: 30_000, interval: 100 };
 test.skipIf(!maySystemd)(
   'a node under systemd keeps its data when its daemon is killed, and stops when asked to',
   async () => {
-    using systemd = await TestSystemd.boot();
+    await using systemd = await TestSystemd.boot();
     // A node that listens on all addresses looks for one to advertise.
     systemd.ip('link add own type veth peer name other');
     systemd.ip('address add 10.9.0.1/24 dev own');

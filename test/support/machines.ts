@@ -1,6 +1,6 @@
 /**
  * Machines for tests: network namespaces that are joined by a switch of their own. They have the addresses 10.0.0.N, as
- * in the docs. Nothing else can reach them, so several tests may use the same addresses at the same time.
+ * in the docs, or fd00::N. Nothing else can reach them, so several tests may use the same addresses at the same time.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { signal } from '../../src/daemon/system/processes.js';
@@ -27,15 +27,23 @@ export class TestMachines implements AsyncDisposable {
     ...hosts: readonly string[]
   ) {
     process.once('exit', this.#removeAll);
-    this.#names = [this.#switch, ...hosts.map((host) => this.#nameOf(host))];
+    this.#names = [this.#switch, ...hosts.map((host) => this.namespaceOf(host))];
     for (const name of this.#names) must('netns', 'add', name);
     must('-n', this.#switch, 'link', 'add', 'name', 'br0', 'type', 'bridge');
     must('-n', this.#switch, 'link', 'set', 'br0', 'up');
     for (const [at, host] of hosts.entries()) {
-      const name = this.#nameOf(host);
+      const name = this.namespaceOf(host);
       must('-n', name, 'link', 'add', 'eth0', 'type', 'veth', 'peer', 'name', `port${at}`, 'netns', this.#switch);
       must('-n', this.#switch, 'link', 'set', `port${at}`, 'master', 'br0', 'up');
-      must('-n', name, 'address', 'add', `${host}/24`, 'dev', 'eth0');
+      must(
+        '-n',
+        name,
+        'address',
+        'add',
+        ...(host.includes(':') ? [`${host}/64`, 'nodad'] : [`${host}/24`]),
+        'dev',
+        'eth0',
+      );
       for (const device of ['lo', 'eth0']) must('-n', name, 'link', 'set', device, 'up');
     }
   }
@@ -53,7 +61,7 @@ export class TestMachines implements AsyncDisposable {
 
   /** Starts a line of shell on a machine. */
   start(host: string, line: string): ChildProcess {
-    const child = spawn('ip', ['netns', 'exec', this.#nameOf(host), 'bash', '-c', line], {
+    const child = spawn('ip', ['netns', 'exec', this.namespaceOf(host), 'bash', '-c', line], {
       cwd: this.folder,
       env: this.environment,
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -87,7 +95,7 @@ export class TestMachines implements AsyncDisposable {
     process.off('exit', this.#removeAll);
   }
 
-  #nameOf(host: string): string {
+  namespaceOf(host: string): string {
     return `henge-${process.pid}-${host}`;
   }
 }

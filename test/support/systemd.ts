@@ -3,30 +3,37 @@
  * test.
  */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { ROOT } from '../../bench/paths.js';
 
 const BOOT = fileURLToPath(new URL('systemd.sh', import.meta.url));
-const NAMESPACES = ['--mount', '--pid', '--fork', '--ipc', '--uts', '--cgroup', '--net', '--kill-child'];
+const NAMESPACES = ['--mount', '--pid', '--fork', '--ipc', '--uts', '--cgroup', '--kill-child'];
 const BOOT_MS_MAX = 30_000;
 
-const mayUnshare = spawnSync('unshare', [...NAMESPACES, 'true']).status === 0;
+const mayUnshare = spawnSync('unshare', [...NAMESPACES, '--net', 'true']).status === 0;
 export const maySystemd = mayUnshare && existsSync('/lib/systemd/systemd') && existsSync('/sys/fs/cgroup/systemd');
 if (!maySystemd)
   console.warn('skipped: the systemd unit, because systemd is not installed or this process may not make namespaces');
 
-export class TestSystemd implements Disposable {
+export class TestSystemd implements AsyncDisposable {
   readonly #unshare: ChildProcess;
   #init = 0;
 
-  private constructor() {
-    this.#unshare = spawn('unshare', [...NAMESPACES, BOOT, ROOT, process.execPath], { stdio: 'ignore' });
+  /** Without a control group of its own, each systemd would take the services of the others for its own. */
+  readonly #group = mkdtempSync('/sys/fs/cgroup/systemd/henge-');
+
+  private constructor(network: string | undefined) {
+    const inNetwork = network === undefined ? ['unshare', '--net'] : ['nsenter', `--net=/run/netns/${network}`];
+    const words = [...inNetwork, 'unshare', ...NAMESPACES, BOOT, ROOT, process.execPath];
+    const inGroup = `echo $$ >${this.#group}/cgroup.procs && exec "$@"`;
+    this.#unshare = spawn('sh', ['-c', inGroup, 'sh', ...words], { stdio: 'ignore' });
   }
 
-  /** Resolves when systemd has booted. */
-  static async boot(): Promise<TestSystemd> {
-    const systemd = new TestSystemd();
+  /** Resolves when systemd has booted. `network` names a network namespace; without one it gets its own. */
+  static async boot(network?: string): Promise<TestSystemd> {
+    const systemd = new TestSystemd(network);
     const untilMs = performance.now() + BOOT_MS_MAX;
     while (!systemd.#hasBooted()) {
       if (performance.now() > untilMs) throw new Error('systemd does not boot');
@@ -39,7 +46,9 @@ export class TestSystemd implements Disposable {
   #hasBooted(): boolean {
     const { pid } = this.#unshare;
     this.#init = Number(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim());
-    return this.#init > 0 && /running|degraded/.test(this.run('systemctl is-system-running'));
+    // Until systemd runs, the root is still this machine's own.
+    if (this.#init === 0 || readFileSync(`/proc/${this.#init}/comm`, 'utf8') !== 'systemd\n') return false;
+    return /running|degraded/.test(this.run('systemctl is-system-running'));
   }
 
   /** Changes the network inside. `ip` comes from outside, since the overlay may lack the folder that it is in. */
@@ -47,26 +56,26 @@ export class TestSystemd implements Disposable {
     execFileSync('nsenter', ['-t', String(this.#init), '--net', 'ip', ...command.split(' ')]);
   }
 
+  /** The command that runs its further arguments inside. */
+  get entry(): readonly string[] {
+    const shared = ['--mount', '--pid', '--ipc', '--uts', '--cgroup', '--net', '--root', '--wd'];
+    return ['nsenter', '-t', String(this.#init), ...shared];
+  }
+
   /** Runs a shell command inside, and returns its output, errors included. */
-  run(command: string): string {
-    const words = [
-      '-t',
-      String(this.#init),
-      '--mount',
-      '--pid',
-      '--ipc',
-      '--uts',
-      '--cgroup',
-      '--net',
-      '--root',
-      '--wd',
-    ];
-    const { stdout, stderr } = spawnSync('nsenter', [...words, 'sh', '-c', command], { encoding: 'utf8' });
+  run(command: string, input?: Buffer): string {
+    const { stdout, stderr } = spawnSync('env', [...this.entry, 'sh', '-c', command], { encoding: 'utf8', input });
     return `${stdout}${stderr}`.trim();
   }
 
-  [Symbol.dispose](): void {
-    if (this.#init > 0) process.kill(this.#init, 'SIGKILL');
-    this.#unshare.kill('SIGKILL');
+  /** Ends all processes at once, as when a machine loses power. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.#unshare.exitCode === null && this.#unshare.signalCode === null) {
+      const ended = once(this.#unshare, 'exit');
+      // unshare ends after systemd, and systemd after all other processes of its namespace.
+      process.kill(this.#init, 'SIGKILL');
+      await ended;
+    }
+    spawnSync('find', [this.#group, '-depth', '-type', 'd', '-delete']);
   }
 }
