@@ -30,6 +30,8 @@ const SERVER_DEPENDENCIES = ['node-api-headers'];
 /** Tests and objects are no part of the server's package. */
 const SERVER_FILES = [
   ...[...MANUAL, 'dist', 'scripts/native.mjs'],
+  // `henge init` copies these into the machines' folders.
+  ...['deploy/henge.service', 'deploy/henge-etcd.service', 'deploy/install.sh'],
   ...readdirSync(join(ROOT, 'native'))
     .filter((name) => name !== 'test' && name !== 'build')
     .map((name) => `native/${name}`),

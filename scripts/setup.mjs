@@ -22,6 +22,7 @@ export const TEST_PACKAGES = [
     uses: 'slots compared with Redis Cluster',
   },
   { name: 'etcd-server', command: 'etcd', programs: { etcd: '--version' }, uses: 'registries in etcd' },
+  { name: 'etcd-client', command: 'etcdctl', programs: { etcdctl: 'version' }, uses: "changes of etcd's members" },
   { name: 'faketime', command: 'faketime', programs: { faketime: '--version' }, uses: 'clocks that are wrong' },
   { name: 'iproute2', command: 'ip', programs: { ip: '-V' }, uses: 'partitions of the network' },
   { name: 'memcached', command: 'memcached', programs: { memcached: '-V' }, uses: 'comparisons with memcached' },

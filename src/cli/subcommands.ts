@@ -14,6 +14,7 @@ const members: Load = () => import('./members.js');
 export const COMMANDS: Readonly<Record<string, readonly [description: string, load: Load]>> = {
   serve: ['run a node of the cluster', () => import('./serve.js')],
   dev: ['run a cluster of several nodes on this machine', () => import('./dev.js')],
+  init: ['write a ready folder for each machine of a cluster, with TLS, users and etcd', () => import('./init.js')],
   get: ['print the value of a key; if it is missing, print nothing and exit with status 1', keys],
   set: ['store a value', keys],
   delete: ['delete keys and print how many existed', keys],

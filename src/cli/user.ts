@@ -16,6 +16,9 @@ interface Options {
 
 const PASSWORD_BYTES = 18;
 
+/** Needs no escapes in a URL or a shell. */
+export const freshPassword = (): string => randomBytes(PASSWORD_BYTES).toString('base64url');
+
 export function define(command: Command): void {
   const file = () =>
     new Option('--file <file>', 'users file, as given to henge serve --users').env('HENGE_USERS').default('users.json');
@@ -40,7 +43,7 @@ export function define(command: Command): void {
 }
 
 function addUser(name: string, { file, role = ['read', 'write'], prefix = [''] }: Options): void {
-  const password = randomBytes(PASSWORD_BYTES).toString('base64url');
+  const password = freshPassword();
   change(file, (users) => ({ ...users, [name]: userWith(password, { roles: role, prefixes: prefix }) }));
   print(password);
 }
@@ -69,7 +72,7 @@ function change(file: string, by: (users: Users) => Users): void {
   }
 }
 
-function usersIn(file: string): Users {
+export function usersIn(file: string): Users {
   try {
     return readUsers(file);
   } catch (error) {

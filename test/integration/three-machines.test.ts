@@ -1,52 +1,24 @@
 /** Runs commands of docs/deployment.md exactly as they are printed there, on machines of their own. */
-import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
 import { scratch } from '../support/daemon.js';
 import { isEtcdInstalled } from '../support/etcd.js';
 import { TestMachines } from '../support/machines.js';
 import { mayPartition } from '../support/network.js';
+import { blocksOf, environmentIn, type Line, OWN } from '../support/printed-commands.js';
 
 const TIMEOUT_MS = 180_000;
-const OWN = '10.0.0.100';
 const DAEMON = /^(etcd|henge serve|henge verify) /;
 
-interface Line {
-  readonly host: string;
-  readonly text: string;
-}
-
-/** The commands of each code block, with the machine that the comment above them names. */
-function blocksOf(page: string, section: string): readonly (readonly Line[])[] {
-  const [, rest = ''] = readFileSync(join(ROOT, page), 'utf8').split(`\n## ${section}\n`);
-  const [text = ''] = rest.split('\n## ');
-  return Array.from(text.matchAll(/^```\n(.*?)^```/gms), ([, code = '']) => {
-    let host = '';
-    return code.split('\n').flatMap((line) => {
-      if (line.startsWith('# on ')) host = /^# on (10\.[0-9.]+[0-9])/.exec(line)?.[1] ?? OWN;
-      return line === '' || line.startsWith('#') ? [] : [{ host, text: line }];
-    });
-  });
-}
-
-/** A folder for commands to run in, where `henge` is the one of this clone. */
-function environmentIn(folder: string): NodeJS.ProcessEnv {
-  const bin = join(folder, 'bin');
-  mkdirSync(bin);
-  writeFileSync(join(bin, 'henge'), `#!/bin/sh\nexec ${process.execPath} ${ROOT}/dist/cli/main.js "$@"\n`);
-  chmodSync(join(bin, 'henge'), 0o755);
-  return { PATH: `${bin}:${process.env.PATH}`, HOME: folder };
-}
-
 test.skipIf(!mayPartition || !isEtcdInstalled)(
-  'the commands for three machines work as printed',
+  'the commands for three machines by hand work as printed',
   {
     timeout: TIMEOUT_MS,
   },
   async () => {
-    const blocks = blocksOf('docs/deployment.md', 'Three machines');
+    const blocks = blocksOf('docs/deployment.md', 'Three machines by hand');
     const hosts = new Set([OWN, ...blocks.flat().map(({ host }) => host)]);
     using folder = scratch();
     await using machines = new TestMachines(folder.path, environmentIn(folder.path), ...hosts);

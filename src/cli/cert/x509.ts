@@ -10,6 +10,8 @@ import { groupsOf } from '../../daemon/config/units.js';
 export interface Identity {
   readonly name: string;
   readonly key: KeyObject;
+  /** The subject's attribute that has the name; the common name by default. */
+  readonly attribute?: 'commonName' | 'organizationalUnit';
 }
 
 export interface Issuer extends Identity {
@@ -33,6 +35,7 @@ const OID = {
   ed25519: '2b6570',
   ed448: '2b6571',
   commonName: '550403',
+  organizationalUnit: '55040b',
   subjectKeyIdentifier: '551d0e',
   keyUsage: '551d0f',
   subjectAltName: '551d11',
@@ -132,8 +135,8 @@ function addressBytes(address: string): Buffer {
   return Buffer.from(groups.map((group) => group.padStart(4, '0')).join(''), 'hex');
 }
 
-const nameOf = ({ name }: Identity): Buffer =>
-  der(SEQUENCE, der(SET, der(SEQUENCE, oid('commonName'), der(Tag.UTF8, Buffer.from(name)))));
+const nameOf = ({ name, attribute = 'commonName' }: Identity): Buffer =>
+  der(SEQUENCE, der(SET, der(SEQUENCE, oid(attribute), der(Tag.UTF8, Buffer.from(name)))));
 
 const publicKeyOf = ({ key }: Identity): Buffer => createPublicKey(key).export({ type: 'spki', format: 'der' });
 

@@ -77,18 +77,21 @@ export function httpUsers({ users }: Config, log: Logger): UserDoor | undefined 
   }
 }
 
-/** A file with comments is edited instead of written anew, so that they stay. @throws Error */
+/** @throws Error */
 export function writeUsers(file: string, users: Users): void {
+  replaceFile(file, usersText(existsSync(file) ? file : undefined, users));
+}
+
+/** The content of a users file. If `file` has comments, its text is edited, so that they stay. @throws Error */
+export function usersText(file: string | undefined, users: Users): string {
   const encoded = z.encode(Users, users);
-  let text = existsSync(file) ? readText(file) : '';
-  if (text === withoutComments(text)) text = `${JSON.stringify(encoded, undefined, 2)}\n`;
-  else {
-    const before = readUsers(file);
-    for (const name of Object.keys({ ...before, ...users })) {
-      if (!isDeepStrictEqual(before[name], users[name])) text = withEntry(text, name, encoded[name]);
-    }
+  let text = file === undefined ? '' : readText(file);
+  if (file === undefined || text === withoutComments(text)) return `${JSON.stringify(encoded, undefined, 2)}\n`;
+  const before = readUsers(file);
+  for (const name of Object.keys({ ...before, ...users })) {
+    if (!isDeepStrictEqual(before[name], users[name])) text = withEntry(text, name, encoded[name]);
   }
-  replaceFile(file, text);
+  return text;
 }
 
 export function userWith(password: string, { roles, prefixes }: Pick<User, 'roles' | 'prefixes'>): User {

@@ -1,0 +1,113 @@
+/** What `henge init` prints: the machines, the next steps, the client's URL, and warnings. */
+import { isIPv4, isIPv6 } from 'node:net';
+import { isAbsolute } from 'node:path';
+import { maskPasswords } from '../../daemon/registry/location.js';
+import type { Passwords } from './credentials.js';
+import { quoted, urlOf } from './files.js';
+import type { Folder } from './folder.js';
+import { type Change, type Layout, type Machine, membersOf, peerUrl, registryOf } from './layout.js';
+import { hostWith } from './machines.js';
+
+/** The output of --json. */
+export function summaryOf(folder: Folder, change: Change, passwords: Passwords) {
+  const { layout, added } = change;
+  const stateOf = (machine: Machine) => {
+    if (added.includes(machine)) return 'new';
+    return folder.changed.some((file) => file.startsWith(`${machine.name}/`)) ? 'updated' : 'unchanged';
+  };
+  const changed = layout.machines.filter((machine) => stateOf(machine) !== 'unchanged');
+  return {
+    dir: folder.path,
+    machines: layout.machines.map((machine) => ({
+      name: machine.name,
+      address: hostWith(machine, machine.port),
+      zone: machine.zone ?? 'default',
+      folder: folder.pathOf(machine.name),
+      etcd: machine.member !== undefined,
+      state: stateOf(machine),
+    })),
+    registry: maskPasswords(registryOf(layout)),
+    url: urlOf(layout, 'app', passwords),
+    adminUrl: urlOf(layout, 'admin', passwords),
+    ca: folder.pathOf('ca.crt'),
+    steps: stepsOf(folder, change, changed),
+    warnings: [
+      ...warningsOf(layout),
+      ...folder.edited.map((file) => `${folder.pathOf(file)} was edited, so it stays. Delete it to get a new one.`),
+      ...['admin', 'app']
+        .filter((user) => passwords[user] === undefined)
+        .map((user) => `The password of ${user} was not made here. Add it to the URL in ${user}.env.`),
+    ],
+  };
+}
+
+export function textOf({ dir, machines, steps, url, ca }: ReturnType<typeof summaryOf>): string {
+  const rows = machines.map(({ folder, address, zone, etcd, state }) => [
+    folder,
+    address,
+    zone === 'default' ? '' : `zone ${zone}`,
+    etcd ? 'node and etcd' : 'node',
+    state,
+  ]);
+  const widthOf = (at: number): number => Math.max(...rows.map((row) => row[at]?.length ?? 0));
+  const lineOf = (row: readonly string[]): string =>
+    row.flatMap((cell, at) => (widthOf(at) === 0 ? [] : cell.padEnd(widthOf(at)))).join('  ');
+  const programs = machines.some(({ etcd }) => etcd) ? 'henge-server, and etcd where listed' : 'henge-server';
+  return [
+    ...rows.map((row) => lineOf(row).trimEnd()),
+    '',
+    `Next steps (the machines need ${programs}):`,
+    ...steps.map((step) => `  ${step}`),
+    '',
+    'Without ssh, copy a folder to its machine and run its install.sh there. Without systemd, run in the folder:',
+    ...(machines.some(({ etcd }) => etcd) ? ['  etcd --config-file etcd.yaml'] : []),
+    '  henge serve --config henge.yaml',
+    '',
+    `Apps need ${ca} and this URL, which is also in app.env:`,
+    `  ${url}`,
+    '',
+    `Keep ${dir} private, and keep it: it has the keys that add machines.`,
+  ].join('\n');
+}
+
+function stepsOf(folder: Folder, { forgotten, joining, layout }: Change, changed: readonly Machine[]): string[] {
+  // A shell's `.` looks for a bare name in PATH, and a leading dash would make an option.
+  const pathOf = (name: string): string => quoted(`${isAbsolute(folder.path) ? '' : './'}${folder.pathOf(name)}`);
+  const install = ({ name, host }: Machine): string => `${pathOf(`${name}/install.sh`)} root@${host}`;
+  const leaving = membersOf(forgotten);
+  const gone = forgotten.filter(({ name }) => !layout.machines.some((each) => each.name === name));
+  const idOf = ({ name }: Machine): string => `$(etcdctl member list | awk -F', ' '$3 == "${name}" { print $1 }')`;
+  return [
+    ...(leaving.length + joining.length > 0 ? [`. ${pathOf('etcd.env')}`] : []),
+    ...leaving.map((machine) => `etcdctl member remove ${idOf(machine)}`),
+    ...joining.flatMap((machine) => [
+      // etcd refuses the change until its members have been connected for 5 s.
+      `until etcdctl member add ${machine.name} --peer-urls ${quoted(peerUrl(machine))}; do sleep 5; done`,
+      install(machine),
+    ]),
+    ...changed.filter((machine) => !joining.includes(machine)).map(install),
+    `. ${pathOf('admin.env')}`,
+    ...(gone.length > 0 ? [`henge remove ${gone.map(({ name }) => name).join(' ')}  # unless it has left`] : []),
+    'henge status',
+  ];
+}
+
+function warningsOf({ machines, rf = 2, etcd }: Layout): string[] {
+  const members = membersOf(machines);
+  const zones = new Set(machines.map(({ zone }) => zone));
+  const isMajority = (zone?: string) => 2 * members.filter((each) => each.zone === zone).length >= members.length;
+  const crowded = members.length >= 3 && zones.size > 1 ? [...zones].filter(isMajority) : [];
+  const warnings = crowded.map(
+    (zone = 'default') => `If zone ${zone} fails, etcd has no majority: there is no failover.`,
+  );
+  if (machines.length < rf) warnings.push(`There are fewer machines than the replication factor of ${rf}.`);
+  if (machines.length > 1 && members.length > 0 && members.length < 3) {
+    const names = members.map(({ name }) => name).join(' or ');
+    warnings.push(`While ${names} is down, etcd is too, and there is no failover. A third machine solves that.`);
+  }
+  if (machines.some(({ host }) => isIPv4(host)) && machines.some(({ host }) => isIPv6(host))) {
+    warnings.push("IPv4 and IPv6 are mixed. Each machine needs both, and etcd's members must have the same kind.");
+  }
+  if (etcd?.includes('http://')) warnings.push('This etcd has no TLS. Let only the nodes reach it.');
+  return warnings;
+}
