@@ -4,6 +4,7 @@
 #   install.sh                            on this machine, as root
 #   install.sh [SSH-OPTION...] USER@HOST  on that machine, through ssh; USER is root, or needs no password for sudo
 #
+# With --no-node as the first argument only etcd starts, so that a cluster can be moved into it.
 # A later run restarts only a service whose settings have changed. A replaced file is kept as NAME.old.
 set -eu
 folder=$(dirname -- "$0")
@@ -13,24 +14,31 @@ fail() {
   exit 1
 }
 
-units=henge
+units=henge option=
+if [ "${1:-}" = --no-node ]; then
+  units='' option=$1
+  shift
+fi
 # The key comes before its certificate: a node that reads them in between tries again.
 files='henge.yaml secret users.json ca.crt node.key node.crt henge.service'
 if [ -e "$folder/etcd.yaml" ]; then
-  units="henge-etcd $units"
+  units="henge-etcd${units:+ $units}"
   files="$files etcd.yaml machines-ca.crt henge-etcd.service"
 fi
 for file in $files; do
   [ -r "$folder/$file" ] || fail "$folder/$file cannot be read. Run this script in a folder of henge init."
 done
 
+case ${1:-} in
+  -h | --help) exec sed -n '2,/^set /s/^# \{0,1\}//p' "$0" ;;
+esac
 if [ $# -gt 0 ]; then
   # The other machine expands the variables.
   # shellcheck disable=SC2016
   there='d=$(mktemp -d) && trap "rm -rf $d" EXIT && tar -xmof - -C "$d" &&
-    if [ "$(id -u)" = 0 ]; then sh "$d/install.sh"; else sudo -n sh "$d/install.sh"; fi'
+    if [ "$(id -u)" = 0 ]; then sudo=; else sudo=sudo; fi && $sudo sh "$d/install.sh"'
   # shellcheck disable=SC2029,SC2086
-  tar -cf - -C "$folder" install.sh $files | ssh "$@" "$there"
+  tar -cf - -C "$folder" install.sh $files | ssh "$@" "$there $option"
   exit
 fi
 
@@ -95,4 +103,4 @@ for unit in $units; do
   journalctl --unit="$unit" --lines=10 --output=cat --no-pager >&2
   fail "$unit does not stay up. journalctl --unit=$unit has its log."
 done
-echo "$name is installed, and runs: $units"
+echo "$name is installed, and runs: ${units:-nothing}"

@@ -78,7 +78,7 @@ async function expectStrangersRefused(operator: Operator, address: string): Prom
 
   await operator.follow('henge cert --client app --dir henge-cluster');
   for (const url of [`https://${host}:2379/version`, `https://${host}:2380/members`]) {
-    const curl = `curl --silent --show-error --fail --globoff --cacert henge-cluster/ca.crt '${url}'`;
+    const curl = `curl --silent --show-error --fail --globoff --http1.1 --cacert henge-cluster/ca.crt '${url}'`;
     const withPair = (name: string) => `${curl} --cert henge-cluster/${name}.crt --key henge-cluster/${name}.key`;
     expect(await operator.run(withPair('a/node'), address)).toMatchObject({ status: 0 });
     await refusal(curl);
