@@ -203,6 +203,41 @@ napi_value createLater(napi_env env, napi_callback_info info) {
   return promise;
 }
 
+// An arena's file that another thread looks at.
+struct Examination {
+  MemoryOptions options;
+  Finding finding;
+  napi_async_work work = nullptr;
+  napi_deferred deferred = nullptr;
+};
+
+void runExamination(napi_env, void* data) {
+  auto* examination = static_cast<Examination*>(data);
+  examination->finding = examineArena(examination->options);
+}
+
+void endExamination(napi_env env, napi_status, void* data) {
+  const std::unique_ptr<Examination> examination(static_cast<Examination*>(data));
+  const auto [isUsable, cause, items] = examination->finding;
+  const napi_value finding = makeRecord(env, "isUsable", isUsable);
+  if (cause != nullptr) setField(env, finding, "cause", makeText(env, cause));
+  if (items >= 0) setField(env, finding, "items", makeValue(env, static_cast<uint64_t>(items)));
+  napi_resolve_deferred(env, examination->deferred, finding);
+  napi_delete_async_work(env, examination->work);
+}
+
+napi_value examineLater(napi_env env, napi_callback_info info) {
+  const Call call(env, info);
+  auto examination = std::make_unique<Examination>();
+  if (!readOptions(Fields(env, call.argument(0)), env, &examination->options)) return nullptr;
+  napi_value promise = nullptr;
+  napi_create_promise(env, &examination->deferred, &promise);
+  napi_create_async_work(env, nullptr, makeText(env, "henge arena"), runExamination, endExamination, examination.get(),
+                         &examination->work);
+  napi_queue_async_work(env, examination.release()->work);
+  return promise;
+}
+
 // attach(path) and takeOver(path).
 template <std::unique_ptr<Memory> (*Open)(const std::string&, Failure*)>
 napi_value openAt(napi_env env, napi_callback_info info) {
@@ -236,6 +271,7 @@ void defineArena(napi_env env, napi_value exports) {
                {"close", open<close>}});
   defineFunction(env, exports, "create", create);
   defineFunction(env, exports, "createLater", createLater);
+  defineFunction(env, exports, "examineLater", examineLater);
   defineFunction(env, exports, "attach", openAt<Memory::attach>);
   defineFunction(env, exports, "takeOver", openAt<Memory::takeOver>);
 }

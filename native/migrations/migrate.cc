@@ -183,7 +183,59 @@ void widen(const MappedFile& file, const MemoryOptions& options, const Constants
   if (replace(*source, file.path, options, true, &done, &ignored)) *migration = done;
 }
 
+// The header of today's layout. Unlike readCurrentLayout(), it needs no scrubbed arena.
+struct HeaderSource final : Source {
+  HeaderSource(char* base, const Constants& constants) {
+    View view;
+    View::lay(base, constants, &view);
+    const Header& header = *view.header;
+    geometry = constants.geometry;
+    seed = constants.seed;
+    nodeName = constants.nodeName;
+    nodeNumber = constants.nodeNumber;
+    epoch = header.epoch.load();
+    usedAtMs = header.slewedAtMs.load() + static_cast<uint64_t>(header.clockOffsetMs.load());
+    isConsistent = header.clean.load() == CLEAN || bootId() == header.bootId;
+    for (uint32_t i = 0; i < geometry.segments; i++) items += view.segments[i].items;
+  }
+  uint64_t read(const std::function<void(const Item&)>&) override { return 0; }
+
+  uint64_t items = 0;
+};
+
+// Null: the arena can be used. The conditions are those of Memory::adopt() and migrateArena().
+const char* whyUnusable(const Source& source, const MemoryOptions& options, const Constants& wanted) {
+  if (!source.isConsistent) return "unclean";
+  if (source.seed.first != wanted.seed.first) return "other-cluster";
+  if (source.nodeNumber != wanted.nodeNumber) return "other-number";
+  if (source.epoch > options.epochMax) return "later-epoch";
+  if (!isOfCluster(source, options, wanted)) return "other-cluster";
+  return source.usedAtMs < options.usedAtMsMin ? "old-copy" : nullptr;
+}
+
 }  // namespace
+
+Finding examineArena(const MemoryOptions& options) {
+  Finding finding;
+  Constants wanted;
+  Failure ignored;
+  const MappedFile file(options.file);
+  const uint32_t layout = file.layout();
+  if (layout == 0 || !makeConstants(options, &wanted, &ignored) || !file.lock()) return finding;
+  std::unique_ptr<Source> source;
+  if (layout == FIRST_LAYOUT) {
+    source = readLayout4(file.base, file.bytes);
+    if (source != nullptr && !isOfCluster(*source, options, wanted)) return finding;
+  } else if (const Constants* found = findConstants(file.base, file.bytes)) {
+    auto header = std::make_unique<HeaderSource>(file.base, *found);
+    finding.items = static_cast<int64_t>(header->items);
+    source = std::move(header);
+  }
+  if (source == nullptr || source->nodeName != options.nodeName) return finding;
+  finding.cause = whyUnusable(*source, options, wanted);
+  finding.isUsable = finding.cause == nullptr;
+  return finding;
+}
 
 bool migrateArena(const MemoryOptions& options, Migration* migration, Failure* failure, bool mayCopy) {
   Constants wanted;

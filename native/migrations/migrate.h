@@ -16,4 +16,15 @@ struct Migration {
 // Without `mayCopy`, a file that must be copied fails with NEEDS_COPY.
 bool migrateArena(const MemoryOptions& options, Migration* migration, Failure* failure, bool mayCopy = true);
 
+// What migrateArena() and Memory::create() would make of a file. Neither usable nor a cause: the file is missing or
+// empty, or they refuse it.
+struct Finding {
+  bool isUsable = false;
+  const char* cause = nullptr;  // why they would start empty
+  int64_t items = -1;           // -1: not known
+};
+
+// Changes nothing.
+Finding examineArena(const MemoryOptions& options);
+
 }  // namespace henge

@@ -6,6 +6,7 @@
  */
 import type { Carried, ConnectionCounts, EngineOptions, Io, WorkerNews, WorkerTraffic } from './connections.js';
 import type { NativeDescriptors, NativeRefusals } from './descriptors.js';
+import type { ArenaFinding } from './finding.js';
 import type { NativeForwarding } from './forwarding.js';
 import type { Installation, PeerBits, PeerNews, Reigns, SlotBits } from './slots.js';
 import type { NativeStreams, StreamReport } from './streams.js';
@@ -435,6 +436,8 @@ export interface Addon extends NativeDescriptors {
   create(options: ArenaOptions): NativeArena;
   /** As create(), on another thread, since gigabytes take seconds. Migrates a file of another layout or size first. */
   createLater(options: ArenaOptions): Promise<NativeArena>;
+  /** Looks at `options.file` on another thread, and changes nothing. */
+  examineLater(options: ArenaOptions): Promise<ArenaFinding>;
   attach(path: string): NativeArena;
   /**
    * Attaches to a memory whose creator died, and takes the creator's part. Workers may be using the memory.

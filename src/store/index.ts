@@ -2,6 +2,7 @@
 export * from './addon.js';
 export * from './connections.js';
 export * from './descriptors.js';
+export * from './finding.js';
 export * from './forwarding.js';
 export { loadAddon } from './load.js';
 export * from './slots.js';

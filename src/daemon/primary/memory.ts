@@ -6,6 +6,7 @@ import { isMigratedCluster } from '../migrations/registry.js';
 import type { Logger } from '../telemetry/log.js';
 import type { Membership } from './membership.js';
 import { withinRoom } from './room.js';
+import { clearUnusableArena } from './unusable-arena.js';
 
 /**
  * Makes a memory, or reads it from its file. A file of an older layout or of other sizes is copied into a new one.
@@ -29,6 +30,7 @@ export async function openMemory(config: Config, membership: Membership, log: Lo
     usedAtMsMin: memoryUsedAtMs,
     ...(config.arena !== undefined && { file: config.arena }),
   };
+  if (config.arena !== undefined) await clearUnusableArena({ ...options, file: config.arena }, log);
   const create = (copying: object) => loadAddon().createLater({ ...options, ...copying });
   const arena = await withinRoom(config, log, create).catch(refuseFile);
   if (arena.migration !== undefined) {

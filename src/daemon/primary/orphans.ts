@@ -48,16 +48,17 @@ export class Orphans {
   /** Takes over the orphans' memory. Undefined: it does not fit this daemon's settings, and the orphans were ended. */
   async adoptMemory(config: Config, cluster: string): Promise<NativeArena | undefined> {
     const { memory, maxValue, arena, incarnation, primary, workers } = this.footprint;
-    const isFit =
-      memory === config.memory &&
-      maxValue === config.maxValue &&
-      arena === config.arena &&
-      this.footprint.cluster === cluster;
-    const path = isFit ? (arena ?? this.#descriptorOf()) : undefined;
+    const misfits = [
+      memory !== config.memory && 'has another --memory',
+      maxValue !== config.maxValue && 'has another --max-value',
+      arena !== config.arena && 'has another --arena',
+      this.footprint.cluster !== cluster && 'belongs to another cluster',
+    ].filter((misfit) => misfit !== false);
+    const path = misfits.length === 0 ? (arena ?? this.#descriptorOf()) : undefined;
     const adopted = path === undefined ? undefined : this.#open(path);
     if (adopted?.incarnation !== incarnation) {
       adopted?.close(false);
-      await this.#end();
+      await this.#end(misfits.join(' and ') || 'cannot be taken over');
       return undefined;
     }
     for (const { pid } of [primary, ...workers.filter((mark) => !isRunning(mark))]) adopted.reap(pid);
@@ -109,11 +110,13 @@ export class Orphans {
     return undefined;
   }
 
-  async #end(): Promise<void> {
+  async #end(why: string): Promise<void> {
     const pids = this.living.map(({ pid }) => pid);
+    const { arena } = this.footprint;
+    const fate = arena === undefined ? 'its items are discarded' : `its items are in ${arena}`;
     this.options.log.warn(
-      { event: 'orphans-killed', workers: pids },
-      'workers of an earlier daemon with other settings: killed',
+      { event: 'orphans-killed', workers: pids, why },
+      `workers of an earlier daemon are killed, because their memory ${why}: ${fate}`,
     );
     for (const pid of pids) signal(pid, 'SIGKILL');
     await gone(this.living);

@@ -1,0 +1,8 @@
+/** What opening an arena's file would do. Neither usable nor a cause: the file is missing or empty, or is refused. */
+export interface ArenaFinding {
+  readonly isUsable: boolean;
+  /** Why the arena would be made anew. */
+  readonly cause?: 'other-cluster' | 'other-number' | 'later-epoch' | 'old-copy' | 'unclean';
+  /** Missing: the layout does not tell. */
+  readonly items?: number;
+}
