@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { z } from 'zod';
-import { secretInFile } from '../daemon/auth/secret.js';
+import { secretsInFile } from '../daemon/auth/secret.js';
 import { WORKERS_MAX } from '../daemon/config/config.js';
 import { ARENA_BYTES_MIN } from '../daemon/config/memory-advice.js';
 import { ConfigError, parseRegistryLocation } from '../daemon/index.js';
@@ -158,11 +158,11 @@ async function takeIdentity(folder: Folder, { isFirst, layout }: Change, options
   const { secretFile, users, etcdCa } = options;
   const own = folder.pathOf('secret');
   if (existsSync(own)) {
-    const secret = await secretInFile(own);
-    if (secretFile !== undefined && secret !== (await secretInFile(secretFile))) {
+    const [secret] = await secretsInFile(own);
+    if (secretFile !== undefined && secret !== (await secretsInFile(secretFile))[0]) {
       throw new UsageError(`--secret-file: ${own} has another secret, and is never replaced.`);
     }
-  } else if (secretFile !== undefined) await secretInFile(secretFile);
+  } else if (secretFile !== undefined) await secretsInFile(secretFile);
   if (isFirst) makeIdentity(folder, secretFile && readFileSync(secretFile, 'utf8'));
   else if (users !== undefined) {
     throw new UsageError(`--users is for a new cluster. Use henge user with --file ${folder.pathOf('users.json')}.`);

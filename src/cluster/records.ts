@@ -26,6 +26,9 @@ const ClusterId = z.string().default('');
  */
 const Counter = z.int().min(0).exactOptional();
 
+/** The cluster's hash seed, which only a node with the secret can read (daemon/primary/cluster-secret.ts). */
+const SealedSeed = z.string().regex(/^[0-9a-f]{16}$/);
+
 /**
  * Options of the cluster, written by the first node. A node whose flags differ refuses to start. Only nodes of release
  * 82fccb06 compare `leaseTtl` and `maxValue`.
@@ -43,6 +46,10 @@ export const ConfigRecord = z.object({
   secretFingerprint: z.string(),
   /** The secret itself, in a folder's registry, which only its user can read. Missing if it is in a file. */
   secret: z.string().exactOptional(),
+  /** Missing: the secret was never replaced, and the seed is derived from it. */
+  sealedSeed: SealedSeed.exactOptional(),
+  /** Counts only changes of the secret. */
+  counter: Counter,
 });
 export type ConfigRecord = Readonly<z.infer<typeof ConfigRecord>>;
 
@@ -68,6 +75,8 @@ export const MemberRecord = BaseMember.extend({
   hasArena: z.boolean().default(false),
   /** The TTL of its lease. Missing: at most that of the ConfigRecord. */
   leaseTtl: z.int().min(1).exactOptional(),
+  /** The secret that it last started with. Missing: the one that the cluster was founded with. */
+  secret: z.object({ fingerprint: z.string(), sealedSeed: SealedSeed }).exactOptional(),
   counter: Counter,
 });
 export type MemberRecord = Readonly<z.infer<typeof MemberRecord>>;

@@ -32,6 +32,8 @@ export interface WorkerBoot {
   readonly topology: TopologyView;
   /** The cluster's secret, for the handshake between nodes. */
   readonly secret: string;
+  /** Accepted from other nodes too, while the secret is being replaced. */
+  readonly previousSecrets?: readonly string[];
   /** Undefined: this cluster does not use TLS. */
   readonly certificateFiles?: CertificateFiles | undefined;
 }

@@ -105,9 +105,10 @@ export class PermanentRecords {
 
 /** Of two configurations, the one of the cluster that was founded first is right. Its lease TTL only grows. */
 function isOlder(found: Other, known: Other): boolean {
-  if ('cluster' in found && 'cluster' in known) {
-    return found.cluster === known.cluster ? found.leaseTtl < known.leaseTtl : found.cluster > known.cluster;
-  }
   const changesOf = (record: Other): number => ('counter' in record ? (record.counter ?? 0) : 0);
+  if ('cluster' in found && 'cluster' in known) {
+    if (found.cluster !== known.cluster) return found.cluster > known.cluster;
+    if (changesOf(found) === changesOf(known)) return found.leaseTtl < known.leaseTtl;
+  }
   return changesOf(found) < changesOf(known);
 }

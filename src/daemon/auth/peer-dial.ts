@@ -9,7 +9,7 @@ import type { NodeRole } from '../../cluster/index.js';
 import { frameBytes, type ResponseFrame, Role, readResponse, reasonOf, Status } from '../../protocol/index.js';
 import type { NativeCertificates, NativeTlsStream } from '../../store/index.js';
 import { parseHostPort } from '../config/units.js';
-import { peerCredentials } from './peer-secret.js';
+import { OTHER_SECRET, peerCredentials } from './peer-secret.js';
 
 /** Connecting and two round trips. A peer that needs longer is stuck, and is dialled again later. */
 export const DIAL_MS_MAX = 2_000;
@@ -27,6 +27,8 @@ export interface PeerDialling {
   readonly number: number;
   readonly self: { readonly name: string; readonly number: number };
   readonly secret: string;
+  /** Tried in turn if the other node does not know `secret`. */
+  readonly previousSecrets?: readonly string[] | undefined;
   /** PEER when missing. */
   readonly role?: NodeRole;
   /** Undefined: without TLS. */
@@ -58,6 +60,17 @@ type Outcome = Pick<PeerSocket, 'answer' | 'features'>;
 
 /** Resolves to an authenticated connection. @throws Error saying what went wrong, after closing it */
 export async function dialPeer(dialling: PeerDialling): Promise<PeerSocket> {
+  const { previousSecrets: [secret, ...previousSecrets] = [], timeoutMs = DIAL_MS_MAX } = dialling;
+  const deadlineMs = performance.now() + timeoutMs;
+  try {
+    return await dialOnce(dialling);
+  } catch (error) {
+    if (secret === undefined || !(error as Error).message.endsWith(OTHER_SECRET)) throw error;
+    return dialPeer({ ...dialling, secret, previousSecrets, timeoutMs: Math.max(1, deadlineMs - performance.now()) });
+  }
+}
+
+async function dialOnce(dialling: PeerDialling): Promise<PeerSocket> {
   const { address, certificates, timeoutMs = DIAL_MS_MAX } = dialling;
   const target = parseHostPort(address);
   if (target === undefined) throw new Error(`${address} is not HOST:PORT`);

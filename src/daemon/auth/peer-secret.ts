@@ -14,6 +14,7 @@ import {
   type UserChallenge,
   verifierOf,
 } from '../../protocol/index.js';
+import type { Secrets } from './secret.js';
 
 /** Salt and iterations protect passwords that can be guessed, and the secret cannot. */
 const [SALT, ITERATIONS] = [Buffer.alloc(SALT_BYTES), 1];
@@ -30,9 +31,14 @@ export const peerChallenge = (): UserChallenge => ({
   iterations: ITERATIONS,
 });
 
-/** This node's own proof, if the other one's is right; otherwise a sentence. */
-export function checkPeer(secret: string, conversation: Conversation, proof: Buffer): { proof: Buffer } | string {
-  const verifier = verifierOf(passwordOf(secret), SALT, ITERATIONS);
-  if (!isClientProof(proof, verifier, conversation)) return 'the two nodes have different secrets';
-  return { proof: serverProof(verifier.serverKey, conversation) };
+/** A dialer that is refused with this sentence tries its next secret. All releases use the same words. */
+export const OTHER_SECRET = 'the two nodes have different secrets';
+
+/** This node's own proof, if the other one's is right for one of the secrets; otherwise a sentence. */
+export function checkPeer(secrets: Secrets, conversation: Conversation, proof: Buffer): { proof: Buffer } | string {
+  for (const secret of secrets) {
+    const verifier = verifierOf(passwordOf(secret), SALT, ITERATIONS);
+    if (isClientProof(proof, verifier, conversation)) return { proof: serverProof(verifier.serverKey, conversation) };
+  }
+  return OTHER_SECRET;
 }

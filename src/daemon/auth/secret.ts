@@ -1,4 +1,4 @@
-/** Secrets by which the nodes of a cluster know each other; membership.ts says where a cluster has its. */
+/** Secrets by which the nodes of a cluster know each other; primary/cluster-secret.ts says which ones count. */
 import { createHash, randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { ConfigError } from '../config/config.js';
@@ -6,6 +6,17 @@ import { utf16Of } from '../system/text.js';
 
 const SECRET_CHARACTERS_MIN = 16;
 const SECRET_BYTES = 32;
+
+/** Begins a line, and ends the secret before it. A line end alone does not: a secret may have several lines. */
+const PREVIOUS = 'previous-secret:';
+
+/** The node's secret, and previous ones that it still accepts. */
+export type Secrets = readonly [string, ...string[]];
+
+export const secretsIn = (text: string): Secrets =>
+  text.split(`\n${PREVIOUS}`).map((secret) => secret.trim()) as [string, ...string[]];
+
+export const secretsText = (secrets: Secrets): string => `${secrets.join(`\n${PREVIOUS} `)}\n`;
 
 export const freshSecret = (): string => randomBytes(SECRET_BYTES).toString('hex');
 
@@ -18,7 +29,7 @@ export const secretFingerprint = (secret: string): string =>
  * secrets from one file cannot form a cluster. `trim` removes a byte order mark and the line end.
  * @throws ConfigError
  */
-export async function secretInFile(file: string, warn?: (message: string) => void): Promise<string> {
+export async function secretsInFile(file: string, warn?: (message: string) => void): Promise<Secrets> {
   let content: Buffer;
   try {
     content = await readFile(file);
@@ -28,7 +39,7 @@ export async function secretInFile(file: string, warn?: (message: string) => voi
   if (utf16Of(content) !== undefined) {
     warn?.(`--secret-file ${file} looks like UTF-16 and is not decoded; give every node an exact copy of this file`);
   }
-  const secret = content.toString('utf8').trim();
-  if (secret.length >= SECRET_CHARACTERS_MIN) return secret;
+  const secrets = secretsIn(content.toString('utf8'));
+  if (secrets.every(({ length }) => length >= SECRET_CHARACTERS_MIN)) return secrets;
   throw new ConfigError(`--secret-file ${file}: a secret has at least ${SECRET_CHARACTERS_MIN} characters`);
 }

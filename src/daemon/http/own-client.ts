@@ -16,11 +16,13 @@ export interface OwnSide {
   /** Undefined: without TLS. */
   readonly certificateFiles: CertificateFiles | undefined;
   readonly credentials: { readonly user: string; readonly password: string };
+  /** Other nodes may not know the credentials yet, because the secret is being replaced. */
+  readonly isForwarded?: boolean;
 }
 
 /** Connects. Over TLS it trusts any certificate of the cluster's authority, whatever its host names are. */
 async function connectTo(
-  { seed, name, certificateFiles: files, credentials }: OwnSide,
+  { seed, name, certificateFiles: files, credentials, isForwarded }: OwnSide,
   more: ConnectOptions,
 ): Promise<Henge> {
   // Most nodes never need a client.
@@ -32,7 +34,8 @@ async function connectTo(
     checkServerIdentity: () => undefined,
   };
   // The seed is this node, which reaches no more members than this client does.
-  return Henge.connect({ seeds: [seed], forward: 'never', name, tls, ...credentials, ...more });
+  const forward = isForwarded ? 'always' : 'never';
+  return Henge.connect({ seeds: [seed], forward, name, tls, ...credentials, ...more });
 }
 
 export class OwnClient {

@@ -75,9 +75,9 @@ export class Daemon implements NodeState {
 
   private constructor(private readonly parts: DaemonParts) {
     const { config, log, registry, membership, arena } = parts;
-    const { self, secret, topology } = membership;
+    const { self, secret, previousSecrets, topology } = membership;
     const { health, certificates } = parts.face;
-    this.#prober = { self, secret, certificates };
+    this.#prober = { self, secret, previousSecrets, certificates };
     const env = daemonControlEnv({
       registry,
       arena,
@@ -122,6 +122,7 @@ export class Daemon implements NodeState {
         health: health.report,
         topology: this.topology,
         secret,
+        previousSecrets,
         certificateFiles: certificates?.files,
       },
       onWorkers: () => this.#leaveFootprint(),
@@ -268,6 +269,7 @@ export class Daemon implements NodeState {
       name: `http of ${config.name}`,
       certificateFiles: face.certificates?.files,
       credentials: ownCredentials(membership.secret),
+      isForwarded: config.users !== undefined && membership.previousSecrets.length > 0,
     };
     face.http.show({ node: this, cache: new CacheDoor(own, config.maxValue) });
     face.health.starting('waiting for the registry to show this node as alive');

@@ -27,13 +27,14 @@ import {
 } from '../../cluster/index.js';
 import { WEIGHT_MAX } from '../../ring/index.js';
 import type { NativeArena } from '../../store/index.js';
-import { freshSecret, secretFingerprint, secretInFile } from '../auth/secret.js';
+import { freshSecret, type Secrets, secretFingerprint, secretsIn, secretsInFile } from '../auth/secret.js';
 import { type Config, ConfigError, flagOf, type OptionName } from '../config/config.js';
 import { reachableAddress } from '../config/machine.js';
 import { formatHostPort, isWildcard } from '../config/units.js';
 import { migrateRegistry } from '../migrations/registry.js';
 import { parseRegistryLocation } from '../registry/location.js';
 import { until } from '../system/until.js';
+import { type Admission, admitSecrets } from './cluster-secret.js';
 import { admitLeaseTtl } from './lease-ttl.js';
 
 /** Attempts at compare-and-set. Each failure means that another process succeeded. */
@@ -44,10 +45,12 @@ const NUMBER_MAX = 65_535;
 const RESTORE_MS_MAX = 500;
 const RESTORED_POLL_MS = 50;
 
-export interface Membership {
+export interface Membership extends Admission {
   readonly self: BaseMember;
   /** The cluster's secret, by which nodes authenticate each other. */
   readonly secret: string;
+  /** Accepted too, while the secret is being replaced. */
+  readonly previousSecrets: readonly string[];
   /** The cluster's replication factor when this node found it. */
   readonly rf: number;
   readonly topology: { readonly revision: number; readonly value: TopologyRecord };
@@ -65,13 +68,15 @@ export async function joinCluster(registry: Registry, config: Config): Promise<M
     await bootstrap(registry, [founder]);
   }
   const topology = await readTopology(registry);
-  const { secret, rf } = await agreeOn(registry, config, topology.value);
+  const { secrets, rf } = await agreeOn(registry, config, topology.value);
+  const [secret, ...previousSecrets] = secrets;
+  const keys = { secret, previousSecrets, ...(await admitSecrets(registry, secrets, config.name)) };
   await admitLeaseTtl(registry, config, topology.value);
   const member = listedIn(topology.value.current).find(({ name }) => name === config.name);
   const number = member?.number ?? (await claimNumber(registry, config.name, topology.value));
   const { name, zone, weight } = config;
   const own = MemberRecord.safeParse((await registry.get(memberKey(name)))?.value).data;
-  return { self: { name, number, zone, weight }, secret, rf, topology, memoryUsedAtMs: own?.memoryUsedAtMs ?? 0 };
+  return { self: { name, number, zone, weight }, ...keys, rf, topology, memoryUsedAtMs: own?.memoryUsedAtMs ?? 0 };
 }
 
 /** Writes the first records of a cluster with these members, unless another node was first. */
@@ -118,20 +123,27 @@ export async function readTopology(registry: Registry): Promise<Membership['topo
 }
 
 /**
- * Records the node's memory, if it never had one, and that it is in use. When the record names another memory, the node
- * restarted empty, and the coordinator decides what follows. Resolves to whether this is the node's first memory.
+ * Records the node's secret, its memory if it never had one, and that the memory is in use. When the record names
+ * another memory, the node restarted empty, and the coordinator decides what follows. Resolves to whether this is the
+ * node's first memory.
  */
-export async function claimMemory(registry: Registry, self: BaseMember, arena: NativeArena): Promise<boolean> {
+export async function claimMemory(
+  registry: Registry,
+  self: BaseMember,
+  arena: NativeArena,
+  secret?: MemberRecord['secret'],
+): Promise<boolean> {
   const { incarnation } = arena;
   const memoryUsedAtMs = arena.usedAtMs();
   let isFirst = false;
   const { current } = (await readTopology(registry)).value;
   const isMember = participantsOf(current).some(({ name }) => name === self.name);
-  await changeMember(registry, self, (found) => {
+  await changeMember(registry, self, ({ secret: _, ...found }) => {
     isFirst = found.incarnation === '';
     // Starting a node that left, or was removed, means that it is to join again.
     const wanted = found.wanted === 'drain' && isMember ? 'drain' : 'in';
-    return { ...found, incarnation: isFirst ? incarnation : found.incarnation, wanted, memoryUsedAtMs };
+    const memory = { incarnation: isFirst ? incarnation : found.incarnation, memoryUsedAtMs };
+    return { ...found, ...memory, wanted, ...(secret && { secret }) };
   });
   return isFirst;
 }
@@ -246,19 +258,19 @@ export async function changeRecord(
 }
 
 /**
- * Writes the cluster's configuration, or compares this node's settings with it. Resolves to the cluster's secret. It
- * comes from a file; nodes whose registry is a folder share a machine and a user, so there the first node makes a
+ * Writes the cluster's configuration, or compares this node's settings with it. Resolves to the node's secrets. They
+ * come from a file; nodes whose registry is a folder share a machine and a user, so there the first node makes a
  * secret and keeps it in this record. Once an operator has changed the replication factor, `--rf` no longer counts.
  */
 async function agreeOn(
   registry: Registry,
   config: Config,
   { cluster, current }: TopologyRecord,
-): Promise<Pick<Membership, 'secret' | 'rf'>> {
-  const own = config.secretFile === undefined ? '' : await secretInFile(config.secretFile);
+): Promise<{ readonly secrets: Secrets; readonly rf: number }> {
+  const own = config.secretFile === undefined ? undefined : await secretsInFile(config.secretFile);
   if ((await registry.get('config')) === undefined) {
-    const isKept = own === '' && parseRegistryLocation(config.registry).kind === 'directory';
-    const secret = isKept ? freshSecret() : own;
+    const isKept = own === undefined && parseRegistryLocation(config.registry).kind === 'directory';
+    const secret = isKept ? freshSecret() : (own?.[0] ?? '');
     const { onPartition, leaseTtl, maxValue } = config;
     const rf = current.rf ?? config.rf;
     const shared = { cluster, rf, onPartition, leaseTtl, maxValue, secretFingerprint: secretFingerprint(secret) };
@@ -268,7 +280,6 @@ async function agreeOn(
   if (found === undefined) {
     throw new ConfigError(`the record config in ${registry.location} is damaged or has an unknown format`);
   }
-  const secret = own || (found.secret ?? '');
   const refuse = (option: OptionName, difference: string): never => {
     throw new ConfigError(`${flagOf(option)} ${difference} the cluster in ${registry.location}; all nodes must agree`);
   };
@@ -277,6 +288,5 @@ async function agreeOn(
   for (const option of wasChanged ? (['onPartition'] as const) : (['rf', 'onPartition'] as const)) {
     if (found[option] !== config[option]) refuse(option, `is ${config[option]} here but ${found[option]} in`);
   }
-  if (found.secretFingerprint !== secretFingerprint(secret)) refuse('secretFile', 'is not the secret of');
-  return { secret, rf: current.rf ?? found.rf };
+  return { secrets: own ?? secretsIn(found.secret ?? ''), rf: current.rf ?? found.rf };
 }

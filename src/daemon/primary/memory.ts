@@ -1,8 +1,6 @@
 /** The node's memory, if there is none to take over from a dead daemon (orphans.ts). */
-import { createHmac } from 'node:crypto';
 import { loadAddon, type NativeArena } from '../../store/index.js';
 import { type Config, ConfigError } from '../config/config.js';
-import { isMigratedCluster } from '../migrations/registry.js';
 import type { Logger } from '../telemetry/log.js';
 import type { Membership } from './membership.js';
 import { withinRoom } from './room.js';
@@ -11,21 +9,21 @@ import { clearUnusableArena } from './unusable-arena.js';
 /**
  * Makes a memory, or reads it from its file. A file of an older layout or of other sizes is copied into a new one.
  *
- * Discards a memory of another cluster, and one with a later epoch than the
- * registry's. In the second case the registry was lost or restored while all nodes were down, and will use those epoch
- * numbers again. Also discards an old copy of the node's file: the other nodes believe that this memory has what it
- * acknowledged since. Works on another thread: the node must answer `/livez` and `/readyz` meanwhile.
+ * Does not use a memory of another cluster (unusable-arena.ts says what becomes of it), or one with a later epoch than
+ * the registry's. In the second case the registry was lost or restored while all nodes were down, and will use those
+ * epoch numbers again. Also discards an old copy of the node's file: the other nodes believe that this memory has what
+ * it acknowledged since. Works on another thread: the node must answer `/livez` and `/readyz` meanwhile.
  */
 export async function openMemory(config: Config, membership: Membership, log: Logger): Promise<NativeArena> {
-  const { self, secret, rf, topology, memoryUsedAtMs } = membership;
-  const { cluster, current } = topology.value;
+  const { self, hashSeed, rf, topology, memoryUsedAtMs } = membership;
+  const { current } = topology.value;
   const options = {
     bytes: config.memory,
     valueBytesMax: config.maxValue,
     nodeName: config.name,
     nodeNumber: self.number,
     copiesMin: Math.max(rf, current.nextRf ?? 0),
-    hashSeed: hashSeedOf(secret, cluster),
+    hashSeed,
     epochMax: current.epoch,
     usedAtMsMin: memoryUsedAtMs,
     ...(config.arena !== undefined && { file: config.arena }),
@@ -50,15 +48,4 @@ function refuseFile(error: NodeJS.ErrnoException): never {
 export function configured(arena: NativeArena, config: Config): NativeArena {
   arena.limitProtected(config.maxProtected ?? Math.floor(config.memory / 4));
   return arena;
-}
-
-/**
- * All nodes of a cluster use the same seed, because deletions travel as hashes. The seed is secret: with it, a client
- * could choose keys that collide. A memory with another seed belongs to another cluster and is discarded.
- *
- * A migrated cluster keeps the seed of ddd0d02, because its tombstones have no keys that could be hashed again.
- */
-function hashSeedOf(secret: string, cluster: string): bigint {
-  const label = isMigratedCluster(cluster) ? 'henge hash seed' : `henge hash seed ${cluster}`;
-  return createHmac('sha256', secret).update(label).digest().readBigUInt64LE();
 }

@@ -57,6 +57,10 @@ export async function openParts(
   const registry = await openRegistry(config.registry, certificates, log);
   const joined = await unless(stop, () => whenReached(() => joinCluster(registry, config), log, health));
   warnOfOtherFactor(config, joined, log);
+  if (joined.previousSecrets.length > 0) {
+    const advice = 'when all nodes have restarted with both, run henge secret finish';
+    log.warn({ event: 'previous-secret' }, `this node still accepts the previous secret: ${advice}`);
+  }
   health.starting('opening the memory');
   const adopted = await found?.adoptMemory(config, joined.topology.value.cluster);
   const arena = configured(adopted ?? (await openMemory(config, joined, log)), config);
@@ -72,7 +76,7 @@ export async function openParts(
   // The name is claimed after the memory is open: checking a memory can take longer than a lease lasts.
   const patiently = patientWith(log, health);
   const lease = await patiently(() => claimName(registry, config, arena.incarnation));
-  const isFirst = await patiently(() => claimMemory(registry, joined.self, arena));
+  const isFirst = await patiently(() => claimMemory(registry, joined.self, arena, joined.ownSecret));
   const topology = await patiently(() => readTopology(registry));
   const [membership, isFounding] = [{ ...joined, topology }, isFirst && topology.value.current.epoch === 1];
   return { config, log, face, registry, footprint, lease, arena, orphans, membership, isFounding };

@@ -12,6 +12,7 @@ const QUESTION = requestFrame({ opcode: Opcode.PROBE, id: 1 });
 export interface Prober {
   readonly self: { readonly name: string; readonly number: number };
   readonly secret: string;
+  readonly previousSecrets?: readonly string[];
   /** Undefined: this cluster does not use TLS. */
   readonly certificates: { readonly native: NativeCertificates } | undefined;
 }

@@ -6,7 +6,7 @@
  * when the parent ends.
  */
 import { readFile } from 'node:fs/promises';
-import { secretInFile } from '../auth/secret.js';
+import { secretsInFile } from '../auth/secret.js';
 import { ConfigError, type ConfigInput, loadConfig } from '../config/config.js';
 import { optimizeLater } from '../system/compiler.js';
 import { createLog, type Logger } from '../telemetry/log.js';
@@ -41,7 +41,7 @@ export async function runNode(input: ConfigInput): Promise<void> {
   });
   try {
     // The node itself reads the secret only when its registry has answered.
-    if (config.secretFile !== undefined) await secretInFile(config.secretFile, warn);
+    if (config.secretFile !== undefined) await secretsInFile(config.secretFile, warn);
     const daemon = await Daemon.start(config, { log, timeline, stop: lifetime.stopStarting });
     lifetime.begin(daemon);
     void daemon.left.then(() => lifetime.end('it has left the cluster'));

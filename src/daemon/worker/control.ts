@@ -218,7 +218,7 @@ export class Control {
     const outcome =
       node === undefined
         ? (this.users?.check(conversation, value, this.native.address(connection)) ?? 'there are no users')
-        : checkPeer(this.boot.secret, conversation, value);
+        : checkPeer([this.boot.secret, ...(this.boot.previousSecrets ?? [])], conversation, value);
     if (typeof outcome === 'string') return last(Status.REFUSED, id, outcome);
     guest.isGreeted = true;
     guest.rights = 'rights' in outcome ? outcome.rights : undefined;

@@ -180,9 +180,10 @@ class NodeWorker {
   }
 
   async #dial({ address, number }: TopologyMember, role: NodeRole): Promise<void> {
-    const { self, secret } = this.boot;
+    const { self, secret, previousSecrets } = this.boot;
     try {
-      const peer = await dialPeer({ address, number, self, secret, role, certificates: this.#certificates });
+      const own = { self, secret, previousSecrets, certificates: this.#certificates };
+      const peer = await dialPeer({ address, number, role, ...own });
       const connection = this.#plane.adopt(peer.socket, true, peer.stream);
       if (connection === undefined) throw new Error('it closed the connection');
       if (role === Role.FORWARDER) this.#core.forwardingDialed(number, connection);

@@ -4,7 +4,7 @@ import { dirname, join, relative } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, afterEach, describe, expect, test, vi } from 'vitest';
 import { Certificates } from '../../../src/daemon/auth/certificates.js';
-import { secretInFile } from '../../../src/daemon/auth/secret.js';
+import { secretsInFile } from '../../../src/daemon/auth/secret.js';
 import { readUsers, userWith, writeUsers } from '../../../src/daemon/auth/users.js';
 import { describeConfig, loadConfig } from '../../../src/daemon/config/config.js';
 import { processorQuota } from '../../../src/daemon/config/machine.js';
@@ -66,7 +66,7 @@ describe.each<[string, (text: string) => Buffer]>([
   test('a secret is the one that released nodes read', async () => {
     const content = save('a secret of the cluster\n');
     const warn = vi.fn();
-    expect(await secretInFile(file(content, 'secret'), warn)).toBe(content.toString('utf8').trim());
+    expect(await secretsInFile(file(content, 'secret'), warn)).toEqual([content.toString('utf8').trim()]);
     expect(warn).toHaveBeenCalledTimes(content.includes(0) ? 1 : 0);
   });
 });

@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
-import { secretInFile } from '../../../src/daemon/auth/secret.js';
+import { secretsInFile } from '../../../src/daemon/auth/secret.js';
 import { scratch } from '../../support/daemon.js';
 
 const folder = scratch();
@@ -10,7 +10,7 @@ test('a secret is read from its file, and refused if it is too short', async () 
   mkdirSync(`${folder.path}/files`);
   writeFileSync(`${folder.path}/files/good`, 'sixteen letters!\n');
   writeFileSync(`${folder.path}/files/short`, 'fifteen letters\n');
-  const from = (name: string) => secretInFile(`${folder.path}/files/${name}`);
+  const from = async (name: string) => (await secretsInFile(`${folder.path}/files/${name}`))[0];
   expect(await from('good')).toBe('sixteen letters!');
   await expect(from('short')).rejects.toThrow(/a secret has at least 16 characters/);
   await expect(from('missing')).rejects.toThrow(/--secret-file cannot be read: .*ENOENT/);
