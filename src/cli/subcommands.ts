@@ -39,6 +39,8 @@ export const COMMANDS: Readonly<Record<string, readonly [description: string, lo
   plan: ['show what would move with other nodes, weights, zones or copies; changes nothing', () => import('./plan.js')],
   user: ['add, list and remove users of nodes with --users', () => import('./user.js')],
   cert: ['make a certificate for a node or a client, and an authority that signs it', () => import('./cert.js')],
+  secret: ["replace the cluster's secret, with rolling restarts", () => import('./secret.js')],
+  registry: ['move a cluster to another registry, with its data', () => import('./registry.js')],
   verify: [
     'write known keys, read them back, and report lost or stale values and failed or slow calls',
     () => import('./verify.js'),

@@ -17,7 +17,6 @@ import {
   LAPSE_SLACK_MS,
   MemberRecord,
   RebalanceRecord,
-  type Registry,
   type RegistryRecord,
   TopologyRecord,
   topologyAfter,
@@ -27,6 +26,7 @@ import { type Config, ConfigError } from '../config/config.js';
 import { parseRegistryLocation } from '../registry/location.js';
 import { ignoreMissing } from '../registry/versions.js';
 import { until } from '../system/until.js';
+import type { Records } from './draft.js';
 
 const POLL_MS = 100;
 /** Cluster ids begin with the time of founding, which the old records do not have. */
@@ -59,7 +59,7 @@ export const isMigratedCluster = (cluster: string): boolean => cluster.startsWit
  * Does nothing to a registry that is empty or has today's records.
  * @throws ConfigError while old nodes run, or when a record has an unknown form; nothing is written then
  */
-export async function migrateRegistry(registry: Registry, config: Pick<Config, 'registry' | 'leaseTtl'>) {
+export async function migrateRegistry(registry: Records, config: Pick<Config, 'registry' | 'leaseTtl'>) {
   for (let step = await nextStep(registry); step !== undefined; step = await nextStep(registry)) {
     const { record, oldConfig, cluster } = step;
     await refuseUnknownRecords(registry);
@@ -79,7 +79,7 @@ interface Step {
 }
 
 /** The first record that has the old form. */
-async function nextStep(registry: Registry): Promise<Step | undefined> {
+async function nextStep(registry: Records): Promise<Step | undefined> {
   const [config, topology] = await Promise.all([registry.get('config'), registry.get('topology')]);
   const named = ConfigRecord.safeParse(config?.value).data ?? TopologyRecord.safeParse(topology?.value).data;
   const cluster = named?.cluster ?? `${FOUNDED_AT} ${randomBytes(4).toString('hex')}`;
@@ -88,7 +88,7 @@ async function nextStep(registry: Registry): Promise<Step | undefined> {
   return topology && OldTopology.safeParse(topology.value).success ? { record: topology, cluster } : undefined;
 }
 
-async function refuseUnknownRecords(registry: Registry): Promise<void> {
+async function refuseUnknownRecords(registry: Records): Promise<void> {
   for (const { key, value } of await registry.list('')) {
     if (KNOWN[key.split('/', 1)[0] as string]?.safeParse(value).success !== false) continue;
     throw new ConfigError(
@@ -99,7 +99,7 @@ async function refuseUnknownRecords(registry: Registry): Promise<void> {
 }
 
 /** Waits for as long as the lease of a killed node can last. */
-async function refuseOldNodes(registry: Registry, leaseTtl: number): Promise<void> {
+async function refuseOldNodes(registry: Records, leaseTtl: number): Promise<void> {
   let names: string[] = [];
   const areStopped = async (): Promise<boolean> => {
     names = (await registry.list('alive/')).map(({ key }) => key.slice('alive/'.length));

@@ -18,7 +18,6 @@ import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { rootCertificates } from 'node:tls';
 import { z } from 'zod';
 import { reasonOf } from '../../protocol/index.js';
-import type { Certificates } from '../auth/certificates.js';
 import { contentOf, readBody } from '../system/body.js';
 import { type Diagnosis, diagnose, excerptOf, NOT_ETCD } from './etcd-diagnosis.js';
 import type { EtcdUser } from './location.js';
@@ -119,10 +118,16 @@ export interface EtcdStream {
   close(): void;
 }
 
+/** A node's certificates, or those of a command, which may be an authority alone. */
+export interface EtcdCertificates {
+  read(): { readonly ca: Buffer | string } & Partial<Record<'cert' | 'key', Buffer | string | undefined>>;
+  follow?(onRenewed: () => void): void;
+}
+
 export interface GatewayOptions {
   readonly endpoints: readonly string[];
   readonly user?: EtcdUser | undefined;
-  readonly certificates?: Certificates | undefined;
+  readonly certificates?: EtcdCertificates | undefined;
 }
 
 export class EtcdGateway {
@@ -138,7 +143,7 @@ export class EtcdGateway {
     const { endpoints, certificates } = options;
     this.#members = [...endpoints];
     this.#agents = agentsWith(certificates);
-    certificates?.follow(() => {
+    certificates?.follow?.(() => {
       this.close();
       this.#agents = agentsWith(certificates);
     });
@@ -304,7 +309,7 @@ export class EtcdGateway {
   }
 }
 
-function agentsWith(certificates: Certificates | undefined): { http: HttpAgent; https: HttpsAgent } {
+function agentsWith(certificates: EtcdCertificates | undefined): { http: HttpAgent; https: HttpsAgent } {
   const own = certificates?.read();
   const tls = own && { cert: own.cert, key: own.key, ca: [...rootCertificates, own.ca.toString()] };
   return { http: new HttpAgent({ keepAlive: true }), https: new HttpsAgent({ keepAlive: true, ...tls }) };

@@ -18,6 +18,7 @@ import {
 import { ConfigError } from '../config/config.js';
 import type { Logger } from '../telemetry/log.js';
 import type { RegistryListener } from './known.js';
+import { MovedError } from './moved.js';
 
 const RECORD_FORMAT = 1;
 
@@ -50,8 +51,13 @@ export class FormattedRegistry implements Registry {
 
   watch(prefix: string, listener: RegistryListener): void {
     this.stored.watch(prefix, (record) => {
+      const moved = MovedError.of(record, this.location);
       const refusal = this.#refusalOf(record);
-      if (refusal === undefined) listener(this.#read(record));
+      if (moved !== undefined) {
+        this.log?.error({ event: 'registry-moved', key: record.key }, moved.message);
+        // A marked topology ends the node.
+        if (record.key === 'topology') listener(record);
+      } else if (refusal === undefined) listener(this.#read(record));
       else this.log?.error({ event: 'record-format', key: record.key }, refusal);
     });
   }
@@ -81,7 +87,7 @@ export class FormattedRegistry implements Registry {
 
   #read(record: RegistryRecord): RegistryRecord {
     const refusal = this.#refusalOf(record);
-    if (refusal !== undefined) throw new ConfigError(refusal);
+    if (refusal !== undefined) throw MovedError.of(record, this.location) ?? new ConfigError(refusal);
     if (!isObject(record.value)) return record;
     const { format = RECORD_FORMAT, ...fields } = record.value;
     return { ...record, value: format === RECORD_FORMAT ? fields : {} };

@@ -1,13 +1,12 @@
 /** Opens the registry that `--registry` names. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Registry } from '../../cluster/index.js';
-import type { Certificates } from '../auth/certificates.js';
 import { ConfigError } from '../config/config.js';
 import type { Health } from '../primary/health.js';
 import type { Logger } from '../telemetry/log.js';
 import { DirectoryRegistry } from './directory.js';
 import { EtcdRegistry } from './etcd.js';
-import { EtcdError } from './etcd-gateway.js';
+import { type EtcdCertificates, EtcdError } from './etcd-gateway.js';
 import { FormattedRegistry } from './format.js';
 import { KubernetesRegistry } from './kubernetes.js';
 import { KubernetesError } from './kubernetes-api.js';
@@ -19,7 +18,7 @@ import { parseRegistryLocation } from './location.js';
  * @throws RangeError when `location` is not understood; a server that is out of reach shows at the first call
  * @throws ConfigError for `kubernetes:` without a service account
  */
-export async function openRegistry(location: string, certificates?: Certificates, log?: Logger): Promise<Registry> {
+export async function openRegistry(location: string, certificates?: EtcdCertificates, log?: Logger): Promise<Registry> {
   const parsed = parseRegistryLocation(location);
   const stored =
     parsed.kind === 'directory'
