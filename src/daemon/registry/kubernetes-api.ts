@@ -104,7 +104,7 @@ export class KubernetesError extends Error {
 }
 
 export class KubernetesApi {
-  /** When a call last failed for a transient reason. */
+  /** When a call on one object last failed for a transient reason. Renewals may have failed like it. */
   failedAtMs = 0;
   readonly #agent = new Agent({ keepAlive: true, maxFreeSockets: IDLE_SOCKETS_MAX, timeout: IDLE_MS_MAX });
   readonly #server: string;
@@ -196,8 +196,8 @@ export class KubernetesApi {
       return result;
     } catch (error) {
       if (!(error instanceof KubernetesError)) throw error;
-      if (error.isTransient) this.failedAtMs = monotonicMs();
-      else this.#refusal = { kind, message: error.message, atMs: monotonicMs() };
+      if (!error.isTransient) this.#refusal = { kind, message: error.message, atMs: monotonicMs() };
+      else if (call.name !== undefined) this.failedAtMs = monotonicMs();
       throw error;
     }
   }

@@ -35,7 +35,8 @@ export class Liveness {
   }
 
   observe({ metadata: { name, resourceVersion: version }, spec }: ApiObject): void {
-    if (this.#observations.get(name)?.version === version) return;
+    // Another program's Lease may carry the cluster's label.
+    if (!name.startsWith(`${this.api.cluster}.`) || this.#observations.get(name)?.version === version) return;
     this.#observations.delete(name);
     this.#observations.set(name, { version, ttlMs: (spec?.leaseDurationSeconds ?? 0) * 1_000, sinceMs: monotonicMs() });
     const [oldest = ''] = this.#observations.keys();

@@ -22,6 +22,13 @@ function file(name: string, content: string): string {
 const load = (flags: Record<string, unknown> = {}, environment: Record<string, string> = {}) =>
   loadConfig({ flags, environment });
 
+test("Kubernetes' API as the registry needs a secret, and has a longer lease unless one is set", () => {
+  const flags = { registry: 'kubernetes:henge', secretFile: file('secret', 'a secret that is long enough') };
+  expect(() => load({ registry: flags.registry })).toThrow('--secret-file');
+  const loaded = [load(), load(flags), load(flags, { HENGE_LEASE_TTL: '3s' })];
+  expect(loaded.map(({ config }) => config.leaseTtl)).toEqual([3_000, 10_000, 3_000]);
+});
+
 describe('precedence', () => {
   test('a flag wins over the environment, that over the file, and that over the default', () => {
     const config = file('all.yaml', 'memory: 32mb\nworkers: 2\nzone: file\n');

@@ -25,7 +25,17 @@ test('an address may have a user, whose password is never shown', () => {
   expect(maskPasswords(location)).toBe('etcd:https://a:2379,https://me:***@b:2379/x');
 });
 
+test.each(['a', '0', 'shop-henge', 'x'.repeat(63)])('kubernetes:%s names a cluster', (name) => {
+  expect(parseRegistryLocation(`kubernetes:${name}`)).toEqual({ kind: 'kubernetes', name });
+});
+
+test.each(['Shop', 'a.b', 'a_b', '-a', 'a-', 'default/henge', 'https://10.0.0.1', 'x'.repeat(64)])(
+  'kubernetes:%s is refused',
+  (name) => expect(() => parseRegistryLocation(`kubernetes:${name}`)).toThrow('1 to 63 lower-case letters'),
+);
+
 test.each([
+  ['kubernetes:', 'or kubernetes:NAME'],
   ['zookeeper:here', 'is not understood; write dir:PATH or etcd:URL'],
   ['dir:', 'is not understood'],
   ['etcd:10.0.0.1:2379', 'is not http://HOST:PORT'],
