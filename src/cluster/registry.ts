@@ -2,7 +2,7 @@
  * What the cluster needs from a registry: small JSON records, each with a revision, changed only by compare-and-set.
  * Some records are leased: they vanish with the process that wrote them.
  *
- * The registry is a folder on one machine (daemon/registry/directory.ts), or etcd on many (daemon/registry/etcd.ts).
+ * The registry is a folder on one machine, or etcd or Kubernetes' API on many (daemon/registry/index.ts).
  * Revisions of a key grow by at least one with each version, also over a deletion; revision 0 means "there is no such
  * record".
  */
@@ -36,8 +36,8 @@ export interface RegistryRecord {
 }
 
 /**
- * Condition of a change: that record still has this revision; 0: it does not exist. A folder checks the guard just
- * before it publishes the version, not in the same step (daemon/registry/directory.ts says why that is enough).
+ * Condition of a change: that record still has this revision; 0: it does not exist. Only etcd checks the guard in
+ * one step with the change (daemon/registry/directory.ts and kubernetes-records.ts say why that is enough).
  */
 export interface Guard {
   readonly key: RecordKey;
