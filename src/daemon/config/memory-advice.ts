@@ -1,11 +1,15 @@
 /** What a node's processes need besides the arena, and the `--memory` that follows from it (docs/sizing.md). */
 const MIB = 2 ** 20;
 
-/** A worker at rest has more private memory than this, so a node with less for each cannot start. */
-export const WORKER_BYTES_MIN = 16 * MIB;
+/** The private memory of a worker that has just started, and what the primary process adds until then, with Node 20. */
+const WORKER_BYTES_MIN = 17 * MIB;
+const PRIMARY_GROWTH_BYTES = 4 * MIB;
 /** A worker under ordinary load, with its share of Node's code. */
 export const WORKER_BYTES = 60 * MIB;
 export const ARENA_BYTES_MIN = 8 * MIB;
+
+/** With less than this beside its arena and its primary process, a node is killed before it serves. */
+export const startBytesMin = (workers: number): number => workers * WORKER_BYTES_MIN + PRIMARY_GROWTH_BYTES;
 
 /** Names settings that fit if the arena and the workers may take `roomBytes` together. */
 export function memoryAdvice(roomBytes: number, workers: number): string {

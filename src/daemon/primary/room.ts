@@ -13,7 +13,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { loadAddon } from '../../store/index.js';
 import { type Config, ConfigError } from '../config/config.js';
 import { type MemoryRoom, memoryRoom } from '../config/machine.js';
-import { memoryAdvice, WORKER_BYTES, WORKER_BYTES_MIN } from '../config/memory-advice.js';
+import { memoryAdvice, startBytesMin, WORKER_BYTES } from '../config/memory-advice.js';
 import type { Logger } from '../telemetry/log.js';
 import { bytes } from '../wording.js';
 
@@ -80,14 +80,16 @@ export function shortageOf(
   if (wanted + workers * WORKER_BYTES <= room.free) return undefined;
   const needs = `--memory ${bytes(memory)} and ${workers === 1 ? '1 worker' : `${workers} workers`}`;
   const advice = memoryAdvice(room.free + regained, workers);
-  const free = `${bytes(room.free + regained)} of the limit of ${bytes(room.limit)} are free for them`;
-  if (wanted + workers * WORKER_BYTES_MIN <= room.free + room.swap) {
+  const free =
+    `${bytes(room.free + regained)} of the limit of ${bytes(room.limit)} are free, ` +
+    `and each worker should have ${bytes(WORKER_BYTES)}`;
+  if (wanted + startBytesMin(workers) <= room.free + room.swap) {
     return {
       kind: 'tight',
       message: `${needs} leave little memory, and the kernel may kill the node: ${free}; ${advice}`,
     };
   }
-  const alone = (site.isResident ? memory : 0) + workers * WORKER_BYTES_MIN + ownBytes;
+  const alone = (site.isResident ? memory : 0) + startBytesMin(workers) + ownBytes;
   if (alone > room.limit + room.swap) return { kind: 'lasting', message: `${needs} do not fit: ${free}; ${advice}` };
   return {
     kind: 'passing',

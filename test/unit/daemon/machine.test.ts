@@ -91,6 +91,7 @@ describe('free memory', () => {
     ['an arena that leaves no room for workers', {}, 'lasting'],
     ['the same with swap', { swap: 100 }, 'tight'],
     ['the same on a disk', { isResident: false }, undefined],
+    ['an arena that leaves the workers a little too little', { memory: 452 }, 'lasting'],
     ['an arena that just fits', { memory: 440 }, 'tight'],
     ['memory that others use', { memory: 256, free: 200 }, 'passing'],
     ['a file that is charged here already', { memory: 300, file: 300, shared: 300, free: 188 }, undefined],
