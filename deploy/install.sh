@@ -4,7 +4,7 @@
 #   install.sh                            on this machine, as root
 #   install.sh [SSH-OPTION...] USER@HOST  on that machine, through ssh; USER is root, or needs no password for sudo
 #
-# With --no-node as the first argument only etcd starts, so that a cluster can be moved into it.
+# With --no-node as the first argument only etcd starts, and the node's settings stay as they are.
 # A later run restarts only a service whose settings have changed. A replaced file is kept as NAME.old.
 set -eu
 folder=$(dirname -- "$0")
@@ -65,6 +65,7 @@ id henge >/dev/null 2>&1 || useradd --system --user-group --home-dir /var/lib/he
 install -d -m 755 /etc/henge
 stale=
 for file in $files; do
+  case $file in henge.*) [ -z "$option" ] || continue ;; esac
   case $file in
     *.service) target=/etc/systemd/system/$file owner=root mode=644 ;;
     *.crt) target=/etc/henge/$file owner=root mode=644 ;;

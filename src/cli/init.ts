@@ -3,10 +3,9 @@
  * contacts no machine. A later run in the same place adds machines, and keeps the secret, authorities and users.
  */
 import { existsSync, readFileSync } from 'node:fs';
-import { isAbsolute, join } from 'node:path';
+import { isAbsolute, join, resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { z } from 'zod';
-import { secretsInFile } from '../daemon/auth/secret.js';
 import { WORKERS_MAX } from '../daemon/config/config.js';
 import { ARENA_BYTES_MIN } from '../daemon/config/memory-advice.js';
 import { ConfigError, parseRegistryLocation } from '../daemon/index.js';
@@ -22,7 +21,7 @@ import {
   UsageError,
   valueOption,
 } from './command.js';
-import { certificatesIn, certifyMachine, makeIdentity, makeUsers, stillValid } from './init/credentials.js';
+import { certificatesIn, certifyMachine, makeIdentity, makeUsers, secretsAt, stillValid } from './init/credentials.js';
 import { deriveMachine, deriveVariables } from './init/files.js';
 import { Folder, Mode } from './init/folder.js';
 import { type Change, changeOf, Layout, type Request, type Settings } from './init/layout.js';
@@ -60,7 +59,7 @@ export function define(command: Command): void {
     .addOption(valueOption('--rf <copies>', 'replication factor (default: 2)', parseFactor))
     .option('--etcd <url,...>', 'use this etcd, and run none on the machines')
     .option('--etcd-ca <file>', 'authority that signed the certificates of --etcd')
-    .option('--secret-file <file>', 'take the secret of an existing cluster')
+    .option('--secret-file <file>', 'take the secret of an existing cluster; dir:PATH for that of a folder registry')
     .option('--users <file>', 'take the users of an existing cluster')
     .option('--forget <name,...>', 'take machines off the list, also to replace them', list)
     .option('--renew', 'make new certificates for the named machines, or for all')
@@ -157,13 +156,12 @@ function checkFoldersAreOurs(folder: Folder, { added }: Change): void {
 async function takeIdentity(folder: Folder, { isFirst, layout }: Change, options: Options): Promise<void> {
   const { secretFile, users, etcdCa } = options;
   const own = folder.pathOf('secret');
-  if (existsSync(own)) {
-    const [secret] = await secretsInFile(own);
-    if (secretFile !== undefined && secret !== (await secretsInFile(secretFile))[0]) {
-      throw new UsageError(`--secret-file: ${own} has another secret, and is never replaced.`);
-    }
-  } else if (secretFile !== undefined) await secretsInFile(secretFile);
-  if (isFirst) makeIdentity(folder, secretFile && readFileSync(secretFile, 'utf8'));
+  const given = secretFile === undefined ? undefined : await secretsAt(secretFile);
+  const present = existsSync(own) ? await secretsAt(resolve(own)) : undefined;
+  if (given !== undefined && present !== undefined && given[0] !== present[0]) {
+    throw new UsageError(`--secret-file: ${own} has another secret, and is never replaced.`);
+  }
+  if (isFirst) makeIdentity(folder, given);
   else if (users !== undefined) {
     throw new UsageError(`--users is for a new cluster. Use henge user with --file ${folder.pathOf('users.json')}.`);
   }

@@ -17,6 +17,8 @@ const mayRun = mayPartition && isEtcdInstalled;
 const hasEtcdctl = spawnSync('etcdctl', ['version']).status === 0;
 if (!hasEtcdctl) console.warn('skipped: henge init under systemd, because etcdctl is not installed (etcd-client)');
 
+const commandsOf = (section: string) => blocksOf('docs/deployment.md', section)[0]?.map(({ text }) => text) ?? [];
+
 /** A shell on the operator's machine, which remembers the variables that `.` has read. */
 class Operator {
   readonly #prelude: string[];
@@ -100,7 +102,6 @@ test.skipIf(!mayRun || !maySystemd || !hasEtcdctl)(
     await using machines = new TestMachines(folder.path, environmentIn(folder.path), OWN, ...hosts);
     await using running = new Fleet(machines);
     const operator = new Operator(machines, OWN);
-    const commandsOf = (section: string) => blocksOf('docs/deployment.md', section)[0]?.map(({ text }) => text) ?? [];
 
     await running.boot(...hosts);
     expect(commandsOf('Three machines')).toHaveLength(6);
@@ -127,10 +128,9 @@ test.skipIf(!mayRun || !maySystemd || !hasEtcdctl)(
 
     const { steps } = JSON.parse(await operator.follow(`${commandsOf('Replacing a machine')} --json`));
     for (const step of steps as string[]) {
-      await operator.follow(step);
-      if (step.includes('install.sh')) await operator.eventually(READ_KEYS);
+      if (step.startsWith('henge status')) await operator.awaitMembers('abe');
+      else await operator.follow(step);
     }
-    await operator.awaitMembers('abe');
     await operator.follow('etcdctl endpoint health');
 
     await operator.follow(...commandsOf('Adding a machine'));
@@ -138,6 +138,33 @@ test.skipIf(!mayRun || !maySystemd || !hasEtcdctl)(
     expect(await operator.follow(READ_KEYS)).toBe(KEYS.join(''));
   },
 );
+
+test.skipIf(!mayRun || !maySystemd)('one node grows to three machines, and keeps its items', SLOW, async () => {
+  const hosts = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
+  using folder = scratch();
+  await using machines = new TestMachines(folder.path, environmentIn(folder.path), OWN, ...hosts);
+  await using running = new Fleet(machines);
+  await running.boot(...hosts);
+  const first = running.at('10.0.0.1');
+  const settings = 'name: a\nmemory: 64mb\narena: /var/lib/henge/arena\n';
+  first.run('useradd --system henge; mkdir /etc/henge; cat >/etc/henge/henge.yaml', Buffer.from(settings));
+  first.run('cp /opt/henge/deploy/henge.service /etc/systemd/system; systemctl daemon-reload; systemctl start henge');
+  await expect.poll(() => first.run(`${WRITE_KEYS}; echo $?`), PATIENCE).toMatch(/\n0$/);
+
+  // Only the operator's machine has an ssh, so it gets a copy of the folder, and runs the lines that need one.
+  const operator = new Operator(machines, OWN);
+  for (const line of commandsOf('From one node to three machines')) {
+    if (line.includes('root@')) await operator.follow(line);
+    else expect(first.run(`cd /root; ${line} 2>&1; echo $?`), line).toMatch(/(^|\n)0$/);
+    if (line.startsWith('henge init'))
+      await operator.follow('ssh root@10.0.0.1 "tar -cC /root henge-cluster" | tar -x');
+  }
+
+  // The paths in admin.env follow the folder.
+  await operator.follow('henge init', '. henge-cluster/admin.env');
+  await operator.awaitMembers('abc');
+  expect(await operator.follow(READ_KEYS)).toBe(KEYS.join(''));
+});
 
 test.skipIf(!mayRun)('copied folders run by hand, with IPv6 and a host name, and outlive a machine', SLOW, async () => {
   const hosts = { a: 'fd00::1', b: 'fd00::2', c: 'fd00::3' };

@@ -7,9 +7,11 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { freshSecret } from '../../daemon/auth/secret.js';
+import { join } from 'node:path';
+import { ConfigRecord } from '../../cluster/index.js';
+import { freshSecret, type Secrets, secretsIn, secretsInFile, secretsText } from '../../daemon/auth/secret.js';
 import { usersText } from '../../daemon/auth/users.js';
-import { USER_ROLES, type User, type Users, userWith } from '../../daemon/index.js';
+import { openRegistry, USER_ROLES, type User, type Users, userWith } from '../../daemon/index.js';
 import { readText } from '../../daemon/system/text.js';
 import { verifierOf } from '../../protocol/index.js';
 import { AUTHORITY_DAYS, authorityOf, issue, type KeyPair, nodeHosts } from '../cert/authority.js';
@@ -24,13 +26,28 @@ export type Passwords = Readonly<Record<string, string>>;
 export const ROLES = { admin: [...USER_ROLES], app: ['read', 'write'] } satisfies Record<string, User['roles']>;
 
 /** Makes the secret and the authorities of a new cluster, as far as the folder has none. */
-export function makeIdentity(folder: Folder, secret = `${freshSecret()}\n`): void {
-  folder.put('.gitignore', folder.read('.gitignore') ?? '*\n', Mode.PUBLIC);
-  if (folder.read('secret') === undefined) folder.put('secret', secret, Mode.PRIVATE);
+export function makeIdentity(folder: Folder, secrets: Secrets = [freshSecret()]): void {
+  if (!existsSync(folder.path)) folder.put('.gitignore', '*\n', Mode.PUBLIC);
+  if (folder.read('secret') === undefined) folder.put('secret', secretsText(secrets), Mode.PRIVATE);
   for (const name of ['ca', 'machines-ca']) {
     if (folder.read(`${name}.crt`) !== undefined || folder.read(`${name}.key`) !== undefined) continue;
     const order = { name: 'Henge machines', purpose: 'authority', days: AUTHORITY_DAYS, hosts: [] } as const;
     putPair(folder, name, issue(order, name === 'ca' ? undefined : authorityIn(folder, 'ca')));
+  }
+}
+
+/** The secret in a file, or the one that the folder registry `dir:PATH` keeps. @throws ConfigError, UsageError */
+export async function secretsAt(place: string): Promise<Secrets> {
+  if (!place.startsWith('dir:')) return secretsInFile(place);
+  // Opening any other folder would make a registry of it.
+  if (!existsSync(join(place.slice('dir:'.length), '.nodes'))) throw new UsageError(`There is no cluster in ${place}.`);
+  const registry = await openRegistry(place);
+  try {
+    const secret = ConfigRecord.safeParse((await registry.get('config'))?.value).data?.secret;
+    if (secret === undefined) throw new UsageError(`${place} keeps no secret: name the nodes' --secret-file.`);
+    return secretsIn(secret);
+  } finally {
+    registry.close();
   }
 }
 

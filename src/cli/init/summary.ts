@@ -15,7 +15,7 @@ export function summaryOf(folder: Folder, change: Change, passwords: Passwords) 
     if (added.includes(machine)) return 'new';
     return folder.changed.some((file) => file.startsWith(`${machine.name}/`)) ? 'updated' : 'unchanged';
   };
-  const changed = layout.machines.filter((machine) => stateOf(machine) !== 'unchanged');
+  const updated = layout.machines.filter((machine) => stateOf(machine) === 'updated');
   return {
     dir: folder.path,
     machines: layout.machines.map((machine) => ({
@@ -30,7 +30,7 @@ export function summaryOf(folder: Folder, change: Change, passwords: Passwords) 
     url: urlOf(layout, 'app', passwords),
     adminUrl: urlOf(layout, 'admin', passwords),
     ca: folder.pathOf('ca.crt'),
-    steps: stepsOf(folder, change, changed),
+    steps: stepsOf(folder, change, updated),
     warnings: [
       ...warningsOf(layout),
       ...folder.edited.map((file) => `${folder.pathOf(file)} was edited, so it stays. Delete it to get a new one.`),
@@ -70,10 +70,11 @@ export function textOf({ dir, machines, steps, url, ca }: ReturnType<typeof summ
   ].join('\n');
 }
 
-function stepsOf(folder: Folder, { forgotten, joining, layout }: Change, changed: readonly Machine[]): string[] {
+function stepsOf(folder: Folder, { added, forgotten, joining, layout }: Change, updated: readonly Machine[]): string[] {
   // A shell's `.` looks for a bare name in PATH, and a leading dash would make an option.
   const pathOf = (name: string): string => quoted(`${isAbsolute(folder.path) ? '' : './'}${folder.pathOf(name)}`);
-  const install = ({ name, host }: Machine): string => `${pathOf(`${name}/install.sh`)} root@${host}`;
+  const install = ({ name, host }: Machine, option = ''): string =>
+    `${pathOf(`${name}/install.sh`)} ${option}root@${host}`;
   const leaving = membersOf(forgotten);
   const gone = forgotten.filter(({ name }) => !layout.machines.some((each) => each.name === name));
   const idOf = ({ name }: Machine): string => `$(etcdctl member list | awk -F', ' '$3 == "${name}" { print $1 }')`;
@@ -82,12 +83,14 @@ function stepsOf(folder: Folder, { forgotten, joining, layout }: Change, changed
     ...leaving.map((machine) => `etcdctl member remove ${idOf(machine)}`),
     ...joining.flatMap((machine) => [
       // etcd refuses the change until its members have been connected for 5 s.
-      `until etcdctl member add ${machine.name} --peer-urls ${quoted(peerUrl(machine))}; do sleep 5; done`,
-      install(machine),
+      `sleep 5; etcdctl member add ${machine.name} --peer-urls ${quoted(peerUrl(machine))}`,
+      install(machine, added.includes(machine) ? '' : '--no-node '),
     ]),
-    ...changed.filter((machine) => !joining.includes(machine)).map(install),
+    ...added.filter((machine) => !joining.includes(machine)).map((machine) => install(machine)),
     `. ${pathOf('admin.env')}`,
     ...(gone.length > 0 ? [`henge remove ${gone.map(({ name }) => name).join(' ')}  # unless it has left`] : []),
+    // An installation may restart a node, whose items must have other copies then.
+    ...updated.flatMap((machine) => ['henge status  # go on when all nodes are in', install(machine)]),
     'henge status',
   ];
 }
