@@ -73,7 +73,7 @@ export class TestMachines implements AsyncDisposable {
 
   /** The words that run a command on a machine. */
   commandOn(host: string): readonly string[] {
-    return ['ip', 'netns', 'exec', this.#nameOf(host)];
+    return ['ip', 'netns', 'exec', this.namespaceOf(host)];
   }
 
   /** Ends all processes of the line at once, as when its machine loses power. */
