@@ -1,4 +1,5 @@
 // The class NativeArena: a store's memory, for the primary process.
+#include <cstdio>
 #include <memory>
 #include <utility>
 
@@ -218,8 +219,11 @@ void runExamination(napi_env, void* data) {
 
 void endExamination(napi_env env, napi_status, void* data) {
   const std::unique_ptr<Examination> examination(static_cast<Examination*>(data));
-  const auto [isUsable, cause, items] = examination->finding;
+  const auto [isUsable, cause, incarnation, items] = examination->finding;
   const napi_value finding = makeRecord(env, "isUsable", isUsable);
+  char text[17];
+  snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(incarnation));
+  setField(env, finding, "incarnation", makeText(env, text));
   if (cause != nullptr) setField(env, finding, "cause", makeText(env, cause));
   if (items >= 0) setField(env, finding, "items", makeValue(env, static_cast<uint64_t>(items)));
   napi_resolve_deferred(env, examination->deferred, finding);

@@ -193,6 +193,7 @@ struct HeaderSource final : Source {
     seed = constants.seed;
     nodeName = constants.nodeName;
     nodeNumber = constants.nodeNumber;
+    incarnation = constants.incarnation;
     epoch = header.epoch.load();
     usedAtMs = header.slewedAtMs.load() + static_cast<uint64_t>(header.clockOffsetMs.load());
     isConsistent = header.clean.load() == CLEAN || bootId() == header.bootId;
@@ -233,6 +234,7 @@ Finding examineArena(const MemoryOptions& options) {
   }
   if (source == nullptr || source->nodeName != options.nodeName) return finding;
   finding.cause = whyUnusable(*source, options, wanted);
+  finding.incarnation = source->incarnation;
   finding.isUsable = finding.cause == nullptr;
   return finding;
 }

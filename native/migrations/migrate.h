@@ -21,6 +21,7 @@ bool migrateArena(const MemoryOptions& options, Migration* migration, Failure* f
 struct Finding {
   bool isUsable = false;
   const char* cause = nullptr;  // why they would start empty
+  uint64_t incarnation = 0;
   int64_t items = -1;           // -1: not known
 };
 

@@ -1,5 +1,5 @@
 /** `henge registry move` with real daemons. Its interruptions are in test/unit/daemon/move.test.ts. */
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { MAIN } from '../../bench/paths.js';
 import { Etcd } from '../../bench/targets/etcd.js';
@@ -147,3 +147,20 @@ test.for(['ddd0d02', '82fccb06', '3d0c1fd8'])(
     expect((await run('get', 'key', '--deadline=10s')).stdout.trim()).toBe('value');
   },
 );
+
+test('an arena that is newer than a restored registry is set aside', { ...LONG, tags: ['slow'] }, async () => {
+  await using nodes = new RestartableNodes();
+  const [current, backup] = [nodes.path('current'), nodes.path('backup')];
+  await nodes.start('a', `--registry=dir:${current}`, '--rf=1');
+  await nodes.fill();
+  await nodes.stop('a');
+  cpSync(current, backup, { recursive: true });
+  await nodes.start('a', `--registry=dir:${current}`, '--rf=1');
+  expect(await henge(['weight', 'a', '2', `--seeds=${nodes.node('a').address}`])).toMatchObject({ status: 0 });
+  await nodes.stop('a');
+
+  await nodes.launch('a', `--registry=dir:${backup}`, '--rf=1');
+  expect(nodes.event('a', 'arena-set-aside')).toMatchObject({ cause: 'later-epoch' });
+  await nodes.restart('a', `--registry=dir:${current}`, '--rf=1');
+  expect(await nodes.values()).toEqual(KEYS);
+});

@@ -10,16 +10,10 @@
  * therefore has it only sealed, as its XOR with a pad that is derived from the new secret and used for nothing else.
  */
 import { createHmac } from 'node:crypto';
-import {
-  ConfigRecord,
-  MemberRecord,
-  memberKey,
-  participantsOf,
-  type Registry,
-  TopologyRecord,
-} from '../../cluster/index.js';
+import { ConfigRecord, MemberRecord, memberKey, participantsOf, TopologyRecord } from '../../cluster/index.js';
 import { type Secrets, secretFingerprint, secretsIn } from '../auth/secret.js';
 import { ConfigError } from '../config/config.js';
+import type { Records } from '../migrations/draft.js';
 import { isMigratedCluster } from '../migrations/registry.js';
 
 /** Attempts at compare-and-set. Each failure means that another process succeeded. */
@@ -41,7 +35,7 @@ export const isSecretOf = ({ secretFingerprint: found, sealedSeed }: ConfigRecor
  * Checks the secrets of the node `self`, and makes one of them the cluster's if all other members use it.
  * @throws ConfigError when the node could not talk to every member
  */
-export async function admitSecrets(registry: Registry, secrets: Secrets, self?: string): Promise<Admission> {
+export async function admitSecrets(registry: Records, secrets: Secrets, self?: string): Promise<Admission> {
   for (let attempt = 0; attempt < PUT_ATTEMPTS_MAX; attempt++) {
     const record = await registry.get('config');
     const config = ConfigRecord.parse(record?.value);
@@ -66,7 +60,7 @@ const derive = (secret: string, label: string): bigint =>
   createHmac('sha256', secret).update(label).digest().readBigUInt64LE();
 
 async function withNewSecret(
-  registry: Registry,
+  registry: Records,
   { secret: kept, ...config }: ConfigRecord,
   { secrets, self }: { readonly secrets: Secrets; readonly self: string | undefined },
 ): Promise<ConfigRecord> {

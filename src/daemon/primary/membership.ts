@@ -56,6 +56,8 @@ export interface Membership extends Admission {
   readonly topology: { readonly revision: number; readonly value: TopologyRecord };
   /** The node's memory was in use at this moment of its own clock (MemberRecord); 0: it never had one. */
   readonly memoryUsedAtMs: number;
+  /** The memory that the registry knows the node by; empty: it never had one. */
+  readonly incarnation: string;
 }
 
 /** @throws ConfigError when the node's settings differ from the cluster's, or a record has a newer format */
@@ -76,7 +78,8 @@ export async function joinCluster(registry: Registry, config: Config): Promise<M
   const number = member?.number ?? (await claimNumber(registry, config.name, topology.value));
   const { name, zone, weight } = config;
   const own = MemberRecord.safeParse((await registry.get(memberKey(name)))?.value).data;
-  return { self: { name, number, zone, weight }, ...keys, rf, topology, memoryUsedAtMs: own?.memoryUsedAtMs ?? 0 };
+  const { memoryUsedAtMs = 0, incarnation = '' } = own ?? {};
+  return { self: { name, number, zone, weight }, ...keys, rf, topology, memoryUsedAtMs, incarnation };
 }
 
 /** Writes the first records of a cluster with these members, unless another node was first. */

@@ -15,7 +15,7 @@ import { clearUnusableArena } from './unusable-arena.js';
  * it acknowledged since. Works on another thread: the node must answer `/livez` and `/readyz` meanwhile.
  */
 export async function openMemory(config: Config, membership: Membership, log: Logger): Promise<NativeArena> {
-  const { self, hashSeed, rf, topology, memoryUsedAtMs } = membership;
+  const { self, hashSeed, rf, topology, memoryUsedAtMs, incarnation } = membership;
   const { current } = topology.value;
   const options = {
     bytes: config.memory,
@@ -28,7 +28,7 @@ export async function openMemory(config: Config, membership: Membership, log: Lo
     usedAtMsMin: memoryUsedAtMs,
     ...(config.arena !== undefined && { file: config.arena }),
   };
-  if (config.arena !== undefined) await clearUnusableArena({ ...options, file: config.arena }, log);
+  if (config.arena !== undefined) await clearUnusableArena({ ...options, file: config.arena, incarnation }, log);
   const create = (copying: object) => loadAddon().createLater({ ...options, ...copying });
   const arena = await withinRoom(config, log, create).catch(refuseFile);
   if (arena.migration !== undefined) {

@@ -11,7 +11,7 @@ import type { Logger } from '../telemetry/log.js';
 
 const MOVE = 'To keep the items, start with the old registry and secret, or move the cluster with henge registry move';
 
-type Cause = NonNullable<ArenaFinding['cause']>;
+type Cause = NonNullable<ArenaFinding['cause']> | 'other-arena';
 
 /** Causes with a cure leave the items intact. */
 const CAUSES: Readonly<Record<Cause, { readonly why: string; readonly cure?: string }>> = {
@@ -21,6 +21,7 @@ const CAUSES: Readonly<Record<Cause, { readonly why: string; readonly cure?: str
     why: 'it has a later epoch than the registry, which is probably an old copy',
     cure: 'To keep the items, start with the current registry; henge registry move takes a cluster to another one',
   },
+  'other-arena': { why: 'it was written with a copy of this registry, which knows an earlier arena', cure: MOVE },
   'old-copy': { why: 'it is an old copy: the node has run with another arena since' },
   unclean: { why: 'the machine restarted while it was open, so some of its pages may be missing' },
 };
@@ -34,15 +35,18 @@ const SPARE_SHARE = 0.25;
 /** Where files take memory, the node's processes need theirs too. */
 const PROCESS_BYTES = 512 * 2 ** 20;
 
-type FileOptions = ArenaOptions & { readonly file: string };
+/** `incarnation` is the one in the node's member record. */
+type FileOptions = ArenaOptions & { readonly file: string; readonly incarnation: string };
 
 /** Afterwards the file is usable, empty, or logged as discarded. Files that the node refuses stay as they are. */
 export async function clearUnusableArena(given: FileOptions, log: Logger): Promise<void> {
   const options = { ...given, file: await realpath(given.file).catch(() => given.file) };
   const { file } = options;
-  const { cause, items } = await loadAddon().examineLater(options);
-  if (cause === undefined && (await sizeOf(file)) > 0) return;
+  const { isUsable, items, ...found } = await loadAddon().examineLater(options);
+  const isRefused = !isUsable && found.cause === undefined && (await sizeOf(file)) > 0;
+  if (isRefused || (isUsable && found.incarnation === options.incarnation)) return;
   const own = await findAside(options);
+  const cause = found.cause ?? (isUsable && own !== undefined ? 'other-arena' : undefined);
   if (cause !== undefined) await giveUp(options, { cause, items, own }, log);
   if (own === undefined) return;
   await rename(own, file);
@@ -80,11 +84,12 @@ async function giveUp(
   }
 }
 
-/** A file that was set aside, and that the node can use. */
+/** A file that was set aside, that the node can use, and that the registry knows it by. */
 async function findAside(options: FileOptions): Promise<string | undefined> {
   for (const suffix of ASIDE_SUFFIXES) {
     const file = options.file + suffix;
-    if ((await loadAddon().examineLater({ ...options, file })).isUsable) return file;
+    const { isUsable, incarnation } = await loadAddon().examineLater({ ...options, file });
+    if (isUsable && incarnation === options.incarnation) return file;
   }
   return undefined;
 }

@@ -15,7 +15,7 @@ const USUAL = { bytes: 32 * MIB, valueBytesMax: MIB, nodeName: 'a', nodeNumber: 
 async function open(file: string, changes: Partial<ArenaOptions> = {}, isClean = true) {
   const lines: object[] = [];
   const note = (line: object) => lines.push(line);
-  const options = { ...USUAL, ...changes, file };
+  const options = { ...USUAL, ...changes, file, incarnation: '' };
   await clearUnusableArena(options, { info: note, warn: note, error: note } as unknown as Logger);
   const arena = await loadAddon().createLater(options);
   const isKept = arena.origin !== 'new';
