@@ -92,7 +92,9 @@ export function certifyMachine(folder: Folder, { name, host }: Machine, days: nu
     hosts: nodeHosts(name, [host]),
   } as const;
   const { key, certificate } = issue(order, authority);
-  putPair(folder, `${name}/node`, { key, certificate: certificate + folder.require('machines-ca.crt') });
+  // While the authority is replaced, the file is a bundle whose first certificate signs.
+  const signer = new X509Certificate(folder.require('machines-ca.crt')).toString();
+  putPair(folder, `${name}/node`, { key, certificate: certificate + signer });
 }
 
 /** The certificates in a file that the user names. @throws UsageError */
