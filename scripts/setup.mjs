@@ -25,6 +25,7 @@ export const TEST_PACKAGES = [
   { name: 'etcd-client', command: 'etcdctl', programs: { etcdctl: 'version' }, uses: "changes of etcd's members" },
   { name: 'faketime', command: 'faketime', programs: { faketime: '--version' }, uses: 'clocks that are wrong' },
   { name: 'iproute2', command: 'ip', programs: { ip: '-V' }, uses: 'partitions of the network' },
+  { name: 'nftables', command: 'nft', programs: { nft: '--version' }, uses: 'links that a firewall cuts' },
   { name: 'memcached', command: 'memcached', programs: { memcached: '-V' }, uses: 'comparisons with memcached' },
   { name: 'musl', command: 'ld-musl-config', uses: "the addon's symbols beside musl's" },
   { name: 'chromium', command: 'chromium', uses: 'the dashboard in a browser' },
