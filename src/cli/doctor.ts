@@ -92,7 +92,7 @@ const MACHINE: readonly ((config: Config) => Finding | Promise<Finding>)[] = [
   async function registry(config) {
     const location = parseRegistryLocation(config.registry);
     if (location.kind === 'directory' && !existsSync(location.path)) {
-      return { level: 'ok', text: `there is no registry yet: the first node makes ${location.path}` };
+      return { level: 'ok', text: `there is no registry yet: a node started here would make ${location.path}` };
     }
     const beganMs = performance.now();
     try {

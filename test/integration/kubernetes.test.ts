@@ -1,5 +1,5 @@
 /** The Helm chart and the manifests in deploy/, read by helm, kubectl and the API server of Kubernetes. */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -63,6 +63,14 @@ describe.skipIf(!hasKubernetes)('the Helm chart', () => {
     expect(own.length).toBeGreaterThan(15);
     for (const { name } of own) expect(env.filter((other) => other.name === name)).toEqual([{ name, value: '7411' }]);
     expect(() => render(...set('settings.maxValue=1mb', 'settings.max_value=2mb'))).toThrow('different values');
+  });
+
+  it('lets a field of `pod` replace its own, and repeats none', () => {
+    const rendered = render(...set('pod.serviceAccountName=mine', 'pod.securityContext.runAsUser=2000'));
+    expect(rendered.match(/^ {6}(serviceAccountName|securityContext):.*/gm)).toEqual([
+      '      securityContext:',
+      '      serviceAccountName: mine',
+    ]);
   });
 
   it('reads a switch that is given as text', () => {
@@ -238,13 +246,37 @@ describe.skipIf(!hasKubernetes)('the API server of Kubernetes', () => {
 
     createPod(namespace, 'cache');
     namespace.kubectl('delete', 'statefulset', 'cache');
-    upgrade();
+    expect(upgrade()).toContain('delete pod cache-0');
     expect(choicesOf(namespace, 'cache')).toEqual([own, 'own']);
     expect(upgrade('settings.registry=kubernetes')).toContain('WARNING: The values change the registry');
     expect(() => upgrade('arena.size=8Gi')).toThrow('Kubernetes cannot change that');
 
     namespace.kubectl('delete', 'statefulset/cache', 'pod/cache-0');
     expect(upgrade).toThrow('The StatefulSet cache is missing');
+  });
+
+  it('refuses an install that would lose the items in the claims of an earlier one', LONG, () => {
+    const namespace = new Namespace(kubernetes, 'left');
+    const file = join(folder.path, 'claim.json');
+    const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '4Gi' } } };
+    writeFileSync(
+      file,
+      JSON.stringify({ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: 'arena-cache-0' }, spec }),
+    );
+    namespace.kubectl('create', `--filename=${file}`);
+    const install = (...values: string[]) => namespace.helm('install', 'cache', CHART, ...set(...values));
+    expect(() => install('replicas=3')).toThrow('Set arena.enabled=true');
+    expect(() => install('arena.enabled=true')).toThrow('Set settings.registry');
+    expect(install('arena.enabled=true', `settings.registry=${ETCD}`)).toContain('STATUS: deployed');
+  });
+
+  it("admits the manual's pod for a move as restricted, and a release whose name begins with a digit", LONG, () => {
+    const namespace = new Namespace(kubernetes, 'move');
+    expect(namespace.helm('install', '1cache', CHART, ...WITH_REDIS)).toContain('STATUS: deployed');
+    namespace.kubectl('create', 'serviceaccount', 'henge');
+    const overrides = /--overrides '([^']*)'/.exec(readFileSync(join(ROOT, 'docs/kubernetes.md'), 'utf8'))?.[1];
+    const words = ['--image=henge', '--restart=Never', '--override-type=strategic', `--overrides=${overrides}`];
+    expect(namespace.kubectl('run', 'move', ...words)).toContain('created');
   });
 
   describe.for(RELEASES.filter(({ name }) => name === '3d0c1fd8'))(

@@ -56,7 +56,8 @@ failureDomain: zone
 # Address that the nodes listen on. [::] takes IPv4 and IPv6. Use 0.0.0.0 if the kernel was booted without IPv6.
 listenHost: '[::]'
 
-# More fields for the specification of the pods, for instance nodeSelector, tolerations or imagePullSecrets.
+# More fields for the specification of the pods, for instance nodeSelector, tolerations or imagePullSecrets. A field
+# that the chart sets too, such as securityContext, replaces the chart's as a whole.
 pod: {}
 
 # Whether Prometheus reads the metrics. This needs the Prometheus operator.

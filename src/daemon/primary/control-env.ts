@@ -65,13 +65,21 @@ export function daemonControlEnv(parts: ControlEnvParts): ControlEnv {
 }
 
 function controlLease(lease: Lease, log: Logger): ControlLease {
+  let isClosed = false;
+  // A write that the lease's own end interrupts is no failure of the registry.
+  const unlessClosed = (error: unknown): Promise<undefined> =>
+    isClosed ? Promise.resolve(undefined) : Promise.reject(error);
   return {
-    hold: (key, value, done) => tell(lease.hold(key, value), done, log, `the registry did not take the record ${key}`),
+    hold: (key, value, done) =>
+      tell(lease.hold(key, value).catch(unlessClosed), done, log, `the registry did not take the record ${key}`),
     heldRevision: (key) => (lease.isLost ? undefined : lease.heldRevision(key)),
     get validUntilMs() {
       return lease.validUntilMs;
     },
-    close: (done) => tell(lease.close(), done, log, 'the lease could not be given back, and will lapse'),
+    close: (done) => {
+      isClosed = true;
+      tell(lease.close(), done, log, 'the lease could not be given back, and will lapse');
+    },
   };
 }
 

@@ -5,14 +5,14 @@ Each comes from the values, or else from the release's StatefulSet, or else is t
 `lookup`. Without it a new release looks like an old one, so the chart refuses to guess.
 */}}
 
-{{- /* The name of the release's objects. Pods get a label that is 11 characters longer, and Services take no dots. */}}
+{{- /* The name of the release's objects. Pods get a label that is 11 characters longer, and Services take no dots and no first digit. */}}
 {{- define "henge.name" }}
 {{- $name := .Release.Name }}
-{{- $isUsable := and (le (len $name) 52) (not (contains "." $name)) }}
+{{- $isUsable := and (le (len $name) 52) (regexMatch "^[a-z][^.]*$" $name) }}
 {{- if or $isUsable (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
 {{- $name }}
 {{- else }}
-{{- printf "%s-%s" ($name | replace "." "-" | trunc 43 | trimAll "-") ($name | sha256sum | trunc 8) }}
+{{- printf "%s-%s" (regexReplaceAll `^\d` $name "henge-${0}" | replace "." "-" | trunc 43 | trimAll "-") ($name | sha256sum | trunc 8) }}
 {{- end }}
 {{- end }}
 

@@ -156,7 +156,23 @@ a claim of {{ include "henge.bytesOfQuantity" .resources.requests.storage }} byt
 {{- $after = include "henge.describeClaim" (include "henge.claim" $ | fromJson) }}
 {{- end }}
 {{- if ne $before $after }}
-{{- fail (printf "The StatefulSet %s has %s for the arena, and the values under `arena` ask for %s. Kubernetes cannot change that. Keep the former values, or run `kubectl --namespace %s delete statefulset %s --cascade=orphan`, which leaves the pods running, and upgrade again." $name $before $after $.Release.Namespace $name) }}
+{{- fail (printf "The StatefulSet %s has %s for the arena, and the values under `arena` ask for %s. Kubernetes cannot change that. Keep the former values, or run `kubectl --namespace %s delete statefulset %s --cascade=orphan`, which leaves the pods running, and upgrade again. Then delete the pods one by one, as docs/kubernetes.md describes." $name $before $after $.Release.Namespace $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* A new install that finds the claims of an earlier one must go on with them, or their items are lost. */}}
+{{- define "henge.checkLeftClaims" }}
+{{- $name := include "henge.name" . }}
+{{- $namespace := .Release.Namespace }}
+{{- if and .Release.IsInstall (lookup "v1" "PersistentVolumeClaim" $namespace (printf "arena-%s-0" $name)) }}
+{{- $otherwise := printf "To start afresh, run: kubectl --namespace %s delete persistentvolumeclaims --selector app.kubernetes.io/instance=%s" $namespace .Release.Name }}
+{{- if ne (include "henge.arenaKind" .) "claim" }}
+{{- fail (printf "An earlier install left the claim arena-%s-0. Set arena.enabled=true to keep its items. %s" $name $otherwise) }}
+{{- end }}
+{{- $isWritten := get (include "henge.settings" . | fromJson) "HENGE_REGISTRY" }}
+{{- if not (or $isWritten (lookup "v1" "ConfigMap" $namespace (printf "%s.topology" $name))) }}
+{{- fail (printf "An earlier install left the claim arena-%s-0, but no registry in Kubernetes. Set settings.registry to its etcd to keep its items. %s" $name $otherwise) }}
 {{- end }}
 {{- end }}
 {{- end }}

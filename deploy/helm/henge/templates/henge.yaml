@@ -10,6 +10,8 @@
 {{- fail (printf "failureDomain must be zone or machine, not %v" $domain) }}
 {{- end }}
 {{- include "henge.checkMemory" . }}
+{{- $pod := .Values.pod | default dict }}
+{{- include "henge.checkLeftClaims" . }}
 {{- include "henge.checkClaim" . -}}
 # Clients connect to any node by the name of this service, and learn the addresses of the others from it.
 apiVersion: v1
@@ -51,10 +53,17 @@ spec:
     metadata:
       labels: {{ $labels }}
     spec:
+      {{- if not (hasKey $pod "serviceAccountName") }}
       serviceAccountName: {{ $name }}
+      {{- end }}
+      {{- if not (hasKey $pod "terminationGracePeriodSeconds") }}
       # Time to hand all data over, if that takes so long. Before a restart a node needs at most 45 s.
       terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
+      {{- end }}
+      {{- if not (hasKey $pod "securityContext") }}
       securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
+      {{- end }}
+      {{- if not (hasKey $pod "topologySpreadConstraints") }}
       # Spreads the nodes evenly over machines, and over zones where that is possible.
       topologySpreadConstraints:
         - maxSkew: 1
@@ -68,6 +77,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           nodeTaintsPolicy: Honor
           labelSelector: { matchLabels: {{ $labels }} }
+      {{- end }}
       {{- with .Values.pod }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
