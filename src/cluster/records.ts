@@ -131,6 +131,14 @@ export function participantsOf(epoch: Pick<EpochRecord, 'base' | 'next' | 'gone'
   return listedIn(epoch).filter(({ name }) => !epoch.gone.includes(name));
 }
 
+/** An epoch as the log shows it. */
+export function summaryOf({ epoch, base, away, returning, gone, isFilling, next, ...rest }: EpochRecord): object {
+  const names = (members: readonly BaseMember[]): string[] => members.map(({ name }) => name);
+  const { isCancelled, nextLeaders, nextRf } = rest;
+  const change = next && { next: names(next), isCancelled, isSwap: nextLeaders !== undefined, nextRf };
+  return { epoch, base: names(base), away, returning, gone, isFilling, ...change };
+}
+
 const SlotTableRecord = z.object({ id: z.string(), rows: z.string() });
 
 /** The one record that says which member holds which slot. */

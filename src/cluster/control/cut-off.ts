@@ -33,19 +33,38 @@ export interface Links {
  * The member that should step aside, if any. It must be cut off from most others, the rest must be a majority, and
  * every slot must keep a copy without it. One goes at a time.
  */
-export function memberCutOff({ current, alive, rf }: Links): string | undefined {
+export function memberCutOff(links: Links): string | undefined {
+  const { alive } = links;
   if (![...alive.values()].some(({ unreachable = [] }) => unreachable.length > 0)) return undefined;
-  const names = participantsOf(current).map(({ name }) => name);
-  const present = names.filter((name) => alive.has(name) && !current.away.includes(name)).sort();
+  const present = presentIn(links);
   const fails = (from: string, to: string): boolean => alive.get(from)?.unreachable?.includes(to) === true;
   const brokenLinksOf = (name: string): number => present.filter((one) => fails(name, one) || fails(one, name)).length;
   const cutOff = present.filter((name) => 2 * brokenLinksOf(name) > present.length - 1);
   const [first] = cutOff;
   if (first === undefined || 2 * cutOff.length >= present.length) return undefined;
-  const holders = current.base.filter(({ name }) => !current.gone.includes(name));
-  const isLacking = (name: string): boolean =>
-    name === first || !present.includes(name) || current.returning.includes(name);
-  return holders.filter(({ name }) => isLacking(name)).length < Math.min(rf, holders.length) ? first : undefined;
+  return keepsCopiesWithout(first, links) ? first : undefined;
+}
+
+/**
+ * A node that is cut off from the registry too cannot report its links there. It has no lease then, so the coordinator
+ * probes it, and its answer must show that it reaches most of these members. Empty if that is not asked of it.
+ */
+export function peersToReach(name: string, links: Links): readonly string[] {
+  const present = links.alive.has(name) ? [] : presentIn(links);
+  return present.length > 1 && keepsCopiesWithout(name, links) ? present : [];
+}
+
+function presentIn({ current, alive }: Links): string[] {
+  const names = participantsOf(current).map(({ name }) => name);
+  return names.filter((name) => alive.has(name) && !current.away.includes(name)).sort();
+}
+
+function keepsCopiesWithout(member: string, links: Links): boolean {
+  const { base, gone, returning } = links.current;
+  const present = presentIn(links);
+  const holders = base.filter(({ name }) => !gone.includes(name));
+  const lacking = holders.filter(({ name }) => name === member || !present.includes(name) || returning.includes(name));
+  return lacking.length < Math.min(links.rf, holders.length);
 }
 
 export interface CutOffParts {

@@ -7,7 +7,13 @@ import type { MemberRecord, TopologyView } from '../records.js';
 import type { Guard, RecordKey, RegistryRecord } from '../registry.js';
 
 /** A worker's answer to a probe of its node. */
-export const ProbeAnswer = z.object({ incarnation: z.string(), epoch: z.number(), isFenced: z.boolean() });
+export const ProbeAnswer = z.object({
+  incarnation: z.string(),
+  epoch: z.number(),
+  isFenced: z.boolean(),
+  /** Members that it has had no link to for some seconds. Older releases do not say. */
+  unreachable: z.array(z.string()).readonly().optional(),
+});
 
 /** `refused`: nothing listens at the address, or a firewall rejects the connection. Silence proves nothing. */
 export type ProbeResult = Readonly<z.infer<typeof ProbeAnswer>> | 'refused' | 'silent';

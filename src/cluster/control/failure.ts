@@ -20,7 +20,7 @@ export const ROUND_FRESH_MS = 500;
 /** The longest time for which nodes that are ready to join wait for others that are still starting. */
 const GATHER_MS_MAX = 10_000;
 
-/** `unfit`: silent, fenced, in an old epoch, or with another memory than expected. */
+/** `unfit`: silent, fenced, cut off, in an old epoch, or with another memory than expected. */
 export type Fitness = 'fit' | 'unfit' | 'refused';
 
 export interface Examined {
@@ -117,7 +117,21 @@ export interface Expectation {
   readonly incarnation: string;
   /** A member in an older epoch is unfit. */
   readonly epoch: number;
+  /** So is one that cannot reach most of these members. */
+  readonly peers?: readonly string[];
 }
+
+/** The record of a member that has none. It has no address, and so does not answer. */
+export const neverStarted = (name: string): MemberRecord => ({
+  name,
+  number: 0,
+  zone: '',
+  weight: 1,
+  address: '',
+  incarnation: '',
+  hasArena: false,
+  wanted: 'in',
+});
 
 /** Runs rounds of probes, one at a time. */
 export class Prober {
@@ -168,8 +182,10 @@ export class Prober {
   }
 }
 
-function fitnessFor({ incarnation, epoch }: Expectation, result: ProbeResult): Fitness {
+function fitnessFor({ incarnation, epoch, peers = [] }: Expectation, result: ProbeResult): Fitness {
   if (result === 'refused') return 'refused';
-  const isFit = result !== 'silent' && !result.isFenced && result.incarnation === incarnation && result.epoch >= epoch;
+  if (result === 'silent') return 'unfit';
+  const isCutOff = 2 * peers.filter((name) => result.unreachable?.includes(name)).length > peers.length;
+  const isFit = !result.isFenced && !isCutOff && result.incarnation === incarnation && result.epoch >= epoch;
   return isFit ? 'fit' : 'unfit';
 }

@@ -18,6 +18,7 @@ import {
   type MemberRecord,
   memberKey,
   participantsOf,
+  summaryOf,
   type TopologyMember,
   type TopologyRecord,
   type TopologyView,
@@ -28,9 +29,9 @@ import { isLeased, type RecordKey, type RegistryRecord } from '../registry.js';
 import { topologyAfter } from '../tables.js';
 import type { ClusterReport } from '../worker/env.js';
 import { decide, isInOrder, type Known, type Patience } from './coordinator.js';
-import { CutOff } from './cut-off.js';
+import { CutOff, type Links, peersToReach } from './cut-off.js';
 import type { ControlEnv, Timer } from './env.js';
-import { type Expectation, Leases, Prober } from './failure.js';
+import { type Expectation, Leases, neverStarted, Prober } from './failure.js';
 import { Member, type MemberOptions } from './member.js';
 import { PermanentRecords, type Revised } from './permanent.js';
 import { refused, whyNotJoining } from './planned.js';
@@ -281,7 +282,7 @@ export class ControlPlane {
 
   #tick(): void {
     this.member.step();
-    this.#cutOff.look({ current: this.#topology.current, alive: this.#leases.alive, rf: this.#rf });
+    this.#cutOff.look(this.#links);
     this.#succeed();
     if (!this.#isSettled) this.#step();
     const isIdle = this.#isSettled || !this.isCoordinator;
@@ -340,6 +341,10 @@ export class ControlPlane {
     this.#publish(decision.epoch);
   }
 
+  get #links(): Links {
+    return { current: this.#topology.current, alive: this.#leases.alive, rf: this.#rf };
+  }
+
   get #isBusy(): boolean {
     return this.#isChanging || this.#restorer.isBusy || this.#prober.isRunning;
   }
@@ -386,23 +391,17 @@ export class ControlPlane {
 
   #expectationOf(name: string): Expectation {
     const { epoch, away } = this.#topology.current;
-    // A member without a record of its own has never started: it has no address, and so does not answer.
-    const nowhere = { name, number: 0, zone: '', weight: 1, address: '', incarnation: '', hasArena: false };
-    const member = this.#records.memberRecords.get(name) ?? { ...nowhere, wanted: 'in' };
+    const member = this.#records.memberRecords.get(name) ?? neverStarted(name);
     const mustHaveAdopted = !away.includes(name) && this.env.monoMs() - this.#epochSinceMs > ADOPT_MS_MAX;
-    return { member, incarnation: this.#leases.incarnationOf(member), epoch: mustHaveAdopted ? epoch : 0 };
+    const peers = peersToReach(name, this.#links);
+    return { member, incarnation: this.#leases.incarnationOf(member), epoch: mustHaveAdopted ? epoch : 0, peers };
   }
 
   #publish(decided: EpochRecord): void {
     const { revision, value: before } = this.#records.topology;
     const epoch = { ...decided, epoch: Math.max(decided.epoch, this.#newestEpochSeen() + 1) };
     assert(epoch.epoch > before.current.epoch, 'rule 22: no epoch number is published twice');
-    const { away, returning, gone, isFilling, isCancelled, nextRf } = epoch;
-    const isSwap = epoch.nextLeaders !== undefined;
-    const names = (members: EpochRecord['next']) => members?.map(({ name }) => name);
-    const change = epoch.next === undefined ? {} : { next: names(epoch.next), isCancelled, isSwap, nextRf };
-    const details = { epoch: epoch.epoch, base: names(epoch.base), away, returning, gone, isFilling, ...change };
-    this.env.log('publish', { ...details, before: before.current.epoch });
+    this.env.log('publish', { ...summaryOf(epoch), before: before.current.epoch });
     this.#change('topology', { value: topologyAfter(before, epoch, this.#rf), revision });
   }
 

@@ -238,7 +238,8 @@ export class WorkerCore {
 
   #probed(id: number): Buffer {
     const { self, arena } = this.env;
-    const state = { incarnation: self.incarnation, epoch: arena.epoch(), isFenced: arena.isFenced() };
+    const { unreachable } = this;
+    const state = { incarnation: self.incarnation, epoch: arena.epoch(), isFenced: arena.isFenced(), unreachable };
     return textFrame(Status.OK, id, JSON.stringify(state));
   }
 }

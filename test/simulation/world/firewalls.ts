@@ -1,6 +1,6 @@
 /**
- * One-way partitions that last: a firewall drops the connections to one node, or those that it opens. The node still
- * reaches the registry. It must step aside in time, and no other member may become away (docs/replication.md, rule 51).
+ * One-way partitions that last: a firewall drops the connections to one node, or those that it opens. That may
+ * include its way to the registry. It must be away in time, and no other member may become away (docs/replication.md, rule 51).
  */
 import type { FaultPlan } from './parts.js';
 import type { Random } from './random.js';
@@ -38,6 +38,7 @@ export class Firewalls {
       if (way === 'inbound') world.network.block(other, victim);
       else world.network.block(victim, other);
     }
+    if (way === 'outbound' && world.seed % 8 >= 4) world.registry.faults.unreachable.add(victim);
     this.#look(victim, world.schedule.nowMs);
   }
 
