@@ -47,6 +47,8 @@ test('the secret is replaced under load, in nodes with and without an arena', SL
   await succeeds('secret', 'rotate', file);
   await nodes.restart('a', ...words);
   await expectHttpToServe();
+  // Node b has only the old secret, and signs in with it to ask for a's figures.
+  await (await Henge.connect({ seeds: [nodes.node('a').address], ...ownCredentials(old) })).close();
   await succeeds('secret', 'finish', file);
   expect(await nodes.refused('c', ...words)).toMatchObject(failure('first restart b with both secrets'));
   await nodes.restart('b', ...words, `--secret-file=${file}.both`);

@@ -149,6 +149,8 @@ export class UserDoor {
     private readonly file: string,
     private readonly secret: string,
     private readonly log: Logger,
+    /** Other nodes may still sign in with one of these. */
+    private readonly previousSecrets: readonly string[] = [],
   ) {
     this.#users = readUsers(file);
     watchFile(file, { interval: LOOK_MS, persistent: false }, this.#onFile);
@@ -156,7 +158,7 @@ export class UserDoor {
 
   /** Challenges unknown users too, so that nobody learns which users exist. */
   challenge({ user }: UserHello): UserChallenge {
-    const { salt, iterations } = this.#verifierOf(user) ?? { salt: this.#saltFor(user), iterations: ITERATIONS };
+    const { salt, iterations } = this.#verifiersOf(user)[0] ?? { salt: this.#saltFor(user), iterations: ITERATIONS };
     return { nonce: freshNonce(), salt, iterations };
   }
 
@@ -164,8 +166,8 @@ export class UserDoor {
   check(conversation: Conversation, proof: Buffer, address: string): Welcome | string {
     const { user } = conversation.hello;
     if (!this.#attempts.mayTry(address, user)) return TOO_MANY;
-    const verifier = this.#verifierOf(user);
-    if (verifier === undefined || !isClientProof(proof, verifier, conversation)) return this.#refuse(user, address);
+    const verifier = this.#verifiersOf(user).find((one) => isClientProof(proof, one, conversation));
+    if (verifier === undefined) return this.#refuse(user, address);
     const rights = rightsOf(user === OWN_USER ? EVERYTHING : (this.#users[user] as Entitled));
     return { rights, proof: serverProof(verifier.serverKey, conversation) };
   }
@@ -223,13 +225,14 @@ export class UserDoor {
     return createHmac('sha256', this.secret).update(`henge salt ${user}`).digest().subarray(0, SALT_BYTES);
   }
 
-  #verifierOf(user: string): Verifier | undefined {
+  #verifiersOf(user: string): readonly Verifier[] {
     // Without a secret, everybody could derive this password.
     if (user === OWN_USER && this.secret !== '') {
       const salt = this.#saltFor(user);
-      return verifierOf(ownCredentials(this.secret).password, salt, 1);
+      return [this.secret, ...this.previousSecrets].map((one) => verifierOf(ownCredentials(one).password, salt, 1));
     }
-    return this.#find(user);
+    const found = this.#find(user);
+    return found === undefined ? [] : [found];
   }
 
   readonly #onFile: StatsListener = () => {

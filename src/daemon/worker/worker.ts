@@ -103,7 +103,8 @@ class NodeWorker {
       },
       log: (event, details) => logClusterEvent(log, event, details),
     });
-    const users = config.users === undefined ? undefined : new UserDoor(config.users, secret, log);
+    const users =
+      config.users === undefined ? undefined : new UserDoor(config.users, secret, log, boot.previousSecrets);
     this.#control = new Control(boot, arena, this.#native, this.#core, users);
     this.#control.onRefusedCertificate = (connection, reason) =>
       this.#refusals.certificate(this.#native.address(connection), reason);
