@@ -69,7 +69,7 @@ export function define(command: Command): void {
   examples(command, [
     'henge init a=10.0.0.1 b=10.0.0.2 c=10.0.0.3 --memory 4gb',
     'henge init d=cache4.example.com --zone d=west # adds a machine to the same cluster',
-    'henge init a=fd00::1 b=fd00::2 --etcd https://etcd.example.com:2379 --etcd-ca etcd-ca.crt',
+    'henge init a=fd00::1 b=fd00::2 --etcd https://etcd:2379 --etcd-ca ca.crt',
   ]);
 }
 

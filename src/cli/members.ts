@@ -93,19 +93,30 @@ function changeMembers(
     if (unknown !== undefined) throw new Failure(`there is no node ${unknown.member}`);
     for (const command of commands) await tellCluster(cluster, command);
     const startedAtMs = performance.now();
-    await waitUntil(cluster, isOver, options.wait);
+    await waitUntil(
+      cluster,
+      isOver,
+      options.wait,
+      commands.flatMap(({ kind, member }) => (kind === 'remove' ? member : [])),
+    );
     const took = `after ${((performance.now() - startedAtMs) / 1_000).toFixed(1)} s`;
     return { where: clusterName(await cluster.topology(), options.seeds), took };
   });
 }
 
-/** @throws Failure if the change is not done after `waitMs` */
-async function waitUntil(cluster: Henge, isOver: (topology: Topology) => boolean, waitMs: number): Promise<void> {
+/** `named`: members that were just removed. @throws Failure if the change is not done after `waitMs` */
+async function waitUntil(
+  cluster: Henge,
+  isOver: (topology: Topology) => boolean,
+  waitMs: number,
+  named: readonly string[],
+): Promise<void> {
   const deadlineMs = performance.now() + waitMs;
   await sleep(FIRST_LOOK_MS);
   const { members, next } = await cluster.topology();
   const missing = members.filter(({ state }) => state === 'away').map(({ name }) => name);
-  if (next === undefined && missing.length > 0) process.stderr.write(`${whyItWaits(missing)}\n`);
+  const others = missing.filter((name) => !named.includes(name));
+  if (next === undefined && others.length > 0) process.stderr.write(`${whyItWaits(others)}\n`);
   await watchProgress({
     // The bar is only for people; the waiting does not depend on it.
     look: async () =>

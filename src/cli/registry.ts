@@ -48,8 +48,8 @@ export function define(command: Command): void {
     .addOption(jsonOption())
     .action(run);
   const lines = [
-    'henge registry move dir:/var/lib/henge/registry etcd:http://10.0.0.9:2379 --secret-file secret',
-    'henge registry move etcd:https://10.0.0.9:2379 kubernetes:henge --tls-ca ca.crt --dry-run',
+    'henge registry move dir:registry etcd:http://etcd:2379 --secret-file secret',
+    'henge registry move etcd:http://etcd:2379 kubernetes:henge --dry-run',
   ];
   for (const one of [command, move]) examples(one, lines);
 }

@@ -44,6 +44,7 @@ interface Options extends ClusterOptions {
 
 /** With a shorter interval, reading the reports would itself be a load. */
 const INTERVAL_MS_MIN = 100;
+const SINGLE_LOOK_MS_MAX = 500;
 /** Rates kept for each node's sparkline. */
 const HISTORY_MAX = 24;
 const MEMORY_BAR_COLUMNS = 10;
@@ -93,6 +94,12 @@ async function watch(cluster: Henge, options: Options, signal: AbortSignal, show
   const rates = new Map<string, number[]>();
   let before = new Map<string, NodeReport>();
   let takenAt = performance.now();
+  // A single look has no earlier one from which to compute rates.
+  if (options.count === 1) {
+    before = new Map((await assessCluster(cluster)).nodes.map((node) => [node.name, node]));
+    takenAt = performance.now();
+    await sleep(Math.min(options.interval, SINGLE_LOOK_MS_MAX));
+  }
   for (let looks = 0; looks < (options.count ?? Number.POSITIVE_INFINITY) && !signal.aborted; looks++) {
     // An abort rejects the sleep; the next line then ends the loop.
     if (looks > 0) await sleep(options.interval, undefined, { signal }).catch(() => undefined);
@@ -105,8 +112,10 @@ async function watch(cluster: Henge, options: Options, signal: AbortSignal, show
       const rate = earlier === undefined ? 0 : ((node.operations - earlier.operations) * 1000) / (now - takenAt);
       const history = rates.get(node.name) ?? [];
       rates.set(node.name, [...history, Math.max(0, rate)].slice(-HISTORY_MAX));
-      const hits = node.hits - (earlier?.hits ?? 0);
-      const misses = node.misses - (earlier?.misses ?? 0);
+      // The first look shows the hit ratio since the node's start.
+      const since = looks === 0 ? undefined : earlier;
+      const hits = node.hits - (since?.hits ?? 0);
+      const misses = node.misses - (since?.misses ?? 0);
       hitRatios.set(node.name, percent(hits, hits + misses));
     }
     before = new Map(report.nodes.map((node) => [node.name, node]));

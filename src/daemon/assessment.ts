@@ -234,7 +234,7 @@ function nodeFindings(node: Node, isSilent: boolean): ClusterFinding[] {
     if (!isSilent) return [{ level: 'warning', code: 'no-answer', nodes, text }];
     const remedy =
       state === 'away'
-        ? `Start it again, or give it up with henge remove ${name}.`
+        ? `Start it again, open the firewall to it, or give it up with henge remove ${name}.`
         : 'Is it running, and does --advertise give an address that this machine and the other nodes reach?';
     return [{ level: 'problem', code: 'no-answer', nodes, text, ...(whySilent && { cause: whySilent }), remedy }];
   }

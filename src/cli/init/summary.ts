@@ -58,6 +58,7 @@ export function textOf({ dir, machines, steps, url, ca }: ReturnType<typeof summ
     '',
     `Next steps (the machines need ${programs}):`,
     ...steps.map((step) => `  ${step}`),
+    'To keep the items of a node that runs already, follow "From one node to three machines" in the manual instead.',
     '',
     'Without ssh, copy a folder to its machine and run its install.sh there. Without systemd, run in the folder:',
     ...(machines.some(({ etcd }) => etcd) ? ['  etcd --config-file etcd.yaml'] : []),

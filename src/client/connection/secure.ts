@@ -88,6 +88,12 @@ export function tlsFailureOf(error: NodeJS.ErrnoException): string | undefined {
   if (code.includes('WRONG_VERSION'))
     return 'the node does not speak TLS (which needs --tls-cert), or no version that this client supports';
   if (code.includes('CERTIFICATE_REQUIRED')) return 'the node requires a client certificate (tls.cert and tls.key)';
+  if (/ALERT_(UNKNOWN_CA|BAD_CERTIFICATE|CERTIFICATE_|DECRYPT_ERROR)/.test(code)) {
+    return `the node refuses this client's certificate (tls.cert): ${code
+      .replace(/.*ALERT_/, '')
+      .replaceAll('_', ' ')
+      .toLowerCase()}`;
+  }
   if (code.startsWith('SELF_SIGNED') || code.startsWith('UNABLE_TO') || code.startsWith('DEPTH_ZERO')) {
     return `no authority that this client trusts (tls.ca) has signed the node's certificate: ${message}`;
   }

@@ -91,6 +91,6 @@ async function withNewSecret(
     self === undefined
       ? `no node of the cluster in ${registry.location} has the new secret yet: first restart all of them`
       : `--secret-file is not the secret of the cluster in ${registry.location}; all nodes must agree ` +
-          '(to replace the secret, see henge secret --help)',
+          '(after henge secret finish, start all nodes with FILE.both first; see henge secret --help)',
   );
 }

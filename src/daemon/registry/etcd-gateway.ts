@@ -32,8 +32,8 @@ const TRIES_MIN = 2;
 /** gRPC status codes that are worth another attempt: cancelled, deadline exceeded, unavailable. */
 const TRANSIENT_CODES: readonly number[] = [1, 4, 14];
 const NOT_FOUND_CODE = 5;
-/** Every error of the gateway has a gRPC code, which streaming calls nest. */
-const GRPC_CODE = /"(grpc_)?code": ?\d\d?\b/;
+/** Every error of the gateway has a gRPC code, which streaming calls nest. A proxy may put its 5xx there. */
+const GRPC_CODE = /"(grpc_)?code": ?(\d\d?|5\d\d)\b/;
 const NOT_FOUND_STATUS = 404;
 /** HTTP statuses of a proxy whose etcd is down or busy. */
 const BUSY_STATUSES: readonly number[] = [408, 429, 502, 503, 504];
@@ -273,7 +273,11 @@ export class EtcdGateway {
       // Node's HTTP parser says this of an answer that does not begin with `HTTP/`.
       if ((error as NodeJS.ErrnoException).code === 'HPE_INVALID_CONSTANT')
         throw new NoGatewayError(url, 'no HTTP', NOT_ETCD);
-      throw new EtcdError(`${url}: ${reasonOf(error)}`, undefined, !isConnected);
+      const isAlert = /ALERT_(BAD_CERTIFICATE|CERTIFICATE_|UNKNOWN_CA)/.test(String((error as { code?: string }).code));
+      const why = isAlert
+        ? 'etcd wants a client certificate of its authority (--tls-cert, --tls-key)'
+        : reasonOf(error);
+      throw new EtcdError(`${url}: ${why}`, undefined, !isConnected);
     } finally {
       clearTimeout(deadline);
     }
