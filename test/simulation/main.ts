@@ -52,7 +52,6 @@ const STATES = [
   'a node missed an epoch',
   'a node stopped as planned',
   'a node went down',
-  'a step of the factor lost a member',
   'a step of the factor was cancelled',
   'a swap lost a member',
   'a swap was cancelled',

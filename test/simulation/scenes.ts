@@ -23,6 +23,7 @@ const WORLD_SEEDS = 16;
 const UNEVEN_SEEDS = 4;
 const TAG_SEEDS = 14;
 const STOP_SEEDS = 8;
+const FACTOR_SEEDS = 8;
 const FIREWALL_SEEDS = 8;
 /**
  * The seed decides the first strike. Several seeds may be needed: a strike waits until the victim may be lost, which
@@ -92,6 +93,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     if (victim !== 'source' && victim !== 'receiver') return [struck];
     return [struck, [`dead: ${victim} while ${phase}`, () => survived(strike, index, true)]];
   }),
+  ...upTo(FACTOR_SEEDS).map((turn): [string, Scene] => [
+    `struck: a step of the factor, ${turn}`,
+    () => struckStep(turn),
+  ]),
   ...Object.entries(WORLDS).flatMap(([name, world]) =>
     upTo(WORLD_SEEDS).map((seed): [string, Scene] => [
       `world ${name}, seed ${seed}`,
@@ -124,4 +129,16 @@ async function survived({ victim, phase }: Strike, index: number, isForGood: boo
     if (run.reached.has(state) && hasDied) return [];
   }
   return [`none of ${STRIKE_SEEDS_MAX} seeds reached the state`];
+}
+
+/** Steps of the replication factor are short, so a node must be struck in the middle of one. */
+async function struckStep(turn: number): Promise<readonly string[]> {
+  for (let tries = 0; tries < 2 * STRIKE_SEEDS_MAX; tries++) {
+    const seed = turn + FACTOR_SEEDS * tries;
+    const world = { nodes: 5, ttlMs: 600, linkBytesPerMs: 1_000 };
+    const run = await simulate({ seed, faults: ['factor changed', 'change struck'], world });
+    if (run.problems.length > 0) return run.problems.map((problem) => `seed ${seed}: ${problem}`);
+    if (run.reached.has('a step of the factor lost a member')) return [];
+  }
+  return ['no seed lost a member during a step'];
 }
