@@ -1,21 +1,26 @@
 /** What a node reads of its machine. Interfaces and control groups are made up; nothing is sent anywhere. */
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { networkInterfaces } from 'node:os';
+import { syncBuiltinESMExports } from 'node:module';
+import os from 'node:os';
 import { dirname, join } from 'node:path';
 import fc from 'fast-check';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { loadConfig } from '../../../src/daemon/config/config.js';
 import { memoryRoom, reachableAddress } from '../../../src/daemon/config/machine.js';
 import { shortageOf } from '../../../src/daemon/primary/room.js';
 import { scratch } from '../../support/daemon.js';
 
-vi.mock('node:os', async (original) => ({ ...(await original<object>()), networkInterfaces: vi.fn() }));
-
 const MIB = 2 ** 20;
 
+/** Unit tests share their modules with other files, so `vi.mock` would depend on their order. */
 function haveAddresses(...addresses: readonly string[]): void {
   const eth0 = addresses.map((address) => ({ address, family: address.includes(':') ? 'IPv6' : 'IPv4' }));
-  vi.mocked(networkInterfaces).mockReturnValue({ eth0 } as never);
+  const spy = vi.spyOn(os, 'networkInterfaces').mockReturnValue({ eth0 } as never);
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    spy.mockRestore();
+    syncBuiltinESMExports();
+  });
 }
 
 describe('a node on a wildcard', () => {
