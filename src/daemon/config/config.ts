@@ -146,7 +146,8 @@ const HELP: Readonly<Record<Spelling, string>> = {
   advertiseHttp: 'HOST:PORT  address of the HTTP port for other machines (default: as for --advertise)',
   redis: 'HOST:PORT  also serve Redis clients on this port, with the keys of the whole cluster (default: off)',
   redisAck: 'one|quorum|all  copies that must have a write before a Redis client gets its reply (default: one)',
-  registry: 'LOCATION  dir:PATH, etcd:URL or kubernetes:NAME (default: dir:~/.henge/registry)',
+  registry:
+    'dir:PATH|etcd:URL  registry of the cluster: a folder, etcd, or kubernetes:NAME (default: dir:~/.henge/registry)',
   memory: "SIZE  memory for the store (default: 256mb, at most half of the machine's memory)",
   maxValue: 'SIZE  largest value accepted, at most 16mb (default: 1mb, or less to fit a sixteenth of --memory)',
   maxProtected: 'SIZE  most bytes that clients may protect from eviction (default: a quarter of --memory)',
