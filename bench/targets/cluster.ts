@@ -3,12 +3,13 @@
  * that they can start at the same time; others may join later.
  */
 import { randomBytes } from 'node:crypto';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { found } from '../../src/daemon/dev-cluster.js';
 import type { Context } from '../suite.js';
 import type { LogLine } from './daemon.js';
+import { temporaryFolder } from './folders.js';
 import { Node } from './node.js';
 import { freePort, onCore } from './process.js';
 
@@ -50,8 +51,7 @@ export class BenchCluster {
 
   /** Resolves when all nodes serve. They are killed, and their files removed, when the suite ends. */
   static async start(context: Context, options: ClusterOptions): Promise<BenchCluster> {
-    const folder = await mkdtemp(join(options.parent ?? tmpdir(), 'henge-bench-'));
-    context.defer(() => rm(folder, { recursive: true, force: true }));
+    const folder = temporaryFolder(join(options.parent ?? tmpdir(), 'henge-bench-'), context.defer);
     await writeFile(join(folder, 'secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
     const registry = options.registry ?? `dir:${folder}/registry`;
     const cluster = new BenchCluster(folder, { ...options, registry });

@@ -2,11 +2,12 @@
  * The servers that are measured. Each has the settings that its own documentation recommends for a cache on one core:
  * no persistence, and one worker thread.
  */
-import { access, mkdtemp, rm } from 'node:fs/promises';
+import { access } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MAIN } from '../paths.js';
 import type { Context } from '../suite.js';
+import { temporaryFolder } from './folders.js';
 import { freePort, type Launch, launch, type Target, versionOf } from './process.js';
 
 export type TargetName = 'henge' | 'redis-server' | 'valkey-server' | 'memcached';
@@ -66,8 +67,7 @@ export async function start(
 ): Promise<Target & { readonly httpPort: number }> {
   const port = await freePort();
   const httpPort = await freePort();
-  const folder = await mkdtemp(join(tmpdir(), 'henge-bench-'));
-  context.defer(() => rm(folder, { recursive: true, force: true }));
+  const folder = temporaryFolder(join(tmpdir(), 'henge-bench-'), context.defer);
   const place = { port, httpPort, folder };
   const target = await launch({ name, port, core: options.core, ...COMMANDS[name](place, options) });
   context.defer(() => target.stop());

@@ -1,0 +1,28 @@
+/** Temporary folders of servers. A suite may start another server between the clean-up of a Ctrl-C and the exit. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+
+const left = new Set<string>();
+const FORCED = { recursive: true, force: true, maxRetries: 5 };
+
+process.once('exit', () => {
+  for (const folder of left) {
+    try {
+      rmSync(folder, FORCED);
+    } catch (error) {
+      // The listeners that kill the servers must still run.
+      console.error(`# ${folder} could not be removed: ${error}`);
+    }
+  }
+});
+
+/** Makes a folder that is removed by `defer`, or at the exit at the latest. */
+export function temporaryFolder(prefix: string, defer: (cleanUp: () => Promise<void>) => void): string {
+  const folder = mkdtempSync(prefix);
+  left.add(folder);
+  defer(async () => {
+    await rm(folder, FORCED);
+    left.delete(folder);
+  });
+  return folder;
+}
