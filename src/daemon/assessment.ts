@@ -143,7 +143,7 @@ function observe(nodes: readonly Node[], epoch: number): Observations {
   const present = nodes.filter(({ state }) => state !== 'away');
   const witnesses = present.filter(({ stats }) => stats?.unreachable !== undefined && !isNew(stats, DIALLED_WITHIN_MS));
   const misses = ({ stats }: Node, { name }: Node): boolean => stats?.unreachable?.includes(name) === true;
-  // Whoever asks may be behind the cut link too. A member lives if some nodes have lost it and others have not.
+  // The caller may be behind the cut link too. A member is alive if some nodes have lost it and others have not.
   const lives = (node: Node): boolean =>
     node.stats !== undefined ||
     (node.state !== 'away' && new Set(witnesses.map((witness) => misses(witness, node))).size === 2);

@@ -23,7 +23,7 @@ export interface Redundancy {
   readonly underReplicatedSlots: number;
 }
 
-/** What is known of a member beyond the topology. */
+/** A member's observed state, which the topology does not show. */
 export interface Observation {
   readonly isSilent?: boolean;
   /** Numbers of the members that it has no link to. */

@@ -42,7 +42,7 @@ export interface StreamOrder extends StreamSpeed {
 }
 
 export interface RoundTrip {
-  /** Of the batch, but at least 16 KiB: most of a small batch's cost does not depend on its bytes. */
+  /** The batch's size, but at least 16 KiB: most of a small batch's cost does not depend on its bytes. */
   readonly bytes: number;
   readonly tookMs: number;
 }
@@ -57,7 +57,7 @@ export interface StreamReport {
   readonly bytes: number;
   /** The round trip of the probe. */
   readonly probeMs: number;
-  /** Of the last five batches. */
+  /** Round trips of the last five batches. */
   readonly latest: readonly RoundTrip[];
 }
 

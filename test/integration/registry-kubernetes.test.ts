@@ -1,6 +1,6 @@
 /**
- * What is special to Kubernetes' API as a registry, on a real API server with the chart's rights. registry.test.ts has
- * what all registries share.
+ * Tests specific to the Kubernetes registry, on a real API server with the chart's rights. registry.test.ts has the
+ * contract tests of all registries.
  * @module-tag slow
  */
 import { cpSync, rmSync, writeFileSync } from 'node:fs';

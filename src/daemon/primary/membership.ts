@@ -263,7 +263,7 @@ export async function changeRecord(
 /**
  * Writes the cluster's configuration, or compares this node's settings with it. Resolves to the node's secrets. They
  * come from a file; nodes whose registry is a folder share a machine and a user, so there the first node makes a
- * secret and keeps it in this record. Once an operator has changed the replication factor, `--rf` no longer counts.
+ * secret and keeps it in this record. A replication factor that an operator has set overrides `--rf`.
  */
 async function agreeOn(
   registry: Registry,
