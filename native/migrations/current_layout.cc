@@ -11,16 +11,7 @@ class CurrentLayout final : public Source {
  public:
   CurrentLayout(char* base, const Constants& constants) {
     View::lay(base, constants, &view_);
-    const Header& header = *view_.header;
-    geometry = constants.geometry;
-    seed = constants.seed;
-    nodeName = constants.nodeName;
-    nodeNumber = constants.nodeNumber;
-    incarnation = constants.incarnation;
-    epoch = header.epoch.load();
-    usedAtMs = header.slewedAtMs.load() + static_cast<uint64_t>(header.clockOffsetMs.load());
-    protectedBytesMax = header.protectedBytesMax.load();
-    isConsistent = header.clean.load() == CLEAN || bootId() == header.bootId;
+    readHeader(*view_.header);
     for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
       const Row row = view_.rowCopy(slot);
       for (uint32_t i = 0; i < row.length; i++) isHandingOver |= (row.entries[i].role & RowMark::GOAL) != 0;
@@ -67,6 +58,19 @@ class CurrentLayout final : public Source {
 };
 
 }  // namespace
+
+void Source::readHeader(const Header& header) {
+  const Constants& constants = header.constants;
+  geometry = constants.geometry;
+  seed = constants.seed;
+  nodeName = constants.nodeName;
+  nodeNumber = constants.nodeNumber;
+  incarnation = constants.incarnation;
+  epoch = header.epoch.load();
+  usedAtMs = header.slewedAtMs.load() + static_cast<uint64_t>(header.clockOffsetMs.load());
+  protectedBytesMax = header.protectedBytesMax.load();
+  isConsistent = header.clean.load() == CLEAN || bootId() == header.bootId;
+}
 
 std::unique_ptr<Source> readCurrentLayout(char* base, uint64_t bytes) {
   const Constants* constants = findConstants(base, bytes);

@@ -188,15 +188,7 @@ struct HeaderSource final : Source {
   HeaderSource(char* base, const Constants& constants) {
     View view;
     View::lay(base, constants, &view);
-    const Header& header = *view.header;
-    geometry = constants.geometry;
-    seed = constants.seed;
-    nodeName = constants.nodeName;
-    nodeNumber = constants.nodeNumber;
-    incarnation = constants.incarnation;
-    epoch = header.epoch.load();
-    usedAtMs = header.slewedAtMs.load() + static_cast<uint64_t>(header.clockOffsetMs.load());
-    isConsistent = header.clean.load() == CLEAN || bootId() == header.bootId;
+    readHeader(*view.header);
     for (uint32_t i = 0; i < geometry.segments; i++) items += view.segments[i].items;
   }
   uint64_t read(const std::function<void(const Item&)>&) override { return 0; }

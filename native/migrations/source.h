@@ -19,6 +19,9 @@ struct Source {
   // Null: the layout has no clear marks.
   virtual const View* clearMarks() const { return nullptr; }
 
+  // Fills the fields below from a header of today's layout, except `isHandingOver`.
+  void readHeader(const Header& header);
+
   Geometry geometry;
   HashSeed seed;
   std::string nodeName;
