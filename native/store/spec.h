@@ -8,9 +8,11 @@ namespace henge::protocol {
 constexpr uint32_t CLEAR_MARK_BYTES = 24;
 constexpr uint32_t CLEAR_ROUND_BYTES = 18;
 constexpr uint32_t FIRST_PEER_OPCODE = 64;
+constexpr uint32_t GAP_BYTES = 1;
 constexpr uint32_t HELLO_ANSWER_BYTES = 16;
 constexpr uint32_t HELLO_BYTES = 12;
 constexpr uint32_t ITEM_RECORD_BYTES = 44;
+constexpr uint32_t MESSAGE_BYTES = 18;
 constexpr uint32_t META_BYTES = 24;
 constexpr uint32_t PROTOCOL_MAGIC = 1162301000;
 constexpr uint32_t PROTOCOL_VERSION = 1;
@@ -51,6 +53,8 @@ constexpr uint8_t CLUSTER_ID = 0x04;
 constexpr uint8_t CERTIFICATE_BINDING = 0x08;
 constexpr uint8_t FORWARD = 0x10;
 constexpr uint8_t CLEAR_MARKS = 0x20;
+constexpr uint8_t CHANNELS = 0x40;
+constexpr uint8_t FORWARD_WATCH = 0x80;
 }  // namespace Feature
 
 namespace Hint {
@@ -92,6 +96,11 @@ constexpr uint32_t WATCH_BYTES_MAX = 4096;
 constexpr uint64_t TTL_MS_MAX = 3155760000000;
 }  // namespace Limit
 
+namespace ListenKind {
+constexpr uint8_t CHANNEL = 0x00;
+constexpr uint8_t PREFIX = 0x01;
+}  // namespace ListenKind
+
 enum class Opcode : uint8_t {
   NOOP = 0x00,
   GET = 0x01,
@@ -102,6 +111,7 @@ enum class Opcode : uint8_t {
   APPEND = 0x06,
   SCAN = 0x07,
   CLEAR = 0x08,
+  PUBLISH = 0x09,
   HELLO = 0x20,
   TOPOLOGY = 0x21,
   SUBSCRIBE = 0x22,
@@ -111,6 +121,8 @@ enum class Opcode : uint8_t {
   AUTHENTICATE = 0x24,
   FORWARD = 0x27,
   LOGIN = 0x28,
+  LISTEN = 0x29,
+  UNLISTEN = 0x2a,
   REPLICATE = 0x40,
   ITEMS = 0x41,
   QUERY = 0x42,
@@ -148,6 +160,7 @@ namespace Role {
 constexpr uint8_t CLIENT = 0x00;
 constexpr uint8_t PEER = 0x01;
 constexpr uint8_t FORWARDER = 0x02;
+constexpr uint8_t FEED = 0x03;
 }  // namespace Role
 
 enum class Status : uint8_t {

@@ -25,6 +25,10 @@ export const Feature = {
   FORWARD: 0x10,
   /** Between nodes: the opcodes CLEAR_ROUND and CLEAR_MARKS. */
   CLEAR_MARKS: 0x20,
+  /** The opcodes PUBLISH, LISTEN and UNLISTEN; between nodes, the role FEED. */
+  CHANNELS: 0x40,
+  /** WATCH on a connection whose requests are forwarded to a target. */
+  FORWARD_WATCH: 0x80,
 } as const;
 /** First four bytes of a hello's extras: 'HNGE'. A peer that is not Henge is recognised by the first frame. */
 export const PROTOCOL_MAGIC = 0x45474e48;
@@ -46,6 +50,7 @@ export const Opcode = {
   APPEND: 0x06,
   SCAN: 0x07,
   CLEAR: 0x08,
+  PUBLISH: 0x09,
 
   HELLO: 0x20,
   TOPOLOGY: 0x21,
@@ -57,6 +62,8 @@ export const Opcode = {
   FORWARD: 0x27,
   /** Never on the wire: a Redis client's AUTH, as native code hands it to JavaScript. Key: user. Value: password. */
   LOGIN: 0x28,
+  LISTEN: 0x29,
+  UNLISTEN: 0x2a,
 
   /**
    * A write, from the node that leads the slot. Extras: ReplicateExtras. Key and value; of a tombstone the key is
@@ -198,6 +205,13 @@ export const Hint = {
 /** What happened to a key: docs/protocol.md, section 5. */
 export const EventKind = { WRITTEN: 0, DELETED: 1, EXPIRED: 2 } as const;
 
+/** What the key of LISTEN and UNLISTEN is: docs/protocol.md, "Channels". */
+export const ListenKind = { CHANNEL: 0, PREFIX: 1 } as const;
+/** Extras of a pushed message: u64 origin, u64 number, u16 length of the channel. */
+export const MESSAGE_BYTES = 18;
+/** Extras of a pushed gap in messages: u8 zero. */
+export const GAP_BYTES = 1;
+
 /** How a value's bytes were made and compressed: docs/protocol.md, section 7. */
 export const Encoding = {
   BYTES: 0x00,
@@ -221,7 +235,7 @@ export const META_BYTES = 24;
 export const VERSION_BYTES = 16;
 export const HELLO_BYTES = 12;
 export const HELLO_ANSWER_BYTES = 16;
-export const Role = { CLIENT: 0, PEER: 1, FORWARDER: 2 } as const;
+export const Role = { CLIENT: 0, PEER: 1, FORWARDER: 2, FEED: 3 } as const;
 /** What a user may do, one bit each: see keys and values, change them, and give operators' commands. */
 export const UserRole = { READ: 0x01, WRITE: 0x02, ADMIN: 0x04 } as const;
 
