@@ -17,6 +17,12 @@ namespace {
 // collide with a probability of n / 2^61.
 constexpr uint64_t PRIME = (1ULL << 61) - 1;
 
+// A clear spares the keys of locks (docs/protocol.md, section 7): deleting one would give its lock a second holder.
+// Their mark is near the beginning, because a lock's name is short.
+constexpr std::string_view LOCK_MARK{"\0henge:lock{", 12};
+constexpr size_t LOCK_MARK_END_MAX = 1'024 + LOCK_MARK.size();
+bool isOfLock(std::string_view key) { return key.substr(0, LOCK_MARK_END_MAX).find(LOCK_MARK) != key.npos; }
+
 auto scopeOf(const ClearMark& mark) {
   return std::tuple(mark.prefixBytes, mark.prefixHash, mark.sparesDatabases, mark.isLocal);
 }
@@ -58,7 +64,7 @@ const ClearMark* ClearMarks::find(std::string_view key, const Version& version) 
     wanted.prefixBytes = at->prefixBytes;
     at = std::lower_bound(at, last, wanted, isScopeBefore);
     for (; at != last && at->prefixBytes == wanted.prefixBytes && at->prefixHash == wanted.prefixHash; at++) {
-      const bool isSpared = at->sparesDatabases && databaseOf(key) != 0;
+      const bool isSpared = (at->sparesDatabases && databaseOf(key) != 0) || (!at->isLocal && isOfLock(key));
       if (!isSpared && (found == nullptr || isOlder(*found, *at))) found = &*at;
     }
     at = std::partition_point(at, last, [&](const ClearMark& mark) { return mark.prefixBytes == wanted.prefixBytes; });
@@ -69,7 +75,7 @@ const ClearMark* ClearMarks::find(std::string_view key, const Version& version) 
 const ClearMark* ClearMarks::find(const Record& record) {
   if (record.kind() != RecordKind::ITEM) return nullptr;
   if (!record.isBig()) return find(record.key(), record.version());
-  key_.resize(std::min<size_t>(record.keyBytes(), std::max<size_t>(prefixBytesMax(), DATABASE_PREFIX_BYTES)));
+  key_.resize(std::min<size_t>(record.keyBytes(), std::max<size_t>(prefixBytesMax(), LOCK_MARK_END_MAX)));
   record.copy(0, static_cast<uint32_t>(key_.size()), key_.data());
   return find(key_, record.version());
 }
