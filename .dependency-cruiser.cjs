@@ -9,7 +9,7 @@ const LAYERS = [['protocol', 'ring', 'charts'], ['store'], ['cluster'], ['client
 /** The folders of src/client, from the ground up. Its own files, such as henge.ts, stand between the last two. */
 const CLIENT_FOLDERS = [
   ...['base', 'codec', 'calls', 'connection', 'routing', 'requests'],
-  ...['compression', 'hot-keys', 'near', 'tags', 'large', 'reading', 'loading', 'scan', 'watch'],
+  ...['compression', 'hot-keys', 'near', 'tags', 'large', 'reading', 'loading', 'scan', 'watch', 'locks'],
   ...['keyspace', 'telemetry', 'testing'],
 ];
 

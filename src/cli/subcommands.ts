@@ -23,6 +23,7 @@ export const COMMANDS: Readonly<Record<string, readonly [description: string, lo
   ttl: ["print the milliseconds until a key expires, or 'none' if it does not expire", keys],
   touch: ['set a new time to live for a key; if it is missing, print nothing and exit with status 1', keys],
   scan: ['print the keys that begin with a prefix, in no particular order', keys],
+  lock: ['run a command under a lock, or show who holds the lock', () => import('./lock.js')],
   doctor: ['check this machine and the cluster; exit with status 1 if there is a problem', () => import('./doctor.js')],
   status: ['show the nodes of the cluster; exit with status 1 unless all of them serve', () => import('./status.js')],
   ring: ['draw the share of the slots that each node leads', ring],

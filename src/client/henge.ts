@@ -14,6 +14,7 @@ import { Keyspace } from './keyspace/keyspace.js';
 import type { Parts } from './keyspace/operations.js';
 import { LargeValues } from './large/large-values.js';
 import { Flights } from './loading/flight.js';
+import { type LockCounts, Locks } from './locks/locks.js';
 import { Near, type NearCounts } from './near/near.js';
 import { type ClientSettings, type ConnectOptions, optionsOf, settingsOf } from './options.js';
 import { Opener } from './reading/opener.js';
@@ -64,6 +65,8 @@ export interface HengeMetrics {
   readonly unstored: number;
   /** Reads that the near cache answered (hits), and those that went to a node (misses). */
   readonly near: NearCounts;
+  /** Locks that are held and waited for, and how others have ended. */
+  readonly locks: LockCounts;
   /** Nodes that the client is connected to. */
   readonly connections: number;
   /** Calls that have ended since metrics() was first called. */
@@ -102,7 +105,8 @@ function assemble(settings: ClientSettings, makeFleet: FleetMaker, emit: Emit): 
   if (near !== undefined) fleet.watches.add(near);
   const tags = new Tags(fleet, near, (...values) => emit('unconfirmed', ...values));
   const opener = new Opener(fleet, tags, large, classes);
-  const parts = { settings, fleet, large, sender, stepSender, near, tags, opener };
+  const locks = new Locks(fleet, settings);
+  const parts = { settings, fleet, large, sender, stepSender, near, tags, opener, locks };
   return { ...parts, flights: new Flights(parts, (key, error) => emit('unstored', key, error)) };
 }
 
@@ -167,7 +171,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
     this.#meter ??= new CallMeter(this);
     const connections = this.#fleet.connections;
     const near = { hits: 0, misses: 0, ...this.#parts.near?.counts };
-    return { ...this.#counts, near, connections, calls: this.#meter.calls };
+    return { ...this.#counts, near, locks: this.#parts.locks.counts, connections, calls: this.#meter.calls };
   }
 
   /** Adds a listener for one of `HengeEvents`. Warns of an event that never comes, such as 'error'. */
@@ -217,7 +221,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
     return JSON.parse(answer.value.toString());
   }
 
-  /** Closes all connections. Open calls get a second to finish; later calls fail with CLOSED. */
+  /** Releases all locks and closes all connections. Open calls get a second to finish; later calls fail with CLOSED. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -229,13 +233,15 @@ export class Henge extends Keyspace implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
-    const { fleet, sender, large, flights, tags } = this.#parts;
+    const { fleet, sender, large, flights, tags, locks } = this.#parts;
     const openCalls = (): number =>
-      fleet.awaited + sender.waiting + large.waiting + flights.count + tags.invalidations.count;
+      fleet.awaited + sender.waiting + large.waiting + flights.count + tags.invalidations.count + locks.open;
     fleet.refuse();
+    locks.close();
     const endAt = performance.now() + CLOSE_MS_MAX;
     while (openCalls() > 0 && performance.now() < endAt) {
       await new Promise((resolve) => setTimeout(resolve, CLOSE_STEP_MS));
+      locks.hurry(performance.now() - endAt + CLOSE_MS_MAX);
     }
     tags.invalidations.close();
     fleet.close();

@@ -23,6 +23,8 @@ export type { Keyspace } from './keyspace/keyspace.js';
 export type { ByteSource } from './large/write-stream.js';
 export type { Loader } from './loading/flight.js';
 export type { GetOrSetOptions } from './loading/options.js';
+export type { LockCounts } from './locks/locks.js';
+export type { HeldLock, Lock, LockHolder, LockOptions } from './locks/options.js';
 export type { ConnectOptions } from './options.js';
 export type { Health } from './routing/health-check.js';
 export type { RouteMember as Member, Topology } from './routing/router.js';

@@ -30,6 +30,8 @@ const IS_RETRYABLE = {
   LOADS_FULL: true,
   LOAD_DEADLINE: true,
   LOAD_CYCLE: false,
+  LOCK_TIMEOUT: true,
+  LOCK_LOST: false,
 };
 
 /**
@@ -66,10 +68,12 @@ const IS_RETRYABLE = {
  * - `LOADS_FULL`: `loadsMax` loaders of getOrSet are already running in this process.
  * - `LOAD_DEADLINE`: the loader of getOrSet did not end within `loadDeadlineMs`.
  * - `LOAD_CYCLE`: the loader of getOrSet waits for its own key, directly or through other loaders.
+ * - `LOCK_TIMEOUT`: the lock was not free within `wait`.
+ * - `LOCK_LOST`: the lock ended before its release, so another holder may have worked at the same time.
  */
 export type HengeErrorCode = keyof typeof IS_RETRYABLE;
 
-/** The error of every call that fails. Only a loader's own error passes through unchanged. */
+/** The error of every call that fails. Only the own error of a loader or a lock's callback passes through unchanged. */
 export class HengeError extends Error {
   /** The same in all copies of this class that a bundler makes. */
   override readonly name = 'HengeError';

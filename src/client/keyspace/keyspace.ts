@@ -12,6 +12,7 @@ import type { CallOptions, CreateOptions, DeleteOptions, IncrementOptions, Write
 import type { ByteSource } from '../large/write-stream.js';
 import type { Loader } from '../loading/flight.js';
 import type { GetOrSetOptions } from '../loading/options.js';
+import type { HeldLock, Lock, LockHolder, LockOptions } from '../locks/options.js';
 import type { ScanOptions } from '../scan/options.js';
 import type { FoundKey } from '../scan/walk.js';
 import type {
@@ -219,6 +220,27 @@ export class Keyspace {
   stamp(options?: CallOptions & { create?: boolean | undefined }): Promise<Stamp | undefined>;
   stamp(options?: CallOptions & { create?: boolean | undefined }): Promise<Stamp | undefined> {
     return this.#calls.stamp(options);
+  }
+
+  /**
+   * Waits for the lock, runs `work` under it, releases it, and resolves to the result. Locks are not reentrant.
+   * @throws HengeError LOCK_TIMEOUT; LOCK_LOST if the lock ended before `work` did. An error of `work` passes through.
+   */
+  withLock<T>(name: string, work: (lock: HeldLock) => T, options?: LockOptions): Promise<Awaited<T>> {
+    return this.#calls.withLock(name, work, options);
+  }
+
+  /**
+   * Waits for the lock, and holds it until `release()` or the end of an `await using`.
+   * @throws HengeError LOCK_TIMEOUT
+   */
+  lock(name: string, options?: LockOptions): Promise<Lock> {
+    return this.#calls.lock(name, options);
+  }
+
+  /** Who holds the lock, or undefined if it is free. For people and dashboards: the answer may be outdated. */
+  lockHolder(name: string): Promise<LockHolder | undefined> {
+    return this.#calls.lockHolder(name);
   }
 
   /**

@@ -45,6 +45,8 @@ import type { ByteSource } from '../large/write-stream.js';
 import type { Flights, Loader } from '../loading/flight.js';
 import type { LoadParts } from '../loading/flight-cache.js';
 import type { GetOrSetOptions, LoadSettings } from '../loading/options.js';
+import type { Locks } from '../locks/locks.js';
+import { fullNameOf, type HeldLock, type Lock, type LockHolder, type LockOptions } from '../locks/options.js';
 import { isForNear, type Near } from '../near/near.js';
 import { Reads } from '../reading/reads.js';
 import { Requests } from '../requests/requests.js';
@@ -66,6 +68,7 @@ export interface Parts extends LoadParts {
   readonly settings: LoadSettings & { readonly compression: Compression | undefined };
   readonly large: LargeValues;
   readonly flights: Flights;
+  readonly locks: Locks;
   /** For the requests of a call that has its key's turn at `sender`, which holds all other requests for the key. */
   readonly stepSender: Sender;
 }
@@ -308,6 +311,18 @@ export class Operations {
 
   async stamp(options?: CallOptions & { create?: boolean | undefined }): Promise<Stamp | undefined> {
     return takeStamp(this.#parts, this.#prefix, options);
+  }
+
+  async withLock<T>(name: string, work: (lock: HeldLock) => T, options?: LockOptions): Promise<Awaited<T>> {
+    return this.#parts.locks.withLock(fullNameOf(this.#prefix, name), work, options);
+  }
+
+  async lock(name: string, options?: LockOptions): Promise<Lock> {
+    return this.#parts.locks.lock(fullNameOf(this.#prefix, name), options);
+  }
+
+  async lockHolder(name: string): Promise<LockHolder | undefined> {
+    return this.#parts.locks.holder(fullNameOf(this.#prefix, name));
   }
 
   async *scan(options: ScanOptions = {}): AsyncGenerator<FoundKey | [FoundKey, unknown], void, undefined> {

@@ -12,7 +12,7 @@ import type { Operations } from './operations.js';
 export interface CommandContext {
   /** The name of the method. */
   readonly command: string;
-  /** How many keys the call names; undefined for `scan`, `clear`, `invalidateTags` and `stamp`. */
+  /** How many keys the call names; undefined for `scan`, `clear`, `invalidateTags`, `stamp` and locks. */
   readonly keyCount: number | undefined;
   /** Address of the key's leader; undefined for several keys, and while the topology is unknown. */
   readonly address: string | undefined;
@@ -52,6 +52,9 @@ const KEYS = {
   clear: 'none',
   invalidateTags: 'none',
   stamp: 'none',
+  withLock: 'none',
+  lock: 'none',
+  lockHolder: 'none',
 } as const satisfies Record<Exclude<keyof Commands, 'scan'>, string>;
 
 type Command = keyof typeof KEYS;

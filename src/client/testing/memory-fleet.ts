@@ -8,11 +8,14 @@ import { closedError, HengeError, type HengeErrorCode } from '../base/errors.js'
 import { answerWith } from '../calls/answer.js';
 import { Call, Chunk, type Draft, isWrite } from '../calls/call.js';
 import { roomFor, writeFrame } from '../connection/frame-writer.js';
+import { LOCK_MARK } from '../locks/store.js';
+import { realSurroundings, type Surroundings } from '../locks/surroundings.js';
 import { Near } from '../near/near.js';
 import type { ClientSettings } from '../options.js';
 import { Fleet, type FleetEvents } from '../routing/fleet.js';
 import type { Topology } from '../routing/router.js';
 import { isFor, type Watchable, type Watcher } from '../routing/watches.js';
+import { LockClock } from './lock-clock.js';
 import { type Listener, MemoryNode } from './memory-node.js';
 
 const NAME = 'fake';
@@ -30,7 +33,11 @@ const BURST_MAX = 500;
 
 export class MemoryFleet extends Fleet {
   readonly #watches = new MemoryWatches();
-  readonly #node = new MemoryNode(() => Date.now(), this.#watches);
+  readonly #clock = new LockClock().setRunning(true);
+  /** A holder renews its lock however fast a test's time runs. So locks age only while calls fail. */
+  readonly #leaseClock = new LockClock();
+  readonly #node = new MemoryNode(() => (this.#isForLock ? this.#leaseClock.now() : Date.now()), this.#watches);
+  #isForLock = false;
   #failure: HengeErrorCode | undefined;
   #isClosed = false;
 
@@ -38,20 +45,28 @@ export class MemoryFleet extends Fleet {
     super(settings, events, Date.now, Math.random);
   }
 
+  get lockSurroundings(): Surroundings {
+    return { ...realSurroundings(), clock: this.#clock, leaseClock: this.#leaseClock };
+  }
+
   advance(ms: number): void {
     this.#node.age(ms);
     this.#watches.forgetNear();
+    this.#leaseClock.advance(ms);
+    this.#clock.advance(ms);
   }
 
   fail(code: HengeErrorCode): void {
     if (code === 'UNREACHABLE' && this.#failure !== code) this.events.down(ADDRESS, failureOf(code, false));
     this.#failure = code;
+    this.#leaseClock.setRunning(true);
     this.#watches.gap(false);
   }
 
   recover(): void {
     if (this.#failure === 'UNREACHABLE') this.events.up(ADDRESS);
     this.#failure = undefined;
+    this.#leaseClock.setRunning(false);
     this.#watches.gap();
   }
 
@@ -103,7 +118,9 @@ export class MemoryFleet extends Fleet {
     return new Promise((resolve, reject) => {
       this.#check(isWrite(draft.opcode));
       const call = new Call(draft, this.now + draft.deadlineMs, chunk, resolve, reject);
-      answerWith(call, { ...this.#node.run(readRequest(chunk.bytes, 0)), id: 1 });
+      const request = readRequest(chunk.bytes, 0);
+      this.#isForLock = request.key.includes(LOCK_MARK);
+      answerWith(call, { ...this.#node.run(request), id: 1 });
     });
   }
 

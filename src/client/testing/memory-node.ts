@@ -18,6 +18,7 @@ import {
 } from '../../protocol/index.js';
 import { envelopeBytesOf } from '../codec/envelope.js';
 import { decodeHead, encodeHead } from '../large/head.js';
+import { LOCK_MARK } from '../locks/store.js';
 import { clockKey } from '../tags/markers.js';
 
 export type Reply = Pick<ResponseFrame, 'status'> & Partial<ResponseFrame>;
@@ -86,7 +87,9 @@ export class MemoryNode {
   age(ms: number): void {
     // The client would have renewed the token of a missing clock in that time (tags/load-stamps.ts).
     const tokens = [...this.#tokens].filter(([id]) => !id.endsWith(clockKey(''))).map(([, token]) => token);
-    for (const item of [...this.items.values(), ...tokens]) {
+    // Locks have a clock of their own (memory-fleet.ts).
+    const items = [...this.items].filter(([id]) => !id.includes(LOCK_MARK)).map(([, item]) => item);
+    for (const item of [...items, ...tokens]) {
       item.expiresAt -= ms;
       if (item.leasedAt !== undefined) item.leasedAt -= ms;
       const at = item.encoding === Encoding.TAGGED ? envelopeBytesOf(item.value) : 0;

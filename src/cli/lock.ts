@@ -1,0 +1,114 @@
+/** `henge lock`: runs a command under a lock, as flock(1) does on one machine, or shows who holds the lock. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { constants } from 'node:os';
+import { type Command, Option } from 'commander';
+import type { HeldLock, Keyspace } from '../client/index.js';
+import { harmless } from '../daemon/json.js';
+import {
+  clusterCommand,
+  jsonOption,
+  NOTHING,
+  parseDuration,
+  printResult,
+  quietOption,
+  valueOption,
+} from './command.js';
+import { type KeyspaceOptions, withKeyspace } from './keyspace.js';
+
+interface LockOptions extends KeyspaceOptions {
+  readonly ttl: number;
+  readonly wait?: number;
+}
+
+const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
+/** A lost lock passes on after a fifth of its time to live. The command has half of that before it is killed. */
+const KILL_AFTER_SHARE = 0.1;
+/** Exit statuses as in a shell. */
+const NOT_FOUND = 127;
+const NOT_RUNNABLE = 126;
+const SIGNALLED = 128;
+
+const parseWait = (text: string): number => (/^0+(ms|s)?$/.test(text) ? 0 : parseDuration(text));
+
+export function define(command: Command): void {
+  const ttl = 'how long the lock outlives this process if it dies';
+  command
+    .argument('<name>')
+    .argument('[command...]', 'what to run, after --; HENGE_LOCK_TOKEN has the fencing token')
+    .addOption(valueOption('--ttl <duration>', ttl, parseDuration, '15s'))
+    .addOption(valueOption('--wait <duration>', 'fail after this long; 0: try once (default: no limit)', parseWait))
+    .addOption(new Option('--namespace <name>', 'use the lock of this namespace; a:b is the namespace b within a'))
+    .addOption(jsonOption())
+    .addOption(quietOption());
+  clusterCommand(command, lock, [
+    'henge lock migrate -- npm run migrate # exits with the status of the command',
+    'henge lock report --wait 0 -- ./report.sh # exits with status 1 if somebody has the lock',
+    'henge lock migrate # shows the holder; exits with status 1 if there is none',
+    'henge lock migrate --json # { "token", "client", "host", "pid", "ttlMs", "waiting" }',
+  ]);
+}
+
+async function lock(name: string, words: readonly string[], options: LockOptions): Promise<void> {
+  const [program, ...rest] = words;
+  if (program === undefined) return withKeyspace(options, (keys) => show(keys, name, options));
+  const { ttl, wait = Number.POSITIVE_INFINITY } = options;
+  const work = (held: HeldLock): Promise<number> => run(program, rest, held, ttl * KILL_AFTER_SHARE);
+  process.exitCode = await withKeyspace(options, (keys) =>
+    keys.withLock(name, work, { ttl, wait }).catch((error) => {
+      throw options.quiet && error.code === 'LOCK_TIMEOUT' ? NOTHING : error;
+    }),
+  );
+}
+
+async function show(keys: Keyspace, name: string, options: LockOptions): Promise<void> {
+  const holder = await keys.lockHolder(name);
+  if (holder === undefined) throw NOTHING;
+  const { token, client, host, pid, ttlMs, waiting } = holder;
+  const lines = [
+    `holder   ${client}, process ${pid} on ${host}`,
+    `token    ${token}`,
+    `expires  in ${ttlMs} ms, unless it is renewed`,
+    `waiting  ${waiting}`,
+  ];
+  printResult(options, holder, harmless(lines.join('\n')));
+}
+
+/** Resolves to the command's exit status. */
+async function run(program: string, words: string[], { token, signal }: HeldLock, graceMs: number): Promise<number> {
+  // In a process group of its own, the command's children can be ended too. But it would lose its terminal.
+  const hasGroup = process.stdin.isTTY !== true;
+  const env = { ...process.env, HENGE_LOCK_TOKEN: token };
+  const child = spawn(program, words, { stdio: 'inherit', detached: hasGroup, env });
+  const send = (name: NodeJS.Signals): void => {
+    try {
+      if (child.pid !== undefined) process.kill(hasGroup ? -child.pid : child.pid, name);
+    } catch {
+      // The command has ended already.
+    }
+  };
+  // A terminal sends the signals of its keys to the command too.
+  const passOn = (name: NodeJS.Signals): void => void ((hasGroup || name === 'SIGTERM') && send(name));
+  let killer: NodeJS.Timeout | undefined;
+  const end = (): void => {
+    send('SIGTERM');
+    killer = setTimeout(send, graceMs, 'SIGKILL');
+  };
+  for (const name of PASSED_ON) process.on(name, passOn);
+  signal.addEventListener('abort', end);
+  try {
+    const [status, killedBy] = (await once(child, 'exit')) as [number | null, NodeJS.Signals];
+    if (signal.aborted && hasGroup) send('SIGKILL');
+    return status ?? SIGNALLED + constants.signals[killedBy];
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    process.stderr.write(
+      harmless(`henge: ${program} ${code === 'ENOENT' ? 'was not found' : `cannot be run: ${code}`}.\n`),
+    );
+    return code === 'ENOENT' ? NOT_FOUND : NOT_RUNNABLE;
+  } finally {
+    clearTimeout(killer);
+    signal.removeEventListener('abort', end);
+    for (const name of PASSED_ON) process.off(name, passOn);
+  }
+}

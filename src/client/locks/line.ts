@@ -1,0 +1,204 @@
+/**
+ * The callers of one client that wait for one lock. They are served in the order of their calls, and share one place in
+ * the cluster's queue (queue.ts), so a thousand callers cost the cluster no more than one. After each grant the line
+ * goes to the end of that queue.
+ */
+
+import { abortError } from '../base/abort.js';
+import { HengeError } from '../base/errors.js';
+import type { Bells } from './bells.js';
+import type { Claim, Grant } from './claim.js';
+import type { LockSettings } from './options.js';
+import { LOOK_MS_MAX, type Queue } from './queue.js';
+import type { Clock } from './surroundings.js';
+
+/** Pause of the first waiter while no events come. Those behind it wait a multiple. */
+const POLL_MS = 20;
+const RETRY_MS = 50;
+
+export interface LineParts {
+  readonly clock: Clock;
+  readonly bells: Bells;
+  readonly bell: string;
+  readonly queue: Queue;
+  newTicket(): string;
+  newClaim(ttlMs: number): Claim;
+  isCutOff(): boolean;
+  /** Frees the key if the claim has it, and wakes the next waiter. */
+  giveBack(claim: Claim): void;
+  /** Gives up the place in the queue. `passesTurn`: the next waiter is woken. */
+  leave(how: { readonly wasServed: boolean; readonly passesTurn: boolean }): void;
+  timeout(waitMs: number): HengeError;
+  ended(): void;
+}
+
+export interface Caller extends LockSettings {
+  granted(claim: Claim, grant: Grant): void;
+  failed(error: unknown): void;
+}
+
+interface Waiter extends Caller {
+  readonly claim: Claim;
+  isOverdue: boolean;
+  /** Removes the timer and the listener. */
+  stop(): void;
+}
+
+export class Line {
+  readonly #waiters = new Set<Waiter>();
+  /** Waiters for which no attempt has ended yet. However short their wait is, they get one. */
+  readonly #untried = new Set<Waiter>();
+  /** The waiter whose claim is being written. */
+  #trying: Waiter | undefined;
+  #isRunning = false;
+  /** The lock has just gone to a caller of this line. */
+  #isTaken = false;
+  #isFirst = false;
+  #isCalled = false;
+  #isWoken = false;
+  #endPause: (() => void) | undefined;
+  /** Why the last attempt failed. */
+  #error: HengeError | undefined;
+
+  constructor(private readonly parts: LineParts) {}
+
+  get length(): number {
+    return this.#waiters.size;
+  }
+
+  add(caller: Caller): void {
+    const { signal, waitMs, ttlMs } = caller;
+    const isBehindOthers = this.#waiters.size > this.#untried.size;
+    const abort = (): void => this.#fail(waiter, abortError(signal as AbortSignal));
+    const onLate = (): void => {
+      waiter.isOverdue = true;
+      if (!this.#untried.has(waiter)) this.#giveUp(waiter);
+    };
+    const cancel = waitMs > 0 && Number.isFinite(waitMs) ? this.parts.clock.after(waitMs, onLate) : undefined;
+    const stop = (): void => {
+      cancel?.();
+      signal?.removeEventListener('abort', abort);
+    };
+    const waiter: Waiter = { ...caller, claim: this.parts.newClaim(ttlMs), isOverdue: false, stop };
+    signal?.addEventListener('abort', abort, { once: true });
+    this.#waiters.add(waiter);
+    if (!isBehindOthers) this.#untried.add(waiter);
+    if (waitMs === 0) onLate();
+    if (!this.#isRunning) void this.#run();
+  }
+
+  /** `isCalled`: a release has found this line first in the queue. */
+  readonly wake = (isCalled: boolean): void => {
+    this.#isCalled ||= isCalled;
+    this.#isWoken = true;
+    this.#endPause?.();
+  };
+
+  failAll(error: unknown): void {
+    for (const waiter of this.#waiters) this.#fail(waiter, error);
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    for (let [waiter] = this.#waiters; waiter !== undefined; [waiter] = this.#waiters) {
+      const untried = [...this.#untried];
+      this.#isWoken = false;
+      const pauseMs = await this.#attempt(waiter).catch((error) => this.#failed(error, untried));
+      for (const tried of this.#isTaken ? this.#untried : untried) {
+        if (this.#untried.delete(tried) && tried.isOverdue) this.#giveUp(tried);
+      }
+      if (pauseMs > 0 && !this.#isWoken && this.#waiters.size > 0) await this.#pause(pauseMs);
+    }
+    const { bells, bell, queue } = this.parts;
+    bells.ignore(bell);
+    if (queue.isJoined) this.parts.leave({ wasServed: false, passesTurn: this.#isFirst || this.#isCalled });
+    this.parts.ended();
+  }
+
+  /** Takes the lock if it is this line's turn, and else keeps its place. Resolves to the pause before the next one. */
+  async #attempt(waiter: Waiter): Promise<number> {
+    const { queue, bells, bell } = this.parts;
+    const [isTaken, isCalled] = [this.#isTaken, this.#isCalled && queue.isJoined];
+    this.#isTaken = this.#isCalled = false;
+    if (isTaken && !waiter.isOverdue) return this.#join();
+    const ahead = isCalled ? 0 : await queue.look();
+    this.#isFirst = ahead === 0;
+    const expiresInMs = this.#isFirst ? await this.#take(waiter) : Number.POSITIVE_INFINITY;
+    this.#error = undefined;
+    if (expiresInMs === undefined) return 0;
+    if (!queue.isJoined) return waiter.isOverdue || !this.#waiters.has(waiter) ? 0 : this.#join();
+    if (this.#isFirst) await queue.tidy();
+    const pollMs = bells.listen(bell, this.wake) ? LOOK_MS_MAX : POLL_MS * (ahead + 1);
+    return Math.min(pollMs, LOOK_MS_MAX, expiresInMs + 1);
+  }
+
+  async #join(): Promise<number> {
+    await this.parts.queue.join(this.parts.newTicket());
+    // A release from now on is either heard, or seen by the next attempt, or followed by the watch's first gap.
+    this.parts.bells.listen(this.parts.bell, this.wake);
+    return 0;
+  }
+
+  /** Resolves to the milliseconds until the lock expires, if another has it. */
+  async #take(waiter: Waiter): Promise<number | undefined> {
+    if (!this.#waiters.has(waiter)) return undefined;
+    this.#trying = waiter;
+    try {
+      const grant = await waiter.claim.take();
+      if (typeof grant === 'number') return grant;
+      if (!this.#remove(waiter)) return undefined;
+      this.#isTaken = true;
+      this.parts.leave({ wasServed: true, passesTurn: false });
+      waiter.granted(waiter.claim, grant);
+      return undefined;
+    } finally {
+      this.#trying = undefined;
+      if (!this.#isTaken && !this.#waiters.has(waiter)) this.#abandon(waiter);
+    }
+  }
+
+  /** Waiters outlast a failover. New callers hear at once of what a failover does not mend. */
+  #failed(error: unknown, untried: readonly Waiter[]): number {
+    if (!(error instanceof HengeError) || !error.retryable) {
+      this.failAll(error);
+      return 0;
+    }
+    // Whatever a write may have taken is given back.
+    this.#error = error.maybeApplied ? new HengeError(error.code, error.message, { cause: error }) : error;
+    if (error.code === 'PROTECTED_FULL' || this.parts.isCutOff()) {
+      for (const waiter of untried) this.#fail(waiter, this.#error);
+    }
+    return RETRY_MS;
+  }
+
+  async #pause(ms: number): Promise<void> {
+    let cancel: (() => void) | undefined;
+    await new Promise<void>((resolve) => {
+      this.#endPause = resolve;
+      cancel = this.parts.clock.after(ms, resolve);
+    });
+    cancel?.();
+    this.#endPause = undefined;
+  }
+
+  #giveUp(waiter: Waiter): void {
+    this.#fail(waiter, this.#error ?? this.parts.timeout(waiter.waitMs));
+  }
+
+  #fail(waiter: Waiter, error: unknown): void {
+    if (!this.#remove(waiter)) return;
+    if (waiter !== this.#trying) this.#abandon(waiter);
+    waiter.failed(error);
+    if (this.#waiters.size === this.#untried.size) this.wake(false);
+  }
+
+  #abandon({ claim }: Waiter): void {
+    if (claim.mayHold) this.parts.giveBack(claim);
+  }
+
+  #remove(waiter: Waiter): boolean {
+    waiter.stop();
+    this.#untried.delete(waiter);
+    return this.#waiters.delete(waiter);
+  }
+}

@@ -1,0 +1,244 @@
+/**
+ * The locks of one client (docs/locks.md). A caller waits in a line (line.ts), which has a place in the cluster's queue
+ * (queue.ts). In its turn it writes the lock's key (claim.ts), and then renews it until the release (hold.ts).
+ */
+
+import { setMaxListeners } from 'node:events';
+import { abortError } from '../base/abort.js';
+import { shown } from '../base/arguments.js';
+import { closedError, HengeError, wrongArgument } from '../base/errors.js';
+import type { Fleet } from '../routing/fleet.js';
+import { Bells } from './bells.js';
+import { Claim, recordOf } from './claim.js';
+import { Hold, type HoldParts } from './hold.js';
+import { Line } from './line.js';
+import { type HeldLock, type Lock, type LockHolder, type LockOptions, lockSettingsOf } from './options.js';
+import { clientOf, Queue } from './queue.js';
+import { LockStore, lockKeyOf } from './store.js';
+import { realSurroundings, type Surroundings } from './surroundings.js';
+
+/** Counts of a client's locks. */
+export interface LockCounts {
+  /** Locks that the client holds now. */
+  readonly held: number;
+  /** Calls that wait for a lock now. */
+  readonly waiting: number;
+  /** Locks that the client has got. */
+  readonly acquired: number;
+  /** Locks that ended before their release. */
+  readonly lost: number;
+  /** Calls that failed with LOCK_TIMEOUT. */
+  readonly timeouts: number;
+}
+
+/** When the client is closed, callbacks have so long to heed their signals before their locks are released. */
+const CLOSE_GRACE_MS = 500;
+const RELEASE_RETRY_MS = 100;
+
+export class Locks {
+  readonly #store: LockStore;
+  readonly #bells: Bells;
+  /** By the lock's key. */
+  readonly #lines = new Map<string, Line>();
+  /** For each held lock, whether a callback of `withLock` runs under it. */
+  readonly #holds = new Map<Hold, boolean>();
+  /** Cancel the timers of releases that will be tried again. */
+  readonly #retries = new Set<() => void>();
+  readonly #counts = { acquired: 0, lost: 0, timeouts: 0 };
+  #surroundings: Surroundings | undefined;
+  #ids = 0;
+  #chores = 0;
+  #isClosed = false;
+
+  constructor(
+    private readonly fleet: Fleet & { readonly lockSurroundings?: Surroundings },
+    private readonly settings: { readonly deadlineMs: number; readonly name: string },
+  ) {
+    this.#store = new LockStore(fleet, settings.deadlineMs);
+    this.#bells = new Bells(fleet);
+  }
+
+  get counts(): LockCounts {
+    const waiting = [...this.#lines.values()].reduce((sum, line) => sum + line.length, 0);
+    return { held: this.#holds.size, waiting, ...this.#counts };
+  }
+
+  /** What a client that is being closed waits for. */
+  get open(): number {
+    return this.#holds.size + this.#lines.size + this.#chores;
+  }
+
+  async lock(name: string, options: LockOptions | undefined): Promise<Lock> {
+    const hold = await this.#acquire(name, options, false);
+    const release = (): Promise<boolean> => hold.release();
+    return {
+      token: hold.token,
+      signal: hold.signal,
+      release,
+      [Symbol.asyncDispose]: async () => void (await release()),
+    };
+  }
+
+  async withLock<T>(name: string, work: (lock: HeldLock) => T, options: LockOptions | undefined): Promise<Awaited<T>> {
+    if (typeof work !== 'function') {
+      throw wrongArgument(`withLock takes a name, a function, and then options; ${shown(work)} is no function`);
+    }
+    const hold = await this.#acquire(name, options, true);
+    const outer = options?.signal;
+    const interrupt = (): void => hold.interrupt(abortError(outer as AbortSignal));
+    if (outer?.aborted) interrupt();
+    outer?.addEventListener('abort', interrupt, { once: true });
+    let result: Awaited<T>;
+    try {
+      hold.signal.throwIfAborted();
+      result = await work({ token: hold.token, signal: hold.signal });
+    } catch (error) {
+      // Node's own functions wrap the reason of a signal in an AbortError.
+      const isWrapped = error instanceof Error && error.name === 'AbortError' && error.cause === hold.signal.reason;
+      throw isWrapped && hold.signal.aborted ? hold.signal.reason : error;
+    } finally {
+      outer?.removeEventListener('abort', interrupt);
+      await hold.release();
+    }
+    if (hold.loss !== undefined) throw hold.loss;
+    return result;
+  }
+
+  async holder(name: string): Promise<LockHolder | undefined> {
+    this.fleet.checkOpen();
+    const key = lockKeyOf(name);
+    const [found, waiting] = await Promise.all([this.#store.read(key), this.#queueOf(key).count()]);
+    if (found === undefined) return undefined;
+    const { token = found.version, client, host, pid } = recordOf(found.value);
+    return { token, client, host, pid, ttlMs: found.ttlMs, waiting };
+  }
+
+  /** Fails the waiters, aborts the signals, and releases the locks. */
+  close(): void {
+    this.#isClosed = true;
+    const error = closedError();
+    for (const line of this.#lines.values()) line.failAll(error);
+    for (const cancel of this.#retries) cancel();
+    this.#bells.close();
+    for (const [hold, hasCallback] of this.#holds) {
+      hold.interrupt(error);
+      if (!hasCallback) this.#takeAway(hold);
+    }
+  }
+
+  /** While the client is being closed: releases the locks of callbacks that have had their time. */
+  hurry(closingMs: number): void {
+    if (closingMs >= CLOSE_GRACE_MS) for (const hold of this.#holds.keys()) this.#takeAway(hold);
+  }
+
+  #takeAway(hold: Hold): void {
+    hold.end(closedError());
+    void hold.release();
+  }
+
+  get #around(): Surroundings {
+    this.#surroundings ??= this.fleet.lockSurroundings ?? realSurroundings();
+    return this.#surroundings;
+  }
+
+  #acquire(name: string, options: LockOptions | undefined, hasCallback: boolean): Promise<Hold> {
+    const settings = lockSettingsOf(options);
+    if (this.#isClosed) throw closedError();
+    if (settings.signal?.aborted) throw abortError(settings.signal);
+    if (settings.signal instanceof EventTarget) setMaxListeners(0, settings.signal);
+    const key = lockKeyOf(name);
+    const line = this.#lines.get(key) ?? this.#newLine(name, key);
+    this.#lines.set(key, line);
+    return new Promise((resolve, failed) => {
+      line.add({
+        ...settings,
+        failed,
+        granted: (claim, grant) => {
+          const hold = new Hold(this.#holdParts(), name, claim, grant);
+          this.#holds.set(hold, hasCallback);
+          this.#counts.acquired++;
+          resolve(hold);
+        },
+      });
+    });
+  }
+
+  #holdParts(): HoldParts {
+    return {
+      ...this.#around,
+      giveBack: (claim) => this.#giveBack(claim),
+      ended: (hold) => this.#holds.delete(hold),
+      lost: () => this.#counts.lost++,
+    };
+  }
+
+  #newLine(name: string, key: string): Line {
+    const { clock, leaseClock, clientId, host, pid } = this.#around;
+    const queue = this.#queueOf(key);
+    const newId = (): string => `${clientId}.${(this.#ids++).toString(36)}`;
+    const owner = { client: this.settings.name, host, pid };
+    return new Line({
+      clock,
+      queue,
+      bells: this.#bells,
+      bell: queue.bellOf(clientId),
+      newTicket: newId,
+      newClaim: (ttlMs) => new Claim({ store: this.#store, leaseClock }, key, { id: newId(), ...owner }, ttlMs),
+      isCutOff: () => this.fleet.isCutOff,
+      giveBack: (claim) => void this.#giveBack(claim),
+      leave: ({ wasServed, passesTurn }) => {
+        const leaving = queue.leave(wasServed);
+        this.#chore(passesTurn ? this.#wakeNext(key, leaving) : leaving);
+      },
+      timeout: (waitMs) => this.#timeout(name, waitMs),
+      ended: () => this.#lines.delete(key),
+    });
+  }
+
+  #queueOf(key: string): Queue {
+    return new Queue(this.#store, key, this.#around.clientId);
+  }
+
+  #timeout(name: string, waitMs: number): HengeError {
+    this.#counts.timeouts++;
+    const isOwn = [...this.#holds.keys()].some((hold) => hold.name === name);
+    const hint = isOwn ? '; this client holds it, and locks are not reentrant' : '';
+    return new HengeError('LOCK_TIMEOUT', `the lock '${name}' was not free within ${waitMs} ms${hint}`);
+  }
+
+  /** Resolves after the first try; to false if the key was not the claim's. Tries on until the key has expired. */
+  async #giveBack(claim: Claim, endAt = this.#around.clock.now() + claim.ttlMs): Promise<boolean> {
+    const { clock } = this.#around;
+    const dropping = claim.drop();
+    this.#chore(dropping);
+    this.#chore(this.#wakeNext(claim.key, dropping));
+    try {
+      return await dropping;
+    } catch {
+      // The holder's work is done, and at worst the lock expires.
+      if (this.#isClosed || clock.now() >= endAt) return true;
+      const cancel = clock.after(RELEASE_RETRY_MS, () => {
+        this.#retries.delete(cancel);
+        void this.#giveBack(claim, endAt);
+      });
+      this.#retries.add(cancel);
+      return true;
+    }
+  }
+
+  /** Looks for the first waiter while `freeing` is under way, and wakes it afterwards. */
+  async #wakeNext(key: string, freeing: Promise<unknown>): Promise<void> {
+    const queue = this.#queueOf(key);
+    const [ticket] = await Promise.all([queue.first(), freeing]);
+    if (ticket === undefined) return;
+    if (clientOf(ticket) === this.#around.clientId) this.#lines.get(key)?.wake(false);
+    else await this.#store.delete(queue.bellOf(clientOf(ticket)));
+  }
+
+  /** Work that no caller waits for. Its failure costs only time: places expire, and waiters poll. */
+  #chore(work: Promise<unknown>): void {
+    this.#chores++;
+    const end = (): void => void this.#chores--;
+    work.then(end, end);
+  }
+}

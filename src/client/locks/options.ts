@@ -1,0 +1,93 @@
+/** The types of locks as callers see them, and the checks of their arguments. */
+
+import type { Version } from '../../protocol/index.js';
+import { checkOptions, shown } from '../base/arguments.js';
+import { millisecondsOf } from '../base/duration.js';
+import { wrongArgument } from '../base/errors.js';
+import { isReserved } from '../base/reserved.js';
+import type { Ttl } from '../base/times.js';
+
+/** Options of `withLock` and `lock`. */
+export interface LockOptions {
+  /** How long the lock outlives a holder that stops renewing it: from 100 ms to a day. Default '15s'. */
+  readonly ttl?: Ttl | undefined;
+  /** How long to wait for the lock. 0: try once. Infinity: no limit. Default '30s'. */
+  readonly wait?: number | string | undefined;
+  /** Ends the wait with ABORTED. `withLock` also passes it on to the callback's signal. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A lock while it is held. */
+export interface HeldLock {
+  /** The fencing token: 28 hex digits. A later holder's token is greater, by `>`. */
+  readonly token: Version;
+  /** Aborts before the lock can have passed to somebody else, unless this process is paused. */
+  readonly signal: AbortSignal;
+}
+
+/** The result of `lock()`. It renews itself until it is released or lost. */
+export interface Lock extends HeldLock, AsyncDisposable {
+  /** Releases the lock, and resolves to whether it was held until now. Never rejects, and may be called again. */
+  release(): Promise<boolean>;
+}
+
+/** Who holds a lock. */
+export interface LockHolder {
+  /** The holder's fencing token. */
+  readonly token: Version;
+  /** The option `name` of the holder's client. */
+  readonly client: string;
+  /** The host name of the holder's machine. */
+  readonly host: string;
+  /** The id of the holder's process. */
+  readonly pid: number;
+  /** Milliseconds until the lock expires, unless it is renewed. */
+  readonly ttlMs: number;
+  /** Number of clients that wait for the lock. */
+  readonly waiting: number;
+}
+
+export interface LockSettings {
+  readonly ttlMs: number;
+  readonly waitMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** A holder with this time to live bears an outage of 8 s, which is longer than a failover. */
+const TTL_MS_DEFAULT = 15_000;
+const WAIT_MS_DEFAULT = 30_000;
+/** A shorter lock would be lost in any garbage collection. */
+const TTL_MS_MIN = 100;
+const DAY_MS = 86_400_000;
+/** Leaves room for the rest of the lock's keys in a list of watched prefixes. */
+const NAME_BYTES_MAX = 1_024;
+const NAMES: Readonly<Record<keyof LockOptions, true>> = { ttl: true, wait: true, signal: true };
+
+/** @throws HengeError INVALID_ARGUMENT */
+export function lockSettingsOf(options: LockOptions = {}): LockSettings {
+  checkOptions(options, NAMES, 'a lock', "{ ttl: '15s', wait: '30s' }");
+  const { ttl = TTL_MS_DEFAULT, wait = WAIT_MS_DEFAULT, signal } = options;
+  const [ttlMs, waitMs] = [durationOf(ttl), durationOf(wait)];
+  if (!(ttlMs >= TTL_MS_MIN && ttlMs <= DAY_MS)) {
+    throw wrongArgument(`a lock's ttl must be from ${TTL_MS_MIN} ms to a day, like 15000 or '15s'; not ${shown(ttl)}`);
+  }
+  if (!(waitMs >= 0 && (waitMs <= DAY_MS || waitMs === Number.POSITIVE_INFINITY))) {
+    throw wrongArgument(`wait must be from 0 to a day, like 30000 or '30s', or Infinity; not ${shown(wait)}`);
+  }
+  return { ttlMs: Math.ceil(ttlMs), waitMs: Math.ceil(waitMs), signal };
+}
+
+function durationOf(given: unknown): number {
+  if (typeof given !== 'string') return typeof given === 'number' ? given : Number.NaN;
+  return /^\s*(\d+|Infinity)\s*$/.test(given) ? Number(given) : millisecondsOf(given);
+}
+
+/** The name behind its namespace's prefix. @throws HengeError INVALID_ARGUMENT */
+export function fullNameOf(prefix: string, name: string): string {
+  if (typeof name !== 'string' || name === '' || isReserved(Buffer.from(name))) {
+    throw wrongArgument(`a lock's name is a string that is neither empty nor reserved, not ${shown(name)}`);
+  }
+  const bytes = Buffer.byteLength(prefix + name);
+  if (bytes <= NAME_BYTES_MAX) return prefix + name;
+  throw wrongArgument(`a lock's name has at most ${NAME_BYTES_MAX} bytes, its namespace included; not ${bytes}`);
+}

@@ -1,0 +1,203 @@
+/** Locks on real nodes: a single default one, one with users, and three of which some die. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { MAIN } from '../../bench/paths.js';
+import { type ConnectOptions, Henge } from '../../src/client/index.js';
+import { lockKeyOf } from '../../src/client/locks/store.js';
+import { Fleet } from '../../src/client/routing/fleet.js';
+import { userWith, writeUsers } from '../../src/daemon/index.js';
+import { HengeError } from '../../src/index.js';
+import { Opcode } from '../../src/protocol/index.js';
+import { slotOf } from '../../src/ring/index.js';
+import { TestCluster } from '../support/cluster.js';
+import { commandFor } from '../support/command.js';
+import { scratch, TestDaemon } from '../support/daemon.js';
+
+const PATIENT = { timeout: 20_000 };
+
+async function connect(seeds: string | readonly string[], options: ConnectOptions = {}): Promise<Henge> {
+  const client = await Henge.connect({ seeds, deadlineMs: 10_000, connectDeadlineMs: 20_000, ...options });
+  onTestFinished(() => client.close());
+  return client;
+}
+
+const hasWaiters = (client: Henge, name: string, waiting: number): Promise<void> =>
+  expect.poll(() => client.lockHolder(name), { ...PATIENT, interval: 5 }).toMatchObject({ waiting });
+
+describe('on a single default node', () => {
+  let node: TestDaemon;
+  beforeAll(async () => {
+    const folder = scratch();
+    node = await TestDaemon.start(folder.path, '--memory=32mb');
+    return async () => {
+      await node[Symbol.asyncDispose]();
+      folder[Symbol.dispose]();
+    };
+  });
+  const clients = (count: number): Promise<Henge[]> =>
+    Promise.all(Array.from({ length: count }, () => connect(node.address)));
+  const pair = () => clients(2) as Promise<[Henge, Henge]>;
+
+  /** Starts `henge lock` with a shell script, which runs until it is ended. */
+  function startCommand(name: string, ...words: string[]) {
+    const script = 'echo $HENGE_LOCK_TOKEN; sleep 60; echo survived';
+    const child = spawn(process.execPath, [MAIN, 'lock', name, '-s', node.address, ...words, '--', 'sh', '-c', script]);
+    const output = { stdout: '', stderr: '' };
+    for (const stream of ['stdout', 'stderr'] as const) child[stream].on('data', (text) => (output[stream] += text));
+    onTestFinished(() => void (child.kill('SIGCONT') && child.kill()));
+    return { child, output, closed: once(child, 'close') };
+  }
+
+  test('a holder keeps its lock beyond the time to live, over clears and under eviction', async () => {
+    const [holder, other] = await pair();
+    const lock = await holder.namespace('shop').lock('kept', { ttl: '2s' });
+    await other.namespace('shop').clear();
+    await other.clear();
+    const filler = Buffer.alloc(100_000);
+    for (let at = 0; at < 800; at++) await other.set(`filler${at}`, filler);
+    await expect(other.lock('shop:kept', { wait: '2200ms' })).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' });
+    expect(await other.lockHolder('shop:kept')).toMatchObject({ token: lock.token });
+    for await (const key of other.scan()) expect(key).toMatch(/^filler/);
+    expect(await lock.release()).toBe(true);
+  });
+
+  test('a hundred clients get the lock in their order, for a few requests each', async () => {
+    const [holder, ...others] = (await clients(101)) as [Henge, ...Henge[]];
+    const lock = await holder.lock('queue');
+    const order: number[] = [];
+    const waits: Promise<unknown>[] = [];
+    for (const [at, client] of others.entries()) {
+      waits.push(client.withLock('queue', () => order.push(at), { wait: '60s' }));
+      await hasWaiters(holder, 'queue', at + 1);
+    }
+    using issue = vi.spyOn(Fleet.prototype, 'issue');
+    const beganAt = performance.now();
+    await lock.release();
+    await Promise.all([...waits, holder.withLock('queue', () => order.push(100))]);
+    expect(order).toEqual([...others.keys(), 100]);
+    // Besides its turn, each waiter sends ten requests a second.
+    expect(issue.mock.calls.length / 100).toBeLessThan(20 + (performance.now() - beganAt) / 100);
+  });
+
+  test('a waiter that gives up or dies lets those behind it through', async () => {
+    const [holder, other] = await pair();
+    const lock = await holder.lock('dead');
+    await expect(other.lock('dead', { wait: 50 })).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' });
+    await hasWaiters(holder, 'dead', 0);
+    const { child, closed } = startCommand('dead');
+    await hasWaiters(holder, 'dead', 1);
+    child.kill('SIGKILL');
+    await closed;
+    await lock.release();
+    expect(await other.withLock('dead', ({ token }) => token > lock.token, { wait: '10s' })).toBe(true);
+  });
+
+  test('an acquisition whose answer is lost is found out, or else released', async () => {
+    const [client, other] = await pair();
+    const { issue } = Fleet.prototype;
+    let losses = 0;
+    using spy = vi.spyOn(Fleet.prototype, 'issue').mockImplementation(function (this: Fleet, draft) {
+      const isLost = draft.opcode === Opcode.SET && draft.key === lockKeyOf('doubt') && losses-- > 0;
+      const lost = new HengeError('CONNECTION_LOST', 'lost', { maybeApplied: true });
+      return issue.call(this, draft).then((result) => (isLost ? Promise.reject(lost) : result));
+    });
+    losses = 1;
+    expect(await client.withLock('doubt', () => 'held', { ttl: '1h', wait: '10s' })).toBe('held');
+    losses = 1;
+    await expect(client.lock('doubt', { ttl: '1h', wait: 0 })).rejects.toMatchObject({ code: 'CONNECTION_LOST' });
+    expect(await other.withLock('doubt', () => 'free', { wait: '10s' })).toBe('free');
+    expect(spy).toHaveBeenCalled();
+  });
+
+  test('closing a client releases its locks, also that of a callback which goes on', async () => {
+    const [holder, other] = await pair();
+    await holder.lock('handle', { ttl: '1h' });
+    const signal = await new Promise<AbortSignal>((resolve) => {
+      void holder.withLock('callback', (lock) => new Promise(() => resolve(lock.signal)), { ttl: '1h' });
+    });
+    await holder.close();
+    expect(signal.reason).toMatchObject({ code: 'CLOSED' });
+    for (const name of ['handle', 'callback']) await other.lock(name, { wait: '5s' });
+  });
+
+  test('a paused holder loses its lock to a greater token, and ends its command when it goes on', async () => {
+    const other = await connect(node.address);
+    const { child, output, closed } = startCommand('paused', '--ttl=1s');
+    await once(child.stdout, 'data');
+    child.kill('SIGSTOP');
+    const lock = await other.lock('paused');
+    child.kill('SIGCONT');
+    expect(await closed).toEqual([1, null]);
+    expect(output).toMatchObject({
+      stdout: expect.stringMatching(/^\w{28}\n$/),
+      stderr: expect.stringMatching(/renewed/),
+    });
+    expect(lock.token > output.stdout.trim()).toBe(true);
+    expect(await lock.release()).toBe(true);
+  });
+
+  test('the command shows the holder, passes signals and statuses on, and releases', async () => {
+    const henge = commandFor(node.address);
+    const { child, output, closed } = startCommand('shown');
+    await once(child.stdout, 'data');
+    const [shown, busy] = await Promise.all([
+      henge('lock', 'shown', '--json'),
+      henge('lock', 'shown', '--wait=0', '--', 'echo', 'ran'),
+    ]);
+    expect(JSON.parse(shown.stdout)).toMatchObject({ token: output.stdout.trim(), pid: child.pid });
+    expect(busy).toMatchObject({ status: 1, stdout: '', stderr: expect.stringContaining('not free') });
+    child.kill('SIGTERM');
+    expect(await closed).toEqual([143, null]);
+    const finished = await Promise.all([
+      henge('lock', 'shown'),
+      henge('lock', 'status', '--', 'sh', '-c', 'exit 7'),
+      henge('lock', 'missing', '--', 'no-such-program'),
+      henge('lock', 'short', '--ttl=5ms', '--', 'true'),
+    ]);
+    expect(finished.map(({ status }) => status)).toEqual([1, 7, 127, 2]);
+  });
+});
+
+test('a user locks names behind its prefixes, if it may write', async () => {
+  const password = 'a password that is long enough';
+  using folder = scratch();
+  writeUsers(`${folder.path}/users.json`, {
+    ada: userWith(password, { roles: ['read', 'write'], prefixes: ['ada:'] }),
+    reader: userWith(password, { roles: ['read'], prefixes: ['ada:'] }),
+  });
+  await using node = await TestDaemon.start(folder.path, `--users=${folder.path}/users.json`);
+  const as = (user: string) => connect(node.address, { user, password });
+  const [ada, second, reader] = await Promise.all([as('ada'), as('ada'), as('reader')]);
+  const lock = await ada.lock('ada:job');
+  const waiting = second.namespace('ada').withLock('job', () => 'held');
+  await hasWaiters(reader, 'ada:job', 1);
+  await expect(ada.lock('bob:job')).rejects.toMatchObject({ code: 'REFUSED' });
+  await expect(reader.lock('ada:other')).rejects.toMatchObject({ code: 'REFUSED' });
+  await lock.release();
+  expect(await waiting).toBe('held');
+});
+
+test('a lock outlasts the death of its leader, and is lost with its quorum', { timeout: 90_000 }, async () => {
+  await using cluster = await TestCluster.start('abc', '--rf=3');
+  await cluster.isInSync();
+  const options = { deadlineMs: 1_000 };
+  const [holder, other] = await Promise.all([connect(cluster.seeds, options), connect(cluster.seeds, options)]);
+  using issue = vi.spyOn(Fleet.prototype, 'issue');
+  const first = await holder.lock('job');
+  const leader = (issue.mock.contexts[0] as Fleet).leaderOf(lockKeyOf('job')) as string;
+  const waiting = other.lock('job', { ttl: '2s', wait: '60s' });
+  await hasWaiters(holder, 'job', 1);
+
+  cluster.node(leader).killAll();
+  // This lock has the same slot, so it waits for the failover.
+  await holder.withLock(`other{${slotOf('job')}}`, () => undefined);
+  expect(await holder.lockHolder('job')).toMatchObject({ token: first.token });
+  expect(await first.release()).toBe(true);
+  const second = await waiting;
+  expect(second.token > first.token).toBe(true);
+
+  cluster.node(leader === 'a' ? 'b' : 'a').killAll();
+  await expect.poll(() => second.signal.reason, PATIENT).toMatchObject({ code: 'LOCK_LOST' });
+  await expect(holder.lock('job', { wait: '1s' })).rejects.toMatchObject({ retryable: true });
+});
