@@ -309,7 +309,7 @@ void Engine::sendOwed() {
 void Engine::tellWatchers() {
   session_.tellWatchers([this](int32_t number, std::string frames) {
     Connection* connection = connections_.find(number);
-    if (connection == nullptr || connection->isEnding) return false;
+    if (connection == nullptr || connection->isEnding || connection->isFinished) return false;
     // Events come to all watchers at once, so those that are behind lose them before memory runs short.
     const bool isShort = connections_.heldBytes() > limits_.heldBytesMax / 2;
     if (connection->unsent.bytes() > (isShort ? 0 : UNSENT_EVENTS_BYTES_MAX)) return false;
@@ -387,6 +387,7 @@ bool Engine::settle() {
   hasRunSlow_ = false;
   slowOfRound_ = std::exchange(slowOfNextRound_, -1);
   round_++;
+  if (session_.forwarder().isTelling()) return true;
   return isStreaming || !due_.empty() || connections_.hasResumed() || session_.watchers().isTelling();
 }
 
@@ -403,7 +404,8 @@ void Engine::runDue(Connection& connection) {
 
 uint64_t Engine::idleNs() const {
   const uint64_t nowNs = clock_();
-  const uint64_t eventsNs = std::min(session_.watchers().idleNs(nowNs), streamsDueInNs());
+  const uint64_t eventsNs =
+      std::min({session_.watchers().idleNs(nowNs), session_.forwarder().watchersIdleNs(nowNs), streamsDueInNs()});
   const uint64_t dueMs = session_.redis().dueMs();
   if (dueMs == redis::Pipeline::NEVER_MS) return eventsNs;
   return std::min(eventsNs, std::max(dueMs * NANOSECONDS_PER_MS, nowNs) - nowNs);

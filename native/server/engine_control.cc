@@ -107,7 +107,7 @@ bool Engine::tellsNews() {
 ConnectionCounts Engine::counts() const {
   ConnectionCounts counts = counts_;
   counts.heldBytes = connections_.heldBytes();
-  counts.watchers = static_cast<uint32_t>(session_.watchers().count());
+  counts.watchers = static_cast<uint32_t>(session_.watchers().count() + session_.forwarder().watchers());
   counts.redisClients = session_.redis().node().clients;
   counts.redisCommands = session_.redis().node().commands;
   counts.forwarded = session_.forwarder().sent();

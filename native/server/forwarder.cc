@@ -26,13 +26,6 @@ bool isFull(size_t wayBytes, size_t requestBytes) {
 
 }  // namespace
 
-// A linear search will do: there are as many ways as other nodes.
-template <typename Field>
-Forwarder::Way* Forwarder::find(Field Way::*field, Field value) {
-  const auto found = std::find_if(ways_.begin(), ways_.end(), [&](const Way& way) { return way.*field == value; });
-  return found == ways_.end() ? nullptr : &*found;
-}
-
 bool Forwarder::up(int32_t connection, uint16_t node) {
   if (node == 0 || find(&Way::node, node) != nullptr) return false;
   Way& way = ways_.emplace_back();
@@ -118,6 +111,8 @@ Connection& Forwarder::unqueue(Way& way, const Queued& request) {
 }
 
 void Forwarder::forget(const Connection& client) {
+  Way* const target = client.forwarding.isOn ? find(&Way::node, client.forwarding.target) : nullptr;
+  if (target != nullptr && target->watches != nullptr) target->watches->watchers().remove(client.number);
   if (client.forwarding.queuedBytes == 0) return;
   for (Way& way : ways_) {
     for (const Queued& request : way.lanes.remove(client.number)) {
@@ -129,8 +124,10 @@ void Forwarder::forget(const Connection& client) {
 
 bool Forwarder::hear(int32_t connection, const Reply& reply, std::string_view frame, uint64_t nowMs) {
   Way* way = find(&Way::connection, connection);
-  if (reply.id == 0 && (reply.hints & protocol::Hint::FAREWELL) != 0) close(connection, Status::NOT_READY);
-  if (way == nullptr || reply.id == 0) return false;
+  const bool isFarewell = reply.id == 0 && (reply.hints & protocol::Hint::FAREWELL) != 0;
+  if (isFarewell) close(connection, Status::NOT_READY);
+  if (way == nullptr || isFarewell) return false;
+  if (reply.id == 0) return way->watches != nullptr && way->watches->hear(reply);
   const auto found = way->awaited.find(reply.id);
   if (found == way->awaited.end()) return false;
   const Awaited awaited = found->second;
@@ -144,7 +141,9 @@ bool Forwarder::hear(int32_t connection, const Reply& reply, std::string_view fr
   way->answerBytes = std::max(frame.size(), way->answerBytes - way->answerBytes / 16);
   Connection* client = connections_.find(awaited.client);
   if (client != nullptr) client->forwarding.answerBytes = std::max(frame.size(), client->forwarding.answerBytes / 2);
-  if (awaited.isBatch) {
+  if (reply.id == way->watchId) {
+    confirmWatches(*way, reply, nowMs);
+  } else if (awaited.isBatch) {
     tasksEnded_(awaited.client, awaited.ticket, status, reply.value);
   } else if (status == Status::MOVED && client != nullptr && client->forwarding.target == 0) {
     routes_.turn(awaited.slot, way->node);
@@ -163,6 +162,7 @@ void Forwarder::close(int32_t connection, Status ofWrites) {
   if (found == nullptr) return;
   Way way = std::move(*found);
   ways_.erase(ways_.begin() + (found - ways_.data()));
+  if (way.watches != nullptr) endWatches(*way.watches);
   std::vector<std::pair<uint32_t, Awaited>> open(way.awaited.begin(), way.awaited.end());
   // The oldest first, since clients repeat requests in the order of their refusals.
   const auto ageOf = [&way](uint32_t id) { return way.lastId - id; };
@@ -202,18 +202,25 @@ void Forwarder::probe(uint64_t nowMs) {
   const auto isBatch = [](const auto& one) { return one.second.isBatch; };
   for (Way& way : ways_) {
     const bool isQuiet = nowMs >= way.quietSinceMs + PROBE_MS;
-    if (isQuiet && std::any_of(way.awaited.begin(), way.awaited.end(), isBatch)) sendProbe(way, nowMs);
+    const bool isInUse = isQuiet && (isWatched(way) || std::any_of(way.awaited.begin(), way.awaited.end(), isBatch));
+    if (isInUse) sendProbe(way, nowMs);
+    if (way.watches == nullptr) continue;
+    way.watches->tick(nowMs);
+    sendWatch(way, nowMs);
   }
 }
 
-// A probe is like a batch of a client that is gone. Its answer shows that the node lives, and has begun all earlier
-// requests.
+// The answer to a probe shows that the node lives, and has begun all earlier requests.
 void Forwarder::sendProbe(Way& way, uint64_t nowMs) {
-  if (way.awaited.count(way.probeId) != 0) return;
-  way.probeId = begin(way, {-1, 0, nowMs, 0, 0, true, false}, nowMs);
+  if (way.awaited.count(way.probeId) == 0) way.probeId = sendOwn(way, protocol::Opcode::NOOP, {}, nowMs);
+}
+
+// A request of the forwarder itself is like a batch of a client that is gone. Returns its id.
+uint32_t Forwarder::sendOwn(Way& way, protocol::Opcode opcode, std::string_view value, uint64_t nowMs) {
+  const uint32_t id = begin(way, {-1, 0, nowMs, 0, 0, true, false}, nowMs);
   sent_--;
-  appendRequest(outboxes_.of(way.connection), way.probeId, protocol::Opcode::NOOP, protocol::Encoding::BYTES, {}, {},
-                {});
+  appendRequest(outboxes_.of(way.connection), id, opcode, protocol::Encoding::BYTES, {}, {}, value);
+  return id;
 }
 
 std::vector<int32_t> Forwarder::silent(uint64_t nowMs) const {

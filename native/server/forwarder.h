@@ -12,6 +12,7 @@
 // or with IN_DOUBT.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -21,6 +22,7 @@
 #include "../commands/routes.h"
 #include "lanes.h"
 #include "outboxes.h"
+#include "relayed_watches.h"
 
 namespace henge {
 
@@ -50,14 +52,15 @@ class Forwarder {
 
   using TasksEnded = std::function<void(int32_t client, uint64_t ticket, protocol::Status status, std::string_view)>;
 
-  Forwarder(ConnectionTable& connections, Outboxes& outboxes, Routes& routes, size_t answerBytesMax, TasksEnded ended)
-      : connections_(connections), outboxes_(outboxes), routes_(routes), answerBytesMax_(answerBytesMax),
-        tasksEnded_(std::move(ended)) {}
+  Forwarder(Worker& worker, ConnectionTable& connections, Outboxes& outboxes, Routes& routes, size_t answerBytesMax,
+            TasksEnded ended)
+      : worker_(worker), connections_(connections), outboxes_(outboxes), routes_(routes),
+        answerBytesMax_(answerBytesMax), tasksEnded_(std::move(ended)) {}
 
   // False: there is a connection to this node already.
   bool up(int32_t connection, uint16_t node);
   void down(int32_t connection) { close(connection, protocol::Status::IN_DOUBT); }
-  // Drops the waiting requests of a client that is gone.
+  // Drops the waiting requests and the watch of a client that is gone.
   void forget(const Connection& client);
   // Takes an answer; `frame` is all of it. False: the connection is to be closed.
   bool hear(int32_t connection, const Reply& reply, std::string_view frame, uint64_t nowMs);
@@ -70,6 +73,14 @@ class Forwarder {
   protocol::Status relay(Connection& client, const Relayed& request, uint64_t nowMs);
   // False: it was not sent.
   bool sendTasks(int32_t client, uint64_t ticket, uint16_t node, uint8_t level, std::string_view batch, uint64_t nowMs);
+
+  // Takes the WATCH of a client that has a target. Returns as relay() does; REFUSED: the list is not valid.
+  protocol::Status watch(Connection& client, uint32_t requestId, std::string_view prefixes, uint64_t nowMs);
+  // As in Watchers, for the clients of all targets.
+  void tellWatchers(uint64_t nowNs, Budget& budget, const Watchers::Send& send);
+  uint64_t watchersIdleNs(uint64_t nowNs) const;
+  bool isTelling() const;
+  size_t watchers() const;
 
   // Requests of Henge's clients that are under way.
   size_t relayed() const { return relayed_; }
@@ -93,20 +104,32 @@ class Forwarder {
     size_t aheadBytes = 0;
     size_t answerBytes = 0;  // the largest of the recent answers
     Lanes lanes;
+    std::unique_ptr<RelayedWatches> watches;  // nullptr until a client watches
+    uint32_t watchId = 0;                     // of the WATCH that is under way
   };
 
+  static bool isWatched(const Way& way) { return way.watches != nullptr && way.watches->watchers().count() > 0; }
+  // A linear search will do: there are as many ways as other nodes.
   template <typename Field>
-  Way* find(Field Way::*field, Field value);
+  Way* find(Field Way::*field, Field value) {
+    const auto found = std::find_if(ways_.begin(), ways_.end(), [&](const Way& way) { return way.*field == value; });
+    return found == ways_.end() ? nullptr : &*found;
+  }
   uint32_t begin(Way& way, const Awaited& awaited, uint64_t nowMs);
   void submit(Way& way, Connection& client, const Awaited& awaited, std::string_view bytes, uint64_t nowMs);
   void send(Way& way, const Awaited& awaited, std::string_view bytes, size_t cost, uint64_t nowMs);
   void sendQueued(Way& way, uint64_t nowMs);
   void sendProbe(Way& way, uint64_t nowMs);
+  uint32_t sendOwn(Way& way, protocol::Opcode opcode, std::string_view value, uint64_t nowMs);
+  void sendWatch(Way& way, uint64_t nowMs);
+  void confirmWatches(Way& way, const Reply& reply, uint64_t nowMs);
+  void endWatches(RelayedWatches& watches);
   Connection& unqueue(Way& way, const Queued& request);
   void close(int32_t connection, protocol::Status ofWrites);
   void fail(const Awaited& awaited, protocol::Status status);
   std::string* end(const Awaited& awaited, size_t answerBytes);
 
+  Worker& worker_;
   ConnectionTable& connections_;
   Outboxes& outboxes_;
   Routes& routes_;

@@ -199,6 +199,7 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
     if (!mayForward()) return false;
     if (forward(index)) return true;
   }
+  if (isForwarding && request.kind == Request::Kind::WATCH && !mayForward()) return false;
   if (request.kind == Request::Kind::BROKEN) {
     breakOff(request.id, Status::PROTOCOL_ERROR, sentence.text);
   } else if (request.kind == Request::Kind::REFUSED) {
@@ -209,8 +210,8 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
     answer(request, Status::NOT_READY);
   } else if (request.kind == Request::Kind::TASKS) {
     runTasks(request, operation.value);
-  } else if (isForwarding && request.kind == Request::Kind::WATCH) {
-    refuse(request, "A connection that forwards gets no events: they come from leaders only");
+  } else if (isForwarding && request.kind == Request::Kind::WATCH && !chunk_.connection->forwarding.mayWatch) {
+    refuse(request, "A connection that forwards gets events only from a target, and with the feature FORWARD_WATCH");
   } else if (isWalk) {
     chunk_.budget.spendStep();
     countRequest(operation.opcode);
@@ -226,10 +227,19 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
 }
 
 void HengeRequests::runWatch(const Request& request, std::string_view prefixes) {
+  constexpr std::string_view TOO_MANY = "Watch fewer or shorter prefixes, or the empty one";
+  Connection& connection = *chunk_.connection;
+  if (connection.forwarding.isOn) {
+    const Status status = forwarder_.watch(connection, request.id, prefixes, chunk_.nowMs);
+    if (status == Status::REFUSED) refuse(request, TOO_MANY);
+    else if (status != Status::OK) answer(request, status);
+    return;
+  }
   uint64_t next = 0;
-  if (!watchers_.set(chunk_.connection->number, prefixes, &next))
-    return refuse(request, "Watch fewer or shorter prefixes, or the empty one");
-  chunk_.connection->prefixBytes = prefixes.size();
+  if (!watchers_.set(connection.number, prefixes, &next)) return refuse(request, TOO_MANY);
+  connection.prefixBytes = prefixes.size();
+  // Other clients' answers can keep a forwarding connection too full for the frame that reports a loss.
+  if (connection.gate.isForwarder && watchers_.hasLost(connection.number)) next++;
   chunk_.out += encodeScan(chunk_.out, request.id, next, 0);
 }
 

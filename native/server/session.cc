@@ -82,11 +82,12 @@ bool Session::forwardUp(int32_t number, uint16_t node) {
 }
 
 // Requests of other nodes are never passed on, so none can go round in circles.
-void Session::forward(int32_t number, uint16_t node) {
+void Session::forward(int32_t number, uint16_t node, uint32_t features) {
   Connection* connection = connections_.find(number);
   if (connection == nullptr || connection->gate.isPeer || connection->gate.isForwarder) return;
   connection->forwarding.isOn = node != routes_.self();
   connection->forwarding.target = node;
+  connection->forwarding.mayWatch = node != 0 && (features & protocol::Feature::FORWARD_WATCH) != 0;
   if (connection->forwarding.isOn) watchers_.remove(number);
 }
 
@@ -128,6 +129,7 @@ void Session::tellWatchers(const Watchers::Send& send) {
   const uint64_t nowNs = chunk_.clock();
   chunk_.budget.beginTurn(nowNs);
   watchers_.tell(nowNs, chunk_.budget, send);
+  forwarder_.tellWatchers(nowNs, chunk_.budget, send);
 }
 
 void Session::tick() {

@@ -68,7 +68,7 @@ class Session {
   // Makes such a connection the one on which requests are forwarded to that node. False: as for linkUp().
   bool forwardUp(int32_t connection, uint16_t node);
   // From now on a client's requests go to this node; 0: to their keys' leaders.
-  void forward(int32_t connection, uint16_t node);
+  void forward(int32_t connection, uint16_t node, uint32_t features = 0);
   // Sends a client's control frame to the node that its requests go to.
   void relay(int32_t connection, std::string_view frame);
   // Requests of Henge's protocol that have run or were forwarded, and wait for other nodes.
@@ -135,7 +135,7 @@ class Session {
   Routes routes_{worker_.view()};
   redis::TaskRunner runner_{executor_, chunk_.budget, keySample_, chunk_.ran,
                             [this](auto&&... done) { endBatch(done...); }};
-  Forwarder forwarder_{connections_, outboxes_, routes_, chunk_.frameBytesMax,
+  Forwarder forwarder_{worker_, connections_, outboxes_, routes_, chunk_.frameBytesMax,
                        [this](auto&&... ended) { redis_.hear(ended..., chunk_.spare); }};
   HengeRequests henge_{{chunk_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_}};
   RedisRequests redis_{{chunk_, connections_, executor_, routes_, runner_, forwarder_, control_, keySample_}};

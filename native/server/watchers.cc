@@ -1,6 +1,7 @@
 #include "watchers.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "../commands/rights.h"
 #include "../protocol/henge/encoder.h"
@@ -19,9 +20,8 @@ constexpr uint64_t PAUSE_NS_EACH = 50'000;
 constexpr uint64_t PAUSE_NS_PREFIX = 1'000;
 // The most bytes of events in one frame, unless a single event is larger. Every node may send frames of this size.
 constexpr size_t FRAME_BYTES = 32 * 1024;
-constexpr size_t HEAD_BYTES = 3;  // an event's kind, and the length of its key
 
-std::string_view keyOf(std::string_view event) { return event.substr(HEAD_BYTES); }
+std::string_view keyOf(std::string_view event) { return event.substr(EVENT_HEAD_BYTES); }
 
 bool overlaps(const std::vector<std::string>& prefixes, std::string_view cleared) {
   return std::any_of(prefixes.begin(), prefixes.end(), [cleared](const std::string& prefix) {
@@ -52,15 +52,16 @@ bool Watchers::set(int32_t connection, std::string_view list, uint64_t* next) {
     remove(connection);
     return true;
   }
-  if (watches_.empty()) worker_.store().events().watch(true);
+  if (watches_.empty()) listen(true);
   auto watch = find(connection);
   if (watch == watches_.end()) watch = watches_.insert(watch, Watch{connection, {}});
   std::sort(prefixes.begin(), prefixes.end());
-  watch->prefixes.clear();
+  const std::vector<std::string> before = std::exchange(watch->prefixes, {});
   for (std::string& prefix : prefixes) {
     const bool isCovered = !watch->prefixes.empty() && beginsWith(prefix, watch->prefixes.back());
     if (!isCovered) watch->prefixes.push_back(std::move(prefix));
   }
+  if (watch->prefixes != before) changes_++;
   *next = watch->next;
   return true;
 }
@@ -72,19 +73,57 @@ void Watchers::remove(int32_t connection) {
   if (at < told_) told_--;
   else if (at < told_ + untold_) untold_--;
   watches_.erase(watch);
-  if (watches_.empty()) worker_.store().events().watch(false);
+  changes_++;
+  if (watches_.empty()) listen(false);
+}
+
+std::vector<int32_t> Watchers::connections() const {
+  std::vector<int32_t> all;
+  for (const Watch& watch : watches_) all.push_back(watch.connection);
+  return all;
+}
+
+std::vector<std::string_view> Watchers::allPrefixes() const {
+  std::vector<std::string_view> all;
+  for (const Watch& watch : watches_) all.insert(all.end(), watch.prefixes.begin(), watch.prefixes.end());
+  return all;
+}
+
+const std::vector<std::string>& Watchers::prefixesOf(int32_t connection) {
+  static const std::vector<std::string> NONE;
+  const auto watch = find(connection);
+  return watch == watches_.end() ? NONE : watch->prefixes;
+}
+
+uint64_t Watchers::nextOf(int32_t connection) {
+  const auto watch = find(connection);
+  return watch == watches_.end() ? 0 : watch->next;
+}
+
+bool Watchers::hasLost(int32_t connection) {
+  const auto watch = find(connection);
+  return watch != watches_.end() && watch->hasLost;
+}
+
+void Watchers::listen(bool isListening) {
+  if (heard_ != nullptr) *heard_ = {};
+  else worker_.store().events().watch(isListening);
+}
+
+bool Watchers::areEventsWaiting() const {
+  return heard_ != nullptr ? heard_->hasLost || !heard_->bytes.empty() : worker_.store().events().areWaiting();
 }
 
 uint64_t Watchers::idleNs(uint64_t nowNs) const {
-  if (watches_.empty() || !worker_.store().events().areWaiting()) return UINT64_MAX;
+  if (watches_.empty() || !areEventsWaiting()) return UINT64_MAX;
   const uint64_t passedNs = nowNs - toldAtNs_;
   return passedNs >= pauseNs_ ? 0 : pauseNs_ - passedNs;
 }
 
-void Watchers::tell(uint64_t nowNs, Budget& budget, const Send& send) {
+void Watchers::tell(uint64_t nowNs, Budget& budget, const Send& send, uint64_t sharers) {
   if (!isTelling()) {
     const bool isPausing = nowNs - toldAtNs_ < pauseNs_;
-    if (watches_.empty() || isPausing || !(isTicked_ || worker_.store().events().areWaiting())) return;
+    if (watches_.empty() || isPausing || !(isTicked_ || areEventsWaiting())) return;
     isTicked_ = false;
     toldAtNs_ = nowNs;
     pauseNs_ = 0;
@@ -96,17 +135,19 @@ void Watchers::tell(uint64_t nowNs, Budget& budget, const Send& send) {
     untold_--;
     tellOne(&watches_[told_++], budget, send);
   } while (isTelling() && !budget.isSpent());
-  if (!isTelling()) pauseNs_ = std::max(pauseNs_, PAUSE_NS_MIN);
+  if (!isTelling()) pauseNs_ = std::max(pauseNs_ * sharers, PAUSE_NS_MIN);
 }
 
 void Watchers::takeEvents() {
   bytes_.clear();
   events_.clear();
   byKey_.clear();
-  const bool isWhole = worker_.store().events().read(&bytes_);
+  if (heard_ != nullptr) bytes_.swap(heard_->bytes);
+  const bool isWhole =
+      heard_ != nullptr ? !std::exchange(heard_->hasLost, false) : worker_.store().events().read(&bytes_);
   for (Watch& watch : watches_) watch.hasLost |= !isWhole;
   for (std::string_view rest = bytes_; !rest.empty();) {
-    const std::string_view event = rest.substr(0, HEAD_BYTES + load<uint16_t>(rest.data() + 1));
+    const std::string_view event = rest.substr(0, EVENT_HEAD_BYTES + load<uint16_t>(rest.data() + 1));
     rest.remove_prefix(event.size());
     if (static_cast<uint8_t>(event[0]) != EVENT_CLEARED) events_.push_back(event);
     else for (Watch& watch : watches_) watch.hasLost |= overlaps(watch.prefixes, keyOf(event));

@@ -16,8 +16,11 @@ export interface NativeForwarding {
    * to that peer. False: the connection is gone, or there is one to that node.
    */
   forwardUp(connection: number, nodeNumber: number): boolean;
-  /** From now on a client's requests go to this node; 0: to their keys' leaders; this node's own number: nowhere. */
-  forward(connection: number, nodeNumber: number): void;
+  /**
+   * From now on a client's requests go to this node; 0: to their keys' leaders; this node's own number: nowhere.
+   * `features`: those that the client's hello agreed on.
+   */
+  forward(connection: number, nodeNumber: number, features: number): void;
   /** Sends a client's control frame, with the client's id, to that node. The answer goes to the client. */
   relay(connection: number, frame: Uint8Array): void;
 

@@ -94,7 +94,7 @@ describe('with TLS and users', () => {
     expect(await keysOf(client)).toEqual([]);
   });
 
-  test("a user's rights hold for forwarded keys, and a watch says why it cannot begin", async () => {
+  test("a user's rights hold for forwarded keys, and for watches", async () => {
     const seed = cluster.node('a').address;
     await using narrow = behind(seed, await freeAddress(), { ...app, user: 'narrow', forward: 'always' });
     const codeOf = (call: Promise<unknown>) =>
@@ -105,7 +105,13 @@ describe('with TLS and users', () => {
     const reads = await Promise.all(KEYS.map((key) => codeOf(narrow.get(key))));
     expect(reads).toEqual(KEYS.map((key) => (key.startsWith('k1') ? 'served' : 'REFUSED')));
     expect(new Set(await Promise.all(KEYS.map((key) => codeOf(narrow.set(key, 1)))))).toEqual(new Set(['REFUSED']));
-    expect(await codeOf(narrow.watch('k1')[Symbol.asyncIterator]().next())).toBe('UNSUPPORTED');
+    await using writer = await Henge.connect({ seeds: cluster.seeds, ...app, ...PATIENT });
+    const events = narrow.watch('k1')[Symbol.asyncIterator]();
+    expect((await events.next()).value).toMatchObject({ kind: 'gap' });
+    await writer.setMany(KEYS.map((key) => [key, 2]));
+    const own = KEYS.filter((key) => key.startsWith('k1'));
+    const told = await Promise.all(own.map(() => events.next()));
+    expect(told.map(({ value }) => value.key).sort()).toEqual(own.sort());
   });
 
   test('commands work through one address', async () => {

@@ -76,6 +76,7 @@ const FORWARDING_STATES = [
   'a Redis write may have been applied',
   'a stopping entry answered a Redis command',
   'a watched key was written',
+  'a watcher behind a load balancer got an event',
   'WATCH aborted a transaction',
   'worker.forwarding-failed',
   'worker.forwarding-lost',

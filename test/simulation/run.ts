@@ -28,6 +28,7 @@ import { Random } from './world/random.js';
 import { RedisWorkload } from './world/redis-workload.js';
 import { tagSlotsOf } from './world/tag-keys.js';
 import { TagWorkload } from './world/tag-workload.js';
+import { WatchWorkload } from './world/watch-workload.js';
 import { Workload } from './world/workload.js';
 import { World } from './world/world.js';
 
@@ -139,6 +140,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
         workload: together(isAlone ? undefined : workload, [
           redis,
           erasures,
+          world.options.forward && new WatchWorkload(world, new Random(options.seed ^ 0x3a7c4)),
           isAlone ? new Absences(world, random.fork()) : undefined,
         ]),
         faults,

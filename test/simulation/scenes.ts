@@ -54,6 +54,7 @@ const BUGS: readonly Mutation[] = [
   'redisDoubtDenied',
   'commandsSwapped',
   'watchIgnored',
+  'watchEndUntold',
   'hastyStop',
 ];
 

@@ -8,13 +8,14 @@ namespace mesh {
 // A client of Henge's protocol whose requests node 1 forwards to `target`; 0: to their keys' leaders.
 class HengeClient {
  public:
-  HengeClient(Mesh& mesh, uint16_t target, std::shared_ptr<const Rights> rights = nullptr)
+  HengeClient(Mesh& mesh, uint16_t target, std::shared_ptr<const Rights> rights = nullptr, uint32_t features = 0)
       : mesh_(mesh), connection_(mesh.host(1).engine.accept()) {
     send(wire::hello());
     mesh.host(1).engine.greet(connection_, protocol::Role::CLIENT, 0, "", std::move(rights));
-    mesh.host(1).engine.session().forward(connection_, target);
+    mesh.host(1).engine.session().forward(connection_, target, features);
   }
 
+  int32_t connection() const { return connection_; }
   Socket& socket() { return mesh_.host(1).sockets[connection_]; }
   void send(const std::string& bytes) {
     socket().input += bytes;

@@ -18,7 +18,7 @@ export interface ConnectionOptions {
   readonly seeds?: string | readonly string[] | undefined;
   /**
    * When a seed forwards requests to other nodes. 'auto' (the default): for nodes that this process cannot reach.
-   * 'always': the client connects only to its seeds. 'never'. Forwarded nodes send no events to `watch` and `near`.
+   * 'always': the client connects only to its seeds. 'never'.
    */
   readonly forward?: ForwardMode | undefined;
   /** User name, for nodes that require one (`henge serve --users`). */

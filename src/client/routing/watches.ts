@@ -8,10 +8,11 @@
  * Nodes are asked again twice a second, so that a connection that died silently is noticed. A confirmation follows the
  * node's earlier events. It counts from when it was asked for, because it may have waited while this process slept.
  *
- * A node that is reached through another one sends no events, so it counts as lost. If that lasts, watchers are told.
+ * A seed that forwards passes on the node's events and confirmations, and ends the watch when it loses the node. If its
+ * release cannot do that, the node counts as lost. If that lasts, watchers are told.
  */
 
-import { byteList, Limit, Opcode, type ResponseFrame } from '../../protocol/index.js';
+import { byteList, Feature, Limit, Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { closedError, HengeError } from '../base/errors.js';
 import { appNow, type Moment, momentAt } from '../base/moment.js';
 import { clearInterval, setInterval } from '../base/timers.js';
@@ -29,7 +30,7 @@ export interface Watcher {
   heard?(at: Moment): void;
   /** Events may have been missed. `isWhole`: from now on none are, until the next gap. */
   gap(isWhole: boolean): void;
-  /** A node's events do not come, because a seed forwards to it. Called once for each time that this begins. */
+  /** A node's events do not come, because an old seed forwards to it. Called each time that this begins. */
   blocked(error: HengeError): void;
   /** No more events come: the client was closed, or there was an error. */
   ended(error: HengeError | undefined): void;
@@ -49,6 +50,8 @@ interface Standing {
   /** Number of the next event expected. */
   next: number | undefined;
   isAsked: boolean;
+  /** How often an entry has ended the watch. */
+  ends: number;
   /** When the newest confirmation was asked for. */
   heardAt: Moment | undefined;
 }
@@ -60,6 +63,8 @@ const ANSWER_MS_MAX = 1_000;
 export const SILENCE_MS_MAX = ASK_EVERY_MS + ANSWER_MS_MAX;
 /** Bytes of an event before its key: kind, and length of the key. */
 const HEAD_BYTES = 3;
+/** The number in a frame with which an entry ends the watch. */
+const ENDED = 2n ** 64n - 1n;
 
 export class Watches implements Watchable {
   /** For each watcher: the first list that contains its prefix, and whether every node has confirmed that list. */
@@ -120,6 +125,14 @@ export class Watches implements Watchable {
   hear(link: NodeLink, extras: Buffer, events: Buffer): void {
     const standing = this.#standings.get(link);
     if (standing?.greeting !== link.greetings) return;
+    if (extras.readBigUInt64LE() === ENDED) {
+      standing.ends++;
+      standing.list = 0;
+      standing.next = undefined;
+      this.#judge(false);
+      this.#ask(link);
+      return;
+    }
     const number = Number(extras.readBigUInt64LE());
     if (standing.next !== undefined && standing.next !== number) {
       for (const [watcher, { isWhole }] of this.#watchers) watcher.gap(isWhole);
@@ -146,7 +159,7 @@ export class Watches implements Watchable {
 
   #askAll(): void {
     for (const link of this.#links) if (link?.isUp) this.#ask(link);
-    const forwarded = this.#links.find((link) => link?.isForwarded && link.forwarding.isLasting);
+    const forwarded = this.#links.find((link) => link !== undefined && isMute(link) && link.forwarding.isLasting);
     for (const [watcher, state] of this.#watchers) {
       const isNews = forwarded !== undefined && !state.isBlocked;
       state.isBlocked = forwarded !== undefined;
@@ -155,10 +168,10 @@ export class Watches implements Watchable {
   }
 
   #ask(link: NodeLink): void {
-    if (link.isForwarded) return;
+    if (isMute(link)) return;
     let standing = this.#standings.get(link);
     if (standing?.greeting !== link.greetings) {
-      standing = { greeting: link.greetings, list: 0, next: undefined, isAsked: false, heardAt: undefined };
+      standing = { greeting: link.greetings, list: 0, next: undefined, isAsked: false, ends: 0, heardAt: undefined };
       this.#standings.set(link, standing);
     }
     if (!standing.isAsked) void this.#confirm(link, standing);
@@ -166,21 +179,25 @@ export class Watches implements Watchable {
 
   async #confirm(link: NodeLink, standing: Standing): Promise<void> {
     const list = this.#lists;
+    const { ends } = standing;
     const askedAt = momentAt(appNow());
     standing.isAsked = true;
     try {
       const draft = rawDraft(Opcode.WATCH, ANSWER_MS_MAX, this.#list);
       const { extras } = (await link.pipeline.append(draft)) as ResponseFrame;
-      standing.next ??= Number(extras.readBigUInt64LE());
-      standing.list = list;
-      standing.heardAt = askedAt;
+      // The end of the watch may have come right behind this answer.
+      if (standing.ends === ends) {
+        standing.next ??= Number(extras.readBigUInt64LE());
+        standing.list = list;
+        standing.heardAt = askedAt;
+      }
     } catch {
       // The node is asked again soon. Until then it may or may not report events.
       standing.list = 0;
     }
     standing.isAsked = false;
     this.#judge(false);
-    if (standing.list !== 0 && standing.list !== this.#lists) this.#ask(link);
+    if (standing.ends !== ends || (standing.list !== 0 && standing.list !== this.#lists)) this.#ask(link);
   }
 
   #judge(isNews: boolean): void {
@@ -209,9 +226,15 @@ export class Watches implements Watchable {
   }
 }
 
+/** Whether the link leads through an entry whose release passes no events on. */
+const isMute = ({ isForwarded, features = 0 }: NodeLink): boolean =>
+  isForwarded && (features & Feature.FORWARD_WATCH) === 0;
+
 function blockedError({ nodeName }: NodeLink): HengeError {
-  const remedy = "the client must reach every node itself: see the options 'forward' and 'addressMap'";
-  return new HengeError('UNSUPPORTED', `node '${nodeName}' sends no events, because a seed forwards to it; ${remedy}`);
+  const remedy =
+    "upgrade the seed, or let the client reach every node itself: see the options 'forward' and 'addressMap'";
+  const cause = 'a seed of an older release forwards to it';
+  return new HengeError('UNSUPPORTED', `node '${nodeName}' sends no events, because ${cause}; ${remedy}`);
 }
 
 /** Tells the app's operator that a watcher goes on without events. */

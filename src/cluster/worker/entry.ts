@@ -48,6 +48,7 @@ interface Request {
   readonly id: number;
   /** Undefined: by key. */
   readonly member: TopologyMember | undefined;
+  readonly features: number;
 }
 
 export class ForwardingEntry {
@@ -98,7 +99,7 @@ export class ForwardingEntry {
       return;
     }
     this.forwarding.start();
-    const request = { id, member };
+    const request = { id, member, features: client.agreement?.features ?? 0 };
     if (!this.#mustWait(request)) {
       this.#answer(connection, request);
       return;
@@ -122,7 +123,7 @@ export class ForwardingEntry {
     return needed.some(({ number }) => this.forwarding.reach(number) === 'pending');
   }
 
-  #answer(connection: number, { id, member }: Request): void {
+  #answer(connection: number, { id, member, features }: Request): void {
     this.#waiting.delete(connection);
     const target = member?.number ?? BY_KEY;
     const reach = target === BY_KEY || target === this.env.self.number ? 'connected' : this.forwarding.reach(target);
@@ -132,7 +133,7 @@ export class ForwardingEntry {
       return;
     }
     this.#targets.set(connection, target);
-    this.env.native.forward(connection, target);
+    this.env.native.forward(connection, target, features);
     this.env.native.answer(connection, responseFrame({ status: Status.OK, id }));
   }
 }

@@ -3,6 +3,7 @@ import { AnswerKind, copyOfDraft, type Draft } from '../../../src/client/calls/c
 import { Henge, HengeError } from '../../../src/client/index.js';
 import type { ClientSettings } from '../../../src/client/options.js';
 import { Fleet, type FleetEvents } from '../../../src/client/routing/fleet.js';
+import type { Watcher } from '../../../src/client/routing/watches.js';
 import { askForStep, nodesOf } from '../../../src/client/scan/walk.js';
 import { Opcode, RequestFlag } from '../../../src/protocol/index.js';
 import { Application } from './application.js';
@@ -62,6 +63,11 @@ export class SimClient {
   /** Tells of invalidations that only the leaders have. */
   onUnconfirmed(listener: (tags: readonly string[]) => void): void {
     this.#henge.on('unconfirmed', listener);
+  }
+
+  /** Unlike a caller of `watch`, the watcher learns whether events are still being missed after a gap. */
+  watch(watcher: Watcher): void {
+    this.#fleet?.watches.add(watcher);
   }
 
   /** Clears as released clients do: every present node from its first step on, without a level. */

@@ -1,5 +1,5 @@
 /** The planted bugs of an entry (mutations.ts), where the simulated worker passes bytes to and from native code. */
-import { Role, Status } from '../../../src/protocol/index.js';
+import { Role, responseFrame, Status } from '../../../src/protocol/index.js';
 import { dial } from './dial.js';
 import { replaceStatus } from './mutations.js';
 import type { Machine, Socket } from './parts.js';
@@ -9,6 +9,7 @@ const WATCH = /\*2\r\n\$5\r\nWATCH\r\n\$\d+\r\n\S+\r\n/g;
 const APPENDS =
   /(\*3\r\n\$6\r\nAPPEND\r\n(\$\d+\r\n\S+\r\n)\$\d+\r\n\S+,\r\n)(\*3\r\n\$6\r\nAPPEND\r\n\2\$\d+\r\n\S+,\r\n)/g;
 const IN_DOUBT = /-[^\r]*may have been applied[^\r]*/g;
+const WATCH_ENDED = responseFrame({ status: Status.OK, id: 0, extras: Buffer.alloc(8, 0xff) });
 
 export class EntryBugs {
   /** The chunks that went out on each forwarding connection since its last answer. */
@@ -31,6 +32,7 @@ export class EntryBugs {
     }
     if (socket.kind === 'redis' && mutations.has('redisDoubtDenied'))
       return replaced(bytes, IN_DOUBT, '-ERR No node ran it');
+    if (socket.guest.isGreeted && mutations.has('watchEndUntold')) return without(bytes, WATCH_ENDED);
     const isDenied = socket.guest.isGreeted && mutations.has('doubtDenied');
     return isDenied ? replaceStatus(bytes, Status.IN_DOUBT, Status.NOT_READY) : bytes;
   }
@@ -50,6 +52,9 @@ export class EntryBugs {
     });
   }
 }
+
+const without = (bytes: Buffer, part: Buffer): Buffer =>
+  Buffer.from(bytes.toString('latin1').replaceAll(part.toString('latin1'), ''), 'latin1');
 
 const replaced = (bytes: Buffer, pattern: RegExp, replacement: string): Buffer =>
   Buffer.from(bytes.toString('latin1').replace(pattern, replacement), 'latin1');

@@ -83,6 +83,7 @@ export const MUTATIONS = {
   redisDoubtDenied: 'forwarding: the entry denies a Redis write that may have run',
   commandsSwapped: 'forwarding: a Redis command passes the one before it, on the same connection and key',
   watchIgnored: 'forwarding: EXEC runs although a watched key has changed',
+  watchEndUntold: 'forwarding: the entry does not tell watchers that it has lost its connection to their target',
   hastyStop: 'forwarding: a stopping entry closes the connections of Redis clients before it has answered',
 } as const;
 

@@ -276,7 +276,7 @@ describe("with forward: 'always'", () => {
   });
 });
 
-describe('while a seed forwards to a member', () => {
+describe('while a seed of an older release forwards to a member', () => {
   beforeEach(() => {
     for (const name of 'abc') cluster.disturb(name, ({ opcode }) => (opcode === Opcode.WATCH ? WATCHING : undefined));
   });

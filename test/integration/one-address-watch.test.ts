@@ -1,0 +1,149 @@
+/** Watches and near caches of clients that reach a cluster of real nodes through one address only. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { Henge } from '../../src/index.js';
+import { TestCluster } from '../support/cluster.js';
+import { proxyTo } from '../support/outside.js';
+import { describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
+import { MixedCluster } from '../support/releases/mixed-cluster.js';
+
+const KEYS = Array.from({ length: 60 }, (_, index) => `key:${index}`);
+const SOON = { timeout: 30_000, interval: 20 };
+const PATIENT = { deadlineMs: 15_000, suspectAfterMs: 1_000 };
+const LONG = { timeout: 120_000 };
+/** A near cache serves a value for at most this long after its key has changed (docs/near-cache.md). */
+const STALE_MS_MAX = 1_500;
+
+let cluster: TestCluster;
+let writer: Henge;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start('abc', '--rf=2', '--workers=2', '--memory=32mb');
+  await cluster.isInSync();
+  writer = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
+}, LONG.timeout);
+
+afterAll(async () => {
+  await writer?.close();
+  await cluster?.[Symbol.asyncDispose]();
+});
+
+const behind = (seeds = cluster.node('a').address): Henge =>
+  new Henge({ seeds, forward: 'always', near: true, ...PATIENT });
+
+const writeAll = (value: unknown) => writer.setMany(KEYS.map((key) => [key, value]));
+
+/** The events of a watch, as they come; it ends with its client. */
+async function follow(client: Henge, prefix: string): Promise<string[]> {
+  const told: string[] = [];
+  void (async () => {
+    for await (const event of client.watch(prefix)) told.push(event.kind === 'gap' ? 'gap' : String(event.key));
+  })();
+  await vi.waitFor(() => expect(told).toContain('gap'), SOON);
+  return told;
+}
+
+const keepAll = (client: Henge): Promise<void> =>
+  vi.waitFor(async () => {
+    const { hits } = client.metrics().near;
+    await client.getMany(KEYS);
+    expect(client.metrics().near.hits - hits).toBe(KEYS.length);
+  }, SOON);
+
+/** Waits until a write of all keys is reported whole, and replaces the values in the near cache. */
+async function expectEvents(client: Henge, told: string[], value: string): Promise<void> {
+  await vi.waitFor(async () => {
+    await writeAll('before');
+    await keepAll(client);
+    told.length = 0;
+    await writeAll(value);
+    await vi.waitFor(() => expect([...new Set(told)].sort()).toEqual([...KEYS].sort()), { timeout: 2_000 });
+  }, SOON);
+  expect(await client.getMany(KEYS)).toEqual(KEYS.map(() => value));
+}
+
+test('events of all nodes reach the clients that watch their keys, and their near caches', LONG, async () => {
+  await using one = behind();
+  await using other = new Henge({ seeds: cluster.node('a').address, forward: 'always', ...PATIENT });
+  const [all, some] = [await follow(one, 'key:'), await follow(other, 'key:1')];
+  await writeAll(1);
+  await vi.waitFor(() => expect(all.slice(1).sort()).toEqual([...KEYS].sort()), SOON);
+  await vi.waitFor(() => expect(some.slice(1).sort()).toEqual(KEYS.filter((key) => key.startsWith('key:1')).sort()));
+  await expectEvents(one, all, 'new');
+
+  await writer.set('key:0', 'tagged', { tags: ['tag'] });
+  await vi.waitFor(async () => expect(await one.get('key:0')).toBe('tagged'), SOON);
+  await writer.invalidateTags('tag');
+  await vi.waitFor(async () => expect(await one.get('key:0')).toBeUndefined(), SOON);
+  await writer.clear();
+  await vi.waitFor(() => expect(all).toContain('gap'), SOON);
+});
+
+test('the near cache stops serving while a target is frozen, although the entry answers', LONG, async () => {
+  await using client = behind();
+  const told = await follow(client, 'key:');
+  await expectEvents(client, told, 'kept');
+  await keepAll(client);
+  const frozen = cluster.node('b');
+  await frozen.freeze();
+  try {
+    await sleep(STALE_MS_MAX);
+    const { hits } = client.metrics().near;
+    await Promise.allSettled(KEYS.map((key) => client.get(key, { deadlineMs: 100 })));
+    expect(client.metrics().near.hits).toBe(hits);
+    await vi.waitFor(() => expect(told).toContain('gap'), SOON);
+  } finally {
+    frozen.signalAll('SIGCONT');
+  }
+  await expectEvents(client, told, 'thawed');
+});
+
+test('a watch goes on after a join, a graceful stop of an entry and a kill', { ...LONG, tags: ['slow'] }, async () => {
+  let entry = 'c';
+  using balancer = await proxyTo(() => [cluster.node(entry).address]);
+  await using client = behind(balancer.address);
+  const told = await follow(client, 'key:');
+  const changes = {
+    joined: async () => {
+      await cluster.startNode('d');
+      await cluster.isInSync();
+    },
+    stopped: () => {
+      entry = 'a';
+      cluster.node('c').signal('SIGTERM');
+      return cluster.node('c').ended;
+    },
+    killed: async () => {
+      await cluster.startNode('c');
+      await cluster.isInSync();
+      cluster.node('b').killAll();
+    },
+  };
+  for (const [name, change] of Object.entries(changes)) {
+    told.length = 0;
+    await change();
+    await vi.waitFor(() => expect(told).toContain('gap'), SOON);
+    await expectEvents(client, told, name);
+  }
+});
+
+const FORWARDING_RELEASES = RELEASES.filter(({ name }) => name === '3d0c1fd8');
+
+describeBuilds(FORWARDING_RELEASES, 'beside', (release) => {
+  test('an old target sends events through a new entry; an old entry or client has none', LONG, async () => {
+    await using mixed = await MixedCluster.start(release, 'a', { hasUsers: false });
+    await mixed.startNode(TODAY, 'b');
+    await mixed.settles();
+    const through = (name: string) => ({ seeds: mixed.node(name).address, forward: 'always' }) as const;
+    await using client = await mixed.connect(TODAY, through('b'));
+    const told = await follow(client, 'key:');
+    await client.setMany(KEYS.map((key) => [key, 1]));
+    await vi.waitFor(() => expect(told.filter((key) => key !== 'gap').sort()).toEqual([...KEYS].sort()), SOON);
+
+    await using behindOld = await mixed.connect(TODAY, through('a'));
+    await using old = await mixed.connect(release, through('b'));
+    for (const one of [behindOld, old]) {
+      await expect(one.watch()[Symbol.asyncIterator]().next()).rejects.toMatchObject({ code: 'UNSUPPORTED' });
+    }
+  });
+});
