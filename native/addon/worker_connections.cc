@@ -30,13 +30,18 @@ static napi_value makeValue(napi_env env, const Ahead& ahead) {
   return makeRecord(env, "epoch, nodeNumber", ahead.epoch, ahead.node);
 }
 
+static napi_value makeValue(napi_env env, const FeedDial& dial) {
+  return makeRecord(env, "source, address", dial.source, makeText(env, dial.address));
+}
+
 static napi_value makeValue(napi_env env, const ConnectionCounts& counts) {
   return makeRecord(env,
                     "open, clients, watchers, accepted, refused, timedOut, unsentBytes, redisClients, forwarders, "
-                    "redisCommands, forwarded, forwardsInDoubt",
+                    "redisCommands, forwarded, forwardsInDoubt, subscribers, sinks, published, delivered, messageGaps",
                     counts.open, counts.clients, counts.watchers, counts.accepted, counts.refused, counts.timedOut,
                     counts.unsentBytes, counts.redisClients, counts.forwarders, counts.redisCommands, counts.forwarded,
-                    counts.forwardsInDoubt);
+                    counts.forwardsInDoubt, counts.subscribers, counts.sinks, counts.published, counts.delivered,
+                    counts.messageGaps);
 }
 
 static napi_value makeValue(napi_env env, const FailedHandshakes& failed) {
@@ -181,8 +186,9 @@ napi_value connect(const Call& call, WorkerBox& box) {
   return makeNumber(call.env(), isDialled ? box.engine().dialled() : box.engine().accept());
 }
 
-napi_value connectRedis(const Call& call, WorkerBox& box) {
-  return isByHand(call, box) ? makeNumber(call.env(), box.engine().accept(Speaks::REDIS)) : nullptr;
+template <Speaks Protocol>
+napi_value accept(const Call& call, WorkerBox& box) {
+  return isByHand(call, box) ? makeNumber(call.env(), box.engine().accept(Protocol)) : nullptr;
 }
 
 template <auto Method>
@@ -223,7 +229,7 @@ napi_value greet(const Call& call, WorkerBox& box) {
   uint16_t node = 0;
   std::string_view answer;
   if (!readConnection(call, &connection)) return nullptr;
-  if (!call.at(1, "role").integer(protocol::Role::CLIENT, protocol::Role::FORWARDER, &role)) return nullptr;
+  if (!call.at(1, "role").integer(protocol::Role::CLIENT, protocol::Role::FEED, &role)) return nullptr;
   if (!call.at(2, "nodeNumber").integer(0, UINT16_MAX, &node) || !call.at(3, "answer").bytes(&answer)) return nullptr;
   std::shared_ptr<Rights> rights;
   if (!readRights(call, 4, &rights)) return nullptr;
@@ -259,6 +265,21 @@ napi_value request(const Call& call, WorkerBox& box) {
   return makeNumber(call.env(), session.request(connection, std::string(frame)));
 }
 
+// ---- feeds of channels ----------------------------------------------------------------------------------------------
+
+template <auto Method>
+napi_value sources(const Call& call, WorkerBox& box) {
+  box.wake();
+  return invoke(call, box.engine().session().channels().sources(), Method);
+}
+
+napi_value showServing(const Call& call, WorkerBox& box) {
+  bool isShown = false;
+  if (!isByHand(call, box) || !call.at(0, "isServing").boolean(&isShown)) return nullptr;
+  box.engine().showConnections(isShown);
+  return makeNumber(call.env(), box.worker().store().place());
+}
+
 // ---- news -----------------------------------------------------------------------------------------------------------
 
 napi_value takeNews(const Call& call, WorkerBox& box) {
@@ -267,7 +288,7 @@ napi_value takeNews(const Call& call, WorkerBox& box) {
   const News news = box.engine().takeNews();
   // The I/O thread announces the remaining news in its next round, so JavaScript can do other work in between.
   if (box.engine().session().hasControl()) box.wake();
-  return makeRecord(call.env(), "ended, frames, ahead", news.ended, news.frames, news.ahead);
+  return makeRecord(call.env(), "ended, frames, ahead, dials", news.ended, news.frames, news.ahead, news.dials);
 }
 
 napi_value waiting(const Call& call, WorkerBox& box) {
@@ -304,7 +325,8 @@ std::vector<Method> connectionMethods() {
       {"tls", locked<tls>},
       {"takeRefusals", locked<takeRefusals>},
       {"connect", locked<connect>},
-      {"connectRedis", locked<connectRedis>},
+      {"connectRedis", locked<accept<Speaks::REDIS>>},
+      {"connectSibling", locked<accept<Speaks::FEED>>},
       {"receive", locked<byHand<&Engine::receive>>},
       {"lost", locked<byHand<&Engine::lost>>},
       {"tick", locked<byHand<&Engine::tick>>},
@@ -322,6 +344,11 @@ std::vector<Method> connectionMethods() {
       {"forwardUp", locked<session<&Session::forwardUp>>},
       {"forward", locked<session<&Session::forward>>},
       {"relay", locked<session<&Session::relay>>},
+      {"listSources", locked<sources<&Sources::list>>},
+      {"feedUp", locked<session<&Session::feedUp>>},
+      {"feedFailed", locked<sources<&Sources::dialFailed>>},
+      {"dialSibling", locked<loop<&Loop::dialSibling>>},
+      {"showServing", locked<showServing>},
       {"request", locked<request>},
       {"waiting", locked<waiting>},
       {"takeNews", locked<takeNews>},

@@ -41,11 +41,13 @@ bool Rights::cover(protocol::Opcode opcode, std::string_view key, std::string_vi
     case Opcode::SUBSCRIBE:
     case Opcode::STATS:
     case Opcode::FORWARD:
+    case Opcode::UNLISTEN:
     // Some commands of OPERATE need no right, such as asking for a change's progress. JavaScript checks the others.
     case Opcode::OPERATE:
       return true;
     case Opcode::GET:
     case Opcode::SCAN:
+    case Opcode::LISTEN:
       return has(Role::READ) && coverKey(key);
     case Opcode::SET:
     case Opcode::DELETE:
@@ -53,6 +55,7 @@ bool Rights::cover(protocol::Opcode opcode, std::string_view key, std::string_vi
     case Opcode::INCREMENT:
     case Opcode::APPEND:
     case Opcode::CLEAR:
+    case Opcode::PUBLISH:
       return has(Role::WRITE) && coverKey(key);
     case Opcode::WATCH: {
       std::vector<std::string> wanted;

@@ -7,7 +7,7 @@ namespace henge {
 
 size_t Connection::bytes() const {
   return backlog.heldBytes() + outbox.heldBytes() + unsent.heldBytes() + prefixBytes + redis::bytesOf(longTasks) +
-         forwarding.queuedBytes + (redis != nullptr ? redis->bytes() : 0);
+         forwarding.queuedBytes + subscribedBytes + (redis != nullptr ? redis->bytes() : 0);
 }
 
 int32_t ConnectionTable::add() {

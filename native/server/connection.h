@@ -5,7 +5,8 @@
 //   GREETING ──HELLO──▶ WAITING ──greet()──▶ OPEN        any state ──invalid bytes──▶ BROKEN
 //      │  └──HELLO of a node or user──▶ CHALLENGED ──AUTHENTICATE──▶ WAITING
 //      ├──linkUp()──▶ LINK: this worker opened the connection, and receives answers
-//      └──forwardUp()──▶ FORWARDING: likewise, for the requests that it forwards
+//      ├──forwardUp()──▶ FORWARDING: likewise, for the requests that it forwards
+//      └──feedUp()──▶ FEED: messages of channels. The other end of a feed gets there by greet()
 //
 // In WAITING frames may arrive, but none is run before JavaScript has answered the HELLO. In BROKEN all bytes are
 // dropped: the socket is about to be closed. A Redis client is OPEN from the start.
@@ -57,10 +58,17 @@ struct Forwarding {
   bool hasRoom() const { return requests < window.requestsMax() && bytes < Window::BYTES_MAX; }
 };
 
+// A client's messages that wait for other workers (channels/channels.h).
+struct Publishing {
+  size_t messages = 0;
+  size_t bytes = 0;
+  bool isRefused = false;  // Henge's protocol: one was refused, and so are all later ones
+};
+
 constexpr uint32_t NEVER = UINT32_MAX;  // a tick
 
 struct Connection {
-  enum class State : uint8_t { GREETING, CHALLENGED, WAITING, OPEN, LINK, FORWARDING, BROKEN };
+  enum class State : uint8_t { GREETING, CHALLENGED, WAITING, OPEN, LINK, FORWARDING, FEED, BROKEN };
   int32_t number = -1;
   State state = State::GREETING;
   Gate gate;
@@ -86,12 +94,16 @@ struct Connection {
   bool isRefusing = false;              // a forwarder at a node that stops: its requests are answered with NOT_READY
   std::unique_ptr<Conversation> redis;  // nullptr: it speaks Henge's protocol
   size_t prefixBytes = 0;              // that Watchers keeps for it
+  size_t subscribedBytes = 0;          // that Channels keeps for it; 0: it has no subscription
+  uint16_t listens = 0;                // that wait for their answers
+  Publishing publishing;
   redis::LongTasks longTasks;
   bool hasLargeTask = false;  // its first long task is the one of this worker that may grow large
   size_t countedBytes = 0;    // its part of ConnectionTable::heldBytes()
 
   // --- its socket, and its turns ---
   bool isLink = false;      // this worker opened it
+  bool isFeed = false;      // either end of one
   bool isStranger = false;  // accepted, and has not completed its HELLO
   bool isGreeted = false;
   bool isClient = false;
@@ -119,7 +131,7 @@ struct Connection {
 
   // All memory that it holds beyond that of an idle connection. Whatever it gets to keep must be added here.
   size_t bytes() const;
-  bool isOfNode() const { return node != 0 || isLink || gate.isForwarder; }
+  bool isOfNode() const { return node != 0 || isLink || gate.isForwarder || isFeed; }
   bool isWaiting() const { return isHeld || epochAwaited != 0; }
   // Whether requests that it has sent are still to be run or answered.
   bool isOwedAnswers() const {

@@ -50,7 +50,9 @@ Engine::Engine(Worker& worker, uint32_t valueBytesMax, Clock clock, Outlet& outl
       connections_(session_.connections()),
       outlet_(&outlet),
       output_(new char[session_.outputBytesMin()]),
-      epoch_(worker.copies().slots.installedEpoch()) {}
+      epoch_(worker.copies().slots.installedEpoch()) {
+  limit(limits_);
+}
 
 int32_t Engine::open() {
   const int32_t number = session_.connect();
@@ -73,8 +75,12 @@ int32_t Engine::accept(Speaks speaks) {
     counts_.refused++;
     return -1;
   }
-  counts_.accepted++;
   Connection& connection = *connections_.find(number);
+  if (speaks == Speaks::FEED) {
+    session_.serveFeed(connection, true);
+    return number;
+  }
+  counts_.accepted++;
   connection.isStranger = true;
   if (speaks == Speaks::REDIS) session_.redis().open(connection);
   // Redis clients need not greet.
@@ -234,7 +240,7 @@ void Engine::run(Connection& connection, std::string_view bytes) {
       return watch(connection);
     }
     if ((outcome.flags & OutputFlag::MORE) == 0) return;
-    if (!connection.unsent.isEmpty()) {
+    if (!connection.unsent.isEmpty() && !connection.isFeed) {
       connection.isHeld = true;
       return watch(connection);
     }
@@ -335,7 +341,7 @@ void Engine::watch(Connection& connection) {
   const bool mayRun = !connection.isWaiting() && connection.unsent.bytes() <= WAITING_BYTES_PAUSE;
   const bool isBehind = (connection.isDue || connection.isPaused) && !connection.isDrained &&
                         connection.backlog.size() > WAITING_BYTES_PAUSE;
-  const bool isAlwaysRead = connection.isLink || connection.isEnding || connection.isDismissed;
+  const bool isAlwaysRead = connection.isLink || connection.isFeed || connection.isEnding || connection.isDismissed;
   const bool isStuck = connection.redis && !connection.unsent.isEmpty() && tick_ - connection.sentAtTick >= STUCK_TICKS;
   const bool isReadAhead = isStuck && !connection.isStranger && connection.backlog.size() < redis::COMMAND_BYTES_MAX &&
                            connections_.heldBytes() < limits_.heldBytesMax / 2;
@@ -380,6 +386,8 @@ bool Engine::settle() {
   dropOldestStrangers();
   if (connections_.heldBytes() <= limits_.heldBytesMax) neededBytes_ = 0;
   if (isOverBudget()) shedConnections();
+  if (areClientsDismissed_) leaveChannels();
+  session_.channels().settle();
   // The end of a link may have answered requests that waited for it.
   sendOwed();
   tellWatchers();

@@ -47,6 +47,7 @@ struct News {
   std::vector<Ended> ended;
   std::vector<ControlFrame> frames;
   std::vector<Ahead> ahead;
+  std::vector<FeedDial> dials;
 };
 
 struct ConnectionCounts {
@@ -58,6 +59,11 @@ struct ConnectionCounts {
   uint32_t watchers = 0;
   uint32_t redisClients = 0;  // part of `clients`
   uint32_t forwarders = 0;    // connections on which other nodes forward requests
+  uint32_t subscribers = 0;   // of channels
+  uint32_t sinks = 0;         // feeds to other workers
+  uint64_t published = 0;
+  uint64_t delivered = 0;
+  uint64_t messageGaps = 0;
   uint64_t redisCommands = 0;
   uint64_t forwarded = 0;     // requests and batches sent to other nodes
   uint64_t forwardsInDoubt = 0;
@@ -72,7 +78,7 @@ class Engine final : public Inlet {
   // `outlet` must outlive the engine, or be replaced.
   Engine(Worker& worker, uint32_t valueBytesMax, Clock clock, Outlet& outlet);
   void useOutlet(Outlet& outlet) { outlet_ = &outlet; }
-  void limit(const EngineLimits& limits) { limits_ = limits; }
+  void limit(const EngineLimits& limits);
   Session& session() { return session_; }
   Streams& streams() { return streams_; }
   Worker& worker() { return worker_; }
@@ -144,6 +150,7 @@ class Engine final : public Inlet {
   bool isOverBudget() const;
   bool hasTurn(const Connection& connection);
   bool admit(Connection& connection);
+  void leaveChannels();
   void admitRedis(Connection& connection);
   void runDue(Connection& connection);
   void makeKnown(Connection& connection);
@@ -179,6 +186,7 @@ class Engine final : public Inlet {
   News news_;  // without the control frames, which the session has
   ConnectionCounts counts_;
   bool areClientsDismissed_ = false;
+  uint32_t dismissedAtTick_ = 0;
   bool isShown_ = false;  // other workers see how many connections this one has, and may pass it more
   uint64_t round_ = 1;
   bool hasRunSlow_ = false;      // a slow connection has run in this round

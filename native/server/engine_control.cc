@@ -7,6 +7,11 @@
 
 namespace henge {
 
+void Engine::limit(const EngineLimits& limits) {
+  limits_ = limits;
+  session_.channels().subscribers().limit(limits.heldBytesMax);
+}
+
 // Counts a connection as a client. False: there are as many as allowed.
 bool Engine::admit(Connection& connection) {
   if (counts_.clients >= limits_.clientsMax) {
@@ -65,12 +70,22 @@ void Engine::publish(std::string frame) {
 
 void Engine::dismissClients() {
   areClientsDismissed_ = true;
+  dismissedAtTick_ = tick_;
   for (Connection& connection : connections_) {
-    if (connection.number < 0 || connection.isLink || connection.node != 0) continue;
+    if (connection.number < 0 || connection.isLink || connection.isFeed || connection.node != 0) continue;
     // A forwarder is answered until the farewell: its node may be stopping too, and waiting for these answers.
     (connection.gate.isForwarder ? connection.isRefusing : connection.isDismissed) = true;
     if (connection.redis != nullptr) runLater(connection);
   }
+}
+
+// Dismissed Redis clients may still publish, by the commands that were read from them. One that is stuck must not keep
+// the feeds from ending gracefully.
+void Engine::leaveChannels() {
+  if (session_.channels().isLeaving()) return;
+  const auto mayPublish = [](const Connection& one) { return one.redis != nullptr && one.isOwedAnswers(); };
+  const bool isOverdue = tick_ >= dismissedAtTick_ + LAST_WORDS_TICKS;
+  if (isOverdue || std::none_of(connections_.begin(), connections_.end(), mayPublish)) session_.channels().leave();
 }
 
 void Engine::sayFarewell(std::string frame) {
@@ -99,7 +114,8 @@ uint64_t Engine::streamsDueInNs() const {
 }
 
 bool Engine::tellsNews() {
-  if (news_.ended.empty() && news_.ahead.empty() && !session_.hasNews() && !streams_.hasResponses()) return false;
+  const bool hasOwn = !news_.ended.empty() || !news_.ahead.empty() || session_.channels().sources().hasDials();
+  if (!hasOwn && !session_.hasNews() && !streams_.hasResponses()) return false;
   if (toldAtNs_ == 0) toldAtNs_ = clock_();
   return true;
 }
@@ -108,6 +124,12 @@ ConnectionCounts Engine::counts() const {
   ConnectionCounts counts = counts_;
   counts.heldBytes = connections_.heldBytes();
   counts.watchers = static_cast<uint32_t>(session_.watchers().count() + session_.forwarder().watchers());
+  const Channels& channels = session_.channels();
+  counts.subscribers = static_cast<uint32_t>(channels.subscribers().count());
+  counts.sinks = static_cast<uint32_t>(channels.sinks());
+  counts.published = channels.published();
+  counts.delivered = channels.subscribers().delivered();
+  counts.messageGaps = channels.subscribers().gaps();
   counts.redisClients = session_.redis().node().clients;
   counts.redisCommands = session_.redis().node().commands;
   counts.forwarded = session_.forwarder().sent();
@@ -119,6 +141,7 @@ News Engine::takeNews() {
   if (toldAtNs_ != 0) worker_.counters().durations[static_cast<size_t>(Timed::JAVASCRIPT)].add(clock_() - toldAtNs_);
   toldAtNs_ = 0;
   news_.frames = session_.takeControl();
+  news_.dials = session_.channels().sources().takeDials();
   return std::exchange(news_, {});
 }
 

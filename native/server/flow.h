@@ -7,8 +7,8 @@
 
 namespace henge {
 
-// The protocol of a listening socket, and of its connections.
-enum class Speaks : uint8_t { HENGE, REDIS };
+// The protocol of a listening socket, and of its connections. FEED: another worker of this node has opened it.
+enum class Speaks : uint8_t { HENGE, REDIS, FEED };
 
 // The receiver of bytes from sockets: an engine, or the layer that decrypts them first (encryption.h). The caller holds
 // the engine's lock.

@@ -31,7 +31,9 @@ size_t HengeRequests::run(std::string_view bytes) {
       isOther = kind != Request::Kind::OPERATION && kind != Request::Kind::REPLICATE;
     }
     if (count == 0) break;
-    if (used > 0 && chunk_.isSliceOver()) {
+    // A message for many subscribers takes long. Short turns would cost each of them a system call for a few messages.
+    const bool isMessage = requests_[0].kind == Request::Kind::CHANNEL;
+    if (used > 0 && !isMessage && chunk_.isSliceOver()) {
       chunk_.flags |= OutputFlag::MORE;
       break;
     }
@@ -194,6 +196,7 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
   // Tasks count their own work.
   chunk_.budget.spendRequest(request.kind == Request::Kind::TASKS ? 0 : request.frameBytes);
   if (request.kind == Request::Kind::NODES) return runPeers(index);
+  if (request.kind == Request::Kind::CHANNEL) return channels_.run(request, operation, hasExpired(index));
   const bool isForwarding = chunk_.connection->forwarding.isOn;
   if (isForwarding && (isWalk || request.kind == Request::Kind::NOOP)) {
     if (!mayForward()) return false;

@@ -18,6 +18,7 @@
 #include "control_queue.h"
 #include "follower.h"
 #include "forwarder.h"
+#include "henge_channels.h"
 #include "watchers.h"
 
 namespace henge {
@@ -34,12 +35,13 @@ class HengeRequests {
     Forwarder& forwarder;
     redis::TaskRunner& runner;
     Outboxes& outboxes;
+    HengeChannels& channels;
   };
 
   explicit HengeRequests(const Parts& parts)
       : chunk_(parts.chunk), worker_(parts.executor.worker()), executor_(parts.executor), control_(parts.control),
         watchers_(parts.watchers), keySample_(parts.keySample), routes_(parts.routes), forwarder_(parts.forwarder),
-        runner_(parts.runner), outboxes_(parts.outboxes), follower_(worker_) {}
+        runner_(parts.runner), outboxes_(parts.outboxes), channels_(parts.channels), follower_(worker_) {}
 
   Follower& follower() { return follower_; }
   // Runs the complete frames at the beginning of `bytes` while the chunk may go on; returns their length.
@@ -81,6 +83,7 @@ class HengeRequests {
   Forwarder& forwarder_;
   redis::TaskRunner& runner_;
   Outboxes& outboxes_;
+  HengeChannels& channels_;
   Follower follower_;
   std::string_view bytes_;  // given to run()
   std::string outcomes_;

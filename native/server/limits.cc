@@ -25,7 +25,8 @@ bool isOverdue(const Connection& connection, const EngineLimits& limits, uint32_
   if (connection.isPaused || (connection.redis != nullptr && !connection.redis->isIdle())) return false;
   const bool hasBegun = !connection.backlog.isEmpty() || (connection.redis && !connection.redis->large.isEmpty());
   if (silentTicks > BLOCKED_TICKS_MAX && hasBegun) return true;
-  return connection.isClient && limits.idleTicksMax != 0 && silentTicks > limits.idleTicksMax;
+  return connection.isClient && connection.subscribedBytes == 0 && limits.idleTicksMax != 0 &&
+         silentTicks > limits.idleTicksMax;
 }
 
 }  // namespace henge

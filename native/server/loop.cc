@@ -119,6 +119,16 @@ void Loop::adopt(int32_t connection, int descriptor, std::unique_ptr<TlsStream> 
   newcomers_.push_back({connection, descriptor, std::move(stream)});
 }
 
+int32_t Loop::dialSibling(uint32_t place) {
+  int ends[2];
+  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) != 0) return -1;
+  const int32_t connection = neighbours_.pass(ends[1], place, Speaks::FEED) ? engine_.dialled() : -1;
+  ::close(ends[1]);
+  if (connection < 0) ::close(ends[0]);
+  else adopt(connection, ends[0], nullptr);
+  return connection;
+}
+
 std::string Loop::addressOf(int32_t connection) { return henge::addressOf(sockets_->descriptorOf(connection)); }
 
 bool Loop::refusesClient(int32_t connection) {
@@ -299,8 +309,9 @@ void Loop::serve(int descriptor, Speaks speaks) {
   if (isInReserve) arrivals_++;
   const Turn turn(engine_, lock_);
   std::unique_ptr<TlsStream> stream;
-  if (certificates_ != nullptr) stream = certificates_->open(TlsStream::Side::LISTENER);
-  const bool isPossible = certificates_ == nullptr || stream != nullptr;
+  const bool needsTls = certificates_ != nullptr && speaks != Speaks::FEED;
+  if (needsTls) stream = certificates_->open(TlsStream::Side::LISTENER);
+  const bool isPossible = !needsTls || stream != nullptr;
   const int32_t connection = isPossible ? engine_.accept(speaks) : -1;
   if (connection < 0) ::close(descriptor);
   else place({connection, descriptor, std::move(stream)});

@@ -97,7 +97,8 @@ int Neighbours::take(Speaks* speaks) const {
     const bool isCut = (letter.message.msg_flags & MSG_CTRUNC) != 0;
     if (descriptor < 0 && isCut && sender.uid == geteuid()) return LOST;
     if (descriptor < 0) continue;  // a message of wake(), which has done its work
-    *speaks = letter.byte == static_cast<char>(Speaks::REDIS) ? Speaks::REDIS : Speaks::HENGE;
+    const auto named = static_cast<Speaks>(letter.byte);
+    *speaks = named == Speaks::REDIS || named == Speaks::FEED ? named : Speaks::HENGE;
     if (sender.uid == geteuid()) return descriptor;
     ::close(descriptor);
   }

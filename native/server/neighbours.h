@@ -4,7 +4,8 @@
 // another worker none. A worker that accepts a connection passes it to the worker with the fewest: as a descriptor, in
 // a message to that worker's mailbox. The mailbox is a Unix datagram socket without a file. Every process on the
 // machine can send to it, so messages of other users are ignored. A message without a descriptor wakes a worker that
-// has events for its watchers (native/store/events.h).
+// has events for its watchers (native/store/events.h). Feeds between the workers begin here too: one end of a socket
+// pair is passed like a connection.
 #pragma once
 
 #include <sys/socket.h>

@@ -36,6 +36,7 @@ void Session::greet(int32_t number, uint8_t role, uint16_t node, std::shared_ptr
   Connection* connection = connections_.find(number);
   assert(connection != nullptr);
   if (connection->state != State::WAITING && connection->state != State::CHALLENGED) return;
+  if (role == protocol::Role::FEED) return serveFeed(*connection, false);
   connection->state = State::OPEN;
   connection->gate.expects = Gate::Expects::REQUESTS;
   connection->gate.isPeer = role == protocol::Role::PEER;
@@ -57,6 +58,7 @@ void Session::disconnect(int32_t number) {
   }
   if (connection->redis != nullptr) redis_.close(*connection);
   forwarder_.forget(*connection);
+  channels_.disconnect(*connection);
   watchers_.remove(number);
   control_.forget(*connection);
   connections_.remove(number);
@@ -79,6 +81,21 @@ bool Session::forwardUp(int32_t number, uint16_t node) {
   connection->state = State::FORWARDING;
   connection->isLink = true;
   return true;
+}
+
+bool Session::feedUp(int32_t number, uint32_t source) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr || connection->state != State::GREETING || !connection->backlog.isEmpty()) return false;
+  if (!channels_.sourceUp(number, source)) return false;
+  connection->state = State::FEED;
+  connection->isLink = connection->isFeed = true;
+  return true;
+}
+
+void Session::serveFeed(Connection& connection, bool isSibling) {
+  connection.state = State::FEED;
+  connection.isFeed = true;
+  channels_.sinkUp(connection.number, isSibling);
 }
 
 // Requests of other nodes are never passed on, so none can go round in circles.
@@ -185,6 +202,7 @@ Outcome Session::execute(int32_t number, std::string_view input, Output output) 
 size_t Session::run(std::string_view bytes) {
   const Connection& connection = *chunk_.connection;
   if (connection.state == State::LINK || connection.state == State::FORWARDING) return runReplies(bytes);
+  if (connection.state == State::FEED) return runFeed(bytes);
   return connection.redis == nullptr ? henge_.run(bytes) : redis_.run(bytes);
 }
 
@@ -256,6 +274,25 @@ size_t Session::runReplies(std::string_view bytes) {
   return used;
 }
 
+size_t Session::runFeed(std::string_view bytes) {
+  Connection& connection = *chunk_.connection;
+  if (!bytes.empty()) channels_.noteBytes(connection.number);
+  size_t used = 0;
+  FeedFrame frame;
+  for (size_t frameBytes = 0; chunk_.mayGoOn(); used += frameBytes) {
+    const bool isValid = parseFeedFrame(bytes.substr(used), &frame, &frameBytes);
+    if (isValid && frameBytes == 0) break;
+    if (chunk_.budget.isLow()) {
+      chunk_.flags |= OutputFlag::MORE;
+      break;
+    }
+    if (isValid && channels_.hear(connection.number, frame)) continue;
+    connection.state = State::BROKEN;
+    worker_.counters().protocolErrors++;
+  }
+  return used;
+}
+
 // Keeps the rest of a chunk in the backlog: an incomplete frame, or frames that must wait.
 void Session::keep(std::string_view rest) {
   Waiting& backlog = chunk_.connection->backlog;
@@ -288,8 +325,9 @@ void Session::refuseExcess(size_t bytes) {
   size_t frameBytes = std::max(connection.gate.frameBytesMax, chunk_.frameBytesMax);
   if (connection.state == State::LINK) frameBytes = peerFrameBytesMax();
   if (connection.state == State::FORWARDING) frameBytes = FORWARDED_BYTES_MAX;
-  if (connection.redis != nullptr) {
-    if (bytes > redis::COMMAND_BYTES_MAX + HELD_BYTES_MAX) connection.state = State::BROKEN;
+  if (connection.redis != nullptr || connection.isFeed) {
+    const size_t bytesMax = connection.isFeed ? feedFrameBytesMax() : redis::COMMAND_BYTES_MAX;
+    if (bytes > bytesMax + HELD_BYTES_MAX) connection.state = State::BROKEN;
   } else if (connection.state == State::WAITING && bytes > WAITING_BYTES_MAX) {
     henge_.breakOff(0, Status::PROTOCOL_ERROR, "Wait for the answer to HELLO before sending this much");
   } else if (bytes > frameBytes + HELD_BYTES_MAX) {

@@ -5,6 +5,7 @@
 //          │                        └─▶ Leader ─▶ outboxes of links
 //          ├─▶ RedisRequests ─▶ Executor, TaskRunner or Forwarder ─▶ output
 //          ├─▶ a forwarding connection's answers ─▶ Forwarder ─▶ outboxes of clients, or RedisRequests
+//          ├─▶ a feed's frames ─▶ Channels ─▶ outboxes of subscribers and of other feeds
 //          └─▶ a link's answers ─▶ Leader ─▶ Executor ─▶ outboxes of the clients that wait for them
 //
 // It has no socket, no event loop and no clock of its own: the same code runs in the addon, in tests and in the fuzzer.
@@ -18,6 +19,7 @@
 #include <string_view>
 #include <vector>
 
+#include "channels/channels.h"
 #include "henge_requests.h"
 #include "outboxes.h"
 #include "redis_requests.h"
@@ -67,12 +69,16 @@ class Session {
   uint32_t request(int32_t connection, std::string frame);
   // Makes such a connection the one on which requests are forwarded to that node. False: as for linkUp().
   bool forwardUp(int32_t connection, uint16_t node);
+  // Makes such a connection the feed from this source. False: as for linkUp(), or the feed is no longer needed.
+  bool feedUp(int32_t connection, uint32_t source);
+  // Makes a connection that another worker opened a feed to that worker.
+  void serveFeed(Connection& connection, bool isSibling);
   // From now on a client's requests go to this node; 0: to their keys' leaders.
   void forward(int32_t connection, uint16_t node, uint32_t features = 0);
   // Sends a client's control frame to the node that its requests go to.
   void relay(int32_t connection, std::string_view frame);
   // Requests of Henge's protocol that have run or were forwarded, and wait for other nodes.
-  size_t waiting() const { return leader().waiting() + forwarder_.relayed(); }
+  size_t waiting() const { return leader().waiting() + forwarder_.relayed() + channels_.unanswered(); }
   size_t requestBytesMax() const { return chunk_.frameBytesMax; }
 
   ConnectionTable& connections() { return connections_; }
@@ -82,6 +88,8 @@ class Session {
   const Forwarder& forwarder() const { return forwarder_; }
   RedisRequests& redis() { return redis_; }
   const RedisRequests& redis() const { return redis_; }
+  Channels& channels() { return channels_; }
+  const Channels& channels() const { return channels_; }
   Watchers& watchers() { return watchers_; }
   const Watchers& watchers() const { return watchers_; }
   std::vector<Busy> takeBusiest(size_t count) { return connections_.takeBusiest(count); }
@@ -118,6 +126,7 @@ class Session {
   std::string_view runBacklog(std::string_view input);
   size_t run(std::string_view bytes);
   size_t runReplies(std::string_view bytes);
+  size_t runFeed(std::string_view bytes);
   void runLongTask();
   bool mayGrow(Connection& connection);
   void endBatch(const redis::Origin& origin, std::string* outcomes);
@@ -137,7 +146,10 @@ class Session {
                             [this](auto&&... done) { endBatch(done...); }};
   Forwarder forwarder_{worker_, connections_, outboxes_, routes_, chunk_.frameBytesMax,
                        [this](auto&&... ended) { redis_.hear(ended..., chunk_.spare); }};
-  HengeRequests henge_{{chunk_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_}};
+  Channels channels_{connections_, outboxes_, worker_, chunk_.budget, chunk_.clock};
+  HengeChannels hengeChannels_{chunk_, channels_, outboxes_, worker_.view().valueBytesMax};
+  HengeRequests henge_{
+      {chunk_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_, hengeChannels_}};
   RedisRequests redis_{{chunk_, connections_, executor_, routes_, runner_, forwarder_, control_, keySample_}};
   int32_t lastLarge_ = -1;  // the last connection that got Connection::hasLargeTask
 };

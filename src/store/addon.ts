@@ -4,6 +4,7 @@
  * The addon checks every argument, and throws a TypeError or RangeError for a programmer's error. What can go wrong in
  * operation (no memory, a foreign file) throws an Error with a `code` of its own, such as NO_MEMORY.
  */
+import type { NativeChannels } from './channels.js';
 import type { Carried, ConnectionCounts, EngineOptions, Io, WorkerNews, WorkerTraffic } from './connections.js';
 import type { NativeDescriptors, NativeRefusals } from './descriptors.js';
 import type { ArenaFinding } from './finding.js';
@@ -174,7 +175,7 @@ interface Digest {
  * A connection may end at any time, and takeNews() reports it later. Calls about a connection that has ended are
  * ignored.
  */
-export interface NativeWorker extends NativeForwarding, NativeStreams {
+export interface NativeWorker extends NativeChannels, NativeForwarding, NativeStreams {
   /**
    * Begins to serve. Returns the system interface in use: epoll if io_uring was chosen and the kernel refuses it.
    * `onNews` is called when takeNews() or takeAnswers() have something.

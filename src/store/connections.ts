@@ -1,4 +1,5 @@
 /** The part of the addon that is about a worker's connections: how they are served, and what is reported of them. */
+import type { FeedDial } from './channels.js';
 import type { NativeCertificates } from './tls.js';
 
 /** The system interface that reads and writes sockets. */
@@ -29,6 +30,7 @@ export interface WorkerNews {
   readonly frames: readonly ControlFrame[];
   /** Epochs that other nodes are in and that are not installed here. */
   readonly ahead: readonly { readonly epoch: number; readonly nodeNumber: number }[];
+  readonly dials: readonly FeedDial[];
 }
 
 export interface EndedConnection {
@@ -48,6 +50,13 @@ export interface ConnectionCounts {
   readonly redisClients: number;
   /** Connections on which other nodes forward requests to this one. */
   readonly forwarders: number;
+  /** Clients that have subscribed to channels, and feeds on which other workers get messages. */
+  readonly subscribers: number;
+  readonly sinks: number;
+  /** Messages from publishers; to subscribers, counted for each subscription; and gaps that subscribers had. */
+  readonly published: number;
+  readonly delivered: number;
+  readonly messageGaps: number;
   readonly redisCommands: number;
   /** Requests, and batches of Redis commands, that were sent to other nodes; and those whose end is not known. */
   readonly forwarded: number;

@@ -1,5 +1,6 @@
 /** The typed face of the native store: what the daemon may use of it. */
 export * from './addon.js';
+export { type FeedDial, SIBLING } from './channels.js';
 export * from './connections.js';
 export * from './descriptors.js';
 export * from './finding.js';

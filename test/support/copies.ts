@@ -202,7 +202,7 @@ export class Copies {
     return this.#random / 2_147_483_647;
   }
 
-  dial(from: CopyWorker, { number }: TopologyMember): void {
+  dial(from: CopyWorker, { number }: Pick<TopologyMember, 'number' | 'address'>): void {
     this.later(() => {
       const target = this.nodes.get(number);
       const isCut = this.#cut.has(`${from.node.number} ${number}`);

@@ -27,7 +27,7 @@ interface CopyWorld {
   readonly onPartition: 'serve' | 'fence';
   seed(): bigint;
   random(): number;
-  dial(from: CopyWorker, target: TopologyMember): void;
+  dial(from: CopyWorker, target: Pick<TopologyMember, 'number' | 'address'>): void;
   later(work: () => void): void;
   /** Runs until no work is left. */
   run(): void;
@@ -142,6 +142,7 @@ export class CopyWorker {
           this.#settle();
         }),
       dial: (target) => world.dial(this, target),
+      dialSibling: () => {},
       report: (report) => {
         node.report = report;
       },

@@ -56,6 +56,9 @@ constexpr Shapes makeShapes() {
   set(Opcode::WATCH,     {Kind::WATCH,      0, Part::NEVER,  Part::MAYBE, 0});
   set(Opcode::AUTHENTICATE, {Kind::CONTROL, 0, Part::NEVER,  Part::MAYBE, 0});
   set(Opcode::FORWARD,   {Kind::CONTROL,    0, Part::MAYBE,  Part::NEVER, 0});
+  set(Opcode::PUBLISH,   {Kind::CHANNEL,    0, Part::ALWAYS, Part::MAYBE, 0});
+  set(Opcode::LISTEN,    {Kind::CHANNEL,    1, Part::MAYBE,  Part::NEVER, 0});
+  set(Opcode::UNLISTEN,  {Kind::CHANNEL,    1, Part::MAYBE,  Part::NEVER, 0});
   set(Opcode::TASKS,     {Kind::TASKS,      1, Part::NEVER,  Part::MAYBE, 0});
   set(Opcode::REPLICATE, {Kind::REPLICATE, protocol::REPLICATE_BYTES, Part::MAYBE, Part::MAYBE, 0});
   set(Opcode::ITEMS,     {Kind::NODES,      4, Part::NEVER,  Part::MAYBE, 0});
@@ -255,6 +258,8 @@ bool parse(std::string_view bytes, const Gate& gate, Request* request, Operation
   bool isValid = true;
   if (shape.kind == Kind::OPERATION) isValid = readExtras(extras, operation, sentence);
   if (shape.kind == Kind::WALK) isValid = readWalk(extras, operation->opcode, request, sentence);
+  if (shape.kind == Kind::CHANNEL && shape.extrasBytes > 0 && load<uint8_t>(extras) > protocol::ListenKind::PREFIX)
+    isValid = refuse(sentence, "A subscription is to a channel (0) or a prefix (1), not %u", load<uint8_t>(extras));
   if (!isValid) request->kind = Kind::REFUSED;
   return true;
 }

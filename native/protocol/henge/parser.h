@@ -37,6 +37,7 @@ struct Request {
     NOOP,
     WALK,     // SCAN and CLEAR
     WATCH,
+    CHANNEL,  // PUBLISH, LISTEN and UNLISTEN
     CONTROL,  // JavaScript answers
     REFUSED,  // a valid frame that is not allowed: answered with the sentence
     BROKEN,   // an invalid frame: answered with the sentence, and the connection is closed
@@ -45,7 +46,7 @@ struct Request {
   uint16_t deadlineMs = 0;  // 0: none
   uint32_t id = 0;
   size_t frameBytes = 0;    // the whole frame with its header; BROKEN: all bytes given to parse()
-  std::string_view extras;  // CONTROL, REPLICATE, NODES, TASKS
+  std::string_view extras;  // CONTROL, REPLICATE, NODES, TASKS, CHANNEL
   uint64_t cursor = 0;      // WALK
   uint64_t horizon = 0;     // WALK, of CLEAR
   uint32_t keysWanted = 0;  // WALK, of SCAN

@@ -66,7 +66,9 @@ class Host final : public Outlet {
       engine.receive(connection, {chunk.data(), chunk.size()});
       hasMoved = true;
     }
-    for (const ControlFrame& frame : engine.takeNews().frames) {
+    const News news = engine.takeNews();
+    dials.insert(dials.end(), news.dials.begin(), news.dials.end());
+    for (const ControlFrame& frame : news.frames) {
       if (frame.opcode != protocol::Opcode::LOGIN) continue;
       const auto user = users.find(frame.key);
       if (user == users.end()) engine.login(frame.connection, "WRONGPASS no such user", nullptr);
@@ -81,6 +83,7 @@ class Host final : public Outlet {
   Memory& memory;
   std::map<int32_t, Socket> sockets;
   std::map<std::string, std::shared_ptr<const Rights>> users;  // each with any password
+  std::vector<FeedDial> dials;                                 // that nobody has opened yet
   std::unique_ptr<Worker> worker;
   Engine engine;
 };
@@ -165,7 +168,7 @@ class Mesh {
     for (Host& one : hosts_) hasMoved = one.turn(chunkBytes) || hasMoved;
     for (Wire& wire : links_) hasMoved = move(wire, nullptr) || hasMoved;
     for (Wire& wire : ways_) hasMoved = move(wire, alter) || hasMoved;
-    return hasMoved;
+    return (onTurn && onTurn()) || hasMoved;
   }
   void carry() {
     for (uint32_t rounds = 0; turn(); rounds++) CHECK(rounds < ROUNDS_MAX);
@@ -204,6 +207,7 @@ class Mesh {
   size_t chunkBytes = 64 * 1024;  // of one read
   uint64_t readingNs = 0;         // that each reading of the engines' clock takes; makes chunks end early
   std::function<void()> onReading;  // is called at each one, and so at the end of every turn
+  std::function<bool()> onTurn;     // moves further bytes in each turn; true: it has
 
  private:
   static constexpr uint64_t STEP_MS = 10;

@@ -5,18 +5,20 @@
  *                                        └▶ work that is due once for the whole node (steward.ts)
  *   peers' frames ─▶ onControl ─▶ answer   (pulls.ts, digests.ts, census.ts)
  *   clients' FORWARD ─▶ entry.ts ─▶ forwarding connections (forwarding.ts)
+ *   channels' dials ─▶ feeds.ts
  *
  * Every worker keeps links and answers peers. One of them is also the node's steward.
  *
  * No clock, no socket, no promise: see env.ts. No request waits for this code.
  */
 import { Opcode, Status, textFrame } from '../../protocol/index.js';
-import type { ControlFrame } from '../../store/index.js';
+import type { ControlFrame, FeedDial } from '../../store/index.js';
 import type { TopologyView } from '../records.js';
 import { answerCensus } from './census.js';
 import { Clocks } from './clocks.js';
 import { ForwardingEntry } from './entry.js';
 import type { ClockReport, WorkerEnv } from './env.js';
+import { Feeds } from './feeds.js';
 import { Forwarding } from './forwarding.js';
 import { Heartbeats } from './heartbeats.js';
 import { Layout } from './layout.js';
@@ -37,6 +39,7 @@ export class WorkerCore {
   readonly #forwarding: Forwarding;
   /** Takes the control frames of clients whose requests are forwarded. */
   readonly entry: ForwardingEntry;
+  readonly feeds: Feeds;
   readonly #clocks: Clocks;
   readonly #heartbeats: Heartbeats;
   readonly #topologies: TopologyNews;
@@ -56,6 +59,7 @@ export class WorkerCore {
     this.#peers = new Peers(env, onEpoch);
     this.#forwarding = new Forwarding(env, this.#peers);
     this.entry = new ForwardingEntry(env, this.#forwarding, () => this.topology?.members ?? []);
+    this.feeds = new Feeds(env, this.#peers);
     this.#clocks = new Clocks(env);
     this.#heartbeats = new Heartbeats(env, this.#peers, this.#clocks, {
       onEpoch,
@@ -95,6 +99,7 @@ export class WorkerCore {
     this.#topologies.known(view.epoch);
     this.#peers.adopt(view.members);
     this.#forwarding.adopt(view.members);
+    this.feeds.adopt(view.members);
     this.entry.review();
     if (isNewEpoch) this.#hurryRebalance();
     this.#ticks.noticeActivity();
@@ -161,6 +166,11 @@ export class WorkerCore {
       default:
         return textFrame(Status.REFUSED, id, `opcode 0x${opcode.toString(16)} is not offered here`);
     }
+  }
+
+  /** Native code wants a feed. */
+  onDial(dial: FeedDial): void {
+    this.feeds.dial(dial);
   }
 
   /** Answers to our requests have come. */

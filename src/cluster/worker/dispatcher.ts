@@ -7,7 +7,7 @@ import type { ControlFrame, NativeWorker } from '../../store/index.js';
 import type { WorkerCore } from './core.js';
 
 /** The methods of the worker's core (core.ts) that take news. */
-export type ClusterSide = Pick<WorkerCore, 'onControl' | 'onAnswers' | 'onBehind' | 'lost' | 'inboundLost'>;
+export type ClusterSide = Pick<WorkerCore, 'onControl' | 'onAnswers' | 'onBehind' | 'onDial' | 'lost' | 'inboundLost'>;
 
 /** Answers the frames that do not concern copies, and forgets connections that have ended. */
 export interface ClientSide {
@@ -29,7 +29,7 @@ export class Dispatcher {
   dispatch(): boolean {
     const news = this.native.takeNews();
     if (news === undefined) return false;
-    const { ended, frames, ahead } = news;
+    const { ended, frames, ahead, dials } = news;
     // Ended connections come first, so that nothing below takes a lost link for one that stands.
     for (const { connection, nodeNumber, isLink } of ended) {
       const isProbe = this.#probes.delete(connection);
@@ -39,6 +39,7 @@ export class Dispatcher {
     }
     for (const frame of frames) this.#answer(frame);
     for (const { epoch, nodeNumber } of ahead) this.cluster.onBehind(epoch, nodeNumber);
+    for (const dial of dials) this.cluster.onDial(dial);
     this.cluster.onAnswers();
     return true;
   }

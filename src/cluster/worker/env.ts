@@ -44,8 +44,8 @@ export const NO_REPORT: ClusterReport = {
   lostPeers: [],
 };
 
-/** The two kinds of connections between nodes: links, and forwarding connections. */
-export type NodeRole = typeof Role.PEER | typeof Role.FORWARDER;
+/** The kinds of connections between nodes: links, forwarding connections, and feeds of channels. */
+export type NodeRole = typeof Role.PEER | typeof Role.FORWARDER | typeof Role.FEED;
 
 export interface WorkerEnv {
   readonly self: { readonly number: number; readonly incarnation: string };
@@ -71,9 +71,11 @@ export interface WorkerEnv {
   later(delayMs: number, run: () => void): void;
   /**
    * Opens a connection to another node, which proves who it is. Ends later, in the core's dialed() or dialFailed(), or
-   * for the role FORWARDER in forwardingDialed() or forwardingFailed().
+   * for the role FORWARDER in forwardingDialed() or forwardingFailed(), or for FEED in feeds.dialed().
    */
-  dial(member: TopologyMember, role: NodeRole): void;
+  dial(member: Pick<TopologyMember, 'number' | 'address'>, role: NodeRole): void;
+  /** Opens a connection to the worker at this place of the same node. Ends in feeds.dialed(). */
+  dialSibling(place: number): void;
   report(report: ClusterReport): void;
   /** The core has adopted a topology that it learned from another node. */
   learned(view: TopologyView): void;

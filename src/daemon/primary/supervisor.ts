@@ -78,8 +78,27 @@ interface Place {
 }
 
 /** The counts that are 0 when a worker is dead. The others only grow. */
-const NOTHING_OPEN = { open: 0, clients: 0, redisClients: 0, forwarders: 0, watchers: 0, unsentBytes: 0 };
-const NO_TOTALS = { accepted: 0, refused: 0, timedOut: 0, redisCommands: 0, forwarded: 0, forwardsInDoubt: 0 };
+const NOTHING_OPEN = {
+  open: 0,
+  clients: 0,
+  redisClients: 0,
+  forwarders: 0,
+  watchers: 0,
+  subscribers: 0,
+  sinks: 0,
+  unsentBytes: 0,
+};
+const NO_TOTALS = {
+  accepted: 0,
+  refused: 0,
+  timedOut: 0,
+  redisCommands: 0,
+  forwarded: 0,
+  forwardsInDoubt: 0,
+  published: 0,
+  delivered: 0,
+  messageGaps: 0,
+};
 const NO_REFUSALS = { outOfDescriptors: 0, certificatesRefused: 0 };
 const NO_REPORT: WorkerReport = { ...NOTHING_OPEN, ...NO_TOTALS, ...NO_REFUSALS, cpuSeconds: 0 };
 const VACANT = { worker: undefined, isReady: false, report: NO_REPORT, traffic: NO_TRAFFIC };

@@ -5,6 +5,7 @@
  * Clients are counted. Keys and slots are estimated from a sample of the requests (native/commands/key_sample.h),
  * so only those with a hundredth of all requests are reported: the others are noise.
  */
+import { Role } from '../../protocol/index.js';
 import type { NativeWorker } from '../../store/index.js';
 import type { SlotSample } from './slot-load.js';
 
@@ -46,7 +47,7 @@ const SHARE_MIN = 0.01;
 interface Visitor {
   readonly name?: string;
   readonly user?: string;
-  readonly isForwarder?: boolean;
+  readonly role?: number;
 }
 
 export class TrafficMeter {
@@ -91,8 +92,12 @@ export class TrafficMeter {
 
   #identityOf(connection: number): Omit<ClientTraffic, 'requestsPerSecond'> {
     // Only Redis clients send requests without a hello, which has the name.
-    const { name = 'Redis client', user, isForwarder } = this.guests.get(connection) ?? {};
-    return { name: isForwarder ? `forwarded by ${name}` : name, user, address: this.native.address(connection) };
+    const { name = 'Redis client', user, role } = this.guests.get(connection) ?? {};
+    return {
+      name: role === Role.FORWARDER ? `forwarded by ${name}` : name,
+      user,
+      address: this.native.address(connection),
+    };
   }
 }
 

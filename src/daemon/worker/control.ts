@@ -58,8 +58,8 @@ export interface Guest {
   conversation?: Conversation;
   /** Number of a node; undefined: this is a client. */
   node?: number;
-  /** The node forwards its clients' requests on this connection. */
-  isForwarder?: boolean;
+  /** The `Role` that it has named, and that is offered here. */
+  role?: number;
   /** The user that a client signs in as. */
   user?: string;
   /** Undefined: no limits. */
@@ -69,6 +69,12 @@ export interface Guest {
 const NOTHING = Buffer.alloc(0);
 /** The request id of frames that a node sends without a request. */
 const PUSHED = 0;
+const FEATURES_BY_ROLE: Readonly<Record<number, number>> = {
+  [Role.CLIENT]: 0,
+  [Role.PEER]: 0,
+  [Role.FORWARDER]: Feature.FORWARD,
+  [Role.FEED]: Feature.CHANNELS,
+};
 
 export class Control {
   /** The node's health, as the primary process reported it last. */
@@ -146,9 +152,12 @@ export class Control {
       return last(Status.REFUSED, id, `this node speaks version ${spoken}, you speak ${versionMin} to ${versionMax}`);
     }
     guest.agreement = agreement;
-    guest.isForwarder = role === Role.FORWARDER && (agreement.features & Feature.FORWARD) !== 0;
-    if (role === Role.PEER || guest.isForwarder) return this.#challengePeer(frame, guest);
-    if (role !== Role.CLIENT) return last(Status.REFUSED, id, `role ${role} is not offered here`);
+    const needed = FEATURES_BY_ROLE[role];
+    if (needed === undefined || (agreement.features & needed) !== needed) {
+      return last(Status.REFUSED, id, `role ${role} is not offered here`);
+    }
+    guest.role = role;
+    if (role !== Role.CLIENT) return this.#challengePeer(frame, guest);
     if (this.users !== undefined) return this.#challengeUser(this.users, frame, guest);
 
     guest.isGreeted = true;
@@ -179,8 +188,8 @@ export class Control {
       return last(Status.REFUSED, id, reason);
     }
     const isMember = this.#topology.members.some((member) => member.number === number && member.name === name);
-    // A drained node forwards for its last clients after it has left the list (docs/replication.md, rule 43).
-    if (!(isMember || guest.isForwarder) || number === self.number) {
+    // A drained node serves its last clients after it has left the list (docs/replication.md, rule 43).
+    if ((!isMember && guest.role === Role.PEER) || number === self.number) {
       return last(Status.REFUSED, id, `node ${name} (number ${number}) is not in this node's list of members`);
     }
     if (wanted !== self.number) return last(Status.REFUSED, id, `this is node ${self.number}, not ${wanted}`);

@@ -23,6 +23,8 @@ import type { RedisPort } from './redis-port.js';
 const DRAIN_MS_MAX = 5_000;
 /** Longer than a write waits for its replicas, and twice as long as a forwarded request waits for a silent node. */
 const ANSWER_MS_MAX = 12_000;
+/** How long the other workers of the node may take to end their feeds. */
+const FEEDS_MS_MAX = 3_000;
 /** How often drain() checks whether clients have left. */
 const LOOK_MS = 5;
 const NOTHING = Buffer.alloc(0);
@@ -95,6 +97,8 @@ export class DataPlane {
     this.parts.native.stopListening();
     for (const server of this.#servers) server.close();
     const haveLeft = await this.#dismissClients();
+    // A feed that ends before its last frame was read is a gap for the subscribers of another node.
+    await until(() => this.parts.native.connections().sinks === 0, LOOK_MS, FEEDS_MS_MAX);
     // If all clients have left, other nodes may still wait for data. Clients that did not leave had their time.
     if (haveLeft) await until(() => this.parts.native.connections().unsentBytes === 0, LOOK_MS, DRAIN_MS_MAX);
     this.parts.native.close();
@@ -140,10 +144,10 @@ export class DataPlane {
     const { connection, opcode, requestId } = frame;
     const { frame: answer, isWelcome, isLast } = this.parts.control.answer(frame, guest);
     if (isWelcome) {
-      const { node, rights, isForwarder } = guest;
-      // Native code knows a forwarder by no number, so it may send nothing about replicas.
-      const [role, number] = isForwarder ? [Role.FORWARDER, 0] : [node === undefined ? Role.CLIENT : Role.PEER, node];
-      const hasRoom = this.parts.native.greet(connection, role, number ?? 0, answer, rights?.roles, rights?.prefixes);
+      const { node = 0, rights, role = Role.CLIENT } = guest;
+      // Native code knows a forwarder or a feed by no number, so it may send nothing about replicas.
+      const number = role === Role.PEER ? node : 0;
+      const hasRoom = this.parts.native.greet(connection, role, number, answer, rights?.roles, rights?.prefixes);
       if (!hasRoom) this.#refuseClient(connection, requestId);
       return;
     }

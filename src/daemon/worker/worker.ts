@@ -13,7 +13,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { DROP_DELAY_MS, type NodeRole, SlotSets, type TopologyMember, WorkerCore } from '../../cluster/index.js';
 import { Role } from '../../protocol/index.js';
-import { loadAddon, type NativeCertificates, type NativeWorker } from '../../store/index.js';
+import { loadAddon, type NativeCertificates, type NativeWorker, SIBLING } from '../../store/index.js';
 import { dialPeer, TlsFailure } from '../auth/peer-dial.js';
 import { UserDoor } from '../auth/users.js';
 import type { FromWorker, ToWorker, WorkerBoot } from '../messages.js';
@@ -96,6 +96,10 @@ class NodeWorker {
       random: () => randomBytes(4).readUInt32LE() / 2 ** 32,
       later: (delayMs, run) => void (delayMs === 0 ? setImmediate(run) : setTimeout(run, delayMs)),
       dial: (member, role) => void this.#dial(member, role),
+      dialSibling: (place) => {
+        const connection = this.#native.dialSibling(place);
+        this.#core.feeds.dialed(SIBLING + place, connection < 0 ? undefined : connection);
+      },
       report: (report) => tell({ kind: 'cluster', ...report }),
       learned: (topology) => {
         this.#native.publish(this.#control.news());
@@ -180,7 +184,7 @@ class NodeWorker {
     else if (message.kind === 'drain') this.#drain();
   }
 
-  async #dial({ address, number }: TopologyMember, role: NodeRole): Promise<void> {
+  async #dial({ address, number }: Pick<TopologyMember, 'address' | 'number'>, role: NodeRole): Promise<void> {
     const { self, secret, previousSecrets } = this.boot;
     try {
       const own = { self, secret, previousSecrets, certificates: this.#certificates };
@@ -188,11 +192,13 @@ class NodeWorker {
       const connection = this.#plane.adopt(peer.socket, true, peer.stream);
       if (connection === undefined) throw new Error('it closed the connection');
       if (role === Role.FORWARDER) this.#core.forwardingDialed(number, connection);
+      else if (role === Role.FEED) this.#core.feeds.dialed(number, connection);
       else this.#core.dialed(number, connection, peer.features);
     } catch (error) {
       const { cause } = error as Error;
       if (cause instanceof TlsFailure) this.#refusals.handshake(address, cause.reason);
       if (role === Role.FORWARDER) this.#core.forwardingFailed(number, (error as Error).message);
+      else if (role === Role.FEED) this.#core.feeds.dialed(number, undefined);
       else this.#core.dialFailed(number, (error as Error).message);
     }
   }

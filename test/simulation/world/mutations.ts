@@ -258,6 +258,7 @@ export function mutatedCore(core: ClusterSide, mutations: Mutations): ClusterSid
         : core.onControl(frame),
     onAnswers: () => core.onAnswers(),
     onBehind: (epoch, nodeNumber) => core.onBehind(epoch, nodeNumber),
+    onDial: (dial) => core.onDial(dial),
     lost: (connection) => core.lost(connection),
     inboundLost: (nodeNumber) => core.inboundLost(nodeNumber),
   };

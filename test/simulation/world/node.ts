@@ -242,7 +242,8 @@ export class SimNode implements Machine {
     const { schedule, options } = this.world;
     const hasForwarding = options.forward !== undefined || options.redisAck !== undefined;
     const workers = this.workers.filter(({ isDead }) => !isDead);
-    const endMs = schedule.nowMs + (hasForwarding ? DRAIN_MS_MAX : 0);
+    const hasFeeds = workers.some(({ native }) => native.connections().sinks > 0);
+    const endMs = schedule.nowMs + (hasForwarding || hasFeeds ? DRAIN_MS_MAX : 0);
     const look = (): void => {
       if (schedule.nowMs >= endMs || workers.every(({ isDrained }) => isDrained)) drained(workers);
       else schedule.after(DISMISSAL_MS, look);

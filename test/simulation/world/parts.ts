@@ -86,8 +86,8 @@ export interface Machine {
 
 /** A connection, as its worker sees it. */
 export interface Socket {
-  /** `redis`: of a Redis client. `forwarding`: this worker opened it to forward requests. */
-  readonly kind: 'henge' | 'redis' | 'forwarding';
+  /** `redis`: of a Redis client. `forwarding`: this worker opened it to forward requests. `feed`: of channels. */
+  kind: 'henge' | 'redis' | 'forwarding' | 'feed';
   readonly end: End;
   /** Chunks that arrived while the process was paused, or before the link was ready. */
   readonly arrived: Buffer[];

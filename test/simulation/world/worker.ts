@@ -22,6 +22,7 @@ import { type ControlFrame, type NativeWorker, SlotFlag, SlotState } from '../..
 import { flagsOf, statesOf } from '../../support/slot-words.js';
 import { Alarm } from './alarm.js';
 import { dial } from './dial.js';
+import { FeedDialler, IGNORED, mailboxOf } from './feeds.js';
 import { EntryBugs } from './forwarding-mutations.js';
 import {
   forgetMissed,
@@ -38,6 +39,7 @@ import {
   undoubledFrames,
 } from './mutations.js';
 import type { End, EndEvents } from './network.js';
+import { Output } from './output.js';
 import type { Machine, Socket } from './parts.js';
 import type { Event } from './schedule.js';
 import { StreamBugs } from './stream-mutations.js';
@@ -45,11 +47,6 @@ import { StreamBugs } from './stream-mutations.js';
 const TICK_MS = 50;
 /** The most bytes that a daemon's socket reads at once. */
 const CHUNK_BYTES = 64 * 1024;
-/** The longest time between a native call and the moment its output leaves. */
-const LEAVE_MS_MAX = 0.05;
-/** Process time that a chunk costs, besides the time for its bytes. Output waits for it. */
-const CHUNK_MS = 0.01;
-const BYTES_PER_MS = 100_000;
 const VALUE_BYTES_MAX = 65_536;
 const LEVELS = { one: 0, quorum: 1, all: 2 } as const;
 const NOTHING = Buffer.alloc(0);
@@ -68,6 +65,8 @@ export class SimWorker {
   readonly #node: Machine;
   readonly #dispatcher: Dispatcher;
   readonly #bugs: EntryBugs;
+  /** The address at which the other workers of the node open feeds. */
+  readonly #mailbox: string;
   readonly #streamBugs: StreamBugs;
   readonly #sockets = new Map<number, Socket>();
   readonly #timers = new Set<Event>();
@@ -78,13 +77,20 @@ export class SimWorker {
   #toldEpoch = 0;
   #isReaped = false;
   #hasSaidFarewell = false;
-  /** The process is busy until then, on the world's clock. */
-  #busyUntilMs = 0;
+  readonly #output: Output;
+  readonly #feeds: FeedDialler;
   /** Ends the rests of streams. */
   readonly #alarm = new Alarm(this.#later.bind(this), () => this.#wake());
 
   constructor(node: Machine, published: TopologyView) {
     this.#node = node;
+    this.#output = new Output(node, this.#sockets, this.#later.bind(this));
+    this.#feeds = new FeedDialler(node, {
+      isDead: () => this.isDead,
+      soon: (run) => this.#later(0, run),
+      failed: (source) => this.core.feeds.dialed(source, undefined),
+      opened: (source, end) => this.#takeFeed(source, end),
+    });
     const view = mutatedView(published, node.world.mutations);
     this.#view = view;
     this.native = node.arena.worker();
@@ -116,7 +122,8 @@ export class SimWorker {
           run();
           this.#settle();
         }),
-      dial: (member, role) => this.#dial(member, role),
+      dial: (member, role) => (role === Role.FEED ? this.#feeds.dialNode(member) : this.#dial(member, role)),
+      dialSibling: (place) => this.#feeds.dialSibling(place),
       report: (report) => this.#node.reported(this.#mutations.has('unsettled') ? { ...report, handOvers: 0 } : report),
       learned: (learned) => this.#learned(learned),
       log: (event, details) => {
@@ -130,6 +137,8 @@ export class SimWorker {
       ended: (connection) => this.core.entry.ended(connection),
     });
     this.#bugs = new EntryBugs(node);
+    this.#mailbox = mailboxOf(node, this.native.showServing(true));
+    node.world.network.listen(this.#mailbox, (end) => this.accept(end, 'feed'));
     const { redisAck } = node.world.options;
     if (redisAck !== undefined) {
       this.native.serveRedis({ needsUser: false, level: LEVELS[redisAck], facts: NOTHING, config: NOTHING });
@@ -144,12 +153,15 @@ export class SimWorker {
   }
 
   /** Accepts a connection to one of the node's ports. */
-  accept(end: End, kind: 'henge' | 'redis'): EndEvents {
-    const connection = kind === 'redis' ? this.native.connectRedis() : this.native.connect(false);
+  accept(end: End, kind: 'henge' | 'redis' | 'feed'): EndEvents {
+    const { native } = this;
+    if (kind === 'feed') this.#enter();
+    const connection =
+      kind === 'henge' ? native.connect(false) : kind === 'redis' ? native.connectRedis() : native.connectSibling();
     if (connection >= 0) return this.#attach(connection, { end, kind, linkedNumber: 0 });
     // The worker has dismissed its clients and is about to end.
     end.close();
-    return { received: () => {}, lost: () => {} };
+    return IGNORED;
   }
 
   /** Records the slots for which the node reports that acknowledged writes may be missing. */
@@ -211,6 +223,7 @@ export class SimWorker {
 
   /** Kills the process between two instructions. Its place in the memory stays taken until it is reaped. */
   kill(): void {
+    if (!this.isDead) this.#node.world.network.unlisten(this.#mailbox);
     this.isDead = true;
     for (const timer of this.#timers) timer.isCancelled = true;
     for (const { end } of this.#sockets.values()) end.close();
@@ -226,6 +239,7 @@ export class SimWorker {
 
   /** Sends clients away, like the data plane does before its process ends as planned. */
   dismissClients(): void {
+    this.native.showServing(false);
     this.native.dismissClients();
     for (const [connection, { kind }] of this.#sockets) {
       if (kind === 'redis' && this.#mutations.has('hastyStop')) this.#close(connection);
@@ -244,8 +258,8 @@ export class SimWorker {
   /** Whether the dismissed clients and forwarding nodes have their answers, and have left. */
   get isDrained(): boolean {
     if (this.isDead) return true;
-    const { clients, forwarders } = this.native.connections();
-    return this.#hasSaidFarewell && clients + forwarders === 0;
+    const { clients, forwarders, sinks } = this.native.connections();
+    return this.#hasSaidFarewell && clients + forwarders + sinks === 0;
   }
 
   /** Whether idle nodes rarely do background work (cluster/worker/ticks.ts). In other worlds they do it often. */
@@ -287,8 +301,8 @@ export class SimWorker {
     this.#dispatcher.dispatch();
     do {
       for (const { connection, bytes } of this.native.deliver()) {
-        if (bytes.length > 0) this.#write(connection, this.#mutated(connection, bytes));
-        else this.#finish(connection);
+        if (bytes.length > 0) this.#output.write(connection, this.#mutated(connection, bytes));
+        else this.#output.finish(connection, () => this.#close(connection));
       }
     } while (this.#dispatcher.dispatch());
     this.#node.world.moves.look(this.#node, this.native);
@@ -297,7 +311,7 @@ export class SimWorker {
 
   #mutated(connection: number, bytes: Buffer): Buffer {
     const socket = this.#sockets.get(connection);
-    if (socket === undefined || this.#mutations.size === 0) return bytes;
+    if (socket === undefined || socket.kind === 'feed' || this.#mutations.size === 0) return bytes;
     const { isGreeted, number } = socket.guest;
     if (number !== 0) return mutatedAnswers(bytes, this.#mutations);
     if (socket.linkedNumber !== 0) return this.#streamBugs.sent(connection, this.#bugs.sent(socket, bytes));
@@ -332,7 +346,9 @@ export class SimWorker {
     const socket = this.#sockets.get(connection);
     if (socket === undefined) return;
     const { isGreeted, number } = socket.guest;
-    const bytes = isGreeted ? mutatedRequests(arrived, this.#mutations) : this.#bugs.received(socket, arrived);
+    let bytes = arrived;
+    if (isGreeted) bytes = mutatedRequests(arrived, this.#mutations);
+    else if (socket.kind !== 'feed') bytes = this.#bugs.received(socket, arrived);
     if (this.#mutations.has('undoubled') && number !== 0) this.#takeUndoubled(connection, bytes);
     else this.#execute(connection, number === 0 ? bytes : mutatedPeerRequests(bytes, this.#mutations));
     if (number !== 0) this.#node.world.moves.answered(this.#node, this.native, bytes);
@@ -343,39 +359,17 @@ export class SimWorker {
     const isUndoubled = (slot: number): boolean =>
       this.#view.next !== undefined && statesOf(this.native)[slot] === SlotState.JOINING;
     for (const { frame, id, isSkipped } of undoubledFrames(bytes, isUndoubled)) {
-      if (isSkipped) this.#write(connection, responseFrame({ status: Status.OK, id }));
+      if (isSkipped) this.#output.write(connection, responseFrame({ status: Status.OK, id }));
       else this.#execute(connection, frame);
     }
   }
 
   #execute(connection: number, bytes: Buffer): void {
-    const { nowMs } = this.#node.world.schedule;
     for (let at = 0; at < bytes.length; at += CHUNK_BYTES) {
       const chunk = bytes.length <= CHUNK_BYTES ? bytes : bytes.subarray(at, at + CHUNK_BYTES);
-      this.#busyUntilMs = Math.max(this.#busyUntilMs, nowMs) + CHUNK_MS + chunk.length / BYTES_PER_MS;
+      this.#output.spend(chunk.length);
       this.native.receive(connection, chunk);
     }
-  }
-
-  /** Writes bytes after a short delay. If the process is killed before, they are never sent. */
-  #write(connection: number, bytes: Buffer): void {
-    const socket = this.#sockets.get(connection);
-    if (socket === undefined) return;
-    socket.leaving.push(bytes);
-    if (socket.linkedNumber !== 0) this.#node.world.moves.sent(this.#node, bytes);
-    const busyMs = Math.max(0, this.#busyUntilMs - this.#node.world.schedule.nowMs);
-    this.#later(busyMs + this.#node.random.next() * LEAVE_MS_MAX, () => {
-      const next = socket.leaving.shift();
-      if (next !== undefined && !socket.isLost) socket.end.write(next);
-    });
-  }
-
-  /** Closes a connection when its last bytes have left. */
-  #finish(connection: number): void {
-    this.#later(LEAVE_MS_MAX, () => {
-      if (this.#sockets.get(connection)?.leaving.length) this.#finish(connection);
-      else this.#close(connection);
-    });
   }
 
   #close(connection: number): void {
@@ -407,6 +401,7 @@ export class SimWorker {
     if (agreement) {
       // Real peers prove their identity; simulated ones only state it.
       if (hello.role === Role.PEER) guest.number = Number(frame.key.toString());
+      if (hello.role === Role.FEED) (this.#sockets.get(connection) as Socket).kind = 'feed';
       const extras = helloAnswerExtras({ ...agreement, nodeNumber: 0, epoch: 0, valueBytesMax: 0, frameBytesMax: 0 });
       this.native.greet(connection, hello.role, guest.number, responseFrame({ status: Status.OK, id, extras }));
     } else if (this.#node.world.isDeaf(nodeNumber)) {
@@ -419,7 +414,16 @@ export class SimWorker {
     }
   }
 
-  #dial({ address, number }: TopologyMember, role: NodeRole): void {
+  #takeFeed(source: number, end: End): EndEvents {
+    this.#enter();
+    const connection = this.native.connect(true);
+    const events = this.#attach(connection, { end, kind: 'feed', linkedNumber: 0 });
+    this.core.feeds.dialed(source, connection);
+    this.#settle();
+    return events;
+  }
+
+  #dial({ address, number }: Pick<TopologyMember, 'address' | 'number'>, role: NodeRole): void {
     const isLink = role === Role.PEER;
     dial(this.#node, address, role, {
       isDead: () => this.isDead,
