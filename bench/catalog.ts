@@ -12,6 +12,7 @@ import { expressSuite } from './express.js';
 import { failoverSuite } from './failover.js';
 import { hotKeysSuite } from './features/hot-keys.js';
 import { loadsSuite } from './features/loads.js';
+import { locksSuite } from './features/locks.js';
 import { nearSuite } from './features/near.js';
 import { stampedeSuite } from './features/stampede.js';
 import { tagsSuite } from './features/tags.js';
@@ -44,7 +45,7 @@ interface SuiteGroup {
 const alone = (part: Suite): SuiteGroup => ({ name: part.name, summary: part.summary, parts: [part] });
 const merged = (name: string, summary: string, ...parts: Suite[]): SuiteGroup => ({ name, summary, parts });
 
-const FEATURES = [nearSuite, loadsSuite, stampedeSuite, tagsSuite, hotKeysSuite, unevenLoadSuite];
+const FEATURES = [nearSuite, loadsSuite, stampedeSuite, tagsSuite, hotKeysSuite, unevenLoadSuite, locksSuite];
 
 const TOPICS: Readonly<Record<string, readonly SuiteGroup[]>> = {
   'The client': [

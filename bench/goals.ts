@@ -69,6 +69,8 @@ const GOALS: ReadonlyMap<string, Goal> = new Map([
   ...outageGoals(),
   ['hotKeys.zipf', valueAtMost(1.25)],
   ['hotKeys.single', valueAtMost(1.25)],
+  ['locks.pass.p50', valueAtMost(5)],
+  ['locks.pass100.p50', valueAtMost(5)],
   ['stampede.loads', valueAtMost(1)],
   ['stampede.failed', valueAtMost(0)],
   ['stampede.slowest', valueAtMost(260)],

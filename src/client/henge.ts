@@ -92,7 +92,10 @@ function assemble(settings: ClientSettings, makeFleet: FleetMaker, emit: Emit): 
     topology: (topology) => emit('topology', topology),
     replaced: (topology) => emit('replaced', topology),
     up: (address) => emit('up', address),
-    down: (address, error) => emit('down', address, error),
+    down: (address, error) => {
+      locks.nodeLost(address);
+      emit('down', address, error);
+    },
     forwarding: (...values) => emit('forwarding', ...values),
     direct: (nodeName) => emit('direct', nodeName),
     degraded: (count) => emit('degraded', count),

@@ -159,6 +159,17 @@ describe('on a single default node', () => {
   });
 });
 
+test('a single node that dies ends its locks before it is back without them', async () => {
+  await using cluster = await TestCluster.start('a');
+  const holder = await connect(cluster.seeds);
+  const lock = await holder.lock('job', { ttl: '1h' });
+  await cluster.node('a')[Symbol.asyncDispose]();
+  await cluster.startNode('a');
+  expect(lock.signal.reason).toMatchObject({ code: 'LOCK_LOST' });
+  const other = await connect(cluster.seeds);
+  expect(await other.withLock('job', ({ token }) => token > lock.token)).toBe(true);
+});
+
 test('a user locks names behind its prefixes, if it may write', async () => {
   const password = 'a password that is long enough';
   using folder = scratch();

@@ -72,6 +72,12 @@ export class Claim {
     return (await this.#delete()) || Promise.reject(overtaken());
   }
 
+  /** Whether the node at this address has the only copy of the key. */
+  dependsOn(address: string): boolean {
+    const { fleet } = this.parts.store;
+    return (this.#isAlone || fleet.topology?.rf === 1) && fleet.addressOf(this.key) === address;
+  }
+
   /** Whether the cluster has one member, absent ones counted, and keeps more copies than that member can have. */
   get #isAlone(): boolean {
     const { topology } = this.parts.store.fleet;

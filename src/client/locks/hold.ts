@@ -7,11 +7,13 @@ import { setMaxListeners } from 'node:events';
 import type { Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Claim, Grant } from './claim.js';
-import type { Surroundings } from './surroundings.js';
+import type { Clock, Surroundings } from './surroundings.js';
 
 /** The share of the time to live after which a lock is renewed. */
 const RENEW_SHARE = 0.25;
 const RETRY_MS = 25;
+/** Shorter than the restart of a node, and than the fastest failover (docs/replication.md, rule 20). */
+const DOUBT_MS = 100;
 
 export interface HoldParts extends Pick<Surroundings, 'clock' | 'leaseClock'> {
   /** Frees the key, and wakes the next waiter. Resolves to false if the key is known to have been lost. */
@@ -26,7 +28,9 @@ export class Hold {
   loss: HengeError | undefined;
   readonly #controller = new AbortController();
   #safeUntil = 0;
+  #doubtedAt = Number.NEGATIVE_INFINITY;
   #cancelExpiry: (() => void) | undefined;
+  /** Undefined while a renewal is under way. */
   #cancelRenewal: (() => void) | undefined;
   #lastError: unknown;
   #isOver = false;
@@ -51,6 +55,14 @@ export class Hold {
   /** Asks the holder to stop. The lock is kept until it does. */
   interrupt(reason: HengeError): void {
     this.#controller.abort(reason);
+  }
+
+  /** A node that has the lock's only copy may come back without it, so the lock must be confirmed at once. */
+  nodeLost(address: string): void {
+    if (!this.claim.dependsOn(address)) return;
+    this.#doubtedAt = this.parts.leaseClock.now();
+    this.#expireAt(Math.min(this.#safeUntil, this.#doubtedAt + DOUBT_MS));
+    if (this.#cancelRenewal !== undefined) this.#renewAfter(this.parts.clock, 0);
   }
 
   /** Resolves to whether the lock was held until now. */
@@ -87,24 +99,34 @@ export class Hold {
 
   #extend({ sentAt, safeUntil }: Grant): void {
     const { leaseClock } = this.parts;
-    const now = leaseClock.now();
-    this.#safeUntil = safeUntil;
     this.#lastError = undefined;
+    this.#expireAt(safeUntil);
+    this.#renewAfter(leaseClock, Math.max(0, sentAt + this.claim.ttlMs * RENEW_SHARE - leaseClock.now()));
+  }
+
+  #expireAt(safeUntil: number): void {
+    const { leaseClock } = this.parts;
+    this.#safeUntil = safeUntil;
     this.#cancelExpiry?.();
-    this.#cancelExpiry = leaseClock.after(safeUntil - now, () => this.#expire());
-    const renewInMs = Math.max(0, sentAt + this.claim.ttlMs * RENEW_SHARE - now);
-    this.#cancelRenewal = leaseClock.after(renewInMs, () => void this.#renew());
+    this.#cancelExpiry = leaseClock.after(Math.max(0, safeUntil - leaseClock.now()), () => this.#expire());
+  }
+
+  #renewAfter(clock: Clock, ms: number): void {
+    this.#cancelRenewal?.();
+    if (!this.#isOver) this.#cancelRenewal = clock.after(ms, () => void this.#renew());
   }
 
   async #renew(): Promise<void> {
+    this.#cancelRenewal = undefined;
     if (this.parts.leaseClock.now() >= this.#safeUntil) return this.#expire();
     try {
       const grant = await this.claim.renew(this.token);
       if (grant === undefined) this.end(this.#gone());
+      else if (grant.sentAt < this.#doubtedAt) this.#renewAfter(this.parts.clock, 0);
       else if (!this.#isOver) this.#extend(grant);
     } catch (error) {
       this.#lastError = error;
-      if (!this.#isOver) this.#cancelRenewal = this.parts.clock.after(RETRY_MS, () => void this.#renew());
+      this.#renewAfter(this.parts.clock, RETRY_MS);
     }
   }
 

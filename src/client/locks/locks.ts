@@ -113,6 +113,11 @@ export class Locks {
     return { token, client, host, pid, ttlMs: found.ttlMs, waiting };
   }
 
+  /** The connection to a node has broken. */
+  nodeLost(address: string): void {
+    for (const hold of this.#holds.keys()) hold.nodeLost(address);
+  }
+
   /** Fails the waiters, aborts the signals, and releases the locks. */
   close(): void {
     this.#isClosed = true;

@@ -105,9 +105,10 @@ it('loses a lock in an outage before its time to live is over, and rejects altho
   await using cache = fakeHenge();
   const holding = cache.withLock('job', ({ signal }) => once(signal, 'abort'), { ttl: '10s' });
   await settled();
-  cache.fail();
+  cache.fail('DEADLINE');
   cache.advance('9s');
   await expect(holding).rejects.toMatchObject({ code: 'LOCK_LOST' });
+  cache.fail();
   await expect(cache.lock('job')).rejects.toMatchObject({ code: 'UNREACHABLE' });
   cache.advance('1s');
   cache.recover();
@@ -120,7 +121,7 @@ it('outlasts short outages under fake timers', async () => {
   const cache = fakeHenge();
   const lock = await cache.lock('job', { ttl: '10s' });
   for (let outages = 0; outages < 3; outages++) {
-    cache.fail();
+    cache.fail('DEADLINE');
     await vi.advanceTimersByTimeAsync(5_000);
     cache.recover();
     await vi.advanceTimersByTimeAsync(60_000);
