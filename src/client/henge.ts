@@ -169,6 +169,11 @@ export class Henge extends Keyspace implements AsyncDisposable {
     return henge;
   }
 
+  /** @internal For `henge import`, which stores bytes with encodings of its own choice. */
+  static fleetOf(henge: Henge): Fleet {
+    return henge.#fleet;
+  }
+
   /** This client's counters. Calls are measured from the first use of this method on. */
   metrics(): HengeMetrics {
     this.#meter ??= new CallMeter(this);

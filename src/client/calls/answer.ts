@@ -189,10 +189,11 @@ const asError = (error: unknown): Error => (error instanceof Error ? error : new
 function readOther(call: Call, frame: ResponseFrame): unknown {
   const { status } = frame;
   if (status === Status.OK) return contentOf(call.answer, frame);
-  const isConditional = call.answer === AnswerKind.STORED || call.answer === AnswerKind.FOUND;
+  const isOutcome = call.answer === AnswerKind.OUTCOME;
+  const isConditional = isOutcome || call.answer === AnswerKind.STORED || call.answer === AnswerKind.FOUND;
   const isUnmet = isConditional && (status === Status.EXISTS || status === Status.VERSION_MISMATCH);
   if (status !== Status.NOT_FOUND && !isUnmet) throw errorOf(status, frame.value.toString(), call);
-  if (call.isPart) return copyOf(frame);
+  if (call.isPart || isOutcome) return copyOf(frame);
   if (LEASED.has(call.answer)) return leaseOf(frame);
   return call.answer === AnswerKind.FOUND ? false : undefined;
 }

@@ -36,6 +36,8 @@ export const AnswerKind = {
   FOUND_BYTES: 15,
   /** A valid value without its tags, undecoded (Found). Only for Reads.open. */
   ENCODED: 16,
+  /** The whole answer, also if the key is missing or a write's condition did not hold. */
+  OUTCOME: 17,
 } as const;
 export type AnswerKind = (typeof AnswerKind)[keyof typeof AnswerKind];
 

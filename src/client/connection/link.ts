@@ -39,6 +39,8 @@ export class NodeLink {
   nodeName = '';
   /** Bits of `Feature` that the latest connection agreed on; undefined before the first hello. */
   features: number | undefined;
+  /** As the node named it in its last greeting. */
+  clusterId: string | undefined;
   /** Number of connections made so far, including the present one. */
   greetings = 0;
   /** The address at which the last attempt met a node of another cluster; undefined if it did not. */
@@ -334,6 +336,7 @@ export class NodeLink {
     this.greetings++;
     this.pipeline.valueBytesMax = welcome.valueBytesMax;
     this.features = welcome.features;
+    this.clusterId = welcome.clusterId;
     this.pipeline.gate.features = welcome.features;
     this.pipeline.lostBy = undefined;
     this.pipeline.attach((parts) => connection.write(parts));
