@@ -20,6 +20,7 @@ import { unevenLoadSuite } from './features/uneven-load.js';
 import { heavySuite } from './heavy.js';
 import { hitsSuite } from './hits.js';
 import { httpSuite } from './http.js';
+import { importSuite } from './import.js';
 import { membersSuite } from './members.js';
 import { memorySuite } from './memory.js';
 import { nodeSuite } from './node.js';
@@ -68,6 +69,7 @@ const TOPICS: Readonly<Record<string, readonly SuiteGroup[]>> = {
     alone(rebalanceSuite),
     merged('scale', '20 million keys, uneven data, and up to 300 simulated nodes', scaleSuite, membersSuite),
     alone(ringSuite),
+    alone(importSuite),
   ],
 };
 
@@ -80,7 +82,7 @@ export const SUITE_NAMES: readonly string[] = [...new Set([...ENTRIES, ...PARTS]
 const PEERS_OF = new Map<Suite, readonly Peer[]>([
   [nodeSuite, PEERS],
   ...[clientSuite, memorySuite, hitsSuite].map((part) => [part, ['redis', 'memcached']] as const),
-  ...[valuesSuite, textSuite, redisSuite, tlsSuite, expressSuite, outageSuite, rebalanceSuite].map(
+  ...[valuesSuite, textSuite, redisSuite, tlsSuite, expressSuite, outageSuite, rebalanceSuite, importSuite].map(
     (part) => [part, ['redis']] as const,
   ),
 ]);

@@ -37,6 +37,8 @@ const GOALS: ReadonlyMap<string, Goal> = new Map([
   ...abuseGoals(),
   ...HEAVY_COMMANDS.map(({ name }): [string, Goal] => [`heavy.${name}.p99`, valueAtMost(20)]),
   ['express.route', ratioAtLeast(1.3)],
+  ['import.keys', 'at least 100000'],
+  ['import.follow.differences', valueAtMost(0)],
   ['memory.item', valueAtMost(140)],
   ['hits.misses', ratioAtMost(0.93)],
   ['hits.misses.worst', ratioAtMost(1.01)],

@@ -13,11 +13,12 @@ import {
   installNodes,
   installRedis,
   installRuntimes,
+  installValkey,
   TEST_PACKAGES,
 } from './setup.mjs';
 
 const ONLY_FOR = { main: [installKubernetes, installDjango], slow: [installRuntimes, installKernelHeaders] };
 
 installDebianPackages(TEST_PACKAGES);
-for (const install of [installNodes, installRedis, ...ONLY_FOR[process.argv[2]]]) install();
+for (const install of [installNodes, installRedis, installValkey, ...ONLY_FOR[process.argv[2]]]) install();
 process.exitCode = (await installFrameworks()) ? 0 : 1;

@@ -105,6 +105,11 @@ export function installRedis() {
   installFromConda('redis', 'bin/redis-server', ['redis-server=8.8']);
 }
 
+/** Installs Valkey, as a source for the tests of `henge import`. */
+export function installValkey() {
+  installFromConda('valkey', 'bin/valkey-server', ['valkey-server=9.1']);
+}
+
 /** Installs Bun and Deno below node_modules/. Without them the tests that use them are skipped. */
 export function installRuntimes() {
   for (const [runtime, { name, version }] of Object.entries(RUNTIMES)) {

@@ -68,7 +68,7 @@ function tlsOf({ tls, tlsCa, tlsCert, tlsKey, tlsName }: ClusterOptions): Connec
   return { ca: read(tlsCa), cert: read(tlsCert), key: read(tlsKey), servername: tlsName };
 }
 
-function contentOf(path: string): string {
+export function contentOf(path: string): string {
   try {
     const content = readText(path);
     if (content.includes('-----BEGIN ')) return content;

@@ -24,6 +24,7 @@ export const COMMANDS: Readonly<Record<string, readonly [description: string, lo
   touch: ['set a new time to live for a key; if it is missing, print nothing and exit with status 1', keys],
   scan: ['print the keys that begin with a prefix, in no particular order', keys],
   lock: ['run a command under a lock, or show who holds the lock', () => import('./lock.js')],
+  import: ['copy the strings and hashes of a running Redis, and follow its changes', () => import('./import.js')],
   doctor: ['check this machine and the cluster; exit with status 1 if there is a problem', () => import('./doctor.js')],
   status: ['show the nodes of the cluster; exit with status 1 unless all of them serve', () => import('./status.js')],
   ring: ['draw the share of the slots that each node leads', ring],

@@ -1,0 +1,167 @@
+/**
+ * One connection to a server of the source, on ioredis. It never reconnects or repeats a command by itself: after a
+ * break the import must know that it may have missed changes.
+ */
+import { isIP } from 'node:net';
+import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
+import { Command, Redis } from 'ioredis';
+import { Failure } from '../command.js';
+import { type Access, type Address, textOf } from './address.js';
+
+export type Word = string | Buffer;
+
+/** The source cannot be read now, and may be later. */
+export class Broken extends Failure {}
+
+/** The server has answered a command with an error that waiting does not mend. */
+export class Refused extends Failure {
+  constructor(
+    message: string,
+    /** The server's words, which begin with a code such as NOPERM. */
+    readonly reply: string,
+  ) {
+    super(message);
+  }
+}
+
+const PASSING = /^(LOADING|BUSY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN|ERR max number of clients)\b/;
+
+/** The text of an error reply; empty for other errors. */
+export const replyOf = (error: unknown): string =>
+  error instanceof Error && error.name === 'ReplyError' ? error.message : '';
+
+export class Connection {
+  readonly #redis: Redis;
+  /** Why the socket ended. ioredis tells commands only that it is closed. */
+  #cause: Error | undefined;
+  #isCorked = false;
+
+  private constructor(
+    readonly address: Address,
+    access: Access,
+  ) {
+    this.#redis = new Redis({
+      ...address,
+      ...(access.tls && { tls: tlsFor(address, access) }),
+      // ioredis drops the invalidation messages of RESP3.
+      protocol: 2,
+      lazyConnect: true,
+      retryStrategy: null,
+      enableReadyCheck: false,
+      enableOfflineQueue: false,
+      disableClientInfo: true,
+      connectTimeout: access.timeoutMs,
+      socketTimeout: access.timeoutMs,
+      disconnectTimeout: 0,
+    });
+    this.#redis.on('error', (error: Error) => {
+      this.#cause ??= error;
+    });
+  }
+
+  /** @throws Broken, Refused */
+  static async open(address: Address, access: Access, database = 0): Promise<Connection> {
+    const connection = new Connection(address, access);
+    try {
+      await connection.#redis.connect();
+      await connection.#signIn(access);
+      await connection.callIfAllowed('client', 'setname', 'henge-import');
+      // Otherwise the source would take every key for recently used, and evict the wrong ones.
+      await connection.callIfAllowed('client', 'no-touch', 'on');
+      if (database !== 0) await connection.call('select', String(database));
+      return connection;
+    } catch (error) {
+      connection.close();
+      throw connection.explain(error);
+    }
+  }
+
+  get isClosed(): boolean {
+    return this.#redis.status === 'end';
+  }
+
+  /** Hot path. The commands of one tick go out in one write. Rejects with ioredis' errors: see `explain`. */
+  send(name: string, words: Word[]): Promise<unknown> {
+    if (!this.#isCorked) {
+      const { stream } = this.#redis;
+      this.#isCorked = true;
+      stream.cork();
+      process.nextTick(() => {
+        this.#isCorked = false;
+        stream.uncork();
+      });
+    }
+    return this.#redis.sendCommand(new Command(name, words)) as Promise<unknown>;
+  }
+
+  /** Strings of the reply are Buffers. @throws Broken, Refused */
+  call(name: string, ...words: Word[]): Promise<unknown> {
+    return this.send(name, words).catch((error) => Promise.reject(this.explain(error)));
+  }
+
+  /** Undefined if the server refuses the command. @throws Broken; Refused if it wants a password */
+  callIfAllowed(name: string, ...words: Word[]): Promise<unknown> {
+    return this.call(name, ...words).catch((error) => {
+      if (!(error instanceof Refused) || /^(NOAUTH|DENIED)/.test(error.reply)) throw error;
+    });
+  }
+
+  /** `listener` gets the names of changed keys, or null after a flush. */
+  onInvalidation(listener: (names: readonly Buffer[] | null) => void): void {
+    this.#redis.on('messageBuffer', (_channel, names) => {
+      // Anybody may publish a text to the same channel.
+      if (names === null || Array.isArray(names)) listener(names);
+    });
+  }
+
+  explain(error: unknown): Failure {
+    if (error instanceof Failure) return error;
+    const [source, reply] = [`The source at ${textOf(this.address)}`, replyOf(error)];
+    if (reply === '') return new Broken(`${source} cannot be read: ${reasonOf(this.#cause ?? (error as Error))}.`);
+    if (PASSING.test(reply)) return new Broken(`${source} is not ready: ${reply}`);
+    if (reply.startsWith('NOAUTH')) {
+      return new Refused(`${source} wants a password: put it into the variable HENGE_SOURCE_PASSWORD.`, reply);
+    }
+    const name = (error as { command?: { name: string } }).command?.name ?? 'a command';
+    return new Refused(`${source} refuses ${name.toUpperCase()}: ${reply}`, reply);
+  }
+
+  close(): void {
+    this.#redis.disconnect();
+  }
+
+  async #signIn({ user, password }: Access): Promise<void> {
+    if (user === undefined && password === undefined) return;
+    try {
+      await this.send('auth', user === undefined ? [password ?? ''] : [user, password ?? '']);
+    } catch (error) {
+      const reply = replyOf(error);
+      if (reply === '' || PASSING.test(reply)) throw error;
+      if (/without any password configured|no password is set/.test(reply)) return;
+      // The reply is left out, because that to an unknown command quotes its arguments.
+      throw new Refused(`The source at ${textOf(this.address)} does not accept this user and password.`, '');
+    }
+  }
+}
+
+function reasonOf(error: Error & { code?: string; reason?: string }): string {
+  if (error.message.startsWith('Socket timeout')) return 'it did not answer within --source-timeout';
+  if (/^Connection is closed|^Stream isn't writeable/.test(error.message)) return 'it closed the connection';
+  if (error.code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
+    return `its certificate does not match its name (--source-tls-name sets that): ${error.reason}`;
+  }
+  return (error.reason ?? (error.message || String(error.code))).replace(/[.:\s]+$/, '');
+}
+
+/** A cluster names its nodes by IP address, and their certificates often have only the host name of the URL. */
+function tlsFor({ host }: Address, { tls, address }: Access): ConnectionOptions {
+  const names = tls?.servername === undefined ? [host, address.host] : [tls.servername];
+  return {
+    ...tls,
+    servername: names.find((name) => isIP(name) === 0),
+    checkServerIdentity(_name, certificate) {
+      const errors = names.map((name) => checkServerIdentity(name, certificate));
+      return errors.includes(undefined) ? undefined : errors[0];
+    },
+  };
+}

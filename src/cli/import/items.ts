@@ -1,0 +1,104 @@
+/**
+ * Turns a key of the source into the item that Henge's Redis port would store for it (native/commands/redis:
+ * databases.h, values.h, hashes.h), or with --decode into the one that Henge's client would store for its meaning.
+ */
+import { isUtf8 } from 'node:buffer';
+import { encodeValue } from '../../client/codec/codec.js';
+import { Encoding, Limit } from '../../protocol/index.js';
+import { crc16 } from '../../ring/index.js';
+import { nameOf, type SourceKey } from './selection.js';
+
+export const COPIED = ['strings', 'hashes', 'json', 'counters'] as const;
+
+export interface Value {
+  readonly kind: (typeof COPIED)[number];
+  readonly encoding: number;
+  readonly bytes: Buffer;
+}
+
+export const FIELDS_MAX = 8_192;
+/** The lengths of a field's name and of its value. */
+export const FIELD_BYTES = 8;
+const DATABASES = 16;
+const PREFIX_BYTES = 4;
+const PREFIXES = Array.from({ length: DATABASES }, (_, database) => {
+  const prefix = Buffer.from([0xff, 'a'.charCodeAt(0) + database, 0, 0]);
+  prefix.writeUInt16BE(crc16(prefix.subarray(0, 2)), 2);
+  return nameOf(prefix);
+});
+
+/** Why Henge cannot have this key; undefined if it can. */
+export function flawOf({ database, name }: SourceKey): string | undefined {
+  if (database >= DATABASES) return 'high-database';
+  if (name.length > Limit.KEY_BYTES_MAX - PREFIX_BYTES) return 'long-key';
+  return name.includes('\0henge:') ? 'reserved-key' : undefined;
+}
+
+/** The name under which the store has the key. */
+export function storedNameOf({ database, name }: SourceKey): string {
+  const isConfusing = name === '' || (name[0] === '\xff' && PREFIXES.includes(name.slice(0, PREFIX_BYTES)));
+  return database === 0 && !isConfusing ? name : PREFIXES[database] + name;
+}
+
+export const stringOf = (bytes: Buffer): Value => ({
+  kind: 'strings',
+  encoding: isUtf8(bytes) ? Encoding.UTF8 : Encoding.BYTES,
+  bytes,
+});
+
+/** `words`: names and values in turn. */
+export function hashOf(words: readonly Buffer[]): Value {
+  const bytes = Buffer.allocUnsafe(words.reduce((sum, word) => sum + FIELD_BYTES / 2 + word.length, 0));
+  let at = 0;
+  for (const word of words) {
+    at = bytes.writeUInt32LE(word.length, at);
+    at += word.copy(bytes, at);
+  }
+  return { kind: 'hashes', encoding: Encoding.HASH, bytes };
+}
+
+/** A counter or a JSON value if the bytes are one, and nothing is lost by that; else the string. */
+export function decodedOf(bytes: Buffer, valueBytesMax: number): Value {
+  const plain = stringOf(bytes);
+  if (plain.encoding !== Encoding.UTF8) return plain;
+  const text = bytes.toString();
+  if (/^-?\d+$/.test(text)) return counterOf(text) ?? plain;
+  const json = jsonOf(text);
+  return json !== undefined && json.bytes.length <= valueBytesMax ? json : plain;
+}
+
+/** Only what INCR accepts, so that Redis clients read the same digits. */
+function counterOf(text: string): Value | undefined {
+  if (!/^(0|-?[1-9]\d{0,18})$/.test(text) || BigInt.asIntN(64, BigInt(text)) !== BigInt(text)) return undefined;
+  const bytes = Buffer.allocUnsafe(8);
+  bytes.writeBigInt64LE(BigInt(text));
+  return { kind: 'counters', encoding: Encoding.INTEGER, bytes };
+}
+
+function jsonOf(text: string): Value | undefined {
+  const isContainer = /^\s*[[{]/.test(text);
+  if (!isContainer && !/^(["\d-]|true$|false$|null$)/.test(text)) return undefined;
+  try {
+    const value: unknown = JSON.parse(text);
+    // `1.10` and `1e3` are more likely a version and an id than numbers.
+    if (!isContainer && typeof value !== 'string' && String(value) !== text) return undefined;
+    if (isLossy(text)) return undefined;
+    const { encoding, bytes } = encodeValue(value, { messagePack: 'plain', classes: undefined });
+    return { kind: 'json', encoding, bytes: Buffer.from(bytes) };
+  } catch {
+    // It is not JSON, or is nested too deeply for the client.
+    return undefined;
+  }
+}
+
+/** Whether a JSON text has an integer that a number would round, a number beyond all, or half of a surrogate pair. */
+function isLossy(json: string): boolean {
+  if (!/\d{16}|\d[eE]\+?\d{3}|\\u[dD]/.test(json)) return false;
+  for (const [token] of json.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g)) {
+    const value = JSON.parse(token) as string | number;
+    if (typeof value === 'string') {
+      if (/\p{Surrogate}/u.test(value)) return true;
+    } else if (/^-?\d+$/.test(token) ? !Number.isSafeInteger(value) : !Number.isFinite(value)) return true;
+  }
+  return false;
+}

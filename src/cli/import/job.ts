@@ -1,0 +1,155 @@
+/** Puts the parts of an import together, runs it, and prints its result. Only this file's imports load ioredis. */
+import { createHash } from 'node:crypto';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Henge, HengeError } from '../../client/index.js';
+import { Limit } from '../../protocol/index.js';
+import { type ClusterOptions, Failure, Interruption, printResult } from '../command.js';
+import { withCluster } from '../session.js';
+import { type Access, type SourceOptions, textOf } from './address.js';
+import { Journal } from './journal.js';
+import { Ledger } from './ledger.js';
+import { countsOf, Progress, type Result, resultText } from './report.js';
+import { Room } from './room.js';
+import { Run, type RunParts } from './run.js';
+import { Selection } from './selection.js';
+import { Target } from './target.js';
+import { Writer } from './writer.js';
+
+export interface ImportOptions extends ClusterOptions, SourceOptions {
+  readonly follow?: boolean;
+  readonly dryRun?: boolean;
+  readonly decode?: boolean;
+  readonly match?: readonly string[];
+  readonly rate?: number;
+  readonly state?: string;
+  readonly retryFor: number;
+}
+
+type HengeSide = Pick<RunParts, 'ledger' | 'writer' | 'journal' | 'valueBytesMax' | 'epoch'> & { readonly room?: Room };
+
+/** A request waits behind those of a whole round, so --deadline is raised to this. */
+const DEADLINE_MS_MIN = 5_000;
+const LOOK_MS = 5_000;
+const RETRY_PAUSE_MS = 200;
+const EVICTING =
+  'Henge is full and evicts items, so keys of this import may be missing. Give it more --memory or nodes.';
+
+export async function runImport(access: Access, options: ImportOptions): Promise<void> {
+  let isConnected = false;
+  try {
+    await withCluster(options, (cluster) => {
+      isConnected = true;
+      return importInto(cluster, access, options);
+    });
+  } catch (error) {
+    // A dry run tells how large a cluster must be before there is one.
+    if (isConnected || !options.dryRun || !(error instanceof Failure)) throw error;
+    const side = { ledger: new Ledger(), writer: undefined, journal: undefined, epoch: async () => 0 };
+    const warning = `Conflicts and free memory are unknown, and the default --max-value is assumed. ${error.message}`;
+    await copy(access, options, { ...side, valueBytesMax: Limit.VALUE_BYTES_DEFAULT }, warning);
+  }
+}
+
+async function importInto(cluster: Henge, access: Access, options: ImportOptions): Promise<void> {
+  const { dryRun: isDryRun = false, retryFor: retryMs } = options;
+  const fleet = Henge.fleetOf(cluster);
+  const room = await Room.of(cluster);
+  const named = fleet.topology?.members.map(({ name }) => fleet.linkNamed(name)?.clusterId).find(Boolean);
+  // The oldest nodes name no cluster.
+  const clusterId = named ?? createHash('sha256').update(options.seeds).digest('hex').slice(0, 16);
+  const ledger = new Ledger();
+  const journal = new Journal(options.state ?? statePathOf(clusterId, access), clusterId, ledger);
+  using _lock = isDryRun ? undefined : journal.lock();
+  using _open = journal;
+  journal.load();
+  // After a rehearsal and FLUSHALL, no key is an app's any more.
+  if (room.wasEmpty) for (const entry of ledger.entries()) ledger.setConflict(entry, false);
+  if (!isDryRun) journal.rewrite();
+  // Versions of another cluster cannot be compared with the ledger's.
+  cluster.on('replaced', () => void cluster.close());
+  const target = new Target(fleet, Math.max(options.deadline, DEADLINE_MS_MIN));
+  await copy(access, options, {
+    ledger,
+    room,
+    journal: isDryRun ? undefined : journal,
+    writer: new Writer({ target, ledger, journal, isDryRun, retryMs }),
+    valueBytesMax: fleet.valueBytesMax ?? Limit.VALUE_BYTES_DEFAULT,
+    epoch: () => epochOf(cluster, retryMs),
+  });
+}
+
+async function epochOf(cluster: Henge, retryMs: number): Promise<number> {
+  for (const giveUpAt = performance.now() + retryMs; ; await sleep(RETRY_PAUSE_MS)) {
+    try {
+      return (await cluster.topology()).epoch;
+    } catch (error) {
+      if (!(error instanceof HengeError && error.retryable) || performance.now() > giveUpAt) throw error;
+    }
+  }
+}
+
+/** Each source has a file of its own: an import deletes those of its keys that its source does not have. */
+function statePathOf(clusterId: string, { address }: Access): string {
+  const folder = process.env.XDG_STATE_HOME || join(homedir(), '.local/state');
+  const host = address.host === 'localhost' ? '127.0.0.1' : address.host;
+  return join(folder, 'henge', `import-${host}-${address.port}-${clusterId}`.replace(/[^\w.-]/g, '_'));
+}
+
+async function copy(access: Access, options: ImportOptions, side: HengeSide, warning?: string): Promise<void> {
+  const { room, journal } = side;
+  const isDryRun = options.dryRun ?? false;
+  using stop = new Interruption();
+  const progress = new Progress(options);
+  const run = new Run({
+    ...side,
+    access,
+    selection: new Selection(options.match ?? [], access.database),
+    isFollowing: options.follow ?? false,
+    isDecoding: options.decode ?? false,
+    keysPerSecond: options.rate ?? Number.POSITIVE_INFINITY,
+    retryMs: options.retryFor,
+    stop: stop.signal,
+    note: (sentence) => progress.note(sentence),
+  });
+  if (warning !== undefined) run.warn(warning);
+  const look = async (): Promise<void> => {
+    if (!isDryRun) await room?.look();
+    if (room?.evicted) run.warn(EVICTING);
+  };
+  const startedAt = performance.now();
+  const timer = setInterval(look, LOOK_MS);
+  progress.watch(run);
+  const errors = await run.complete().then(
+    () => [],
+    (error: unknown) => [error],
+  );
+  clearInterval(timer);
+  await look();
+  if (isDryRun && room !== undefined && run.tally.bytes * room.rf > room.freeBytes) {
+    run.warn('The keys need more memory than Henge has free, so it would evict items.');
+  }
+  progress[Symbol.dispose]();
+  if (run.passes === 0) throw errors[0];
+  const result: Result = {
+    source: textOf(access.address),
+    isDryRun,
+    isComplete: errors.length === 0,
+    durationMs: Math.round(performance.now() - startedAt),
+    ...countsOf(run),
+    evicted: room?.evicted ?? 0,
+    memory: { bytes: run.tally.bytes, rf: room?.rf ?? null, freeBytes: room?.freeBytes ?? null },
+    state: journal?.path ?? null,
+  };
+  printResult(options, result, resultText(result));
+  if (errors.length > 0) throw unfinished(errors[0], isDryRun);
+}
+
+function unfinished(error: unknown, isDryRun: boolean): unknown {
+  if (isDryRun || !(error instanceof Failure || error instanceof HengeError)) return error;
+  const isReplaced = error instanceof HengeError && error.code === 'CLOSED';
+  const why = error instanceof Failure ? error.message : `Henge cannot be written: ${error.message}.`;
+  const advice = 'The import is not complete: Henge may lack keys, or have old values. Run it again.';
+  return new Failure(`${isReplaced ? "Another cluster has taken Henge's addresses." : why}\n${advice}`);
+}

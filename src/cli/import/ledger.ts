@@ -1,0 +1,196 @@
+/**
+ * What the import knows of each key: the version of its own last write in Henge, a write whose result it has not heard,
+ * and what became of the key in this run. A Map holds 16 million entries at most, in five times the memory, so this is
+ * a hash table with linear probing over entries in Buffers:
+ *
+ *   u16 length of the name | u16 database | u8 isConflict | u32 intent | 14 version | u8 status | u32 pass | name
+ *   └──────────────────── kept in the state file (journal.ts) ────────────────────┘
+ */
+import type { Version } from '../../protocol/index.js';
+import type { SourceKey } from './selection.js';
+
+/** The place of an entry, in units of ALIGNMENT; never 0. Valid until `prune`. */
+export type Entry = number;
+
+const [DATABASE_AT, CONFLICT_AT, INTENT_AT, VERSION_AT, STATUS_AT, PASS_AT, NAME_AT] = [2, 4, 5, 9, 23, 24, 28];
+export const KEPT_BYTES = STATUS_AT;
+const ALIGNMENT = 8;
+const CHUNK_BITS = 19;
+const CHUNK_UNITS = 2 ** CHUNK_BITS;
+const SLOTS_MIN = 1_024;
+const LOAD_MAX = 0.75;
+/** Longer names are cut to this length, which is more than any key that Henge can have. */
+const NAME_BYTES_MAX = 0xffff;
+/** Below all versions: the import has not written the key. */
+export const NO_VERSION = '0'.repeat(28) as Version;
+
+export class Ledger {
+  size = 0;
+  #chunks: Buffer[] = [];
+  /** Units in use of each chunk. The first unit stays free, so that no entry is 0. */
+  #ends: number[] = [];
+  /** Pairs of a hash and an entry. */
+  #table = new Uint32Array(2 * SLOTS_MIN);
+
+  /** Hot path. */
+  find(key: SourceKey): Entry | undefined {
+    return this.#table[this.#placeOf(key, hashOf(key)) + 1] || undefined;
+  }
+
+  /** Finds the key's entry, or makes an empty one. Hot path. */
+  add(key: SourceKey): Entry {
+    const hash = hashOf(key);
+    const place = this.#placeOf(key, hash);
+    const found = this.#table[place + 1];
+    if (found) return found;
+    const length = Math.min(key.name.length, NAME_BYTES_MAX);
+    const entry = this.#allocate(unitsOf(length));
+    const [chunk, at] = [this.#chunkOf(entry), offsetOf(entry)];
+    chunk.writeUInt16LE(length, at);
+    chunk.writeUInt16LE(key.database, at + DATABASE_AT);
+    chunk.write(key.name, at + NAME_AT, length, 'latin1');
+    this.#table[place] = hash;
+    this.#table[place + 1] = entry;
+    if (++this.size > (this.#table.length / 2) * LOAD_MAX) this.#grow();
+    return entry;
+  }
+
+  /** In the order of their making, with those that are added meanwhile. */
+  *entries(): Generator<Entry> {
+    for (let index = 0; index < this.#chunks.length; index++) {
+      for (let unit = 1; unit < (this.#ends[index] as number); ) {
+        const entry = index * CHUNK_UNITS + unit;
+        unit += unitsOf(this.#lengthOf(entry));
+        yield entry;
+      }
+    }
+  }
+
+  keyOf(entry: Entry): SourceKey {
+    const [chunk, at] = [this.#chunkOf(entry), offsetOf(entry)];
+    const name = chunk.toString('latin1', at + NAME_AT, at + NAME_AT + this.#lengthOf(entry));
+    return { database: chunk.readUInt16LE(at + DATABASE_AT), name };
+  }
+
+  versionOf(entry: Entry): Version {
+    return this.#chunkOf(entry).toString('hex', offsetOf(entry) + VERSION_AT, offsetOf(entry) + STATUS_AT) as Version;
+  }
+
+  setVersion(entry: Entry, version: Version): void {
+    this.#chunkOf(entry).write(version, offsetOf(entry) + VERSION_AT, 'hex');
+  }
+
+  /** A checksum of the write that may have been applied; 0: there is none. */
+  intentOf(entry: Entry): number {
+    return this.#chunkOf(entry).readUInt32LE(offsetOf(entry) + INTENT_AT);
+  }
+
+  setIntent(entry: Entry, intent: number): void {
+    this.#chunkOf(entry).writeUInt32LE(intent, offsetOf(entry) + INTENT_AT);
+  }
+
+  /** An app has written or deleted the key in Henge. */
+  isConflict(entry: Entry): boolean {
+    return this.#chunkOf(entry)[offsetOf(entry) + CONFLICT_AT] === 1;
+  }
+
+  setConflict(entry: Entry, isConflict: boolean): void {
+    this.#chunkOf(entry)[offsetOf(entry) + CONFLICT_AT] = Number(isConflict);
+  }
+
+  /** A number of tally.ts. */
+  statusOf(entry: Entry): number {
+    return this.#chunkOf(entry)[offsetOf(entry) + STATUS_AT] as number;
+  }
+
+  /** The pass in which the key was last compared; 0: not in this run. */
+  passOf(entry: Entry): number {
+    return this.#chunkOf(entry).readUInt32LE(offsetOf(entry) + PASS_AT);
+  }
+
+  setCompared(entry: Entry, status: number, pass: number): void {
+    this.#chunkOf(entry)[offsetOf(entry) + STATUS_AT] = status;
+    this.#chunkOf(entry).writeUInt32LE(pass, offsetOf(entry) + PASS_AT);
+  }
+
+  /** Writes the kept fields and the name, and returns their end. */
+  save(entry: Entry, to: Buffer, at: number): number {
+    const [chunk, from, length] = [this.#chunkOf(entry), offsetOf(entry), this.#lengthOf(entry)];
+    // For so few bytes a loop is faster than Buffer.copy.
+    for (let i = 0; i < KEPT_BYTES; i++) to[at + i] = chunk[from + i] as number;
+    for (let i = 0; i < length; i++) to[at + KEPT_BYTES + i] = chunk[from + NAME_AT + i] as number;
+    return at + KEPT_BYTES + length;
+  }
+
+  /** Reads what `save` wrote. */
+  restore(record: Buffer): void {
+    const entry = this.add({ database: record.readUInt16LE(DATABASE_AT), name: record.toString('latin1', KEPT_BYTES) });
+    record.copy(this.#chunkOf(entry), offsetOf(entry), 0, KEPT_BYTES);
+  }
+
+  /** Frees the memory of all other entries. */
+  prune(isKept: (entry: Entry) => boolean): void {
+    const kept = new Ledger();
+    for (const entry of this.entries()) {
+      if (!isKept(entry)) continue;
+      const copy = kept.add(this.keyOf(entry));
+      this.#chunkOf(entry).copy(kept.#chunkOf(copy), offsetOf(copy), offsetOf(entry), offsetOf(entry) + NAME_AT);
+    }
+    [this.size, this.#chunks, this.#ends, this.#table] = [kept.size, kept.#chunks, kept.#ends, kept.#table];
+  }
+
+  #chunkOf(entry: Entry): Buffer {
+    return this.#chunks[entry >>> CHUNK_BITS] as Buffer;
+  }
+
+  #lengthOf(entry: Entry): number {
+    return this.#chunkOf(entry).readUInt16LE(offsetOf(entry));
+  }
+
+  /** The place of the key in the table, or the free one that it would get. */
+  #placeOf(key: SourceKey, hash: number): number {
+    const table = this.#table;
+    for (let place = (hash << 1) & (table.length - 1); ; place = (place + 2) & (table.length - 1)) {
+      const entry = table[place + 1] as number;
+      if (entry === 0) return place;
+      if (table[place] !== hash) continue;
+      const { database, name } = this.keyOf(entry);
+      if (database === key.database && name === key.name.slice(0, NAME_BYTES_MAX)) return place;
+    }
+  }
+
+  #allocate(units: number): Entry {
+    if ((this.#ends.at(-1) ?? CHUNK_UNITS) + units > CHUNK_UNITS) {
+      this.#chunks.push(Buffer.alloc(CHUNK_UNITS * ALIGNMENT));
+      this.#ends.push(1);
+    }
+    const index = this.#chunks.length - 1;
+    const unit = this.#ends[index] as number;
+    this.#ends[index] = unit + units;
+    return index * CHUNK_UNITS + unit;
+  }
+
+  #grow(): void {
+    const old = this.#table;
+    const table = new Uint32Array(2 * old.length);
+    for (let from = 0; from < old.length; from += 2) {
+      if (old[from + 1] === 0) continue;
+      let place = ((old[from] as number) << 1) & (table.length - 1);
+      while (table[place + 1] !== 0) place = (place + 2) & (table.length - 1);
+      table[place] = old[from] as number;
+      table[place + 1] = old[from + 1] as number;
+    }
+    this.#table = table;
+  }
+}
+
+const offsetOf = (entry: Entry): number => (entry & (CHUNK_UNITS - 1)) * ALIGNMENT;
+const unitsOf = (nameBytes: number): number => Math.ceil((NAME_AT + nameBytes) / ALIGNMENT);
+
+/** FNV-1a, with the high bits folded into the low ones, which choose the place. */
+function hashOf({ database, name }: SourceKey): number {
+  let hash = Math.imul(0x811c9dc5 ^ database, 0x01000193);
+  const length = Math.min(name.length, NAME_BYTES_MAX);
+  for (let at = 0; at < length; at++) hash = Math.imul(hash ^ name.charCodeAt(at), 0x01000193);
+  return (hash ^ (hash >>> 15)) >>> 0;
+}

@@ -1,0 +1,140 @@
+/** What an import tells: its progress on standard error, and its result as text or JSON. */
+import { harmless, toJson } from '../../daemon/json.js';
+import { bytes, count, duration, isTerminal, numbers, ProgressLine, table } from '../terminal.js';
+import { COPIED } from './items.js';
+import type { Phase, Run } from './run.js';
+import { CONFLICT, type Group } from './tally.js';
+
+export interface Result {
+  readonly source: string;
+  readonly isDryRun: boolean;
+  readonly isComplete: boolean;
+  readonly durationMs: number;
+  /** Keys that are equal in Henge, by kind. */
+  readonly copied: Readonly<Record<'count' | (typeof COPIED)[number], number>>;
+  readonly skipped: Readonly<Record<string, Group>>;
+  readonly conflicts: Group;
+  readonly written: number;
+  readonly deleted: number;
+  /** Items that Henge's nodes evicted during the import, each copy counted. */
+  readonly evicted: number;
+  readonly memory: { readonly bytes: number; readonly rf: number | null; readonly freeBytes: number | null };
+  readonly passes: number;
+  readonly reconnects: number;
+  readonly warnings: readonly string[];
+  readonly state: string | null;
+}
+
+const REASONS: Readonly<Record<string, string>> = {
+  zset: 'sorted set',
+  'large-string': 'string beyond --max-value',
+  'large-hash': 'hash that is too large',
+  'expiring-fields': 'hash with expiring fields',
+  'high-database': 'database above 15',
+  'long-key': 'key beyond 65,531 bytes',
+  'reserved-key': 'key that Henge reserves',
+  'no-permission': 'not readable by the user',
+};
+const KINDS = { strings: 'strings', hashes: 'hashes', json: 'JSON values', counters: 'counters' };
+/** Pause between updates: short on a terminal, long for lines in a log. */
+const LIVE_MS = 250;
+const PLAIN_MS = 5_000;
+
+const keyCount = (keys: number): string => (keys === 1 ? '1 key' : `${count(keys)} keys`);
+
+export function countsOf({ tally, passes, reconnects, warnings }: Run) {
+  const kinds = Object.fromEntries(COPIED.map((kind) => [kind, tally.countOf(kind)]));
+  return {
+    copied: { count: tally.copied, ...kinds } as Result['copied'],
+    skipped: Object.fromEntries(tally.reasons.map((reason) => [reason, tally.groupOf(reason)])),
+    conflicts: tally.groupOf(CONFLICT),
+    written: tally.written,
+    deleted: tally.deleted,
+    passes,
+    reconnects,
+    warnings: [...warnings],
+  };
+}
+
+export function resultText(result: Result): string {
+  const { source, isDryRun, copied, conflicts, written, deleted, durationMs } = result;
+  const kinds = COPIED.filter((kind) => copied[kind] > 0).map((kind) => `${KINDS[kind]} ${count(copied[kind])}`);
+  const what = `${keyCount(copied.count)} from ${source}`;
+  const lines = [
+    (isDryRun ? `Would copy ${what}` : `Copied ${what} in ${duration(durationMs)}`) +
+      (kinds.length > 0 ? `: ${kinds.join(', ')}.` : '.'),
+  ];
+  if (written !== copied.count || deleted > 0) {
+    lines.push(`Writes to Henge: ${count(written)}. Deletes: ${count(deleted)}.`);
+  }
+  if (isDryRun) lines.push(memoryLine(result.memory));
+  const rows = Object.entries(result.skipped).map(([reason, group]) => rowOf(REASONS[reason] ?? reason, group));
+  if (conflicts.count > 0) rows.push(rowOf('conflict', conflicts));
+  if (rows.length > 0)
+    lines.push('', ...table([{ title: 'not copied' }, ...numbers('keys'), { title: 'such as' }], rows));
+  if (conflicts.count > 0)
+    lines.push('', 'A conflict is a key that an app wrote or deleted in Henge. It was left as it is.');
+  return lines.join('\n');
+}
+
+function rowOf(title: string, { count: keys, examples }: Group): string[] {
+  const shown = examples.map(({ database, key }) => (database === 0 ? key : `${key} (database ${database})`));
+  return [harmless(title), count(keys), harmless(shown.join(', '))];
+}
+
+function memoryLine({ bytes: once, rf, freeBytes }: Result['memory']): string {
+  if (rf === null || freeBytes === null) return `Memory needed: ${bytes(once)} for each copy.`;
+  const all = rf === 1 ? '' : ` for each copy, ${bytes(once * rf)} for ${rf} copies`;
+  return `Memory needed: ${bytes(once)}${all}. Henge has room for ${bytes(freeBytes)}.`;
+}
+
+/** Redraws one line on a terminal. Elsewhere it writes a line for each new phase, and some seconds apart. */
+export class Progress implements Disposable {
+  readonly #line = new ProgressLine();
+  readonly #isLive: boolean;
+  #timer: NodeJS.Timeout | undefined;
+  #last: { readonly phase: Phase; readonly text: string; readonly at: number } | undefined;
+
+  constructor(private readonly options: { readonly json?: boolean; readonly quiet?: boolean }) {
+    this.#isLive = isTerminal(process.stderr) && !options.json;
+  }
+
+  watch(run: Run): void {
+    this.#last = { phase: run.phase, text: '', at: performance.now() };
+    if (!this.options.quiet) this.#timer = setInterval(() => this.#show(run), LIVE_MS);
+  }
+
+  note(sentence: string): void {
+    if (this.options.quiet) return;
+    if (this.#isLive) this.#line.close();
+    process.stderr.write(`${this.options.json ? toJson({ note: sentence }) : harmless(sentence)}\n`);
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#timer);
+    if (this.#isLive) this.#line.close();
+  }
+
+  #show(run: Run): void {
+    const { phase, pending, sourceKeys, tally } = run;
+    const { copied, read, written, deleted } = tally;
+    const figures = { phase, sourceKeys, read, copied, written, deleted, conflicts: tally.countOf(CONFLICT), pending };
+    const text = this.options.json ? toJson(figures) : progressText(run);
+    if (this.#isLive) this.#line.show(text);
+    else this.#log(phase, text);
+  }
+
+  #log(phase: Phase, text: string): void {
+    const last = this.#last;
+    if (phase === last?.phase && (text === last.text || performance.now() - last.at < PLAIN_MS)) return;
+    this.#last = { phase, text, at: performance.now() };
+    process.stderr.write(`${text}\n`);
+  }
+}
+
+function progressText({ phase, pending, sourceKeys, tally }: Run): string {
+  const conflicts = `conflicts ${count(tally.countOf(CONFLICT))}`;
+  if (phase === 'copying') return `copying: ${count(tally.copied)} of at most ${keyCount(sourceKeys)}, ${conflicts}`;
+  const figures = `${phase}: ${keyCount(tally.copied)}, writes ${count(tally.written)}, ${conflicts}`;
+  return `${figures}, waiting ${count(pending)}${phase === 'finishing' ? ' (Ctrl-C again stops at once)' : ''}`;
+}

@@ -1,0 +1,258 @@
+/**
+ * The course of an import. A *pass* compares every key: those that SCAN finds, and then those that the ledger has and
+ * SCAN did not find. With --follow, the keys that the source reports as changed are copied between the rounds of a
+ * pass, and after it.
+ *
+ * Whatever may have changed keys without a report has one remedy, another pass: a broken connection, a flush, SWAPDB, a
+ * failover or resharding of the source, and a new epoch of Henge, whose failover may have lost writes.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Failure } from '../command.js';
+import type { Access } from './address.js';
+import { Changes } from './changes.js';
+import { Broken } from './connection.js';
+import { Copier } from './copier.js';
+import type { Journal } from './journal.js';
+import type { Entry, Ledger } from './ledger.js';
+import { Reader } from './reader.js';
+import type { Selection, SourceKey } from './selection.js';
+import { Source } from './source.js';
+import { Tally } from './tally.js';
+import { millisecondsOf, TOMBSTONE_MS, type Writer } from './writer.js';
+
+export interface RunParts {
+  readonly access: Access;
+  readonly selection: Selection;
+  readonly ledger: Ledger;
+  /** A dry run may have no cluster, and keeps no state. */
+  readonly writer: Writer | undefined;
+  readonly journal: Journal | undefined;
+  readonly valueBytesMax: number;
+  readonly isFollowing: boolean;
+  readonly isDecoding: boolean;
+  readonly keysPerSecond: number;
+  readonly retryMs: number;
+  readonly stop: AbortSignal;
+  /** Henge's epoch. */
+  epoch(): Promise<number>;
+  /** Tells the user of something that has happened. */
+  note(sentence: string): void;
+}
+
+export type Phase = 'copying' | 'following' | 'comparing' | 'reconnecting' | 'finishing';
+
+/** Keys from the scan, and again from the changes, that are on their way together. */
+const ROUND_KEYS_MAX = 2_000;
+/** Under a rate limit, a round has the keys of a tenth of a second. */
+const ROUNDS_PER_SECOND = 10;
+const SURVEY_MS = 1_000;
+const IDLE_MS = 10;
+const RECONNECT_MS = 500;
+/** Passes in a row that may be cut short, or be outdated at their end, before the import gives up. */
+const PASSES_MAX = 20;
+
+export class Run {
+  readonly tally: Tally;
+  readonly warnings = new Set<string>();
+  passes = 0;
+  reconnects = 0;
+  /** Keys of the selected databases when the pass began, whether they match or not. */
+  sourceKeys = 0;
+  readonly #source: Source;
+  readonly #changes: Changes;
+  readonly #copier: Copier;
+  readonly #roundKeys: number;
+  /** Databases in which the ledger may have keys. */
+  readonly #databases = new Set<number>();
+  #pass: AsyncGenerator<SourceKey[]> | undefined;
+  #wantsPass = true;
+  #hasCopiedAll = false;
+  /** Passes since the last one that counted. */
+  #vainPasses = 0;
+  #seen: { readonly layout: string; readonly epoch: number; readonly at: number } | undefined;
+  #brokenAt: number | undefined;
+  #nextRoundAt = 0;
+
+  constructor(private readonly parts: RunParts) {
+    const { access, selection, ledger, isFollowing, valueBytesMax, keysPerSecond } = parts;
+    this.tally = new Tally(ledger);
+    this.#changes = new Changes(selection, (why) => this.#wantPass(why));
+    this.#source = new Source(access, isFollowing ? this.#changes : undefined, (sentence) => this.warn(sentence));
+    this.#copier = new Copier({ ...parts, reader: new Reader(this.#source, valueBytesMax), tally: this.tally });
+    this.#roundKeys = Math.min(ROUND_KEYS_MAX, Math.ceil(keysPerSecond / ROUNDS_PER_SECOND));
+  }
+
+  get phase(): Phase {
+    if (this.#brokenAt !== undefined) return 'reconnecting';
+    if (!this.#hasCopiedAll) return 'copying';
+    if (this.parts.stop.aborted) return 'finishing';
+    return this.#pass !== undefined || this.#wantsPass || !this.parts.isFollowing ? 'comparing' : 'following';
+  }
+
+  /** Changed keys that wait to be copied. */
+  get pending(): number {
+    return this.#changes.size;
+  }
+
+  warn(sentence: string): void {
+    if (this.warnings.size < this.warnings.add(sentence).size) this.parts.note(`Warning: ${sentence}`);
+  }
+
+  /** Resolves when Henge has what the source had at the start, or with --follow at the stop. */
+  async complete(): Promise<void> {
+    for (;;) {
+      try {
+        return await this.#work();
+      } catch (error) {
+        // A source that never answered is more likely a wrong address than an outage.
+        if (!(error instanceof Broken) || this.#seen === undefined) throw error;
+        this.#judgeBreak(error);
+      } finally {
+        this.#source.close();
+      }
+      await sleep(RECONNECT_MS);
+    }
+  }
+
+  #judgeBreak({ message }: Broken): void {
+    if (this.#brokenAt === undefined) {
+      this.parts.note(`${message} Connecting again; all keys will then be compared.`);
+      this.reconnects++;
+    } else if (this.parts.stop.aborted || performance.now() - this.#brokenAt > this.parts.retryMs) {
+      throw new Failure(message);
+    }
+    this.#brokenAt ??= performance.now();
+    this.#pass = undefined;
+    this.#wantsPass = true;
+  }
+
+  async #work(): Promise<void> {
+    const { isFollowing, stop } = this.parts;
+    await this.#survey();
+    for (;;) {
+      if (stop.aborted && !(isFollowing && this.#hasCopiedAll)) throw new Failure('The import was interrupted.');
+      if (performance.now() - (this.#seen?.at ?? 0) > SURVEY_MS) await this.#survey();
+      if (this.#pass === undefined) this.#betweenPasses();
+      const keys = [...(await this.#keysNamed(this.#changes.take(this.#roundKeys))), ...(await this.#scanned())];
+      await this.#copy(keys);
+      this.#brokenAt = undefined;
+      if (this.#pass !== undefined) continue;
+      if ((!isFollowing || stop.aborted) && (await this.#finish())) return;
+      if (keys.length === 0) await sleep(IDLE_MS);
+    }
+  }
+
+  /** Copies the changes up to this moment. False: another pass is needed. */
+  async #finish(): Promise<boolean> {
+    await this.#survey();
+    if (this.#wantsPass) return false;
+    const names = this.#changes.take(this.#changes.size);
+    for (let at = 0; at < names.length; at += this.#roundKeys) {
+      await this.#copy(await this.#keysNamed(names.slice(at, at + this.#roundKeys)));
+    }
+    await this.#survey();
+    if (this.#source.hasOpenSlot && !this.parts.isFollowing) {
+      this.warn('A slot of the source is being moved, so some of its keys may be missing. --follow finds them.');
+    }
+    return !this.#wantsPass;
+  }
+
+  async #survey(): Promise<void> {
+    const [layout, epoch] = [await this.#source.survey(), await this.parts.epoch()];
+    if (layout !== (this.#seen?.layout ?? layout)) this.#wantPass("the source's masters, slots or databases changed");
+    if (epoch !== (this.#seen?.epoch ?? epoch)) this.#wantPass("Henge's topology changed");
+    this.#seen = { layout, epoch, at: performance.now() };
+  }
+
+  #wantPass(why: string): void {
+    if (!this.#wantsPass) this.parts.note(`All keys will be compared again, because ${why}.`);
+    this.#wantsPass = true;
+  }
+
+  #betweenPasses(): void {
+    const { ledger, journal } = this.parts;
+    if (journal?.isBloated) {
+      if (this.#hasCopiedAll) ledger.prune((entry) => !this.#isForgettable(entry));
+      journal.rewrite();
+    }
+    if (!this.#wantsPass) return;
+    if (++this.#vainPasses > PASSES_MAX) {
+      throw new Failure(`The import began ${PASSES_MAX} times, and connections or topologies changed each time.`);
+    }
+    this.#wantsPass = false;
+    this.#changes.clear();
+    this.#pass = this.#walk(++this.passes);
+  }
+
+  /** The source no longer has the key, and Henge's trace of the import's last write no longer counts. */
+  #isForgettable(entry: Entry): boolean {
+    const { ledger } = this.parts;
+    if (ledger.passOf(entry) === 0 || !this.tally.isAbsent(entry) || ledger.intentOf(entry) !== 0) return false;
+    return millisecondsOf(ledger.versionOf(entry)) < Date.now() - TOMBSTONE_MS;
+  }
+
+  async #scanned(): Promise<SourceKey[]> {
+    const step = await this.#pass?.next();
+    if (step?.done !== true) return step?.value ?? [];
+    this.#pass = undefined;
+    this.#hasCopiedAll = true;
+    if (this.parts.isFollowing && !this.parts.stop.aborted) this.#vainPasses = 0;
+    return [];
+  }
+
+  /** The keys of a pass, a round at a time. */
+  async *#walk(pass: number): AsyncGenerator<SourceKey[]> {
+    const { selection, ledger } = this.parts;
+    const size = this.#roundKeys;
+    const places = await this.#places();
+    this.sourceKeys = places.reduce((sum, { keys }) => sum + keys, 0);
+    for (const { address, database } of places) {
+      for await (const names of this.#source.serverAt(address).scan(database, selection, size)) {
+        // An empty round lets changes and the stop have their turn.
+        do yield names.splice(0, size).map((name) => ({ database, name }));
+        while (names.length > 0);
+      }
+    }
+    const missed: SourceKey[] = [];
+    for (const entry of ledger.entries()) {
+      if (ledger.passOf(entry) === pass || ledger.isConflict(entry)) continue;
+      const key = ledger.keyOf(entry);
+      if (selection.hasDatabase(key.database) && selection.hasName(key.name)) missed.push(key);
+      if (missed.length === size) yield missed.splice(0);
+    }
+    yield missed;
+  }
+
+  /** The selected databases that have keys, on each master. */
+  async #places() {
+    const ofMasters = this.#source.masters.map(async (server) =>
+      (await server.databases()).map(([database, keys]) => ({ address: server.address, database, keys })),
+    );
+    const places = (await Promise.all(ofMasters)).flat();
+    const selected = places.filter(({ database }) => this.parts.selection.hasDatabase(database));
+    if (selected.length < places.length) this.warn('The URL names one database, and others have keys too.');
+    return selected;
+  }
+
+  /** A report names no database, so the name is read in each that has keys, and in each where it had been. */
+  async #keysNamed(names: readonly string[]): Promise<SourceKey[]> {
+    if (names.length === 0) return [];
+    const filled = new Set((await this.#places()).map(({ database }) => database));
+    return [...new Set([...filled, ...this.#databases])].flatMap((database) => {
+      const keys = names.map((name) => ({ database, name }));
+      return filled.has(database) ? keys : keys.filter((key) => this.parts.ledger.find(key) !== undefined);
+    });
+  }
+
+  async #copy(keys: readonly SourceKey[]): Promise<void> {
+    for (let at = 0; at < keys.length; at += 2 * this.#roundKeys) {
+      const round = keys.slice(at, at + 2 * this.#roundKeys);
+      for (const { database } of round) this.#databases.add(database);
+      const begunAt = Math.max(this.#nextRoundAt, performance.now());
+      if (begunAt > performance.now()) await sleep(begunAt - performance.now());
+      this.#nextRoundAt = begunAt + (1_000 * round.length) / this.parts.keysPerSecond;
+      await this.#copier.copy(round, this.passes);
+      this.parts.journal?.flush();
+    }
+  }
+}

@@ -1,0 +1,110 @@
+/** One server of the source: its connections, and what it tells of its databases and of itself. */
+import { type Access, type Address, textOf } from './address.js';
+import type { Changes } from './changes.js';
+import { Broken, Connection, Refused } from './connection.js';
+import { nameOf, type Selection, wireOf } from './selection.js';
+
+/** Databases that are tried one by one if INFO is refused. */
+const PROBED_DATABASES_MAX = 256;
+
+export class Server {
+  /** By database. */
+  readonly #connections = new Map<number, Promise<Connection>>();
+  #tracker: Connection | undefined;
+
+  constructor(
+    readonly address: Address,
+    private readonly access: Access,
+    private readonly warn: (sentence: string) => void,
+  ) {}
+
+  /** Hot path. */
+  connection(database = 0): Promise<Connection> {
+    let connection = this.#connections.get(database);
+    if (connection === undefined) {
+      connection = Connection.open(this.address, this.access, database);
+      this.#connections.set(database, connection);
+    }
+    return connection;
+  }
+
+  /** Forgets connections that the server has closed for being idle. */
+  async dropClosed(): Promise<void> {
+    for (const [database, connection] of this.#connections) {
+      if ((await connection).isClosed) this.#connections.delete(database);
+    }
+  }
+
+  /** Resolves when `changes` has all that the server changed between the first call and this one. @throws Broken */
+  async report(changes: Changes): Promise<void> {
+    if (this.#tracker === undefined) {
+      this.#tracker = await Connection.open(this.address, this.access);
+      await changes.listenTo(this.#tracker);
+    }
+    // Redis sends its messages at the end of a turn of its loop, so the first reply may overtake some.
+    await this.#tracker.call('ping');
+    await this.#tracker.call('ping');
+  }
+
+  /** A section of INFO; undefined if the server refuses it. */
+  async info(section: string): Promise<string | undefined> {
+    return (await (await this.connection()).callIfAllowed('info', section))?.toString();
+  }
+
+  /** @throws Broken if the server is a replica that does not hear its master */
+  async checkLink(): Promise<void> {
+    if (!(await this.info('replication'))?.includes('master_link_status:down')) return;
+    throw new Broken(`The source at ${textOf(this.address)} is a replica that has lost its master.`);
+  }
+
+  /** How often SWAPDB has run, of which tracking says nothing. */
+  async swaps(): Promise<string> {
+    const statistics = await this.info('commandstats');
+    if (statistics === undefined) this.warn('The source refuses INFO, so a SWAPDB there goes unnoticed.');
+    return /^cmdstat_swapdb:calls=(\d+)/m.exec(statistics ?? '')?.[1] ?? '0';
+  }
+
+  /** The databases that have keys, with their sizes. */
+  async databases(): Promise<[database: number, keys: number][]> {
+    const keyspace = await this.info('keyspace');
+    if (!keyspace?.includes('# Keyspace')) return this.#probeDatabases();
+    return [...keyspace.matchAll(/^db(\d+):keys=(\d+)/gm)].map(([, id, keys]) => [Number(id), Number(keys)]);
+  }
+
+  /** The selected names of a database, about `count` at a time. Some may come twice. */
+  async *scan(database: number, selection: Selection, count: number): AsyncGenerator<string[]> {
+    const words = ['match', wireOf(selection.pattern), 'count', String(count)];
+    let cursor = '0';
+    do {
+      const connection = await this.connection(database);
+      const [next, keys] = (await connection.call('scan', cursor, ...words)) as [Buffer, Buffer[]];
+      cursor = next.toString();
+      yield keys.map(nameOf).filter((name) => selection.hasName(name));
+    } while (cursor !== '0');
+  }
+
+  close(): void {
+    this.#tracker?.close();
+    // A connection that failed to open has closed itself, and its user has got the error.
+    for (const opened of this.#connections.values()) opened.then((connection) => connection.close()).catch(() => {});
+  }
+
+  /** Borrows the connection of database 0, which is idle between the rounds of an import. */
+  async #probeDatabases(): Promise<[number, number][]> {
+    const connection = await this.connection();
+    const sizes = [Number(await connection.call('dbsize'))];
+    try {
+      while (sizes.length < PROBED_DATABASES_MAX) {
+        await connection.call('select', String(sizes.length));
+        sizes.push(Number(await connection.call('dbsize')));
+      }
+    } catch (error) {
+      if (!(error instanceof Refused)) throw error;
+      if (error.reply.startsWith('NOPERM')) {
+        this.warn(`The source refuses INFO and SELECT, so databases from ${sizes.length} on are not copied.`);
+      }
+    }
+    if (sizes.length > 1) await connection.call('select', '0');
+    return [...sizes.entries()].filter(([, keys]) => keys > 0);
+  }
+}

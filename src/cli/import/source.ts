@@ -1,0 +1,155 @@
+/**
+ * The source as a whole: one server, or the masters of a Redis Cluster. Each master is asked for its own slots, because
+ * its view of them is the only one that is never behind.
+ */
+import { SLOTS, slotOf } from '../../ring/index.js';
+import { Failure } from '../command.js';
+import { type Access, type Address, addressOf, textOf } from './address.js';
+import type { Changes } from './changes.js';
+import { Broken, Refused } from './connection.js';
+import { wireOf } from './selection.js';
+import { Server } from './server.js';
+
+/** A line of CLUSTER NODES. */
+interface ClusterNode {
+  readonly id: string;
+  readonly address: Address;
+  readonly flags: readonly string[];
+  /** Such as `0-5460`, `7000`, or `[93->-ID]` for a slot that is moving. */
+  readonly slots: readonly string[];
+}
+
+export class Source {
+  /** The servers whose keys are copied. */
+  masters: readonly Server[] = [];
+  /** Some slot of a cluster is moving key by key. */
+  hasOpenSlot = false;
+  readonly #servers = new Map<string, Server>();
+  /** Nodes of the cluster, to ask when the URL's own is gone. */
+  #known: readonly Address[] = [];
+  #isCluster: boolean | undefined;
+  readonly #owners = new Array<Server | undefined>(SLOTS);
+
+  /** `changes`: only an import that follows has them. */
+  constructor(
+    private readonly access: Access,
+    private readonly changes: Changes | undefined,
+    private readonly warn: (sentence: string) => void,
+  ) {}
+
+  /**
+   * Finds the masters and connects to them, and waits for their reports of changes so far. The result differs from the
+   * last one if keys may have moved or changed without a report.
+   * @throws Broken, Failure
+   */
+  async survey(): Promise<string> {
+    for (const server of this.#servers.values()) await server.dropClosed();
+    this.#isCluster ??= await this.#findKind();
+    if (this.#isCluster) return this.#surveyCluster();
+    const server = this.serverAt(this.access.address);
+    this.masters = [server];
+    await server.checkLink();
+    if (this.changes === undefined) return '';
+    await server.report(this.changes);
+    return server.swaps();
+  }
+
+  /** Hot path. A server that does not have the key's slot redirects. */
+  ownerOf(name: string): Server {
+    return (this.#isCluster ? this.#owners[slotOf(wireOf(name))] : undefined) ?? (this.masters[0] as Server);
+  }
+
+  serverAt(address: Address): Server {
+    const server = this.#servers.get(textOf(address)) ?? new Server(address, this.access, this.warn);
+    this.#servers.set(textOf(address), server);
+    return server;
+  }
+
+  /** Closes all connections. The next survey opens new ones. */
+  close(): void {
+    for (const server of this.#servers.values()) this.#drop(server);
+    this.masters = [];
+  }
+
+  #drop(server: Server): void {
+    server.close();
+    this.#servers.delete(textOf(server.address));
+  }
+
+  async #findKind(): Promise<boolean> {
+    const server = this.serverAt(this.access.address);
+    const connection = await server.connection();
+    const refusalOf = (name: string, ...words: string[]): Promise<string | undefined> =>
+      connection.call(name, ...words).then(
+        () => undefined,
+        (error) => (error instanceof Refused ? error.reply : Promise.reject(error)),
+      );
+    const refusal = await refusalOf('cluster', 'nodes');
+    if (refusal === undefined) return true;
+    if (refusal.includes('support disabled')) return false;
+    // One node of a cluster must not pass for the whole source.
+    const isNode =
+      (await server.info('cluster'))?.includes('cluster_enabled:1') ??
+      (await refusalOf('exists', 'a', 'b'))?.startsWith('CROSSSLOT');
+    if (isNode) throw new Failure(`The source is a Redis Cluster, and refuses CLUSTER NODES: ${refusal}`);
+    return false;
+  }
+
+  async #surveyCluster(): Promise<string> {
+    const nodes = await this.#listNodes();
+    this.#known = nodes.map(({ address }) => address);
+    // A master without slots may be receiving its first keys.
+    const isUsed = ({ flags, slots }: ClusterNode) =>
+      flags.includes('master') && (slots.length > 0 || !flags.some((flag) => /^fail|^noaddr|^handshake/.test(flag)));
+    const masters = nodes.filter(isUsed).sort((a, b) => a.id.localeCompare(b.id));
+    this.masters = masters.map(({ address }) => this.serverAt(address));
+    for (const server of this.#servers.values()) if (!this.masters.includes(server)) this.#drop(server);
+    if (masters.length === 0) throw new Broken('The Redis Cluster has no master.');
+    this.#owners.fill(undefined);
+    const layout = (await Promise.all(this.masters.map((server) => this.#surveyMaster(server)))).join('\n');
+    this.hasOpenSlot = layout.includes('[');
+    return layout;
+  }
+
+  async #surveyMaster(server: Server): Promise<string> {
+    if (this.changes !== undefined) await server.report(this.changes);
+    const own = (await nodesOf(server)).find(({ flags }) => flags.includes('myself'));
+    if (!own?.flags.includes('master')) throw new Broken(`${textOf(server.address)} is no longer a master.`);
+    for (const range of own.slots.filter((slots) => !slots.startsWith('['))) {
+      const [first = 0, last = first] = range.split('-').map(Number);
+      this.#owners.fill(server, first, last + 1);
+    }
+    return `${own.id} ${textOf(server.address)} ${own.slots.join(' ')}`;
+  }
+
+  async #listNodes(): Promise<ClusterNode[]> {
+    let broken: Broken | undefined;
+    for (const address of [...this.masters.map((server) => server.address), this.access.address, ...this.#known]) {
+      const server = this.serverAt(address);
+      try {
+        const nodes = await nodesOf(server);
+        // A node that was taken out of the cluster knows only itself.
+        if (nodes.some(({ slots }) => slots.length > 0)) return nodes;
+      } catch (error) {
+        // Changes that a master has not reported are lost with its connection.
+        if (!(error instanceof Broken) || this.masters.includes(server)) throw error;
+        broken ??= error;
+        this.#drop(server);
+      }
+    }
+    throw broken ?? new Broken('No node of the Redis Cluster has slots.');
+  }
+}
+
+async function nodesOf(server: Server): Promise<ClusterNode[]> {
+  const text = String(await (await server.connection()).call('cluster', 'nodes'));
+  return text
+    .trim()
+    .split('\n')
+    .map((line) => {
+      const [id = '', endpoint = '', flags = '', ...rest] = line.trim().split(' ');
+      const [place = '', hostname = ''] = endpoint.split(',');
+      const { host, port } = addressOf(place.replace(/@.*/, ''), server.address);
+      return { id, address: { host: hostname || host, port }, flags: flags.split(','), slots: rest.slice(5) };
+    });
+}
