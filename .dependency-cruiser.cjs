@@ -10,6 +10,7 @@ const LAYERS = [['protocol', 'ring', 'charts'], ['store'], ['cluster'], ['client
 const CLIENT_FOLDERS = [
   ...['base', 'codec', 'calls', 'connection', 'routing', 'requests'],
   ...['compression', 'hot-keys', 'near', 'tags', 'large', 'reading', 'loading', 'scan', 'watch', 'locks'],
+  'channels',
   ...['keyspace', 'telemetry', 'testing'],
 ];
 

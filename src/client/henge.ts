@@ -9,6 +9,9 @@ import { appNow } from './base/moment.js';
 import { performance, setTimeout, turns } from './base/timers.js';
 import { type Draft, rawDraft } from './calls/call.js';
 import { type CallOptions, deadlineOf } from './calls/options.js';
+import { type Carrier, type ChannelCounts, Channels } from './channels/channels.js';
+import { networkCarrier } from './channels/network.js';
+import type { Topics } from './channels/topics.js';
 import { Compressor } from './compression/compressor.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import type { Parts } from './keyspace/operations.js';
@@ -67,6 +70,8 @@ export interface HengeMetrics {
   readonly near: NearCounts;
   /** Locks that are held and waited for, and how others have ended. */
   readonly locks: LockCounts;
+  /** Open subscriptions to channels, and the messages and gaps that subscriptions have got. */
+  readonly channels: ChannelCounts;
   /** Nodes that the client is connected to. */
   readonly connections: number;
   /** Calls that have ended since metrics() was first called. */
@@ -79,6 +84,7 @@ const CLOSE_STEP_MS = 5;
 
 type Emit = <E extends keyof HengeEvents>(event: E, ...values: HengeEvents[E]) => void;
 type FleetMaker = (settings: ClientSettings, events: FleetEvents) => Fleet;
+type CarrierMaker = (topics: Topics) => Carrier;
 
 function connectedFleet(settings: ClientSettings, events: FleetEvents): Fleet {
   const startedAt = performance.now();
@@ -86,15 +92,23 @@ function connectedFleet(settings: ClientSettings, events: FleetEvents): Fleet {
 }
 
 /** From the ground up: each part gets only parts that were made before it. */
-function assemble(settings: ClientSettings, makeFleet: FleetMaker, emit: Emit): Parts {
+function assemble(settings: ClientSettings, makeFleet: FleetMaker, emit: Emit, makeCarrier?: CarrierMaker): Parts {
   const { compression, unsentBytesMax, classes } = settings;
+  const look = (error?: HengeError): void => turns.nextTick(() => channels.carrier.look(error));
   const fleet = makeFleet(settings, {
-    topology: (topology) => emit('topology', topology),
+    topology: (topology) => {
+      emit('topology', topology);
+      look();
+    },
     replaced: (topology) => emit('replaced', topology),
-    up: (address) => emit('up', address),
+    up: (address) => {
+      emit('up', address);
+      look();
+    },
     down: (address, error) => {
       locks.nodeLost(address);
       emit('down', address, error);
+      look(error);
     },
     forwarding: (...values) => emit('forwarding', ...values),
     direct: (nodeName) => emit('direct', nodeName),
@@ -109,7 +123,13 @@ function assemble(settings: ClientSettings, makeFleet: FleetMaker, emit: Emit): 
   const tags = new Tags(fleet, near, (...values) => emit('unconfirmed', ...values));
   const opener = new Opener(fleet, tags, large, classes);
   const locks = new Locks(fleet, settings);
-  const parts = { settings, fleet, large, sender, stepSender, near, tags, opener, locks };
+  const cluster = { fleet, settings, random: fleet.random };
+  const channels: Channels = new Channels(
+    fleet,
+    settings,
+    makeCarrier ?? ((topics) => networkCarrier(cluster, topics)),
+  );
+  const parts = { settings, channels, fleet, large, sender, stepSender, near, tags, opener, locks };
   return { ...parts, flights: new Flights(parts, (key, error) => emit('unstored', key, error)) };
 }
 
@@ -132,17 +152,18 @@ export class Henge extends Keyspace implements AsyncDisposable {
   /** The same with a URL: 'henge://user:password@a:7411,b:7411', or 'henges://...' for TLS. */
   constructor(url: string | undefined, options?: ConnectOptions);
   /** @internal For `henge/testing`, which passes a fleet without a network. */
-  constructor(options: ConnectOptions, makeFleet: FleetMaker);
-  constructor(first?: string | ConnectOptions, second?: ConnectOptions | FleetMaker) {
+  constructor(options: ConnectOptions, makeFleet: FleetMaker, makeCarrier?: CarrierMaker);
+  constructor(first?: string | ConnectOptions, second?: ConnectOptions | FleetMaker, makeCarrier?: CarrierMaker) {
     const [more, makeFleet] = typeof second === 'function' ? [undefined, second] : [second, connectedFleet];
     const settings = settingsOf(optionsOf(first, more));
     const events = new EventEmitter<HengeEvents>();
     const counts = { unstored: 0 };
-    const parts = assemble(settings, makeFleet, (event, ...values) => {
+    const emit: Emit = (event, ...values) => {
       if (event === 'unstored') counts.unstored++;
       // Listeners run in a later tick: an exception in one of them must not interrupt the client.
       turns.nextTick(() => (events as EventEmitter).emit(event, ...values));
-    });
+    };
+    const parts = assemble(settings, makeFleet, emit, makeCarrier);
     super(parts, '');
     this.#parts = parts;
     this.#fleet = parts.fleet;
@@ -179,7 +200,15 @@ export class Henge extends Keyspace implements AsyncDisposable {
     this.#meter ??= new CallMeter(this);
     const connections = this.#fleet.connections;
     const near = { hits: 0, misses: 0, ...this.#parts.near?.counts };
-    return { ...this.#counts, near, locks: this.#parts.locks.counts, connections, calls: this.#meter.calls };
+    const { locks, channels } = this.#parts;
+    return {
+      ...this.#counts,
+      near,
+      locks: locks.counts,
+      channels: channels.counts,
+      connections,
+      calls: this.#meter.calls,
+    };
   }
 
   /** Adds a listener for one of `HengeEvents`. Warns of an event that never comes, such as 'error'. */
@@ -241,9 +270,15 @@ export class Henge extends Keyspace implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
-    const { fleet, sender, large, flights, tags, locks } = this.#parts;
+    const { fleet, sender, large, flights, tags, locks, channels } = this.#parts;
     const openCalls = (): number =>
-      fleet.awaited + sender.waiting + large.waiting + flights.count + tags.invalidations.count + locks.open;
+      fleet.awaited +
+      sender.waiting +
+      large.waiting +
+      flights.count +
+      tags.invalidations.count +
+      locks.open +
+      channels.carrier.awaited;
     fleet.refuse();
     locks.close();
     const endAt = performance.now() + CLOSE_MS_MAX;
@@ -252,6 +287,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
       locks.hurry(performance.now() - endAt + CLOSE_MS_MAX);
     }
     tags.invalidations.close();
+    channels.close();
     fleet.close();
     this.#meter?.stop();
   }

@@ -14,6 +14,9 @@ export type {
   ReadOptions,
   WriteOptions,
 } from './calls/options.js';
+export type { ChannelCounts } from './channels/channels.js';
+export type { ChannelTarget, SubscribeOptions } from './channels/options.js';
+export type { ChannelEvent, Subscription } from './channels/subscription.js';
 export type { StoredClass } from './codec/classes.js';
 export type { CompressionMethod } from './codec/compression.js';
 export type { ForwardMode } from './connection/forward-mode.js';

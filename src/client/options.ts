@@ -3,6 +3,7 @@
 import { checkOptions, warnOfSurplus } from './base/arguments.js';
 import { wrongArgument } from './base/errors.js';
 import { type CallDefaultOptions, callDefaultsOf } from './calls/options.js';
+import { channelSettingsOf } from './channels/options.js';
 import { type ValueOptions, valueSettingsOf } from './codec/settings.js';
 import { type CompressionOptions, parseCompression } from './compression/options.js';
 import { type ConnectionOptions, connectionSettingsOf } from './connection/options.js';
@@ -63,6 +64,7 @@ export function settingsOf(options: ConnectOptions) {
     ...connectionSettingsOf(options),
     ...routingSettingsOf(options),
     ...callDefaultsOf(options),
+    ...channelSettingsOf(options),
     ...valueSettingsOf(options),
     ...loadingSettingsOf(options),
     compression: parseCompression(options.compression),

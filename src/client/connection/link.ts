@@ -247,6 +247,21 @@ export class NodeLink {
     else end(true);
   }
 
+  /**
+   * Opens a connection for another use, by the way that this link takes. Nothing is forwarded on it, so any node of the
+   * cluster may answer. It has subscribed, and so gets a farewell. `triedSeeds`: see Entries.pick.
+   */
+  dialBeside(triedSeeds: Set<string>, events: Omit<ConnectionEvents, 'identify'>): Connection {
+    const { kinshipOf } = this.events;
+    const seed = this.forwarding.isThroughSeeds ? this.options.entries.pick(triedSeeds) : undefined;
+    function* identify(welcome: Welcome): Generator<Buffer, string | undefined, ResponseFrame> {
+      if ((yield* kinshipOf(welcome)) !== 'own') return 'is not known to be of this cluster';
+      yield SUBSCRIBE_FRAME;
+      return undefined;
+    }
+    return new Connection(seed ?? this.#connection?.address ?? this.address, this.options, { ...events, identify });
+  }
+
   /** Closes the link for good. Pending calls fail. */
   close(error: HengeError): void {
     this.#isClosed = true;

@@ -9,6 +9,8 @@ import type { Key } from '../base/key.js';
 import type { Ttl } from '../base/times.js';
 import type { Count, Entry } from '../calls/answer.js';
 import type { CallOptions, CreateOptions, DeleteOptions, IncrementOptions, WriteOptions } from '../calls/options.js';
+import type { ChannelTarget, SubscribeOptions } from '../channels/options.js';
+import type { Subscription } from '../channels/subscription.js';
 import type { ByteSource } from '../large/write-stream.js';
 import type { Loader } from '../loading/flight.js';
 import type { GetOrSetOptions } from '../loading/options.js';
@@ -26,7 +28,7 @@ import type { Stamp } from '../tags/options.js';
 import type { KeyEvent } from '../watch/watch.js';
 import type { ValuesByKey } from './batches.js';
 import { Operations, type Parts } from './operations.js';
-import { type Commands, commandChannel, traced } from './tracing.js';
+import { type Commands, commandChannel, traced, traceSubscribe } from './tracing.js';
 
 /** The methods on keys that a client and its namespaces have. A missing key is undefined, never an error. */
 export class Keyspace {
@@ -267,5 +269,25 @@ export class Keyspace {
    */
   watch(prefix?: Key, options?: { readonly signal?: AbortSignal | undefined }): AsyncIterable<KeyEvent> {
     return this.#operations.watch(prefix, options);
+  }
+
+  /**
+   * Sends the value to the channel's subscribers in the whole cluster, and resolves to the number of subscriptions that
+   * it reached. A client's messages arrive in the order of its calls, each at most once. The default deadline is 5 s,
+   * unless the client has a `deadlineMs`.
+   */
+  publish<T = unknown>(channel: string, value: T, options?: CallOptions): Promise<number> {
+    return this.#calls.publish(channel, value, options);
+  }
+
+  /**
+   * The messages of a channel, or of all channels that begin with a prefix, from the moment that `ready` resolves. A
+   * gap comes whenever messages may be missing. The loop ends with `break` or `close`, or when the signal fires.
+   * @throws HengeError INVALID_ARGUMENT, INVALID_KEY
+   */
+  subscribe<T = unknown>(target: ChannelTarget, options?: SubscribeOptions): Subscription<T> {
+    const subscription = this.#parts.channels.subscribe<T>(this.#prefix, target, options);
+    if (commandChannel.hasSubscribers) traceSubscribe(subscription.standing(), this.#client);
+    return subscription;
   }
 }

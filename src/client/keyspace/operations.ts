@@ -36,6 +36,7 @@ import {
   type IncrementOptions,
   type WriteOptions,
 } from '../calls/options.js';
+import type { Channels } from '../channels/channels.js';
 import { encodeValue, kindOf } from '../codec/codec.js';
 import type { Compression } from '../codec/compression.js';
 import { utf8 } from '../codec/text.js';
@@ -69,6 +70,7 @@ export interface Parts extends LoadParts {
   readonly large: LargeValues;
   readonly flights: Flights;
   readonly locks: Locks;
+  readonly channels: Channels;
   /** For the requests of a call that has its key's turn at `sender`, which holds all other requests for the key. */
   readonly stepSender: Sender;
 }
@@ -361,6 +363,10 @@ export class Operations {
     checkOptions(options, { signal: true }, 'watch()', '{ signal }');
     const fullPrefix = Buffer.from(this.#prefixOf(prefix) as string);
     return new KeyWatch(this.#fleet.watches, fullPrefix, Buffer.byteLength(this.#prefix), options.signal);
+  }
+
+  publish(channel: string, value: unknown, options?: CallOptions): Promise<number> {
+    return this.#parts.channels.publish(this.#prefix, channel, value, options);
   }
 
   /** The whole prefix of a scan or a watch. Unlike a key it may be empty. */

@@ -12,7 +12,7 @@ import type { Operations } from './operations.js';
 export interface CommandContext {
   /** The name of the method. */
   readonly command: string;
-  /** How many keys the call names; undefined for `scan`, `clear`, `invalidateTags`, `stamp` and locks. */
+  /** How many keys the call names; undefined for `scan`, `clear`, `invalidateTags`, `stamp`, locks and channels. */
   readonly keyCount: number | undefined;
   /** Address of the key's leader; undefined for several keys, and while the topology is unknown. */
   readonly address: string | undefined;
@@ -55,6 +55,7 @@ const KEYS = {
   withLock: 'none',
   lock: 'none',
   lockHolder: 'none',
+  publish: 'none',
 } as const satisfies Record<Exclude<keyof Commands, 'scan'>, string>;
 
 type Command = keyof typeof KEYS;
@@ -79,6 +80,13 @@ export function traced(operations: Operations, client: object): Commands {
   ]);
   const scan: Commands['scan'] = (options) => traceWalk(operations.scan(options), () => contextOf('scan'));
   return { ...Object.fromEntries(commands), scan };
+}
+
+/** The call `subscribe` lasts until the subscription stands. */
+export function traceSubscribe(standing: Promise<void>, client: object): void {
+  const context = { command: 'subscribe', keyCount: undefined, address: undefined, client, startedAt: appNow() };
+  // The subscription reports the error to its caller.
+  commandChannel.tracePromise(() => standing, context).catch(() => undefined);
 }
 
 /** A scan begins with its first step, and ends when its caller has all keys, or leaves the loop. */

@@ -63,7 +63,7 @@ export class Fleet {
     private readonly settings: FleetSettings,
     protected readonly events: FleetEvents,
     clock: () => number,
-    private readonly random: () => number,
+    readonly random: () => number,
   ) {
     this.#clock = new SteadyClock(clock);
     this.#map = new ClusterMap(

@@ -3,6 +3,7 @@
 import { parseTtl } from '../base/times.js';
 import { type ConnectOptions, Henge, type HengeErrorCode, type Ttl } from '../index.js';
 import { optionsOf } from '../options.js';
+import { MemoryCarrier } from './memory-carrier.js';
 import { MemoryFleet } from './memory-fleet.js';
 
 /** A client whose cache is in this process. It has all methods of a client, and some for tests. */
@@ -10,14 +11,24 @@ export type { FakeHenge };
 
 class FakeHenge extends Henge {
   readonly #fleet: MemoryFleet;
+  readonly #carrier: MemoryCarrier;
 
   /** @internal Use fakeHenge. */
   constructor(options: ConnectOptions) {
     let fleet: MemoryFleet | undefined;
-    super(options, (settings, events) => {
-      fleet = new MemoryFleet(settings, events);
-      return fleet;
-    });
+    let carrier: MemoryCarrier | undefined;
+    super(
+      options,
+      (settings, events) => {
+        fleet = new MemoryFleet(settings, events);
+        return fleet;
+      },
+      (topics) => {
+        carrier = new MemoryCarrier(fleet as MemoryFleet, topics);
+        return carrier;
+      },
+    );
+    this.#carrier = carrier as unknown as MemoryCarrier;
     this.#fleet = fleet as unknown as MemoryFleet;
   }
 
@@ -29,11 +40,13 @@ class FakeHenge extends Henge {
   /** Makes every call fail with this error until `recover`. Default: UNREACHABLE, as if the cache were down. */
   fail(code: HengeErrorCode = 'UNREACHABLE'): void {
     this.#fleet.fail(code);
+    this.#carrier.look();
   }
 
-  /** Lets calls succeed again. The cache still has its items. */
+  /** Lets calls succeed again. The cache still has its items, and subscriptions get a gap. */
   recover(): void {
     this.#fleet.recover();
+    this.#carrier.look();
   }
 }
 

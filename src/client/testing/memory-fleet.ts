@@ -76,7 +76,7 @@ export class MemoryFleet extends Fleet {
   }
 
   override async known(): Promise<void> {
-    this.#check(false);
+    this.check(false);
   }
 
   override get watches(): Watchable {
@@ -108,7 +108,7 @@ export class MemoryFleet extends Fleet {
   }
 
   override async fetchTopology(): Promise<Topology> {
-    this.#check(false);
+    this.check(false);
     return TOPOLOGY;
   }
 
@@ -116,7 +116,7 @@ export class MemoryFleet extends Fleet {
     const chunk = new Chunk(roomFor(draft));
     chunk.end = writeFrame(chunk, draft, 1, this.#node.valueBytesMax);
     return new Promise((resolve, reject) => {
-      this.#check(isWrite(draft.opcode));
+      this.check(isWrite(draft.opcode));
       const call = new Call(draft, this.now + draft.deadlineMs, chunk, resolve, reject);
       const request = readRequest(chunk.bytes, 0);
       this.#isForLock = request.key.includes(LOCK_MARK);
@@ -125,7 +125,7 @@ export class MemoryFleet extends Fleet {
   }
 
   override async issueTo(nodeName: string, draft: Draft): Promise<unknown> {
-    this.#check(false);
+    this.check(false);
     if (nodeName !== NAME) throw new HengeError('UNREACHABLE', `there is no node '${nodeName}' with an address`);
     return this.issue(draft);
   }
@@ -158,7 +158,7 @@ export class MemoryFleet extends Fleet {
   }
 
   /** @throws HengeError if the client is closed, or the test wants a failure */
-  #check(isWrite: boolean): void {
+  check(isWrite: boolean): void {
     if (this.#isClosed) throw closedError();
     this.checkOpen();
     if (this.#failure !== undefined) throw failureOf(this.#failure, isWrite);

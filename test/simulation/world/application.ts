@@ -119,6 +119,10 @@ class Timer {
     return this;
   }
 
+  ref(): this {
+    return this;
+  }
+
   unref(): this {
     return this;
   }

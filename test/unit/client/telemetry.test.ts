@@ -97,7 +97,8 @@ describe('the channel henge:command', () => {
     const prototype = Object.getPrototypeOf(Object.getPrototypeOf(Object.getPrototypeOf(cache))) as object;
     const methods = Object.getOwnPropertyNames(prototype).filter((name) => !others.includes(name));
     for (const method of methods) {
-      const called = (cache as unknown as Record<string, (key: unknown) => unknown>)[method]?.(['k']);
+      const word = method === 'subscribe' ? 'k' : ['k'];
+      const called = (cache as unknown as Record<string, (key: unknown) => unknown>)[method]?.(word);
       const outcome = method === 'scan' ? (called as AsyncGenerator).next() : called;
       await Promise.resolve(outcome).catch(() => undefined);
     }

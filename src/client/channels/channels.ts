@@ -1,0 +1,115 @@
+/**
+ * A client's channels: checks the arguments of `publish` and `subscribe`, and hands the work to a carrier.
+ *
+ *   publish ──▶ Publisher ──▶ line ──▶ any node ┄┄▶ any node ──▶ line ──▶ Listener ──▶ Topics ──▶ subscriptions
+ *
+ * Channels have no slots, so one node serves all of a client's. They use two connections of their own (lines), which
+ * are opened at the first use: a publish that waits delays no other call, and neither does a flood of messages.
+ */
+
+import { ListenKind } from '../../protocol/index.js';
+import { abortable, abortError } from '../base/abort.js';
+import { checkOptions, shown } from '../base/arguments.js';
+import { HengeError, wrongArgument } from '../base/errors.js';
+import { checkKey } from '../base/key.js';
+import { type CallOptions, deadlineOf } from '../calls/options.js';
+import { type Encoded, encodeValue, type ValueSettings } from '../codec/codec.js';
+import type { Fleet } from '../routing/fleet.js';
+import type { ChannelTarget, SubscribeOptions } from './options.js';
+import { Inbox } from './subscription.js';
+import { type Topic, Topics } from './topics.js';
+
+/** Takes messages to and from a cluster. It reports to the `Topics` that it was made for. */
+export interface Carrier {
+  /** Number of publishes whose callers are still waiting. */
+  readonly awaited: number;
+  /** Copies the value's bytes before it returns. */
+  publish(channel: Buffer, value: Encoded, deadlineMs: number): Promise<number>;
+  listen(topic: Topic): void;
+  unlisten(topic: Topic): void;
+  /** The topology or a link has changed. `error`: why a link is down. */
+  look(error?: HengeError): void;
+  close(): void;
+}
+
+/** What a client's subscriptions have got. */
+export interface ChannelCounts {
+  /** Subscriptions that are open. */
+  readonly subscriptions: number;
+  /** Messages for subscriptions. A message counts once for each that it matches. */
+  readonly messages: number;
+  /** Gaps that subscriptions were given. */
+  readonly gaps: number;
+}
+
+export class Channels {
+  readonly carrier: Carrier;
+  readonly #topics: Topics;
+
+  constructor(
+    private readonly fleet: Pick<Fleet, 'checkOpen'>,
+    private readonly settings: ValueSettings & { readonly publishDeadlineMs: number },
+    makeCarrier: (topics: Topics) => Carrier,
+  ) {
+    this.#topics = new Topics(settings.classes, {
+      listen: (topic) => this.carrier.listen(topic),
+      unlisten: (topic) => this.carrier.unlisten(topic),
+    });
+    this.carrier = makeCarrier(this.#topics);
+  }
+
+  get counts(): ChannelCounts {
+    const { subscriptions, messages, gaps } = this.#topics.shared;
+    return { subscriptions, messages, gaps };
+  }
+
+  /** Values are never compressed, because Redis clients may subscribe too. */
+  publish(namespace: string, channel: string, value: unknown, options: CallOptions | undefined): Promise<number> {
+    try {
+      const name = nameOf(namespace, channel, ListenKind.CHANNEL);
+      const deadlineMs = deadlineOf(options, this.settings.publishDeadlineMs);
+      if (value === undefined) throw wrongArgument('undefined cannot be published; use null');
+      const signal = options?.signal;
+      if (signal?.aborted) throw abortError(signal);
+      this.fleet.checkOpen();
+      const published = this.carrier.publish(name, encodeValue(value, this.settings), deadlineMs);
+      return signal === undefined ? published : abortable(published, signal, true);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /** @throws HengeError INVALID_ARGUMENT, INVALID_KEY */
+  subscribe<T>(namespace: string, target: ChannelTarget, options: SubscribeOptions = {}): Inbox<T> {
+    checkOptions(options, { signal: true }, 'subscribe()', '{ signal }');
+    const isPrefix = typeof target !== 'string';
+    if (isPrefix) checkOptions(target, { prefix: true }, 'subscribe()', "'news' or { prefix: 'room:' }");
+    const kind = isPrefix ? ListenKind.PREFIX : ListenKind.CHANNEL;
+    const name = nameOf(namespace, isPrefix ? target.prefix : target, kind);
+    const inbox = new Inbox<T>(this.#topics.shared, isPrefix ? undefined : target, Buffer.byteLength(namespace));
+    try {
+      this.fleet.checkOpen();
+    } catch (error) {
+      inbox.end(error as HengeError);
+      return inbox;
+    }
+    if (options.signal?.aborted) inbox.close();
+    else this.#topics.add(inbox, kind, name.toString('latin1'), options.signal);
+    return inbox;
+  }
+
+  close(): void {
+    this.carrier.close();
+    this.#topics.close();
+  }
+}
+
+/** @throws HengeError INVALID_KEY */
+function nameOf(namespace: string, given: unknown, kind: number): Buffer {
+  const what = kind === ListenKind.PREFIX ? 'a prefix of channels' : "a channel's name";
+  if (typeof given !== 'string') throw new HengeError('INVALID_KEY', `${what} is a string, not ${shown(given)}`);
+  if (given === '' && kind === ListenKind.CHANNEL) throw new HengeError('INVALID_KEY', `${what} must not be empty`);
+  const name = Buffer.from(namespace + given);
+  if (name.length > 0) checkKey(name);
+  return name;
+}

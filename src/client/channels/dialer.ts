@@ -1,0 +1,194 @@
+/**
+ * Finds a node for a line. It chooses by chance among the members that the client's links reach, so that clients spread
+ * over the nodes. Behind a load balancer any node may answer, so the choice is checked again after the hello.
+ */
+
+import { Feature } from '../../protocol/index.js';
+import { HengeError } from '../base/errors.js';
+import { clearTimeout, performance, setTimeout } from '../base/timers.js';
+import { reconnectDelayMs } from '../calls/retry.js';
+import type { Connection } from '../connection/connection.js';
+import type { Welcome } from '../connection/credentials.js';
+import type { NodeLink } from '../connection/link.js';
+import type { Fleet } from '../routing/fleet.js';
+import type { FleetSettings } from '../routing/options.js';
+import type { RouteMember, Topology } from '../routing/router.js';
+import { Line } from './line.js';
+
+export interface Cluster {
+  readonly fleet: Pick<Fleet, 'topology' | 'linkNamed' | 'isCutOff'>;
+  readonly settings: FleetSettings;
+  readonly random: () => number;
+}
+
+export interface DialerEvents {
+  /** 'better': the owner has a line, but its node is leaving. */
+  wants(): 'none' | 'any' | 'better';
+  found(line: Line): void;
+  /** No node within reach has channels. */
+  unsupported(error: HengeError): void;
+}
+
+/** Added to a member's random cost from 0 to 1. Each outweighs all smaller ones together. */
+const FAILED_COST = 8;
+const DOUBTFUL_COST = 4;
+const CHANGING_COST = 2;
+const OTHER_ZONE_COST = 1;
+/** How long a node whose line has failed is avoided. */
+const SHUN_MS = 5_000;
+/** A line that has lasted this long was a success, so the pauses between attempts begin anew. */
+const SETTLED_MS = 1_000;
+/** Attempts in quick succession while seeds lead to unsuitable nodes. A load balancer has shown all nodes by then. */
+const MISSES_MAX = 32;
+const MISS_PAUSE_MS = 5;
+/** Pause between looks at the links while none is suitable. */
+const LOOK_MS = 50;
+
+const hasChannels = (features: number | undefined): boolean => ((features ?? 0) & Feature.CHANNELS) !== 0;
+const isPresent = ({ state }: RouteMember): boolean => state !== 'away' && state !== 'gone';
+const isStaying = (member: RouteMember, { next }: Topology): boolean =>
+  isPresent(member) && next?.some(({ name }) => name === member.name) !== false;
+
+export class Dialer {
+  /** Why the last attempt or line failed. */
+  lastError: HengeError | undefined;
+  #attempt: Connection | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  /** The timer is the pause after a failure, which news of the cluster do not shorten. */
+  #isResting = false;
+  #failures = 0;
+  /** Attempts in a row that met an unsuitable node, and those among them that met an older release. */
+  #misses = 0;
+  #oldMisses = 0;
+  #failed: { readonly name: string; readonly at: number } | undefined;
+  readonly #triedSeeds = new Set<string>();
+  #firstLookAt: number | undefined;
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly events: DialerEvents,
+  ) {}
+
+  /** Whether the line's node stops, is being drained, or is no member. */
+  isLeaving({ welcome }: Line): boolean {
+    return this.cluster.fleet.topology !== undefined && !this.#suits(welcome.nodeName, true);
+  }
+
+  /** Begins an attempt if the owner wants a line and none is under way. */
+  look(): void {
+    if (this.#attempt !== undefined || this.#isResting || this.events.wants() === 'none') return;
+    const choice = this.#choose();
+    if (choice !== undefined) this.#dial(choice);
+    else this.#lookIn(LOOK_MS);
+  }
+
+  /** The line has ended or refuses work. The next one goes to another node, if there is one. */
+  shun(line: Line, error: HengeError): void {
+    if (line.ageMs >= SETTLED_MS) this.#failures = 0;
+    this.#fail(line.welcome.nodeName, error, false);
+  }
+
+  close(): void {
+    clearTimeout(this.#timer);
+    const attempt = this.#attempt;
+    this.#attempt = undefined;
+    attempt?.close('the client is closed');
+  }
+
+  #suits(nodeName: string, mustStay: boolean): boolean {
+    const { topology } = this.cluster.fleet;
+    const member = topology?.members.find(({ name }) => name === nodeName);
+    if (topology === undefined || member === undefined) return false;
+    return mustStay ? isStaying(member, topology) : isPresent(member);
+  }
+
+  #choose(): NodeLink | undefined {
+    const { fleet, settings } = this.cluster;
+    const { topology } = fleet;
+    if (topology === undefined) return undefined;
+    const mustStay = this.events.wants() === 'better';
+    const members = topology.members.flatMap((member) => {
+      const link = fleet.linkNamed(member.name);
+      return link === undefined ? [] : [{ member, link }];
+    });
+    // A new client has reached only its seed. Choosing at once would bring all clients to that node.
+    this.#firstLookAt ??= performance.now();
+    const isConnecting = members.some(({ link }) => link.greetings === 0 && !link.isDoubtful);
+    if (isConnecting && performance.now() - this.#firstLookAt < settings.suspectAfterMs) return undefined;
+    const able = members.filter(({ link }) => link.forwarding.isThroughSeeds || hasChannels(link.features));
+    if (able.length === 0 && !isConnecting && !fleet.isCutOff) this.events.unsupported(unsupportedError());
+    const choices = able
+      .filter(({ member, link }) => link.isUp && (mustStay ? isStaying(member, topology) : isPresent(member)))
+      .map(({ member, link }) => ({ link, cost: this.#costOf(member, link, topology) }));
+    return choices.sort((a, b) => a.cost - b.cost)[0]?.link;
+  }
+
+  #costOf(member: RouteMember, link: NodeLink, topology: Topology): number {
+    const { settings, random } = this.cluster;
+    const hasFailed = this.#failed?.name === member.name && performance.now() - this.#failed.at < SHUN_MS;
+    return (
+      (hasFailed ? FAILED_COST : 0) +
+      (link.isDoubtful ? DOUBTFUL_COST : 0) +
+      (member.isJoining || !isStaying(member, topology) ? CHANGING_COST : 0) +
+      (settings.zone !== undefined && member.zone !== settings.zone ? OTHER_ZONE_COST : 0) +
+      random()
+    );
+  }
+
+  #dial(link: NodeLink): void {
+    let line: Line | undefined;
+    const connection = link.dialBeside(this.#triedSeeds, {
+      greeted: (welcome) => {
+        line = new Line(connection, welcome);
+        this.#attempt = undefined;
+        if (this.#accepts(welcome)) this.events.found(line);
+        else line.close();
+        return line;
+      },
+      lost: (error) => {
+        line?.lost(error);
+        if (this.#attempt !== connection) return;
+        this.#attempt = undefined;
+        this.#fail(link.nodeName, error, connection.isRefused);
+      },
+      written: () => undefined,
+      received: () => line?.received(),
+    });
+    this.#attempt = connection;
+  }
+
+  #accepts({ nodeName, features }: Welcome): boolean {
+    const wanted = this.events.wants();
+    if (wanted === 'none') return false;
+    const isSuitable = hasChannels(features) && this.#suits(nodeName, wanted === 'better');
+    this.#misses = isSuitable ? 0 : this.#misses + 1;
+    this.#oldMisses = hasChannels(features) ? 0 : this.#oldMisses + 1;
+    if (isSuitable) this.#triedSeeds.clear();
+    else if (this.#misses < MISSES_MAX) this.#rest(MISS_PAUSE_MS);
+    else this.#rest(reconnectDelayMs(this.#misses - MISSES_MAX + 1, this.cluster.random));
+    if (this.#oldMisses >= MISSES_MAX) this.events.unsupported(unsupportedError());
+    return isSuitable;
+  }
+
+  #fail(nodeName: string, error: HengeError, isRefused: boolean): void {
+    this.lastError = error;
+    this.#failed = { name: nodeName, at: performance.now() };
+    this.#rest(reconnectDelayMs(this.#failures++, this.cluster.random, isRefused && error.code === 'PROTOCOL'));
+  }
+
+  #rest(ms: number): void {
+    this.#isResting = true;
+    this.#lookIn(ms);
+  }
+
+  #lookIn(ms: number): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      this.#isResting = false;
+      this.look();
+    }, ms).unref();
+  }
+}
+
+const unsupportedError = (): HengeError =>
+  new HengeError('UNSUPPORTED', 'the nodes within reach run a release without channels: upgrade them');

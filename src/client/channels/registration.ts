@@ -1,0 +1,88 @@
+/** Tells the node of one line which topics the client wants, a window of requests at a time. */
+
+import { Hint, Opcode, type ResponseFrame, requestFrame, Status } from '../../protocol/index.js';
+import { turns } from '../base/timers.js';
+import { Fifo } from './fifo.js';
+import type { Line } from './line.js';
+import type { Topic } from './topics.js';
+
+/** A node refuses a connection's LISTEN while 1,024 are unanswered. A barrier needs room too. */
+const UNANSWERED_MAX = 1_000;
+
+type Answered = (answer: ResponseFrame) => void;
+
+export const isInDoubt = ({ status, hints }: ResponseFrame): boolean =>
+  status !== Status.OK || (hints & Hint.DEGRADED) !== 0;
+
+export class Registration {
+  /** Topics that the node has confirmed, and that have not ended. */
+  readonly confirmed = new Set<Topic>();
+  readonly #asked = new Set<Topic>();
+  /** Topics that may have begun or ended since the node last heard of them. */
+  readonly #changed = new Fifo<Topic>();
+  readonly #unanswered = new Map<number, Answered>();
+  #isFlushDue = false;
+
+  /** `answered` gets the answer to the LISTEN of each topic that has not ended. */
+  constructor(
+    readonly line: Line,
+    private readonly answered: (topic: Topic, answer: ResponseFrame) => void,
+  ) {}
+
+  /** The topic has begun or ended. */
+  update(topic: Topic): void {
+    if (topic.inboxes.size === 0) this.confirmed.delete(topic);
+    this.#changed.push(topic);
+    this.#flushSoon();
+  }
+
+  /** Calls back when all messages that were published so far have arrived. `isWhole`: the node is sure of that. */
+  barrier(passed: (isWhole: boolean) => void): void {
+    const [topic] = this.confirmed;
+    if (topic === undefined) passed(true);
+    else this.line.write([this.#request(Opcode.LISTEN, topic, (answer) => passed(!isInDoubt(answer)))]);
+  }
+
+  /** False: nothing was asked with this id. */
+  take(answer: ResponseFrame): boolean {
+    const answered = this.#unanswered.get(answer.id);
+    this.#unanswered.delete(answer.id);
+    answered?.(answer);
+    if (this.#changed.length > 0) this.#flushSoon();
+    return answered !== undefined;
+  }
+
+  #flushSoon(): void {
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    turns.nextTick(() => this.#flush());
+  }
+
+  #flush(): void {
+    this.#isFlushDue = false;
+    const frames: Buffer[] = [];
+    while (this.#unanswered.size < UNANSWERED_MAX) {
+      const topic = this.#changed.shift();
+      if (topic === undefined) break;
+      if (topic.inboxes.size === 0) {
+        if (this.#asked.delete(topic)) frames.push(this.#request(Opcode.UNLISTEN, topic, () => undefined));
+      } else if (!this.#asked.has(topic)) {
+        this.#asked.add(topic);
+        frames.push(this.#request(Opcode.LISTEN, topic, (answer) => this.#heard(topic, answer)));
+      }
+    }
+    this.line.write(frames);
+  }
+
+  #heard(topic: Topic, answer: ResponseFrame): void {
+    if (topic.inboxes.size === 0) return;
+    if (answer.status === Status.OK) this.confirmed.add(topic);
+    this.answered(topic, answer);
+  }
+
+  #request(opcode: number, { kind, name }: Topic, answered: Answered): Buffer {
+    const id = this.line.nextId();
+    this.#unanswered.set(id, answered);
+    return requestFrame({ opcode, id, extras: Buffer.of(kind), key: Buffer.from(name, 'latin1') });
+  }
+}

@@ -1,0 +1,43 @@
+/** Channels without a network: a message reaches the client's own subscriptions before `publish` returns. */
+
+import type { Carrier } from '../channels/channels.js';
+import { tooLargeError } from '../channels/refusals.js';
+import type { Topic, Topics } from '../channels/topics.js';
+import type { Encoded } from '../codec/codec.js';
+import type { MemoryFleet } from './memory-fleet.js';
+
+export class MemoryCarrier implements Carrier {
+  readonly awaited = 0;
+
+  constructor(
+    private readonly fleet: MemoryFleet,
+    private readonly topics: Topics,
+  ) {}
+
+  async publish(channel: Buffer, { encoding, bytes: value }: Encoded): Promise<number> {
+    const { valueBytesMax } = this.fleet;
+    if (value.length > valueBytesMax) throw tooLargeError(value.length, valueBytesMax);
+    this.fleet.check(true);
+    const bytes = Buffer.concat([channel, value]);
+    this.topics.shared.reads++;
+    return this.topics.deliver({ bytes, encoding, channelAt: 0, valueAt: channel.length, end: bytes.length });
+  }
+
+  listen(topic: Topic): void {
+    if (!this.fleet.isCutOff) this.topics.stand(topic);
+  }
+
+  /** Subscriptions are lost while the test makes calls fail, and get a gap when that ends. */
+  look(): void {
+    if (this.fleet.isCutOff) this.topics.lose();
+    else for (const topic of this.topics.all) this.topics.stand(topic);
+  }
+
+  unlisten(): void {
+    // Only `topics` knows of subscriptions.
+  }
+
+  close(): void {
+    // There is no connection.
+  }
+}
