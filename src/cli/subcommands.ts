@@ -7,6 +7,7 @@ type Load = () => Promise<{ readonly define: (command: Command) => void }>;
 
 /** Part of the main bundle, because scripts run these commands, and every further file takes them a millisecond. */
 const keys: Load = async () => ({ define: defineKeys });
+const channels: Load = () => import('./channels.js');
 const ring: Load = () => import('./ring.js');
 const members: Load = () => import('./members.js');
 
@@ -25,6 +26,8 @@ export const COMMANDS: Readonly<Record<string, readonly [description: string, lo
   scan: ['print the keys that begin with a prefix, in no particular order', keys],
   lock: ['run a command under a lock, or show who holds the lock', () => import('./lock.js')],
   import: ['copy the strings and hashes of a running Redis, and follow its changes', () => import('./import.js')],
+  publish: ['send a message to a channel and print how many subscriptions it reached', channels],
+  subscribe: ['print the messages of a channel as they arrive', channels],
   doctor: ['check this machine and the cluster; exit with status 1 if there is a problem', () => import('./doctor.js')],
   status: ['show the nodes of the cluster; exit with status 1 unless all of them serve', () => import('./status.js')],
   ring: ['draw the share of the slots that each node leads', ring],

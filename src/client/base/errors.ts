@@ -36,7 +36,7 @@ const IS_RETRYABLE = {
 
 /**
  * - `INVALID_ARGUMENT`: the call can never work: a wrong option, `set(key, undefined)`, a value that cannot be stored.
- * - `INVALID_KEY`: an empty key, or one longer than 65,535 bytes.
+ * - `INVALID_KEY`: an empty key or channel name, or one longer than 65,535 bytes.
  * - `VALUE_TOO_LARGE`: the value is larger than the cluster accepts, or too large when decompressed.
  * - `NOT_A_NUMBER`, `OVERFLOW`: the value to increment is not an integer, or the result would leave the signed 64-bit
  *   range.

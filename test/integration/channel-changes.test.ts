@@ -1,0 +1,93 @@
+/** Channels while nodes come and go: planned changes lose nothing, and all others are reported. */
+import { expect, test } from 'vitest';
+import { Henge } from '../../src/index.js';
+import { GAP, message, publishing, take, untilEnd } from '../support/channels.js';
+import { TestCluster } from '../support/cluster.js';
+import { henge } from '../support/command.js';
+import { clientOutside, proxyTo } from '../support/outside.js';
+import { describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
+import { MixedCluster } from '../support/releases/mixed-cluster.js';
+
+const PATIENT = { deadlineMs: 20_000, connectDeadlineMs: 20_000 };
+/** A node is alone in its zone, so that a client's zone decides which node serves its channels. */
+const ZONES = Object.fromEntries([...'abcd'].map((name) => [name, { words: [`--zone=${name}`] }]));
+
+async function clientAt(cluster: TestCluster, zone: string): Promise<Henge> {
+  const client = await Henge.connect({ seeds: cluster.seeds, zone, ...PATIENT });
+  await client.stats(zone);
+  return client;
+}
+
+test('a join, a drain and a rolling restart lose no message', { tags: ['slow'], timeout: 180_000 }, async () => {
+  await using cluster = await TestCluster.startIn(ZONES, 'abc');
+  await cluster.isInSync();
+  await using a = await clientAt(cluster, 'a');
+  await using b = await clientAt(cluster, 'b');
+  await using c = await clientAt(cluster, 'c');
+  let running = [...'abc'];
+  using balancer = await proxyTo(() => running.map((name) => cluster.node(name).address));
+  await using outside = clientOutside((to) => to, { seeds: balancer.address, forward: 'always', ...PATIENT });
+  const clients = [a, b, c, outside];
+  const subscriptions = clients.map((client) => client.subscribe({ prefix: 'from:' }));
+  await Promise.all(subscriptions.map(({ ready }) => ready));
+  const heard = subscriptions.map(untilEnd);
+  const publishers = clients.map((client, who) => publishing(client, `from:${who}`));
+
+  await cluster.startNode('d');
+  running = [...'abcd'];
+  expect(await henge(['drain', 'a', `--seeds=${cluster.node('b').address}`, '--deadline=20s'])).toMatchObject({
+    status: 0,
+  });
+  running = [...'bcd'];
+  for (const name of running) {
+    cluster.node(name).signal('SIGTERM');
+    await cluster.node(name).ended;
+    const node = await cluster.startNode(name);
+    await expect.poll(() => node.metric('henge_in_sync'), { timeout: 30_000 }).toBe(1);
+  }
+
+  const sent = await Promise.all(publishers.map(({ stop }) => stop()));
+  await b.publish('from:', 'end');
+  for (const events of await Promise.all(heard)) {
+    expect(events.filter(({ kind }) => kind === 'gap')).toEqual([]);
+    const from = (who: number) => events.filter((event) => event.kind === 'message' && event.channel === `from:${who}`);
+    expect(clients.map((_, who) => from(who))).toEqual(sent);
+  }
+});
+
+test.for(['killed', 'frozen'])('a node that is %s gives a gap, and its clients go on at another', async (how) => {
+  await using cluster = await TestCluster.startIn(ZONES, 'abc');
+  await using near = await clientAt(cluster, 'a');
+  await using far = await clientAt(cluster, 'b');
+  const subscriptions = [near, far].map((client) => client.subscribe('c'));
+  await Promise.all(subscriptions.map(({ ready }) => ready));
+  expect(await near.publish('c', 1)).toBe(2);
+  for (const subscription of subscriptions) expect(await take(subscription, 1)).toEqual([message('c', 1)]);
+
+  if (how === 'killed') cluster.node('a').killAll();
+  else await cluster.node('a').freeze();
+  for (const subscription of subscriptions) expect(await take(subscription, 1)).toEqual([GAP]);
+  await near.publish('c', 2);
+  await near.publish('c', 'end');
+  for (const subscription of subscriptions) {
+    expect((await untilEnd(subscription)).filter(({ kind }) => kind !== 'gap')).toEqual([message('c', 2)]);
+  }
+});
+
+describeBuilds(RELEASES, 'channels beside the release', (build) => {
+  test('are refused clearly, and work as soon as one node has them', async () => {
+    await using cluster = await MixedCluster.start(build, 'ab');
+    await using client = await cluster.connect(TODAY);
+    await using forwarded = await cluster.connect(TODAY, { forward: 'always' });
+    for (const one of [client, forwarded]) {
+      await expect(one.publish('c', 1)).rejects.toMatchObject({ code: 'UNSUPPORTED', maybeApplied: false });
+      await expect(one.subscribe('c').ready).rejects.toMatchObject({ code: 'UNSUPPORTED' });
+    }
+    await cluster.startNode(TODAY, 'c');
+    await cluster.settles();
+    const subscription = client.subscribe('c');
+    await subscription.ready;
+    expect(await client.publish('c', 2)).toBe(1);
+    expect(await take(subscription, 1)).toEqual([message('c', 2)]);
+  });
+});
