@@ -26,8 +26,8 @@ export interface LineParts {
   isCutOff(): boolean;
   /** Frees the key if the claim has it, and wakes the next waiter. */
   giveBack(claim: Claim): void;
-  /** Gives up the place in the queue. `passesTurn`: the next waiter is woken. */
-  leave(how: { readonly wasServed: boolean; readonly passesTurn: boolean }): void;
+  /** Gives up the place in the queue. A turn that was not used goes to the next waiter. */
+  leave(wasServed: boolean): void;
   timeout(waitMs: number): HengeError;
   ended(): void;
 }
@@ -53,7 +53,6 @@ export class Line {
   #isRunning = false;
   /** The lock has just gone to a caller of this line. */
   #isTaken = false;
-  #isFirst = false;
   #isCalled = false;
   #isWoken = false;
   #endPause: (() => void) | undefined;
@@ -111,7 +110,7 @@ export class Line {
     }
     const { bells, bell, queue } = this.parts;
     bells.ignore(bell);
-    if (queue.isJoined) this.parts.leave({ wasServed: false, passesTurn: this.#isFirst || this.#isCalled });
+    if (queue.isJoined) this.parts.leave(false);
     this.parts.ended();
   }
 
@@ -122,12 +121,11 @@ export class Line {
     this.#isTaken = this.#isCalled = false;
     if (isTaken && !waiter.isOverdue) return this.#join();
     const ahead = isCalled ? 0 : await queue.look();
-    this.#isFirst = ahead === 0;
-    const expiresInMs = this.#isFirst ? await this.#take(waiter) : Number.POSITIVE_INFINITY;
+    const expiresInMs = ahead === 0 ? await this.#take(waiter) : Number.POSITIVE_INFINITY;
     this.#error = undefined;
     if (expiresInMs === undefined) return 0;
     if (!queue.isJoined) return waiter.isOverdue || !this.#waiters.has(waiter) ? 0 : this.#join();
-    if (this.#isFirst) await queue.tidy();
+    if (ahead === 0) await queue.tidy();
     const pollMs = bells.listen(bell, this.wake) ? LOOK_MS_MAX : POLL_MS * (ahead + 1);
     return Math.min(pollMs, LOOK_MS_MAX, expiresInMs + 1);
   }
@@ -148,7 +146,7 @@ export class Line {
       if (typeof grant === 'number') return grant;
       if (!this.#remove(waiter)) return undefined;
       this.#isTaken = true;
-      this.parts.leave({ wasServed: true, passesTurn: false });
+      this.parts.leave(true);
       waiter.granted(waiter.claim, grant);
       return undefined;
     } finally {

@@ -191,10 +191,7 @@ export class Locks {
       newClaim: (ttlMs) => new Claim({ store: this.#store, leaseClock }, key, { id: newId(), ...owner }, ttlMs),
       isCutOff: () => this.fleet.isCutOff,
       giveBack: (claim) => void this.#giveBack(claim),
-      leave: ({ wasServed, passesTurn }) => {
-        const leaving = queue.leave(wasServed);
-        this.#chore(passesTurn ? this.#wakeNext(key, leaving) : leaving);
-      },
+      leave: (wasServed) => this.#chore(wasServed ? queue.leave(true) : this.#stepAside(key, queue)),
       timeout: (waitMs) => this.#timeout(name, waitMs),
       ended: () => this.#lines.delete(key),
     });
@@ -215,8 +212,7 @@ export class Locks {
   async #giveBack(claim: Claim, endAt = this.#around.clock.now() + claim.ttlMs): Promise<boolean> {
     const { clock } = this.#around;
     const dropping = claim.drop();
-    this.#chore(dropping);
-    this.#chore(this.#wakeNext(claim.key, dropping));
+    this.#chore(dropping.then(() => this.#wakeNext(claim.key)));
     try {
       return await dropping;
     } catch {
@@ -231,10 +227,16 @@ export class Locks {
     }
   }
 
-  /** Looks for the first waiter while `freeing` is under way, and wakes it afterwards. */
-  async #wakeNext(key: string, freeing: Promise<unknown>): Promise<void> {
+  /** A release may have chosen this client a moment ago. If the lock is held, its release will not. */
+  async #stepAside(key: string, queue: Queue): Promise<void> {
+    await queue.leave(false);
+    if ((await this.#store.read(key)) === undefined) await this.#wakeNext(key);
+  }
+
+  /** Only after the lock is free: whoever joins the queue later finds it so. */
+  async #wakeNext(key: string): Promise<void> {
     const queue = this.#queueOf(key);
-    const [ticket] = await Promise.all([queue.first(), freeing]);
+    const ticket = await queue.first();
     if (ticket === undefined) return;
     if (clientOf(ticket) === this.#around.clientId) this.#lines.get(key)?.wake(false);
     else await this.#store.delete(queue.bellOf(clientOf(ticket)));
