@@ -18,6 +18,11 @@ const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
   newCopyVotes: WORLDS['whose replication factor changes on clogged links'],
   quorumStays: WORLDS['whose replication factor changes on clogged links'],
   factorAtOnce: WORLDS['whose replication factor changes on clogged links'],
+  lockTakenBlindly: { hasLocks: true },
+  lockAtOne: { ...WORLDS['whose leaders are cut off for long'], hasLocks: true },
+  lockEndsEarly: { faults: ['clogged'], hasLocks: true },
+  lockBellsSilent: { changes: 'planned', hasLocks: true },
+  lockQueueUnread: { changes: 'planned', hasLocks: true },
   hastyStop: FORWARDING_WORLDS['whose nodes stop'],
 };
 /** The search for a rare bug begins at the seed that caught it last. If the code changes, it only takes longer. */
@@ -25,6 +30,8 @@ const FIRST_SEED: Partial<Record<Mutation, number>> = {
   acknowledgeStale: 42,
   clockUnproven: 23,
   forgetInFlight: 9,
+  lockAtOne: 85,
+  lockEndsEarly: 8,
   refuseMoved: 8,
 };
 const SEEDS_MAX = 200;

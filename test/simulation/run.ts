@@ -8,6 +8,7 @@ import { checkDeletes } from './check/deletes.js';
 import { checkErasures } from './check/erasures.js';
 import type { Operation } from './check/history.js';
 import { checkLeaders } from './check/leaders.js';
+import { checkLocks } from './check/locks.js';
 import { checkMemory } from './check/memory.js';
 import { checkPlacement } from './check/placement.js';
 import { checkQuiet } from './check/quiet.js';
@@ -22,6 +23,7 @@ import { Bulk, type BulkOptions } from './world/bulk.js';
 import { SimClient } from './world/client.js';
 import { ErasureWorkload } from './world/erasure-workload.js';
 import { Faults } from './world/faults.js';
+import { LockWorkload } from './world/lock-workload.js';
 import type { Mutations } from './world/mutations.js';
 import type { WorldOptions } from './world/parts.js';
 import { Random } from './world/random.js';
@@ -52,6 +54,8 @@ export interface RunOptions {
   readonly bulk?: BulkOptions;
   /** The applications use tagged values instead of the usual keys. */
   readonly hasTags?: boolean;
+  /** Further applications compete for locks. */
+  readonly hasLocks?: boolean;
   /** Whether clears are so frequent that nodes forget them; if undefined, they are in every 23rd seed. */
   readonly hasClearStorm?: boolean;
   /** Nodes go away in turn (absences.ts). Only erasure-workload.ts has keys, so its clears may take everything. */
@@ -116,6 +120,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
   let lost: readonly string[] = [];
   let tagged: TagWorkload | undefined;
   let redis: RedisWorkload | undefined;
+  let locks: LockWorkload | undefined;
   let erasures: ErasureWorkload | undefined;
   try {
     try {
@@ -136,11 +141,13 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
       const hasStorm = options.hasClearStorm ?? options.seed % 23 === 3;
       if (!tagged)
         erasures = new ErasureWorkload(world, new Random(options.seed ^ 0xe7a5e), { isCalm, hasStorm, isAlone });
+      if (options.hasLocks) locks = new LockWorkload(world, new Random(options.seed ^ 0x10c5), isCalm);
       await live(world, {
         workload: together(isAlone ? undefined : workload, [
           redis,
           erasures,
           world.options.forward && new WatchWorkload(world, new Random(options.seed ^ 0x3a7c4)),
+          locks,
           isAlone ? new Absences(world, random.fork()) : undefined,
         ]),
         faults,
@@ -165,6 +172,8 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
       mayBeLost: (key) => world.options.isFull || isLost(slotOf(key)),
       hasHandOvers: world.reached.has('worker.handed-over'),
     });
+    const lockCalls = (locks?.calls ?? []).filter(({ name }) => !isLost(slotOf(name)));
+    world.violations.push(...checkLocks(lockCalls, isQuiet && world.options.dropsPackets !== true));
     const ofCalls = [...judge(judged, world), ...checkTokens(commands), ...erased, ...(tags?.problems ?? [])];
     return {
       seed: options.seed,

@@ -7,6 +7,7 @@
  * - `struck`, `dead`: a fault hits a change of members, in each phase and at each participant. In `dead` scenes
  *   the machine never returns. Without other faults the promises must hold, and the change must end.
  * - `tags`: the applications use tags, in the worlds of `--tags`.
+ * - `locks`: applications compete for locks, in the worlds of `world`.
  * - `found`: seeds that found bugs which no other test shows.
  * - `bug`: planted bugs that the first seeds catch, to prove that the checks work. `--mutants` tries all bugs.
  */
@@ -49,6 +50,10 @@ const BUGS: readonly Mutation[] = [
   'forgottenClearsIgnored',
   'missingIsValid',
   'stampAfterLoad',
+  'lockTakenBlindly',
+  'lockEndsEarly',
+  'lockBellsSilent',
+  'lockQueueUnread',
   'entryRepeats',
   'doubtDenied',
   'redisDoubtDenied',
@@ -105,6 +110,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     ]),
   ),
   ...upTo(TAG_SEEDS).map((seed): [string, Scene] => [`tags: seed ${seed}`, () => problems(tagWorldOf(seed))]),
+  ...Object.entries(WORLDS).map(([name, world], at): [string, Scene] => [
+    `locks: world ${name}`,
+    () => problems({ ...world, seed: at + 1, hasLocks: true }),
+  ]),
   ...FOUND.map((seed): [string, Scene] => [`found: seed ${seed}`, () => problems(worldOf(seed))]),
   ...[2, 3].flatMap((rf) =>
     upTo(STOP_SEEDS).map((seed): [string, Scene] => [

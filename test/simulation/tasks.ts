@@ -53,7 +53,7 @@ async function runSeed({ seed, notes: notesShown, hasTags }: SeedTask): Promise<
     reached: states,
     traceHash,
     counts,
-  } = await simulate(hasTags ? tagWorldOf(seed) : worldOf(seed));
+  } = await simulate(hasTags ? tagWorldOf(seed) : { ...worldOf(seed), hasLocks: true });
   const reached = [...states];
   const known = KNOWN.find((one) => one.seed === seed && !hasTags);
   if (known !== undefined) {

@@ -45,6 +45,11 @@ export class Application {
     return this.schedule.nowMs - this.#stoodStillMs;
   }
 
+  /** The process stands still, or has yet to run what has waited. */
+  get isPaused(): boolean {
+    return this.#stillSinceMs !== undefined || this.#isBehind;
+  }
+
   standStill(): void {
     this.#stillSinceMs ??= this.schedule.nowMs;
   }

@@ -1,6 +1,8 @@
 /** The real client on the virtual network. Only its sockets, its clock and its timers are replaced. */
 import { AnswerKind, copyOfDraft, type Draft } from '../../../src/client/calls/call.js';
 import { Henge, HengeError } from '../../../src/client/index.js';
+import { LOCK_MARK } from '../../../src/client/locks/store.js';
+import { realSurroundings, type Surroundings } from '../../../src/client/locks/surroundings.js';
 import type { ClientSettings } from '../../../src/client/options.js';
 import { Fleet, type FleetEvents } from '../../../src/client/routing/fleet.js';
 import type { Watcher } from '../../../src/client/routing/watches.js';
@@ -8,6 +10,7 @@ import { askForStep, nodesOf } from '../../../src/client/scan/walk.js';
 import { Opcode, RequestFlag } from '../../../src/protocol/index.js';
 import { Application } from './application.js';
 import { BALANCER, routesOf } from './balancer.js';
+import { mutatedLockIssue } from './lock-mutations.js';
 import type { Mutations } from './mutations.js';
 import type { Random } from './random.js';
 import { openSocket } from './socket.js';
@@ -49,7 +52,9 @@ export class SimClient {
     });
     const clock = (): number => Math.floor(schedule.nowMs);
     const makeFleet = (settings: ClientSettings, events: FleetEvents): Fleet => {
-      this.#fleet = new SimFleet({ mutations, random }, { ...settings, dial }, events, clock, () => random.next());
+      this.#fleet = new SimFleet({ mutations, random, name }, { ...settings, dial }, events, clock, () =>
+        random.next(),
+      );
       return this.#fleet;
     };
     const seeds = forward === undefined ? view.members.map(({ address }) => address) : [BALANCER];
@@ -109,10 +114,15 @@ export class SimClient {
 /** A fleet whose writes all resolve to their versions, which the checks of a history need. */
 class SimFleet extends Fleet {
   constructor(
-    private readonly sim: { readonly mutations: Mutations; readonly random: Random },
+    private readonly sim: { readonly mutations: Mutations; readonly random: Random; readonly name: string },
     ...parts: ConstructorParameters<typeof Fleet>
   ) {
     super(...parts);
+  }
+
+  /** Runs are equal in all processes. */
+  get lockSurroundings(): Surroundings {
+    return { ...realSurroundings(), clientId: this.sim.name, host: this.sim.name, pid: 1 };
   }
 
   override issue(draft: Draft): Promise<unknown> {
@@ -122,6 +132,7 @@ class SimFleet extends Fleet {
     }
     if (typeof draft.key === 'string') draft.key = placed(draft.key);
     const { mutations, random } = this.sim;
+    if (String(draft.key).includes(LOCK_MARK)) return mutatedLockIssue(draft, mutations, () => super.issue(draft));
     const isHeld = draft.opcode !== Opcode.GET && isTagKey(draft.key) && random.chance(HELD_CHANCE);
     if (!isHeld) return mutatedIssue(draft, mutations, () => super.issue(draft));
     const copy = copyOfDraft(draft);

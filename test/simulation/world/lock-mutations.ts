@@ -1,0 +1,19 @@
+/** Planted bugs of locks (mutations.ts lists them), at the place where the client issues its requests. */
+import type { Draft } from '../../../src/client/calls/call.js';
+import { putTtl, TTL_AT } from '../../../src/client/calls/extras.js';
+import { Opcode, RequestFlag } from '../../../src/protocol/index.js';
+import type { Mutations } from './mutations.js';
+
+/** Rewrites or drops the request for a key of a lock. */
+export function mutatedLockIssue(draft: Draft, mutations: Mutations, issue: () => Promise<unknown>): Promise<unknown> {
+  const key = String(draft.key);
+  if (mutations.has('lockBellsSilent') && key.includes(':bell:')) return Promise.resolve(false);
+  if (mutations.has('lockQueueUnread') && key.includes(':place:') && draft.opcode === Opcode.GET) {
+    return Promise.resolve(undefined);
+  }
+  if (draft.opcode !== Opcode.SET || !key.endsWith('}')) return issue();
+  if (mutations.has('lockAtOne')) draft.flags &= ~RequestFlag.LEVEL_MASK;
+  if (mutations.has('lockEndsEarly')) putTtl(draft, TTL_AT, Number(draft.extrasView.getBigUint64(TTL_AT, true)) / 2);
+  if (mutations.has('lockTakenBlindly')) draft.flags &= ~RequestFlag.IF_ABSENT;
+  return issue();
+}
