@@ -10,8 +10,6 @@ namespace henge {
 namespace {
 
 constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
-// How often dropOverdue() runs: once a second is enough for limits of seconds.
-constexpr uint32_t LOOK_TICKS = ticks(1'000);
 // Bytes that wait to be sent, or to be run, above which nothing more is read from a connection. A few answers, or one
 // large one, are normal.
 constexpr size_t WAITING_BYTES_PAUSE = 64 * 1024;
@@ -22,16 +20,8 @@ constexpr int TURNS_MAX = 16;
 // Rounds after which a slow connection of another node goes before slow clients. It carries heartbeats and the requests
 // of many, so it cannot wait for thousands of them.
 constexpr uint64_t NODE_ROUNDS_MAX = 8;
-// Connections that have not completed their HELLO. If there are more, and also more than clients are allowed, the
-// oldest are closed. Many are normal after a node's restart, when all clients come at once.
-constexpr uint32_t STRANGERS_MAX = 2'048;
 // Unsent bytes above which a connection loses events: about a second's events of a busy node.
 constexpr size_t UNSENT_EVENTS_BYTES_MAX = 1024 * 1024;
-// A connection that holds no more than a name or a few watched keys is not closed for its memory, however silent it is.
-constexpr size_t HARMLESS_BYTES = 16 * 1024;
-// The part of the connections' budget by which a burst may exceed it until the next tick. As much again may be freed
-// and not yet returned to the system.
-constexpr size_t SLACK_PARTS = 32;
 
 // When to close a dismissed Redis client that does not close by itself. A client that pipelines may write before it
 // reads. If it stands still until the close, that write fails, it drops its unread replies, and it sends their commands
@@ -128,59 +118,6 @@ void Engine::drop(int32_t number) {
   if (connections_.find(number) == nullptr) return;
   outlet_->close(number);
   lost(number);
-}
-
-bool Engine::isOverBudget() const {
-  return connections_.heldBytes() > limits_.heldBytesMax + neededBytes_ + limits_.heldBytesMax / SLACK_PARTS;
-}
-
-// Freed memory is used again by ordinary traffic, so it is returned only once a second, unless the budget is at stake.
-bool Engine::takeFreed() {
-  const size_t freedBytes = connections_.freedBytes();
-  const bool isAtStake = connections_.heldBytes() + freedBytes > limits_.heldBytesMax;
-  const bool isDue = isAtStake || tick_ - freedAtTick_ >= LOOK_TICKS;
-  if (!isDue || freedBytes < limits_.heldBytesMax / SLACK_PARTS) return false;
-  connections_.forgetFreed();
-  freedAtTick_ = tick_;
-  return true;
-}
-
-// Memory that closing would not free leaves less for clients, but at least half.
-void Engine::shedConnections() {
-  size_t excess = 0;
-  for (Connection& connection : connections_) {
-    connections_.count(connection);
-    excess += excessBytes(connection);
-  }
-  const size_t excessMax = limits_.heldBytesMax - std::min(connections_.heldBytes() - excess, limits_.heldBytesMax / 2);
-  neededBytes_ = std::max(connections_.heldBytes() - excess + excessMax, limits_.heldBytesMax) - limits_.heldBytesMax;
-  if (excess <= excessMax) return;
-  const size_t harmlessBytes = std::min(HARMLESS_BYTES, excessMax / counts_.open);
-  std::vector<std::pair<double, int32_t>> ranked;
-  for (const Connection& connection : connections_) {
-    if (excessBytes(connection) <= harmlessBytes) continue;
-    ranked.emplace_back(-closingPriorityOf(connection, tick_), connection.number);
-  }
-  std::sort(ranked.begin(), ranked.end());
-  for (auto next = ranked.begin(); next != ranked.end() && excess > excessMax; ++next) {
-    excess -= excessBytes(*connections_.find(next->second));
-    counts_.refused++;
-    drop(next->second);
-  }
-}
-
-// The connection has completed its HELLO, or has ended.
-void Engine::makeKnown(Connection& connection) {
-  if (!connection.isStranger) return;
-  connection.isStranger = false;
-  strangers_.erase(std::find(strangers_.begin(), strangers_.end(), connection.number));
-}
-
-void Engine::dropOldestStrangers() {
-  while (strangers_.size() > std::max(STRANGERS_MAX, limits_.clientsMax)) {
-    counts_.refused++;
-    drop(strangers_.front());
-  }
 }
 
 void Engine::receive(int32_t number, std::string_view bytes) {
@@ -437,15 +374,6 @@ void Engine::tick() {
   if (counts_.unsentBytes == 0) return;
   for (Connection& connection : connections_) {
     if (connection.redis != nullptr) watch(connection);
-  }
-}
-
-void Engine::dropOverdue() {
-  for (Connection& connection : connections_) {
-    connection.movedBytesBefore = std::exchange(connection.movedBytes, 0);
-    if (connection.number < 0 || !isOverdue(connection, limits_, tick_)) continue;
-    if (!connection.isEnding) counts_.timedOut++;
-    drop(connection.number);
   }
 }
 

@@ -8,6 +8,8 @@ namespace henge {
 constexpr uint64_t TICK_MS = 100;
 constexpr uint32_t ticks(uint64_t ms) { return static_cast<uint32_t>(ms / TICK_MS); }
 
+// How often overdue connections are looked for: once a second is enough for limits of seconds.
+constexpr uint32_t LOOK_TICKS = ticks(1'000);
 // A client says hello at once; five seconds cover a lost packet's retransmissions.
 constexpr uint32_t HELLO_TICKS_MAX = ticks(5'000);
 // A connection that takes none of its bytes for this long is closed: the other end is gone or stuck.

@@ -117,6 +117,7 @@ std::optional<uint64_t> Channels::route(From from, const Requester& requester, c
   passed.id = ++lastReceipt_;
   const size_t bytes = RECEIPT_BYTES + frame.name.size() + frame.value.size();
   size_t open = 0;
+  size_t copies = 0;
   for (const Topic* topic : matched_) {
     for (Sink* sink : topic->sinks) {
       if ((from == From::SIBLING && sink->isSibling) || std::exchange(sink->lastReceipt, passed.id) == passed.id)
@@ -125,15 +126,17 @@ std::optional<uint64_t> Channels::route(From from, const Requester& requester, c
       sink->receipts.insert(passed.id);
       budget_.spendRequest(bytes);
       open++;
+      // A sibling may pass it on to a sink of every other node.
+      copies += sink->isSibling ? sources_.nodes() : 1;
     }
   }
   if (open == 0) return reached;
-  receipts_.emplace(passed.id, Receipt{requester, open, reached, bytes});
+  receipts_.emplace(passed.id, Receipt{requester, open, reached, bytes, copies});
   if (from == From::SIBLING) return std::nullopt;
   Connection& client = *connections_.find(requester.connection);
   client.publishing.messages++;
   client.publishing.bytes += bytes;
-  receiptBytes_ += bytes;
+  receiptBytes_ += bytes * copies;
   unanswered_++;
   return std::nullopt;
 }
@@ -147,7 +150,7 @@ void Channels::acknowledge(uint64_t id, uint64_t count) {
   const Requester& requester = receipt.requester;
   if (requester.audience == nullptr)
     return feeds_.send(requester.connection, {Type::ACK, 0, requester.ticket, {}, {}, 0, receipt.count});
-  receiptBytes_ -= receipt.bytes;
+  receiptBytes_ -= receipt.bytes * receipt.copies;
   hasRoomAgain_ = true;
   if (Connection* client = connections_.find(requester.connection)) {
     client->publishing.messages--;

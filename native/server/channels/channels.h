@@ -27,7 +27,7 @@ class Channels final : private Sources::Listener {
  public:
   // A client's messages that may wait for sinks. Window::BYTES_MAX bounds their bytes.
   static constexpr size_t UNANSWERED_MAX = 1'024;
-  // Bytes of all such messages of one worker.
+  // Bytes of all such messages of one worker, counted for each sink.
   static constexpr size_t UNANSWERED_BYTES_MAX = 32 * 1024 * 1024;
 
   enum class Admission : uint8_t {
@@ -103,6 +103,7 @@ class Channels final : private Sources::Listener {
     size_t open;
     uint64_t count;
     size_t bytes;
+    size_t copies;  // that may be in this node's outboxes
   };
   struct Sync {
     Requester requester;

@@ -99,6 +99,7 @@ class Sources {
   bool isInMajority() const;
   bool haveSiblingsPublished() const;
   bool haveSiblingsLeft() const;
+  size_t nodes() const { return members_.size() + 1; }
   uint32_t ownNode() const { return worker_.view().nodeNumber; }
   uint32_t ownPlace() const { return SIBLING + worker_.store().place(); }
   const std::string& ownAddress() const { return address_; }
