@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { fakeHenge } from '../../../src/client/testing/index.js';
 import { type ConnectOptions, Henge } from '../../../src/index.js';
-import { Opcode, Status } from '../../../src/protocol/index.js';
+import { Opcode, responseFrame, Status } from '../../../src/protocol/index.js';
 import { ReferenceCluster } from '../../support/client-cluster.js';
 import { errorOf, PORT, ReferenceServer } from '../../support/client-server.js';
 import { clientOutside, type Passage, proxyTo } from '../../support/outside.js';
@@ -316,6 +316,28 @@ describe('while a seed of an older release forwards to a member', () => {
     expect((await watch.next()).value).toMatchObject({ kind: 'gap' });
     await until(isKept);
   });
+});
+
+it('a confirmation counts for nothing if the entry ends the watch right behind it', async () => {
+  const ended = responseFrame({ status: Status.OK, id: 0, extras: Buffer.alloc(8, 0xff) });
+  let isEnding = true;
+  for (const name of 'abc') {
+    cluster.disturb(name, ({ opcode, id }) => {
+      if (opcode !== Opcode.WATCH) return undefined;
+      if (name !== 'b' || !isEnding) return WATCHING;
+      return cluster.server('b').count(opcode) > 3
+        ? 'ignore'
+        : Buffer.concat([responseFrame({ ...WATCHING, id }), ended]);
+    });
+  }
+  start({ seeds: addressOf('a') });
+  const begun = vi.fn();
+  void client.watch()[Symbol.asyncIterator]().next().then(begun);
+  await until(() => cluster.server('b').count(Opcode.WATCH) > 3);
+  expect(begun).not.toHaveBeenCalled();
+  isEnding = false;
+  cluster.server('b').reset();
+  await until(() => begun.mock.calls.length > 0);
 });
 
 it.each([{ forward: true }, { forward: 'Always' }, { url: 'henge://a?forward=yes' }])('%j is refused', (options) => {
