@@ -74,6 +74,27 @@ test.for(['killed', 'frozen'])('a node that is %s gives a gap, and its clients g
   }
 });
 
+test('messages that a node without a majority has refused are sent again, in order', { tags: ['slow'] }, async () => {
+  await using cluster = await TestCluster.startIn(ZONES, 'abc');
+  await using client = await Henge.connect({ seeds: cluster.node('a').address, forward: 'always', ...PATIENT });
+  const subscription = client.subscribe('c');
+  await subscription.ready;
+  await client.publish('c', 'first');
+  expect(await take(subscription, 1)).toEqual([message('c', 'first')]);
+  const others = [cluster.node('b'), cluster.node('c')];
+  await Promise.all(others.map((node) => node.freeze()));
+  expect(await take(subscription, 1)).toEqual([GAP]);
+
+  const refused = client.publish('c', 'refused', { deadlineMs: 3_000 });
+  const values = Array.from({ length: 2_000 }, (_, number) => number);
+  const published = Promise.all([...values, 'end'].map((value) => client.publish('c', value)));
+  await expect(refused).rejects.toMatchObject({ code: 'NOT_READY', maybeApplied: false });
+  for (const node of others) node.signalAll('SIGCONT');
+  await published;
+  const events = (await untilEnd(subscription)).filter(({ kind }) => kind !== 'gap');
+  expect(events).toEqual(values.map((value) => message('c', value)));
+});
+
 describeBuilds(RELEASES, 'channels beside the release', (build) => {
   test('are refused clearly, and work as soon as one node has them', async () => {
     await using cluster = await MixedCluster.start(build, 'ab');

@@ -123,6 +123,23 @@ test('through a load balancer, a broken connection is a gap, after which nothing
   expect(await take(subscription, 1)).toEqual([message('outside', 2)]);
 });
 
+test('subscribers that know one seed spread over the nodes', async () => {
+  const seeds = cluster.node('a').address;
+  const clients = await Promise.all(numbers(12).map(() => connect({ seeds, suspectAfterMs: 10_000 })));
+  try {
+    await Promise.all(clients.map((client) => client.subscribe('spread').ready));
+    await vi.waitFor(async () => {
+      const counts = await Promise.all(
+        [...'abc'].map((name) => cluster.node(name).metric('henge_subscribers', 'app:secret')),
+      );
+      expect(counts.reduce((sum, count) => sum + count)).toBe(12);
+      expect(Math.max(...counts)).toBeLessThan(12);
+    }, SOON);
+  } finally {
+    await Promise.all(clients.map((client) => client.close()));
+  }
+});
+
 test('close() lets open publishes finish', async () => {
   const client = await connect();
   await client.publish('nobody', 0);

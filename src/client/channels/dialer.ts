@@ -166,8 +166,16 @@ export class Dialer {
     if (isSuitable) this.#triedSeeds.clear();
     else if (this.#misses < MISSES_MAX) this.#rest(MISS_PAUSE_MS);
     else this.#rest(reconnectDelayMs(this.#misses - MISSES_MAX + 1, this.cluster.random));
-    if (this.#oldMisses >= MISSES_MAX) this.events.unsupported(unsupportedError());
+    if (this.#oldMisses >= MISSES_MAX) this.#giveUp();
     return isSuitable;
+  }
+
+  #giveUp(): void {
+    this.events.unsupported(unsupportedError());
+    if (this.events.wants() !== 'none') return;
+    // A node may be upgraded before the next call, which therefore gets as many attempts.
+    this.#misses = 0;
+    this.#oldMisses = 0;
   }
 
   #fail(nodeName: string, error: HengeError, isRefused: boolean): void {

@@ -1,5 +1,6 @@
 /** Channels without a network: a message reaches the client's own subscriptions before `publish` returns. */
 
+import { queueMicrotask } from '../base/timers.js';
 import type { Carrier } from '../channels/channels.js';
 import { tooLargeError } from '../channels/refusals.js';
 import type { Topic, Topics } from '../channels/topics.js';
@@ -19,7 +20,8 @@ export class MemoryCarrier implements Carrier {
     if (value.length > valueBytesMax) throw tooLargeError(value.length, valueBytesMax);
     this.fleet.check(true);
     const bytes = Buffer.concat([channel, value]);
-    this.topics.shared.reads++;
+    // Messages that are published in one go are one burst.
+    queueMicrotask(() => this.topics.shared.reads++);
     return this.topics.deliver({ bytes, encoding, channelAt: 0, valueAt: channel.length, end: bytes.length });
   }
 

@@ -111,6 +111,13 @@ test('a consumer that waits gets a burst of any size that arrives at once', asyn
   expect((await events).filter(({ kind }) => kind === 'message')).toHaveLength(110_000);
 });
 
+test('the fake client takes messages that are published in one go as one burst', async () => {
+  await using cache = fakeHenge();
+  const events = take(cache.subscribe('c'), 40);
+  await Promise.all(Array.from({ length: 40 }, () => cache.publish('c', Buffer.alloc(1_000_000))));
+  expect(new Set((await events).map(({ kind }) => kind))).toEqual(new Set(['message']));
+});
+
 test('a message that cannot be decoded is a gap with an error, and the next one arrives', async () => {
   using channel = standing();
   channel.deliver(Encoding.INTEGER, 'short');
