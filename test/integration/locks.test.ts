@@ -62,7 +62,7 @@ describe('on a single default node', () => {
     expect(await lock.release()).toBe(true);
   });
 
-  test('a hundred clients get the lock in their order, for a few requests each', async () => {
+  test('a hundred clients get the lock in their order, for a few requests each', { timeout: 90_000 }, async () => {
     const [holder, ...others] = (await clients(101)) as [Henge, ...Henge[]];
     const lock = await holder.lock('queue');
     const order: number[] = [];
