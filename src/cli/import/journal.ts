@@ -26,7 +26,7 @@ const MAGIC = 'henge import 1 ';
 const BLOCK_HEAD_BYTES = 8;
 const BLOCK_BYTES = 2 ** 20;
 const RECORD_BYTES_MAX = KEPT_BYTES + 0xffff;
-/** The file is rewritten when it has this many records for each key, and this many more. A first copy writes two. */
+/** The file is rewritten when it has this many records for each key, and this many more. A write makes two. */
 const RECORDS_FACTOR = 4;
 const RECORDS_SLACK = 100_000;
 /** Names of keys may be secrets, such as the ids of sessions. */
@@ -36,7 +36,6 @@ export class Journal implements Disposable {
   readonly #block = Buffer.allocUnsafe(BLOCK_BYTES);
   #end = BLOCK_HEAD_BYTES;
   #records = 0;
-  #recordsMax = 0;
   #file: number | undefined;
   #flushed: Promise<void> | undefined;
 
@@ -76,7 +75,7 @@ export class Journal implements Disposable {
   }
 
   get isBloated(): boolean {
-    return this.#records > Math.max(this.#recordsMax, 2 * this.ledger.size + RECORDS_SLACK);
+    return this.#records > RECORDS_FACTOR * this.ledger.size + RECORDS_SLACK;
   }
 
   /** Replaces the file by one with a record for each key that the import has touched. @throws Failure */
@@ -93,7 +92,6 @@ export class Journal implements Disposable {
         }
       }
       this.flush();
-      this.#recordsMax = RECORDS_FACTOR * ledger.size;
       renameSync(`${path}.new`, path);
     });
   }

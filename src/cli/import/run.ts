@@ -50,6 +50,8 @@ const IDLE_MS = 10;
 const RECONNECT_MS = 500;
 /** Passes in a row that may be cut short, or be outdated at their end, before the import gives up. */
 const PASSES_MAX = 20;
+/** Keys that are gone leave the ledger whenever it has doubled, and grown by this many more. */
+const PRUNE_KEYS_MIN = 100_000;
 
 export class Run {
   readonly tally: Tally;
@@ -72,6 +74,7 @@ export class Run {
   #seen: { readonly layout: string; readonly epoch: number; readonly at: number } | undefined;
   #brokenAt: number | undefined;
   #nextRoundAt = 0;
+  #prunedSize: number | undefined;
 
   constructor(private readonly parts: RunParts) {
     const { access, selection, ledger, isFollowing, valueBytesMax, keysPerSecond } = parts;
@@ -171,10 +174,12 @@ export class Run {
 
   #betweenPasses(): void {
     const { ledger, journal } = this.parts;
-    if (journal?.isBloated) {
-      if (this.#hasCopiedAll) ledger.prune((entry) => !this.#isForgettable(entry));
-      journal.rewrite();
+    if (this.#hasCopiedAll) this.#prunedSize ??= ledger.size;
+    if (ledger.size > 2 * (this.#prunedSize ?? ledger.size) + PRUNE_KEYS_MIN) {
+      ledger.prune((entry) => !this.#isForgettable(entry));
+      this.#prunedSize = ledger.size;
     }
+    if (journal?.isBloated) journal.rewrite();
     if (!this.#wantsPass) return;
     if (++this.#vainPasses > PASSES_MAX) {
       throw new Failure(`The import began ${PASSES_MAX} times, and connections or topologies changed each time.`);

@@ -10,7 +10,8 @@ const PROBED_DATABASES_MAX = 256;
 export class Server {
   /** By database. */
   readonly #connections = new Map<number, Promise<Connection>>();
-  #tracker: Connection | undefined;
+  #tracker: Promise<Connection> | undefined;
+  #isClosed = false;
 
   constructor(
     readonly address: Address,
@@ -22,7 +23,7 @@ export class Server {
   connection(database = 0): Promise<Connection> {
     let connection = this.#connections.get(database);
     if (connection === undefined) {
-      connection = Connection.open(this.address, this.access, database);
+      connection = this.#open(database);
       this.#connections.set(database, connection);
     }
     return connection;
@@ -37,13 +38,13 @@ export class Server {
 
   /** Resolves when `changes` has all that the server changed between the first call and this one. @throws Broken */
   async report(changes: Changes): Promise<void> {
-    if (this.#tracker === undefined) {
-      this.#tracker = await Connection.open(this.address, this.access);
-      await changes.listenTo(this.#tracker);
-    }
+    const isFirst = this.#tracker === undefined;
+    this.#tracker ??= this.#open(0);
+    const tracker = await this.#tracker;
+    if (isFirst) await changes.listenTo(tracker);
     // Redis sends its messages at the end of a turn of its loop, so the first reply may overtake some.
-    await this.#tracker.call('ping');
-    await this.#tracker.call('ping');
+    await tracker.call('ping');
+    await tracker.call('ping');
   }
 
   /** A section of INFO; undefined if the server refuses it. */
@@ -84,9 +85,17 @@ export class Server {
   }
 
   close(): void {
-    this.#tracker?.close();
+    this.#isClosed = true;
     // A connection that failed to open has closed itself, and its user has got the error.
-    for (const opened of this.#connections.values()) opened.then((connection) => connection.close()).catch(() => {});
+    for (const opened of [this.#tracker, ...this.#connections.values()]) {
+      opened?.then((connection) => connection.close()).catch(() => {});
+    }
+  }
+
+  /** Masters are asked side by side, so one may still be at work when the failure of another has closed them all. */
+  async #open(database: number): Promise<Connection> {
+    if (this.#isClosed) throw new Broken(`The connections to ${textOf(this.address)} were closed.`);
+    return Connection.open(this.address, this.access, database);
   }
 
   /** Borrows the connection of database 0, which is idle between the rounds of an import. */
