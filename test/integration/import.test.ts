@@ -154,6 +154,16 @@ describe.skipIf(program === undefined)('henge import', { timeout: 120_000 }, () 
     expect(await stage.henge.get('a')).toBe('new');
   });
 
+  test('an import from another address names the state file of the first', async () => {
+    await stage.redis.set('a', 'old');
+    const { state } = (await stage.run()).result;
+    await stage.redis.set('a', 'new');
+    const { url } = await stage.proxy(stage.port);
+    expect((await stage.start([url]).ended).result.warnings).toEqual([expect.stringContaining(`--state ${state}`)]);
+    await stage.start([url, `--state=${state}`]).ended;
+    expect(await stage.henge.get('a')).toBe('new');
+  });
+
   test('a state file is refused while it is in use, and if it is something else', async () => {
     await stage.follow();
     expect(await stage.run()).toMatchObject({ status: 1, stderr: expect.stringContaining('running this import') });

@@ -1,7 +1,8 @@
 /** Puts the parts of an import together, runs it, and prints its result. Only this file's imports load ioredis. */
 import { createHash } from 'node:crypto';
+import { existsSync, readdirSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Henge, HengeError } from '../../client/index.js';
 import { Limit } from '../../protocol/index.js';
@@ -63,6 +64,7 @@ async function importInto(cluster: Henge, access: Access, options: ImportOptions
   const journal = new Journal(options.state ?? statePathOf(clusterId, access), clusterId, ledger);
   using _lock = isDryRun ? undefined : journal.lock();
   using _open = journal;
+  const warning = options.state === undefined && !room.wasEmpty ? otherStateOf(journal.path, clusterId) : undefined;
   journal.load();
   // After a rehearsal and FLUSHALL, no key is an app's any more.
   if (room.wasEmpty) for (const entry of ledger.entries()) ledger.setConflict(entry, false);
@@ -70,14 +72,19 @@ async function importInto(cluster: Henge, access: Access, options: ImportOptions
   // Versions of another cluster cannot be compared with the ledger's.
   cluster.on('replaced', () => void cluster.close());
   const target = new Target(fleet, Math.max(options.deadline, DEADLINE_MS_MIN));
-  await copy(access, options, {
-    ledger,
-    room,
-    journal: isDryRun ? undefined : journal,
-    writer: new Writer({ target, ledger, journal, isDryRun, retryMs }),
-    valueBytesMax: fleet.valueBytesMax ?? Limit.VALUE_BYTES_DEFAULT,
-    epoch: () => epochOf(cluster, retryMs),
-  });
+  await copy(
+    access,
+    options,
+    {
+      ledger,
+      room,
+      journal: isDryRun ? undefined : journal,
+      writer: new Writer({ target, ledger, journal, isDryRun, retryMs }),
+      valueBytesMax: fleet.valueBytesMax ?? Limit.VALUE_BYTES_DEFAULT,
+      epoch: () => epochOf(cluster, retryMs),
+    },
+    warning,
+  );
 }
 
 async function epochOf(cluster: Henge, retryMs: number): Promise<number> {
@@ -97,11 +104,21 @@ function statePathOf(clusterId: string, { address }: Access): string {
   return join(folder, 'henge', `import-${host}-${address.port}-${clusterId}`.replace(/[^\w.-]/g, '_'));
 }
 
+/** A warning if this is the first import from its address, and one from another address has run. */
+function otherStateOf(path: string, clusterId: string): string | undefined {
+  const folder = dirname(path);
+  if (existsSync(path) || !existsSync(folder)) return undefined;
+  const other = readdirSync(folder).find((name) => name.endsWith(clusterId));
+  const advice = (name: string) => `If that was the same source, stop, and run this with --state ${join(folder, name)}`;
+  return other && `The keys of an import from another address are left as they are. ${advice(other)}`;
+}
+
 async function copy(access: Access, options: ImportOptions, side: HengeSide, warning?: string): Promise<void> {
   const { room, journal } = side;
   const isDryRun = options.dryRun ?? false;
   using stop = new Interruption();
   const progress = new Progress(options);
+  stop.signal.addEventListener('abort', () => progress.stopRedrawing());
   const run = new Run({
     ...side,
     access,

@@ -1,6 +1,6 @@
 /**
  * Reads one key of the source as it is now. Most keys are short strings, and take two commands in one round trip. Any
- * other key is measured before it is read, so that a huge one fills neither this process nor the source's buffers.
+ * other key is measured before it is read, or read in steps, so that a huge one does not fill this process.
  */
 import { addressOf } from './address.js';
 import { Broken, type Connection, replyOf, type Word } from './connection.js';
@@ -24,6 +24,8 @@ const SHORT_BYTES = 8_192;
 const HSCAN_FIELDS = '256';
 /** What a field is taken to need before it was read. */
 const FIELD_BYTES_GUESS = 1_024;
+/** With each hash, the size of a larger one before it counts this much less. */
+const HASH_BYTES_DECAY = 0.995;
 /** Redirects, and changes of type, during the read of one key. */
 const ATTEMPTS_MAX = 16;
 const ABSENT: Reading = { kind: 'absent' };
@@ -32,11 +34,15 @@ const skipped = (reason: string): Reading => ({ kind: 'skipped', reason });
 export class Reader {
   /** False once the source has said that it does not know HPTTL. */
   #hasFieldExpiry = true;
+  /** Redis does not tell the bytes of a hash, so it is taken to be as large as the recent ones. */
+  #hashBytes: number;
 
   constructor(
     private readonly source: Source,
     private readonly valueBytesMax: number,
-  ) {}
+  ) {
+    this.#hashBytes = valueBytesMax;
+  }
 
   /** @throws Broken, Refused */
   async read({ database, name }: SourceKey, reserve: Reserve): Promise<Reading> {
@@ -89,7 +95,7 @@ export class Reader {
   async #readHash(ask: Ask, reserve: Reserve): Promise<Reading> {
     const length = Number(await ask('hlen'));
     if (length > FIELDS_MAX) return skipped('large-hash');
-    await reserve(Math.min(this.valueBytesMax, length * FIELD_BYTES_GUESS));
+    await reserve(Math.min(this.valueBytesMax, Math.max(this.#hashBytes, length * FIELD_BYTES_GUESS)));
     const fields = await this.#readFields(ask);
     if (fields === undefined) return skipped('large-hash');
     if (fields.length === 0) return ABSENT;
@@ -115,6 +121,7 @@ export class Reader {
         if (!fields.has(name)) bytes += FIELD_BYTES + name.length + field[1].length;
         fields.set(name, field);
       }
+      this.#hashBytes = Math.max(bytes, this.#hashBytes * HASH_BYTES_DECAY);
       if (bytes > this.valueBytesMax || fields.size > FIELDS_MAX) return undefined;
     } while (cursor !== '0');
     return [...fields.values()];

@@ -91,7 +91,7 @@ function memoryLine({ bytes: once, rf, freeBytes }: Result['memory']): string {
 /** Redraws one line on a terminal. Elsewhere it writes a line for each new phase, and some seconds apart. */
 export class Progress implements Disposable {
   readonly #line = new ProgressLine();
-  readonly #isLive: boolean;
+  #isLive: boolean;
   #timer: NodeJS.Timeout | undefined;
   #last: { readonly phase: Phase; readonly text: string; readonly at: number } | undefined;
 
@@ -110,9 +110,15 @@ export class Progress implements Disposable {
     process.stderr.write(`${this.options.json ? toJson({ note: sentence }) : harmless(sentence)}\n`);
   }
 
+  /** Gives the terminal its cursor back, which a second Ctrl-C would leave hidden. */
+  stopRedrawing(): void {
+    if (this.#isLive) this.#line.close();
+    this.#isLive = false;
+  }
+
   [Symbol.dispose](): void {
     clearInterval(this.#timer);
-    if (this.#isLive) this.#line.close();
+    this.stopRedrawing();
   }
 
   #show(run: Run): void {

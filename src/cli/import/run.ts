@@ -41,8 +41,11 @@ export interface RunParts {
 
 export type Phase = 'copying' | 'following' | 'comparing' | 'reconnecting' | 'finishing';
 
-/** Keys from the scan, and again from the changes, that are on their way together. */
-const ROUND_KEYS_MAX = 2_000;
+/**
+ * Keys from the scan, and again from the changes, that are on their way together. The objects of a larger round outlive
+ * the garbage collector's young generation.
+ */
+const ROUND_KEYS_MAX = 500;
 /** Under a rate limit, a round has the keys of a tenth of a second. */
 const ROUNDS_PER_SECOND = 10;
 const SURVEY_MS = 1_000;
