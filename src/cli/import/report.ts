@@ -65,7 +65,7 @@ export function resultText(result: Result): string {
       (kinds.length > 0 ? `: ${kinds.join(', ')}.` : '.'),
   ];
   if (written !== copied.count || deleted > 0) {
-    lines.push(`Writes to Henge: ${count(written)}. Deletes: ${count(deleted)}.`);
+    lines.push(`${isDryRun ? 'Writes needed' : 'Writes to Henge'}: ${count(written)}. Deletes: ${count(deleted)}.`);
   }
   if (isDryRun) lines.push(memoryLine(result.memory));
   const rows = Object.entries(result.skipped).map(([reason, group]) => rowOf(REASONS[reason] ?? reason, group));
