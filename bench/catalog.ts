@@ -4,6 +4,7 @@
  */
 import { columns } from '../src/bench/report/wording.js';
 import { abuseSuite } from './abuse.js';
+import { channelsSuite } from './channels.js';
 import { clientSuite } from './client.js';
 import { UsageError } from './command-line.js';
 import { PEERS, type Peer } from './compare/contenders/index.js';
@@ -57,6 +58,7 @@ const TOPICS: Readonly<Record<string, readonly SuiteGroup[]>> = {
   'One node': [
     merged('node', "the server's own rate against its peers, and the cost of TLS", nodeSuite, tlsSuite),
     alone(redisSuite),
+    alone(channelsSuite),
     merged('http', '/v1/cache, and an Express route with a session and a rate limiter', httpSuite, expressSuite),
     merged('isolation', "an ordinary client's latency beside abuse and heavy commands", abuseSuite, heavySuite),
     alone(memorySuite),
@@ -82,9 +84,17 @@ export const SUITE_NAMES: readonly string[] = [...new Set([...ENTRIES, ...PARTS]
 const PEERS_OF = new Map<Suite, readonly Peer[]>([
   [nodeSuite, PEERS],
   ...[clientSuite, memorySuite, hitsSuite].map((part) => [part, ['redis', 'memcached']] as const),
-  ...[valuesSuite, textSuite, redisSuite, tlsSuite, expressSuite, outageSuite, rebalanceSuite, importSuite].map(
-    (part) => [part, ['redis']] as const,
-  ),
+  ...[
+    valuesSuite,
+    textSuite,
+    redisSuite,
+    channelsSuite,
+    tlsSuite,
+    expressSuite,
+    outageSuite,
+    rebalanceSuite,
+    importSuite,
+  ].map((part) => [part, ['redis']] as const),
 ]);
 
 export interface Selection {

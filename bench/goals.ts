@@ -130,6 +130,7 @@ function redisGoals(): [string, Goal][] {
       [`redis.forwarded.${test}`, ratioAtLeast(0.5)],
     ]),
     ['redis.forwarded.client', ratioAtLeast(0.5)],
+    ...[1, 16, 256].map((depth): [string, Goal] => [`channels.node.depth${depth}`, ratioAtLeast(1.2)]),
   ];
 }
 

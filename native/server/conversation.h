@@ -4,19 +4,21 @@
 #include "../commands/redis/pipeline.h"
 #include "../protocol/resp/large_command.h"
 #include "../protocol/resp/parser.h"
-#include "waiting.h"
+#include "pushes.h"
 
 namespace henge {
+
+class RedisChannelJob;
 
 struct Conversation {
   Conversation(Routes& routes, Budget& budget) : pipeline(routes, budget) {}
 
   // Every command so far has been answered.
-  bool isIdle() const { return pipeline.isEmpty() && !hasReplies() && !client.login; }
+  bool isIdle() const { return pipeline.isEmpty() && !hasReplies() && pushes.isEmpty() && !client.login; }
   bool hasReplies() const { return !result.empty() || !replies.isEmpty(); }
   bool accepts() const { return pipeline.accepts() && !client.login && !client.isClosing; }
   size_t bytes() const {
-    return client.bytes() + large.bytes() + pipeline.bytes() + result.size() + replies.heldBytes();
+    return client.bytes() + large.bytes() + pipeline.bytes() + result.size() + replies.heldBytes() + pushes.heldBytes();
   }
 
   redis::Client client;
@@ -29,6 +31,10 @@ struct Conversation {
   size_t encodedBytes = 0;
   uint8_t resultVersion = 0;
   Waiting replies{4096};  // that the chunk's output had no room for
+  Pushes pushes;
+  RedisChannelJob* channelJob = nullptr;  // that is running, in the pipeline
+  bool hasOverflowed = false;             // it reads its messages too slowly, and is to be closed at once
+  bool isLost = false;                    // its socket is gone; its commands still run, for their messages
   uint64_t dueMs = redis::Pipeline::NEVER_MS;  // of its timer
 };
 

@@ -23,10 +23,14 @@ constexpr uint64_t NODE_ROUNDS_MAX = 8;
 // Unsent bytes above which a connection loses events: about a second's events of a busy node.
 constexpr size_t UNSENT_EVENTS_BYTES_MAX = 1024 * 1024;
 
+// A dismissed subscriber may be blocked elsewhere, and has to connect again in any case.
+constexpr uint32_t SUBSCRIBER_LEAVE_TICKS = ticks(500);
+
 // When to close a dismissed Redis client that does not close by itself. A client that pipelines may write before it
 // reads. If it stands still until the close, that write fails, it drops its unread replies, and it sends their commands
 // again. So it gets as long as any blocked reader.
 uint32_t leaveTickOf(const Connection& connection) {
+  if (connection.subscribedBytes > 0) return connection.heardAtTick + SUBSCRIBER_LEAVE_TICKS;
   if (!connection.unsent.isEmpty()) return NEVER;
   return connection.heardAtTick + (connection.redis->hasPipelined ? BLOCKED_TICKS_MAX : REDIS_LEAVE_TICKS);
 }
@@ -100,24 +104,36 @@ void Engine::finished(int32_t number) {
   end(*connection, tick_ + BLOCKED_TICKS_MAX);
 }
 
+// A Redis client that publishes and closes at once resets its connection when the first reply arrives. Its messages may
+// still wait for its writes or for other nodes, so its commands run on without a socket.
 void Engine::lost(int32_t number) {
   Connection* connection = connections_.find(number);
   if (connection == nullptr) return;
-  news_.ended.push_back({number, connection->node, connection->isLink});
+  const bool mayPublish = connection->redis != nullptr && connection->redis->client.hasPublished;
+  if (!mayPublish || connection->isEnding || !connection->isOwedAnswers()) return forget(*connection);
+  connection->redis->isLost = connection->isFinished = true;
+  connection->isHeld = false;
+  counts_.unsentBytes -= std::exchange(connection->unsent, {}).bytes();
+  runLater(*connection);
+}
+
+void Engine::forget(Connection& connection) {
+  news_.ended.push_back({connection.number, connection.node, connection.isLink});
   counts_.open--;
   showConnections(isShown_);
-  counts_.unsentBytes -= connection->unsent.bytes();
-  if (connection->isClient) counts_.clients--;
-  if (connection->isClient && connection->redis != nullptr) session_.redis().node().clients--;
-  if (connection->gate.isForwarder) counts_.forwarders--;
-  makeKnown(*connection);
-  session_.disconnect(number);
+  counts_.unsentBytes -= connection.unsent.bytes();
+  if (connection.isClient) counts_.clients--;
+  if (connection.isClient && connection.redis != nullptr) session_.redis().node().clients--;
+  if (connection.gate.isForwarder) counts_.forwarders--;
+  makeKnown(connection);
+  session_.disconnect(connection.number);
 }
 
 void Engine::drop(int32_t number) {
-  if (connections_.find(number) == nullptr) return;
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
   outlet_->close(number);
-  lost(number);
+  forget(*connection);
 }
 
 void Engine::receive(int32_t number, std::string_view bytes) {
@@ -229,11 +245,13 @@ void Engine::takeBack(int32_t number, std::string_view bytes) {
 
 // HOT: once for each chunk. While nothing is queued, answers go straight from the engine's output to the socket.
 void Engine::write(Connection& connection, std::string_view bytes) {
+  if (connection.redis != nullptr && connection.redis->isLost) return;
   const size_t sent = connection.unsent.isEmpty() ? outlet_->write(connection.number, bytes) : 0;
   if (sent < bytes.size()) keep(connection, std::make_shared<const std::string>(bytes.substr(sent)));
 }
 
 void Engine::write(Connection& connection, Piece piece) {
+  if (connection.redis != nullptr && connection.redis->isLost) return;
   const bool isFirst = connection.unsent.isEmpty();
   keep(connection, std::move(piece));
   if (isFirst) writable(connection.number);
@@ -338,11 +356,13 @@ bool Engine::settle() {
 
 void Engine::runDue(Connection& connection) {
   connection.isDue = false;
+  if (connection.redis != nullptr && connection.redis->hasOverflowed) return drop(connection.number);
   if (!hasTurn(connection)) return runLater(connection);
   const bool isRedis = connection.redis != nullptr;
   if ((isRedis || !connection.isDismissed) && !connection.isEnding && !connection.isWaiting()) run(connection, {});
   else if (connection.isDismissed || connection.isEnding) connection.isPaused = false;
-  if (isRedis && connection.isDismissed && !connection.isOwedAnswers()) end(connection, leaveTickOf(connection));
+  const bool isDone = !connection.isOwedAnswers() || (connection.subscribedBytes > 0 && connection.isHeld);
+  if (isRedis && connection.isDismissed && isDone) end(connection, leaveTickOf(connection));
   if (connection.isFinished) finished(connection.number);
   else watch(connection);
 }

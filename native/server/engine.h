@@ -153,6 +153,7 @@ class Engine final : public Inlet {
   void leaveChannels();
   void admitRedis(Connection& connection);
   void runDue(Connection& connection);
+  void forget(Connection& connection);
   void makeKnown(Connection& connection);
   void run(Connection& connection, std::string_view bytes);
   void runLater(Connection& connection);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "../commands/redis/channel_commands.h"
 #include "../commands/redis/connection_commands.h"
 #include "../commands/redis/databases.h"
 #include "../commands/redis/direct.h"
@@ -22,7 +23,11 @@ constexpr size_t ENCODED_BYTES = 32 * 1024;
 }  // namespace
 
 RedisRequests::RedisRequests(const Parts& parts)
-    : parts_(parts), chunk_(parts.chunk), worker_(parts.executor.worker()), node_{worker_, parts.routes} {
+    : parts_(parts),
+      chunk_(parts.chunk),
+      worker_(parts.executor.worker()),
+      channels_(parts.channels, chunk_, parts.connections, parts.outboxes, node_),
+      node_{worker_, parts.routes, channels_} {
   node_.random = worker_.view().seed.first ^ worker_.store().place();
 }
 
@@ -38,9 +43,17 @@ void RedisRequests::close(Connection& connection) { setTimer(connection, redis::
 size_t RedisRequests::run(std::string_view bytes) {
   Connection& connection = *chunk_.connection;
   Conversation& conversation = *connection.redis;
+  // Messages that came while the client waited for no reply go first.
+  if (!connection.outbox.isEmpty()) {
+    conversation.replies.append(connection.outbox.view());
+    connection.outbox.clear(0);
+  }
   size_t used = 0;
   while (advance(conversation)) {
-    if (conversation.client.isClosing && conversation.isIdle()) connection.state = Connection::State::BROKEN;
+    if (conversation.client.isClosing && conversation.isIdle()) {
+      channels_.dismiss(connection);
+      connection.state = Connection::State::BROKEN;
+    }
     if (conversation.client.isClosing || used == bytes.size()) break;
     if (!conversation.accepts()) chunk_.flags |= OutputFlag::WAIT;
     else if (!chunk_.hasRoom() || (used > 0 && chunk_.isSliceOver())) chunk_.flags |= OutputFlag::MORE;
@@ -80,6 +93,12 @@ bool RedisRequests::flush(Conversation& conversation) {
 // Encodes the next part of the replies. False: no result is ready.
 bool RedisRequests::encode(Conversation& conversation) {
   std::string& result = conversation.result;
+  if (result.empty() && !conversation.pushes.isEmpty()) {
+    const uint64_t next = conversation.pipeline.firstNumber();
+    const size_t bytes = conversation.pushes.take(next, ENCODED_BYTES, &conversation.replies);
+    chunk_.budget.spendBytes(bytes);
+    if (bytes > 0) return true;
+  }
   if (result.empty() && !conversation.pipeline.takeResult(&result, &conversation.resultVersion)) return false;
   std::string_view rest = std::string_view(result).substr(conversation.encodedBytes);
   const size_t bytesBefore = rest.size();
@@ -186,11 +205,32 @@ bool RedisRequests::runDirectly(size_t index, uint8_t version) {
 void RedisRequests::plan(Conversation& conversation, const redis::Words& words, std::string* packed) {
   redis::Client& client = conversation.client;
   chunk_.budget.spendWords(words.size());
+  if (publishDirectly(conversation, words)) return;
   redis::Plan plan = redis::planFor(client, node_, words, packed);
   if (!client.login) return conversation.pipeline.add(std::move(plan), client.version);
   Connection& connection = *chunk_.connection;
   parts_.control.add(connection, {connection.number, 0, 0, protocol::Opcode::LOGIN, "", client.login->user,
                                   std::exchange(client.login->password, {})});
+}
+
+// False: nothing has changed, and the command must be planned. HOT: no allocation, unless its answer must wait.
+bool RedisRequests::publishDirectly(Conversation& conversation, const redis::Words& words) {
+  redis::Client& client = conversation.client;
+  redis::Pipeline& pipeline = conversation.pipeline;
+  if (!redis::mayPublishDirectly(client, node_, words) || pipeline.firstOpen() != pipeline.nextNumber()) return false;
+  client.hasPublished = true;
+  std::string result;
+  const Sent sent = channels_.publish(pipeline.nextNumber(), words, &result);
+  if (sent == Sent::NO) return false;
+  if (sent == Sent::UNDER_WAY) pipeline.addPublished(client.version);
+  else if (conversation.isIdle()) chunk_.out = resp::encodePart(chunk_.out, redis::firstOf(result), client.version);
+  else pipeline.add({std::move(result), std::nullopt, nullptr}, client.version);
+  return true;
+}
+
+redis::Carrier::Sent RedisRequests::publish(uint64_t ticket, std::string_view command, std::string* result) {
+  redis::takeWords(&command, &published_);
+  return channels_.publish(ticket, published_, result);
 }
 
 redis::Carrier::Sent RedisRequests::carry(uint16_t node, uint64_t ticket, std::string* batch, std::string* outcomes) {
@@ -216,6 +256,7 @@ void RedisRequests::endLogin(Connection& connection, std::string_view refusal, s
   redis::Plan plan;
   plan.result = redis::endLogin(client, refusal, std::move(rights));
   connection.redis->pipeline.add(std::move(plan), client.version);
+  if (!channels_.areCovered(connection)) client.isClosing = true;
   parts_.connections.resume(connection);
 }
 

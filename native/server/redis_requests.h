@@ -4,7 +4,8 @@
 //                    └─▶ planner ─▶ Pipeline ─▶ this worker's TaskRunner, or the Forwarder ─▶ Pipeline ─┘
 //
 // The first way is taken while the connection waits for nothing, in batches of sixteen like Henge's own requests. When
-// outcomes arrive, the connection is resumed, and its next chunk writes the replies.
+// outcomes arrive, the connection is resumed, and its next chunk writes the replies. redis_channels.h has the way of
+// messages.
 #pragma once
 
 #include <array>
@@ -14,6 +15,7 @@
 #include "chunk.h"
 #include "control_queue.h"
 #include "forwarder.h"
+#include "redis_channels.h"
 
 namespace henge {
 
@@ -28,6 +30,8 @@ class RedisRequests final : private redis::Carrier {
     Forwarder& forwarder;
     ControlQueue& control;
     KeySample& keySample;
+    Outboxes& outboxes;
+    Channels& channels;
   };
 
   explicit RedisRequests(const Parts& parts);
@@ -67,17 +71,21 @@ class RedisRequests final : private redis::Carrier {
   bool runDirectly(size_t index, uint8_t version);
   size_t takePart(Conversation& conversation, const resp::Parsed& part);
   void plan(Conversation& conversation, const redis::Words& words, std::string* packed = nullptr);
+  bool publishDirectly(Conversation& conversation, const redis::Words& words);
+  Sent publish(uint64_t ticket, std::string_view command, std::string* result) override;
   Sent carry(uint16_t node, uint64_t ticket, std::string* batch, std::string* outcomes) override;
   void setTimer(Connection& connection, uint64_t dueMs);
 
   const Parts parts_;
   Chunk& chunk_;
   Worker& worker_;
+  RedisChannels channels_;
   redis::Node node_;
   std::set<std::pair<uint64_t, int32_t>> timers_;
   std::array<Command, Chunk::BATCH> commands_;
   std::array<Operation, Chunk::BATCH> operations_;
   std::string unquoted_;
+  redis::Words published_;
 };
 
 }  // namespace henge

@@ -150,7 +150,8 @@ class Session {
   HengeChannels hengeChannels_{chunk_, channels_, outboxes_, worker_.view().valueBytesMax};
   HengeRequests henge_{
       {chunk_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_, hengeChannels_}};
-  RedisRequests redis_{{chunk_, connections_, executor_, routes_, runner_, forwarder_, control_, keySample_}};
+  RedisRequests redis_{
+      {chunk_, connections_, executor_, routes_, runner_, forwarder_, control_, keySample_, outboxes_, channels_}};
   int32_t lastLarge_ = -1;  // the last connection that got Connection::hasLargeTask
 };
 

@@ -29,7 +29,8 @@ const Texts LARGEST = split(
     "hvals H;hdel H | V;hexists H V;hlen H;hstrlen H V;hincrby H 1 1;hincrbyfloat T V F;hscan H 0 | match P;multi;exec;"
     "discard;watch | k;watch | L;unwatch;ping V;echo V;quit | V;reset;select V;hello 3 | setname C;auth V V;"
     "client setname C;client list id | 1;acl whoami;time;role;info | x;command info | get;command docs | V;"
-    "config get | P",
+    "config get | P;publish S V;spublish S V;subscribe | N;subscribe | L;psubscribe | P;ssubscribe | k;unsubscribe | N;"
+    "punsubscribe | V;sunsubscribe | L;pubsub numsub | N;pubsub channels P",
     ';');
 
 class Samples {

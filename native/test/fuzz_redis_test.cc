@@ -1,7 +1,7 @@
 // Bad input on the Redis port and on forwarding connections: split, mutated, random, endless and oversized. The
 // sanitizers judge the memory, and the tests that every command gets one well-formed reply.
 #include "../protocol/peer/tasks.h"
-#include "support/redis_client.h"
+#include "support/feed_mesh.h"
 
 namespace {
 
@@ -226,6 +226,9 @@ TEST("an HTTP request of any method runs nothing") {
 
 // ---- whole commands ----
 
+// These give a reply for each of their channels.
+const std::string SUBSCRIPTIONS = " subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe ";
+
 // Makes commands of the table with about the right number of words, from words that mean something to some of them.
 class Commands {
  public:
@@ -242,7 +245,8 @@ class Commands {
   Texts next() {
     static const Texts WORDS = split(
         "0 1 2 3 15 -1 100 100000 131072 1.5 1e4932 -inf nan 9223372036854775807 -9223372036854775808 nx xx get ex px "
-        "exat pxat keepttl persist ifeq ifne gt lt match count type novalues replace db auth setname info * [a-\\ f g",
+        "exat pxat keepttl persist ifeq ifne gt lt match count type novalues replace db auth setname info * [a-\\ f g "
+        "channels numsub numpat shardchannels shardnumsub help ? [0-2] 1*",
         ' ');
     const redis::Command& command = *table_[random.below(static_cast<uint32_t>(table_.size()))];
     const auto least = static_cast<size_t>(std::abs(command.arity));
@@ -257,6 +261,14 @@ class Commands {
       else words[i] = kind < 60 ? WORDS[random.below(8)] : pick(random, WORDS);
     }
     return words;
+  }
+  // Half of them are on channels, or change the state in which those run.
+  Texts nextOnChannels() {
+    static const Texts NAMES = split(SUBSCRIPTIONS.substr(1) + "publish spublish pubsub multi exec hello reset", ' ');
+    const bool isAny = random.below(2) == 0;
+    Texts words = next();
+    while (!isAny && std::count(NAMES.begin(), NAMES.end(), words[0]) == 0) words = next();
+    return words[0] == "hello" ? Texts{"hello", pick(random, {"2", "3", "3"})} : words;
   }
   std::string bytes(uint32_t count) {
     std::string all;
@@ -276,7 +288,7 @@ TEST("random commands give the same replies through three nodes, in any chunks, 
   Mesh three({3, 2, WriteLevel::ALL});
   RedisClient direct(one);
   RedisClient forwarded(three);
-  Commands commands(one, " quit scan keys randomkey info client hello ");
+  Commands commands(one, " quit scan keys randomkey info client hello" + SUBSCRIPTIONS);
   size_t errors = 0;
   for (int round = 0; round < 200; round++) {
     std::vector<Texts> sent(40);
@@ -316,6 +328,35 @@ TEST("clients that send mutated commands and leave at any moment harm no other c
     mesh.host(1).sockets.erase(connection);
   }
   CHECK(engine.counts().redisClients == 1 && engine.counts().heldBytes == 0);
+  mesh.audit();
+}
+
+TEST("clients on channels get whole replies and messages, and leave nothing behind at any moment") {
+  FeedMesh mesh(2, 2);
+  RedisClient honest(mesh, mesh.worker(2, 1));
+  CHECK_TEXT(honest.ask("PSUBSCRIBE *"), "[psubscribe,*,:1]");
+  Commands commands(mesh, " quit ");
+  Random& random = commands.random;
+  size_t messages = 0;
+  for (int round = 0; round < 300; round++) {
+    Host& host = mesh.worker(static_cast<uint16_t>(1 + random.below(2)), 0);
+    RedisClient client(mesh, host);
+    mesh.chunkBytes = 50 + random.below(5'000);
+    mesh.readingNs = random.below(2) * 30'000;
+    for (int i = 0; i < 30; i++) client.socket().input += commandOf(commands.nextOnChannels());
+    if (random.below(2) == 0) {
+      client.send(commandsOf("RESET; ECHO last"));
+      CHECK_TEXT(client.replies().back(), "last");
+    }
+    for (uint32_t turns = random.below(8); turns > 0; turns--) mesh.turn();
+    host.engine.lost(client.connection);
+    host.sockets.erase(client.connection);
+    mesh.carry();
+    CHECK(host.engine.counts().redisClients == 0 && host.engine.counts().subscribers == 0);
+    messages += honest.replies().size();
+  }
+  CHECK(messages > 50);
+  CHECK_TEXT(RedisClient(mesh).ask("PUBSUB CHANNELS; PUBSUB SHARDCHANNELS; PUBSUB NUMPAT"), "[]; []; :1");
   mesh.audit();
 }
 
@@ -360,7 +401,7 @@ TEST("every batch of a broken node gets one answer, and leaves the store sound")
 TEST("every command gets one reply while requests and answers between nodes are damaged") {
   Mesh mesh({3});
   RedisClient client(mesh);
-  Commands commands(mesh, " quit ");
+  Commands commands(mesh, " quit" + SUBSCRIPTIONS);
   Random& random = commands.random;
   uint32_t damaged = 0;
   mesh.alter = [&](std::string* bytes) {

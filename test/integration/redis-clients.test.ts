@@ -1,5 +1,7 @@
 /** Unmodified Redis clients against three nodes. The suites are in redis-clients/, and share one cluster. */
 import { afterAll, beforeAll, beforeEach } from 'vitest';
+import { describeChannelLibraries } from './redis-clients/channel-libraries.js';
+import { describeChannels } from './redis-clients/channels.js';
 import { describeFrameworks } from './redis-clients/frameworks.js';
 import { describeLibraries } from './redis-clients/libraries.js';
 import { describeOffer } from './redis-clients/offer.js';
@@ -16,4 +18,6 @@ describeTools(cluster);
 describeLibraries(cluster);
 describeFrameworks(cluster);
 describeSharedValues(cluster);
+describeChannels(cluster);
+describeChannelLibraries(cluster);
 describeOffer(cluster);

@@ -7,6 +7,7 @@ import { CleanUps } from '../../bench/clean-ups.js';
 import { findProgram, INSTALL, type Program, startServers } from '../../bench/compare/contenders/index.js';
 import type { Context } from '../../bench/suite.js';
 import { TestCluster } from '../support/cluster.js';
+import { compareChannels, drawChannelSteps } from '../support/differential/channels.js';
 import { Comparison, type Ports } from '../support/differential/comparison.js';
 import { CLOSED, type Command, RespConnection, show } from '../support/differential/connection.js';
 import { DIFFERENCES } from '../support/differential/differences.js';
@@ -15,6 +16,7 @@ import { drawProgram } from '../support/differential/program.js';
 /** Error texts and edge cases change between versions of Redis. */
 const REFERENCE = '8.8';
 const EPISODES = 100;
+const CHANNEL_STEPS = 300;
 
 const [first = 1, last = first] = (process.env.HENGE_SEED ?? '1-8').split('-').map(Number);
 const SEEDS = Array.from({ length: last - first + 1 }, (_, at) => first + at);
@@ -45,6 +47,10 @@ describe.skipIf(!hasReference)(`compared with Redis ${REFERENCE}`, () => {
   test.each(SEEDS)('random commands get the same replies and leave the same data (HENGE_SEED=%i)', async (seed) => {
     using comparison = await Comparison.open(ports);
     await expect(comparison.run(drawProgram(seed, EPISODES))).resolves.toBeUndefined();
+  });
+
+  test.each(SEEDS)('random commands on channels get the same replies and messages (HENGE_SEED=%i)', async (seed) => {
+    expect(await compareChannels(ports, drawChannelSteps(seed, CHANNEL_STEPS))).toBeGreaterThan(0);
   });
 
   test('a key keeps its exact moment of expiry on its way through many slots', async () => {

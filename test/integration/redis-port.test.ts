@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis, type RedisOptions } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { MAIN } from '../../bench/paths.js';
@@ -111,6 +112,31 @@ describe('with users', () => {
     expect(await reader.mget(KEYS)).toEqual(KEYS);
   });
 
+  test('roles and prefixes hold for channels, patterns and PUBSUB', async () => {
+    using app = await as('app', 'pässword');
+    using reader = await as('reader', 'reading');
+    using shop = await as('shop', 'shopping');
+    await reader.subscribe('cart:1', 'secret');
+    await reader.psubscribe('cart:?', 'c*');
+    const forbidden = ['PUBLISH secret x', 'SPUBLISH secret x', 'SUBSCRIBE cart:1 secret', 'SSUBSCRIBE secret'];
+    for (const line of [...forbidden, 'PSUBSCRIBE *', 'PSUBSCRIBE cart?*', 'PUBSUB NUMSUB cart:1 secret']) {
+      const [name = '', ...words] = line.split(' ');
+      await expect(shop.call(name, ...words)).rejects.toThrow(/^NOPERM/);
+    }
+    await expect(shop.multi().publish('secret', 'x').exec()).rejects.toThrow(/^EXECABORT/);
+    expect([await shop.pubsub('CHANNELS'), await shop.pubsub('NUMPAT')]).toEqual([['cart:1'], 1]);
+    expect([await app.pubsub('NUMPAT'), await shop.publish('cart:1', 'x')]).toEqual([2, 3]);
+    expect(await shop.psubscribe('cart:*')).toBe(1);
+    using other = await as('reader', 'reading');
+    await expect(other.publish('cart:1', 'x')).rejects.toThrow(/^NOPERM/);
+  });
+
+  test('a subscriber that signs in as a user without the right to its channels is disconnected', async () => {
+    const commands = ['HELLO 3 AUTH app pässword', 'SUBSCRIBE secret', 'AUTH reader reading', 'ECHO kept'];
+    const request = `${[...commands, 'AUTH shop shopping', 'ECHO lost'].join('\r\n')}\r\n`;
+    expect(await allAnswers(cluster.node('a').redis, request)).toMatch(/kept\r\n\+OK\r\n$/);
+  });
+
   test('a wrong password leaves a connection the user that it had', async () => {
     using redis = await as('shop', 'shopping');
     await expect(redis.call('AUTH', 'app', 'wrong')).rejects.toThrow(/^WRONGPASS/);
@@ -216,6 +242,36 @@ test('a node stops gracefully without waiting for an idle client that never clos
   node.signal('SIGTERM');
   expect(await node.ended).toBe(0);
   idle.destroy();
+});
+
+test('a node stops gracefully without waiting for a subscriber that never closes', async () => {
+  using folder = scratch();
+  await using node = await TestDaemon.start(folder.path, '--workers=1', '--shutdown-timeout=1h', REDIS);
+  const idle = connect({ port: Number(node.redis.split(':')[1]), host: '127.0.0.1', allowHalfOpen: true });
+  // Another client that has pipelined gets 30 s.
+  idle.on('error', () => {}).write('SUBSCRIBE a\r\nSUBSCRIBE b\r\n');
+  await once(idle, 'data');
+  node.signal('SIGTERM');
+  expect(await Promise.race([node.ended, sleep(15_000, 'running', { ref: false })])).toBe(0);
+  idle.destroy();
+});
+
+test('subscribers stay while another node stops gracefully, and are disconnected when one dies', async () => {
+  await using cluster = await TestCluster.start('abcd', '--workers=2', REDIS);
+  await cluster.isInSync();
+  using subscriber = open(cluster.node('a').redisUrl);
+  await subscriber.subscribe('news');
+  for (const name of 'bcd') {
+    using publisher = open(cluster.node(name).redisUrl);
+    const received = once(subscriber, 'message');
+    expect([await publisher.publish('news', name), await received]).toEqual([1, ['news', name]]);
+    if (name !== 'b') continue;
+    cluster.node(name).signal('SIGTERM');
+    await cluster.node(name).ended;
+  }
+  const ended = once(subscriber, 'end');
+  cluster.node('d').killAll();
+  await ended;
 });
 
 describe('a port that another process has', () => {

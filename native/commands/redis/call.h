@@ -7,7 +7,7 @@
 
 #include "../rights.h"
 #include "../routes.h"
-#include "job.h"
+#include "broker.h"
 #include "table.h"
 
 namespace henge::redis {
@@ -27,6 +27,7 @@ struct Settings {
 struct Node {
   Worker& worker;
   Routes& routes;
+  Broker& broker;
   Settings settings = {};
   uint32_t clients = 0;
   uint64_t commands = 0;
@@ -67,15 +68,23 @@ struct Client {
   std::vector<Watched> watched;
   bool isWatchSpoilt = false;  // a WATCH failed
 
+  size_t subscriptions = 0;  // of all kinds
+  size_t patterns = 0;
+  size_t shardChannels = 0;
+  bool hasPublished = false;  // or has sent a command to do so
+
+  // RESP2 cannot tell messages from replies, so it allows a subscriber only a few commands.
+  bool isListening() const { return version == 2 && subscriptions > 0; }
   // The memory that it holds besides its own size.
   size_t bytes() const;
 };
 
-// A command ends with a result at once, or needs a task or a job, or waits for the client's `login`.
+// A command ends with a result at once, or needs a task or a job, or publishes, or waits for the client's `login`.
 struct Plan {
   std::string result;
   std::optional<Task> task;
   std::unique_ptr<Job> job;
+  std::string message = {};  // a PUBLISH or SPUBLISH (words.h)
 };
 
 struct Call {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "channel_commands.h"
 #include "databases.h"
 
 namespace henge::redis {
@@ -46,8 +47,12 @@ void logIn(Call& call, Login login) {
 }
 
 std::string describeClient(const Client& client) {
-  return "id=" + std::to_string(client.id) + " name=" + client.name + " flags=N db=" + std::to_string(client.database) +
-         " sub=0 psub=0 multi=-1 watch=" + std::to_string(client.watched.size()) + " user=" + client.user +
+  const size_t channels = client.subscriptions - client.patterns - client.shardChannels;
+  return "id=" + std::to_string(client.id) + " name=" + client.name +
+         (client.subscriptions > 0 ? " flags=P" : " flags=N") + " db=" + std::to_string(client.database) +
+         " sub=" + std::to_string(channels) + " psub=" + std::to_string(client.patterns) +
+         " ssub=" + std::to_string(client.shardChannels) +
+         " multi=-1 watch=" + std::to_string(client.watched.size()) + " user=" + client.user +
          " resp=" + std::to_string(client.version) + " lib-name=" + client.libraryName +
          " lib-ver=" + client.libraryVersion + "\n";
 }
@@ -58,8 +63,8 @@ void listClients(Call& call) {
   bool isListed = words.size() == 2;
   if (words.size() == 4 && isWord(words[2], "type")) {
     const std::string type = lowercaseOf(shown(words[3]));
-    isListed = type == "normal";
-    if (!isListed && type != "master" && type != "replica" && type != "slave" && type != "pubsub")
+    isListed = type == (call.client.subscriptions > 0 ? "pubsub" : "normal");
+    if (type != "normal" && type != "master" && type != "replica" && type != "slave" && type != "pubsub")
       return call.error("ERR Unknown client type '" + shown(words[3]) + "'");
   } else if (words.size() > 3 && isWord(words[2], "id")) {
     for (size_t i = 3; i < words.size(); i++) {
@@ -85,8 +90,13 @@ void setInfo(Call& call) {
 }  // namespace
 
 void planPing(Call& call) {
-  if (call.words.size() > 2) call.error(Error::arity("ping"));
-  else if (call.words.size() == 2) planEcho(call);
+  if (call.words.size() > 2) return call.error(Error::arity("ping"));
+  if (call.client.isListening()) {
+    call.results().array(2);
+    call.results().bytes("pong");
+  }
+  if (call.words.size() == 2) planEcho(call);
+  else if (call.client.isListening()) call.results().bytes("");
   else call.results().status("PONG");
 }
 
@@ -98,11 +108,20 @@ void planQuit(Call& call) {
 }
 
 void planReset(Call& call) {
+  if (call.client.subscriptions > 0) planSubscription(call);
+  else call.plan.result = reset(call.client, call.node);
+}
+
+std::string reset(Client& client, const Node& node) {
   Client fresh;
-  fresh.id = call.client.id;
-  fresh.isAuthenticated = !call.node.settings.needsUser;
-  std::swap(call.client, fresh);  // an assignment would keep the memory of strings
-  call.results().status("RESET");
+  fresh.id = client.id;
+  fresh.isAuthenticated = !node.settings.needsUser;
+  fresh.isClosing = client.isClosing;
+  fresh.hasPublished = client.hasPublished;
+  std::swap(client, fresh);  // an assignment would keep the memory of strings
+  std::string result;
+  Results(&result).status("RESET");
+  return result;
 }
 
 void planSelect(Call& call) {

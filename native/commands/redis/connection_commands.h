@@ -18,6 +18,8 @@ void planAuth(Call& call);
 void planClient(Call& call);
 void planAcl(Call& call);
 
+// Makes a client without subscriptions like a new one, and returns the result of RESET.
+std::string reset(Client& client, const Node& node);
 // Ends the client's `login`, and returns its result. An empty `refusal`: the password is right.
 std::string endLogin(Client& client, std::string_view refusal, std::shared_ptr<const Rights> rights);
 

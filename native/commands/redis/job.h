@@ -49,6 +49,8 @@ class Job {
   virtual bool plan(Budget&) { return true; }
   // Called before each next(), until it returns true.
   virtual bool gather(Budget&) { return true; }
+  // After gather() has returned false: whether it waits for other workers, which resume its connection.
+  virtual bool isWaiting() const { return false; }
   // Whether the job must begin after the connection's earlier commands, and end before its later ones. Every job of
   // several steps must.
   virtual bool isBarrier() const { return true; }

@@ -3,6 +3,7 @@
 #include <unordered_set>
 
 #include "../buffers.h"
+#include "channel_commands.h"
 #include "databases.h"
 #include "planner.h"
 
@@ -11,6 +12,71 @@ namespace henge::redis {
 namespace {
 
 constexpr size_t WATCHED_BYTES_MAX = 1024 * 1024;
+
+// The commands on channels of a transaction. They run after the others, and their results are put among the others'.
+class Epilogue {
+ public:
+  bool isEmpty() const { return positions_.empty(); }
+  bool isWaiting() const { return job_ != nullptr && job_->isWaiting(); }
+  size_t bytes() const {
+    return commands_.size() + positions_.size() * sizeof(size_t) + joined_.size() + (job_ ? job_->bytes() : 0);
+  }
+
+  // `position` is the number of the other commands before it.
+  void add(std::string_view command, size_t position) {
+    makeRoom(&commands_, command.size());
+    commands_ += command;
+    positions_.push_back(position);
+  }
+  void cancel() { isCancelled_ = true; }
+
+  // Runs the commands, and adds their results to the transaction's. False: it must go on in a later turn.
+  bool run(Client& client, Node& node, std::string* result, Budget& budget) {
+    if (!isCancelled_ && job_ == nullptr) job_ = node.broker.jobFor(client, std::exchange(commands_, {}));
+    if (!hasRun_) {
+      if (job_ != nullptr && !job_->gather(budget)) return false;
+      hasRun_ = true;
+      if (static_cast<Part::Kind>(result->front()) == Part::Kind::ERROR) return true;
+      joined_ = result->substr(0, NUMBER_PART_BYTES);
+      others_ = std::string_view(*result).substr(NUMBER_PART_BYTES);
+    }
+    while (appendSlices(&joined_, &copied_, budget)) {
+      if (taken_ == positions_.size() && others_.empty()) {
+        *result = std::move(joined_);
+        return true;
+      }
+      budget.spendRequest(0);
+      if (budget.isSpent()) break;
+      copied_ = takeNext();
+    }
+    return false;
+  }
+
+ private:
+  std::string_view takeNext() {
+    if (taken_ == positions_.size()) return std::exchange(others_, {});
+    if (othersTaken_ < positions_[taken_]) {
+      othersTaken_++;
+      return takeResult(&others_);
+    }
+    static const std::string cancelled = errorOf("ERR A part of the transaction failed; the command was not applied");
+    const size_t index = taken_++;
+    if (isCancelled_) return cancelled;
+    const size_t begin = index == 0 ? 0 : job_->ends[index - 1];
+    return std::string_view(job_->result).substr(begin, job_->ends[index] - begin);
+  }
+
+  std::string commands_;
+  std::vector<size_t> positions_;
+  std::unique_ptr<ChannelJob> job_;
+  bool isCancelled_ = false;
+  bool hasRun_ = false;
+  std::string joined_;
+  std::string_view others_;  // the results that are not in `joined_` yet
+  std::string_view copied_;
+  size_t taken_ = 0;
+  size_t othersTaken_ = 0;
+};
 
 // Plans the queued commands as stages, runs these one after the other, and gives their results as one array.
 class Exec final : public Job {
@@ -38,12 +104,15 @@ class Exec final : public Job {
   }
   // If a watched key has changed, the client becomes as it was before. Its later commands must wait for that.
   bool isBarrier() const override {
+    if (!epilogue_.isEmpty()) return true;
     return stages_.size() > 1 || (group_ != nullptr && group_->isBarrier()) || (isConditional_ && changesClient_);
   }
+  bool isWaiting() const override { return epilogue_.isWaiting(); }
   size_t bytes() const override {
     const bool isInEarlier = isPlanned_ && stage_ + 1 < stages_.size();
     return queued_.size() + plannedBytes_ + stages_.size() * OWN_BYTES + before_.bytes() + result.size() +
-           (isInEarlier ? stages_[stage_]->bytes() : 0) + (group_ != nullptr ? group_->bytes() : 0);
+           (isInEarlier ? stages_[stage_]->bytes() : 0) + (group_ != nullptr ? group_->bytes() : 0) +
+           epilogue_.bytes();
   }
 
   bool gather(Budget& budget) override {
@@ -62,11 +131,12 @@ class Exec final : public Job {
       budget.spendRequest(0);
       if (stage_ < stages_.size() && budget.isSpent()) return false;
     }
-    return true;
+    return epilogue_.isEmpty() || epilogue_.run(client_, node_, &result, budget);
   }
   void next(std::vector<Task>* tasks) override { *tasks = std::exchange(tasks_, {}); }
   void take(size_t index, bool hasRun, std::string_view results) override { keep(index, hasRun, std::string(results)); }
   void keep(size_t index, bool hasRun, std::string results) override {
+    if (!hasRun && !results.empty()) epilogue_.cancel();
     stages_[stage_]->keep(index, hasRun, std::move(results));
   }
 
@@ -87,10 +157,17 @@ class Exec final : public Job {
     changesClient_ = changesClient_ || command.name == "select" || command.name == "client";
     Call call{client_, node_, words};
     budget.spendWords(words.size());
+    const size_t position = others_++;
     if (needsSplitter(command, call)) return group_->addSplit(command, packed, client_.database, node_.routes);
-    planChecked(command, call);
+    if (command.name == "ssubscribe") call.error("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
+    else planChecked(command, call);
     Plan& plan = call.plan;
     budget.spendRequest(packed.size() + plan.result.size());
+    // The reply to PING depends on the subscriptions.
+    if ((isOnChannels(command) && plan.result.empty()) || (command.name == "ping" && !epilogue_.isEmpty())) {
+      others_ = position;
+      return epilogue_.add(packed, position);
+    }
     if (plan.task) group_->addTask(std::move(*plan.task));
     if (!plan.result.empty()) group_->addResult(std::move(plan.result));
     if (plan.job == nullptr) return;
@@ -107,11 +184,18 @@ class Exec final : public Job {
   }
 
   void refuse(std::string_view error) {
-    client_ = before_;
+    restoreClient();
+    epilogue_ = {};
     result = errorOf(error);
     isPlanned_ = true;
     group_ = nullptr;
     stages_.clear();
+  }
+
+  // A gap in the client's messages may have ended it meanwhile.
+  void restoreClient() {
+    before_.isClosing = client_.isClosing;
+    client_ = before_;
   }
 
   void endStage() {
@@ -120,7 +204,8 @@ class Exec final : public Job {
     if (stage_ < stages_.size()) return;
     if (isTooLarge_) result = errorOf(Error::LONG_RESULT);
     if (!std::exchange(group_, nullptr)->isAborted()) return;
-    if (changesClient_) client_ = before_;
+    if (changesClient_) restoreClient();
+    epilogue_ = {};
     result.clear();
     Results(&result).nilArray();
   }
@@ -141,6 +226,8 @@ class Exec final : public Job {
   bool isCopying_ = false;   // its result
   std::string_view copied_;
   bool isTooLarge_ = false;
+  Epilogue epilogue_;
+  size_t others_ = 0;  // planned commands that are not in the epilogue
 };
 
 // Adds keys to those that the client watches, and fetches their versions.

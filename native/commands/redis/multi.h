@@ -1,6 +1,8 @@
 // MULTI, EXEC and WATCH. EXEC makes a group (group.h) of the queued commands. A command that is a job itself, such as
 // KEYS, runs between the group of the commands before it and that of those after it.
 //
+// Commands on channels run last, and only if the others ran: a subscriber finds all that the transaction wrote.
+//
 // WATCH fetches the versions of its keys, and EXEC makes them conditions of its task. A condition cannot hold across
 // slots, so a transaction after WATCH must be one task.
 #pragma once

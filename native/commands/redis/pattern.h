@@ -14,6 +14,11 @@ namespace henge::redis {
 
 constexpr size_t PATTERN_BYTES_MAX = 1024;
 
+// The beginning of a pattern, up to its first character with a special meaning.
+inline std::string_view literalPartOf(std::string_view pattern) {
+  return pattern.substr(0, pattern.find_first_of("*?[\\"));
+}
+
 class Pattern {
  public:
   // `text` has at most PATTERN_BYTES_MAX bytes, and must outlive the pattern.

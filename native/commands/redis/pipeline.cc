@@ -21,19 +21,74 @@ constexpr std::string_view UNCONFIRMED = "ERR Too few replicas confirmed the wri
 }  // namespace
 
 void Pipeline::add(Plan plan, uint8_t version) {
-  const uint64_t number = firstPlace_ + places_.size();
+  const uint64_t number = nextNumber();
   Place& place = places_.emplace_back();
   place.version = version;
   place.result = std::move(plan.result);
-  bytes_ += place.result.size();
-  resultBytes_ += place.result.size();
+  noteResult(place);
   budget_.spendBytes(place.result.size());
+  place.message = std::move(plan.message);
+  bytes_ += place.message.size();
+  if (!place.message.empty()) messages_++;
   if (plan.task) addErrand(std::move(*plan.task), number, 0);
   if (plan.job == nullptr) return;
   place.job = std::move(plan.job);
   hasBarrier_ = place.isBarrier = !place.job->plan(budget_) || place.job->isBarrier();
   if (place.isBarrier) weigh(place);
   else if (!step(number)) gathering_.push_back(number);
+}
+
+void Pipeline::addPublished(uint8_t version) {
+  Place& place = places_.emplace_back();
+  place.version = version;
+  place.hasEffect = true;
+}
+
+void Pipeline::noteResult(const Place& place) {
+  bytes_ += place.result.size();
+  resultBytes_ += place.result.size();
+}
+
+uint64_t Pipeline::firstOpen() {
+  for (firstOpen_ = std::max(firstOpen_, firstPlace_); firstOpen_ < nextNumber(); firstOpen_++) {
+    const Place& place = places_[firstOpen_ - firstPlace_];
+    if (place.result.empty() && !place.hasEffect) break;
+  }
+  return firstOpen_;
+}
+
+Pipeline::Position Pipeline::position(uint8_t version) {
+  if (ownMessage_) return *ownMessage_;
+  const uint64_t number = firstOpen();
+  return {number, number == nextNumber() ? version : places_[number - firstPlace_].version};
+}
+
+// Publishes the messages whose earlier commands have taken effect. True: there may be more to do.
+bool Pipeline::publish(Carrier& carrier) {
+  bool hasPublished = false;
+  while (messages_ > 0) {
+    const uint64_t number = firstOpen();
+    Place& place = places_[number - firstPlace_];
+    if (place.message.empty()) break;
+    if (budget_.isLow()) return true;
+    // A client's own message follows the reply to its PUBLISH.
+    ownMessage_ = Position{number + 1, place.version};
+    place.hasEffect = carrier.publish(number, place.message, &place.result) != Carrier::Sent::NO;
+    ownMessage_.reset();
+    if (!place.hasEffect) break;
+    budget_.spendRequest(place.message.size());
+    bytes_ -= std::exchange(place.message, {}).size();
+    noteResult(place);
+    messages_--;
+    hasPublished = true;
+  }
+  return hasPublished;
+}
+
+void Pipeline::hearCount(uint64_t ticket, uint64_t count) {
+  Place& place = places_[ticket - firstPlace_];
+  Results(&place.result).count(count);
+  noteResult(place);
 }
 
 void Pipeline::addErrand(Task task, uint64_t place, size_t index) {
@@ -62,8 +117,7 @@ bool Pipeline::step(uint64_t number) {
   for (size_t i = 0; i < tasks.size(); i++) addErrand(std::move(tasks[i]), number, i);
   if (tasks.empty()) {
     place.result = std::move(std::exchange(place.job, nullptr)->result);
-    bytes_ += place.result.size();
-    resultBytes_ += place.result.size();
+    noteResult(place);
     if (place.isBarrier) hasBarrier_ = false;
   }
   weigh(place);
@@ -74,8 +128,9 @@ bool Pipeline::step(uint64_t number) {
 bool Pipeline::stepJobs() {
   const bool hadGathering = !gathering_.empty();
   while (!gathering_.empty() && !budget_.isLow() && step(gathering_.front())) gathering_.erase(gathering_.begin());
-  if (!hasBarrier_ || !errands_.empty() || !gathering_.empty()) return hadGathering;
-  return !step(firstPlace_ + places_.size() - 1) || !hasBarrier_ || hadGathering;
+  if (!hasBarrier_ || !errands_.empty() || !gathering_.empty() || messages_ > 0) return hadGathering;
+  if (!step(nextNumber() - 1)) return !places_.back().job->isWaiting() || hadGathering;
+  return !hasBarrier_ || hadGathering;
 }
 
 bool Pipeline::takeResult(std::string* result, uint8_t* version) {
@@ -97,7 +152,8 @@ void Pipeline::forgetEnded() {
 bool Pipeline::pump(Carrier& carrier, uint64_t nowMs) {
   dueMs_ = NEVER_MS;
   forgetEnded();
-  bool hasEnded = stepJobs();
+  bool hasEnded = publish(carrier);
+  hasEnded = stepJobs() || hasEnded;
   if (errands_.empty()) return hasEnded;
   std::bitset<protocol::SLOTS> isTaken;
   const uint64_t heardBefore = heardBytes_;
@@ -225,8 +281,7 @@ void Pipeline::end(Errand& errand, bool hasRun, std::string results) {
   results.resize(redis::takeResult(&rest).size());
   place.result = std::move(results);
   if (place.result.empty()) place.result = errorOf(Error::BAD_ANSWER);
-  bytes_ += place.result.size();
-  resultBytes_ += place.result.size();
+  noteResult(place);
 }
 
 }  // namespace henge::redis

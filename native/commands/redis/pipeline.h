@@ -9,6 +9,9 @@
 //   was refused, or could not be sent        repeated after 1 to 50 ms, for five seconds
 //   only reads, and was lost under way       repeated likewise
 //   writes, and was lost under way           never repeated (docs/replication.md, rule 18): its error says so
+//
+// A PUBLISH runs when all earlier commands have taken effect, so a subscriber that it wakes finds their writes. It does
+// not wait for the answers to earlier messages, and later commands do not wait for it.
 #pragma once
 
 #include <deque>
@@ -24,6 +27,9 @@ class Carrier {
   enum class Sent : uint8_t { NO, UNDER_WAY, DONE };
   // DONE: *outcomes has them. UNDER_WAY: Pipeline::hear() gets them later, with this ticket. It may take *batch.
   virtual Sent carry(uint16_t node, uint64_t ticket, std::string* batch, std::string* outcomes) = 0;
+  // Runs a PUBLISH or SPUBLISH (words.h). DONE: *result has its result. UNDER_WAY: Pipeline::hearCount() gets it later.
+  // NO: it must wait until the connection is resumed.
+  virtual Sent publish(uint64_t ticket, std::string_view command, std::string* result) = 0;
 
  protected:
   ~Carrier() = default;
@@ -35,6 +41,11 @@ class Pipeline {
   static constexpr uint64_t PATIENCE_MS = 5'000;
   static constexpr uint64_t NEVER_MS = UINT64_MAX;
 
+  struct Position {
+    uint64_t before;  // the number of a command
+    uint8_t version;  // of RESP, at that point
+  };
+
   // `budget` is that of whichever turn is running.
   Pipeline(Routes& routes, Budget& budget) : routes_(routes), budget_(budget) {}
 
@@ -43,8 +54,20 @@ class Pipeline {
   size_t bytes() const { return bytes_ + places_.size() * sizeof(Place) + errands_.size() * sizeof(Errand); }
   // `version` is that of RESP in which the reply is to be.
   void add(Plan plan, uint8_t version);
+  // Adds a PUBLISH that is under way, with nextNumber() as its ticket.
+  void addPublished(uint8_t version);
   // Takes the first command's result, if it has one.
   bool takeResult(std::string* result, uint8_t* version);
+
+  // Commands are numbered from the connection's first one on. This is the first whose result was not taken.
+  uint64_t firstNumber() const { return firstPlace_; }
+  uint64_t nextNumber() const { return firstPlace_ + places_.size(); }
+  // The first command that has not taken effect; nextNumber(): all have.
+  uint64_t firstOpen();
+  // Notes that the running barrier has taken effect, although it has no result yet.
+  void noteEffect() { places_.back().hasEffect = true; }
+  // Where a message for the client that comes now belongs among its replies. `version` is the client's latest.
+  Position position(uint8_t version);
 
   // Lets jobs go on, and sends the tasks that are due. True: there may be more to do at once, or in the next turn.
   bool pump(Carrier& carrier, uint64_t nowMs);
@@ -53,14 +76,18 @@ class Pipeline {
   // Takes the end of a batch. `status` is OK with outcomes, IN_DOUBT if it was lost, and else why it did not run.
   // It may take the memory of *spare, if the outcomes lie there (../buffers.h).
   void hear(uint64_t ticket, protocol::Status status, std::string_view outcomes, std::string* spare, uint64_t nowMs);
+  // Takes the answer to a PUBLISH.
+  void hearCount(uint64_t ticket, uint64_t count);
 
  private:
   struct Place {
     std::string result;  // empty: it has none yet
     std::unique_ptr<Job> job;
+    std::string message;  // as in Plan, until it is published
     size_t jobBytes = 0;
     size_t openTasks = 0;
     bool isBarrier = false;
+    bool hasEffect = false;  // although it has no result yet
     uint8_t version = 2;
   };
   struct Errand {
@@ -80,6 +107,8 @@ class Pipeline {
   void addErrand(Task task, uint64_t place, size_t index);
   bool step(uint64_t place);
   bool stepJobs();
+  bool publish(Carrier& carrier);
+  void noteResult(const Place& place);
   void weigh(Place& place);
   void forgetEnded();
   bool send(Carrier& carrier, uint64_t first, uint64_t nowMs);
@@ -91,6 +120,9 @@ class Pipeline {
   Budget& budget_;
   std::deque<Place> places_;
   uint64_t firstPlace_ = 0;  // the number of the front one
+  uint64_t firstOpen_ = 0;   // at most firstOpen()
+  size_t messages_ = 0;      // that are not published yet
+  std::optional<Position> ownMessage_;  // while one is being published
   std::deque<Errand> errands_;
   uint64_t firstErrand_ = 1;
   std::vector<uint64_t> gathering_;  // places of jobs that are no barriers, and whose tasks have ended

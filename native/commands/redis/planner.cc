@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <forward_list>
 
+#include "channel_commands.h"
 #include "databases.h"
 #include "multi.h"
 #include "subcommands.h"
@@ -29,12 +30,16 @@ uint8_t rolesOf(const Command& command, const Words& words) {
 }
 
 // The error that keeps a command from being run or queued; empty: there is none.
-std::string refusalOf(const Client& client, const Command* command, const Words& words) {
+std::string refusalOf(const Client& client, const Node& node, const Command* command, const Words& words) {
   if (command == nullptr) return unknownCommand(words);
   if (!command->takes(words.size())) return Error::arity(command->name);
   if (std::string refusal = refusalOfSubcommand(*command, words); !refusal.empty()) return refusal;
   if (!client.isAuthenticated && !isOneOf(*command, {"auth", "hello", "quit", "reset"}))
     return "NOAUTH Authentication required.";
+  if (client.isListening() && command->plan != planSubscription && !isOneOf(*command, {"ping", "quit", "reset"})) {
+    return "ERR Can't execute '" + fullNameOf(*command, words) +
+           "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
+  }
   if (client.isInMulti && isOneOf(*command, {"auth", "hello"})) return "ERR Command not allowed inside a transaction";
   const Rights* rights = client.rights.get();
   if (rights != nullptr && (rolesOf(*command, words) & ~rights->roles) != 0)
@@ -43,7 +48,7 @@ std::string refusalOf(const Client& client, const Command* command, const Words&
     if (rights != nullptr && !rights->coverKey(words[i])) return std::string(Error::NO_PERMISSION);
     if (words[i].size() > KEY_BYTES_MAX) return std::string(Error::LONG_KEY);
   }
-  return {};
+  return std::string(isOnChannels(*command) ? refusalOnChannels(client, node, *command, words) : "");
 }
 
 void queue(Call& call) {
@@ -86,7 +91,8 @@ Plan planFor(Client& client, Node& node, const Words& words, std::string* packed
   Call call{client, node, words, packed};
   const Command* command = findCommand(words[0]);
   if (command != nullptr && command->isForNodes()) command = nullptr;
-  if (const std::string refusal = refusalOf(client, command, words); !refusal.empty()) {
+  if (command != nullptr && command->plan == planPublish) client.hasPublished = true;
+  if (const std::string refusal = refusalOf(client, node, command, words); !refusal.empty()) {
     client.isMultiSpoilt = client.isInMulti;
     if (command != nullptr && command->name == "exec") discardBecause(call, refusal);
     else call.error(refusal);
@@ -104,7 +110,7 @@ Plan planTooLarge(Client& client, std::string_view error) {
 }
 
 bool mayRunDirectly(const Client& client, protocol::Opcode opcode, std::string_view key) {
-  if (!client.isAuthenticated || client.isInMulti || key.size() > KEY_BYTES_MAX) return false;
+  if (!client.isAuthenticated || client.isInMulti || client.isListening() || key.size() > KEY_BYTES_MAX) return false;
   const uint8_t role = opcode == protocol::Opcode::GET ? protocol::UserRole::READ : protocol::UserRole::WRITE;
   return client.rights == nullptr || (client.rights->has(role) && client.rights->coverKey(key));
 }

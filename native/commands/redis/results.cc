@@ -17,9 +17,9 @@ void Results::add(const Part& part) {
     budget_->spendWords(1);
     budget_->spendBytes(part.bytes.size());
   }
-  makeRoom(to_, 1 + sizeof part.number);
+  makeRoom(to_, NUMBER_PART_BYTES);
   to_->push_back(static_cast<char>(part.kind));
-  if (part.kind >= Kind::STATUS) return appendWord(to_, part.bytes);
+  if (part.hasBytes()) return appendWord(to_, part.bytes);
   if (part.kind < Kind::INTEGER) return;
   char number[sizeof part.number];
   store(number, part.number);
@@ -33,10 +33,10 @@ std::string errorOf(std::string_view text) {
 }
 
 bool takePart(std::string_view* from, Part* part) {
-  if (from->empty() || static_cast<uint8_t>(from->front()) > static_cast<uint8_t>(Kind::TEXT)) return false;
+  if (from->empty() || static_cast<uint8_t>(from->front()) > static_cast<uint8_t>(Kind::PUSH)) return false;
   *part = {static_cast<Kind>(from->front()), 0, {}};
   from->remove_prefix(1);
-  if (part->kind >= Kind::STATUS) return takeWord(from, &part->bytes);
+  if (part->hasBytes()) return takeWord(from, &part->bytes);
   if (part->kind < Kind::INTEGER) return true;
   if (from->size() < sizeof part->number) return false;
   part->number = load<int64_t>(from->data());
@@ -54,7 +54,7 @@ std::string_view takeResult(std::string_view* from) {
   Part part;
   for (int64_t left = 1; left > 0; left--) {
     if (!takePart(from, &part)) return {};
-    if (part.kind == Kind::ARRAY) left += part.number;
+    if (part.kind == Kind::ARRAY || part.kind == Kind::PUSH) left += part.number;
     if (part.kind == Kind::MAP) left += 2 * part.number;
   }
   return all.substr(0, all.size() - from->size());

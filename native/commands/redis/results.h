@@ -39,11 +39,16 @@ constexpr std::string_view BAD_ANSWER = "ERR another node gave an answer that th
 std::string arity(std::string_view command);
 }  // namespace Error
 
+// The length of an INTEGER, and of the first part of an aggregate.
+constexpr size_t NUMBER_PART_BYTES = 1 + sizeof(int64_t);
+
 struct Part {
-  enum class Kind : uint8_t { NIL, NIL_ARRAY, INTEGER, ARRAY, MAP, STATUS, ERROR, BYTES, TEXT };
+  enum class Kind : uint8_t { NIL, NIL_ARRAY, INTEGER, ARRAY, MAP, STATUS, ERROR, BYTES, TEXT, PUSH };
   Kind kind = Kind::NIL;
-  int64_t number = 0;  // ARRAY: its members; MAP: its pairs
+  int64_t number = 0;  // ARRAY, PUSH: its members; MAP: its pairs
   std::string_view bytes;
+
+  bool hasBytes() const { return kind >= Kind::STATUS && kind <= Kind::TEXT; }
 };
 
 // Appends results to a string, and charges them to the budget if it has one.
@@ -58,6 +63,7 @@ class Results {
   void count(size_t number) { integer(static_cast<int64_t>(number)); }
   void array(size_t members) { add({Part::Kind::ARRAY, static_cast<int64_t>(members), {}}); }
   void map(size_t pairs) { add({Part::Kind::MAP, static_cast<int64_t>(pairs), {}}); }
+  void push(size_t members) { add({Part::Kind::PUSH, static_cast<int64_t>(members), {}}); }
   void ok() { status("OK"); }
   void status(std::string_view text) { add({Part::Kind::STATUS, 0, text}); }
   void error(std::string_view text) { add({Part::Kind::ERROR, 0, text}); }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "channel_commands.h"
 #include "connection_commands.h"
 #include "pattern.h"
 #include "walk_jobs.h"
@@ -74,6 +75,7 @@ void describeMemory(const Node& node, const Stats& stats, Info* info) {
 void describeClients(const Node& node, Info* info) {
   info->add("connected_clients", node.clients);
   info->add("blocked_clients", "0");
+  info->add("pubsub_clients", node.broker.counts().subscribers);
 }
 
 void describeStats(const Node& node, const Stats& stats, Info* info) {
@@ -85,6 +87,10 @@ void describeStats(const Node& node, const Stats& stats, Info* info) {
   info->add("evicted_keys", stats.evictions);
   info->add("keyspace_hits", stats.hits);
   info->add("keyspace_misses", stats.misses);
+  const Broker::Counts counts = node.broker.counts();
+  info->add("pubsub_channels", counts.channels);
+  info->add("pubsub_patterns", counts.patterns);
+  info->add("pubsubshard_channels", counts.shardChannels);
 }
 
 void describeCommand(const Command* command, Results results) {
@@ -93,8 +99,9 @@ void describeCommand(const Command* command, Results results) {
   results.array(6 + EMPTY_LISTS);
   results.bytes(command->name);
   results.integer(command->arity);
-  results.array(command->roles == 0 ? 0 : 1);
-  if (command->roles != 0) results.status(command->isWrite() ? "write" : "readonly");
+  results.array(command->roles == 0 && !isOnChannels(*command) ? 0 : 1);
+  if (isOnChannels(*command)) results.status("pubsub");
+  else if (command->roles != 0) results.status(command->isWrite() ? "write" : "readonly");
   results.integer(command->keys.first);
   results.integer(command->keys.last);
   results.integer(command->keys.step);

@@ -14,7 +14,9 @@ constexpr Subcommand SUBCOMMANDS[] = {
     {"client", "id", 2},     {"client", "getname", 2}, {"client", "setname", 3},  {"client", "setinfo", 4},
     {"client", "info", 2},   {"client", "list", -2},   {"client", "no-evict", 3}, {"client", "no-touch", 3},
     {"command", "count", 2}, {"command", "info", -2},  {"command", "list", -2},   {"command", "docs", -2},
-    {"config", "get", -3},   {"acl", "whoami", 2},
+    {"config", "get", -3},   {"acl", "whoami", 2},     {"pubsub", "channels", -2},
+    {"pubsub", "numsub", -2}, {"pubsub", "numpat", 2}, {"pubsub", "shardchannels", -2},
+    {"pubsub", "help", 2},   {"pubsub", "shardnumsub", -2},
 };
 
 std::string unknownSubcommand(std::string_view command, std::string_view name) {
@@ -23,7 +25,8 @@ std::string unknownSubcommand(std::string_view command, std::string_view name) {
   const bool isOfClient = command == "client";
   if (isOfClient && (isWord(name, "tracking") || isWord(name, "caching")))
     return "ERR Henge does not offer client tracking: 'client'";
-  return "ERR unknown subcommand '" + shown(name) + "'. Try " + (isOfClient ? "CLIENT" : "COMMAND") + " HELP.";
+  const char* const title = isOfClient ? "CLIENT" : command == "pubsub" ? "PUBSUB" : "COMMAND";
+  return "ERR unknown subcommand '" + shown(name) + "'. Try " + title + " HELP.";
 }
 
 }  // namespace
@@ -40,6 +43,14 @@ std::string refusalOfSubcommand(const Command& command, const Words& words) {
     return asCommand.takes(words.size()) ? "" : Error::arity(std::string(one.command) + "|" + std::string(one.name));
   }
   return hasSubcommands ? unknownSubcommand(command.name, words[1]) : "";
+}
+
+std::string fullNameOf(const Command& command, const Words& words) {
+  for (const Subcommand& one : SUBCOMMANDS) {
+    if (one.command == command.name && words.size() > 1 && isWord(words[1], one.name))
+      return std::string(one.command) + "|" + std::string(one.name);
+  }
+  return std::string(command.name);
 }
 
 }  // namespace henge::redis

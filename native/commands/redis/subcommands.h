@@ -1,4 +1,4 @@
-// The subcommands of CLIENT, COMMAND, CONFIG and ACL. A wrong one is refused before MULTI queues it.
+// The subcommands of CLIENT, COMMAND, CONFIG, ACL and PUBSUB. A wrong one is refused before MULTI queues it.
 #pragma once
 
 #include "table.h"
@@ -7,5 +7,7 @@ namespace henge::redis {
 
 // The error for an unknown subcommand or its wrong arity; empty: there is none, or the command has no subcommands.
 std::string refusalOfSubcommand(const Command& command, const Words& words);
+// The name of a valid command in an error, such as `get` or `client|id`.
+std::string fullNameOf(const Command& command, const Words& words);
 
 }  // namespace henge::redis

@@ -2,6 +2,7 @@
 
 #include <unordered_map>
 
+#include "channel_commands.h"
 #include "connection_commands.h"
 #include "copy_job.h"
 #include "expiry.h"
@@ -90,6 +91,16 @@ constexpr Command COMMANDS[] = {
     {"hincrbyfloat", 4, W, ONE, hincrByFloat},
     {"hscan", -3, R, ONE, hscan},
 
+    {"publish", 3, W, NO_KEY, nullptr, planPublish},
+    {"spublish", 3, W, NO_KEY, nullptr, planPublish},
+    {"subscribe", -2, R, NO_KEY, nullptr, planSubscription},
+    {"psubscribe", -2, R, NO_KEY, nullptr, planSubscription},
+    {"ssubscribe", -2, R, NO_KEY, nullptr, planSubscription},
+    {"unsubscribe", -1, 0, NO_KEY, nullptr, planSubscription},
+    {"punsubscribe", -1, 0, NO_KEY, nullptr, planSubscription},
+    {"sunsubscribe", -1, 0, NO_KEY, nullptr, planSubscription},
+    {"pubsub", -2, R, NO_KEY, nullptr, planPubSub},
+
     {"multi", 1, 0, NO_KEY, nullptr, planMulti},
     {"exec", 1, 0, NO_KEY, nullptr, planExec},
     {"discard", 1, 0, NO_KEY, nullptr, planDiscard},
@@ -127,7 +138,6 @@ constexpr std::pair<std::string_view, std::string_view> NOT_OFFERED[] = {
     {"sets", "sadd srem smembers sismember smismember scard spop srandmember smove sscan sinter* sunion* sdiff*"},
     {"sorted sets", "zadd zcard zcount zdiff* zincrby zinter* zlexcount zm* zpop* zr* zscan zscore zunion* bz* geo*"},
     {"streams", "xack* xadd xautoclaim xclaim xdel* xgroup xinfo xlen xpending xrange xread* xrevrange xsetid xtrim"},
-    {"channels", "subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe publish spublish pubsub"},
     {"bitmaps", "setbit getbit bitcount bitpos bitop bitfield*"},
     {"HyperLogLogs", "pfadd pfcount pfmerge"},
     {"expiry of hash fields", "hexpire* hpexpire* httl hpttl hpersist hgetex hsetex"},

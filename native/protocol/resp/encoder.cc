@@ -48,6 +48,8 @@ char* encodePart(char* out, const redis::Part& part, uint8_t version) {
       return encodeNumber(out, ':', part.number);
     case Kind::ARRAY:
       return encodeNumber(out, '*', part.number);
+    case Kind::PUSH:
+      return encodeNumber(out, isOld ? '*' : '>', part.number);
     case Kind::MAP:
       return isOld ? encodeNumber(out, '*', 2 * part.number) : encodeNumber(out, '%', part.number);
     case Kind::STATUS:
@@ -76,6 +78,16 @@ size_t appendParts(std::string* to, std::string_view* result, size_t bytes, uint
     to->resize(static_cast<size_t>(encodePart(to->data() + at, part, version) - to->data()));
   }
   return parts;
+}
+
+void appendPush(std::string* to, std::initializer_list<std::string_view> words, uint8_t version) {
+  const size_t at = to->size();
+  size_t bytesMax = PART_HEAD_BYTES;
+  for (const std::string_view word : words) bytesMax += PART_HEAD_BYTES + word.size();
+  to->resize(at + bytesMax);
+  char* out = encodePart(to->data() + at, {Kind::PUSH, static_cast<int64_t>(words.size()), {}}, version);
+  for (const std::string_view word : words) out = encodeBytes(out, '$', "", word);
+  to->resize(static_cast<size_t>(out - to->data()));
 }
 
 }  // namespace henge::resp

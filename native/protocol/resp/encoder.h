@@ -1,6 +1,7 @@
 // Encodes results as replies in RESP2 or RESP3.
 #pragma once
 
+#include <initializer_list>
 #include <string>
 
 #include "../../commands/redis/results.h"
@@ -15,5 +16,7 @@ constexpr size_t PART_HEAD_BYTES = 32;
 char* encodePart(char* out, const redis::Part& part, uint8_t version);
 // Takes parts from the front of *result until they have `bytes`, and appends them. Returns their number.
 size_t appendParts(std::string* to, std::string_view* result, size_t bytes, uint8_t version);
+// Appends a message for a subscriber.
+void appendPush(std::string* to, std::initializer_list<std::string_view> words, uint8_t version);
 
 }  // namespace henge::resp

@@ -15,7 +15,7 @@ constexpr size_t PATTERN_BYTES_MIN = 2'048;
 bool hasBeginning(const Topic& topic) { return topic.kind == TopicKind::PREFIX || topic.kind == TopicKind::PATTERN; }
 
 std::string_view beginningOf(const Topic& topic) {
-  return topic.kind == TopicKind::PATTERN ? literalPartOf(topic.name) : std::string_view(topic.name);
+  return topic.kind == TopicKind::PATTERN ? redis::literalPartOf(topic.name) : std::string_view(topic.name);
 }
 
 }  // namespace
@@ -28,8 +28,6 @@ size_t Topic::bytesOf(TopicKind kind, std::string_view name) {
   const size_t patternBytes = kind == TopicKind::PATTERN ? PATTERN_BYTES_MIN + name.size() * PATTERN_BYTES_EACH : 0;
   return TOPIC_BYTES + name.size() + patternBytes;
 }
-
-std::string_view literalPartOf(std::string_view pattern) { return pattern.substr(0, pattern.find_first_of("*?[\\")); }
 
 Topic* Topics::find(TopicKind kind, std::string_view name) const {
   const auto found = of(kind).find(name);

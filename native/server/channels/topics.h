@@ -46,9 +46,6 @@ struct Topic {
   bool isToldSiblings = false;
 };
 
-// The beginning of a pattern, up to its first character with a special meaning.
-std::string_view literalPartOf(std::string_view pattern);
-
 class Topics {
  public:
   using ByName = std::unordered_map<std::string_view, std::unique_ptr<Topic>>;

@@ -14,7 +14,6 @@ const NOT_OFFERED = [
   ['sets', ['SADD key a', 'SMEMBERS key', 'SSCAN key 0']],
   ['sorted sets', ['ZADD key 1 a', 'ZRANGE key 0 -1', 'BZPOPMIN key 0']],
   ['streams', ['XADD key * a b', 'XREAD BLOCK 0 STREAMS key $']],
-  ['channels', ['PUBLISH news a', 'SUBSCRIBE news', 'PSUBSCRIBE *', 'SSUBSCRIBE news', 'PUBSUB NUMSUB news']],
 ] as const;
 
 export function describeOffer(cluster: SharedCluster): void {

@@ -12,7 +12,7 @@ export interface Reply {
   readonly type: string;
   /** The rest of the first line, or the bytes of a bulk string. */
   readonly text: string;
-  /** The elements of an array, set or map; empty for other replies. */
+  /** The elements of an array, set, map or push; empty for other replies. */
   readonly items: readonly Reply[];
 }
 
@@ -97,7 +97,7 @@ function parse(bytes: string, start: number): { readonly reply: Reply; readonly 
     if (!bytes.startsWith('\r\n', textEnd)) throw new Error(`a bulk string is longer than its length of ${text}`);
     return { reply: { type, text: bytes.slice(end, textEnd), items: [] }, end: textEnd + 2 };
   }
-  const count = '*~%'.includes(type) ? Number(text) * (type === '%' ? 2 : 1) : 0;
+  const count = '*~%>'.includes(type) ? Number(text) * (type === '%' ? 2 : 1) : 0;
   const items: Reply[] = [];
   while (items.length < count) {
     const item = parse(bytes, end);

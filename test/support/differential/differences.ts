@@ -28,5 +28,11 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   { name: 'a value has at most --max-value bytes', commands: ['SETRANGE a 2000000 x'], redis: /^:/, henge: /^-/ },
   { name: 'HTTP gets an error before the close', commands: ['POST /'], redis: /closed/, henge: /not HTTP/ },
+  {
+    name: 'the pattern * matches the empty channel',
+    commands: ['HELLO 3', 'PSUBSCRIBE *', 'PUBLISH "" x'],
+    redis: /^:"0"/,
+    henge: /^:"1"/,
+  },
   { name: 'other data types', commands: ['LPUSH a 1'], redis: /^:"1"/, henge: /^-"ERR Henge does not offer/ },
 ];
