@@ -43,7 +43,6 @@ const STATES = [
   'a change was suspended',
   'a dead member was counted out',
   'a degraded read is answered',
-  'a lock passed on while its holder stood still',
   'a lock was lost',
   'a member has joined',
   'a machine died for good during a change',

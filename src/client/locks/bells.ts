@@ -11,8 +11,8 @@ const BELLS_MAX = 32;
 const BYTES_MAX = 2_048;
 const SWEEP_MS = 2_000;
 
-/** `isCalled`: a release has chosen this client. Otherwise events may have been missed. */
-type Wake = (isCalled: boolean) => void;
+/** A release has chosen this client, or events may have been missed. */
+type Wake = () => void;
 
 class Bell implements Watcher {
   readonly prefixes: readonly [Buffer];
@@ -25,12 +25,12 @@ class Bell implements Watcher {
   }
 
   happened(): void {
-    this.wake?.(true);
+    this.wake?.();
   }
 
   gap(isWhole: boolean): void {
     this.isHeard = isWhole;
-    this.wake?.(false);
+    this.wake?.();
   }
 
   blocked(): void {

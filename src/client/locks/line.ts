@@ -53,7 +53,6 @@ export class Line {
   #isRunning = false;
   /** The lock has just gone to a caller of this line. */
   #isTaken = false;
-  #isCalled = false;
   #isWoken = false;
   #endPause: (() => void) | undefined;
   /** Why the last attempt failed. */
@@ -86,9 +85,8 @@ export class Line {
     if (!this.#isRunning) void this.#run();
   }
 
-  /** `isCalled`: a release has found this line first in the queue. */
-  readonly wake = (isCalled: boolean): void => {
-    this.#isCalled ||= isCalled;
+  /** Only a hint: the call of a release may arrive after its turn was used, so the next attempt looks at the queue. */
+  readonly wake = (): void => {
     this.#isWoken = true;
     this.#endPause?.();
   };
@@ -117,10 +115,10 @@ export class Line {
   /** Takes the lock if it is this line's turn, and else keeps its place. Resolves to the pause before the next one. */
   async #attempt(waiter: Waiter): Promise<number> {
     const { queue, bells, bell } = this.parts;
-    const [isTaken, isCalled] = [this.#isTaken, this.#isCalled && queue.isJoined];
-    this.#isTaken = this.#isCalled = false;
+    const isTaken = this.#isTaken;
+    this.#isTaken = false;
     if (isTaken && !waiter.isOverdue) return this.#join();
-    const ahead = isCalled ? 0 : await queue.look();
+    const ahead = await queue.look();
     const expiresInMs = ahead === 0 ? await this.#take(waiter) : Number.POSITIVE_INFINITY;
     this.#error = undefined;
     if (expiresInMs === undefined) return 0;
@@ -187,7 +185,7 @@ export class Line {
     if (!this.#remove(waiter)) return;
     if (waiter !== this.#trying) this.#abandon(waiter);
     waiter.failed(error);
-    if (this.#waiters.size === this.#untried.size) this.wake(false);
+    if (this.#waiters.size === this.#untried.size) this.wake();
   }
 
   #abandon({ claim }: Waiter): void {

@@ -238,7 +238,7 @@ export class Locks {
     const queue = this.#queueOf(key);
     const ticket = await queue.first();
     if (ticket === undefined) return;
-    if (clientOf(ticket) === this.#around.clientId) this.#lines.get(key)?.wake(false);
+    if (clientOf(ticket) === this.#around.clientId) this.#lines.get(key)?.wake();
     else await this.#store.delete(queue.bellOf(clientOf(ticket)));
   }
 
