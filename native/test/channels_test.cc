@@ -218,6 +218,20 @@ TEST("a subscription that was confirmed without a node gets a gap when that node
   CHECK_TEXT(subscriber.heard(), "");
 }
 
+TEST("a subscription is in doubt while a worker of another node does not answer") {
+  FeedMesh mesh(2, 2);
+  Client subscriber(mesh, mesh.worker(2, 0));
+  subscriber.listen("news");
+  mesh.frozen = &mesh.worker(1, 1);
+  mesh.pass(Feeds::SOURCE_SILENCE_MS + Sources::PATIENCE_MS + 200);
+  CHECK_TEXT(subscriber.heard(), "gap");
+  CHECK_TEXT(subscriber.listen("news"), "doubt");
+  mesh.frozen = nullptr;
+  mesh.pass(1'000);
+  CHECK(hasOnlyGaps(subscriber.heard()));
+  CHECK_TEXT(subscriber.listen("news"), "ok");
+}
+
 // ---- limits ----
 
 TEST("a subscriber that does not read delays nobody, holds bounded memory, and gets a gap when it reads again") {
@@ -232,10 +246,11 @@ TEST("a subscriber that does not read delays nobody, holds bounded memory, and g
     CHECK_TEXT(quick.heard(), "news=" + value.substr(0, 16));
   }
   CHECK(mesh.worker(2, 0).engine.counts().heldBytes < Subscribers::UNREAD_BYTES_MAX + 4 * value.size());
+  slow.queue(Opcode::LISTEN, std::string(1, 0), "news");
   slow.socket().room = SIZE_MAX;
   mesh.pass(200);
   const std::string heard = slow.heard();
-  CHECK(heard.find("gap") == heard.size() - 3);
+  CHECK_TEXT(heard.substr(heard.rfind('v') + 2), "doubt gap");
 }
 
 TEST("a publisher is not read while its sink takes nothing, and loses nothing") {

@@ -37,9 +37,10 @@ struct FeedFrame {
     MESSAGE,        // detail: encoding. Id, origin, number, the channel as name, value
     SHARD_MESSAGE,  // likewise
     COUNT,          // detail: TopicKind. Id, name
-    SYNCED,         // detail and id of the SYNC. Number: 1 if messages were published at the source before
+    SYNCED,         // detail and id of the SYNC. Number: 1 if messages were published at the source before. Origin: 1
+                    // if one of its siblings has not answered
     GAP,            // the source itself may have missed messages
-    BYE,            // no further message will be published at the source
+    BYE,            // no further message will be published at the source. Number: as in SYNCED
   };
   static constexpr size_t HEAD_BYTES = 32;
 

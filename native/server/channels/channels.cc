@@ -239,13 +239,17 @@ void Channels::answer(const Sync& sync) {
   const bool isInDoubt = sync.level == SyncLevel::TOPICS && sources_.relyOn(sync.reach, sync.version);
   if (requester.audience != nullptr) {
     subscribers_.confirm(requester.connection, sync.version);
-    return answerClient(requester, {0, isInDoubt});
+    // A client that moves to another node closes at this answer, and would miss a gap that comes later.
+    const Subscriber* subscriber = subscribers_.find(requester.connection);
+    return answerClient(requester, {0, isInDoubt || (subscriber != nullptr && subscriber->isOverflowing)});
   }
   Sink* sink = sinks_.find(requester.connection);
   if (sink == nullptr) return;
   if (sync.level == SyncLevel::TOPICS) sink->isSynced = true;
-  feeds_.send(sink->connection,
-              {Type::SYNCED, static_cast<uint8_t>(sync.level), requester.ticket, {}, {}, 0, publishedFor(*sink)});
+  FeedFrame synced{Type::SYNCED, static_cast<uint8_t>(sync.level), requester.ticket};
+  synced.origin = isInDoubt ? 1 : 0;
+  synced.number = publishedFor(*sink);
+  feeds_.send(sink->connection, synced);
 }
 
 // 1 if there have been messages that such a sink would get.

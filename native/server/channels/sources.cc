@@ -172,6 +172,7 @@ void Sources::takeSynced(Entry& entry, const FeedFrame& frame) {
   source.answered[frame.detail] = std::max(source.answered[frame.detail], frame.id);
   if (frame.detail != TOPICS) return;
   source.hasPublished = frame.number != 0;
+  source.hasOwnDoubt = frame.origin != 0;
   const bool hasMissed = !std::exchange(source.isSynced, true) && source.hasPublished;
   const bool endsDoubt = source.doubtedVersion != 0 && frame.id >= source.doubtedVersion;
   if (endsDoubt) source.doubtedVersion = 0;
@@ -215,7 +216,9 @@ bool Sources::hasMetPublishers() const {
 bool Sources::relyOn(Reach reach, uint64_t version) {
   bool isInDoubt = false;
   for (auto& [id, source] : sources_) {
-    if (!isWithin(reach, id) || !source.mayPublish() || source.answered[TOPICS] >= version) continue;
+    if (!isWithin(reach, id) || !source.mayPublish()) continue;
+    isInDoubt = isInDoubt || source.hasOwnDoubt;
+    if (source.answered[TOPICS] >= version) continue;
     if (source.doubtedVersion == 0 && source.isSynced) source.gapDueMs = feeds_.nowMs + DOUBT_MS;
     source.doubtedVersion = std::max(source.doubtedVersion, version);
     isInDoubt = true;

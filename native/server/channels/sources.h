@@ -117,6 +117,7 @@ class Sources {
     bool isDialling = false;
     bool isSynced = false;  // on its present connection
     bool hasPublished = false;
+    bool hasOwnDoubt = false;  // of one of its siblings; it sends the GAP for that
     bool hasLeft = false;  // it has said BYE
     bool isOld = false;
     uint8_t failures = 0;

@@ -65,12 +65,14 @@ class FeedMesh : public Mesh {
 
   std::deque<Feed> feeds;
   std::set<uint16_t> isolated;  // nodes whose feeds with other nodes carry nothing, and cannot be opened
+  const Host* frozen = nullptr;  // a worker for which the same holds with all others
   std::set<uint16_t> old;       // nodes without channels
 
  private:
   static Sources& sourcesOf(Host& host) { return host.engine.session().channels().sources(); }
   static uint16_t nodeOf(const Host& host) { return host.memory.view().nodeNumber; }
   bool isApart(const Host& one, const Host& other) const {
+    if (&one == frozen || &other == frozen) return true;
     return nodeOf(one) != nodeOf(other) && isolated.count(nodeOf(one)) + isolated.count(nodeOf(other)) > 0;
   }
 
