@@ -1,7 +1,15 @@
 /** Planted bugs: the simulator must catch each of them within its first seeds. */
 import { type RunOptions, simulate } from './run.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
-import { clearWorldOf, FORWARDING_WORLDS, tagWorldOf, WORLDS, withForwarding } from './worlds.js';
+import {
+  CHANNEL_WORLDS,
+  clearWorldOf,
+  FORWARDING_WORLDS,
+  tagWorldOf,
+  WORLDS,
+  withChannels,
+  withForwarding,
+} from './worlds.js';
 
 /** Worlds for bugs that the usual ones rarely show. */
 const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
@@ -23,6 +31,8 @@ const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
   lockEndsEarly: { faults: ['clogged'], hasLocks: true },
   lockBellsSilent: { changes: 'planned', hasLocks: true },
   lockQueueUnread: { changes: 'planned', hasLocks: true },
+  gapSwallowed: CHANNEL_WORLDS['whose connections break'],
+  byeForgotten: CHANNEL_WORLDS['whose nodes stop'],
   hastyStop: FORWARDING_WORLDS['whose nodes stop'],
 };
 /** The search for a rare bug begins at the seed that caught it last. If the code changes, it only takes longer. */
@@ -55,5 +65,6 @@ function worldFor(mutation: Mutation, seed: number): Omit<RunOptions, 'seed'> {
   if (description.startsWith('forwarding:')) {
     return withForwarding(world ?? FORWARDING_WORLDS['whose connections break'], seed);
   }
+  if (description.startsWith('channels:')) return withChannels(world ?? WORLDS['whose members change'], seed);
   return world ?? (description.startsWith('tags:') ? tagWorldOf(seed) : {});
 }

@@ -70,6 +70,14 @@ const STATES = [
   'worker.peer-empty',
   'worker.taken-over',
 ] as const;
+const CHANNEL_STATES = [
+  'a client of channels went to a node that had just started',
+  'a publish was in doubt',
+  'a publish was refused',
+  'a subscriber got a disconnect',
+  'a subscriber got a gap',
+  'a subscriber got a message',
+] as const;
 const FORWARDING_STATES = [
   'a client forwarded for a node that it cannot reach',
   'a forwarded write was in doubt',
@@ -117,7 +125,7 @@ async function main(): Promise<boolean> {
   clearInterval(progress);
 
   if (hashes.size >= COVERAGE_SEEDS) {
-    const states = values.tags ? STATES : [...STATES, ...FORWARDING_STATES];
+    const states = values.tags ? STATES : [...STATES, ...FORWARDING_STATES, ...CHANNEL_STATES];
     const missing = states.filter((state) => !reached.has(state)).map((state) => `no seed reached the state: ${state}`);
     const lacks = [...missing, ...(await differencesOf(hashes, jobs))];
     for (const lack of lacks) console.log(lack);

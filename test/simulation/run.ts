@@ -20,6 +20,7 @@ import { checkZones } from './check/zones.js';
 import { Absences } from './world/absences.js';
 import { replaceTimers } from './world/application.js';
 import { Bulk, type BulkOptions } from './world/bulk.js';
+import { ChannelWorkload } from './world/channel-workload.js';
 import { SimClient } from './world/client.js';
 import { ErasureWorkload } from './world/erasure-workload.js';
 import { Faults } from './world/faults.js';
@@ -100,6 +101,8 @@ const CHANGES: readonly Changes[] = ['planned', 'none', 'struck', 'none', 'struc
 const FACTOR_SEEDS = 7;
 /** Faults that may make no call at `quorum` fail. */
 const HARMLESS: ReadonlySet<string> = new Set(['node stopped', 'application still']);
+/** Faults that may cost no message. */
+const PLANNED: ReadonlySet<string> = new Set([...HARMLESS, 'members changed', 'leaders swapped', 'factor changed']);
 const SAFETY_MS = 2_500;
 /** Time for the world to converge after all faults are mended. */
 const LIVENESS_MS = 30_000;
@@ -122,6 +125,10 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
   let redis: RedisWorkload | undefined;
   let locks: LockWorkload | undefined;
   let erasures: ErasureWorkload | undefined;
+  const isPlanned = faults.names.every((name) => PLANNED.has(name)) && !hasDeaths && options.hasAbsences !== true;
+  const channels = drawn.hasChannels
+    ? new ChannelWorkload(world, new Random(options.seed ^ 0xc4a2), isPlanned)
+    : undefined;
   try {
     try {
       for (const node of world.nodes) node.start();
@@ -148,11 +155,13 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
           erasures,
           world.options.forward && new WatchWorkload(world, new Random(options.seed ^ 0x3a7c4)),
           locks,
+          channels,
           isAlone ? new Absences(world, random.fork()) : undefined,
         ]),
         faults,
         safetyMs: options.safetyMs ?? SAFETY_MS,
       });
+      await channels?.finish();
       lost = (await bulk?.lost()) ?? [];
     } catch (error) {
       // An assertion or an error of the code under test.
@@ -177,7 +186,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
     const ofCalls = [...judge(judged, world), ...checkTokens(commands), ...erased, ...(tags?.problems ?? [])];
     return {
       seed: options.seed,
-      problems: [...world.violations, ...ofCalls],
+      problems: [...world.violations, ...ofCalls, ...(channels?.check() ?? [])],
       counts: tags?.counts,
       reached: world.reached,
       faults: faults.names,

@@ -15,7 +15,7 @@ import { firstProblem } from './bugs.js';
 import { type RunOptions, simulate } from './run.js';
 import type { Mutation } from './world/mutations.js';
 import { STRIKES, type Strike, strikeState } from './world/strikes.js';
-import { firewallWorldOf, stopsWith, tagWorldOf, UNEVEN_WORLDS, WORLDS, worldOf } from './worlds.js';
+import { firewallWorldOf, stopsWith, tagWorldOf, UNEVEN_WORLDS, usualWorldOf, WORLDS } from './worlds.js';
 
 /** Plays the scene and returns the problems found. */
 type Scene = () => Promise<readonly string[]>;
@@ -61,6 +61,11 @@ const BUGS: readonly Mutation[] = [
   'watchIgnored',
   'watchEndUntold',
   'hastyStop',
+  'gapSwallowed',
+  'messagesSwapped',
+  'messageRepeated',
+  'confirmedEarly',
+  'byeForgotten',
 ];
 
 const FOUND: readonly number[] = [
@@ -114,7 +119,7 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     `locks: world ${name}`,
     () => problems({ ...world, seed: at + 1, hasLocks: true }),
   ]),
-  ...FOUND.map((seed): [string, Scene] => [`found: seed ${seed}`, () => problems(worldOf(seed))]),
+  ...FOUND.map((seed): [string, Scene] => [`found: seed ${seed}`, () => problems(usualWorldOf(seed))]),
   ...[2, 3].flatMap((rf) =>
     upTo(STOP_SEEDS).map((seed): [string, Scene] => [
       `stops with ${rf} copies, seed ${seed}`,

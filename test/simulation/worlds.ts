@@ -182,8 +182,47 @@ export const clearWorldOf = (seed: number, hasClearStorm = seed % 2 === 0): RunO
   hasClearStorm,
 });
 
+/** Of so many seeds, the first has one of CHANNEL_WORLDS, and the next ones have channels in their usual worlds. */
+const CHANNEL_SEEDS = 11;
+const USUAL_CHANNEL_SEEDS = 4;
+
+const LASTING = { ttlMs: 600, graceMs: 30_000 };
+
+/** Where faults come thick, so do gaps, and a late one excuses any loss. These worlds have few kinds of fault. */
+export const CHANNEL_WORLDS = {
+  'whose nodes stop': { ...stopsWith(3), safetyMs: 4_000, pauseMs: 60 },
+  'whose connections break': { faults: ['connection reset'], safetyMs: 1_500 },
+  'whose members change while nodes stop': {
+    faults: ['node stopped', 'members changed', 'leaders swapped'],
+    safetyMs: 4_000,
+    pauseMs: 60,
+    world: { nodes: 4, rf: 3, graceMs: 30_000 },
+  },
+  'whose nodes are killed': { faults: ['node killed', 'members changed'], pauseMs: 60 },
+  'whose workers are killed': { faults: ['worker killed'], safetyMs: 1_000 },
+  'whose nodes are paused': { faults: ['node paused'], safetyMs: 7_000, pauseMs: 150, world: LASTING },
+  'whose links are slow': { faults: ['clogged', 'members changed'], pauseMs: 60 },
+  'whose nodes are cut off for long': { ...FORWARDING_WORLDS['whose nodes are cut off for long'], pauseMs: 150 },
+  'whose links are cut one way': { faults: ['cut one way'], safetyMs: 5_000, pauseMs: 150, world: LASTING },
+} satisfies Readonly<Record<string, WorldOf>>;
+
+export const withChannels = (options: WorldOf, seed: number): RunOptions => ({
+  ...options,
+  seed,
+  world: { ...options.world, hasChannels: true },
+});
+
 /** The world of an ordinary seed. */
 export function worldOf(seed: number): RunOptions {
+  const [usual, turn] = [usualWorldOf(seed), seed % CHANNEL_SEEDS];
+  if (turn > USUAL_CHANNEL_SEEDS) return usual;
+  if (turn > 0 || usual.world !== undefined) return withChannels(usual, seed);
+  const worlds: readonly WorldOf[] = Object.values(CHANNEL_WORLDS);
+  return withChannels(worlds[(seed / CHANNEL_SEEDS) % worlds.length] ?? {}, seed);
+}
+
+/** The world of an ordinary seed, without channels. */
+export function usualWorldOf(seed: number): RunOptions {
   if (seed % FORWARDING_SEEDS !== 0) return seed % CLEAR_SEEDS === 0 ? clearWorldOf(seed) : { seed };
   const worlds: readonly WorldOf[] = Object.values(FORWARDING_WORLDS);
   return withForwarding(worlds[(seed / FORWARDING_SEEDS) % worlds.length] ?? {}, seed);

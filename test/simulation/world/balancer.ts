@@ -12,12 +12,17 @@ const NOWHERE = 'nowhere:1';
 /** A host from which nothing comes back. */
 const FIREWALL = 'firewall';
 
-/** Undefined if no member runs. */
-export function pickEntry(world: World, random: Random): SimNode | undefined {
+/** The members that run. */
+export function entriesOf(world: World): SimNode[] {
   const names = world.view.members.map(({ name }) => name);
-  const ready = world.nodes.filter(
+  return world.nodes.filter(
     (node) => node.isUp && node.livingWorkers > 0 && node.dismissedAtMs === undefined && names.includes(node.name),
   );
+}
+
+/** Undefined if no member runs. */
+export function pickEntry(world: World, random: Random): SimNode | undefined {
+  const ready = entriesOf(world);
   return ready.length === 0 ? undefined : random.pick(ready);
 }
 

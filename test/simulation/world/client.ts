@@ -75,6 +75,11 @@ export class SimClient {
     this.#fleet?.watches.add(watcher);
   }
 
+  /** Only for code of the client's application. */
+  subscribe(topic: string | { readonly prefix: string }): ReturnType<Henge['subscribe']> {
+    return this.#henge.subscribe(topic);
+  }
+
   /** Clears as released clients do: every present node from its first step on, without a level. */
   async clearNodeByNode(prefix: string): Promise<void> {
     const [fleet, { deadlineMs }] = [this.#fleet as Fleet, this];

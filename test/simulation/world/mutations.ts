@@ -90,6 +90,11 @@ export const MUTATIONS = {
   watchIgnored: 'forwarding: EXEC runs although a watched key has changed',
   watchEndUntold: 'forwarding: the entry does not tell watchers that it has lost its connection to their target',
   hastyStop: 'forwarding: a stopping entry closes the connections of Redis clients before it has answered',
+  gapSwallowed: "channels: Henge's clients are not told of gaps",
+  messagesSwapped: 'channels: messages that leave together on a feed arrive in reverse order',
+  messageRepeated: 'channels: Redis clients get messages twice',
+  confirmedEarly: 'channels: a subscription is confirmed before the other workers know it',
+  byeForgotten: 'channels: a stopping worker does not say that its last message has left, which is a gap for all',
 } as const;
 
 export type Mutation = keyof typeof MUTATIONS;

@@ -240,10 +240,9 @@ export class SimNode implements Machine {
   /** Lets the living workers dismiss their clients. Only forwarded requests may keep them for long. */
   #drain(drained: (dismissed: readonly SimWorker[]) => void): void {
     const { schedule, options } = this.world;
-    const hasForwarding = options.forward !== undefined || options.redisAck !== undefined;
+    const hasForwarding = options.forward !== undefined || options.redisAck !== undefined || options.hasChannels;
     const workers = this.workers.filter(({ isDead }) => !isDead);
-    const hasFeeds = workers.some(({ native }) => native.connections().sinks > 0);
-    const endMs = schedule.nowMs + (hasForwarding || hasFeeds ? DRAIN_MS_MAX : 0);
+    const endMs = schedule.nowMs + (hasForwarding ? DRAIN_MS_MAX : 0);
     const look = (): void => {
       if (schedule.nowMs >= endMs || workers.every(({ isDrained }) => isDrained)) drained(workers);
       else schedule.after(DISMISSAL_MS, look);

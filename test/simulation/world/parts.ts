@@ -40,6 +40,8 @@ export interface WorldOptions {
   readonly dropsPackets?: boolean;
   /** The nodes have a Redis port with this `--redis-ack`, and Redis clients use it. */
   readonly redisAck?: Level;
+  /** Applications publish and subscribe (channel-workload.ts). The nodes have a Redis port for them. */
+  readonly hasChannels?: boolean;
 }
 
 export interface SimWorld {

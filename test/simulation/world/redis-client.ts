@@ -16,7 +16,7 @@ const RECONNECT_MS = 20;
 /** In calm runs a command has reached its node after this time. */
 const ARRIVAL_MS_MAX = 0.5;
 /** The errors that faults may cause. Redirects are not among them. */
-const EXPECTED = /^ERR No node |may have been applied/;
+const EXPECTED = /^ERR No node |^ERR This node reaches too few |may have been applied/;
 
 /** Commands that are sent together and end together, such as a transaction. Only the last reply counts. */
 export interface Call {
@@ -41,6 +41,15 @@ export interface Tickets {
   connections: number;
 }
 
+export interface RedisRun {
+  readonly isCalm: boolean;
+  readonly tickets: Tickets;
+  /** Gets the messages of channels. */
+  readonly pushed?: (words: readonly Reply[]) => void;
+  /** The node has ended the connection. `isPlanned`: it was stopping. */
+  readonly disconnected?: (isPlanned: boolean) => void;
+}
+
 export class RedisClient {
   #connection: RedisConnection;
   #number = 0;
@@ -51,7 +60,7 @@ export class RedisClient {
     private readonly world: World,
     private readonly name: string,
     private readonly random: Random,
-    private readonly run: { readonly isCalm: boolean; readonly tickets: Tickets },
+    private readonly run: RedisRun,
   ) {
     this.#connection = new RedisConnection(random);
     this.#connect();
@@ -61,16 +70,21 @@ export class RedisClient {
     return this.#connection.isOpen;
   }
 
+  /** Names the connection. */
+  get place(): string {
+    return `${this.#entry?.name} on ${this.#number}`;
+  }
+
   /** The time until the entry stops reading; negative if it has, infinite if it does not plan to. */
   get untilDismissalMs(): number {
     return (this.#entry?.dismissedAtMs ?? Number.POSITIVE_INFINITY) - this.world.schedule.nowMs;
   }
 
   /** Goes to another entry, if no reply is owed. */
-  move(): void {
+  move(entry?: SimNode): void {
     if (!this.#connection.isOpen || !this.#connection.isIdle) return;
     this.#connection.close();
-    this.#connect();
+    this.#connect(entry);
   }
 
   /** Sends the calls in one pipeline. The client must be connected. */
@@ -117,20 +131,21 @@ export class RedisClient {
     return { outcome: 'failed' };
   }
 
-  #connect(): void {
+  #connect(wanted?: SimNode): void {
     const { world } = this;
     const again = (): void => void world.schedule.after(RECONNECT_MS, () => this.#connect());
-    const entry = pickEntry(world, this.random);
+    const entry = wanted ?? pickEntry(world, this.random);
     if (entry === undefined) {
       again();
       return;
     }
     this.#entry = entry;
     this.#number = ++this.run.tickets.connections;
-    this.#connection = new RedisConnection(this.random);
+    this.#connection = new RedisConnection(this.random, this.run.pushed);
     this.#connection.open(world.network, this.name, entry.redisAddress, () => {
       const isStopping = entry.dismissedAtMs !== undefined;
       if (this.run.isCalm && !isStopping) world.violation(`${entry.name} closed the connection of ${this.name}`);
+      this.run.disconnected?.(isStopping);
       again();
     });
   }

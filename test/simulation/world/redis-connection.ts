@@ -16,6 +16,7 @@ export interface Group {
 }
 
 const CUT_CHANCE = 0.1;
+const MESSAGE = /^[ps]?message$/;
 
 export class RedisConnection {
   readonly #waiting: Group[] = [];
@@ -23,7 +24,11 @@ export class RedisConnection {
   #unread = '';
   #end: End | undefined;
 
-  constructor(private readonly random: Random) {}
+  /** `pushed` gets the messages of channels. */
+  constructor(
+    private readonly random: Random,
+    private readonly pushed?: (words: readonly Reply[]) => void,
+  ) {}
 
   /** `ended` is also called if the connection is refused, but not after close(). */
   open(network: Network, from: string, address: string, ended: () => void): void {
@@ -67,8 +72,12 @@ export class RedisConnection {
   #received(bytes: Buffer): void {
     const text = this.#unread + bytes.toString('latin1');
     let at = 0;
-    for (let parsed = parse(text, at); parsed !== undefined; parsed = parse(text, at)) {
+    for (let parsed = parse(text, at); parsed !== undefined && this.isOpen; parsed = parse(text, at)) {
       at = parsed.end;
+      if (this.pushed !== undefined && Array.isArray(parsed.reply) && MESSAGE.test(parsed.reply[0])) {
+        this.pushed(parsed.reply);
+        continue;
+      }
       const [group] = this.#waiting;
       if (group === undefined) throw new Error(`a reply came without a command: ${parsed.reply}`);
       if (this.#replies.push(parsed.reply) < group.commands.length) continue;

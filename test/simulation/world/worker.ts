@@ -7,7 +7,6 @@
 import type { NodeRole, TopologyMember, TopologyView } from '../../../src/cluster/index.js';
 import { Dispatcher, WorkerCore } from '../../../src/cluster/index.js';
 import { slotsWhere } from '../../../src/cluster/worker/slot-bits.js';
-import type { WorkerBoot } from '../../../src/daemon/messages.js';
 import { Control } from '../../../src/daemon/worker/control.js';
 import {
   helloAnswerExtras,
@@ -21,6 +20,8 @@ import {
 import { type ControlFrame, type NativeWorker, SlotFlag, SlotState } from '../../../src/store/index.js';
 import { flagsOf, statesOf } from '../../support/slot-words.js';
 import { Alarm } from './alarm.js';
+import { bootOf, redisPortOf } from './boot.js';
+import { ChannelBugs } from './channel-mutations.js';
 import { dial } from './dial.js';
 import { FeedDialler, IGNORED, mailboxOf } from './feeds.js';
 import { EntryBugs } from './forwarding-mutations.js';
@@ -47,13 +48,6 @@ import { StreamBugs } from './stream-mutations.js';
 const TICK_MS = 50;
 /** The most bytes that a daemon's socket reads at once. */
 const CHUNK_BYTES = 64 * 1024;
-const VALUE_BYTES_MAX = 65_536;
-const LEVELS = { one: 0, quorum: 1, all: 2 } as const;
-const NOTHING = Buffer.alloc(0);
-
-/** What the answers to clients need to know of a daemon. */
-const bootOf = ({ identity }: Machine, topology: TopologyView): WorkerBoot =>
-  ({ self: identity, cluster: 'sim', topology, config: { maxValue: VALUE_BYTES_MAX } }) as unknown as WorkerBoot;
 
 export class SimWorker {
   readonly native: NativeWorker;
@@ -65,6 +59,7 @@ export class SimWorker {
   readonly #node: Machine;
   readonly #dispatcher: Dispatcher;
   readonly #bugs: EntryBugs;
+  readonly #channelBugs: ChannelBugs;
   /** The address at which the other workers of the node open feeds. */
   readonly #mailbox: string;
   readonly #streamBugs: StreamBugs;
@@ -137,11 +132,12 @@ export class SimWorker {
       ended: (connection) => this.core.entry.ended(connection),
     });
     this.#bugs = new EntryBugs(node);
+    this.#channelBugs = new ChannelBugs(node.world.mutations);
     this.#mailbox = mailboxOf(node, this.native.showServing(true));
     node.world.network.listen(this.#mailbox, (end) => this.accept(end, 'feed'));
-    const { redisAck } = node.world.options;
-    if (redisAck !== undefined) {
-      this.native.serveRedis({ needsUser: false, level: LEVELS[redisAck], facts: NOTHING, config: NOTHING });
+    const redisPort = redisPortOf(node.world.options);
+    if (redisPort !== undefined) {
+      this.native.serveRedis(redisPort);
       this.core.startForwarding();
     }
     this.#later(0, () => {
@@ -309,9 +305,11 @@ export class SimWorker {
     this.#alarm.set(this.#node.monoMs, this.native.streamsDueInMs());
   }
 
-  #mutated(connection: number, bytes: Buffer): Buffer {
+  #mutated(connection: number, written: Buffer): Buffer {
     const socket = this.#sockets.get(connection);
-    if (socket === undefined || socket.kind === 'feed' || this.#mutations.size === 0) return bytes;
+    if (socket === undefined || this.#mutations.size === 0) return written;
+    const bytes = this.#channelBugs.sent(socket, written);
+    if (socket.kind === 'feed') return bytes;
     const { isGreeted, number } = socket.guest;
     if (number !== 0) return mutatedAnswers(bytes, this.#mutations);
     if (socket.linkedNumber !== 0) return this.#streamBugs.sent(connection, this.#bugs.sent(socket, bytes));
