@@ -17,6 +17,8 @@ constexpr size_t WAITING_BYTES_PAUSE = 64 * 1024;
 constexpr uint32_t STUCK_TICKS = ticks(200);
 // How often one connection runs in a row, as long as its socket takes all answers, before others get their turn.
 constexpr int TURNS_MAX = 16;
+// The most rounds for which a subscriber's messages wait for further ones.
+constexpr uint64_t GATHERING_ROUNDS = 8;
 // Rounds after which a slow connection of another node goes before slow clients. It carries heartbeats and the requests
 // of many, so it cannot wait for thousands of them.
 constexpr uint64_t NODE_ROUNDS_MAX = 8;
@@ -257,14 +259,21 @@ void Engine::write(Connection& connection, Piece piece) {
   if (isFirst) writable(connection.number);
 }
 
-// Sends the frames that requests of other connections, or answers of other nodes, have caused.
+// Sends the frames that requests of other connections, or answers of other nodes, have caused. A write costs as much as
+// some hundred deliveries, so messages gather for a few rounds while a publisher or a feed has more to run.
 void Engine::sendOwed() {
-  session_.sendOwed([this](int32_t number, std::string_view frames) {
+  const auto bringsMessages = [this](int32_t number) {
+    const Connection* due = connections_.find(number);
+    return due != nullptr && (due->isFeed || (due->redis != nullptr && due->redis->client.hasPublished));
+  };
+  const bool mayGather = round_ % GATHERING_ROUNDS != 0 && std::any_of(due_.begin(), due_.end(), bringsMessages);
+  const auto send = [this](int32_t number, std::string_view frames) {
     Connection* connection = connections_.find(number);
     if (connection == nullptr || connection->isEnding) return;
     if (frames.size() < LARGE_BYTES) return write(*connection, frames);
     write(*connection, std::make_shared<const std::string>(takeBytes(frames, connection->outbox.bytes())));
-  });
+  };
+  session_.sendOwed(send, mayGather);
 }
 
 void Engine::tellWatchers() {

@@ -11,6 +11,11 @@ namespace {
 
 // The memory of an empty outbox is not counted, and there may be thousands of clients.
 constexpr size_t CLIENT_KEPT_BYTES_MAX = 4096;
+// Busy subscribers fill their outboxes in every round, and new memory costs more than the copy. These may keep 32 MiB.
+constexpr size_t KEEPER_BYTES_MAX = 128 * 1024;
+constexpr size_t KEEPERS_MAX = 256;
+// Bytes that are worth a write of their own.
+constexpr size_t GATHERED_BYTES = 48 * 1024;
 
 }  // namespace
 
@@ -22,16 +27,36 @@ std::string* Outboxes::of(int32_t number) {
   return connection->outbox.bytes();
 }
 
-void Outboxes::take(const std::function<void(int32_t, std::string_view)>& send) {
+void Outboxes::take(const std::function<void(int32_t, std::string_view)>& send, bool mayGather) {
   for (const int32_t number : std::exchange(numbers_, {})) {
     Connection* connection = connections_.find(number);
     if (connection == nullptr) continue;
+    if (mayGather && connection->redis != nullptr && connection->outbox.size() < GATHERED_BYTES) {
+      numbers_.push_back(number);
+      connections_.count(*connection);
+      continue;
+    }
     connection->isOwed = false;
     send(number, connection->outbox.view());
     if (connection->isOfNode()) connection->outbox.clear();
-    else connection->outbox.clear(CLIENT_KEPT_BYTES_MAX);
+    else connection->outbox.clear(keptBytesOf(*connection));
     connections_.count(*connection);
   }
+}
+
+size_t Outboxes::keptBytesOf(Connection& client) {
+  const bool isBusy = client.subscribedBytes > 0 && client.outbox.bytes()->capacity() > CLIENT_KEPT_BYTES_MAX;
+  if (!isBusy) return CLIENT_KEPT_BYTES_MAX;
+  if (keepers_.size() < KEEPERS_MAX) keepers_.insert(client.number);
+  return keepers_.count(client.number) != 0 ? KEEPER_BYTES_MAX : CLIENT_KEPT_BYTES_MAX;
+}
+
+void Outboxes::trim() {
+  for (const int32_t number : keepers_) {
+    Connection* connection = connections_.find(number);
+    if (connection != nullptr && connection->outbox.isEmpty()) connection->outbox.clear(CLIENT_KEPT_BYTES_MAX);
+  }
+  keepers_.clear();
 }
 
 template <typename Append>

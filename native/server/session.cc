@@ -135,11 +135,12 @@ uint32_t Session::request(int32_t connection, std::string frame) {
   return id;
 }
 
-void Session::sendOwed(const std::function<void(int32_t, std::string_view)>& send) {
-  outboxes_.take([&](int32_t number, std::string_view frames) {
+void Session::sendOwed(const std::function<void(int32_t, std::string_view)>& send, bool mayGather) {
+  const auto countAndSend = [&](int32_t number, std::string_view frames) {
     worker_.counters().bytesOut += frames.size();
     send(number, frames);
-  });
+  };
+  outboxes_.take(countAndSend, mayGather);
 }
 
 void Session::tellWatchers(const Watchers::Send& send) {
@@ -155,6 +156,7 @@ void Session::tick() {
   chunk_.nowMs = nowNs / NANOSECONDS_PER_MS;
   executor_.look(nowNs);
   watchers_.tick();
+  outboxes_.trim();
   forwarder_.probe(chunk_.nowMs);
   for (const int32_t number : forwarder_.silent(chunk_.nowMs)) {
     Connection& connection = *connections_.find(number);

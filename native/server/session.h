@@ -114,7 +114,8 @@ class Session {
   bool hasNews() const { return hasControl() || leader().hasAnswers(); }
 
   // Calls send(connection, frames) for every connection that is sent frames besides the answers of its own chunks.
-  void sendOwed(const std::function<void(int32_t, std::string_view)>& send);
+  // `mayGather` is as in Outboxes::take().
+  void sendOwed(const std::function<void(int32_t, std::string_view)>& send, bool mayGather = false);
 
   // Gives watchers their events, in a turn of their own.
   void tellWatchers(const Watchers::Send& send);
