@@ -77,6 +77,20 @@ TEST("a message passes a reply that waits, in the version of RESP that the clien
   CHECK_TEXT(client.heard(), "[message,c,1]");
 }
 
+TEST("messages that gather while their publisher has more to run arrive whole and in order") {
+  Stage stage;
+  RedisClient near(stage, 1);
+  near.ask("SUBSCRIBE c");
+  stage.readingNs = 30'000;
+  Texts expected;
+  for (int i = 0; i < 500; i++) {
+    stage.publisher.socket().input += commandOf({"PUBLISH", "c", std::to_string(i)});
+    expected.push_back("[message,c," + std::to_string(i) + "]");
+  }
+  stage.carry();
+  CHECK(near.replies() == expected && stage.subscriber.replies() == expected);
+}
+
 TEST("a gap disconnects a subscriber, and no other client") {
   Stage stage;
   RedisClient other(stage, 3);
@@ -111,9 +125,10 @@ TEST("a node that is cut off refuses messages and counts") {
   Stage stage;
   stage.isolated.insert(1);
   stage.pass(5'000);
-  stage.publisher.ask("PUBLISH c 1; PUBSUB NUMSUB c; PUBSUB CHANNELS");
+  stage.publisher.send(commandsOf("PUBLISH c 1; PUBSUB NUMSUB c; PUBSUB CHANNELS"));
   stage.pass(3'000);
-  CHECK(stage.publisher.replies() == Texts(3, "-" + std::string(RedisChannels::CUT_OFF)));
+  const std::string error = "-" + std::string(RedisChannels::CUT_OFF);
+  CHECK_TEXT(stage.publisher.heard(), joined({error, "; ", error, "; ", error}));
 }
 
 TEST("the walks over very many subscriptions keep to the budget of each turn") {

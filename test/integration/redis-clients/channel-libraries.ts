@@ -42,7 +42,7 @@ export function describeChannelLibraries(cluster: SharedCluster): void {
       const serve = async (publisher: NodeName, subscriber: NodeName) => {
         const clients = [await connect(publisher), await connect(subscriber)] as const;
         const served = await serveRooms(adapterOf(...clients));
-        return { ...served, isSubscribed: () => clients[1].ping() };
+        return { ...served, isSubscribed: () => (clients[1] as { ping(): Promise<unknown> }).ping() };
       };
       const [first, second] = [await serve('a', 'b'), await serve('c', 'a')];
       const [ada, bob, eve] = [await first.visit('red'), await second.visit('red'), await second.visit('blue')];

@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { Henge } from '../../../src/index.js';
 import { encode, RespConnection, show } from '../../support/differential/connection.js';
 import { KEYS, type NodeName, type SharedCluster } from './shared-cluster.js';
 
@@ -115,6 +116,26 @@ export function describeChannels(cluster: SharedCluster): void {
       expect(show(await connection.call('PSUBSCRIBE', 'p'.repeat(1_025)))).toMatch(/at most 1024 bytes/);
       expect(show(await connection.call('PUBSUB', 'CHANNELS', 'p'.repeat(1_025)))).toMatch(/at most 1024 bytes/);
       expect(show(await connection.call('PING'))).toBe('+"PONG"');
+    });
+
+    it("shares strings, bytes, integers and objects with Henge's client", async () => {
+      await using henge = await Henge.connect({ seeds: [...cluster.seeds] });
+      const heard: Buffer[] = [];
+      await cluster
+        .ioredis('a')
+        .on('messageBuffer', (_, message) => heard.push(message))
+        .subscribe('shared');
+      for (const value of ['ä', Buffer.from([255]), -42, true]) expect(await henge.publish('shared', value)).toBe(1);
+      const expected = [Buffer.from('ä'), Buffer.from([255]), Buffer.from('-42'), Buffer.from([0xc3])];
+      await expect.poll(() => heard, PATIENCE).toEqual(expected);
+
+      await using subscription = henge.subscribe('back');
+      await subscription.ready;
+      const events = subscription[Symbol.asyncIterator]();
+      for (const value of ['ä', Buffer.from([255])]) {
+        expect(await cluster.ioredis('b').publish('back', value)).toBe(1);
+        expect((await events.next()).value).toMatchObject({ channel: 'back', value });
+      }
     });
 
     it('shows subscriptions in CLIENT INFO and INFO', async () => {

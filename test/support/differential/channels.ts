@@ -40,7 +40,7 @@ export function drawChannelSteps(seed: number, count: number): Step[] {
     () => pick([['PING'], ['PING', 'x'], ['SET', pick(CHANNELS), 'v'], ['GET', pick(CHANNELS)]]),
   ];
   const wrong = ['PUBLISH a', 'SUBSCRIBE', 'PUBSUB', 'PUBSUB x', 'PUBSUB NUMPAT x', 'PUBSUB CHANNELS a b', 'PING a b'];
-  const rare = [...wrong, 'EXEC', 'NOTHING', 'CLIENT GETNAME', 'SELECT 1', 'RESET', 'HELLO 2', 'HELLO 3', 'HELLO 3'];
+  const rare = [...wrong, 'EXEC', 'NOTHING x', 'CLIENT GETNAME', 'SELECT 1', 'RESET', 'HELLO 2', 'HELLO 3', 'HELLO 3'];
   const inMulti = () => (below(20) === 0 ? pick(wrong).split(' ') : pick(anywhere)());
   const drawCommands = (): readonly Command[] => {
     const kind = below(20);
