@@ -68,7 +68,15 @@ function defineSubscribe(command: Command): void {
   ]);
 }
 
+/** A note for a channel that looks like a pattern of Redis. It is no error, because a name may have any character. */
+export function patternHint(channel: string): string | undefined {
+  if (!/[*?]/.test(channel)) return undefined;
+  return 'Note: * and ? are not wildcards. To take all channels with a prefix:\n  henge subscribe room: --prefix\n';
+}
+
 async function subscribe(channel: string, options: SubscribeOptions): Promise<void> {
+  const hint = patternHint(channel);
+  if (hint !== undefined && !options.quiet) process.stderr.write(hint);
   await withKeyspace(options, async (cluster) => {
     using interruption = new Interruption();
     const { signal } = interruption;

@@ -8,7 +8,8 @@ export const message = (channel: string, value: unknown): ChannelEvent => ({ kin
 
 /** The next events, or fewer if the subscription ends. It stays open. */
 export async function take<T>(subscription: Subscription<T>, count: number): Promise<ChannelEvent<T>[]> {
-  const iterator = subscription[Symbol.asyncIterator]();
+  // A subscription gives out its iterator, which is itself, only once.
+  const iterator = subscription as unknown as AsyncIterator<ChannelEvent<T>, undefined>;
   const events: ChannelEvent<T>[] = [];
   while (events.length < count) {
     const { done, value } = await iterator.next();

@@ -7,11 +7,10 @@
  * are opened at the first use: a publish that waits delays no other call, and neither does a flood of messages.
  */
 
-import { ListenKind } from '../../protocol/index.js';
+import { Limit, ListenKind } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
 import { checkOptions, shown } from '../base/arguments.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
-import { checkKey } from '../base/key.js';
 import { type CallOptions, deadlineOf } from '../calls/options.js';
 import { type Encoded, encodeValue, type ValueSettings } from '../codec/codec.js';
 import type { Fleet } from '../routing/fleet.js';
@@ -81,9 +80,8 @@ export class Channels {
 
   /** @throws HengeError INVALID_ARGUMENT, INVALID_KEY */
   subscribe<T>(namespace: string, target: ChannelTarget, options: SubscribeOptions = {}): Inbox<T> {
-    checkOptions(options, { signal: true }, 'subscribe()', '{ signal }');
+    checkSubscribe(target, options);
     const isPrefix = typeof target !== 'string';
-    if (isPrefix) checkOptions(target, { prefix: true }, 'subscribe()', "'news' or { prefix: 'room:' }");
     const kind = isPrefix ? ListenKind.PREFIX : ListenKind.CHANNEL;
     const name = nameOf(namespace, isPrefix ? target.prefix : target, kind);
     const inbox = new Inbox<T>(this.#topics.shared, isPrefix ? undefined : target, Buffer.byteLength(namespace));
@@ -104,12 +102,26 @@ export class Channels {
   }
 }
 
+/** @throws HengeError INVALID_ARGUMENT */
+function checkSubscribe(target: unknown, options: unknown): void {
+  if (typeof target === 'function' || typeof options === 'function') {
+    throw wrongArgument("subscribe() takes no callback; use for await (const event of cache.subscribe('news'))");
+  }
+  if (typeof target === 'object' && target !== null && 'prefix' in target) {
+    checkOptions(target, { prefix: true }, 'subscribe()', "{ prefix: 'room:' }");
+  } else if (typeof target !== 'string') {
+    throw wrongArgument(`subscribe() takes one channel, as a string or as { prefix: 'room:' }, not ${shown(target)}`);
+  }
+  checkOptions(options, { signal: true }, 'subscribe()', '{ signal }');
+}
+
 /** @throws HengeError INVALID_KEY */
 function nameOf(namespace: string, given: unknown, kind: number): Buffer {
   const what = kind === ListenKind.PREFIX ? 'a prefix of channels' : "a channel's name";
   if (typeof given !== 'string') throw new HengeError('INVALID_KEY', `${what} is a string, not ${shown(given)}`);
   if (given === '' && kind === ListenKind.CHANNEL) throw new HengeError('INVALID_KEY', `${what} must not be empty`);
   const name = Buffer.from(namespace + given);
-  if (name.length > 0) checkKey(name);
-  return name;
+  if (name.length <= Limit.KEY_BYTES_MAX) return name;
+  const counted = namespace === '' ? what : `${what} with its namespace`;
+  throw new HengeError('INVALID_KEY', `${counted} has at most ${Limit.KEY_BYTES_MAX} bytes, not ${name.length}`);
 }

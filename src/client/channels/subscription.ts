@@ -1,6 +1,6 @@
 /** A subscription as an async iterator. Its events wait in a bounded queue until the caller reads them. */
 
-import { HengeError } from '../base/errors.js';
+import { HengeError, wrongArgument } from '../base/errors.js';
 import { clearInterval, setInterval } from '../base/timers.js';
 import { Fifo } from './fifo.js';
 
@@ -79,6 +79,7 @@ export class Inbox<T = unknown> implements Subscription<T>, AsyncIterator<Channe
   #ready: Promise<void> | undefined;
   #readyWaiter: Waiter<void> | undefined;
   #isReadyAwaited = false;
+  #hasLoop = false;
   #isOver = false;
   #error: HengeError | undefined;
 
@@ -110,7 +111,12 @@ export class Inbox<T = unknown> implements Subscription<T>, AsyncIterator<Channe
     return this.#ready;
   }
 
+  /** A loop that is left ends the subscription, so a second loop would share the events with one that still runs. */
   [Symbol.asyncIterator](): this {
+    if (this.#hasLoop && !this.#isOver) {
+      throw wrongArgument('another loop reads this subscription; call subscribe() once for each loop');
+    }
+    this.#hasLoop = true;
     return this;
   }
 

@@ -1,12 +1,13 @@
 /** Channels as far as they need no node: names, values, queues and the ends of a subscription. */
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { patternHint } from '../../../src/cli/channels.js';
 import { Origins } from '../../../src/client/channels/origins.js';
 import { Inbox } from '../../../src/client/channels/subscription.js';
 import { Topics } from '../../../src/client/channels/topics.js';
 import { fakeHenge } from '../../../src/client/testing/index.js';
 import { Encoding, ListenKind } from '../../../src/protocol/index.js';
-import { GAP, message, take } from '../../support/channels.js';
+import { GAP, message, take, untilEnd } from '../../support/channels.js';
 
 /** One standing subscription to the channel `c`, and a way to give it a message as a node would. */
 function standing() {
@@ -54,6 +55,36 @@ test('wrong arguments are explained', async () => {
     expect(() => cache.subscribe(target as string)).toThrow(expect.objectContaining({ name: 'HengeError' }));
   }
   expect(cache.metrics().channels.subscriptions).toBe(0);
+});
+
+test('errors speak of channels, and say what subscribe takes', async () => {
+  await using cache = fakeHenge();
+  for (const target of [Buffer.from('a'), /a/, ['a', 'b'], 5, null, { pattern: 'a*' }] as unknown[]) {
+    expect(() => cache.subscribe(target as string)).toThrow('one channel, as a string or as { prefix');
+  }
+  const callback = (() => undefined) as never;
+  expect(() => cache.subscribe('a', callback)).toThrow('for await');
+  expect(() => cache.subscribe(callback)).toThrow('for await');
+  const long = 'c'.repeat(65_536);
+  await expect(cache.publish(long, 1)).rejects.toThrow("a channel's name has at most 65535 bytes, not 65536");
+  expect(() => cache.subscribe({ prefix: long })).toThrow('a prefix of channels has at most 65535 bytes');
+  expect(() => cache.namespace('n').subscribe(long.slice(2))).toThrow('with its namespace has at most');
+  expect(await cache.publish(long.slice(1), 1)).toBe(0);
+});
+
+test('henge subscribe has a hint for a channel that looks like a pattern', () => {
+  expect(patternHint('cl*')).toContain('--prefix');
+  expect(patternHint('room:1')).toBeUndefined();
+});
+
+test('a second loop is refused, and the first gets all events', async () => {
+  await using cache = fakeHenge();
+  const subscription = cache.subscribe('c');
+  const first = untilEnd(subscription);
+  await expect(untilEnd(subscription)).rejects.toThrow('another loop reads this subscription');
+  for (const value of [1, 2, 'end']) await cache.publish('c', value);
+  expect(await first).toEqual([message('c', 1), message('c', 2)]);
+  expect(await untilEnd(subscription)).toEqual([]);
 });
 
 test.for(['close', 'return', 'signal', 'client'])('a loop that waits is ended by: %s', async (how) => {
