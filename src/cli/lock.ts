@@ -2,16 +2,19 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import type { HeldLock, Keyspace } from '../client/index.js';
 import { harmless } from '../daemon/json.js';
 import {
   clusterCommand,
+  Failure,
   jsonOption,
   NOTHING,
   parseDuration,
   printResult,
   quietOption,
+  UsageError,
   valueOption,
 } from './command.js';
 import { type KeyspaceOptions, withKeyspace } from './keyspace.js';
@@ -24,12 +27,18 @@ interface LockOptions extends KeyspaceOptions {
 const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
 /** A lost lock passes on after a fifth of its time to live. The command has half of that before it is killed. */
 const KILL_AFTER_SHARE = 0.1;
+/** After a signal that was passed on, the command's children may outlive it by this long before they are killed. */
+const CHILDREN_GRACE_MS = 10_000;
+const CHILDREN_POLL_MS = 20;
 /** Exit statuses as in a shell. */
 const NOT_FOUND = 127;
 const NOT_RUNNABLE = 126;
 const SIGNALLED = 128;
 
-const parseWait = (text: string): number => (/^0+(ms|s)?$/.test(text) ? 0 : parseDuration(text));
+function parseWait(text: string): number {
+  if (/^infinity$/i.test(text)) return Number.POSITIVE_INFINITY;
+  return /^0+(ms|s)?$/.test(text) ? 0 : parseDuration(text);
+}
 
 export function define(command: Command): void {
   const ttl = 'how long the lock outlives this process if it dies';
@@ -50,6 +59,7 @@ export function define(command: Command): void {
 }
 
 async function lock(name: string, words: readonly string[], options: LockOptions): Promise<void> {
+  checkCommand(words);
   const [program, ...rest] = words;
   if (program === undefined) return withKeyspace(options, (keys) => show(keys, name, options));
   const { ttl, wait = Number.POSITIVE_INFINITY } = options;
@@ -61,9 +71,17 @@ async function lock(name: string, words: readonly string[], options: LockOptions
   );
 }
 
+/** Commander drops the `--`, and takes every flag before it for one of `henge lock`. */
+function checkCommand(words: readonly string[]): void {
+  const at = process.argv.indexOf('--');
+  const behind = at < 0 ? undefined : process.argv.length - at - 1;
+  if (words.length > (behind ?? 0)) throw new UsageError('Put -- before the command: henge lock NAME -- COMMAND');
+  if (behind === 0 || words[0] === '') throw new UsageError('The command after -- is empty.');
+}
+
 async function show(keys: Keyspace, name: string, options: LockOptions): Promise<void> {
   const holder = await keys.lockHolder(name);
-  if (holder === undefined) throw NOTHING;
+  if (holder === undefined) throw options.quiet || options.json ? NOTHING : new Failure(`The lock '${name}' is free.`);
   const { token, client, host, pid, ttlMs, waiting } = holder;
   const lines = [
     `holder   ${client}, process ${pid} on ${host}`,
@@ -80,15 +98,20 @@ async function run(program: string, words: string[], { token, signal }: HeldLock
   const hasGroup = process.stdin.isTTY !== true;
   const env = { ...process.env, HENGE_LOCK_TOKEN: token };
   const child = spawn(program, words, { stdio: 'inherit', detached: hasGroup, env });
-  const send = (name: NodeJS.Signals): void => {
+  /** False if no process is left. */
+  const send = (name: NodeJS.Signals | 0): boolean => {
     try {
-      if (child.pid !== undefined) process.kill(hasGroup ? -child.pid : child.pid, name);
+      return child.pid !== undefined && process.kill(hasGroup ? -child.pid : child.pid, name);
     } catch {
-      // The command has ended already.
+      return false;
     }
   };
-  // A terminal sends the signals of its keys to the command too.
-  const passOn = (name: NodeJS.Signals): void => void ((hasGroup || name === 'SIGTERM') && send(name));
+  let isSignalled = false;
+  const passOn = (name: NodeJS.Signals): void => {
+    isSignalled = true;
+    // A terminal sends the signals of its keys to the command too.
+    if (hasGroup || name === 'SIGTERM') send(name);
+  };
   let killer: NodeJS.Timeout | undefined;
   const end = (): void => {
     send('SIGTERM');
@@ -98,7 +121,11 @@ async function run(program: string, words: string[], { token, signal }: HeldLock
   signal.addEventListener('abort', end);
   try {
     const [status, killedBy] = (await once(child, 'exit')) as [number | null, NodeJS.Signals];
-    if (signal.aborted && hasGroup) send('SIGKILL');
+    if (hasGroup && (isSignalled || signal.aborted)) {
+      const killAt = performance.now() + CHILDREN_GRACE_MS;
+      while (!signal.aborted && performance.now() < killAt && send(0)) await sleep(CHILDREN_POLL_MS);
+      send('SIGKILL');
+    }
     return status ?? SIGNALLED + constants.signals[killedBy];
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;

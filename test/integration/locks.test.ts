@@ -156,6 +156,30 @@ describe('on a single default node', () => {
       henge('lock', 'short', '--ttl=5ms', '--', 'true'),
     ]);
     expect(finished.map(({ status }) => status)).toEqual([1, 7, 127, 2]);
+    expect(finished[0]?.stderr).toContain('is free');
+  });
+
+  test('the command line must have -- and a command behind it', async () => {
+    const wrong = [['echo', '-q', 'hi'], ['echo', '--', 'hi'], ['--'], ['--', '']];
+    const ended = await Promise.all(wrong.map((words) => commandFor(node.address)('lock', 'usage', ...words)));
+    for (const result of ended) expect(result).toMatchObject({ status: 2, stdout: '' });
+    const right = await commandFor(node.address)('lock', 'usage', '--wait=Infinity', '--', 'echo', '-q', 'hi');
+    expect(right).toMatchObject({ status: 0, stdout: '-q hi\n' });
+  });
+
+  test("after a signal, the lock is kept until the command's children have ended", async () => {
+    const other = await connect(node.address);
+    // The child ignores SIGTERM, and runs until its standard input ends.
+    const script = `sh -c 'trap "" TERM; echo ready; cat'; true`;
+    const child = spawn(process.execPath, [MAIN, 'lock', 'group', '-s', node.address, '--', 'sh', '-c', script]);
+    onTestFinished(() => void child.stdin.destroy());
+    const exited = once(child, 'exit');
+    await once(child.stdout, 'data');
+    child.kill('SIGTERM');
+    await expect(other.lock('group', { wait: 700 })).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' });
+    child.stdin.end();
+    expect(await exited).toEqual([143, null]);
+    expect(await other.lockHolder('group')).toBeUndefined();
   });
 });
 

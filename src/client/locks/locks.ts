@@ -204,7 +204,9 @@ export class Locks {
   #timeout(name: string, waitMs: number): HengeError {
     this.#counts.timeouts++;
     const isOwn = [...this.#holds.keys()].some((hold) => hold.name === name);
-    const hint = isOwn ? '; this client holds it, and locks are not reentrant' : '';
+    const hint = isOwn
+      ? '; another call of this client holds it (if this call is inside that one: locks are not reentrant)'
+      : '';
     return new HengeError('LOCK_TIMEOUT', `the lock '${name}' was not free within ${waitMs} ms${hint}`);
   }
 
