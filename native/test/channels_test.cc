@@ -154,6 +154,32 @@ TEST("a node that stops gracefully causes no gap, though its workers end one aft
   CHECK_TEXT(subscriber.heard(), "news=0 news=1");
 }
 
+TEST("a node that is listed for a moment, and never runs, causes no gap") {
+  FeedMesh mesh(3, 1);
+  mesh.isolated = {3};
+  mesh.list({1, 2});
+  Client subscriber(mesh, mesh.worker(1, 0));
+  subscriber.listen("news");
+  mesh.list({1, 2, 3});
+  mesh.pass(200);
+  mesh.list({1, 2});
+  mesh.pass(15'000);
+  CHECK_TEXT(subscriber.heard(), "");
+}
+
+TEST("a subscriber at a new node gets the messages of a node that is leaving, though neither has heard of the other") {
+  FeedMesh mesh(4, 1);
+  mesh.list({1, 2, 3});
+  Client publisher(mesh, mesh.worker(3, 0));
+  publisher.publish("news", "early");
+  for (const uint16_t node : {uint16_t{1}, uint16_t{2}, uint16_t{4}}) mesh.list({1, 2, 4}, node);
+  Client subscriber(mesh, mesh.worker(4, 0));
+  CHECK_TEXT(subscriber.listen("news"), "ok");
+  CHECK_TEXT(publisher.publish("news", "a"), "1");
+  mesh.pass(15'000);
+  CHECK_TEXT(subscriber.heard(), "news=a");
+}
+
 TEST("nodes without channels delay nobody, and cause no gap") {
   FeedMesh mesh(3, 1);
   mesh.old = {2, 3};

@@ -38,7 +38,7 @@ struct FeedFrame {
     SHARD_MESSAGE,  // likewise
     COUNT,          // detail: TopicKind. Id, name
     SYNCED,         // detail and id of the SYNC. Number: 1 if messages were published at the source before. Origin: 1
-                    // if one of its siblings has not answered
+                    // if one of its siblings has not answered. Value of the first one: Sources::unlistedPublishers()
     GAP,            // the source itself may have missed messages
     BYE,            // no further message will be published at the source. Number: as in SYNCED
   };

@@ -65,8 +65,12 @@ Channels::Admission Channels::admission() {
     if (cutOffSinceMs_ == 0) cutOffSinceMs_ = feeds_.nowMs + 1;
     return feeds_.nowMs < cutOffSinceMs_ + Sources::PATIENCE_MS ? Admission::WAIT : Admission::CUT_OFF;
   }
-  // Time in which it could not reach the others does not count against the meeting.
-  if (std::exchange(cutOffSinceMs_, 0) != 0) meetingSinceMs_ = feeds_.nowMs;
+  // The others may have given this node up meanwhile, so it meets them again.
+  if (std::exchange(cutOffSinceMs_, 0) != 0) {
+    meeting_ = sources_.sync(Reach::ALL, SyncLevel::MEETING);
+    meetingSinceMs_ = feeds_.nowMs;
+    hasMet_ = false;
+  }
   hasMet_ = hasMet_ || sources_.synced(Reach::ALL, SyncLevel::MEETING) >= meeting_ ||
             feeds_.nowMs >= meetingSinceMs_ + Sources::PATIENCE_MS;
   return hasMet_ ? Admission::YES : Admission::WAIT;
@@ -245,8 +249,9 @@ void Channels::answer(const Sync& sync) {
   }
   Sink* sink = sinks_.find(requester.connection);
   if (sink == nullptr) return;
-  if (sync.level == SyncLevel::TOPICS) sink->isSynced = true;
-  FeedFrame synced{Type::SYNCED, static_cast<uint8_t>(sync.level), requester.ticket};
+  const bool isFirst = sync.level == SyncLevel::TOPICS && !std::exchange(sink->isSynced, true);
+  const std::string publishers = isFirst && !sink->isSibling ? sources_.unlistedPublishers() : "";
+  FeedFrame synced{Type::SYNCED, static_cast<uint8_t>(sync.level), requester.ticket, {}, publishers};
   synced.origin = isInDoubt ? 1 : 0;
   synced.number = publishedFor(*sink);
   feeds_.send(sink->connection, synced);
@@ -374,6 +379,8 @@ void Channels::settle() {
   // With nobody waiting too, so that a short loss of the majority is forgotten.
   if (mayGoOn && meeting_ != 0 && admission() != Admission::WAIT) resumeBlocked();
   hasNews_ = false;
+  // admission() may have asked for a sync.
+  if (sources_.settle()) hasNews_ = true;
 }
 
 void Channels::resumeBlocked() {

@@ -13,6 +13,11 @@ using Type = FeedFrame::Type;
 constexpr uint64_t REDIAL_FIRST_MS = 50;
 // A publisher that has just started waits for this worker's dial, so this is well below Sources::PATIENCE_MS.
 constexpr uint64_t REDIAL_MS_MAX = 500;
+// A worker that has joined or returned publishes without this one only after Sources::PATIENCE_MS. So a source that was
+// expected for less than this has lost nothing. The other half is for topologies, which arrive at different times.
+constexpr uint64_t HARMLESS_MS = Sources::PATIENCE_MS / 2;
+// How long a publisher is expected that another node has named.
+constexpr uint64_t NAMED_MS = HARMLESS_MS / 2;
 constexpr uint8_t FAILURES_MAX = 8;
 constexpr auto TOPICS = static_cast<size_t>(SyncLevel::TOPICS);
 constexpr auto MEETING = static_cast<size_t>(SyncLevel::MEETING);
@@ -63,7 +68,7 @@ void Sources::survey() {
   std::vector<uint32_t> announced;
   for (auto& [id, source] : sources_) {
     if (std::exchange(source.isAnnounced, false)) announced.push_back(id);
-    source.isListed = false;
+    source.isListed = source.isNamed = false;
   }
   for (const auto& [name, topic] : topics_.of(TopicKind::PUBLISHER)) {
     Source* source = expect(publisherOf(name), name.substr(sizeof(uint32_t)));
@@ -75,6 +80,11 @@ void Sources::survey() {
     source->hasLeft = source->isOld = false;
     source->dialAtMs = source->failures = 0;
     source->unsyncedSinceMs = feeds_.nowMs;
+  }
+  if (feeds_.nowMs >= namedUntilMs_) named_.clear();
+  for (const std::string_view name : named_) {
+    if (publisherOf(name) == 0 || publisherOf(name) >= SIBLING) continue;
+    if (Source* source = expect(publisherOf(name), name.substr(sizeof(uint32_t)))) source->isNamed = true;
   }
   for (const std::string_view name : members_) {
     if (publisherOf(name) == 0) continue;
@@ -88,8 +98,9 @@ void Sources::survey() {
   }
   for (auto one = sources_.begin(); one != sources_.end();) {
     const Source& source = one->second;
-    const bool isKept = source.isListed || source.isAnnounced || source.connection >= 0;
-    if (!isKept && (source.mayPublish() || source.doubtedVersion != 0)) listener_.sourceHasGap(one->first >= SIBLING);
+    const bool isKept = source.isListed || source.isAnnounced || source.isNamed || source.connection >= 0;
+    const bool mayHavePublished = source.mayPublish() && feeds_.nowMs >= source.unsyncedSinceMs + HARMLESS_MS;
+    if (!isKept && (mayHavePublished || source.doubtedVersion != 0)) listener_.sourceHasGap(one->first >= SIBLING);
     one = isKept ? std::next(one) : sources_.erase(one);
   }
 }
@@ -171,6 +182,13 @@ void Sources::takeSynced(Entry& entry, const FeedFrame& frame) {
   if (frame.detail > MEETING) return;
   source.answered[frame.detail] = std::max(source.answered[frame.detail], frame.id);
   if (frame.detail != TOPICS) return;
+  if (!frame.value.empty()) {
+    readPrefixes(frame.value, &named_);
+    std::sort(named_.begin(), named_.end());
+    named_.erase(std::unique(named_.begin(), named_.end()), named_.end());
+    namedUntilMs_ = feeds_.nowMs + NAMED_MS;
+    isStale_ = true;
+  }
   source.hasPublished = frame.number != 0;
   source.hasOwnDoubt = frame.origin != 0;
   const bool hasMissed = !std::exchange(source.isSynced, true) && source.hasPublished;
@@ -232,6 +250,19 @@ bool Sources::isInMajority() const {
     if (id < SIBLING && source.isListed && !source.hasLeft) lead += source.isSynced || source.isOld ? 1 : -1;
   }
   return !isAbsent_ && lead > 0;
+}
+
+std::string Sources::unlistedPublishers() const {
+  std::string list;
+  for (const auto& [name, topic] : topics_.of(TopicKind::PUBLISHER)) {
+    const auto isSame = [id = publisherOf(name)](const std::string& member) { return publisherOf(member) == id; };
+    const bool isOwn = publisherOf(name) >= SIBLING || publisherOf(name) == ownNode();
+    if (isOwn || std::any_of(members_.begin(), members_.end(), isSame)) continue;
+    char length[sizeof(uint16_t)];
+    store(length, static_cast<uint16_t>(name.size()));
+    list.append(length, sizeof length).append(name);
+  }
+  return list;
 }
 
 bool Sources::haveSiblingsPublished() const {

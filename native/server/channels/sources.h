@@ -97,6 +97,9 @@ class Sources {
   bool relyOn(Reach reach, uint64_t version);
   // Whether this node is present, and has feeds from so many members that they are a majority with it.
   bool isInMajority() const;
+  // The nodes that publish, but are no present members, as a list of names. A node that has just started knows nothing
+  // of those that are leaving.
+  std::string unlistedPublishers() const;
   bool haveSiblingsPublished() const;
   bool haveSiblingsLeft() const;
   size_t nodes() const { return members_.size() + 1; }
@@ -114,6 +117,7 @@ class Sources {
     std::string address;
     bool isListed = false;
     bool isAnnounced = false;
+    bool isNamed = false;  // by another node, as one of its unlistedPublishers()
     bool isDialling = false;
     bool isSynced = false;  // on its present connection
     bool hasPublished = false;
@@ -147,6 +151,8 @@ class Sources {
   std::map<uint32_t, Source> sources_;
   std::map<int32_t, Entry*> byConnection_;
   std::vector<std::string> members_;
+  std::vector<std::string> named_;
+  uint64_t namedUntilMs_ = 0;
   std::string address_;
   std::vector<FeedDial> dials_;
   Reach reach_ = Reach::NONE;
