@@ -1,10 +1,12 @@
 /** `henge import` without --follow, from a real Redis. */
 import { execFileSync } from 'node:child_process';
-import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { dirname } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { differences, fill } from '../../bench/import/churn.js';
-import { startSource } from '../../bench/import/source.js';
+import { connectTo, startSource } from '../../bench/import/source.js';
 import { freePort } from '../../bench/targets/process.js';
 import { Henge } from '../../src/index.js';
 import { TestAuthority } from '../support/certificates.js';
@@ -161,6 +163,50 @@ describe.skipIf(program === undefined)('henge import', { timeout: 120_000 }, () 
     const { url } = await stage.proxy(stage.port);
     expect((await stage.start([url]).ended).result.warnings).toEqual([expect.stringContaining(`--state ${state}`)]);
     await stage.start([url, `--state=${state}`]).ended;
+    expect(await stage.henge.get('a')).toBe('new');
+  });
+
+  test("conflicts end with FLUSHALL, also beside a lock, and not with an app's delete", async () => {
+    const { redis, henge } = stage;
+    await using cache = await client();
+    await using _lock = await cache.lock('unrelated');
+    await redis.mset('a', 'old', 'b', 'old');
+    const { state } = (await stage.run()).result;
+    await henge.del('a', 'b');
+    expect((await stage.run()).result.conflicts.count).toBe(2);
+    expect((await command(['import', stage.url], stage.environment)).stdout).toContain(`delete ${state}`);
+    await henge.flushall();
+    await stage.database(1)[1].set('own', 'app');
+    expect((await stage.run()).result.conflicts.count).toBe(2);
+    await henge.flushall();
+    expect((await stage.run()).result.conflicts.count).toBe(0);
+    expect(await henge.mget('a', 'b')).toEqual(['old', 'old']);
+  });
+
+  test('a mistyped source is explained, and leaves no state file', async () => {
+    const web = createServer((socket) =>
+      socket.on('error', () => {}).once('data', () => socket.end('HTTP/1.1 400\r\n')),
+    );
+    await once(web.listen(0, '127.0.0.1'), 'listening');
+    stage.ofTest.defer(() => void web.close());
+    const other = await stage.start([`127.0.0.1:${(web.address() as AddressInfo).port}`]).ended;
+    const plain = await stage.start([`rediss://127.0.0.1:${stage.port}`, '--source-timeout=500ms']).ended;
+    expect(other.stderr).toContain('does not answer as a Redis');
+    expect(plain.stderr).toContain('does not use TLS');
+    expect(readdirSync(stage.path('henge'))).toEqual([]);
+  });
+
+  test('another address of a Redis Cluster goes on with the state file of its node', async () => {
+    const words = ['--cluster-enabled', 'yes', '--cluster-port', String(await freePort())];
+    const { port } = await startSource(stage.ofTest, program?.server ?? '', ...words);
+    const redis = connectTo(stage.ofTest, port);
+    await redis.call('cluster', 'addslotsrange', 0, 16_383);
+    await expect.poll(() => redis.call('cluster', 'info'), { timeout: 20_000 }).toContain('cluster_state:ok');
+    await redis.set('a', 'old');
+    const { state } = (await stage.start([`127.0.0.1:${port}`]).ended).result;
+    await redis.set('a', 'new');
+    const { result } = await stage.start([(await stage.proxy(port)).url]).ended;
+    expect(result).toMatchObject({ state, warnings: [], conflicts: { count: 0 } });
     expect(await stage.henge.get('a')).toBe('new');
   });
 

@@ -25,6 +25,9 @@ export class Refused extends Failure {
 }
 
 const PASSING = /^(LOADING|BUSY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN|ERR max number of clients)\b/;
+/** How a TLS handshake with a plain server ends. */
+const NO_HANDSHAKE =
+  /ETIMEDOUT|ECONNRESET|did not answer|closed the connection|before secure TLS|wrong version|packet length/;
 
 /** The text of an error reply; empty for other errors. */
 export const replyOf = (error: unknown): string =>
@@ -63,7 +66,13 @@ export class Connection {
   static async open(address: Address, access: Access, database = 0): Promise<Connection> {
     const connection = new Connection(address, access);
     try {
-      await connection.#redis.connect();
+      await connection.#redis.connect().catch((error: Error) => {
+        const { message } = connection.explain(error);
+        const mayBePlain = access.tls !== undefined && NO_HANDSHAKE.test(message);
+        throw new Broken(
+          mayBePlain ? `${message} If it does not use TLS, give redis:// and no --source-tls-*.` : message,
+        );
+      });
       await connection.#signIn(access);
       await connection.callIfAllowed('client', 'setname', 'henge-import');
       // Otherwise the source would take every key for recently used, and evict the wrong ones.
@@ -146,6 +155,7 @@ export class Connection {
 
 function reasonOf(error: Error & { code?: string; reason?: string }): string {
   if (error.message.startsWith('Socket timeout')) return 'it did not answer within --source-timeout';
+  if (/Unknown RESP type|Please report this/.test(error.message)) return 'it does not answer as a Redis does';
   if (/^Connection is closed|^Stream isn't writeable/.test(error.message)) return 'it closed the connection';
   if (error.code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
     return `its certificate does not match its name (--source-tls-name sets that): ${error.reason}`;

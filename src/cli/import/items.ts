@@ -21,7 +21,7 @@ export const FIELDS_MAX = 8_192;
 export const FIELD_BYTES = 8;
 const DATABASES = 16;
 const PREFIX_BYTES = 4;
-const PREFIXES = Array.from({ length: DATABASES }, (_, database) => {
+export const PREFIXES = Array.from({ length: DATABASES }, (_, database) => {
   const prefix = Buffer.from([0xff, 'a'.charCodeAt(0) + database, 0, 0]);
   prefix.writeUInt16BE(crc16(prefix.subarray(0, 2)), 2);
   return nameOf(prefix);
@@ -91,14 +91,25 @@ function jsonOf(text: string): Value | undefined {
   }
 }
 
-/** Whether a JSON text has an integer that a number would round, a number beyond all, or half of a surrogate pair. */
+/** Whether a JSON text has a number that would be rounded or is beyond all, or half of a surrogate pair. */
 function isLossy(json: string): boolean {
-  if (!/\d{16}|\d[eE]\+?\d{3}|\\u[dD]/.test(json)) return false;
+  if (!/[\d.]{16}|\d[eE][+-]?\d{3}|\\u[dD]/.test(json)) return false;
   for (const [token] of json.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g)) {
     const value = JSON.parse(token) as string | number;
     if (typeof value === 'string') {
       if (/\p{Surrogate}/u.test(value)) return true;
-    } else if (/^-?\d+$/.test(token) ? !Number.isSafeInteger(value) : !Number.isFinite(value)) return true;
+    } else if (/^-?\d+$/.test(token) ? !Number.isSafeInteger(value) : isRounded(token, value)) return true;
   }
   return false;
+}
+
+/** The most that `toPrecision` gives. */
+const DIGITS_MAX = 100;
+const digitsOf = (decimal: string): string => /[1-9](\d*[1-9])?/.exec(decimal.replace(/e.*|\./gi, ''))?.[0] ?? '';
+
+/** Some encoders print a double with more digits than it needs: 0.10000000000000001 is 0.1, and loses nothing. */
+function isRounded(decimal: string, value: number): boolean {
+  const digits = digitsOf(decimal);
+  if (digits === digitsOf(String(value))) return false;
+  return digits.length > DIGITS_MAX || digits !== digitsOf(value.toPrecision(digits.length));
 }

@@ -1,8 +1,5 @@
 /** Puts the parts of an import together, runs it, and prints its result. Only this file's imports load ioredis. */
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync } from 'node:fs';
-import { homedir } from 'node:os';
-import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Henge, HengeError } from '../../client/index.js';
 import { Limit } from '../../protocol/index.js';
@@ -15,6 +12,7 @@ import { countsOf, Progress, type Result, resultText } from './report.js';
 import { Room } from './room.js';
 import { Run, type RunParts } from './run.js';
 import { Selection } from './selection.js';
+import { defaultStateOf, type State } from './state.js';
 import { Target } from './target.js';
 import { Writer } from './writer.js';
 
@@ -61,13 +59,14 @@ async function importInto(cluster: Henge, access: Access, options: ImportOptions
   // The oldest nodes name no cluster.
   const clusterId = named ?? createHash('sha256').update(options.seeds).digest('hex').slice(0, 16);
   const ledger = new Ledger();
-  const journal = new Journal(options.state ?? statePathOf(clusterId, access), clusterId, ledger);
+  const state: State = options.state === undefined ? await defaultStateOf(clusterId, access) : { path: options.state };
+  const journal = new Journal(state.path, clusterId, ledger);
   using _lock = isDryRun ? undefined : journal.lock();
   using _open = journal;
-  const warning = options.state === undefined && !room.wasEmpty ? otherStateOf(journal.path, clusterId) : undefined;
   journal.load();
+  const wasEmpty = (ledger.size > 0 || state.warning !== undefined) && (await room.isEmpty());
   // After a rehearsal and FLUSHALL, no key is an app's any more.
-  if (room.wasEmpty) for (const entry of ledger.entries()) ledger.setConflict(entry, false);
+  if (wasEmpty) for (const entry of ledger.entries()) ledger.setConflict(entry, false);
   if (!isDryRun) journal.rewrite();
   // Versions of another cluster cannot be compared with the ledger's.
   cluster.on('replaced', () => void cluster.close());
@@ -83,8 +82,11 @@ async function importInto(cluster: Henge, access: Access, options: ImportOptions
       valueBytesMax: fleet.valueBytesMax ?? Limit.VALUE_BYTES_DEFAULT,
       epoch: () => epochOf(cluster, retryMs),
     },
-    warning,
-  );
+    wasEmpty ? undefined : state.warning,
+  ).catch((error: unknown) => {
+    if (!isDryRun) journal.dropIfEmpty();
+    throw error;
+  });
 }
 
 async function epochOf(cluster: Henge, retryMs: number): Promise<number> {
@@ -95,22 +97,6 @@ async function epochOf(cluster: Henge, retryMs: number): Promise<number> {
       if (!(error instanceof HengeError && error.retryable) || performance.now() > giveUpAt) throw error;
     }
   }
-}
-
-/** Each source has a file of its own: an import deletes those of its keys that its source does not have. */
-function statePathOf(clusterId: string, { address }: Access): string {
-  const folder = process.env.XDG_STATE_HOME || join(homedir(), '.local/state');
-  const host = address.host === 'localhost' ? '127.0.0.1' : address.host;
-  return join(folder, 'henge', `import-${host}-${address.port}-${clusterId}`.replace(/[^\w.-]/g, '_'));
-}
-
-/** A warning if this is the first import from its address, and one from another address has run. */
-function otherStateOf(path: string, clusterId: string): string | undefined {
-  const folder = dirname(path);
-  if (existsSync(path) || !existsSync(folder)) return undefined;
-  const other = readdirSync(folder).find((name) => name.endsWith(clusterId));
-  const advice = (name: string) => `If that was the same source, stop, and run this with --state ${join(folder, name)}`;
-  return other && `The keys of an import from another address are left as they are. ${advice(other)}`;
 }
 
 async function copy(access: Access, options: ImportOptions, side: HengeSide, warning?: string): Promise<void> {

@@ -32,6 +32,10 @@ const RECORDS_SLACK = 100_000;
 /** Names of keys may be secrets, such as the ids of sessions. */
 const PRIVATE = 0o600;
 
+/** Whether there is a state file with more than its head. */
+export const hasKeys = (path: string, clusterId: string): boolean =>
+  (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > `${MAGIC}${clusterId}\n`.length;
+
 export class Journal implements Disposable {
   readonly #block = Buffer.allocUnsafe(BLOCK_BYTES);
   #end = BLOCK_HEAD_BYTES;
@@ -93,6 +97,14 @@ export class Journal implements Disposable {
       }
       this.flush();
       renameSync(`${path}.new`, path);
+    });
+  }
+
+  /** Closes the file, and deletes it if it has no key. @throws Failure */
+  dropIfEmpty(): void {
+    this[Symbol.dispose]();
+    this.#guarded(() => {
+      if (!hasKeys(this.path, this.clusterId)) rmSync(this.path, { force: true });
     });
   }
 

@@ -74,6 +74,8 @@ export function resultText(result: Result): string {
     lines.push('', ...table([{ title: 'not copied' }, ...numbers('keys'), { title: 'such as' }], rows));
   if (conflicts.count > 0)
     lines.push('', 'A conflict is a key that an app wrote or deleted in Henge. It was left as it is.');
+  if (conflicts.count > 0 && result.state !== null)
+    lines.push(harmless(`To start over, empty Henge and delete ${result.state}`));
   return lines.join('\n');
 }
 
@@ -140,7 +142,10 @@ export class Progress implements Disposable {
 
 function progressText({ phase, pending, sourceKeys, tally }: Run): string {
   const conflicts = `conflicts ${count(tally.countOf(CONFLICT))}`;
-  if (phase === 'copying') return `copying: ${count(tally.copied)} of at most ${keyCount(sourceKeys)}, ${conflicts}`;
+  // The source may have grown since the pass began.
+  const share =
+    tally.copied > sourceKeys ? keyCount(tally.copied) : `${count(tally.copied)} of at most ${keyCount(sourceKeys)}`;
+  if (phase === 'copying') return `copying: ${share}, ${conflicts}`;
   const figures = `${phase}: ${keyCount(tally.copied)}, writes ${count(tally.written)}, ${conflicts}`;
   return `${figures}, waiting ${count(pending)}${phase === 'finishing' ? ' (Ctrl-C again stops at once)' : ''}`;
 }

@@ -1,6 +1,8 @@
 /** How much room Henge has for an import, and whether it evicts during it. */
 import type { Henge } from '../../client/index.js';
 import { type ClusterReport, readCluster } from '../report.js';
+import { PREFIXES } from './items.js';
+import { wireOf } from './selection.js';
 
 /** Share of a node's memory that items can use: docs/sizing.md. */
 const USABLE = 0.9;
@@ -34,8 +36,20 @@ export class Room {
     );
   }
 
-  get wasEmpty(): boolean {
-    return this.first.nodes.every(({ isAnswering, items }) => isAnswering && items === 0);
+  /** Whether no database has a key. The nodes' counts do not tell: they include Henge's own items, such as locks. */
+  async isEmpty(): Promise<boolean> {
+    if (!this.first.nodes.every(({ isAnswering }) => isAnswering)) return false;
+    if (this.first.nodes.every(({ items }) => items === 0)) return true;
+    try {
+      // Without a prefix, a scan leaves out the keys that begin with that of a database.
+      for (const options of [{}, ...PREFIXES.map((prefix) => ({ prefix: wireOf(prefix) }))]) {
+        for await (const _key of this.cluster.scan(options)) return false;
+      }
+      return true;
+    } catch {
+      // In doubt, the apps keep their keys.
+      return false;
+    }
   }
 
   /** Updates `evicted`. A cluster that does not answer is the copier's to report. */

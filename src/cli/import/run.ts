@@ -49,6 +49,8 @@ const ROUND_KEYS_MAX = 500;
 /** Under a rate limit, a round has the keys of a tenth of a second. */
 const ROUNDS_PER_SECOND = 10;
 const SURVEY_MS = 1_000;
+/** A resharding asks for a pass with each slot. The same reason is told again only after so long without it. */
+const SAME_REASON_MS = 30_000;
 const IDLE_MS = 10;
 const RECONNECT_MS = 500;
 /** Passes in a row that may be cut short, or be outdated at their end, before the import gives up. */
@@ -75,6 +77,7 @@ export class Run {
   /** Passes since the last one that counted. */
   #vainPasses = 0;
   #seen: { readonly layout: string; readonly epoch: number; readonly at: number } | undefined;
+  #lastReason: { readonly why: string; readonly at: number } | undefined;
   #brokenAt: number | undefined;
   #nextRoundAt = 0;
   #prunedSize: number | undefined;
@@ -171,7 +174,11 @@ export class Run {
   }
 
   #wantPass(why: string): void {
-    if (!this.#wantsPass) this.parts.note(`All keys will be compared again, because ${why}.`);
+    if (this.#wantsPass) return;
+    const [last, at] = [this.#lastReason, performance.now()];
+    const isTold = last !== undefined && last.why === why && at - last.at < SAME_REASON_MS;
+    if (!isTold) this.parts.note(`All keys will be compared again, because ${why}.`);
+    this.#lastReason = { why, at };
     this.#wantsPass = true;
   }
 

@@ -141,6 +141,19 @@ export class Source {
   }
 }
 
+/** The nodes that a Redis Cluster announces; none if the source is no cluster, or cannot be read. */
+export async function clusterAddressesOf(access: Access): Promise<Address[]> {
+  const server = new Server(access.address, access, () => {});
+  try {
+    return (await nodesOf(server)).map(({ address }) => address);
+  } catch (error) {
+    if (error instanceof Failure) return [];
+    throw error;
+  } finally {
+    server.close();
+  }
+}
+
 async function nodesOf(server: Server): Promise<ClusterNode[]> {
   const text = String(await (await server.connection()).call('cluster', 'nodes'));
   return text
