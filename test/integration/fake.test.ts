@@ -361,6 +361,24 @@ describe.each(['a real node', 'the fake'])('%s', (kind) => {
     cache.off('unstored', heard);
   });
 
+  it('gives a lock to one caller at a time, with growing tokens', async () => {
+    const first = await cache.lock('job');
+    expect(await cache.lockHolder('job')).toMatchObject({ token: first.token, waiting: 0 });
+    expect(await failureOf(cache.lock('job', { wait: 0 }))).toContain('LOCK_TIMEOUT');
+    const second = cache.withLock('job', ({ token }) => token);
+    expect(await first.release()).toBe(true);
+    expect((await second) > first.token).toBe(true);
+    expect(await cache.lockHolder('job')).toBeUndefined();
+  });
+
+  it('sends messages to the subscriptions that match, and counts them', async () => {
+    await using rooms = cache.subscribe({ prefix: 'room:' });
+    await rooms.ready;
+    expect(await cache.publish('hall', 1)).toBe(0);
+    expect(await cache.publish('room:1', { at: new Date(5) })).toBe(1);
+    expect((await rooms.next()).value).toEqual({ kind: 'message', channel: 'room:1', value: { at: new Date(5) } });
+  });
+
   it('fails every call after close(), and has no public method that these tests leave out', async () => {
     await cache.close();
     expect(await failureOf(cache.get('k'))).toEqual(['CLOSED', false, false]);

@@ -40,7 +40,8 @@ it.each([
 it('the workload has every Redis command that writes or deletes', () => {
   const table = readFileSync('native/commands/redis/table.cc', 'utf8');
   const writing = [...table.matchAll(/^ +\{"(\w+)", -?\d+, (?:R \| )?W,/gm)].map(([, name]) => name?.toUpperCase());
-  const used = [...REDIS_FIRST, ...REDIS_NEXT].map(({ words }) => words.split(' ')[0]);
+  // These two need the role write, and change no key.
+  const used = ['PUBLISH', 'SPUBLISH', ...[...REDIS_FIRST, ...REDIS_NEXT].map(({ words }) => words.split(' ')[0])];
   expect(writing.length).toBeGreaterThan(30);
   expect(writing.filter((name) => !used.includes(name))).toEqual(['FLUSHDB', 'FLUSHALL']);
 });

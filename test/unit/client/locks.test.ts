@@ -78,7 +78,7 @@ it('names a lock like a key, apart from the keys, and keeps it over a clear', as
 });
 
 it("ends a wait by the caller's signal, and passes that signal on to a callback", async () => {
-  const cache = fakeHenge();
+  await using cache = fakeHenge();
   const controller = new AbortController();
   const { signal } = controller;
   const holding = cache.withLock('job', (lock) => pause(60_000, 0, { signal: lock.signal }), { signal });
