@@ -376,7 +376,8 @@ describe.each(['a real node', 'the fake'])('%s', (kind) => {
     await rooms.ready;
     expect(await cache.publish('hall', 1)).toBe(0);
     expect(await cache.publish('room:1', { at: new Date(5) })).toBe(1);
-    expect((await rooms.next()).value).toEqual({ kind: 'message', channel: 'room:1', value: { at: new Date(5) } });
+    const { value: event } = await rooms[Symbol.asyncIterator]().next();
+    expect(event).toEqual({ kind: 'message', channel: 'room:1', value: { at: new Date(5) } });
   });
 
   it('fails every call after close(), and has no public method that these tests leave out', async () => {
