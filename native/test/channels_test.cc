@@ -206,6 +206,23 @@ TEST("a message that is lost between siblings is followed by a gap at the subscr
   CHECK_TEXT(subscriber.heard(), "news=a");
 }
 
+TEST("a message that a dead sibling had passed on is answered only when it cannot arrive any more") {
+  FeedMesh mesh(3, 2);
+  Client publisher(mesh, mesh.worker(1, 1)), subscriber(mesh, mesh.worker(2, 0));
+  subscriber.listen("news");
+  publisher.publish("other", "");
+  Feed& outer = mesh.feed(mesh.worker(2, 0), mesh.worker(1, 0));
+  outer.isHeld = true;
+  publisher.publish("news", "late");
+  mesh.cut(mesh.feed(mesh.worker(1, 0), mesh.worker(1, 1)));
+  mesh.pass(Feeds::SOURCE_SILENCE_MS);
+  CHECK_TEXT(publisher.heard(), "");
+  mesh.pass(Feeds::SINK_SILENCE_MS - Feeds::SOURCE_SILENCE_MS + 100);
+  CHECK_TEXT(publisher.heard(), "0");
+  outer.isHeld = false;
+  CHECK(hasOnlyGaps(subscriber.heard()));
+}
+
 TEST("in a partition the majority goes on, the minority refuses messages, and subscribers keep getting gaps") {
   FeedMesh mesh(3, 1);
   Client major(mesh, mesh.worker(1, 0)), minor(mesh, mesh.worker(3, 0)), subscriber(mesh, mesh.worker(3, 0));

@@ -41,6 +41,7 @@ struct FeedFrame {
                     // if one of its siblings has not answered. Value of the first one: Sources::unlistedPublishers()
     GAP,            // the source itself may have missed messages
     BYE,            // no further message will be published at the source. Number: as in SYNCED
+                    // From the sink: it has no clients or sinks left that rely on this feed
   };
   static constexpr size_t HEAD_BYTES = 32;
 

@@ -306,6 +306,8 @@ bool Channels::hearSink(Sink& sink, const FeedFrame& frame) {
   if (frame.type == Type::ACK) {
     if (sink.receipts.erase(frame.id) == 0) return false;
     acknowledge(frame.id, frame.number);
+  } else if (frame.type == Type::BYE) {
+    sink.isLeaving = true;
   } else if (frame.type == Type::SYNC) {
     if (frame.detail > static_cast<uint8_t>(SyncLevel::MEETING)) return false;
     const auto level = static_cast<SyncLevel>(frame.detail);
@@ -330,6 +332,13 @@ void Channels::disconnect(Connection& connection) {
   if (!connection.isFeed) return;
   feeds_.nowMs = clock_() / NANOSECONDS_PER_MS;
   sources_.down(connection.number);
+  // A message may still be on its way, if the network broke the feed, or a sibling had passed it on before it died.
+  // Its publisher waits until no sink can read it any more, so that no later message overtakes it.
+  Sink* sink = sinks_.find(connection.number);
+  if (sink != nullptr && !sink->isLeaving && (sink->isSibling || !connection.isFinished)) {
+    for (const uint64_t id : std::exchange(sink->receipts, {}))
+      strays_.emplace_back(feeds_.nowMs + Feeds::SINK_SILENCE_MS, id);
+  }
   forgetSink(connection.number);
 }
 
@@ -357,6 +366,7 @@ void Channels::sourceHasGap(bool isSibling) {
 void Channels::leave() {
   isLeaving_ = hasNews_ = true;
   announce(false);
+  sources_.tell(false, {Type::BYE});
 }
 
 // BYE follows the last message on a feed. A sink of another node also gets the messages of the siblings.
@@ -373,6 +383,9 @@ void Channels::settle() {
   look();
   if (sources_.settle()) hasNews_ = true;
   if (hasNews_) endSyncs();
+  const auto isOfNode = [](const auto& one) { return !one.second.isSibling; };
+  if (isLeaving_ && std::none_of(sinks_.begin(), sinks_.end(), isOfNode) && !std::exchange(hasLeftSiblings_, true))
+    sources_.tell(true, {Type::BYE});
   // Messages that are under way must be acknowledged first: their publishers wait for the counts.
   if (isLeaving_ && receipts_.empty()) sayBye();
   const bool mayGoOn = std::exchange(hasRoomAgain_, false) || hasNews_;
@@ -395,6 +408,8 @@ void Channels::look() {
   hasNews_ = true;
   sources_.look();
   subscribers_.tick();
+  for (; !strays_.empty() && strays_.front().first <= feeds_.nowMs; strays_.pop_front())
+    acknowledge(strays_.front().second, 0);
   std::vector<int32_t> silent;
   for (auto& [connection, sink] : sinks_) {
     if (!feeds_.keepAlive(sink, Feeds::SINK_SILENCE_MS)) silent.push_back(connection);

@@ -14,6 +14,7 @@
 // overrun a feed. A worker that never uses channels opens no feed.
 #pragma once
 
+#include <deque>
 #include <optional>
 
 #include "../outboxes.h"
@@ -143,6 +144,7 @@ class Channels final : private Sources::Listener {
   Sinks sinks_;
   Sources sources_;
   std::unordered_map<uint64_t, Receipt> receipts_;
+  std::deque<std::pair<uint64_t, uint64_t>> strays_;  // receipts of lost sinks: when each ends, and its id
   std::vector<Sync> syncs_;
   std::unordered_set<int32_t> blocked_;  // clients that were told to wait
   std::vector<Topic*> matched_;
@@ -159,6 +161,7 @@ class Channels final : private Sources::Listener {
   bool hasRoomAgain_ = false;
   bool hasNews_ = false;  // a sync or a waiting client may be able to go on
   bool isLeaving_ = false;
+  bool hasLeftSiblings_ = false;
 };
 
 }  // namespace henge

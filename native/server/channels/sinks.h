@@ -13,6 +13,7 @@ struct Sink : FeedEnd {
   bool isSibling = false;
   bool isSynced = false;  // its first SYNC was answered, so it relies on this feed
   bool hasBye = false;
+  bool isLeaving = false;  // it has said BYE itself
   uint64_t lastReceipt = 0;
   std::unordered_set<Topic*> topics;
   std::unordered_set<uint64_t> receipts;
