@@ -346,7 +346,8 @@ TEST("clients on channels get whole replies and messages, and leave nothing behi
     for (int i = 0; i < 30; i++) client.socket().input += commandOf(commands.nextOnChannels());
     if (random.below(2) == 0) {
       client.send(commandsOf("RESET; ECHO last"));
-      CHECK_TEXT(client.replies().back(), "last");
+      const Texts replies = client.replies();
+      CHECK_TEXT(replies.back(), "last");
     }
     for (uint32_t turns = random.below(8); turns > 0; turns--) mesh.turn();
     host.engine.lost(client.connection);

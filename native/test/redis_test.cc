@@ -27,10 +27,12 @@ const Texts ON_KEYS = split(
     "hget H f;hmget H f;hgetall H;hkeys H;hvals H;hdel H f;hexists H f;hlen H;hstrlen H f;hincrby H n 1;"
     "hincrbyfloat H n 1;hscan H 0;watch S T",
     ';');
+const Texts ON_CHANNELS =
+    split("publish S v;spublish S v;subscribe S T;psubscribe S* T*;ssubscribe S;pubsub numsub S T", ';');
 const Texts WALKS = split("scan 0 count 99;keys *;dbsize;randomkey;flushdb;flushall;info", ';');
 const Texts WITHOUT_DATA = split(
     "multi;exec;discard;unwatch;ping;echo v;select 0;hello 2;auth nobody v;client list;acl whoami;time;role;command;"
-    "config get *;reset;quit",
+    "config get *;reset;quit;unsubscribe;punsubscribe;sunsubscribe",
     ';');
 
 // Two nodes with users. Every key has the value `secret`.
@@ -89,7 +91,7 @@ std::string withKeys(const std::string& sample, int foreign = -1) {
 
 TEST("the tests of rights know every command of the table") {
   std::set<std::string> known;
-  for (const Texts* samples : {&ON_KEYS, &WALKS, &WITHOUT_DATA}) {
+  for (const Texts* samples : {&ON_KEYS, &ON_CHANNELS, &WALKS, &WITHOUT_DATA}) {
     for (const std::string& sample : *samples) known.insert(split(sample, ' ')[0]);
   }
   for (const redis::Command& command : redis::commands()) {
@@ -109,6 +111,19 @@ TEST("no command reaches a key outside the user's prefixes") {
         const bool isRefused = contains(ask("app", withKeys(sample, foreign)), "-NOPERM");
         CHECK_TEXT(isRefused && mesh.served == 0 ? "" : sample, "");
       }
+    }
+  });
+}
+
+TEST("no command reaches a channel outside the user's prefixes or roles") {
+  Guarded mesh;
+  mesh.eachWay([&](const Guarded::Ask& ask) {
+    for (const std::string& sample : ON_CHANNELS) {
+      CHECK_TEXT(contains(ask("app", withKeys(sample)), "NOPERM") ? sample : "", "");
+      for (int foreign = 0; !withKeys(sample, foreign).empty(); foreign++)
+        CHECK_TEXT(contains(ask("app", withKeys(sample, foreign)), "NOPERM") ? "" : sample, "");
+      const char* lacking = contains(sample, "publish") ? "reader" : "writer";
+      CHECK_TEXT(contains(ask(lacking, withKeys(sample)), "NOPERM") ? "" : sample, "");
     }
   });
 }
