@@ -75,7 +75,8 @@ test.for(['killed', 'frozen'])('a node that is %s gives a gap, and its clients g
 });
 
 test('messages that a node without a majority has refused are sent again, in order', { tags: ['slow'] }, async () => {
-  await using cluster = await TestCluster.startIn(ZONES, 'abc');
+  // Each worker holds messages for its own 2 s, so a retry at a second one would still wait at the deadline.
+  await using cluster = await TestCluster.startIn(ZONES, 'abc', '--workers=1');
   await using client = await Henge.connect({ seeds: cluster.node('a').address, forward: 'always', ...PATIENT });
   const subscription = client.subscribe('c');
   await subscription.ready;
