@@ -22,7 +22,7 @@ type Key = string | Buffer;
 /** What a node has under a key. */
 export interface Held {
   readonly isPresent: boolean;
-  /** Of a missing key: the version of its tombstone or ghost, or NO_VERSION. */
+  /** A missing key has the version of its tombstone or ghost, or NO_VERSION. */
   readonly version: Version;
   /** Infinity: it does not expire. */
   readonly ttlMs: number;

@@ -240,7 +240,7 @@ export class Keyspace {
     return this.#calls.lock(name, options);
   }
 
-  /** Who holds the lock, or undefined if it is free. For people and dashboards: the answer may be outdated. */
+  /** The lock's holder, or undefined if it is free. For people and dashboards: the answer may be outdated. */
   lockHolder(name: string): Promise<LockHolder | undefined> {
     return this.#calls.lockHolder(name);
   }

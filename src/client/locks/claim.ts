@@ -39,7 +39,7 @@ export interface Grant {
 export class Claim {
   /** The key may have this claim's value. */
   mayHold = false;
-  /** Of the last write that is known to have run. */
+  /** The version of the last write that is known to have run. */
   #version: Version | undefined;
 
   constructor(

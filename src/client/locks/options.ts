@@ -31,7 +31,7 @@ export interface Lock extends HeldLock, AsyncDisposable {
   release(): Promise<boolean>;
 }
 
-/** Who holds a lock. */
+/** The holder of a lock. */
 export interface LockHolder {
   /** The holder's fencing token. */
   readonly token: Version;
