@@ -4,7 +4,16 @@
  */
 
 /** From the ground up; folders of one layer do not know each other. */
-const LAYERS = [['protocol', 'ring', 'charts'], ['store'], ['cluster'], ['client'], ['daemon'], ['bench'], ['cli']];
+const LAYERS = [
+  ['protocol', 'ring', 'charts'],
+  ['store'],
+  ['cluster'],
+  ['client'],
+  ['regions'],
+  ['daemon'],
+  ['bench'],
+  ['cli'],
+];
 
 /** The folders of src/client, from the ground up. Its own files, such as henge.ts, stand between the last two. */
 const CLIENT_FOLDERS = [

@@ -70,6 +70,18 @@ napi_value clearing(const Call& call, WorkerBox& box) {
   return invoke(call, box.worker().clearing(), Method);
 }
 
+template <auto Method>
+napi_value shared(const Call& call, WorkerBox& box) {
+  return invoke(call, box.worker().shared(), Method);
+}
+
+napi_value noteLoss(const Call& call, WorkerBox& box) {
+  const napi_value result = invoke(call, box.engine().session().regionNotes(), &RegionNotes::noteLoss);
+  // The note's frames wait in the outboxes.
+  box.wake();
+  return result;
+}
+
 napi_value recordsIn(const Call& call, WorkerBox& box) {
   return invoke(call, box.worker().collector(), &Collector::recordsIn);
 }
@@ -150,6 +162,9 @@ std::vector<Method> slotMethods() {
       {"drops", locked<clearing<&Clearing::drops>>},
       {"discardedByClears", locked<clearing<&Clearing::discarded>>},
       {"resendAfterClears", locked<clearing<&Clearing::resendAfterClears>>},
+      {"share", locked<shared<&SharedKeys::share>>},
+      {"limitLag", locked<shared<&SharedKeys::limit>>},
+      {"noteLoss", locked<noteLoss>},
   };
 }
 

@@ -12,10 +12,21 @@ std::optional<protocol::Status> runClearStep(Executor& executor, const ClearScop
     sweepStep(executor.worker().store(), scope, step);
     return protocol::Status::OK;
   }
+  const bool crosses = !scope.isLocal && executor.worker().shared().overlaps(scope.prefix) &&
+                       !reserved::isReserved(scope.prefix);
+  RegionNotes& notes = executor.notes();
+  *step = markedStep(protocol::Horizon::SOME_MARKED);
+  // A node without slots has no place for a note. The caller then asks all others.
+  if (crosses && !notes.leadsAnySlot()) return protocol::Status::OK;
+  const Asker standIn = crosses ? notes.afterClear(scope, asker) : asker;
   bool isEverywhere = false;
-  const std::optional<protocol::Status> status = executor.leader().clear(scope, level, asker, &isEverywhere);
-  *step = markedStep(isEverywhere ? protocol::Horizon::ALL_MARKED : protocol::Horizon::SOME_MARKED);
-  return status;
+  const std::optional<protocol::Status> status = executor.leader().clear(scope, level, standIn, &isEverywhere);
+  if (isEverywhere) *step = markedStep(protocol::Horizon::ALL_MARKED);
+  if (!crosses || !status) return status;
+  notes.forget(standIn);
+  Answer marked;
+  marked.number = static_cast<int64_t>(step->horizon);
+  return *status == protocol::Status::OK ? notes.noteClear(scope, asker, marked) : status;
 }
 
 // From the second step on the horizon says how far the sweep must come, so later clears do not prolong this one.

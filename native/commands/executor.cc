@@ -10,23 +10,78 @@ using protocol::Status;
 
 bool wasRead(const Answer& answer) { return answer.status == Status::OK || answer.status == Status::NOT_FOUND; }
 
-Pending pendingOf(const Operation& operation, const Asker& asker) {
-  Pending pending;
-  pending.needed = operation.acksNeeded;
-  pending.level = operation.level;
-  pending.slot = operation.slot;
-  pending.asker = asker;
-  pending.opcode = operation.opcode;
-  pending.flags = operation.flags;
-  pending.key = operation.key;
-  return pending;
+bool isConditional(const Operation& operation) {
+  namespace Flag = protocol::RequestFlag;
+  const bool isCreate = operation.opcode == protocol::Opcode::INCREMENT || operation.opcode == protocol::Opcode::APPEND;
+  return (operation.flags & (isCreate ? Flag::NO_CREATE : Flag::IF_ABSENT | Flag::IF_VERSION)) != 0;
 }
+
+bool isAtOne(const Operation& operation) { return (operation.flags & protocol::RequestFlag::LEVEL_MASK) == 0; }
+
+// A larger note would take much of the ring of events.
+constexpr size_t COMMON_NOTE_BYTES_MAX = 2'048;
 
 }  // namespace
 
 Executor::Executor(Worker& worker, LinkOutlet& links)
     : worker_(worker),
       leader_(worker.store(), worker.copies(), worker.intake(), worker.collector(), worker.clearing(), links, *this) {}
+
+uint32_t Executor::noteTogether(const Operation* operations, size_t count, const Asker& asker, Note* note) {
+  uint32_t noted = 0;
+  entries_.clear();
+  for (size_t i = 0; i < count; i++) {
+    const Operation& operation = operations[i];
+    const bool fits = entries_.size() + operation.key.size() < COMMON_NOTE_BYTES_MAX;
+    if (!fits || !isAtOne(operation) || isConditional(operation) || !worker_.shared().crosses(operation)) continue;
+    if (!worker_.store().leads(operation.slot)) continue;
+    SharedKeys::appendEntry(operation, &entries_);
+    noted |= 1u << i;
+  }
+  if (noted == 0) return 0;
+  *note = notes_.write(operations[__builtin_ctz(noted)].slot, entries_, asker, true);
+  return note->isWritten() ? noted : 0;
+}
+
+// A write whose condition does not hold changes nothing, and must not cross. A probe finds that out.
+bool Executor::runShared(Operation* operation, const Asker& asker, Answer* answer) {
+  if (isConditional(*operation)) {
+    operation->isProbe = true;
+    const bool isAnswered = runHere(operation, asker, nullptr, answer);
+    operation->isProbe = false;
+    if (!answer->wouldChange) return isAnswered;
+  }
+  entries_.clear();
+  SharedKeys::appendEntry(*operation, &entries_);
+  const Note note = notes_.write(operation->slot, entries_, asker, isAtOne(*operation));
+  *answer = note.refusal;
+  return !note.isWritten() || runNoted(note, operation, asker, answer);
+}
+
+bool Executor::runNoted(const Note& note, Operation* operation, const Asker& asker, Answer* answer) {
+  if (note.ticket == 0) return runHere(operation, asker, nullptr, answer);
+  const Asker standIn = isAtOne(*operation) ? Asker() : notes_.after(note, asker);
+  if (!runHere(operation, standIn, nullptr, answer)) return false;
+  if (standIn.askers != nullptr) notes_.forget(standIn);
+  if (!wasRead(*answer)) return true;
+  notes_.hold(note, asker, *operation, *answer);
+  return false;
+}
+
+// A note for each key of a large commit would fill the table of pending requests.
+Status Executor::noteChanges(const std::vector<Change>& changes, uint8_t level, const Asker& asker,
+                             std::vector<Note>* notes) {
+  entries_.clear();
+  for (const Change& change : changes) {
+    if (worker_.shared().crosses(change.operation)) SharedKeys::appendEntry(change.operation, &entries_);
+    if (entries_.empty() || (entries_.size() < COMMON_NOTE_BYTES_MAX && &change != &changes.back())) continue;
+    const Note note = notes_.write(change.operation.slot, entries_, asker, level == WriteLevel::ONE);
+    if (!note.isWritten()) return note.refusal.status;
+    if (note.ticket != 0) notes->push_back(note);
+    entries_.clear();
+  }
+  return Status::OK;
+}
 
 bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char* out, Answer* answer) {
   *answer = leader_.isFull() ? answerOf(Status::BUSY) : worker_.execute(operation, out);
@@ -41,12 +96,17 @@ bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char
 }
 
 Status Executor::commit(std::vector<Change>* changes, uint8_t level, const Asker& asker, size_t* waiting) {
+  std::vector<Note> notes;
+  const Status noted = worker_.shared().isFollowed() ? noteChanges(*changes, level, asker, &notes) : Status::OK;
+  if (noted != Status::OK) return noted;
   const auto acksNeeded = static_cast<uint8_t>(worker_.copies().links.acksFor(level, changes->front().operation.slot));
   size_t keyBytes = 0;
   for (const Change& change : *changes) keyBytes += change.operation.key.size();
   if (acksNeeded > 0 && !leader_.hasRoomFor(changes->size(), keyBytes)) return Status::BUSY;
   const Status status = worker_.commits().commit(changes, level, acksNeeded);
   if (status != Status::OK) return status;
+  for (const Note& note : notes) notes_.hold(note, asker, {}, {});
+  *waiting += notes.size();
   for (Change& change : *changes) {
     change.operation.level = level;
     change.operation.acksNeeded = acksNeeded;
@@ -84,7 +144,9 @@ void Executor::outdated(Pending pending) {
 }
 
 void Executor::tell(const Pending& pending, const Answer& answer, std::string_view value) {
-  worker_.counters().durations[static_cast<size_t>(pending.asker.timed)].add(nowNs_ - pending.asker.beganNs);
+  // The notes count a request when they pass its answer on.
+  if (pending.asker.askers != &notes_)
+    worker_.counters().durations[static_cast<size_t>(pending.asker.timed)].add(nowNs_ - pending.asker.beganNs);
   Operation operation;
   operation.opcode = pending.opcode;
   operation.flags = pending.flags;

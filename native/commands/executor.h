@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "../replication/leader.h"
+#include "region_notes.h"
 #include "worker.h"
 
 namespace henge {
@@ -24,6 +25,7 @@ class Executor final : private Verdicts {
   Worker& worker() { return worker_; }
   Leader& leader() { return leader_; }
   const Leader& leader() const { return leader_; }
+  RegionNotes& notes() { return notes_; }
   // Called once for each chunk and tick.
   void look(uint64_t nowNs) {
     nowNs_ = nowNs;
@@ -34,6 +36,18 @@ class Executor final : private Verdicts {
   // Runs a prepared operation. `out` receives the value of a GET. False: the asker gets the result later.
   // HOT: once for each operation; allocates only for one that waits.
   bool run(Operation* operation, const Asker& asker, char* out, Answer* answer) {
+    if (worker_.shared().crosses(*operation)) return runShared(operation, asker, answer);
+    return runHere(operation, asker, out, answer);
+  }
+  // Writes one note for several of at most 32 prepared operations that cross to other regions. Returns a bit for each
+  // of those, which the caller then runs by runNoted().
+  uint32_t noteTogether(const Operation* operations, size_t count, const Asker& asker, Note* note);
+  bool runNoted(const Note& note, Operation* operation, const Asker& asker, Answer* answer);
+  // Commits changes of one slot at this level. Adds to *waiting the writes whose results the asker gets later.
+  protocol::Status commit(std::vector<Change>* changes, uint8_t level, const Asker& asker, size_t* waiting);
+
+ private:
+  bool runHere(Operation* operation, const Asker& asker, char* out, Answer* answer) {
     const bool isOne = (operation->flags & protocol::RequestFlag::LEVEL_MASK) == 0;
     operation->level = operation->acksNeeded = 0;
     if (!isOne) leader_.countVotes(operation);
@@ -42,10 +56,9 @@ class Executor final : private Verdicts {
     if (worker_.written().linkCount > 0) leader_.send(worker_.written());
     return true;
   }
-  // Commits changes of one slot at this level. Adds to *waiting the writes whose results the asker gets later.
-  protocol::Status commit(std::vector<Change>* changes, uint8_t level, const Asker& asker, size_t* waiting);
-
- private:
+  bool runShared(Operation* operation, const Asker& asker, Answer* answer);
+  protocol::Status noteChanges(const std::vector<Change>& changes, uint8_t level, const Asker& asker,
+                               std::vector<Note>* notes);
   bool runWithVotes(const Operation& operation, const Asker& asker, char* out, Answer* answer);
   void confirmed(const Pending& pending) override;
   void failed(const Pending& pending) override;
@@ -55,6 +68,8 @@ class Executor final : private Verdicts {
   Worker& worker_;
   Leader leader_;
   uint64_t nowNs_ = 0;
+  RegionNotes notes_{worker_, leader_, nowNs_};
+  std::string entries_;  // of the next note
   std::unique_ptr<char[]> scratch_;  // room for one value; allocated when a quorum read is first repeated
 };
 

@@ -64,7 +64,9 @@ Entry FillLeases::findToken(const Operation& operation) const {
   const Version version = Record(view_, entry.offset()).version();
   const uint32_t leaderEpoch = view_.slots[operation.slot].leaderEpoch;
   ClearMarks& marks = store_.clears();
-  const bool isCleared = marks.find(operation.key, version) != nullptr || !(marks.forgotten().version() < version);
+  // A session has no fill lease, so a key that only looks like one loses its token.
+  const bool isCleared =
+      marks.find(operation.key, version, Spares::DATABASES) != nullptr || !(marks.forgotten().version() < version);
   const bool isGood = version.epoch >= leaderEpoch && !isCleared;
   return isGood ? entry : Entry();
 }

@@ -2,6 +2,19 @@
 
 namespace henge {
 
+namespace {
+
+// Makes a miss of a hit. The item's version is the token of a fill lease, as it is for a stale value.
+Answer hidden(const Operation& operation, Answer answer) {
+  answer.status = protocol::Status::NOT_FOUND;
+  answer.encoding = 0;
+  answer.valueBytes = 0;
+  answer.ttlMs = wantsLease(operation) ? LEASE_LIFE_MS : 0;
+  return answer;
+}
+
+}  // namespace
+
 std::unique_ptr<Worker> Worker::open(Memory& memory, Failure* failure) {
   const int place = memory.takePlace();
   if (place < 0) {
@@ -16,6 +29,7 @@ Answer Worker::execute(const Operation& operation, char* out) {
   switch (operation.opcode) {
     case protocol::Opcode::GET: {
       const Answer answer = reads_.get(operation, out);
+      if (answer.status == protocol::Status::OK && shared_.hides(operation.key)) return hidden(operation, answer);
       if (answer.status != protocol::Status::NOT_FOUND || !wantsLease(operation)) return answer;
       const Answer leased = writes_.leaseMissing(operation, answer);
       // EXISTS: the key was written between the two locks.
@@ -39,6 +53,7 @@ Answer Worker::execute(const Operation& operation, char* out) {
 void Worker::tick() {
   copies_.handOver.openForgotten();
   store_.tick();
+  shared_.tick();
 }
 
 }  // namespace henge

@@ -9,6 +9,7 @@
 #include "../replication/intake.h"
 #include "commits.h"
 #include "reads.h"
+#include "shared_keys.h"
 #include "walks.h"
 #include "writes.h"
 
@@ -20,6 +21,7 @@ class Worker {
 
   // Runs one prepared operation. `out` has room for the largest value, and receives that of a GET.
   Answer execute(const Operation& operation, char* out);
+  Answer writeNote(const Operation& operation, bool isGap) { return writes_.note(operation, isGap); }
   // The last execute()'s write, to be sent on its links. No links: there is nothing to send.
   const Written& written() const { return writes_.written(); }
   // Background work of about a millisecond.
@@ -34,6 +36,7 @@ class Worker {
   WholeSlots& wholeSlots() { return wholeSlots_; }
   Walks& walks() { return walks_; }
   Commits& commits() { return commits_; }
+  SharedKeys& shared() { return shared_; }
 
   // Shorthands for the store's.
   void beginChunk() { store_.beginChunk(); }
@@ -57,6 +60,7 @@ class Worker {
   Writes writes_{store_, copies_.links, admission_, leases_};
   Walks walks_{store_};
   Commits commits_{store_, copies_.links, admission_};
+  SharedKeys shared_{store_};
 };
 
 }  // namespace henge

@@ -14,6 +14,13 @@ void keepOrSetExpiry(const Operation& operation, const Record* record, uint64_t 
   draft->isProtected = record != nullptr ? record->isProtected() : asksProtection(operation);
 }
 
+// Whether this stores what a released client's getOrSet has loaded: with the token of a miss, or over a stale value.
+bool isFill(const Operation& operation, bool isPresent) {
+  const bool isRefresh = (operation.encoding & protocol::Encoding::KIND_MASK) == protocol::Encoding::FRESH_UNTIL;
+  return operation.opcode == protocol::Opcode::SET && (operation.flags & protocol::RequestFlag::IF_VERSION) != 0 &&
+         (!isPresent || isRefresh);
+}
+
 // Repeats Admission's decision at the last step, which all writes of all protocols pass. HOT: loads only the slot.
 void assertMayWrite(const Slot& slot, const Version& version, const Version& base) {
   const bool isLeader = slot.state == static_cast<uint8_t>(SlotState::PRIMARY) && (slot.flags & SlotFlag::DEPOSED) == 0;
@@ -58,8 +65,8 @@ void noteWrite(Store& store, ReplicaLinks& links, const Operation& operation, co
   written->isProtected = draft.isProtected;
   written->version = draft.version;
   written->base = base;
-  // The tombstone of a fill lease is no event: the key was missing before.
-  if (store.events().areWatched() && draft.lease == 0)
+  // The tombstone of a fill lease is no event: the key was missing before. Only the relay deletes notes.
+  if (store.events().isWatched(operation.key) && draft.lease == 0 && !(isTombstone && reserved::isNote(operation.key)))
     store.events().note(isTombstone ? protocol::EventKind::DELETED : protocol::EventKind::WRITTEN, operation.key);
 }
 
@@ -84,13 +91,11 @@ Answer Writes::write(const Operation& operation, uint32_t bytesGuess, bool share
       const Record record = entry.exists() ? Record(view_, entry.offset()) : Record();
       if (entry.exists() && needsItem(operation)) store_.countUse(operation, record);
       if (!decide(entry.exists() ? &record : nullptr, &draft, &answer)) return answer;
+      if (operation.isProbe && !isFill(operation, entry.exists())) return stopProbe(operation);
       if (!entry.exists()) entry = index.findTombstone(operation.hash, operation.slot);
       draft.isProtected = draft.isProtected && draft.expiresAt != 0;
       const uint64_t growth = Retention(view_).growthOf(entry, draft);
-      if (growth > 0 && !Retention(view_).admitsWrite(growth, store_.place())) {
-        view_.header->protectionsRefused.fetch_add(1, std::memory_order_relaxed);
-        return answerOf(protocol::Status::PROTECTED_FULL);
-      }
+      if (growth > 0 && !admits(growth)) return answerOf(protocol::Status::PROTECTED_FULL);
       const Version before = store_.stampDraft(entry, place, &draft);
       if (Log* log = writer_.logFor(draft); log != nullptr) {
         noteWrite(store_, links_, operation, draft, before, &written_);
@@ -106,8 +111,45 @@ Answer Writes::write(const Operation& operation, uint32_t bytesGuess, bool share
   return answerOf(protocol::Status::OUT_OF_MEMORY);
 }
 
+// The operation runs again, and is counted then.
+Answer Writes::stopProbe(const Operation& operation) {
+  using protocol::Opcode;
+  Counters& counters = store_.counters();
+  if (operation.opcode == Opcode::SET) counters.sets--;
+  else if (operation.opcode == Opcode::DELETE) counters.deletes--;
+  else if (operation.opcode == Opcode::INCREMENT) counters.increments--;
+  else counters.appends--;
+  Answer answer = answerOf(protocol::Status::BUSY);
+  answer.wouldChange = true;
+  return answer;
+}
+
+// Notes may use the room of copies, so that a share full of sessions causes no gap. A slot has two gap notes at most.
+bool Writes::admits(uint64_t protectedBytes) const {
+  const Retention retention(view_);
+  if (writing_ == Writing::GAP) return retention.prepare(store_.place());
+  if (writing_ == Writing::NOTE) return retention.admitsCopy(protectedBytes, store_.place());
+  if (retention.admitsWrite(protectedBytes, store_.place())) return true;
+  view_.header->protectionsRefused.fetch_add(1, std::memory_order_relaxed);
+  return false;
+}
+
+Answer Writes::note(Operation operation, bool isGap) {
+  forgetWritten();
+  operation.flags |= protocol::RequestFlag::PROTECT;
+  operation.value = "";
+  writing_ = isGap ? Writing::GAP : Writing::NOTE;
+  const Answer answer = put(operation);
+  writing_ = Writing::ITEM;
+  return answer;
+}
+
 Answer Writes::set(const Operation& operation) {
   store_.counters().sets++;
+  return put(operation);
+}
+
+Answer Writes::put(const Operation& operation) {
   if (operation.value.size() > view_.valueBytesMax) return answerOf(protocol::Status::TOO_LARGE);
   const KeyPlace place{operation.hash, operation.slot};
   Chain chain;
@@ -146,7 +188,9 @@ Answer Writes::set(const Operation& operation) {
 }
 
 Answer Writes::remove(const Operation& operation) {
-  store_.counters().deletes++;
+  // Notes and batches of the log do no harm if they come back, and are too many for the usual tombstones.
+  const bool isRelays = reserved::isOfLinks(operation.key);
+  if (!isRelays) store_.counters().deletes++;
   const KeyPlace place{operation.hash, operation.slot};
   return write(operation, 128, false, [&](const Record* record, Draft* draft, Answer* met) {
     if (record != nullptr && (operation.flags & protocol::RequestFlag::IF_VERSION) != 0 &&
@@ -157,7 +201,7 @@ Answer Writes::remove(const Operation& operation) {
     }
     // An absent key gets a tombstone too: another node may have an older copy of it.
     if (record == nullptr) met->status = protocol::Status::NOT_FOUND;
-    fillTombstone(draft, place, store_.chunkMs() + TOMBSTONE_LIFE_MS);
+    fillTombstone(draft, place, store_.chunkMs() + (isRelays ? LEASE_LIFE_MS : TOMBSTONE_LIFE_MS));
     return true;
   });
 }

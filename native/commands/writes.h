@@ -30,16 +30,23 @@ class Writes {
   Answer increment(const Operation& operation);
   Answer append(const Operation& operation);
   Answer leaseMissing(const Operation& operation, const Answer& miss);
+  // Stores a note for other regions (region_notes.h).
+  Answer note(Operation operation, bool isGap);
 
   // The last write, to be sent on its links. No links: there is nothing to send.
   const Written& written() const { return written_; }
   void forgetWritten() { written_.linkCount = 0; }
 
  private:
+  enum class Writing : uint8_t { ITEM, NOTE, GAP };
+
   // Secures room, locks the segment, finds the key's record, lets `decide` fill the draft, and stores it.
   // `decide(record or null, &draft, &answer)` returns false when nothing is to be written.
   template <typename Decide>
   Answer write(const Operation& operation, uint32_t bytesGuess, bool sharesFragments, Decide decide);
+  Answer put(const Operation& operation);
+  Answer stopProbe(const Operation& operation);
+  bool admits(uint64_t protectedBytes) const;
   Answer appendOnce(const Operation& operation, uint32_t* regionsWanted);
   void fillItem(Draft* draft, std::string_view key, std::string_view value, const Chain& chain);
 
@@ -50,6 +57,7 @@ class Writes {
   const Admission& admission_;
   FillLeases& leases_;
   Written written_;
+  Writing writing_ = Writing::ITEM;
   int64_t writtenNumber_ = 0;        // the last INCREMENT's result: `written_` points to it
   std::unique_ptr<char[]> scratch_;  // room for a value: append joins old and new here
 };

@@ -15,13 +15,13 @@ void appendMark(std::string* to, const ClearMark& mark) {
   char bytes[protocol::CLEAR_MARK_BYTES];
   char* at = store(store(bytes, mark.prefixHash), mark.time);
   at = store(store(at, mark.epoch), mark.prefixBytes);
-  store(at, static_cast<uint16_t>(mark.sparesDatabases ? 1 : 0));
+  store(at, static_cast<uint16_t>(mark.spares));
   to->append(bytes, sizeof bytes);
 }
 
 ClearMark readMark(const char* at) {
   return {load<uint64_t>(at), load<uint64_t>(at + 8), load<uint32_t>(at + 16), load<uint16_t>(at + 20),
-          (load<uint16_t>(at + 22) & 1) != 0};
+          static_cast<uint8_t>(load<uint16_t>(at + 22) & Spares::ALL)};
 }
 
 // A mark of a later epoch, or of an impossible time, would hide all that is written from now on.
@@ -34,7 +34,7 @@ bool isPossible(const ClearMark& mark, uint32_t epoch) {
 std::string ClearRound::extras() const {
   std::string bytes(protocol::CLEAR_ROUND_BYTES, 0);
   char* at = store(store(store(bytes.data(), epoch), knownEpoch), time);
-  store(store(at, static_cast<uint8_t>(kind)), static_cast<uint8_t>(scope.sparesDatabases ? 1 : 0));
+  store(store(at, static_cast<uint8_t>(kind)), scope.spares);
   return bytes;
 }
 
@@ -43,7 +43,7 @@ bool ClearRound::read(std::string_view extras, std::string_view prefix) {
   knownEpoch = load<uint32_t>(extras.data() + 4);
   time = load<uint64_t>(extras.data() + 8);
   kind = static_cast<Kind>(extras[16]);
-  scope = {prefix, extras[17] != 0};
+  scope = {prefix, static_cast<uint8_t>(extras[17] & Spares::ALL)};
   return kind <= Kind::RAISE && time >> 16 < SINCE_NOTHING;
 }
 

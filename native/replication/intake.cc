@@ -58,7 +58,7 @@ Applied Intake::judge(const Entry& entry, const KeyPlace& place, const Version& 
 // Tells watchers that a leader took a newer version from another node. A tombstone has no key, so the deleted item
 // gives it.
 void Intake::noteArrival(const Item& item, const Entry& entry, uint16_t slot) {
-  if (!store_.events().areWatched() || !copies_.slots.leads(slot)) return;
+  if (!store_.events().isWatched(item.key) || !copies_.slots.leads(slot)) return;
   const bool isKnown = entry.exists() && Record(view_, entry.offset()).kind() == RecordKind::ITEM;
   if (!item.key.empty()) store_.events().note(protocol::EventKind::WRITTEN, item.key);
   else if (isKnown) store_.noteEvent(protocol::EventKind::DELETED, Record(view_, entry.offset()));
@@ -127,7 +127,9 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
     Entry entry =
         isTombstone ? index.findLiveHash(place.hash, place.slot) : index.find(place.hash, place.slot, item.key);
     if (!entry.exists()) entry = index.findTombstone(place.hash, place.slot);
-    result = judge(entry, place, item.version, copies_.handOver.isFromLeader(place.slot, arrival));
+    // The floor does not keep a note out: one that comes back costs a load, and one that is lost breaks a promise.
+    const bool isWanted = copies_.handOver.isFromLeader(place.slot, arrival) || reserved::isNote(item.key);
+    result = judge(entry, place, item.version, isWanted);
     if (result != Applied::APPLIED) break;
     if (isExpiry && !(entry.exists() && Record(view_, entry.offset()).version() == *arrival.base)) {
       result = Applied::NEED_FULL;
@@ -138,7 +140,9 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
     Log* log = hasRoom ? writer_.logFor(draft) : nullptr;
     if (log != nullptr) {
       const uint64_t growth = Retention(view_).growthOf(entry, draft);
-      if (growth > 0 && !Retention(view_).admitsCopy(growth, store_.place())) {
+      const bool isAdmitted = growth == 0 || Retention(view_).admitsCopy(growth, store_.place()) ||
+                              (reserved::isNote(item.key) && Retention(view_).prepare(store_.place()));
+      if (!isAdmitted) {
         draft.isProtected = false;
         view_.header->protectionsLost.fetch_add(1, std::memory_order_relaxed);
       }

@@ -76,6 +76,18 @@ struct Pending {
   bool isMiss() const { return answer.status == protocol::Status::NOT_FOUND; }
 };
 
+inline Pending pendingOf(const Operation& operation, const Asker& asker) {
+  Pending pending;
+  pending.needed = operation.acksNeeded;
+  pending.level = operation.level;
+  pending.slot = operation.slot;
+  pending.asker = asker;
+  pending.opcode = operation.opcode;
+  pending.flags = operation.flags;
+  pending.key = operation.key;
+  return pending;
+}
+
 constexpr uint64_t NO_TICKET = 0;  // no request waits for this frame
 
 class PendingTable {

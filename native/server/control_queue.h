@@ -25,12 +25,16 @@ class ControlQueue {
   // client may have one, so that busy clients keep no others out.
   static constexpr size_t FRAMES_OF_ONE_MAX = 16;
   static constexpr size_t FRAMES_MAX = 1024;
-  // The largest value of a client's frame, which is copied for JavaScript. Operators' commands need 100 bytes.
+  // The largest value of a client's frame, which is copied for JavaScript. Most commands need 100 bytes.
   static constexpr size_t VALUE_BYTES_MAX = 4096;
+  // A link to another region may have certificates. Such a command is taken only while few frames wait.
+  static constexpr size_t COMMAND_BYTES_MAX = 32 * 1024;
+  static constexpr size_t FEW_FRAMES = 64;
 
   explicit ControlQueue(ConnectionTable& connections) : connections_(connections) {}
 
   bool isEmpty() const { return frames_.empty(); }
+  bool hasFew() const { return frames_.size() < FEW_FRAMES; }
   bool hasRoomFor(const Connection& connection) const;
   void add(Connection& connection, ControlFrame frame);
   void forget(const Connection& connection);

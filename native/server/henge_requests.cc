@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "../protocol/peer/tasks.h"
+#include "../store/databases.h"
 
 namespace henge {
 
@@ -14,6 +15,12 @@ using protocol::Status;
 using State = Connection::State;
 
 constexpr size_t ROLE_AT = 6;  // offset of the role in HELLO's extras
+
+ClearScope scopeOf(const Operation& clear) {
+  ClearScope scope{clear.key, 0, (clear.flags & protocol::RequestFlag::LOCAL) != 0};
+  if ((clear.flags & protocol::RequestFlag::REPLAYED) != 0 && !hasDatabasePrefix(clear.key)) scope.spares = Spares::ALL;
+  return scope;
+}
 
 }  // namespace
 
@@ -66,6 +73,7 @@ bool HengeRequests::parseNext(std::string_view bytes, size_t index, Sentence* se
 // Runs the first `count` of the parsed operations while the output has room; returns how many were run.
 size_t HengeRequests::runOperations(size_t count) {
   if (count > 0) worker_.prepare(operations_.data(), count);
+  noted_ = count > 1 && worker_.shared().isFollowed() ? noteTogether(count) : 0;
   for (size_t i = 0; i < count; i++) {
     if (!chunk_.hasRoom()) {
       chunk_.flags |= OutputFlag::MORE;
@@ -85,6 +93,20 @@ size_t HengeRequests::runOperations(size_t count) {
   return count;
 }
 
+// One note for the writes of a batch costs little more than the note of one. It waits no longer than any of them may.
+uint32_t HengeRequests::noteTogether(size_t count) {
+  static_assert(Chunk::BATCH <= 32, "a bit for each operation");
+  if (chunk_.connection->isRefusing || chunk_.connection->forwarding.target != 0) return 0;
+  uint64_t waitMs = Leader::WAIT_MS;
+  for (size_t i = 0; i < count; i++) {
+    if (hasExpired(i)) return 0;
+    if (requests_[i].deadlineMs > 0) waitMs = std::min<uint64_t>(waitMs, requests_[i].deadlineMs);
+  }
+  Asker asker;
+  asker.deadlineMs = chunk_.nowMs + waitMs;
+  return executor_.noteTogether(operations_.data(), count, asker, &note_);
+}
+
 void HengeRequests::runOperation(size_t index) {
   const Request& request = requests_[index];
   Operation& operation = operations_[index];
@@ -94,7 +116,9 @@ void HengeRequests::runOperation(size_t index) {
   const Timed timed = timedOf(operation.opcode);
   const Asker asker{&outboxes_, 0, chunk_.connection->number, request.id, chunk_.nowMs + waitMs, chunk_.beganNs, timed};
   Answer met;
-  const bool isAnswered = executor_.run(&operation, asker, valuePlace(chunk_.out, operation), &met);
+  const bool isAnswered = (noted_ >> index & 1) != 0
+                              ? executor_.runNoted(note_, &operation, asker, &met)
+                              : executor_.run(&operation, asker, valuePlace(chunk_.out, operation), &met);
   chunk_.budget.spendBytes(operation.opcode == Opcode::APPEND ? static_cast<size_t>(met.number) : met.valueBytes);
   if (met.status == Status::MOVED && chunk_.connection->forwarding.isOn) {
     routes_.turn(operation.slot, routes_.self());
@@ -261,7 +285,7 @@ void HengeRequests::runWalk(const Request& request, const Operation& operation) 
   const Asker asker{&outboxes_, 0, chunk_.connection->number, request.id, chunk_.nowMs + waitMs, chunk_.beganNs,
                     Timed::CLEAR};
   const auto level = std::min<uint8_t>(operation.flags & protocol::RequestFlag::LEVEL_MASK, WriteLevel::ALL);
-  const std::optional<Status> status = runClearStep(executor_, {prefix}, level, asker, &step);
+  const std::optional<Status> status = runClearStep(executor_, scopeOf(operation), level, asker, &step);
   if (!status) chunk_.ran[static_cast<size_t>(Timed::CLEAR)]--;
   else if (*status != Status::OK) answer(request, *status);
   else chunk_.out += encodeClear(chunk_.out, request.id, step);
@@ -270,8 +294,11 @@ void HengeRequests::runWalk(const Request& request, const Operation& operation) 
 void HengeRequests::queueControl(const Request& request, const Operation& operation) {
   Connection& connection = *chunk_.connection;
   if (!control_.hasRoomFor(connection)) return answer(request, Status::BUSY);
-  if (connection.node == 0 && operation.value.size() > ControlQueue::VALUE_BYTES_MAX)
-    return answer(request, Status::TOO_LARGE);
+  if (connection.node == 0 && operation.value.size() > ControlQueue::VALUE_BYTES_MAX) {
+    if (operation.opcode != Opcode::OPERATE || operation.value.size() > ControlQueue::COMMAND_BYTES_MAX)
+      return answer(request, Status::TOO_LARGE);
+    if (!control_.hasFew()) return answer(request, Status::BUSY);
+  }
   if (operation.opcode == Opcode::HELLO) {
     // Nodes must authenticate, and so must clients that name a user.
     const bool mustAuthenticate = request.extras[ROLE_AT] == protocol::Role::PEER || !operation.value.empty();

@@ -52,6 +52,7 @@ class HengeRequests {
  private:
   bool parseNext(std::string_view bytes, size_t index, Sentence* sentence);
   size_t runOperations(size_t count);
+  uint32_t noteTogether(size_t count);
   void runOperation(size_t index);
   bool runPeers(size_t index);
   bool runOther(size_t index, const Sentence& sentence);
@@ -90,6 +91,8 @@ class HengeRequests {
   std::array<Request, Chunk::BATCH> requests_;
   std::array<Operation, Chunk::BATCH> operations_;
   std::array<size_t, Chunk::BATCH> frameEnds_;  // the end of each frame in the bytes given to run()
+  Note note_;           // for other regions, of the operations
+  uint32_t noted_ = 0;  // that have their bits here
 };
 
 }  // namespace henge

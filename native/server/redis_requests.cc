@@ -187,7 +187,7 @@ bool RedisRequests::readOperation(const redis::Client& client, size_t index) {
 bool RedisRequests::runDirectly(size_t index, uint8_t version) {
   Operation& operation = operations_[index];
   const bool waits = operation.opcode != protocol::Opcode::GET && node_.settings.level != WriteLevel::ONE;
-  if (waits || !worker_.store().leads(operation.slot)) return false;
+  if (waits || !worker_.store().leads(operation.slot) || worker_.shared().crosses(operation)) return false;
   char* const value = chunk_.out + resp::PART_HEAD_BYTES;
   Answer answer;
   parts_.executor.run(&operation, {}, value, &answer);

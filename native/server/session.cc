@@ -155,6 +155,7 @@ void Session::tick() {
   const uint64_t nowNs = chunk_.clock();
   chunk_.nowMs = nowNs / NANOSECONDS_PER_MS;
   executor_.look(nowNs);
+  executor_.notes().tick();
   watchers_.tick();
   outboxes_.trim();
   forwarder_.probe(chunk_.nowMs);

@@ -82,6 +82,7 @@ class Session {
   size_t requestBytesMax() const { return chunk_.frameBytesMax; }
 
   ConnectionTable& connections() { return connections_; }
+  RegionNotes& regionNotes() { return executor_.notes(); }
   Leader& leader() { return executor_.leader(); }
   const Leader& leader() const { return executor_.leader(); }
   Follower& follower() { return henge_.follower(); }

@@ -25,7 +25,7 @@ std::string_view keyOf(std::string_view event) { return event.substr(EVENT_HEAD_
 
 bool overlaps(const std::vector<std::string>& prefixes, std::string_view cleared) {
   return std::any_of(prefixes.begin(), prefixes.end(), [cleared](const std::string& prefix) {
-    return beginsWith(prefix, cleared) || beginsWith(cleared, prefix);
+    return !reserved::isOfLinks(prefix) && (beginsWith(prefix, cleared) || beginsWith(cleared, prefix));
   });
 }
 
@@ -61,7 +61,10 @@ bool Watchers::set(int32_t connection, std::string_view list, uint64_t* next) {
     const bool isCovered = !watch->prefixes.empty() && beginsWith(prefix, watch->prefixes.back());
     if (!isCovered) watch->prefixes.push_back(std::move(prefix));
   }
-  if (watch->prefixes != before) changes_++;
+  if (watch->prefixes != before) {
+    changes_++;
+    narrow();
+  }
   *next = watch->next;
   return true;
 }
@@ -75,6 +78,7 @@ void Watchers::remove(int32_t connection) {
   watches_.erase(watch);
   changes_++;
   if (watches_.empty()) listen(false);
+  else narrow();
 }
 
 std::vector<int32_t> Watchers::connections() const {
@@ -108,6 +112,13 @@ bool Watchers::hasLost(int32_t connection) {
 void Watchers::listen(bool isListening) {
   if (heard_ != nullptr) *heard_ = {};
   else worker_.store().events().watch(isListening);
+}
+
+void Watchers::narrow() {
+  const auto isOfNotes = [](const Watch& watch) {
+    return std::all_of(watch.prefixes.begin(), watch.prefixes.end(), reserved::isNote);
+  };
+  if (heard_ == nullptr) worker_.store().events().narrow(std::all_of(watches_.begin(), watches_.end(), isOfNotes));
 }
 
 bool Watchers::areEventsWaiting() const {

@@ -67,6 +67,7 @@ class Watchers {
 
   std::vector<Watch>::iterator find(int32_t connection);
   void listen(bool isListening);
+  void narrow();
   bool areEventsWaiting() const;
   void takeEvents();
   void tellOne(Watch* watch, Budget& budget, const Send& send);

@@ -8,6 +8,7 @@
 
 #include "databases.h"
 #include "pool.h"
+#include "reserved.h"
 
 namespace henge {
 
@@ -17,14 +18,16 @@ namespace {
 // collide with a probability of n / 2^61.
 constexpr uint64_t PRIME = (1ULL << 61) - 1;
 
-// A clear spares the keys of locks (docs/protocol.md, section 7): deleting one would give its lock a second holder.
-// Their mark is near the beginning, because a lock's name is short.
-constexpr std::string_view LOCK_MARK{"\0henge:lock{", 12};
-constexpr size_t LOCK_MARK_END_MAX = 1'024 + LOCK_MARK.size();
-bool isOfLock(std::string_view key) { return key.substr(0, LOCK_MARK_END_MAX).find(LOCK_MARK) != key.npos; }
+// Every clear spares locks, which would get a second holder, and what other regions have yet to hear.
+bool isSpared(const ClearMark& mark, std::string_view key, uint8_t heeded) {
+  const int spares = mark.spares & heeded;
+  return ((spares & Spares::DATABASES) != 0 && databaseOf(key) != 0) ||
+         ((spares & Spares::SESSIONS) != 0 && reserved::mayBeSession(key)) ||
+         (!mark.isLocal && (reserved::isOfLock(key) || reserved::isOfLinks(key)));
+}
 
 auto scopeOf(const ClearMark& mark) {
-  return std::tuple(mark.prefixBytes, mark.prefixHash, mark.sparesDatabases, mark.isLocal);
+  return std::tuple(mark.prefixBytes, mark.prefixHash, mark.spares, mark.isLocal);
 }
 bool isScopeBefore(const ClearMark& a, const ClearMark& b) { return scopeOf(a) < scopeOf(b); }
 // The same on all nodes, so that they forget the same marks.
@@ -51,10 +54,10 @@ uint64_t ClearMarks::extend(uint64_t hash, std::string_view bytes) const {
 }
 
 ClearMark ClearMarks::markOf(const ClearScope& scope, uint32_t epoch, uint64_t time) const {
-  return {extend(0, scope.prefix), time, epoch, static_cast<uint16_t>(scope.prefix.size()), scope.sparesDatabases};
+  return {extend(0, scope.prefix), time, epoch, static_cast<uint16_t>(scope.prefix.size()), scope.spares};
 }
 
-const ClearMark* ClearMarks::find(std::string_view key, const Version& version) {
+const ClearMark* ClearMarks::find(std::string_view key, const Version& version, uint8_t heeded) {
   if (copy().newest < version) return nullptr;
   const ClearMark* found = nullptr;
   ClearMark wanted;
@@ -64,8 +67,7 @@ const ClearMark* ClearMarks::find(std::string_view key, const Version& version) 
     wanted.prefixBytes = at->prefixBytes;
     at = std::lower_bound(at, last, wanted, isScopeBefore);
     for (; at != last && at->prefixBytes == wanted.prefixBytes && at->prefixHash == wanted.prefixHash; at++) {
-      const bool isSpared = (at->sparesDatabases && databaseOf(key) != 0) || (!at->isLocal && isOfLock(key));
-      if (!isSpared && (found == nullptr || isOlder(*found, *at))) found = &*at;
+      if (!isSpared(*at, key, heeded) && (found == nullptr || isOlder(*found, *at))) found = &*at;
     }
     at = std::partition_point(at, last, [&](const ClearMark& mark) { return mark.prefixBytes == wanted.prefixBytes; });
   }
@@ -75,7 +77,7 @@ const ClearMark* ClearMarks::find(std::string_view key, const Version& version) 
 const ClearMark* ClearMarks::find(const Record& record) {
   if (record.kind() != RecordKind::ITEM) return nullptr;
   if (!record.isBig()) return find(record.key(), record.version());
-  key_.resize(std::min<size_t>(record.keyBytes(), std::max<size_t>(prefixBytesMax(), LOCK_MARK_END_MAX)));
+  key_.resize(std::min<size_t>(record.keyBytes(), std::max<size_t>(prefixBytesMax(), reserved::HEAD_BYTES)));
   record.copy(0, static_cast<uint32_t>(key_.size()), key_.data());
   return find(key_, record.version());
 }

@@ -20,7 +20,8 @@ namespace henge {
 // The keys that a clear is meant for.
 struct ClearScope {
   std::string_view prefix;
-  bool sparesDatabases = false;  // keys of the Redis databases from 1 on stay
+  uint8_t spares = 0;    // bits of Spares
+  bool isLocal = false;  // other regions do not hear of it
 };
 
 struct SweepPosition {
@@ -42,8 +43,8 @@ class ClearMarks {
   // No mark, remembered or forgotten, has a higher version or a later time.
   Version newest() { return copy().newest; }
   uint64_t latestTime() const { return copy_.latestTime; }
-  // The newest mark of this key, if it covers the version.
-  const ClearMark* find(std::string_view key, const Version& version);
+  // The newest mark of this key, if it covers the version. Of the marks' Spares only those in `heeded` count.
+  const ClearMark* find(std::string_view key, const Version& version, uint8_t heeded = Spares::ALL);
   const ClearMark* find(const Record& record);
   uint32_t prefixBytesMax() { return copy().marks.empty() ? 0 : copy_.marks.back().prefixBytes; }
   bool isForgotten(const ClearMark& mark);

@@ -57,7 +57,7 @@ void Events::lose() {
 // clear.
 void Events::advance(EventRing* ring, uint64_t to) {
   ring->ended.store(to);
-  const uint32_t asleep = view_.header->watchingPlaces.load() & ~view_.header->toldPlaces.load();
+  const uint32_t asleep = (view_.header->watchingPlaces.load() >> WORKERS << 1) & ~view_.header->toldPlaces.load();
   if (asleep != 0) sleepers_ |= asleep & ~view_.header->toldPlaces.fetch_or(asleep);
 }
 
@@ -69,11 +69,17 @@ uint32_t Events::takeSleepers() {
 
 void Events::watch(bool isWatching) {
   if (!isWatching) {
-    view_.header->watchingPlaces.fetch_and(~bit());
+    view_.header->watchingPlaces.fetch_and(~bitsOf(place_));
     return;
   }
-  view_.header->watchingPlaces.fetch_or(bit());
+  view_.header->watchingPlaces.fetch_or(bitsOf(place_));
   for (uint32_t i = 0; i < PLACES_MAX; i++) read_[i] = view_.eventRings[i].ended.load();
+}
+
+void Events::narrow(bool isOfNotes) {
+  const uint32_t others = bitsOf(place_) & ALL_PLACES;
+  if (isOfNotes) view_.header->watchingPlaces.fetch_and(~others);
+  else view_.header->watchingPlaces.fetch_or(others);
 }
 
 bool Events::read(std::string* events) {

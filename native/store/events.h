@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 
+#include "reserved.h"
 #include "view.h"
 
 namespace henge {
@@ -27,8 +28,10 @@ class Events {
   Events(View& view, uint32_t place) : view_(view), place_(place) {}
 
   // HOT: the only cost of events for a write while there are no watchers.
-  bool areWatched() const {
-    return __builtin_expect(view_.header->watchingPlaces.load(std::memory_order_relaxed) != 0, 0);
+  bool areWatched() const { return __builtin_expect((watchingPlaces() & ALL_PLACES) != 0, 0); }
+  // The same for a write of this key. A watcher of notes alone, the relay, must not slow down other writes.
+  bool isWatched(std::string_view key) const {
+    return __builtin_expect(watchingPlaces() != 0, 0) && (areWatched() || reserved::isNote(key));
   }
   void note(uint8_t kind, std::string_view key);
   // Notes a change whose keys cannot be named: all readers are told that they lost events.
@@ -39,12 +42,21 @@ class Events {
 
   // Begins or ends this worker's reading of events.
   void watch(bool isWatching);
+  // While it reads: whether it needs only the events of notes.
+  void narrow(bool isOfNotes);
+  // A worker's bits in Header::watchingPlaces. The upper one is for notes, and the lower one for all other keys.
+  static uint32_t bitsOf(uint32_t place) { return (1u | 1u << WORKERS) * (1u << place >> 1); }
   // Whether a worker has noted something since the last read().
   bool areWaiting() const { return (view_.header->toldPlaces.load() & bit()) != 0; }
   // Appends what was noted since the last time. False: some events were lost.
   bool read(std::string* events);
 
  private:
+  static constexpr uint32_t WORKERS = PLACES_MAX - 1;  // place 0 is the primary process
+  static constexpr uint32_t ALL_PLACES = (1u << WORKERS) - 1;
+  static_assert(2 * WORKERS <= 32, "each worker has two bits");
+
+  uint32_t watchingPlaces() const { return view_.header->watchingPlaces.load(std::memory_order_relaxed); }
   uint32_t bit() const { return 1u << place_; }
   void advance(EventRing* ring, uint64_t to);
   bool readRing(const EventRing& ring, uint64_t* at, std::string* events) const;

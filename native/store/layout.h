@@ -314,16 +314,23 @@ struct alignas(CACHE_LINE) Counters {
 
 // ---- clears (clear_marks.h) ----------------------------------------------------------------------------------------
 
+// Keys that a clear leaves alone, one bit each.
+namespace Spares {
+constexpr uint8_t DATABASES = 1;  // of the Redis databases from 1 on
+constexpr uint8_t SESSIONS = 2;
+constexpr uint8_t ALL = DATABASES | SESSIONS;
+}  // namespace Spares
+
 // Items whose keys have this prefix are deleted, up to this epoch and time.
 struct ClearMark {
   uint64_t prefixHash = 0;
   uint64_t time = 0;
   uint32_t epoch = 0;
   uint16_t prefixBytes = 0;
-  bool sparesDatabases = false;
+  uint8_t spares = 0;
   bool isLocal = false;  // this node drops all its items up to there, and its peers keep theirs
 
-  static ClearMark local(const ClearMark& upTo) { return {0, upTo.time, upTo.epoch, 0, false, true}; }
+  static ClearMark local(const ClearMark& upTo) { return {0, upTo.time, upTo.epoch, 0, 0, true}; }
   Version version() const { return {epoch, time, UINT16_MAX}; }
 };
 
@@ -400,7 +407,7 @@ struct alignas(4096) Header {
   std::atomic<uint64_t> workerDeaths;
   std::atomic<uint64_t> epochClockMs;    // no version stamped here before the epoch is younger
   std::atomic<uint64_t> sealedAtMs;      // the last slot, monotonic; 0: none is sealed any more
-  std::atomic<uint32_t> watchingPlaces;  // bits of the workers that have watchers, and
+  std::atomic<uint32_t> watchingPlaces;  // bits of the workers that have watchers (events.h), and
   std::atomic<uint32_t> toldPlaces;      // of those among them that have events to read
   // While the replication factor changes: the factor of settled slots; otherwise 0. And the epoch in which it or `rf`
   // last changed (docs/replication.md, rule 48). Both are 0 in an arena of an older release.

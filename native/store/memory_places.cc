@@ -3,6 +3,7 @@
 #include <sched.h>
 #include <unistd.h>
 
+#include "events.h"
 #include "memory.h"
 #include "peers.h"
 #include "pool.h"
@@ -47,7 +48,7 @@ void Memory::release(uint32_t place, Locker& locker) {
   Rings(view_).loseAll(word, locker);
   Peers(view_).abandonSending(word, locker);
   Pool(view_).sealAll(place);
-  view_.header->watchingPlaces.fetch_and(~(1u << place));
+  view_.header->watchingPlaces.fetch_and(~Events::bitsOf(place));
   view_.places[place].state.store(static_cast<uint32_t>(PlaceState::FREE));
   view_.places[place].pid.store(0, std::memory_order_release);
 }

@@ -43,6 +43,8 @@ class Retention {
   bool admitsWrite(uint64_t bytes, uint32_t place) const;
   // The same for an item from another node. Its client was promised protection, so it has a higher limit.
   bool admitsCopy(uint64_t bytes, uint32_t place) const;
+  // Admits bytes beyond the limits, for notes that have a bound of their own. False: their sums find no room.
+  bool prepare(uint32_t place) const;
 
  private:
   // A tenth of the memory in ticks, rounded up. One tick more, since an item may be written at the end of a tick; and
@@ -56,7 +58,6 @@ class Retention {
     return offset == 0 ? nullptr : reinterpret_cast<uint64_t*>(view_.at(offset));
   }
   uint64_t growthOfProtected(const Entry& entry, const Draft& draft) const;
-  bool prepare(uint32_t place) const;
 
   View& view_;
 };

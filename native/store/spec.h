@@ -101,6 +101,15 @@ constexpr uint8_t CHANNEL = 0x00;
 constexpr uint8_t PREFIX = 0x01;
 }  // namespace ListenKind
 
+namespace NoteKind {
+constexpr uint8_t SET = 0x00;
+constexpr uint8_t CHANGE = 0x01;
+constexpr uint8_t TAG = 0x02;
+constexpr uint8_t CLEAR = 0x03;
+constexpr uint8_t CLEAR_ALL = 0x04;
+constexpr uint8_t GAP = 0x05;
+}  // namespace NoteKind
+
 enum class Opcode : uint8_t {
   NOOP = 0x00,
   GET = 0x01,
@@ -154,6 +163,9 @@ constexpr uint8_t RENEW = 0x40;
 constexpr uint8_t GIVE_BACK = 0x80;
 constexpr uint8_t FOR_VALUES = 0x08;
 constexpr uint8_t PROTECT = 0x08;
+constexpr uint8_t LOCAL = 0x80;
+constexpr uint8_t LOCAL_CREATE = 0x40;
+constexpr uint8_t REPLAYED = 0x40;
 }  // namespace RequestFlag
 
 namespace Role {

@@ -39,6 +39,10 @@ struct Operation {
   // Filled by the executor: the WriteLevel that the request waits for, and how many replicas must acknowledge it.
   uint8_t level = 0;
   uint8_t acksNeeded = 0;
+  // For other regions (commands/shared_keys.h). A probe stops before it changes its key. An invalidation is a Redis
+  // command that is more than a set, whatever its opcode is here.
+  bool isProbe = false;
+  bool isInvalidation = false;
   Version ifVersion;
   int64_t delta = 0;
   int64_t initial = 0;
@@ -77,6 +81,7 @@ struct Answer {
   protocol::Status status = protocol::Status::OK;
   uint8_t hints = 0;
   uint8_t encoding = 0;
+  bool wouldChange = false;  // a probe has stopped
   uint32_t valueBytes = 0;
   // OK: the item's version. VERSION_MISMATCH, EXISTS: the present item's. NOT_FOUND: the key's last known one, or zero.
   Version version;

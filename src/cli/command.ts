@@ -119,7 +119,7 @@ function resolveLocation(command: Command): void {
   command.setOptionValue('user', location.user ?? user).setOptionValue('password', location.password);
 }
 
-function usageOf<T>(parse: () => T): T {
+export function usageOf<T>(parse: () => T): T {
   try {
     return parse();
   } catch (error) {

@@ -3,7 +3,7 @@
  * all of them.
  */
 import type { Henge, HengeError, Topology } from '../client/index.js';
-import type { OperatorCommand, RebalanceStatus, TopologyView } from '../cluster/index.js';
+import type { OperatorCommand, RebalanceStatus, RegionCommand, TopologyView } from '../cluster/index.js';
 import type { Leaders } from '../ring/index.js';
 import { Failure } from './command.js';
 
@@ -20,7 +20,7 @@ const UNKNOWN = 'unknown command for operators';
  */
 export async function tellCluster<Answer = RebalanceStatus>(
   cluster: Pick<Henge, 'topology' | 'operate'>,
-  command: OperatorCommand,
+  command: OperatorCommand | RegionCommand,
   deadlineMs = COMMAND_MS_MAX,
 ): Promise<Answer> {
   const { members } = await cluster.topology();
@@ -33,6 +33,8 @@ export async function tellCluster<Answer = RebalanceStatus>(
     } catch (error) {
       // A node that is down says nothing about the command.
       if ((error as Partial<HengeError>).code !== 'UNREACHABLE') reasons.add((error as Error).message);
+      // Each attempt waits for the other region, and a wrong password counts against the address.
+      if ((error as Error).message.includes('cannot be followed')) break;
     }
   }
   if (reasons.delete(UNKNOWN) && reasons.size === 0)

@@ -42,6 +42,7 @@ export const COMMANDS: Readonly<Record<string, readonly [description: string, lo
     () => import('./rebalance.js'),
   ],
   plan: ['show what would move with other nodes, weights, zones or copies; changes nothing', () => import('./plan.js')],
+  region: ['follow the invalidations of clusters in other regions', () => import('./region.js')],
   user: ['add, list and remove users of nodes with --users', () => import('./user.js')],
   cert: ['make a certificate for a node or a client, and an authority that signs it', () => import('./cert.js')],
   secret: ["replace the cluster's secret, with rolling restarts", () => import('./secret.js')],

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { type Command, Option } from 'commander';
-import { readUsers, USER_ROLES, type User, type Users, userWith, writeUsers } from '../daemon/index.js';
+import { REGION_ROLE, readUsers, USER_ROLES, type User, type Users, userWith, writeUsers } from '../daemon/index.js';
 import { examples, Failure, print, UsageError } from './command.js';
 
 interface Options {
@@ -26,7 +26,12 @@ export function define(command: Command): void {
     .command('add <name>')
     .description('add or replace a user; prints a new password')
     .addOption(file())
-    .addOption(new Option('--role <role...>', 'what the user may do (default: read write)').choices(USER_ROLES))
+    .addOption(
+      new Option('--role <role...>', 'what the user may do (default: read write)').choices([
+        ...USER_ROLES,
+        REGION_ROLE,
+      ]),
+    )
     .option('--prefix <prefix...>', 'allow only keys that begin with one of these (default: all keys)')
     .action(addUser);
   command.command('list').description('list the users, and what they may do').addOption(file()).action(list);
@@ -38,11 +43,13 @@ export function define(command: Command): void {
   examples(command, [
     'henge user add app --prefix session: user:',
     'henge user add dashboard --role read',
+    'henge user add us --role region --prefix shop: # for henge region add there',
     'HENGE_PASSWORD=... henge get session:7 --user app',
   ]);
 }
 
 function addUser(name: string, { file, role = ['read', 'write'], prefix = [''] }: Options): void {
+  if (role.length > 1 && role.includes(REGION_ROLE)) throw new UsageError('The role region cannot be combined.');
   const password = freshPassword();
   change(file, (users) => ({ ...users, [name]: userWith(password, { roles: role, prefixes: prefix }) }));
   print(password);

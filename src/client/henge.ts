@@ -195,6 +195,11 @@ export class Henge extends Keyspace implements AsyncDisposable {
     return henge.#fleet;
   }
 
+  /** @internal For the relay, which replays invalidations by the prefix of their namespace. */
+  static tagsOf(henge: Henge): Tags {
+    return henge.#parts.tags;
+  }
+
   /** This client's counters. Calls are measured from the first use of this method on. */
   metrics(): HengeMetrics {
     this.#meter ??= new CallMeter(this);

@@ -31,6 +31,7 @@ export {
 export { ON_REQUEST, planSwaps, type SwapPlan, verdictWithoutSearch } from './load/swaps.js';
 export * from './operator.js';
 export * from './records.js';
+export * from './regions.js';
 export * from './registry.js';
 export * from './rows.js';
 export * from './tables.js';

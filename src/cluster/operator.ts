@@ -5,6 +5,7 @@
  */
 import { z } from 'zod';
 import { NodeName } from './records.js';
+import { FollowWish, PREFIXES_MAX, RegionName, SharedPrefix } from './regions.js';
 
 export const OperatorCommand = z.discriminatedUnion('kind', [
   /** `drain`: the member leaves the cluster. `keep`: it stays after all. */
@@ -38,3 +39,41 @@ export const NodeQuestion = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('load') }),
 ]);
 export type NodeQuestion = Readonly<z.infer<typeof NodeQuestion>>;
+
+const DELAY_MS_MAX = 600_000;
+/** The lag of a healthy link is up to a second, and nodes learn of it half a second later. */
+const LAG_LIMIT_MS_MIN = 3_000;
+const LAG_LIMIT_MS_MAX = 30 * 86_400_000;
+/** A whole command has at most 32 KiB. */
+const Text = z.string().max(8_192, 'a certificate, key or password has at most 8 KiB').optional();
+
+/** The commands for links between regions (regions.ts). */
+export const RegionCommand = z.discriminatedUnion('kind', [
+  /** Follow another cluster, or change the link of this name. */
+  z.object({
+    kind: z.literal('region-add'),
+    name: RegionName,
+    url: z.string(),
+    password: Text,
+    tls: z.object({ ca: Text, cert: Text, key: Text, servername: Text }),
+    prefixes: z.array(SharedPrefix).min(1).max(PREFIXES_MAX, `a link has at most ${PREFIXES_MAX} prefixes`),
+    delayMs: z.int().min(0).max(DELAY_MS_MAX, 'the delay is at most 10m'),
+    lagMsMax: z
+      .int()
+      .refine(
+        (ms) => ms === 0 || (ms >= LAG_LIMIT_MS_MIN && ms <= LAG_LIMIT_MS_MAX),
+        'the limit on the lag is 3s to 30d',
+      ),
+  }),
+  z.object({ kind: z.literal('region-remove'), name: z.string() }),
+  /** From the relay of another region. */
+  z.object({ kind: z.literal('follow'), wish: FollowWish }),
+  /** Change nothing, and report the links. */
+  z.object({ kind: z.literal('regions') }),
+  /** From another node: which version of the record this node's workers use. */
+  z.object({ kind: z.literal('sharing') }),
+]);
+export type RegionCommand = Readonly<z.infer<typeof RegionCommand>>;
+
+export const isRegionCommand = (command: { readonly kind: string }): command is RegionCommand =>
+  RegionCommand.options.some(({ shape }) => shape.kind.value === command.kind);

@@ -7,6 +7,7 @@
  */
 import { z } from 'zod';
 import { RF_MAX, SLOTS } from '../ring/index.js';
+import { type RegionsRecord, Sharing, sharingOf } from './regions.js';
 import type { RecordKey } from './registry.js';
 
 /** A node's name is its identity on the ring, part of file names and of metric labels. */
@@ -258,6 +259,8 @@ export const TopologyView = z.object({
   nextTable: SlotTableRecord.exactOptional(),
   /** Missing until an operator has set it. */
   rebalance: RebalanceRecord.exactOptional(),
+  /** Missing: the cluster never had a link to another region. */
+  sharing: Sharing.exactOptional(),
 });
 export type TopologyView = Readonly<z.infer<typeof TopologyView>>;
 
@@ -280,6 +283,7 @@ export function topologyView(
   rf: number,
   memberRecords: ReadonlyMap<string, MemberRecord>,
   rebalance?: RebalanceRecord,
+  regions?: RegionsRecord,
 ): TopologyView {
   const { current } = topology;
   const members = participantsOf(current).map((base): TopologyMember => {
@@ -313,6 +317,7 @@ export function topologyView(
     table: topology.table,
     ...(topology.nextTable && { nextTable: topology.nextTable }),
     ...(rebalance !== undefined && { rebalance }),
+    ...(regions !== undefined && { sharing: sharingOf(regions) }),
   };
 }
 

@@ -14,6 +14,7 @@ export type RecordKey =
   | 'coordinator'
   | 'rebalance'
   | 'leadership'
+  | 'regions'
   | `members/${string}`
   | `alive/${string}`
   | `numbers/${number}`;

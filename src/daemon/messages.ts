@@ -2,10 +2,12 @@
 import type {
   BaseMember,
   ClusterReport,
+  LagLimit,
   NodeLoad,
   NodeQuestion,
   OperatorCommand,
   RebalanceStatus,
+  RegionCommand,
   SwapPlan,
   TopologyView,
 } from '../cluster/index.js';
@@ -13,6 +15,7 @@ import type { CertificateFiles, ConnectionCounts, Io } from '../store/index.js';
 import type { Config } from './config/config.js';
 import type { HealthReport } from './primary/health.js';
 import type { Ports } from './primary/ports.js';
+import type { RegionAnswer } from './regions/commands.js';
 import type { Past } from './telemetry/history.js';
 import type { RefusalCounts } from './telemetry/refusals.js';
 import type { SlotSample } from './telemetry/slot-load.js';
@@ -30,6 +33,7 @@ export interface WorkerBoot {
   /** The node's health, which workers include in their statistics. */
   readonly health: HealthReport;
   readonly topology: TopologyView;
+  readonly lagLimits?: readonly LagLimit[];
   /** The cluster's secret, for the handshake between nodes. */
   readonly secret: string;
   /** Accepted from other nodes too, while the secret is being replaced. */
@@ -39,7 +43,7 @@ export interface WorkerBoot {
 }
 
 /** What has changed since `boot`. */
-export type WorkerNews = Partial<Pick<WorkerBoot, 'config' | 'health' | 'topology'>>;
+export type WorkerNews = Partial<Pick<WorkerBoot, 'config' | 'health' | 'topology' | 'lagLimits'>>;
 
 export type ToWorker =
   /** The answer to `awake`. */
@@ -63,7 +67,7 @@ export interface Asker {
   readonly address: string;
 }
 
-export type OperatorAnswer = RebalanceStatus | SwapPlan | Traffic | Past | NodeLoad;
+export type OperatorAnswer = RebalanceStatus | SwapPlan | Traffic | Past | NodeLoad | RegionAnswer;
 
 /** `refusal`: why the command could not be done. */
 export type OperatorOutcome = { readonly status: OperatorAnswer } | { readonly refusal: string };
@@ -75,7 +79,7 @@ export type FromWorker =
   | {
       readonly kind: 'operate';
       readonly id: number;
-      readonly command: OperatorCommand | Exclude<NodeQuestion, { kind: 'slots' }>;
+      readonly command: OperatorCommand | RegionCommand | Exclude<NodeQuestion, { kind: 'slots' }>;
       readonly by: Asker;
     }
   | { readonly kind: 'ready'; readonly ports: Ports; readonly io: Io }
@@ -83,5 +87,7 @@ export type FromWorker =
   | ({ readonly kind: 'report'; readonly traffic: Traffic; readonly sample: SlotSample } & WorkerReport)
   /** From the worker that does the node's background work, every second and when it changes. */
   | ({ readonly kind: 'cluster' } & ClusterReport)
+  /** The worker uses this version of the prefixes that other regions follow. */
+  | { readonly kind: 'sharing'; readonly counter: number }
   /** A newer topology that the worker learned from another node and has installed. */
   | { readonly kind: 'topology'; readonly topology: TopologyView };

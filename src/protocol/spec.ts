@@ -134,8 +134,8 @@ export const Opcode = {
   TASKS: 0x4c,
   /**
    * A round of a clear: native/replication/clearing.h. Extras: u32 epoch, u32 known epoch (as in CLEAR_MARKS), u64
-   * time, u8 round, u8 the Redis databases from 1 on are spared. Key: the prefix. Answer's value: u64 time of the asked
-   * node's mark. NOT_READY, STALE.
+   * time, u8 round, u8 what is spared (1: the Redis databases from 1 on, 2: sessions). Key: the prefix. Answer's value:
+   * u64 time of the asked node's mark. NOT_READY, STALE.
    */
   CLEAR_ROUND: 0x4d,
   /**
@@ -162,7 +162,16 @@ export const RequestFlag = {
   GIVE_BACK: 0x80,
   FOR_VALUES: 0x08,
   PROTECT: 0x08,
+  /** SET, DELETE and CLEAR do not cross to other regions. */
+  LOCAL: 0x80,
+  /** The same for INCREMENT and APPEND. */
+  LOCAL_CREATE: 0x40,
+  /** A CLEAR from another region: it spares sessions and the Redis databases, unless its prefix is in one. */
+  REPLAYED: 0x40,
 } as const;
+
+/** What an entry of a note, or of the log for other regions, stands for: docs/protocol.md, "Regions". */
+export const NoteKind = { SET: 0, CHANGE: 1, TAG: 2, CLEAR: 3, CLEAR_ALL: 4, GAP: 5 } as const;
 
 /** docs/protocol.md, section 6. */
 export const Status = {

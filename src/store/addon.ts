@@ -7,8 +7,9 @@
 import type { NativeChannels } from './channels.js';
 import type { Carried, ConnectionCounts, EngineOptions, Io, WorkerNews, WorkerTraffic } from './connections.js';
 import type { NativeDescriptors, NativeRefusals } from './descriptors.js';
-import type { ArenaFinding } from './finding.js';
+import type { ArenaFinding, ArenaOrigin } from './finding.js';
 import type { NativeForwarding } from './forwarding.js';
+import type { NativeSharing } from './sharing.js';
 import type { Installation, PeerBits, PeerNews, Reigns, SlotBits } from './slots.js';
 import type { NativeStreams, StreamReport } from './streams.js';
 import type { CertificateFiles, NativeCertificates, NativeTlsStream, TlsState } from './tls.js';
@@ -52,9 +53,6 @@ export interface ArenaGeometry {
   readonly regionBytes: number;
   readonly pageBytes: number;
 }
-
-/** How the arena came to be: made new, found cleanly closed, or found unclean and checked. */
-export type ArenaOrigin = 'new' | 'warm' | 'scrubbed';
 
 export interface Collected {
   /** Item records (src/protocol/spec.ts). */
@@ -175,7 +173,7 @@ interface Digest {
  * A connection may end at any time, and takeNews() reports it later. Calls about a connection that has ended are
  * ignored.
  */
-export interface NativeWorker extends NativeChannels, NativeForwarding, NativeStreams {
+export interface NativeWorker extends NativeChannels, NativeForwarding, NativeSharing, NativeStreams {
   /**
    * Begins to serve. Returns the system interface in use: epoll if io_uring was chosen and the kernel refuses it.
    * `onNews` is called when takeNews() or takeAnswers() have something.

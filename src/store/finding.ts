@@ -8,3 +8,6 @@ export interface ArenaFinding {
   /** Missing: the layout does not tell. */
   readonly items?: number;
 }
+
+/** How the arena came to be: made new, found cleanly closed, or found unclean and checked. */
+export type ArenaOrigin = 'new' | 'warm' | 'scrubbed';

@@ -151,6 +151,7 @@ void hdel(Transaction& keys, const Words& words, Results results) {
   };
   if (!keys.each(words.size() - 2, remove)) return;
   results.count(keys.tally());
+  keys.invalidate(words[1]);
   if (hash->exists() && hash->fields == 0) keys.remove(words[1]);
 }
 

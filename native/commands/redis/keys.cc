@@ -68,6 +68,7 @@ void copyKey(Transaction& keys, const Words& words, Results results) {
   const bool isFree = (mode & CopyMode::REPLACES) != 0 || !keys.peek(words[2]).exists();
   const bool isCopied = hasSource && isFree && words[1] != words[2];
   if (isCopied) keys.put(words[2], held);
+  if (isCopied) keys.invalidate(words[2]);
   if (isCopied && (mode & CopyMode::MOVES) != 0) keys.remove(words[1]);
   giveCopied(mode, hasSource, isCopied, results);
 }
@@ -93,6 +94,7 @@ void restoreKey(Transaction& keys, const Words& words, Results results) {
   held.expiresAt = expiryOf(item, keys.nowMs());
   held.bytes = item.substr(DUMP_HEAD_BYTES);
   keys.put(words[1], std::move(held));
+  keys.invalidate(words[1]);
   results.integer(1);
 }
 

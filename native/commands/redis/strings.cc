@@ -142,6 +142,7 @@ void getSet(Transaction& keys, const Words& words, Results results) {
 
 void getDel(Transaction& keys, const Words& words, Results results) {
   if (giveString(keys, words[1], results) != nullptr) keys.remove(words[1]);
+  keys.invalidate(words[1]);
 }
 
 void getEx(Transaction& keys, const Words& words, Results results) {

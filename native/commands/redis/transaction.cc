@@ -60,7 +60,8 @@ void Transaction::fetch(Key* key, bool wantsValue) {
   if (status_ != Status::OK) return;
   key->seen = copy.seen;
   Digits digits;
-  const Visible visible = copy.seen.exists ? visibleOf(copy.encoding, copy.value, nowMs(), &digits) : Visible();
+  const bool isShown = copy.seen.exists && !(isCounted_ && worker_.shared().hides(key->operation.key));
+  const Visible visible = isShown ? visibleOf(copy.encoding, copy.value, nowMs(), &digits) : Visible();
   Held& held = key->held;
   if (!key->isKnown && visible.type != Type::NONE)
     held = {visible.type, visible.encoding, copy.expiresAt, copy.isProtected, {}, 0};
@@ -94,6 +95,7 @@ void Transaction::put(std::string_view name, Held held) {
 Held& Transaction::edit(std::string_view name) {
   Key& key = read(name, true);
   key.operation.opcode = Opcode::SET;
+  key.operation.isInvalidation = true;
   return key.held;
 }
 
@@ -110,6 +112,7 @@ void Transaction::remove(std::string_view name) {
   key.held = Held();
   key.isKnown = key.isLoaded = true;
   key.operation.opcode = Opcode::DELETE;
+  key.operation.isInvalidation = true;
 }
 
 bool Transaction::spend(uint64_t steps) {
@@ -134,7 +137,8 @@ void Transaction::fail(std::string_view error) {
 
 std::vector<Change> Transaction::changes() {
   std::vector<Change> changes;
-  if (keys_.size() == 1 && keys_.front().operation.opcode == Opcode::NOOP) return changes;
+  const bool isRead = keys_.size() == 1 && keys_.front().operation.opcode == Opcode::NOOP;
+  if (isRead && !worker_.shared().crosses(keys_.front().operation)) return changes;
   changes.reserve(keys_.size());
   for (Key& key : keys_) {
     budget_.spendRequest(key.operation.opcode == Opcode::SET ? key.held.bytes.size() : 0);

@@ -80,6 +80,8 @@ class Transaction {
   // The key must exist.
   void expire(std::string_view key, uint64_t expiresAt);
   void remove(std::string_view key);
+  // Ends the key in other regions, also if sets stay local, or if this region has nothing to change.
+  void invalidate(std::string_view key) { find(key).operation.isInvalidation = true; }
 
   // False: the task takes too long, and its commands should stop.
   bool spend(uint64_t steps);

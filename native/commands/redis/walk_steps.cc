@@ -204,7 +204,8 @@ std::optional<Status> clearStep(Executor& executor, const Words& words, uint8_t 
     return Status::OK;
   }
   const std::string prefix = database > 0 ? prefixOf(static_cast<int>(database)) : "";
-  const std::optional<Status> status = runClearStep(executor, {prefix, database == 0}, level, asker, &step);
+  const uint8_t spares = database == 0 ? Spares::DATABASES : 0;
+  const std::optional<Status> status = runClearStep(executor, {prefix, spares}, level, asker, &step);
   results.array(3);
   results.count(step.next);
   results.count(step.horizon);

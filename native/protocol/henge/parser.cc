@@ -36,18 +36,19 @@ constexpr Shapes makeShapes() {
   constexpr uint8_t WRITE = Flag::LEVEL_MASK | Flag::WANT_META;
   constexpr uint8_t READ =
       Flag::LEVEL_MASK | Flag::WANT_META | Flag::NO_VALUE | Flag::COMPARED | Flag::LEASE | Flag::RENEW;
-  constexpr uint8_t SET = WRITE | Flag::IF_ABSENT | Flag::IF_VERSION | Flag::KEEP_TTL | Flag::PROTECT;
-  constexpr uint8_t CREATE = WRITE | Flag::NO_CREATE | Flag::PROTECT;
+  constexpr uint8_t SET = WRITE | Flag::IF_ABSENT | Flag::IF_VERSION | Flag::KEEP_TTL | Flag::PROTECT | Flag::LOCAL;
+  constexpr uint8_t CREATE = WRITE | Flag::NO_CREATE | Flag::PROTECT | Flag::LOCAL_CREATE;
+  constexpr uint8_t CLEAR = Flag::LEVEL_MASK | Flag::LOCAL | Flag::REPLAYED;
   //                           kind          extras  key           value
   set(Opcode::NOOP,      {Kind::NOOP,       0, Part::NEVER,  Part::NEVER, 0});
   set(Opcode::GET,       {Kind::OPERATION,  0, Part::ALWAYS, Part::NEVER, READ});
   set(Opcode::SET,       {Kind::OPERATION,  8, Part::ALWAYS, Part::MAYBE, SET});
-  set(Opcode::DELETE,    {Kind::OPERATION,  0, Part::ALWAYS, Part::NEVER, WRITE | Flag::IF_VERSION});
+  set(Opcode::DELETE,    {Kind::OPERATION,  0, Part::ALWAYS, Part::NEVER, WRITE | Flag::IF_VERSION | Flag::LOCAL});
   set(Opcode::TOUCH,     {Kind::OPERATION,  8, Part::ALWAYS, Part::NEVER, WRITE});
   set(Opcode::INCREMENT, {Kind::OPERATION, 24, Part::ALWAYS, Part::NEVER, CREATE});
   set(Opcode::APPEND,    {Kind::OPERATION,  8, Part::ALWAYS, Part::MAYBE, CREATE});
   set(Opcode::SCAN,      {Kind::WALK,      10, Part::MAYBE,  Part::NEVER, Flag::FOR_VALUES});
-  set(Opcode::CLEAR,     {Kind::WALK,      16, Part::MAYBE,  Part::NEVER, Flag::LEVEL_MASK});
+  set(Opcode::CLEAR,     {Kind::WALK,      16, Part::MAYBE,  Part::NEVER, CLEAR});
   set(Opcode::HELLO,     {Kind::CONTROL, protocol::HELLO_BYTES, Part::MAYBE, Part::MAYBE, 0});
   set(Opcode::TOPOLOGY,  {Kind::CONTROL,    0, Part::NEVER,  Part::NEVER, 0});
   set(Opcode::SUBSCRIBE, {Kind::CONTROL,    0, Part::NEVER,  Part::NEVER, 0});

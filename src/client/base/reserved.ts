@@ -35,3 +35,14 @@ function isOfRedisDatabase(key: Buffer): boolean {
   const database = key.readUInt8(1) - DATABASE_BASE;
   return database >= 1 && database < DATABASES && key.readUInt16BE(2) === crc16(key.subarray(0, 2));
 }
+
+export const withoutDatabase = (key: Buffer): Buffer =>
+  isOfRedisDatabase(key) ? key.subarray(DATABASE_PREFIX_BYTES) : key;
+
+/** The beginnings of the keys of the Redis databases from 1 on. */
+export const databasePrefixes = (): Buffer[] =>
+  Array.from({ length: DATABASES - 1 }, (_, at) => {
+    const prefix = Buffer.from([DATABASE_MARK, DATABASE_BASE + at + 1, 0, 0]);
+    prefix.writeUInt16BE(crc16(prefix.subarray(0, 2)), 2);
+    return prefix;
+  });

@@ -1,6 +1,6 @@
 /** The options of single calls, and the client's defaults for them. Features add options of their own. */
 
-import { isVersion, type Version } from '../../protocol/index.js';
+import { isVersion, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { checkOptions, levelOf, shown, warnOfSurplus } from '../base/arguments.js';
 import { wrongArgument } from '../base/errors.js';
 import { parseDeadline, parseTtl, type Ttl } from '../base/times.js';
@@ -32,6 +32,8 @@ export interface ReadOptions extends CallOptions {
 export interface WriteOptions extends CallOptions {
   /** Copies that must acknowledge the write. Default: the client's `ack`. */
   readonly ack?: AckLevel | undefined;
+  /** The write invalidates nothing in other regions, although its key is shared with them (docs/regions.md). */
+  readonly local?: boolean | undefined;
 }
 
 /** Options of a write that replaces the value. */
@@ -97,7 +99,7 @@ const READ_FLAGS: Readonly<Record<ReadLevel, number>> = { primary: 0, quorum: 1,
 
 /** The names of a call's options. An app may pass the same levels, deadline and signal to all its calls. */
 export type Names<O> = Readonly<Record<keyof (O & ReadOptions & WriteOptions), true>>;
-export const CALL_OPTIONS: Names<CallOptions> = { deadlineMs: true, signal: true, read: true, ack: true };
+export const CALL_OPTIONS: Names<CallOptions> = { deadlineMs: true, signal: true, read: true, ack: true, local: true };
 export const GET_OPTIONS: object = { ...CALL_OPTIONS, tags: true };
 export const ENTRY_OPTIONS: object = { ...GET_OPTIONS, stale: true };
 export const DELETE_OPTIONS: Names<DeleteOptions> = { ...CALL_OPTIONS, ifVersion: true };
@@ -121,6 +123,13 @@ export function deadlineOf(options: CallOptions | undefined, missing: number, na
 
 export const ackFlags = (level: AckLevel | undefined, missing: number): number =>
   level === undefined ? missing : levelOf('ack', level, ACK_FLAGS);
+
+/** The flag that keeps a request with this opcode in its region, if that is wanted. @throws HengeError */
+export function localFlag(opcode: number, local: boolean | undefined): number {
+  if (local === undefined || local === false) return 0;
+  if (local !== true) throw wrongArgument(`local must be true or false, not ${shown(local)}`);
+  return opcode === Opcode.INCREMENT || opcode === Opcode.APPEND ? RequestFlag.LOCAL_CREATE : RequestFlag.LOCAL;
+}
 
 export const readFlags = (level: ReadLevel | undefined, missing: number): number =>
   level === undefined ? missing : levelOf('read', level, READ_FLAGS);

@@ -6,7 +6,7 @@
  * would cost each call two more promises and two more microtasks.
  */
 
-import { Encoding, Opcode, RequestFlag } from '../../protocol/index.js';
+import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { checkOptions } from '../base/arguments.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
@@ -34,6 +34,7 @@ import {
   deadlineOf,
   INCREMENT_OPTIONS,
   type IncrementOptions,
+  localFlag,
   type WriteOptions,
 } from '../calls/options.js';
 import type { Channels } from '../channels/channels.js';
@@ -59,7 +60,7 @@ import { type FoundKey, pairsOf, scanAll, skipHash } from '../scan/walk.js';
 import type { EntryOptions, GetOptions, InvalidateOptions } from '../tags/call-options.js';
 import { SET_OPTIONS, type SetOptions } from '../tags/call-options.js';
 import { invalidateTags, takeStamp } from '../tags/calls.js';
-import { isTagged, type Stamp } from '../tags/options.js';
+import { isTagged, NEVER, type Stamp } from '../tags/options.js';
 import { setTagged } from '../tags/tagged-set.js';
 import { type KeyEvent, KeyWatch } from '../watch/watch.js';
 import { countOf, entriesOf, inBatches, laidOver, pairOf, type ValuesByKey } from './batches.js';
@@ -208,7 +209,12 @@ export class Operations {
     for (let msLeft = deadlineMs; msLeft > 0; msLeft = endAt - performance.now()) {
       const rest = { ...options, deadlineMs: msLeft };
       const entry = await this.getEntry<T>(key, { ...rest, read: 'primary' });
-      if (entry === undefined) return undefined;
+      if (entry === undefined) {
+        // Another region may have the key. No item has this version, so a write that came meanwhile stays.
+        const isShared = this.#fleet.topology?.sharing?.isLinked === true;
+        if (isShared) await this.#fleet.goOn(() => this.delete(key, { ...rest, ifVersion: NEVER as Version }));
+        return undefined;
+      }
       const isTaken = await this.#fleet.goOn(() => this.delete(key, { ...rest, ifVersion: entry.version }));
       // If the key was written meanwhile, the newer value is taken.
       if (isTaken) return entry.value;
@@ -348,7 +354,7 @@ export class Operations {
     this.#fleet.endSharing();
     this.#near?.clear();
     this.#flights.forgetAll(this.#prefix);
-    const level = ackFlags(options.ack, this.#settings.ackFlags);
+    const level = ackFlags(options.ack, this.#settings.ackFlags) | localFlag(Opcode.CLEAR, options.local);
     if (this.#parts.sender.waiting > 0) await this.#parts.sender.allSent();
     const clear = { prefix: this.#prefix, deadlineMs, signal: options.signal, ackFlags: level };
     try {

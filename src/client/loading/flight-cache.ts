@@ -66,6 +66,7 @@ export class FlightCache {
     const plain = encodeValue(value, this.parts.settings);
     const { encoding, bytes } = freshUntil === undefined ? plain : withFreshness(plain, freshUntil);
     const draft = this.requests.write(Opcode.SET, key, options, SET_OPTIONS);
+    draft.flags |= RequestFlag.LOCAL;
     draft.answer = AnswerKind.DONE;
     draft.extrasBytes = 8;
     putSetOptions(draft, options, this.parts.settings.ttlMs);

@@ -14,6 +14,7 @@ import {
   deadlineOf,
   ENTRY_OPTIONS,
   GET_OPTIONS,
+  localFlag,
   type ReadOptions,
   readFlags,
   type WriteOptions,
@@ -76,6 +77,7 @@ export class Requests {
   write(opcode: number, key: Key, options: WriteOptions | undefined, names?: object): Draft {
     const draft = this.#begin(opcode, key, options, names);
     draft.flags = ackFlags(options?.ack, this.#settings.ackFlags);
+    if (options?.local !== undefined) draft.flags |= localFlag(opcode, options.local);
     draft.decoder = undefined;
     this.#flights.forget(draft.key);
     return draft;

@@ -3,7 +3,7 @@
  * memory, and count them. Nodes of a release without marks are cleared one by one.
  */
 
-import { Horizon, Opcode } from '../../protocol/index.js';
+import { Horizon, Opcode, RequestFlag } from '../../protocol/index.js';
 import { abortError } from '../base/abort.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
 import { rawDraft } from '../calls/call.js';
@@ -17,7 +17,7 @@ const DELETED_AT = 16;
 const EXTRAS_BYTES = 16;
 
 export interface Clear extends Step {
-  /** The level, as in the flags of a write. */
+  /** The level, as in the flags of a write, and the flags for other regions. */
   readonly ackFlags: number;
 }
 
@@ -75,7 +75,7 @@ const nobodyPresent = (): HengeError => new HengeError('UNREACHABLE', 'no member
 const isDoubtful = (fleet: Fleet, node: string): boolean => fleet.linkNamed(node)?.isDoubtful === true;
 
 const whyNotReady = ({ ackFlags }: Clear): [HengeErrorCode, string] =>
-  ackFlags === 0
+  (ackFlags & RequestFlag.LEVEL_MASK) === 0
     ? ['NOT_READY', 'a node was out of reach or taking over until the deadline']
     : ['NOT_ENOUGH_REPLICAS', 'a node was out of reach until the deadline, or too few are present for this level'];
 

@@ -61,12 +61,24 @@ async function* scanNode(
   walk: Walk,
   isWanted: (key: Buffer) => boolean,
 ): AsyncGenerator<FoundKey[]> {
-  const steps = stepsOf(fleet, node, walk, (draft) => {
-    draft.flags = walk.values ? RequestFlag.FOR_VALUES : 0;
+  for await (const keys of wholeKeysOf(fleet, node, walk, walk.values)) yield [...keysOf(keys, walk, isWanted)];
+}
+
+/** Yields the keys with the prefix of all copies that a node has, reserved ones too, step by step. */
+export async function* wholeKeysOf(fleet: Fleet, node: string, step: Step, values = false): AsyncGenerator<Buffer[]> {
+  const steps = stepsOf(fleet, node, step, (draft) => {
+    draft.flags = values ? RequestFlag.FOR_VALUES : 0;
     draft.extrasBytes = 10;
     draft.extrasView.setUint16(WANTED_AT, Limit.SCAN_KEYS_MAX, true);
   });
-  for await (const { value } of steps) yield [...keysOf(value, walk, isWanted)];
+  for await (const { value: list } of steps) {
+    const keys: Buffer[] = [];
+    for (let at = 0, end = 0; at < list.length; at = end) {
+      end = at + 2 + list.readUInt16LE(at);
+      keys.push(list.subarray(at + 2, end));
+    }
+    yield keys;
+  }
 }
 
 /** Pairs each key with its value, and leaves out keys that are gone meanwhile. */
@@ -108,11 +120,8 @@ export async function askForStep(
   return answer;
 }
 
-function* keysOf(list: Buffer, { prefix, skipped }: Walk, isWanted: (key: Buffer) => boolean): Generator<FoundKey> {
-  let end = 0;
-  for (let at = 0; at < list.length; at = end) {
-    end = at + 2 + list.readUInt16LE(at);
-    const whole = list.subarray(at + 2, end);
+function* keysOf(keys: Buffer[], { prefix, skipped }: Walk, isWanted: (key: Buffer) => boolean): Generator<FoundKey> {
+  for (const whole of keys) {
     if (isHidden(whole, prefix) || !isWanted(whole)) continue;
     const key = whole.subarray(skipped);
     yield isUtf8(key) ? key.toString() : Buffer.from(key);

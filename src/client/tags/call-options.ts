@@ -30,6 +30,8 @@ export interface EntryOptions extends GetOptions {
 export interface InvalidateOptions extends CallOptions {
   /** For this long at most the values are stale, not missing: `getOrSet` returns them while it loads new ones. */
   readonly staleFor?: Ttl | undefined;
+  /** The tags stay valid in other regions (docs/regions.md). */
+  readonly local?: boolean | undefined;
   /** Longest time that the call may take, in milliseconds. Default 10,000, which outlasts a failover. */
   readonly deadlineMs?: number | undefined;
 }

@@ -1,10 +1,11 @@
 /** `invalidateTags` and `stamp` of a keyspace: their arguments, deadlines and signals. */
 
+import { Opcode } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
 import { checkOptions, shown } from '../base/arguments.js';
 import { wrongArgument } from '../base/errors.js';
 import { parseTtl, type Ttl } from '../base/times.js';
-import { type CallDefaults, type CallOptions, deadlineOf } from '../calls/options.js';
+import { type CallDefaults, type CallOptions, deadlineOf, localFlag } from '../calls/options.js';
 import type { Fleet } from '../routing/fleet.js';
 import { INVALIDATE_OPTIONS, type InvalidateOptions, STAMP_OPTIONS } from './call-options.js';
 import { INVALIDATED_MAX, INVALIDATION_DEADLINE_MS } from './invalidations.js';
@@ -28,11 +29,12 @@ export async function invalidateTags(parts: TagParts, scope: string, given: unkn
   );
   const tags = [...new Set(parseTags(typeof given === 'string' ? [given] : given, INVALIDATED_MAX))];
   const staleMs = staleMsOf(options.staleFor ?? 0);
+  const isLocal = localFlag(Opcode.DELETE, options.local) !== 0;
   const { signal } = options;
   if (signal?.aborted) throw abortError(signal);
   parts.fleet.checkOpen();
   if (tags.length === 0) return;
-  const done = parts.tags.invalidate(scope, tags, staleMs, parts.fleet.now + deadlineMs);
+  const done = parts.tags.invalidate({ scope, tags, staleMs, isLocal }, parts.fleet.now + deadlineMs);
   await (signal === undefined ? done : abortable(done, signal, true));
 }
 

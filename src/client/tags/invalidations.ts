@@ -9,7 +9,7 @@
 import { HengeError } from '../base/errors.js';
 import { setTimeout } from '../base/timers.js';
 import { ReadFlag } from '../calls/call.js';
-import type { AckLevel } from '../calls/options.js';
+import type { AckLevel, WriteOptions } from '../calls/options.js';
 import { type MarkerStore, msLeft } from './marker-store.js';
 import {
   ALWAYS,
@@ -36,11 +36,13 @@ const REPEAT_MS = 1_000;
 const DEAD: Marker = { dead: ALWAYS, stale: NEVER };
 const STALE: Marker = { dead: NEVER, stale: ALWAYS };
 
-interface Job {
+export interface Job {
   readonly scope: string;
   readonly tags: readonly string[];
   /** 0: the values end at once. */
   readonly staleMs: number;
+  /** Other regions do not hear of it. */
+  readonly isLocal: boolean;
 }
 
 /** A tag whose invalidation must be repeated. */
@@ -49,6 +51,7 @@ interface Debt {
   readonly tag: string;
   /** Not even the leader has it for sure. */
   readonly isFailed: boolean;
+  readonly isLocal: boolean;
 }
 
 export class Invalidations {
@@ -138,23 +141,30 @@ export class Invalidations {
     }
   }
 
-  async #write({ scope, tags, staleMs }: Job, ack: AckLevel, deadlineAt: number): Promise<void> {
+  async #write({ scope, tags, staleMs, isLocal }: Job, ack: AckLevel, deadlineAt: number): Promise<void> {
     const { store } = this;
+    const level = { ack, local: isLocal };
     const soon = (): number => Math.min(deadlineAt, store.fleet.now + STEP_MS);
     const moment = (await store.set(clockKey(scope), '', { ttl: CLOCK_TTL_MS, ack }, soon())) as string;
     const groups = new Set(tags.map((tag) => groupKey(scope, tag)));
-    await Promise.all(Array.from(groups, (key) => store.delete(key, ack, soon())));
+    await Promise.all(Array.from(groups, (key) => store.delete(key, level, soon())));
     const end = async (tag: string): Promise<unknown> => {
       const key = tagKey(scope, tag);
-      const isStale = staleMs > 0 && (await this.#makeStale(key, moment, staleMs, ack, soon()));
+      const isStale = staleMs > 0 && (await this.#makeStale(key, moment, staleMs, level, soon()));
       // The marker is refilled when it expires. By then the clock may be past the values that were loaded meanwhile.
-      return isStale ? this.markers.group(scope, tag, soon()).catch(() => undefined) : store.delete(key, ack, soon());
+      return isStale ? this.markers.group(scope, tag, soon()).catch(() => undefined) : store.delete(key, level, soon());
     };
     await Promise.all(tags.map(end));
   }
 
   /** The marker's expiry ends the stale values. False: the marker is missing, or keeps changing. */
-  async #makeStale(key: string, moment: string, staleMs: number, ack: AckLevel, deadlineAt: number): Promise<boolean> {
+  async #makeStale(
+    key: string,
+    moment: string,
+    staleMs: number,
+    level: WriteOptions,
+    deadlineAt: number,
+  ): Promise<boolean> {
     for (let tries = 0; tries < 3; tries++) {
       const entry = await this.store.entry(key, ReadFlag.PRIMARY, deadlineAt);
       const marker = markerOf(entry?.value);
@@ -162,14 +172,15 @@ export class Invalidations {
       const text = marker.dead + (marker.stale > moment ? marker.stale : moment);
       // An earlier call's time is never prolonged.
       const keepTtl = marker.stale !== NEVER && entry.ttlMs <= staleMs;
-      const options = { ifVersion: entry.version, ttl: Math.min(staleMs, CLOCK_TTL_MS), keepTtl, ack };
+      const options = { ifVersion: entry.version, ttl: Math.min(staleMs, CLOCK_TTL_MS), keepTtl, ...level };
       if ((await this.store.set(key, text, options, deadlineAt)) !== undefined) return true;
     }
     return false;
   }
 
-  #debtsOf({ scope, tags }: Job): Debt[] {
-    return tags.flatMap((tag) => this.#debts.get(tagKey(scope, tag)) ?? []);
+  /** The debts that the job pays. A local one does not pay what other regions are owed. */
+  #debtsOf({ scope, tags, isLocal }: Job): Debt[] {
+    return tags.flatMap((tag) => this.#debts.get(tagKey(scope, tag)) ?? []).filter((debt) => debt.isLocal || !isLocal);
   }
 
   /** Forgets debts, but not newer ones of the same tags. */
@@ -181,13 +192,16 @@ export class Invalidations {
   }
 
   /** False: there was no room for some of the tags. */
-  #owe({ scope, tags }: Job, isFailed: boolean): boolean {
+  #owe({ scope, tags, isLocal }: Job, isFailed: boolean): boolean {
     let isWhole = true;
     for (const tag of tags) {
       const key = tagKey(scope, tag);
       const known = this.#debts.get(key);
       if (known === undefined && this.#debts.size >= INVALIDATED_MAX) isWhole = false;
-      else this.#debts.set(key, { scope, tag, isFailed: isFailed || known?.isFailed === true });
+      else {
+        const kinds = { isFailed: isFailed || known?.isFailed === true, isLocal: isLocal && known?.isLocal !== false };
+        this.#debts.set(key, { scope, tag, ...kinds });
+      }
     }
     this.#repeatSoon();
     return isWhole;
@@ -209,11 +223,13 @@ export class Invalidations {
     const { copies, fleet } = this.store;
     for (const debt of this.#debts.values()) {
       if (!debt.isFailed && copies === 'short') continue;
-      if (!byScope.has(debt.scope)) byScope.set(debt.scope, []);
-      byScope.get(debt.scope)?.push(debt);
+      const group = `${debt.isLocal} ${debt.scope}`;
+      if (!byScope.has(group)) byScope.set(group, []);
+      byScope.get(group)?.push(debt);
     }
-    const repeats = Array.from(byScope, async ([scope, debts]) => {
-      const job = { scope, tags: debts.map((debt) => debt.tag), staleMs: 0 };
+    const repeats = Array.from(byScope.values(), async (debts) => {
+      const { scope, isLocal } = debts[0] as Debt;
+      const job = { scope, tags: debts.map((debt) => debt.tag), staleMs: 0, isLocal };
       const isConfirmed = await this.#persist(job, fleet.now + 2 * STEP_MS);
       for (const tag of job.tags) this.store.near?.forget(tagKey(scope, tag));
       this.#settle(debts);

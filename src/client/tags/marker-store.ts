@@ -7,7 +7,7 @@ import { setTimeout } from '../base/timers.js';
 import type { Entry, Kept, Lease } from '../calls/answer.js';
 import { AnswerKind, copyOfDraft, Draft, type Found } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
-import { type AckLevel, ackFlags, type StoreOptions } from '../calls/options.js';
+import { ackFlags, localFlag, type StoreOptions, type WriteOptions } from '../calls/options.js';
 import type { Near } from '../near/near.js';
 import type { Fleet } from '../routing/fleet.js';
 
@@ -17,6 +17,16 @@ import type { Fleet } from '../routing/fleet.js';
  * - `short`: more copies exist or will, but too few are there for `quorum`.
  */
 export type Copies = 'enough' | 'alone' | 'short';
+
+export function copiesOf(topology: Fleet['topology']): Copies {
+  if (topology === undefined || topology.rf === 1) return 'enough';
+  const { members, gone, rf } = topology;
+  if (members.length === 1) return 'alone';
+  const present = members.filter(
+    ({ name, state, isJoining }) => state !== 'away' && !isJoining && !gone?.includes(name),
+  );
+  return 2 * present.length > rf ? 'enough' : 'short';
+}
 
 /** How often requests that wait for room look for it. */
 const WAIT_MS = 1;
@@ -34,14 +44,7 @@ export class MarkerStore {
   }
 
   get copies(): Copies {
-    const { topology } = this.fleet;
-    if (topology === undefined || topology.rf === 1) return 'enough';
-    const { members, gone, rf } = topology;
-    if (members.length === 1) return 'alone';
-    const present = members.filter(
-      ({ name, state, isJoining }) => state !== 'away' && !isJoining && !gone?.includes(name),
-    );
-    return 2 * present.length > rf ? 'enough' : 'short';
+    return copiesOf(this.fleet.topology);
   }
 
   text(key: string, level: number, deadlineAt: number): Promise<unknown> {
@@ -64,7 +67,8 @@ export class MarkerStore {
 
   /** Resolves to the new version; to undefined if a condition did not hold. */
   set(key: string, text: string, options: StoreOptions, deadlineAt: number): Promise<Version | undefined> {
-    const draft = this.#begin(Opcode.SET, key, ackFlags(options.ack, 0) | RequestFlag.WANT_META, AnswerKind.STORED);
+    const flags = ackFlags(options.ack, 0) | localFlag(Opcode.SET, options.local);
+    const draft = this.#begin(Opcode.SET, key, flags | RequestFlag.WANT_META, AnswerKind.STORED);
     draft.extrasBytes = 8;
     putSetOptions(draft, options, 0);
     draft.encoding = Encoding.UTF8;
@@ -72,8 +76,9 @@ export class MarkerStore {
     return this.#send(draft, deadlineAt);
   }
 
-  delete(key: string, ack: AckLevel, deadlineAt: number): Promise<boolean> {
-    return this.#send(this.#begin(Opcode.DELETE, key, ackFlags(ack, 0), AnswerKind.FOUND), deadlineAt);
+  delete(key: string, { ack, local }: WriteOptions, deadlineAt: number): Promise<boolean> {
+    const flags = ackFlags(ack, 0) | localFlag(Opcode.DELETE, local);
+    return this.#send(this.#begin(Opcode.DELETE, key, flags, AnswerKind.FOUND), deadlineAt);
   }
 
   #begin(opcode: number, key: string, flags: number, answer: AnswerKind): Draft {

@@ -5,7 +5,7 @@ import { turns } from '../base/timers.js';
 import { type Call, ReadFlag } from '../calls/call.js';
 import type { Near } from '../near/near.js';
 import type { Fleet } from '../routing/fleet.js';
-import { Invalidations } from './invalidations.js';
+import { Invalidations, type Job } from './invalidations.js';
 import { LoadStamps } from './load-stamps.js';
 import { MarkerStore } from './marker-store.js';
 import { ALWAYS, type ClockReading, clockKey, explained, type Marker, Markers, markerOf, tagKey } from './markers.js';
@@ -139,9 +139,9 @@ export class Tags {
   }
 
   /** Also ends the values of writes that were called before, and still wait for their moment. */
-  invalidate(scope: string, tags: readonly string[], staleMs: number, deadlineAt: number): Promise<void> {
+  invalidate(job: Job, deadlineAt: number): Promise<void> {
     const before = this.#stamping.size > 0 ? Promise.allSettled(this.#stamping) : undefined;
-    return this.invalidations.run({ scope, tags, staleMs }, before, deadlineAt).finally(() => this.loadStamps.forget());
+    return this.invalidations.run(job, before, deadlineAt).finally(() => this.loadStamps.forget());
   }
 
   /** Joins a read that has not left this process. An earlier one might miss an invalidation that has ended since. */

@@ -166,7 +166,7 @@ export class Member {
       isResting: this.#isResting,
       isStarting: false,
       isClockOff,
-      features: ['swaps'],
+      features: ['swaps', 'regions'],
       ...(this.isBusy && { isBusy: true }),
     };
   }

@@ -10,6 +10,7 @@
  */
 import type { z } from 'zod';
 import { ConfigRecord, LeadershipRecord, MemberRecord, RebalanceRecord, TopologyRecord } from '../records.js';
+import { RegionsRecord } from '../regions.js';
 import type { RecordKey, RegistryRecord } from '../registry.js';
 
 export interface Revised<T> {
@@ -29,9 +30,10 @@ const SCHEMAS = {
   config: ConfigRecord,
   rebalance: RebalanceRecord,
   leadership: LeadershipRecord,
+  regions: RegionsRecord,
   members: MemberRecord,
 };
-type Other = ConfigRecord | RebalanceRecord | LeadershipRecord | MemberRecord;
+type Other = ConfigRecord | RebalanceRecord | LeadershipRecord | RegionsRecord | MemberRecord;
 
 export class PermanentRecords {
   readonly #others = new Map<RecordKey, Revised<Other>>();
@@ -48,6 +50,10 @@ export class PermanentRecords {
 
   get leadership(): LeadershipRecord | undefined {
     return this.#others.get('leadership')?.value as LeadershipRecord | undefined;
+  }
+
+  get regions(): RegionsRecord | undefined {
+    return this.#others.get('regions')?.value as RegionsRecord | undefined;
   }
 
   get config(): ConfigRecord | undefined {

@@ -61,9 +61,9 @@ export interface ControlOptions extends Patience, Pick<MemberOptions, 'name' | '
 export class ControlPlane {
   /** This node's lease, its alive record, and what it knows of itself. */
   readonly member: Member;
+  readonly records: PermanentRecords;
   readonly #leases: Leases;
   readonly #prober: Prober;
-  readonly #records: PermanentRecords;
   readonly #refusals: Refusals;
   readonly #cutOff: CutOff;
   readonly #restorer: Restorer;
@@ -85,13 +85,13 @@ export class ControlPlane {
     private readonly options: ControlOptions,
     topology: Revised<TopologyRecord>,
   ) {
-    this.#records = new PermanentRecords(topology, {
+    this.records = new PermanentRecords(topology, {
       changed: (value) => this.#onTopology(value),
       outranked: () => env.misplaced('the registry belongs to a cluster that was founded before'),
       unreadable: () => env.log('topology-unreadable', {}),
     });
     this.#rf = topology.value.current.rf ?? options.rf;
-    this.#restorer = new Restorer(env, this.#records, () => this.#goOn());
+    this.#restorer = new Restorer(env, this.records, () => this.#goOn());
     this.#epochSinceMs = env.monoMs();
     this.#leases = new Leases(env.monoMs());
     this.#prober = new Prober(env);
@@ -127,9 +127,10 @@ export class ControlPlane {
   }
 
   get view(): TopologyView {
-    const { memberRecords, rebalance } = this.#records;
-    const view = topologyView(this.#topology, this.#rf, memberRecords, rebalance);
-    return this.#peerView !== undefined && this.#peerView.epoch > view.epoch ? this.#peerView : view;
+    const { memberRecords, rebalance, regions } = this.records;
+    const view = topologyView(this.#topology, this.#rf, memberRecords, rebalance, regions);
+    const isBehind = this.#peerView !== undefined && this.#peerView.epoch > view.epoch;
+    return isBehind ? { ...(this.#peerView as TopologyView), ...(view.sharing && { sharing: view.sharing }) } : view;
   }
 
   /** Progress of the change of members, by the reports of all nodes. */
@@ -139,7 +140,7 @@ export class ControlPlane {
 
   /** The coordinator swaps leaders by itself when the load is uneven. */
   get isAuto(): boolean {
-    return this.#records.leadership?.isAuto === true;
+    return this.records.leadership?.isAuto === true;
   }
 
   get alive(): ReadonlyMap<string, AliveRecord> {
@@ -218,7 +219,7 @@ export class ControlPlane {
 
   /** Takes the permanent records that a starting node has read, and shows the workers one view for all of them. */
   load(records: readonly RegistryRecord[]): void {
-    for (const record of records) this.#records.take(record.key, record);
+    for (const record of records) this.records.take(record.key, record);
     this.#show();
   }
 
@@ -227,9 +228,9 @@ export class ControlPlane {
     const { key, value } = record;
     if (key === 'coordinator') this.member.coordinated(value !== undefined);
     else if (key.startsWith('alive/')) this.#onAlive(key.slice('alive/'.length), record);
-    else if (this.#records.take(key, value === undefined ? undefined : record)) {
+    else if (this.records.take(key, value === undefined ? undefined : record)) {
       // The registry went back to an older state. If the topology is old or missing, any other record may be too.
-      this.#restorer.doubt(...(key === 'topology' ? this.#records.keys : [key]));
+      this.#restorer.doubt(...(key === 'topology' ? this.records.keys : [key]));
     }
     // Leased records are no part of the view, and every node is told of every other one's.
     if (!isLeased(key)) this.#show();
@@ -237,7 +238,7 @@ export class ControlPlane {
   }
 
   get #topology(): TopologyRecord {
-    return this.#records.topology.value;
+    return this.records.topology.value;
   }
 
   #onTopology({ current }: TopologyRecord): void {
@@ -268,7 +269,7 @@ export class ControlPlane {
   #presentMember(name: string): MemberRecord | undefined {
     const { current } = this.#topology;
     const isPresent = !current.away.includes(name) && participantsOf(current).some((member) => member.name === name);
-    return isPresent ? this.#records.memberRecords.get(name) : undefined;
+    return isPresent ? this.records.memberRecords.get(name) : undefined;
   }
 
   #onLease(hasLease: boolean): void {
@@ -277,7 +278,7 @@ export class ControlPlane {
     this.#isSettled = false;
     this.env.log(hasLease ? 'lease' : 'no-lease', {});
     // A registry that loses records loses leases too. A watch that begins after that does not report what is missing.
-    if (hasLease) this.#restorer.doubt(...this.#records.keys);
+    if (hasLease) this.#restorer.doubt(...this.records.keys);
   }
 
   #tick(): void {
@@ -323,9 +324,9 @@ export class ControlPlane {
   /** A node of an older release takes the factor from its flag, and refuses to start unless `config` has the same. */
   #copyFactor(): void {
     const { rf } = this.#topology.current;
-    const { config } = this.#records;
+    const { config } = this.records;
     if (rf === undefined || config === undefined || config.rf === rf) return;
-    this.#change('config', { value: { ...config, rf }, revision: this.#records.revisedOf('config')?.revision ?? 0 });
+    this.#change('config', { value: { ...config, rf }, revision: this.records.revisedOf('config')?.revision ?? 0 });
   }
 
   /** Takes the cluster over if none of its members is left. */
@@ -364,7 +365,7 @@ export class ControlPlane {
 
   #known(nowMs: number): Known {
     const { name: self, ttlMs, graceMs } = this.options;
-    const members = this.#records.memberRecords;
+    const members = this.records.memberRecords;
     const lapsed = participantsOf(this.#topology.current).flatMap(({ name }) => {
       const isExpected = (members.get(name)?.incarnation ?? '') === '';
       const sinceMs = this.#leases.lapsedAtMs(name, nowMs, isExpected ? graceMs : PATIENCE_LIVES * ttlMs);
@@ -377,28 +378,28 @@ export class ControlPlane {
       members,
       alive: this.#leases.alive,
       lapsedAtMs: new Map(lapsed),
-      longestTtlMs: this.#records.config?.leaseTtl,
+      longestTtlMs: this.records.config?.leaseTtl,
       leasesChangedAtMs: this.#leases.changedAtMs,
       leasesResetAtMs: this.#leases.resetAtMs,
       awaySinceMs: this.#awaySinceMs,
       round: this.#prober.last,
       isGathering: this.#leases.isGathering(nowMs),
-      swap: this.#records.leadership?.swap,
+      swap: this.records.leadership?.swap,
       rf: this.#rf,
-      rfWanted: this.#records.rebalance?.rf,
+      rfWanted: this.records.rebalance?.rf,
     };
   }
 
   #expectationOf(name: string): Expectation {
     const { epoch, away } = this.#topology.current;
-    const member = this.#records.memberRecords.get(name) ?? neverStarted(name);
+    const member = this.records.memberRecords.get(name) ?? neverStarted(name);
     const mustHaveAdopted = !away.includes(name) && this.env.monoMs() - this.#epochSinceMs > ADOPT_MS_MAX;
     const peers = peersToReach(name, this.#links);
     return { member, incarnation: this.#leases.incarnationOf(member), epoch: mustHaveAdopted ? epoch : 0, peers };
   }
 
   #publish(decided: EpochRecord): void {
-    const { revision, value: before } = this.#records.topology;
+    const { revision, value: before } = this.records.topology;
     const epoch = { ...decided, epoch: Math.max(decided.epoch, this.#newestEpochSeen() + 1) };
     assert(epoch.epoch > before.current.epoch, 'rule 22: no epoch number is published twice');
     this.env.log('publish', { ...summaryOf(epoch), before: before.current.epoch });
@@ -415,7 +416,7 @@ export class ControlPlane {
   }
 
   #renew(member: MemberRecord): void {
-    const revision = this.#records.revisedOf(memberKey(member.name))?.revision ?? 0;
+    const revision = this.records.revisedOf(memberKey(member.name))?.revision ?? 0;
     this.#change(memberKey(member.name), { value: { ...member, counter: (member.counter ?? 0) + 1 }, revision });
   }
 
@@ -427,7 +428,7 @@ export class ControlPlane {
     const guarded = token !== undefined && { guard: { key: 'coordinator', revision: token } as const };
     this.env.put({ key, value, revision, ...guarded }, (published) => {
       if (published === undefined) return this.#readAgain(key);
-      this.#records.take(key, { key, value, revision: published });
+      this.records.take(key, { key, value, revision: published });
       this.#goOn();
     });
   }

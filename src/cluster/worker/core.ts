@@ -24,6 +24,7 @@ import { Heartbeats } from './heartbeats.js';
 import { Layout } from './layout.js';
 import { Peers } from './peers.js';
 import { Pulls } from './pulls.js';
+import { SharedPrefixes } from './sharing.js';
 import { Steward } from './steward.js';
 import { Ticks } from './ticks.js';
 import { TopologyNews } from './topology-news.js';
@@ -40,6 +41,7 @@ export class WorkerCore {
   /** Takes the control frames of clients whose requests are forwarded. */
   readonly entry: ForwardingEntry;
   readonly feeds: Feeds;
+  readonly shared: SharedPrefixes;
   readonly #clocks: Clocks;
   readonly #heartbeats: Heartbeats;
   readonly #topologies: TopologyNews;
@@ -60,6 +62,7 @@ export class WorkerCore {
     this.#forwarding = new Forwarding(env, this.#peers);
     this.entry = new ForwardingEntry(env, this.#forwarding, () => this.topology?.members ?? []);
     this.feeds = new Feeds(env, this.#peers);
+    this.shared = new SharedPrefixes(env);
     this.#clocks = new Clocks(env);
     this.#heartbeats = new Heartbeats(env, this.#peers, this.#clocks, {
       onEpoch,
@@ -91,6 +94,7 @@ export class WorkerCore {
    * known one.
    */
   adopt(view: TopologyView): boolean {
+    this.shared.adopt(view.sharing);
     if (view.epoch < (this.topology?.epoch ?? 0)) return false;
     const isNewEpoch = view.epoch !== this.topology?.epoch;
     if (isNewEpoch) this.#enter(view);

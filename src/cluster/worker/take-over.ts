@@ -288,6 +288,9 @@ export class TakeOvers {
     const isMerging = flags !== 0 || run.layout.view.rf >= MERGING_FROM_COPIES;
     const merging = isMerging ? SlotFlag.MERGING : 0;
     this.env.native.finishTakeOver(run.layout.epoch, slots, flags | merging);
+    // Before any replica is declared in sync, so that the note is lost only with a new report (rule 59).
+    const [first] = flags === 0 ? [] : slotsOf(slots);
+    if (first !== undefined) this.env.native.noteLoss(first);
     this.isCatchUpDue ||= isMerging;
     run.slots = withoutBits(run.slots, slots);
     this.env.log(flags === 0 ? 'taken-over' : 'possible-loss', {

@@ -23,6 +23,7 @@ import {
   type Verifier,
   verifierOf,
 } from '../../protocol/index.js';
+import { LOG_PREFIX } from '../../regions/keys.js';
 import { withEntry, withoutComments } from '../config/comments.js';
 import { type Config, ConfigError } from '../config/config.js';
 import { networkOf } from '../config/units.js';
@@ -31,7 +32,9 @@ import { readText } from '../system/text.js';
 import type { Logger } from '../telemetry/log.js';
 
 export const USER_ROLES = ['read', 'write', 'admin'] as const;
-const ROLE_BITS = { read: UserRole.READ, write: UserRole.WRITE, admin: UserRole.ADMIN };
+/** The role of another region's link. It stands alone, and the user's prefixes are those that it may follow. */
+export const REGION_ROLE = 'region';
+const ROLE_BITS = { read: UserRole.READ, write: UserRole.WRITE, admin: UserRole.ADMIN, region: UserRole.READ };
 
 /** The user of a node's own client. All nodes derive its password from their secret. The file cannot have this name. */
 const OWN_USER = '.node';
@@ -46,7 +49,9 @@ const bytes = z.codec(z.base64().min(1), z.instanceof(Buffer), {
   encode: (read) => read.toString('base64'),
 });
 const User = z.object({
-  roles: z.array(z.enum(USER_ROLES)),
+  roles: z
+    .array(z.enum([...USER_ROLES, REGION_ROLE]))
+    .refine((roles) => roles.length === 1 || !roles.includes(REGION_ROLE), 'the role region cannot be combined'),
   /** Beginnings of the keys that the user may use; the empty one: all keys. */
   prefixes: z.array(z.string()),
   salt: bytes,
@@ -121,10 +126,14 @@ export interface Login {
 export interface Rights {
   readonly roles: number;
   readonly prefixes: Buffer;
+  /** For the role `region`: the prefixes that it may follow. */
+  readonly followed?: readonly string[];
 }
 
 export function rightsOf({ roles, prefixes }: Entitled): Rights {
   const bits = roles.reduce((sum, role) => sum | ROLE_BITS[role], 0);
+  if (roles.includes(REGION_ROLE))
+    return { roles: bits, prefixes: byteList([Buffer.from(LOG_PREFIX)]), followed: prefixes };
   return { roles: bits, prefixes: byteList(prefixes.map((prefix) => Buffer.from(prefix))) };
 }
 

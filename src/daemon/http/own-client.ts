@@ -21,7 +21,7 @@ export interface OwnSide {
 }
 
 /** Connects. Over TLS it trusts any certificate of the cluster's authority, whatever its host names are. */
-async function connectTo(
+export async function connectTo(
   { seed, name, certificateFiles: files, credentials, isForwarded }: OwnSide,
   more: ConnectOptions,
 ): Promise<Henge> {

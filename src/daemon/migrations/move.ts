@@ -19,6 +19,7 @@ import {
   participantsOf,
   type RebalanceRecord,
   type RecordKey,
+  RegionsRecord,
   type RegistryRecord,
   TopologyRecord,
 } from '../../cluster/index.js';
@@ -158,6 +159,9 @@ async function recordsToCopy(source: Records, target: Records): Promise<Map<Reco
     const value = (await source.get(key))?.value ?? ((await target.get(key)) && BLANKS[key]);
     if (value !== undefined) records.set(key, value);
   }
+  const left = RegionsRecord.safeParse((await target.get('regions'))?.value).data;
+  const regions = (await source.get('regions'))?.value ?? (left && { ...left, links: [], followers: [] });
+  if (regions !== undefined) records.set('regions', regions);
   for (const { key, value } of await source.list('members/')) records.set(key, value);
   // A folder does not list numbers. Above those of the members they are given without gaps.
   const highest = Math.max(0, ...(await membersIn(source)).map(({ number }) => number));

@@ -13,6 +13,7 @@ import {
   ControlPlane,
   countLed,
   installationOf,
+  isRegionCommand,
   type MemberRecord,
   membersMaxFor,
   type OperatorCommand,
@@ -31,6 +32,7 @@ import type { NodeState } from '../http/node-state.js';
 import { OwnClient } from '../http/own-client.js';
 import { HttpServer } from '../http/server.js';
 import type { Asker } from '../messages.js';
+import { Regions } from '../regions/regions.js';
 import { until } from '../system/until.js';
 import type { Logger } from '../telemetry/log.js';
 import type { NodeFigures } from '../telemetry/metrics.js';
@@ -59,6 +61,7 @@ export class Daemon implements NodeState {
   readonly #supervisor: Supervisor;
   readonly #leaving: Leaving;
   readonly #balancer: Balancer;
+  readonly #regions: Regions;
   #slotsLed: number;
   #ports: Ports = { port: 0 };
   #client: OwnClient | undefined;
@@ -109,6 +112,12 @@ export class Daemon implements NodeState {
     this.#leaving = new Leaving(registry, self, log, () => this.topology);
     const measures = { ownLoad: () => this.#supervisor.load, loads: () => readLoads(this) };
     this.#balancer = new Balancer({ plane: this.#plane, registry, log, ...measures });
+    this.#regions = new Regions({
+      ...{ config, registry, log, plane: this.#plane, secrets: [secret, ...previousSecrets] },
+      client: () => this.client(),
+      limitLag: (lagLimits) => this.#supervisor.tell({ lagLimits }),
+      workersCounter: () => this.#supervisor.sharingCounter,
+    });
     certificates?.follow(() => this.#supervisor.readCertificates());
     this.#supervisor = new Supervisor({
       arena,
@@ -128,7 +137,8 @@ export class Daemon implements NodeState {
       onWorkers: () => this.#leaveFootprint(),
       onReport: (report) => this.#plane.onReport(report),
       onTopology: (view) => this.#plane.onPeerView(view),
-      operate: (command, by) => this.operate(command, by),
+      operate: (command, by) =>
+        isRegionCommand(command) ? this.#regions.operate(command, by) : this.operate(command, by),
     });
   }
 
@@ -258,7 +268,7 @@ export class Daemon implements NodeState {
     face.health.starting('starting the workers');
     face.health.tellTo((report) => this.#supervisor.tellHealth(report));
     const patiently = patientWith(log, face.health);
-    const prefixes = ['config', 'members/', 'rebalance', 'leadership'];
+    const prefixes = ['config', 'members/', 'rebalance', 'leadership', 'regions'];
     this.#plane.load((await patiently(() => Promise.all(prefixes.map((prefix) => registry.list(prefix))))).flat());
     await orphans?.drain(arena, config.workers);
     this.#ports = await this.#supervisor.start();
@@ -277,6 +287,7 @@ export class Daemon implements NodeState {
     registry.watch('', (record) => this.#plane.onRecord(record));
     await this.#showAlive();
     this.#client = new OwnClient(own);
+    this.#regions.begin(own);
     // This may take long, because the orphans' clients may stand still.
     this.#orphansEnded = orphans?.drain(arena);
     face.health.started(() => this.#facts());
@@ -320,6 +331,7 @@ export class Daemon implements NodeState {
       `the topology: epoch ${epoch}`,
     );
     this.#supervisor.tell({ topology: view });
+    this.#regions.look();
     void this.#leaving.consider(view);
   }
 
@@ -335,6 +347,7 @@ export class Daemon implements NodeState {
     this.#balancer.close();
     face.certificates?.close();
     this.parts.log.info({ event: 'draining' }, 'draining');
+    await this.#regions.close();
     await this.#client?.close();
     face.health.close();
     await face.http.close();

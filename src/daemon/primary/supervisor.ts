@@ -15,6 +15,7 @@ import {
   type ClusterReport,
   type NodeLoad,
   type OperatorCommand,
+  type RegionCommand,
   Silence,
   type TopologyView,
 } from '../../cluster/index.js';
@@ -75,6 +76,8 @@ interface Place {
   /** The topology at its last report. */
   topology: TopologyView;
   restart: NodeJS.Timeout | undefined;
+  /** The version of the shared prefixes that it uses. Infinity: it has yet to get its `boot`, with the newest. */
+  sharingCounter: number;
 }
 
 /** The counts that are 0 when a worker is dead. The others only grow. */
@@ -101,7 +104,7 @@ const NO_TOTALS = {
 };
 const NO_REFUSALS = { outOfDescriptors: 0, certificatesRefused: 0 };
 const NO_REPORT: WorkerReport = { ...NOTHING_OPEN, ...NO_TOTALS, ...NO_REFUSALS, cpuSeconds: 0 };
-const VACANT = { worker: undefined, isReady: false, report: NO_REPORT, traffic: NO_TRAFFIC };
+const VACANT = { worker: undefined, isReady: false, report: NO_REPORT, traffic: NO_TRAFFIC, sharingCounter: Infinity };
 
 export interface SupervisorParts {
   readonly arena: NativeArena;
@@ -114,7 +117,7 @@ export interface SupervisorParts {
   /** A worker learned of a newer topology from another node. */
   readonly onTopology: (topology: TopologyView) => void;
   /** An operator's command came to a worker. Rejects with a sentence when it cannot be done. */
-  readonly operate: (command: OperatorCommand, by: Asker) => Promise<OperatorAnswer>;
+  readonly operate: (command: OperatorCommand | RegionCommand, by: Asker) => Promise<OperatorAnswer>;
 }
 
 export class Supervisor {
@@ -165,6 +168,11 @@ export class Supervisor {
 
   get readyWorkers(): number {
     return this.#places.filter(({ isReady }) => isReady).length;
+  }
+
+  /** The oldest version of the shared prefixes that a worker uses. */
+  get sharingCounter(): number {
+    return Math.min(this.#boot.topology.sharing?.counter ?? 0, ...this.#places.map((place) => place.sharingCounter));
   }
 
   get pids(): readonly number[] {
@@ -241,6 +249,7 @@ export class Supervisor {
     place.muteness = new Silence();
     worker.on('message', (message: FromWorker) => {
       if (message.kind === 'awake') {
+        place.sharingCounter = this.#boot.topology.sharing?.counter ?? 0;
         // Messages before this one may have found no listener.
         worker.send((this.#isDraining ? { kind: 'drain' } : { kind: 'boot', boot: this.#boot }) satisfies ToWorker);
       } else if (message.kind === 'ready') {
@@ -255,6 +264,8 @@ export class Supervisor {
         place.reports++;
       } else if (message.kind === 'cluster') {
         this.parts.onReport(message);
+      } else if (message.kind === 'sharing') {
+        place.sharingCounter = message.counter;
       } else if (message.kind === 'topology') {
         this.parts.onTopology(message.topology);
       } else if (message.kind === 'operate') {

@@ -38,7 +38,14 @@ const HINT_MS = 3;
 /** Attempts at reading a leased record. Each failure means that its holder changed. */
 const LEASED_READS_MAX = 20;
 /** Records of which there is one; the others that are listed and watched are `members/NAME` and `alive/NAME`. */
-const SINGLE_RECORDS: readonly RecordKey[] = ['config', 'topology', 'coordinator', 'rebalance', 'leadership'];
+const SINGLE_RECORDS: readonly RecordKey[] = [
+  'config',
+  'topology',
+  'coordinator',
+  'rebalance',
+  'leadership',
+  'regions',
+];
 
 const isWatched = (key: string): key is RecordKey =>
   SINGLE_RECORDS.includes(key as RecordKey) || key.startsWith('members/') || key.startsWith('alive/');

@@ -9,7 +9,7 @@
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { type ClusterSide, Dispatcher, type ForwardingEntry } from '../../cluster/index.js';
-import { Opcode, Role, Status, textFrame, UserRole } from '../../protocol/index.js';
+import { Opcode, Role, Status, textFrame } from '../../protocol/index.js';
 import type { ControlFrame, EngineOptions, Io, NativeTlsStream, NativeWorker } from '../../store/index.js';
 import type { WorkerReport } from '../messages.js';
 import { until } from '../system/until.js';
@@ -135,9 +135,8 @@ export class DataPlane {
   }
 
   async #operate(frame: ControlFrame, { rights, user }: Guest): Promise<void> {
-    const isAdmin = rights === undefined || (rights.roles & UserRole.ADMIN) !== 0;
     const by = { user, address: this.parts.native.address(frame.connection) };
-    this.parts.native.answer(frame.connection, await this.parts.operators.answer(frame, by, isAdmin));
+    this.parts.native.answer(frame.connection, await this.parts.operators.answer(frame, by, rights));
   }
 
   #answer(frame: ControlFrame, guest: Guest): void {

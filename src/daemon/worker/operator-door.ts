@@ -3,9 +3,10 @@
  * because only that process uses the registry and knows all workers. An orphaned worker refuses them. The worker
  * itself answers the question for its slots.
  */
-import { NodeQuestion, OperatorCommand } from '../../cluster/index.js';
-import { responseFrame, Status, textFrame } from '../../protocol/index.js';
+import { NodeQuestion, OperatorCommand, RegionCommand } from '../../cluster/index.js';
+import { responseFrame, Status, textFrame, UserRole } from '../../protocol/index.js';
 import type { ControlFrame, SlotBits } from '../../store/index.js';
+import type { Rights } from '../auth/users.js';
 import type { Asker, FromWorker, OperatorOutcome } from '../messages.js';
 import { contentOf } from '../system/body.js';
 
@@ -22,11 +23,11 @@ export class OperatorDoor {
   ) {}
 
   /** Resolves to the frame that answers the request; never rejects. */
-  async answer({ requestId: id, value }: ControlFrame, by: Asker, isAdmin: boolean): Promise<Buffer> {
-    const { data: command } = OperatorCommand.or(NodeQuestion).safeParse(contentOf(value.toString()));
+  async answer({ requestId: id, value }: ControlFrame, by: Asker, rights: Rights | undefined): Promise<Buffer> {
+    const { data: command } = OperatorCommand.or(NodeQuestion).or(RegionCommand).safeParse(contentOf(value.toString()));
     if (command === undefined) return refusal(id, 'unknown command for operators');
-    if (!isAdmin && command.kind !== 'progress')
-      return refusal(id, 'this user has no right to do that: it needs admin');
+    const forbidden = whyForbidden(command, rights);
+    if (forbidden !== undefined) return refusal(id, forbidden);
     if (command.kind === 'slots') {
       return textFrame(Status.OK, id, JSON.stringify({ led: Buffer.from(this.ledSlots()).toString('base64') }));
     }
@@ -51,6 +52,16 @@ export class OperatorDoor {
       this.operated(id, { refusal: 'the primary process of this node ended: the command may have been done' });
     }
   }
+}
+
+function whyForbidden(command: OperatorCommand | NodeQuestion | RegionCommand, rights?: Rights): string | undefined {
+  if (rights === undefined || (rights.roles & UserRole.ADMIN) !== 0) return undefined;
+  if (command.kind === 'progress' || (command.kind === 'regions' && rights.followed === undefined)) return undefined;
+  if (command.kind !== 'follow') return 'this user has no right to do that: it needs admin';
+  const { followed } = rights;
+  if (followed === undefined) return 'this user has no right to do that: it needs the role region';
+  const other = command.wish.prefixes.find(({ prefix }) => !followed.some((allowed) => prefix.startsWith(allowed)));
+  return other && `this user may not follow '${other.prefix}': it begins with none of its prefixes`;
 }
 
 const refusal = (id: number, sentence: string): Buffer => textFrame(Status.REFUSED, id, sentence);

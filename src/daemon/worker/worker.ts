@@ -136,6 +136,7 @@ class NodeWorker {
     process.on('disconnect', () => this.#operators.close());
     cluster.worker?.on('disconnect', () => this.#loseDaemon());
     this.#core.adopt(this.boot.topology);
+    this.#core.shared.limitLag(this.boot.lagLimits ?? []);
     this.#core.begin();
     const ports = { redisPort: this.#listenForRedis(), port: await this.#listen() };
     new Beat(REPORT_MS, () => this.#report());
@@ -175,8 +176,10 @@ class NodeWorker {
 
   #take(message: ToWorker): void {
     if (message.kind === 'news') {
-      const { topology, health, config } = message;
+      const { topology, health, config, lagLimits } = message;
       if (topology !== undefined && this.#core.adopt(topology)) this.#native.publish(this.#control.news());
+      if (topology?.sharing !== undefined) tell({ kind: 'sharing', counter: this.#core.shared.counter });
+      if (lagLimits !== undefined) this.#core.shared.limitLag(lagLimits);
       if (health !== undefined) this.#control.health = health;
       if (config !== undefined) log.level = config.logLevel;
     } else if (message.kind === 'operated') this.#operators.operated(message.id, message.outcome);

@@ -1,0 +1,208 @@
+#include "region_notes.h"
+
+#include <algorithm>
+#include <array>
+
+#include "../store/bytes.h"
+#include "../store/reserved.h"
+
+namespace henge {
+
+namespace {
+
+using protocol::Status;
+
+// The relay deletes notes, however long it has been away. Protection needs an expiry all the same.
+constexpr uint64_t NOTE_TTL_MS = uint64_t{3'650} * 86'400'000;
+// A worker's notes that the relay has not taken yet may have this part of the protected share.
+constexpr uint64_t SHARE_PART = 8;
+constexpr uint64_t SAMPLES = 16;
+// About what a record takes besides its key.
+constexpr uint64_t RECORD_BYTES = 48;
+// Led slots that are tried for one whose replicas are all there.
+constexpr uint32_t MOVES_MAX = 16;
+
+// Two bytes whose hash is the slot. Each slot has four such pairs, and one of them at least has no brace.
+std::string_view hashTagOf(uint16_t slot) {
+  static const auto tags = [] {
+    std::vector<std::array<char, 2>> all(protocol::SLOTS);
+    for (uint32_t pair = 0; pair <= UINT16_MAX; pair++) {
+      const std::array<char, 2> tag{static_cast<char>(pair), static_cast<char>(pair >> 8)};
+      if (tag[0] != '}' && tag[1] != '}') all[crc16::of(tag.data(), tag.size()) % protocol::SLOTS] = tag;
+    }
+    return all;
+  }();
+  return {tags[slot].data(), tags[slot].size()};
+}
+
+}  // namespace
+
+RegionNotes::RegionNotes(Worker& worker, Leader& leader, const uint64_t& nowNs)
+    : worker_(worker),
+      leader_(leader),
+      nowNs_(nowNs),
+      random_(worker.clockMs() << 20 | uint64_t{worker.view().nodeNumber} << 4 | worker.store().place()) {}
+
+Note RegionNotes::write(uint16_t slot, std::string_view entries, const Asker& asker, bool mayMove) {
+  Note note = put(slot, entries, WriteLevel::QUORUM, asker);
+  if (note.refusal.status != Status::NOT_READY || !mayMove) return note;
+  if (!worker_.store().leads(slot) || (worker_.view().slots[slot].flags & SlotFlag::SEALED) != 0) return note;
+  if (const std::optional<uint16_t> other = nextSlot(true)) note = put(*other, entries, WriteLevel::QUORUM, asker);
+  return note.isWritten() ? note : put(slot, entries, WriteLevel::ONE, asker);
+}
+
+Note RegionNotes::put(uint16_t slot, std::string_view entries, uint8_t level, const Asker& asker) {
+  if (leader_.isFull()) return {answerOf(Status::BUSY)};
+  if (isBacklogFull()) return putKey(slot, "G", true, level, asker);
+  char unique[sizeof(uint64_t)];
+  store(unique, splitmix(&random_));
+  const Note note = putKey(slot, std::string(unique, sizeof unique).append(entries), false, level, asker);
+  if (note.refusal.status == Status::PROTECTED_FULL || note.refusal.status == Status::OUT_OF_MEMORY)
+    return putKey(slot, "G", true, level, asker);
+  if (!note.isWritten()) return note;
+  bytes_ += key_.size() + RECORD_BYTES;
+  if (samples_.empty() || bytes_ - samples_.back().bytes >= backlogBytesMax() / SAMPLES)
+    samples_.push_back({key_, bytes_});
+  return note;
+}
+
+Note RegionNotes::putKey(uint16_t slot, std::string_view body, bool isGap, uint8_t level, const Asker& asker) {
+  key_.assign(reserved::NOTES).append(hashTagOf(slot)).append("}").append(body);
+  Operation operation;
+  operation.opcode = protocol::Opcode::SET;
+  operation.flags = level;
+  operation.key = key_;
+  operation.ttlMs = NOTE_TTL_MS;
+  worker_.prepare(&operation, 1);
+  if (level != WriteLevel::ONE) leader_.countVotes(&operation);
+  const Answer answer = worker_.writeNote(operation, isGap);
+  if (answer.status != Status::OK) return {answer};
+  if (operation.acksNeeded == 0 || worker_.written().linkCount == 0) {
+    leader_.send(worker_.written());
+    return {};
+  }
+  const uint64_t nowMs = nowNs_ / 1'000'000;
+  const uint64_t waitMs = std::min(WAIT_MS_MAX, (std::max(asker.deadlineMs, nowMs) - nowMs) / 2);
+  const uint64_t ticket = ++lastTicket_;
+  held_.try_emplace(ticket);
+  leader_.write(pendingOf(operation, {this, ticket, -1, 0, nowMs + waitMs}), worker_.written());
+  return {{}, ticket};
+}
+
+void RegionNotes::hold(const Note& note, const Asker& asker, const Operation& operation, const Answer& answer) {
+  const Held held{asker, operation.opcode, operation.flags, answer};
+  const auto found = held_.find(note.ticket);
+  if (found == held_.end()) give(held);
+  else found->second.push_back(held);
+}
+
+Asker RegionNotes::after(const Note& note, const Asker& asker) {
+  Asker standIn = asker;
+  standIn.askers = this;
+  standIn.ticket = ++lastTicket_;
+  standIns_[standIn.ticket] = {asker, note.ticket, false, {}, 0};
+  return standIn;
+}
+
+Asker RegionNotes::afterClear(const ClearScope& scope, const Asker& asker) {
+  const Asker standIn = after({}, asker);
+  standIns_[standIn.ticket] = {asker, 0, true, std::string(scope.prefix), scope.spares};
+  return standIn;
+}
+
+std::optional<Status> RegionNotes::noteClear(const ClearScope& scope, const Asker& asker, const Answer& answer) {
+  const bool isAll = scope.prefix.empty() && (scope.spares & Spares::DATABASES) == 0;
+  std::string entry;
+  SharedKeys::appendEntry(isAll ? protocol::NoteKind::CLEAR_ALL : protocol::NoteKind::CLEAR, scope.prefix, &entry);
+  const Note note = writeAnywhere(entry, asker);
+  if (!note.isWritten()) return Status::NOT_READY;
+  if (note.ticket == 0) return Status::OK;
+  held_[note.ticket].push_back({asker, protocol::Opcode::CLEAR, 0, answer});
+  return std::nullopt;
+}
+
+// The votes of a note have come or are overdue, or a request that a stand-in made has ended.
+void RegionNotes::answer(const Asker& asker, const Operation& operation, const Answer& answer, std::string_view) {
+  if (const auto note = held_.extract(asker.ticket)) {
+    for (const Held& held : note.mapped()) give(held);
+    return;
+  }
+  const auto found = standIns_.extract(asker.ticket);
+  const StandIn& standIn = found.mapped();
+  if (!standIn.isClear || answer.status != Status::OK)
+    return hold({{}, standIn.note}, standIn.asker, operation, answer);
+  const std::optional<Status> status = noteClear({standIn.prefix, standIn.spares}, standIn.asker, answer);
+  if (status) hold({}, standIn.asker, operation, *status == Status::OK ? answer : answerOf(*status));
+}
+
+void RegionNotes::give(const Held& held) {
+  worker_.counters().durations[static_cast<size_t>(held.asker.timed)].add(nowNs_ - held.asker.beganNs);
+  Operation operation;
+  operation.opcode = held.opcode;
+  operation.flags = held.flags;
+  held.asker.askers->answer(held.asker, operation, held.answer, {});
+}
+
+Note RegionNotes::writeAnywhere(std::string_view entries, const Asker& asker) {
+  const std::optional<uint16_t> slot = nextSlot(false);
+  return slot ? write(*slot, entries, asker, true) : Note{answerOf(Status::NOT_READY)};
+}
+
+// A slot that this node leads and that takes writes. Read without locks: the write checks it again.
+std::optional<uint16_t> RegionNotes::nextSlot(bool needsQuorum) {
+  constexpr uint8_t SHUT = SlotFlag::DEPOSED | SlotFlag::SEALED | SlotFlag::GIVEN;
+  const View& view = worker_.view();
+  const ReplicaLinks& links = worker_.copies().links;
+  uint32_t tried = 0;
+  for (uint32_t left = view.slotCount(); left > 0 && tried < MOVES_MAX; left--) {
+    // An odd step visits every slot. Neighbours often have the same replicas.
+    const uint16_t slot = view.localSlot(static_cast<uint16_t>(lastSlot_ += 1'021));
+    if (!worker_.store().leads(slot) || (view.slots[slot].flags & SHUT) != 0) continue;
+    uint8_t voters[ROW_MAX - 1];
+    if (!needsQuorum || links.votersUp(slot, voters) >= links.acksFor(WriteLevel::QUORUM, slot)) return slot;
+    tried++;
+  }
+  return std::nullopt;
+}
+
+bool RegionNotes::leadsAnySlot() const {
+  const View& view = worker_.view();
+  return std::any_of(view.slots, view.slots + view.slotCount(), [](const Slot& slot) {
+    return isLed(static_cast<SlotState>(slot.state)) && (slot.flags & SlotFlag::GIVEN) == 0;
+  });
+}
+
+void RegionNotes::noteLoss(uint16_t slot) {
+  if (!worker_.shared().isLinked() || slot >= worker_.view().slotCount()) return;
+  worker_.beginChunk();
+  owesLoss_ = !putKey(slot, "L", true, WriteLevel::ONE, {}).isWritten();
+}
+
+void RegionNotes::tick() {
+  if (!owesLoss_) return;
+  if (const std::optional<uint16_t> slot = nextSlot(false)) noteLoss(*slot);
+}
+
+uint64_t RegionNotes::backlogBytesMax() const {
+  return worker_.view().header->protectedBytesMax.load(std::memory_order_relaxed) / SHARE_PART;
+}
+
+// Any worker may run the relay's deletes, so nobody counts notes. The backlog is full if two samples from before the
+// allowed bytes are still there: one alone may have been overlooked.
+bool RegionNotes::isBacklogFull() {
+  while (samples_.size() > 1 && bytes_ - samples_[1].bytes >= backlogBytesMax()) {
+    if (exists(samples_[0].key) && exists(samples_[1].key)) return true;
+    samples_.pop_front();
+  }
+  return false;
+}
+
+bool RegionNotes::exists(const std::string& key) {
+  Operation operation;
+  operation.key = key;
+  worker_.prepare(&operation, 1);
+  ItemCopy copy;
+  return worker_.commits().read(operation, 0, &copy) == Status::OK && copy.seen.exists;
+}
+
+}  // namespace henge

@@ -1,0 +1,108 @@
+// Notes: how a write under a shared prefix is remembered until the relay has it in the log for other regions
+// (docs/replication.md, rules 57 to 59).
+//
+//   write the note ─▶ write the key ─▶ a majority has the note ─▶ answer the client
+//
+// A note is a protected item whose key lists the changed keys, and which has no value. It is replicated and moved like
+// any item, and the relay learns all of it from one event. It comes first, so a refusal reaches the client before
+// anything has changed, and a crash in between costs only a needless invalidation.
+//
+//   "\0henge:region:note{" | 2 bytes that hash to the slot | "}" | 8 unique bytes | entries
+//                                                                | "G": changes were not noted
+//                                                                | "L": acknowledged writes may be lost
+//
+// No write fails because of its note. If replicas are slow, the client gets its answer after a short wait. If there is
+// no room for a note, the slot's gap note takes its place.
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "../replication/leader.h"
+#include "worker.h"
+
+namespace henge {
+
+// A note that has been written, or why not.
+struct Note {
+  Answer refusal;       // OK: it was written
+  uint64_t ticket = 0;  // 0: no answer has to wait for it
+
+  bool isWritten() const { return refusal.status == protocol::Status::OK; }
+};
+
+class RegionNotes final : public Askers {
+ public:
+  // The longest wait for a note's replicas. A replica that stands still is replaced only after seconds.
+  static constexpr uint64_t WAIT_MS_MAX = 250;
+
+  RegionNotes(Worker& worker, Leader& leader, const uint64_t& nowNs);
+
+  // Writes a note in this slot, for a request of `asker`. `mayMove`: another slot will do if its replicas are missing.
+  Note write(uint16_t slot, std::string_view entries, const Asker& asker, bool mayMove);
+  // Gives the asker this answer when the note has its votes.
+  void hold(const Note& note, const Asker& asker, const Operation& operation, const Answer& answer);
+  // Stands in for the asker of a write that waits for votes itself, and passes its answer on after the note's votes.
+  Asker after(const Note& note, const Asker& asker);
+  // Stands in for the asker of a clear, and notes the clear when it has succeeded. Clears may be repeated, so this
+  // order is safe, and other regions are not cleared for each attempt.
+  Asker afterClear(const ClearScope& scope, const Asker& asker);
+  // Ends the use of such an asker, which gets no answer.
+  void forget(const Asker& standIn) { standIns_.erase(standIn.ticket); }
+  // Notes a clear that has succeeded. No result: the asker gets `answer` later.
+  std::optional<protocol::Status> noteClear(const ClearScope& scope, const Asker& asker, const Answer& answer);
+  bool leadsAnySlot() const;
+
+  // This node has begun to lead the slot, and may lack acknowledged writes.
+  void noteLoss(uint16_t slot);
+  void tick();
+
+ private:
+  struct Held {
+    Asker asker;
+    protocol::Opcode opcode;
+    uint8_t flags;
+    Answer answer;
+  };
+  struct StandIn {
+    Asker asker;
+    uint64_t note = 0;
+    bool isClear = false;
+    std::string prefix;
+    uint8_t spares = 0;
+  };
+  // A note, and the bytes of this worker's notes up to it.
+  struct Sample {
+    std::string key;
+    uint64_t bytes;
+  };
+
+  void answer(const Asker& asker, const Operation& operation, const Answer& answer, std::string_view value) override;
+  void give(const Held& held);
+  Note put(uint16_t slot, std::string_view entries, uint8_t level, const Asker& asker);
+  Note putKey(uint16_t slot, std::string_view body, bool isGap, uint8_t level, const Asker& asker);
+  Note writeAnywhere(std::string_view entries, const Asker& asker);
+  std::optional<uint16_t> nextSlot(bool needsQuorum);
+  bool isBacklogFull();
+  bool exists(const std::string& key);
+  uint64_t backlogBytesMax() const;
+
+  Worker& worker_;
+  Leader& leader_;
+  const uint64_t& nowNs_;
+  // Both by ticket. Each entry belongs to a request in the leader's table, which bounds them.
+  std::unordered_map<uint64_t, std::vector<Held>> held_;
+  std::unordered_map<uint64_t, StandIn> standIns_;
+  uint64_t lastTicket_ = 0;
+  uint64_t random_;
+  std::string key_;  // of the last note
+  uint32_t lastSlot_ = 0;
+  uint64_t bytes_ = 0;
+  std::deque<Sample> samples_;
+  bool owesLoss_ = false;
+};
+
+}  // namespace henge

@@ -1,0 +1,121 @@
+#include "shared_keys.h"
+
+#include <algorithm>
+
+#include "../store/bytes.h"
+#include "../store/databases.h"
+#include "../store/reserved.h"
+#include "rights.h"
+
+namespace henge {
+
+namespace {
+
+using protocol::Opcode;
+namespace Flag = protocol::RequestFlag;
+namespace Kind = protocol::NoteKind;
+
+// A note is a key itself. A longer key crosses as a clear of its beginning.
+constexpr size_t KEY_BYTES_MAX = 60'000;
+constexpr size_t MOMENT_BYTES = 28;
+
+std::string_view withoutDatabase(std::string_view key) {
+  return hasDatabasePrefix(key) ? key.substr(DATABASE_PREFIX_BYTES) : key;
+}
+
+// Refills of a marker have no moment of staleness, and writes that protect it add a letter.
+bool invalidatesTag(const Operation& operation) {
+  if (operation.opcode == Opcode::DELETE) return true;
+  const std::string_view marker = operation.value;
+  return operation.opcode == Opcode::SET && marker.size() == 2 * MOMENT_BYTES &&
+         marker.find_first_not_of('0', MOMENT_BYTES) != marker.npos;
+}
+
+}  // namespace
+
+bool SharedKeys::share(std::string_view list, bool isLinked) {
+  std::vector<std::string> items;
+  if (!readPrefixes(list, &items) || std::count(items.begin(), items.end(), "") > 0) return false;
+  prefixes_.clear();
+  for (const std::string& item : items) prefixes_.push_back({item.substr(1), item[0] != 0});
+  isLinked_ = isLinked;
+  return true;
+}
+
+bool SharedKeys::limit(std::string_view list) {
+  std::vector<std::string> items;
+  if (!readPrefixes(list, &items)) return false;
+  store_.readClock();
+  std::vector<Limit> limits;
+  uint64_t firstHiddenAtMs = UINT64_MAX;
+  for (const std::string& item : items) {
+    if (item.size() < sizeof(uint32_t)) return false;
+    Limit limit{item.substr(sizeof(uint32_t)), store_.chunkMs() + load<uint32_t>(item.data()), false};
+    const auto wasTold = [&](const Limit& before) { return before.isTold && before.prefix == limit.prefix; };
+    limit.isTold = limit.hiddenAtMs == store_.chunkMs() && std::any_of(limits_.begin(), limits_.end(), wasTold);
+    firstHiddenAtMs = std::min(firstHiddenAtMs, limit.hiddenAtMs);
+    limits.push_back(std::move(limit));
+  }
+  limits_ = std::move(limits);
+  firstHiddenAtMs_ = firstHiddenAtMs;
+  return true;
+}
+
+bool SharedKeys::isShared(const Operation& operation) const {
+  const Opcode opcode = operation.opcode;
+  const bool mayChange = opcode == Opcode::SET || opcode == Opcode::DELETE || opcode == Opcode::INCREMENT ||
+                         opcode == Opcode::APPEND || operation.isInvalidation;
+  const bool isCreate = opcode == Opcode::INCREMENT || opcode == Opcode::APPEND;
+  if (!mayChange || (operation.flags & (isCreate ? Flag::LOCAL_CREATE : Flag::LOCAL)) != 0) return false;
+  const std::string_view key = withoutDatabase(operation.key);
+  if (const size_t at = key.find(reserved::MARK); at != key.npos)
+    return beginsWith(key.substr(at), reserved::TAG) && invalidatesTag(operation) && overlaps(key.substr(0, at));
+  const bool isSet = opcode == Opcode::SET && !operation.isInvalidation;
+  return std::any_of(prefixes_.begin(), prefixes_.end(),
+                     [&](const Prefix& prefix) { return (prefix.hasSets || !isSet) && beginsWith(key, prefix.text); });
+}
+
+bool SharedKeys::overlaps(std::string_view prefix) const {
+  prefix = withoutDatabase(prefix);
+  return std::any_of(prefixes_.begin(), prefixes_.end(), [prefix](const Prefix& shared) {
+    return beginsWith(prefix, shared.text) || beginsWith(shared.text, prefix);
+  });
+}
+
+void SharedKeys::appendEntry(const Operation& operation, std::string* entries) {
+  const std::string_view key = operation.key;
+  const bool isSet = operation.opcode == Opcode::SET;
+  if (key.size() > KEY_BYTES_MAX || !reserved::isReserved(key))
+    return appendEntry(isSet && !operation.isInvalidation ? Kind::SET : Kind::CHANGE, key, entries);
+  char staleMs[sizeof(uint64_t)];
+  store(staleMs, isSet ? operation.ttlMs : uint64_t{0});
+  appendEntry(Kind::TAG, std::string(staleMs, sizeof staleMs).append(key), entries);
+}
+
+void SharedKeys::appendEntry(uint8_t kind, std::string_view key, std::string* entries) {
+  if (kind != Kind::TAG && key.size() > KEY_BYTES_MAX) {
+    kind = Kind::CLEAR;
+    key = key.substr(0, KEY_BYTES_MAX);
+  }
+  char head[sizeof kind + sizeof(uint16_t)];
+  store(store(head, kind), static_cast<uint16_t>(key.size()));
+  entries->append(head, sizeof head).append(key);
+}
+
+bool SharedKeys::isHidden(std::string_view key) const {
+  key = withoutDatabase(key);
+  const uint64_t nowMs = store_.chunkMs();
+  const auto covers = [&](const Limit& one) { return nowMs >= one.hiddenAtMs && beginsWith(key, one.prefix); };
+  return std::any_of(limits_.begin(), limits_.end(), covers) && !reserved::isReserved(key) &&
+         !reserved::mayBeSession(key);
+}
+
+void SharedKeys::tick() {
+  for (Limit& limit : limits_) {
+    if (limit.isTold || store_.chunkMs() < limit.hiddenAtMs) continue;
+    limit.isTold = true;
+    if (store_.events().areWatched()) store_.events().note(EVENT_CLEARED, limit.prefix);
+  }
+}
+
+}  // namespace henge

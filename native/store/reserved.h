@@ -1,0 +1,34 @@
+// Keys that have a meaning for nodes (docs/protocol.md, section 7). Only clients and relays know all of their formats.
+#pragma once
+
+#include <string_view>
+
+namespace henge::reserved {
+
+constexpr std::string_view MARK{"\0henge:", 7};
+constexpr std::string_view LOCK{"\0henge:lock{", 12};
+constexpr std::string_view TAG{"\0henge:tag:", 11};
+// These two begin a key: the state of links between regions, and among it the notes (commands/region_notes.h).
+constexpr std::string_view LINKS{"\0henge:region:", 14};
+constexpr std::string_view NOTES{"\0henge:region:note{", 19};
+
+// Locks and sessions are recognised by this many bytes at the beginning of their keys.
+constexpr size_t HEAD_BYTES = 1'024 + LOCK.size();
+
+inline bool isReserved(std::string_view key) { return key.find(MARK) != key.npos; }
+inline bool isOfLock(std::string_view key) { return key.substr(0, HEAD_BYTES).find(LOCK) != key.npos; }
+inline bool isOfLinks(std::string_view key) { return key.substr(0, LINKS.size()) == LINKS; }
+inline bool isNote(std::string_view key) { return key.substr(0, NOTES.size()) == NOTES; }
+
+// Whether the key is in a namespace `session` or `session/NAME`, at any depth, like those of the session adapter.
+inline bool mayBeSession(std::string_view key) {
+  constexpr std::string_view NAME = "session";
+  key = key.substr(0, HEAD_BYTES);
+  for (size_t at = key.find(NAME); at != key.npos; at = key.find(NAME, at + 1)) {
+    const std::string_view next = key.substr(at + NAME.size(), 1);
+    if ((at == 0 || key[at - 1] == ':') && (next == ":" || next == "/")) return true;
+  }
+  return false;
+}
+
+}  // namespace henge::reserved

@@ -1,0 +1,55 @@
+/** The links of a cluster as lines for a terminal. */
+import type { SharedPrefix } from '../../cluster/index.js';
+import type { FollowedStatus, RegionsStatus } from '../../daemon/regions/status.js';
+import { bytes, count, duration, numbers, table } from '../terminal.js';
+
+export const prefixesText = (prefixes: readonly SharedPrefix[]): string =>
+  prefixes.map(({ prefix, hasLocalSets }) => `${prefix}*${hasLocalSets ? ' (local sets)' : ''}`).join(', ');
+
+export function regionLines(status: RegionsStatus): string[] {
+  const { follows, followers, relay, logBytes, logBytesMax } = status;
+  if (follows.length + followers.length === 0) return ['This cluster follows no region, and none follows it.'];
+  const followed = table(
+    [{ title: 'FOLLOWS' }, { title: 'STATE' }, ...numbers('LAG', 'BACKLOG', 'REPLAYED', 'GAPS'), { title: 'PREFIXES' }],
+    follows.map((one) => [
+      one.name,
+      one.state,
+      duration(one.lagMs),
+      bytes(one.backlogBytes),
+      count(one.replayed),
+      count(one.gaps),
+      prefixesText(one.prefixes),
+    ]),
+  );
+  const following = table(
+    [{ title: 'FOLLOWER' }, ...numbers('LAST HEARD', 'BACKLOG'), { title: 'PREFIXES' }],
+    followers.map(({ name, silentMs, backlogBytes, prefixes }) => [
+      name,
+      silentMs === null ? '-' : `${duration(silentMs)} ago`,
+      backlogBytes === null ? '-' : bytes(backlogBytes),
+      prefixesText(prefixes),
+    ]),
+  );
+  const log = followers.length > 0 ? ` Its log has ${bytes(logBytes)} of ${bytes(logBytesMax)}.` : '';
+  return [
+    ...(follows.length > 0 ? [...followed, ''] : []),
+    ...(followers.length > 0 ? [...following, ''] : []),
+    ...follows.flatMap(detailsOf),
+    `Node ${relay} runs the relay.${log}`,
+    ...(status.error === null ? [] : [`The relay has a problem: ${status.error}`]),
+    ...status.bouncing.map((prefix) => `Sets of ${prefix}* keep crossing in both directions; see --local-sets.`),
+  ];
+}
+
+function detailsOf({ name, url, delayMs, lagMsMax, isMissing, lastGap, error }: FollowedStatus): string[] {
+  const delay = delayMs > 0 ? `, replayed again after ${duration(delayMs)}` : '';
+  const limit = lagMsMax > 0 ? `, with a lag of at most ${duration(lagMsMax)}` : '';
+  return [
+    `${name} is at ${url}${delay}${limit}.`,
+    ...(error === null ? [] : [`${name} cannot be followed now: ${error}`]),
+    ...(isMissing ? [`The keys shared with ${name} are misses until it has caught up.`] : []),
+    ...(lastGap === null
+      ? []
+      : [`The last gap of ${name}, at ${new Date(lastGap.atMs).toISOString()}: ${lastGap.reason}.`]),
+  ];
+}

@@ -1,0 +1,39 @@
+/** Connects to the cluster of another region, as a client. */
+import { locationOf } from '../../client/connection/seeds.js';
+import { Henge } from '../../client/index.js';
+import { FollowGrant, type FollowWish, type RegionLink } from '../../cluster/index.js';
+import type { Origin } from '../../regions/index.js';
+import type { Sealed } from './seal.js';
+
+/** Longer than any round trip on earth, also with some lost packets. */
+const SUSPECT_AFTER_MS = 1_500;
+const WISH_MS = 4_000;
+
+/** @throws HengeError INVALID_ARGUMENT */
+export function connectOrigin({ url, tls }: Pick<RegionLink, 'url' | 'tls'>, { password, key }: Sealed): Origin {
+  const { isSecure } = locationOf(url);
+  const cache = new Henge(url, {
+    password,
+    tls: isSecure && { ...tls, key },
+    name: 'relay of another region',
+    suspectAfterMs: SUSPECT_AFTER_MS,
+    connectDeadlineMs: WISH_MS,
+    deadlineMs: WISH_MS,
+  });
+  let turn = 0;
+  // The same node is asked until it fails. A node that is out of reach is asked through its seed, which then answers.
+  const follow = async (wish: FollowWish): Promise<FollowGrant> => {
+    const fleet = Henge.fleetOf(cache);
+    await fleet.known(WISH_MS);
+    const present = fleet.topology?.members.filter(({ state, isJoining }) => state !== 'away' && !isJoining) ?? [];
+    try {
+      return FollowGrant.parse(
+        await cache.operate(present[turn % present.length]?.name ?? '', { kind: 'follow', wish }, WISH_MS),
+      );
+    } catch (error) {
+      turn++;
+      throw error;
+    }
+  };
+  return { cache, follow, close: () => cache.close() };
+}

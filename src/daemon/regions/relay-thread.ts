@@ -1,0 +1,54 @@
+/** The thread that runs the relay (regions/relay.ts), so that a busy log does not delay the control plane. */
+import { randomInt } from 'node:crypto';
+import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
+import type { RegionsRecord } from '../../cluster/index.js';
+import { Relay } from '../../regions/index.js';
+import type { Secrets } from '../auth/secret.js';
+import { connectTo, type OwnSide } from '../http/own-client.js';
+import { connectOrigin } from './origin.js';
+import { unseal } from './seal.js';
+
+export interface RelayNews {
+  readonly record: RegionsRecord;
+  readonly logBytesMax: number;
+  readonly oldMember: string | undefined;
+}
+
+export interface RelayBoot {
+  readonly own: OwnSide;
+  readonly secrets: Secrets;
+  readonly news: RelayNews;
+}
+
+export interface RelayGap {
+  readonly region: string;
+  readonly prefixes: readonly string[];
+  readonly reason: string;
+}
+
+const port = parentPort as MessagePort;
+const { own, secrets, ...boot } = workerData as RelayBoot;
+let { news } = boot;
+let relay: Relay | undefined;
+
+port.on('message', (latest: RelayNews) => {
+  news = latest;
+  relay?.adopt(latest.record);
+});
+
+// An error ends the thread, and the primary process starts another.
+void connectTo(own, {}).then((cache) => {
+  relay = new Relay(
+    {
+      cache,
+      connect: (link) => connectOrigin(link, unseal(link.seals, secrets)),
+      logBytesMax: () => news.logBytesMax,
+      oldMember: () => news.oldMember,
+      onGap: ({ name, prefixes }, reason) =>
+        port.postMessage({ region: name, prefixes: prefixes.map(({ prefix }) => prefix), reason } satisfies RelayGap),
+      random: () => randomInt(2 ** 32) / 2 ** 32,
+      wallMs: Date.now,
+    },
+    news.record,
+  );
+});

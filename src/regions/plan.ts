@@ -1,0 +1,106 @@
+/** What a follower has to do for entries of a log. The log is for all followers, so it may have other prefixes too. */
+import { databasePrefixes, isReserved, reservedKey, withoutDatabase } from '../client/base/reserved.js';
+import type { SharedPrefix } from '../cluster/index.js';
+import { NoteKind } from '../protocol/index.js';
+import type { Entry } from './entries.js';
+
+const TAG_MARK = Buffer.from(reservedKey('', 'tag:'));
+const STALE_BYTES = 8;
+const NOTHING = Buffer.alloc(0);
+const SESSION = Buffer.from('session');
+
+interface Tags {
+  readonly scope: string;
+  readonly staleMs: number;
+  readonly tags: Set<string>;
+}
+
+const beginsWith = (key: Buffer, prefix: Buffer): boolean =>
+  key.length >= prefix.length && key.compare(prefix, 0, prefix.length, 0, prefix.length) === 0;
+
+/** The keys that a replayed clear spares (native/store/reserved.h), apart from reserved ones. */
+export const mayBeSession = (key: Buffer): boolean =>
+  key.includes(SESSION) && /(^|:)session[:/]/.test(key.toString('latin1')) && !isReserved(key);
+
+/** Each map is by the text of its values, so that nothing is done twice. */
+export class Plan {
+  readonly keys = new Map<string, Buffer>();
+  readonly tags = new Map<string, Tags>();
+  readonly clears = new Map<string, Buffer>();
+  /** Cleared prefixes whose spared keys may be no sessions after all. */
+  readonly mayHaveSessions = new Map<string, Buffer>();
+  /** The keys that the origin has set. */
+  readonly sets: Buffer[] = [];
+  /** The reason of the last gap. */
+  gap: string | undefined;
+  /** The entries that are for this follower. */
+  count = 0;
+  /** The longest first, since its option counts. */
+  readonly #shared: readonly { readonly bytes: Buffer; readonly hasLocalSets: boolean }[];
+
+  constructor(prefixes: readonly SharedPrefix[], entries: readonly Entry[]) {
+    this.#shared = prefixes
+      .map(({ prefix, hasLocalSets }) => ({ bytes: Buffer.from(prefix), hasLocalSets }))
+      .sort((a, b) => b.bytes.length - a.bytes.length);
+    for (const entry of entries) if (this.#add(entry)) this.count++;
+  }
+
+  #add({ kind, bytes }: Entry): boolean {
+    if (kind === NoteKind.SET || kind === NoteKind.CHANGE) return this.#addKey(bytes, kind === NoteKind.SET);
+    if (kind === NoteKind.TAG) return this.#addTag(bytes);
+    if (kind === NoteKind.CLEAR) return this.#addClear(bytes);
+    if (kind === NoteKind.GAP) this.gap = bytes.toString();
+    for (const database of [NOTHING, ...databasePrefixes()]) this.#addClear(database);
+    return true;
+  }
+
+  #addKey(key: Buffer, isSet: boolean): boolean {
+    const rest = withoutDatabase(key);
+    const shared = this.#shared.find(({ bytes }) => beginsWith(rest, bytes));
+    if (shared === undefined || (isSet && shared.hasLocalSets) || key.length === 0 || isReserved(key)) return false;
+    this.keys.set(key.toString('latin1'), key);
+    if (isSet) this.sets.push(key);
+    return true;
+  }
+
+  /** The values of a namespace may have shared keys if it lies within a prefix, or a prefix within it. */
+  #addTag(bytes: Buffer): boolean {
+    const markAt = bytes.indexOf(TAG_MARK, STALE_BYTES);
+    if (markAt < 0) return false;
+    const scope = bytes.subarray(STALE_BYTES, markAt);
+    if (!this.#shared.some((one) => beginsWith(scope, one.bytes) || beginsWith(one.bytes, scope))) return false;
+    const staleMs = Number(bytes.readBigUInt64LE());
+    const name = `${staleMs} ${scope.toString()}`;
+    const group = this.tags.get(name) ?? { scope: scope.toString(), staleMs, tags: new Set<string>() };
+    this.tags.set(name, group);
+    group.tags.add(bytes.toString('utf8', markAt + TAG_MARK.length));
+    return true;
+  }
+
+  #addClear(cleared: Buffer): boolean {
+    if (isReserved(cleared)) return false;
+    const rest = withoutDatabase(cleared);
+    const database = cleared.subarray(0, cleared.length - rest.length);
+    const met = this.#shared.filter(({ bytes }) => beginsWith(rest, bytes) || beginsWith(bytes, rest));
+    for (const { bytes } of met) {
+      const prefix = bytes.length > rest.length ? Buffer.concat([database, bytes]) : cleared;
+      this.clears.set(prefix.toString('latin1'), prefix);
+      if (database.length > 0) continue;
+      this.mayHaveSessions.set(prefix.toString('latin1'), prefix);
+      this.#addOuterMarkers(prefix, rest.length);
+    }
+    return met.length > 0;
+  }
+
+  /**
+   * A namespace around the prefix may have given a stamp for a shared key. The origin's clear has ended such stamps
+   * with the namespace's markers, and a gap may hide any of its tags.
+   */
+  #addOuterMarkers(prefix: Buffer, bytesMin: number): void {
+    for (let length = bytesMin; length < prefix.length; length++) {
+      if (length > 0 && prefix[length - 1] !== ':'.charCodeAt(0)) continue;
+      const markers = reservedKey(prefix.subarray(0, length), '') as Buffer;
+      this.clears.set(markers.toString('latin1'), markers);
+    }
+  }
+}

@@ -1,0 +1,64 @@
+/**
+ * Runs another region's invalidations here (docs/replication.md, rule 61). They are local, so nothing is passed on.
+ * Their order does not matter, and running one twice costs only a load.
+ */
+import { ackFlags } from '../client/calls/options.js';
+import { Henge, HengeError } from '../client/index.js';
+import { clearWithChunks } from '../client/scan/clear.js';
+import { RequestFlag } from '../protocol/index.js';
+import { mayBeSession, type Plan } from './plan.js';
+import { DEADLINE_MS, type Vault } from './vault.js';
+import { allEnded, walkAll } from './walks.js';
+
+/** Requests under way at once. */
+const DELETES_MAX = 4_096;
+const TAGS_MAX = 1_000;
+const CLEARS_MAX = 32;
+
+/** After an error some of the plan may have run. */
+export async function replay(vault: Vault, plan: Plan): Promise<void> {
+  const { ack } = vault;
+  await inGroups([...plan.keys.values()], DELETES_MAX, (keys) => allEnded(keys.map((key) => remove(vault, key))));
+  await allEnded(
+    [...plan.tags.values()].map(({ scope, staleMs, tags }) =>
+      inGroups([...tags], TAGS_MAX, (some) => invalidate(vault.cache, { scope, staleMs, tags: some })),
+    ),
+  );
+  await inGroups([...plan.clears.values()], CLEARS_MAX, (some) => allEnded(some.map((one) => clear(vault, one))));
+  for (const prefix of plan.mayHaveSessions.values()) {
+    await walkAll(vault.cache, prefix, (keys) => allEnded(keys.filter(mayBeSession).map((key) => remove(vault, key))));
+  }
+  // Members came back meanwhile, and may take over from a leader that alone has the changes.
+  if (ack === 'one' && vault.ack === 'quorum') await replay(vault, plan);
+}
+
+async function inGroups<T>(items: readonly T[], size: number, run: (group: T[]) => Promise<unknown>): Promise<void> {
+  for (let at = 0; at < items.length; at += size) await run(items.slice(at, at + size));
+}
+
+/** A missing key is deleted too, which ends the loads that are under way. */
+function remove({ cache, ack }: Vault, key: Buffer): Promise<unknown> {
+  const run = (): Promise<unknown> => cache.delete(key, { ack, local: true, deadlineMs: DEADLINE_MS });
+  return mayBeSession(key) ? isSession(cache, key).then((isSpared) => isSpared || run()) : run();
+}
+
+/** The session adapter stores JSON as text: an object, or null after a logout. */
+async function isSession(cache: Henge, key: Buffer): Promise<boolean> {
+  try {
+    const entry = await cache.getEntry(key, { deadlineMs: DEADLINE_MS });
+    return typeof entry?.value === 'string' && entry.tags === undefined && /^(\{|null$)/.test(entry.value);
+  } catch (error) {
+    // A value that this client cannot read is not a session.
+    if (error instanceof HengeError && !error.retryable && error.code !== 'CLOSED') return false;
+    throw error;
+  }
+}
+
+function invalidate(cache: Henge, job: { scope: string; tags: string[]; staleMs: number }): Promise<void> {
+  return Henge.tagsOf(cache).invalidate({ ...job, isLocal: true }, Henge.fleetOf(cache).now + 2 * DEADLINE_MS);
+}
+
+function clear({ cache, ack }: Vault, prefix: Buffer): Promise<unknown> {
+  const flags = ackFlags(ack, 0) | RequestFlag.LOCAL | RequestFlag.REPLAYED;
+  return clearWithChunks(Henge.fleetOf(cache), { prefix, deadlineMs: DEADLINE_MS, signal: undefined, ackFlags: flags });
+}

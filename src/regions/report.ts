@@ -1,0 +1,42 @@
+/** What the relay tells all nodes, through a key. They show it, and judge the limits on the lag by it. */
+import { z } from 'zod';
+import type { Henge } from '../client/index.js';
+import { REPORT_KEY } from './keys.js';
+import { nowMs } from './surroundings.js';
+import { Vault } from './vault.js';
+
+export const LinkCounts = z.object({
+  replayed: z.number(),
+  gaps: z.number(),
+  lastGap: z.object({ atMs: z.number(), reason: z.string() }).nullable(),
+});
+export type LinkCounts = Readonly<z.infer<typeof LinkCounts>>;
+
+const LinkReport = LinkCounts.extend({
+  id: z.string(),
+  /** All changes that the origin acknowledged this long ago have been replayed. Null: unknown. */
+  lagMs: z.number().nullable(),
+  backlogBytes: z.number(),
+  error: z.string().nullable(),
+});
+export type LinkReport = Readonly<z.infer<typeof LinkReport>>;
+
+export const RelayReport = z.object({
+  links: z.array(LinkReport),
+  followers: z.array(
+    z.object({ id: z.string(), backlogBytes: z.number().nullable(), silentMs: z.number().nullable() }),
+  ),
+  logBytes: z.number(),
+  logBytesMax: z.number(),
+  /** Prefixes whose sets keep crossing in both directions. */
+  bouncing: z.array(z.string()),
+  error: z.string().nullable(),
+});
+export type RelayReport = Readonly<z.infer<typeof RelayReport>>;
+
+/** Resolves to the report, and the time at which it was written by the clock of `performance`. */
+export async function readReport(cache: Henge): Promise<{ report: RelayReport; atMs: number } | undefined> {
+  const askedAtMs = nowMs();
+  const found = await new Vault(cache).read(REPORT_KEY, RelayReport, false);
+  return found?.value && { report: found.value, atMs: askedAtMs - found.ageMs };
+}

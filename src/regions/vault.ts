@@ -1,0 +1,76 @@
+/**
+ * Reads and writes the keys of links as durably as the cluster allows: protected, and at `quorum` if it has the members
+ * for that. A record's age comes from its time to live, so no two machines' clocks are ever compared.
+ */
+import { z } from 'zod';
+import type { Key } from '../client/base/key.js';
+import { type AckLevel, Henge, HengeError, type Version } from '../client/index.js';
+import { copiesOf } from '../client/tags/marker-store.js';
+import { LogPosition } from '../cluster/index.js';
+import { HEAD_KEY } from './keys.js';
+
+/** The longest time for which a region may be away without a gap. */
+const TTL_MS = 30 * 86_400_000;
+/** Short, so that a request to a node that stands still is soon made again to its successor. */
+export const DEADLINE_MS = 2_000;
+
+export interface Kept<T> {
+  readonly value: T;
+  readonly version: Version;
+  readonly ageMs: number;
+}
+
+export type Condition = { readonly ifAbsent: true } | { readonly ifVersion: Version };
+export const unchanged = (version: Version | undefined): Condition =>
+  version === undefined ? { ifAbsent: true } : { ifVersion: version };
+
+/** The log's batches are those from `first` up to `end`. */
+export const Head = z.object({
+  first: LogPosition,
+  end: LogPosition,
+  /** The log had all changes that were acknowledged this long before the head was written. Null: unknown. */
+  behindMs: z.number().nullable(),
+});
+export type Head = Readonly<z.infer<typeof Head>>;
+
+export class Vault {
+  constructor(
+    readonly cache: Henge,
+    private readonly deadlineMs = DEADLINE_MS,
+  ) {}
+
+  get ack(): AckLevel {
+    return copiesOf(Henge.fleetOf(this.cache).topology) === 'enough' ? 'quorum' : 'one';
+  }
+
+  /** A value that a majority has, if there is one. `value` is undefined if it does not fit the schema. */
+  async read<T>(key: Key, schema: z.ZodType<T>, isSure = true): Promise<Kept<T | undefined> | undefined> {
+    const read = isSure && this.ack === 'quorum' ? 'quorum' : 'primary';
+    const entry = await this.cache.getEntry(key, { read, deadlineMs: this.deadlineMs });
+    if (entry === undefined) return undefined;
+    return {
+      value: schema.safeParse(entry.value).data,
+      version: entry.version,
+      ageMs: Math.max(0, TTL_MS - entry.ttlMs),
+    };
+  }
+
+  async readHead(): Promise<Kept<Head> | undefined> {
+    const found = await this.read(HEAD_KEY, Head);
+    return found?.value === undefined ? undefined : { ...found, value: found.value };
+  }
+
+  /**
+   * Resolves to the new version if there is a condition and it held. Without room in the protected share the key may be
+   * evicted, which its readers take for a gap.
+   */
+  async write(key: string, value: unknown, condition?: Condition): Promise<Version | undefined> {
+    const options = { ...condition, ttl: TTL_MS, ack: condition ? this.ack : 'one', deadlineMs: this.deadlineMs };
+    const write = async (protect: boolean) =>
+      (await this.cache.set(key, value, { ...options, protect })) as Version | undefined;
+    return write(true).catch((error: unknown) => {
+      if (error instanceof HengeError && error.code === 'PROTECTED_FULL') return write(false);
+      throw error;
+    });
+  }
+}
