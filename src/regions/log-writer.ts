@@ -26,6 +26,9 @@ export interface LogSurroundings {
 }
 
 export class LogWriter {
+  /** As this relay wrote it last. */
+  head: Head | undefined;
+  /** Undefined: the head must be read. */
   #known: { readonly head: Head; readonly version: Version } | undefined;
   /** The log has all changes that were acknowledged before this time. */
   #completeAtMs: number | undefined;
@@ -36,11 +39,6 @@ export class LogWriter {
     private readonly vault: Vault,
     private readonly env: LogSurroundings,
   ) {}
-
-  /** As this relay wrote it last. */
-  get head(): Head | undefined {
-    return this.#known?.head;
-  }
 
   /** Appends the entries, if there are any, and renews the head. After an error they may have been appended. */
   async append(entries: Buffer, completeAtMs: number | undefined): Promise<void> {
@@ -116,6 +114,7 @@ export class LogWriter {
   async #write(head: Head, before: Version | undefined): Promise<Head> {
     const version = await this.vault.write(HEAD_KEY, head, unchanged(before));
     if (version === undefined) throw overtaken();
+    this.head = head;
     this.#known = { head, version };
     return head;
   }

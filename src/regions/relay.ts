@@ -121,7 +121,8 @@ export class Relay {
     this.#taken ??= this.#notes.take(BATCH_BYTES);
     const taken = this.#taken;
     const deleteNotes = await this.#notes.prepareToDelete(taken);
-    if (followersOf(this.record).length > 0) await this.#append(taken);
+    // Notes prove a follower of which this relay may not have heard.
+    if (followersOf(this.record).length + taken.keys.length > 0) await this.#append(taken);
     // Replayed deletes may be among the lost writes.
     if (taken.hasLoss) await allEnded(this.#running.map((following) => following.clear(OWN_LOSS)));
     this.#taken = undefined;

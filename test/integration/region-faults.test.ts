@@ -1,0 +1,180 @@
+/** A link between two real clusters while it is cut, while nodes fail, and after a gap. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Redis } from 'ioredis';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import type { FollowedStatus } from '../../src/daemon/regions/status.js';
+import { PATIENT, Strait, TestRegion } from '../support/regions.js';
+
+const SLOW = { timeout: 180_000, tags: ['slow'] };
+const keysOf = (name: string, count: number): string[] =>
+  Array.from({ length: count }, (_, at) => `shop:${name}:${at}`);
+const linkOf = async (region: TestRegion) => (await region.status()).follows[0] as FollowedStatus;
+const keep = (region: TestRegion, keys: readonly string[]) =>
+  region.cache.setMany(
+    keys.map((key) => [key, 'old'] as const),
+    { local: true, ack: 'one' },
+  );
+const countKept = async (region: TestRegion, keys: readonly string[]): Promise<number> =>
+  (await region.cache.getMany(keys)).filter((value) => value !== undefined).length;
+
+describe('with one node a side', () => {
+  let [origin, follower, strait] = [] as unknown as [TestRegion, TestRegion, Strait];
+  const follow = (...words: readonly string[]) => follower.follow('eu', strait.url, '--prefix=shop:', ...words);
+
+  beforeAll(async () => {
+    [origin, follower] = await Promise.all([
+      TestRegion.start('a', '--workers=1', '--region-log=64k', '--max-value=8k'),
+      TestRegion.start('x', '--workers=1', '--redis=127.0.0.1:0'),
+    ]);
+    strait = await Strait.open(origin.cluster.node('a').address);
+    await follow();
+    return async () => {
+      strait[Symbol.dispose]();
+      await Promise.all([origin, follower].map((region) => region[Symbol.asyncDispose]()));
+    };
+  }, 120_000);
+
+  /** Runs `cause`, and expects one gap that ends the shared keys and nothing else. */
+  async function expectGap(reason: RegExp, cause: () => Promise<unknown>): Promise<void> {
+    const { gaps } = await linkOf(follower);
+    const from = follower.cluster.node('x').log.length;
+    await keep(follower, ['shop:canary', 'own']);
+    await cause();
+    await expect.poll(() => linkOf(follower), PATIENT).toMatchObject({ gaps: gaps + 1, state: 'following' });
+    await follower.catchUp(origin, 'shop:');
+    expect(await follower.cache.getMany(['shop:canary', 'own'])).toEqual([undefined, 'old']);
+    expect(await linkOf(follower)).toMatchObject({
+      gaps: gaps + 1,
+      lastGap: { reason: expect.stringMatching(reason) },
+    });
+    expect(await follower.cluster.node('x').event('region-gap', from)).toMatchObject({ region: 'eu' });
+  }
+
+  test('changes during a cut arrive after it, in batches that fit small values, and nothing else ends', async () => {
+    const keys = keysOf('cut', 1_500);
+    await keep(follower, [...keys, 'shop:canary']);
+    strait.cut();
+    await origin.cache.deleteMany(keys);
+    await expect.poll(async () => (await origin.status()).followers[0]?.backlogBytes, PATIENT).toBeGreaterThan(20_000);
+    expect(await countKept(follower, keys)).toBe(keys.length);
+    strait.mend();
+    await expect.poll(() => countKept(follower, keys), PATIENT).toBe(0);
+    expect([await follower.cache.get('shop:canary'), (await linkOf(follower)).gaps]).toEqual(['old', 0]);
+  });
+
+  test('a follower that is away does not pin the log, and has a gap', () =>
+    expectGap(/log was full/, async () => {
+      strait.cut();
+      await origin.cache.deleteMany(keysOf('many', 10_000));
+      await expect
+        .poll(() => origin.status(), PATIENT)
+        .toMatchObject({ logBytes: 0, followers: [{ backlogBytes: null }] });
+      strait.mend();
+    }));
+
+  test('a follower that the origin has forgotten has a gap', () =>
+    expectGap(/forgotten/, async () => {
+      const { id } = await follower.status();
+      expect(await origin.henge('region', 'remove', String(id))).toMatchObject({ status: 0 });
+    }));
+
+  test('with a delay, a value that was loaded from a lagging database ends too', async () => {
+    await follow('--delay=2s');
+    await keep(follower, ['shop:late']);
+    await origin.cache.delete('shop:late');
+    await expect.poll(() => follower.cache.has('shop:late'), PATIENT).toBe(false);
+    await follower.cache.getOrSet('shop:late', () => 'old');
+    expect(await follower.cache.has('shop:late')).toBe(true);
+    await expect.poll(() => follower.cache.has('shop:late'), PATIENT).toBe(false);
+  });
+
+  test('beyond the limit on the lag, shared keys are misses in every reader until the link is back', async () => {
+    await follow('--max-lag=3s');
+    const near = await follower.connect({ near: { prefixes: ['shop:'] } });
+    const redis = new Redis(follower.cluster.node('x').redisUrl);
+    onTestFinished(() => redis.disconnect());
+    await keep(follower, ['shop:kept', 'shop:changed', 'own']);
+    await expect.poll(() => near.get('shop:kept').then(() => near.metrics().near.hits), PATIENT).toBeGreaterThan(0);
+    strait.cut();
+    await origin.cache.delete('shop:changed');
+    await expect.poll(() => near.get('shop:kept'), PATIENT).toBeUndefined();
+    expect([await redis.get('shop:kept'), await redis.mget('shop:kept', 'own')]).toEqual([null, [null, 'old']]);
+    for (const value of [1, 2]) expect(await follower.cache.getOrSet('shop:loaded', () => value)).toBe(value);
+    await follower.cache.withLock('shop:job', async () =>
+      expect(await follower.cache.lockHolder('shop:job')).toBeDefined(),
+    );
+    expect(await linkOf(follower)).toMatchObject({ isMissing: true });
+    strait.mend();
+    await expect.poll(() => near.getMany(['shop:kept', 'shop:changed']), PATIENT).toEqual(['old', undefined]);
+    await follow();
+  }, 60_000);
+
+  test('after the link is removed, the origin notes nothing and keeps nothing', async () => {
+    expect(await follower.henge('region', 'remove', 'eu', '--json')).toMatchObject({
+      stdout: expect.stringContaining('"isOriginTold":true'),
+    });
+    await keep(follower, ['shop:free']);
+    await origin.cache.deleteMany([...keysOf('free', 1_000), 'shop:free']);
+    await sleep(1_000);
+    expect(await origin.status()).toMatchObject({ followers: [], logBytes: 0 });
+    expect(await origin.cluster.node('a').metric('henge_protected_bytes')).toBeLessThan(2_000);
+    expect(await follower.cache.get('shop:free')).toBe('old');
+    await follow();
+    await follower.catchUp(origin, 'shop:');
+    expect([await follower.cache.get('shop:free'), (await linkOf(follower)).gaps]).toEqual(['old', 0]);
+  });
+
+  test('an origin that starts empty is a gap', SLOW, async () => {
+    await keep(follower, ['shop:canary']);
+    await origin.cluster.node('a')[Symbol.asyncDispose]();
+    strait.target = (await origin.cluster.startNode('a')).address;
+    await expect.poll(() => follower.cache.has('shop:canary'), PATIENT).toBe(false);
+    await expect
+      .poll(() => linkOf(follower), PATIENT)
+      .toMatchObject({ state: 'following', lastGap: expect.any(Object) });
+  });
+});
+
+test(
+  'no invalidation is lost, and nothing is cleared, while the relays and other nodes die and return',
+  SLOW,
+  async () => {
+    const words = ['--workers=1', '--lease-ttl=2s'];
+    await using origin = await TestRegion.start('abc', ...words);
+    await using follower = await TestRegion.start('xyz', ...words);
+    await follower.follow('eu', origin.url, '--prefix=shop:');
+    const [keys, canaries] = [keysOf('key', 20_000), keysOf('canary', 200)];
+    await keep(follower, [...keys, ...canaries]);
+    const acknowledged: string[] = [];
+    let isOver = false;
+    const load = (async () => {
+      for (const key of keys) {
+        if (isOver) break;
+        // A delete that is under way at a node's death may fail, and promises nothing.
+        origin.cache.delete(key).then(
+          () => acknowledged.push(key),
+          () => {},
+        );
+        await sleep(2);
+      }
+    })();
+    for (const [region, name] of [
+      [origin, 'a'],
+      [follower, 'x'],
+      [origin, 'b'],
+    ] as const) {
+      await region.cluster.node(name)[Symbol.asyncDispose]();
+      await follower.catchUp(origin, 'shop:');
+      await region.cluster.startNode(name);
+      await expect
+        .poll(async () => (await region.cache.topology()).members.map(({ state }) => state), PATIENT)
+        .toEqual(['in', 'in', 'in']);
+      await region.cluster.isInSync();
+    }
+    isOver = true;
+    await load;
+    await expect.poll(() => countKept(follower, acknowledged), PATIENT).toBe(0);
+    expect(acknowledged.length).toBeGreaterThan(500);
+    expect([await countKept(follower, canaries), (await linkOf(follower)).gaps]).toEqual([canaries.length, 0]);
+  },
+);
