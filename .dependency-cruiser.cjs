@@ -28,9 +28,12 @@ const FACES = {
   ring: 'index\\.ts',
 };
 
+/** Adapters stand on the client. The relay writes the journals of Next.js apps with the adapter's own code. */
+const ADAPTERS_USED = { daemon: ['adapters/next'] };
+
 const downwardOnly = LAYERS.flatMap((folders, layer) =>
   folders.map((folder) => {
-    const below = LAYERS.slice(0, layer).flat();
+    const below = [...LAYERS.slice(0, layer).flat(), ...(ADAPTERS_USED[folder] ?? [])];
     return {
       name: `${folder}-imports-downward-only`,
       comment: `src/${folder} may import ${below.length > 0 ? below.join(', ') : 'no other folder'}.`,

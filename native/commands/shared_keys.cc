@@ -4,6 +4,7 @@
 
 #include "../store/bytes.h"
 #include "../store/databases.h"
+#include "../store/rate_limits.h"
 #include "../store/reserved.h"
 #include "rights.h"
 
@@ -107,7 +108,7 @@ bool SharedKeys::isHidden(std::string_view key) const {
   const uint64_t nowMs = store_.chunkMs();
   const auto covers = [&](const Limit& one) { return nowMs >= one.hiddenAtMs && beginsWith(key, one.prefix); };
   return std::any_of(limits_.begin(), limits_.end(), covers) && !reserved::isReserved(key) &&
-         !reserved::mayBeSession(key);
+         !reserved::mayBeSession(key) && !reserved::isOfRateLimit(key);
 }
 
 void SharedKeys::tick() {

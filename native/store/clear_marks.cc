@@ -8,6 +8,7 @@
 
 #include "databases.h"
 #include "pool.h"
+#include "rate_limits.h"
 #include "reserved.h"
 
 namespace henge {
@@ -22,7 +23,7 @@ constexpr uint64_t PRIME = (1ULL << 61) - 1;
 bool isSpared(const ClearMark& mark, std::string_view key, uint8_t heeded) {
   const int spares = mark.spares & heeded;
   return ((spares & Spares::DATABASES) != 0 && databaseOf(key) != 0) ||
-         ((spares & Spares::SESSIONS) != 0 && reserved::mayBeSession(key)) ||
+         ((spares & Spares::SESSIONS) != 0 && (reserved::mayBeSession(key) || reserved::isOfRateLimit(key))) ||
          (!mark.isLocal && (reserved::isOfLock(key) || reserved::isOfLinks(key)));
 }
 

@@ -19,7 +19,7 @@ import {
   quietOption,
   valueOption,
 } from './command.js';
-import { type KeyspaceOptions, namespaceOption, withKeyspace } from './keyspace.js';
+import { type KeyspaceOptions, localOption, namespaceOption, withKeyspace } from './keyspace.js';
 import { printable, VALUE_TYPES, type ValueType, valueFrom } from './value.js';
 
 /** The chunks of a large value follow it through a change. */
@@ -91,6 +91,7 @@ function defineSet(command: Command): void {
     .option('--large', "store a value beyond the nodes' --max-value in chunks")
     .addOption(new Option('--if-absent', 'store only if the key is missing').conflicts('ifVersion'))
     .addOption(valueOption('--if-version <version>', ifVersion, parseVersion))
+    .addOption(localOption())
     .addOption(jsonOption())
     .addOption(quietOption());
   clusterCommand(command, set, [
@@ -125,8 +126,8 @@ async function set(key: string, text: string, options: SetOptions): Promise<void
 
 /** Resolves to whether the value was stored: false if its condition did not hold. */
 async function store(cluster: Keyspace, key: string, value: unknown, options: SetOptions): Promise<boolean> {
-  const { ifAbsent, ifVersion } = options;
-  const common = { ttl: options.ttl, keepTtl: options.keepTtl, protect: options.protect, tags: options.tag };
+  const { ifAbsent, ifVersion, ttl, keepTtl, protect, local } = options;
+  const common = { ttl, keepTtl, protect, local, tags: options.tag };
   if (ifAbsent) return (await cluster.set(key, value, { ...common, ifAbsent })) !== undefined;
   if (ifVersion !== undefined) return (await cluster.set(key, value, { ...common, ifVersion })) !== undefined;
   await cluster.set(key, value, common);
@@ -134,12 +135,16 @@ async function store(cluster: Keyspace, key: string, value: unknown, options: Se
 }
 
 function defineDelete(command: Command): void {
-  command.argument('<key...>').addOption(jsonOption()).addOption(quietOption());
+  command.argument('<key...>').addOption(localOption()).addOption(jsonOption()).addOption(quietOption());
   clusterCommand(command, remove, ['henge delete user:42', 'henge delete user:42 user:43 --json # { "deleted": 2 }']);
 }
 
 async function remove(keys: readonly string[], options: KeyspaceOptions): Promise<void> {
-  const deleted = await withKeyspace(options, (cluster) => cluster.deleteMany(keys), WITH_CHUNKS);
+  const deleted = await withKeyspace(
+    options,
+    (cluster) => cluster.deleteMany(keys, { local: options.local }),
+    WITH_CHUNKS,
+  );
   printResult(options, { deleted }, String(deleted));
 }
 
@@ -154,6 +159,7 @@ function defineIncr(command: Command): void {
     .argument('[delta]', 'number to add; put -- before a negative number', parseInteger, 1)
     .addOption(valueOption('--initial <number>', 'value of a new counter before the addition', parseInteger))
     .addOption(valueOption('--ttl <duration>', 'time to live of a new counter', parseDuration))
+    .addOption(localOption())
     .addOption(jsonOption())
     .addOption(quietOption());
   clusterCommand(command, increment, [
@@ -170,8 +176,8 @@ function parseInteger(text: string): number {
 }
 
 async function increment(key: string, delta: number, options: CounterOptions): Promise<void> {
-  const { initial, ttl } = options;
-  const value = await withKeyspace(options, (cluster) => cluster.increment(key, delta, { initial, ttl }));
+  const { initial, ttl, local } = options;
+  const value = await withKeyspace(options, (cluster) => cluster.increment(key, delta, { initial, ttl, local }));
   printResult(options, { key, value }, String(value));
 }
 

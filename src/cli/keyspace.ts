@@ -1,4 +1,4 @@
-/** The option `--namespace` of the commands that work on keys and tags. */
+/** The options `--namespace` and `--local` of the commands that work on keys and tags. */
 import { Option } from 'commander';
 import type { ConnectOptions, Keyspace } from '../client/index.js';
 import type { ClusterOptions } from './command.js';
@@ -6,10 +6,13 @@ import { withCluster } from './session.js';
 
 export interface KeyspaceOptions extends ClusterOptions {
   readonly namespace?: string;
+  readonly local?: boolean;
 }
 
 export const namespaceOption = () =>
   new Option('--namespace <name>', 'work on the keys and tags of this namespace; a:b is the namespace b within a');
+
+export const localOption = () => new Option('--local', 'do not invalidate anything in other regions');
 
 /** Like withCluster, but `work` gets the namespace if the options name one. */
 export function withKeyspace<T>(

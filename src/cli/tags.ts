@@ -1,7 +1,7 @@
 /** `henge invalidate`: invalidates all values that have a tag. */
 import type { Command } from 'commander';
 import { clusterCommand, jsonOption, parseDuration, printResult, quietOption, valueOption } from './command.js';
-import { type KeyspaceOptions, namespaceOption, withKeyspace } from './keyspace.js';
+import { type KeyspaceOptions, localOption, namespaceOption, withKeyspace } from './keyspace.js';
 
 interface InvalidateOptions extends KeyspaceOptions {
   readonly staleFor?: number;
@@ -13,6 +13,7 @@ export function define(command: Command): void {
     .argument('<tag...>')
     .addOption(valueOption('--stale-for <duration>', staleFor, parseDuration))
     .addOption(namespaceOption())
+    .addOption(localOption())
     .addOption(jsonOption())
     .addOption(quietOption());
   clusterCommand(command, invalidate, [
@@ -24,7 +25,7 @@ export function define(command: Command): void {
 }
 
 async function invalidate(tags: readonly string[], options: InvalidateOptions): Promise<void> {
-  const { staleFor, deadline: deadlineMs } = options;
-  await withKeyspace(options, (keys) => keys.invalidateTags(tags, { staleFor, deadlineMs }));
+  const { staleFor, local, deadline: deadlineMs } = options;
+  await withKeyspace(options, (keys) => keys.invalidateTags(tags, { staleFor, local, deadlineMs }));
   printResult(options, { invalidated: tags, staleForMs: staleFor ?? 0 }, 'invalidated');
 }

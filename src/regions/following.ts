@@ -14,7 +14,7 @@ import { cursorKey } from './keys.js';
 import { LogReader } from './log-reader.js';
 import type { Origin } from './origin.js';
 import { Plan } from './plan.js';
-import { replay } from './replay.js';
+import { type Journals, replay } from './replay.js';
 import { LinkCounts, type LinkReport } from './report.js';
 import { Bell, Loops, nowMs, Troubles } from './surroundings.js';
 import { unchanged, type Vault } from './vault.js';
@@ -33,6 +33,7 @@ const Cursor = Place.extend({ counts: LinkCounts });
 
 export interface FollowingParts {
   readonly vault: Vault;
+  readonly journals?: Journals | undefined;
   /** This cluster's id. */
   readonly id: string;
   readonly bounces: Bounces;
@@ -164,7 +165,7 @@ export class Following {
 
   async #replay(entries: Buffer): Promise<Plan> {
     const plan = new Plan(this.link.prefixes, entriesIn(entries));
-    await replay(this.parts.vault, plan);
+    await replay(this.parts.vault, plan, this.parts.journals);
     for (const key of plan.sets) this.parts.bounces.replayed(key);
     const { replayed, gaps } = this.#counts;
     this.#counts = { ...this.#counts, replayed: replayed + plan.count };
@@ -195,7 +196,7 @@ export class Following {
     const last = due.at(-1);
     if (last === undefined) return;
     const plan = new Plan(this.link.prefixes, entriesIn(Buffer.concat(due.map(({ entries }) => entries))));
-    await replay(this.parts.vault, plan);
+    await replay(this.parts.vault, plan, this.parts.journals);
     this.#delayed.splice(0, count);
     this.#delayedBytes -= bytes;
     this.#done = last.after;

@@ -9,5 +9,7 @@ export { type GrantParts, grant, RegionRefusal } from './grants.js';
 export { type Joined, join } from './joining.js';
 export type { Origin } from './origin.js';
 export { Relay, type RelayEnv } from './relay.js';
+export type { Journals } from './replay.js';
 export { type RelayReport, readReport } from './report.js';
 export { freshId } from './surroundings.js';
+export { walkAll } from './walks.js';

@@ -8,6 +8,7 @@ const TAG_MARK = Buffer.from(reservedKey('', 'tag:'));
 const STALE_BYTES = 8;
 const NOTHING = Buffer.alloc(0);
 const SESSION = Buffer.from('session');
+const RATE_LIMIT = Buffer.from('rate-limit/');
 
 interface Tags {
   readonly scope: string;
@@ -21,6 +22,10 @@ const beginsWith = (key: Buffer, prefix: Buffer): boolean =>
 /** The keys that a replayed clear spares (native/store/reserved.h), apart from reserved ones. */
 export const mayBeSession = (key: Buffer): boolean =>
   key.includes(SESSION) && /(^|:)session[:/]/.test(key.toString('latin1')) && !isReserved(key);
+
+/** As in native/store/rate_limits.h. The limiters of older clients do not write locally. */
+const isOfRateLimit = (key: Buffer): boolean =>
+  key.includes(RATE_LIMIT) && /(^|:)rate-limit\/[^:]*:[=#]/.test(key.toString('latin1'));
 
 /** Each map is by the text of its values, so that nothing is done twice. */
 export class Plan {
@@ -58,6 +63,7 @@ export class Plan {
     const rest = withoutDatabase(key);
     const shared = this.#shared.find(({ bytes }) => beginsWith(rest, bytes));
     if (shared === undefined || (isSet && shared.hasLocalSets) || key.length === 0 || isReserved(key)) return false;
+    if (isOfRateLimit(key)) return false;
     this.keys.set(key.toString('latin1'), key);
     if (isSet) this.sets.push(key);
     return true;

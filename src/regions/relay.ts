@@ -12,6 +12,7 @@ import { REPORT_KEY } from './keys.js';
 import { type LogSurroundings, LogWriter } from './log-writer.js';
 import { Notes, type Taken } from './notes.js';
 import type { Origin } from './origin.js';
+import type { Journals } from './replay.js';
 import { type LinkReport, type RelayReport, readReport } from './report.js';
 import { backlogOf, firstKept, readStandings, type Standing } from './retention.js';
 import { Bell, Loops, messageOf, nowMs, sleep, Troubles } from './surroundings.js';
@@ -30,6 +31,7 @@ const OWN_LOSS = 'this cluster may have lost acknowledged writes';
 export interface RelayEnv extends LogSurroundings {
   /** A client of this cluster, with all rights. */
   readonly cache: Henge;
+  readonly journals?: Journals;
   /** @throws Error if the link cannot be used on this node */
   connect(link: RegionLink): Origin;
   logBytesMax(): number;
@@ -106,8 +108,8 @@ export class Relay {
   }
 
   #follow(link: RegionLink, freshAtMs: number | undefined): Following | string {
-    const { wallMs, onGap } = this.env;
-    const parts = { vault: this.#vault, id: this.record.id, bounces: this.#bounces, wallMs, onGap };
+    const { wallMs, onGap, journals } = this.env;
+    const parts = { vault: this.#vault, id: this.record.id, bounces: this.#bounces, wallMs, onGap, journals };
     try {
       return new Following(parts, link, this.env.connect(link), freshAtMs);
     } catch (error) {

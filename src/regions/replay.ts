@@ -15,21 +15,41 @@ const DELETES_MAX = 4_096;
 const TAGS_MAX = 1_000;
 const CLEARS_MAX = 32;
 
+interface TagJob {
+  readonly scope: string;
+  readonly tags: string[];
+  readonly staleMs: number;
+}
+
+/** Tells apps that keep their own record of invalidations. Each method calls `run`, which does the work. */
+export interface Journals {
+  invalidate(job: TagJob, run: () => Promise<void>): Promise<void>;
+  /** The clear after a gap. */
+  clear(prefixes: readonly Buffer[], run: () => Promise<void>): Promise<void>;
+}
+
+const NO_JOURNALS: Journals = { invalidate: (_, run) => run(), clear: (_, run) => run() };
+
 /** After an error some of the plan may have run. */
-export async function replay(vault: Vault, plan: Plan): Promise<void> {
+export async function replay(vault: Vault, plan: Plan, journals = NO_JOURNALS): Promise<void> {
   const { ack } = vault;
   await inGroups([...plan.keys.values()], DELETES_MAX, (keys) => allEnded(keys.map((key) => remove(vault, key))));
   await allEnded(
     [...plan.tags.values()].map(({ scope, staleMs, tags }) =>
-      inGroups([...tags], TAGS_MAX, (some) => invalidate(vault.cache, { scope, staleMs, tags: some })),
+      inGroups([...tags], TAGS_MAX, (some) => {
+        const job = { scope, staleMs, tags: some };
+        return journals.invalidate(job, () => invalidate(vault.cache, job));
+      }),
     ),
   );
-  await inGroups([...plan.clears.values()], CLEARS_MAX, (some) => allEnded(some.map((one) => clear(vault, one))));
+  const clearAll = (): Promise<void> =>
+    inGroups([...plan.clears.values()], CLEARS_MAX, (some) => allEnded(some.map((one) => clear(vault, one))));
+  await (plan.gap === undefined ? clearAll() : journals.clear([...plan.mayHaveSessions.values()], clearAll));
   for (const prefix of plan.mayHaveSessions.values()) {
     await walkAll(vault.cache, prefix, (keys) => allEnded(keys.filter(mayBeSession).map((key) => remove(vault, key))));
   }
   // Members came back meanwhile, and may take over from a leader that alone has the changes.
-  if (ack === 'one' && vault.ack === 'quorum') await replay(vault, plan);
+  if (ack === 'one' && vault.ack === 'quorum') await replay(vault, plan, journals);
 }
 
 async function inGroups<T>(items: readonly T[], size: number, run: (group: T[]) => Promise<unknown>): Promise<void> {
@@ -54,7 +74,7 @@ async function isSession(cache: Henge, key: Buffer): Promise<boolean> {
   }
 }
 
-function invalidate(cache: Henge, job: { scope: string; tags: string[]; staleMs: number }): Promise<void> {
+function invalidate(cache: Henge, job: TagJob): Promise<void> {
   return Henge.tagsOf(cache).invalidate({ ...job, isLocal: true }, Henge.fleetOf(cache).now + 2 * DEADLINE_MS);
 }
 

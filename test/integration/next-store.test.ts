@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Build, noteTimeOfBuild } from '../../src/adapters/next/build.js';
 import { FunctionCache } from '../../src/adapters/next/functions.js';
+import { JOURNAL_KEY } from '../../src/adapters/next/journal.js';
 import { Loads } from '../../src/adapters/next/loads.js';
 import { Log } from '../../src/adapters/next/log.js';
 import { ResponseCache } from '../../src/adapters/next/responses.js';
@@ -14,6 +15,7 @@ import { Store } from '../../src/adapters/next/store.js';
 import { Henge, type Keyspace } from '../../src/index.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 import { PATIENCE } from '../support/next.js';
+import { Strait, TestRegion } from '../support/regions.js';
 
 const PAGE = { kind: 'APP_PAGE' };
 const RANDOM_ID = 'V1StGXR8_Z5jdHi6B-myT';
@@ -46,8 +48,8 @@ describe('the handlers of henge/next', () => {
     return Build.in(join(root, 'server')) as Build;
   }
 
-  function instance(build = buildOf()) {
-    const client = new Henge({ seeds: node.address, deadlineMs: 30_000, compression: 'brotli' });
+  function instance(build = buildOf(), seeds = node.address) {
+    const client = new Henge({ seeds, deadlineMs: 30_000, compression: 'brotli' });
     clients.push(client);
     const store = new Store(client.namespace(namespace), new Log(), (work) => work());
     const parts = { store, loads, retries: new Retries(), build };
@@ -122,12 +124,12 @@ describe('the handlers of henge/next', () => {
       for (let round = 0; round < 4; round++) await Promise.all(some.map(({ store }) => store.invalidate(tags, 0)));
       const later = instance();
       expect([await later.show('one'), await later.show('two')]).toEqual([undefined, 'built']);
-      expect((await keys.get<string>('journal'))?.length).toBeLessThanOrEqual(256 * 1_024);
+      expect((await keys.get<string>(JOURNAL_KEY))?.length).toBeLessThanOrEqual(256 * 1_024);
     });
 
     it.each<[string, (store: Store) => Promise<unknown>]>([
       ['bypassed the journal', () => keys.invalidateTags('one')],
-      ['was evicted with the journal', (store) => store.invalidate(['one'], 0).then(() => keys.delete('journal'))],
+      ['was evicted with the journal', (store) => store.invalidate(['one'], 0).then(() => keys.delete(JOURNAL_KEY))],
       [
         'was followed by more tags than the journal holds',
         (store) => store.invalidate(['one', ...Array.from({ length: 5_000 }, (_, index) => `tag${index}`)], 0),
@@ -208,6 +210,65 @@ describe('the handlers of henge/next', () => {
       for (const { show } of [a, b]) {
         expect(await Promise.all(names.map(show))).toEqual(['rendered', 'rendered', 'rendered', undefined]);
       }
+    });
+  });
+
+  describe('in two regions', () => {
+    let [eu, us] = [] as unknown as [TestRegion, TestRegion];
+    let strait: Strait;
+    const instanceIn = ({ url }: TestRegion) => instance(buildOf(), url);
+    const settle = () => us.catchUp(eu, 'app');
+
+    beforeAll(async () => {
+      const words = ['--workers=1', '--region-log=4k'];
+      [eu, us] = await Promise.all([TestRegion.start('e', ...words), TestRegion.start('u', '--workers=1')]);
+      strait = await Strait.open(eu.cluster.node('e').address);
+      await Promise.all([eu.follow('us', us.url, '--local-sets=app'), us.follow('eu', strait.url, '--prefix=app')]);
+      return async () => {
+        strait[Symbol.dispose]();
+        await Promise.all([eu, us].map((region) => region[Symbol.asyncDispose]()));
+      };
+    }, 120_000);
+
+    it.each<[string, () => Promise<unknown>]>([
+      ['an app', () => instanceIn(eu).store.invalidate(['one', 'ended'], 0)],
+      ['another client', () => eu.cache.namespace(namespace).invalidateTags(['one', 'ended'])],
+    ])('end only what %s has invalidated in the other, also in an outage', async (_, invalidate) => {
+      const there = instanceIn(us);
+      for (const name of ['seen', 'ended']) await there.render(name, 'before');
+      await invalidate();
+      await settle();
+      const later = instanceIn(us);
+      expect([await later.show('one'), await later.show('two')]).toEqual([undefined, 'built']);
+      // A miss makes the instance read the journal.
+      await there.show('ended');
+      await there.disconnect();
+      expect([await there.show('seen'), await there.show('ended')]).toEqual(['before', undefined]);
+    });
+
+    it('leave the pages and the journal of the other alone', async () => {
+      const [here, there] = [instanceIn(eu), instanceIn(us)];
+      await there.render('page', 'theirs');
+      await here.render('page', 'ours');
+      expect(await here.show('one')).toBe('built');
+      await here.store.invalidate(['other'], 0);
+      await settle();
+      expect([await here.show('page'), await there.show('page')]).toEqual(['ours', 'theirs']);
+      expect(await instanceIn(us).show('two')).toBe('built');
+    });
+
+    it('serve neither their copies nor the build after a gap', async () => {
+      const there = instanceIn(us);
+      await there.render('seen', 'before');
+      strait.cut();
+      await instanceIn(eu).store.invalidate(['one', 'seen'], 0);
+      await eu.overflowLog('app');
+      strait.mend();
+      await us.hasGaps(1);
+      expect([await there.show('seen'), await there.show('one')]).toEqual([undefined, undefined]);
+      expect(await instanceIn(us).show('two')).toBeUndefined();
+      await there.render('seen', 'after');
+      expect(await there.show('seen')).toBe('after');
     });
   });
 

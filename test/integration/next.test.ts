@@ -13,6 +13,7 @@ import { freeAddress } from '../support/fixed-cluster.js';
 import { App, Instance, largeText, Origin, PATIENCE } from '../support/next.js';
 import { describeRollingDeployment } from '../support/next-deployment.js';
 import { itAgreesWithNext } from '../support/next-parity.js';
+import { describeRegions } from '../support/next-regions.js';
 import { RELEASES } from '../support/releases/builds.js';
 
 const hasChromium = isInstalled('chromium');
@@ -333,6 +334,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
   });
 
   describeRollingDeployment({ app, variables: () => variables, cached, fresh });
+  describeRegions({ app, originUrl: () => origin.url, cached, fresh });
 
   it.skipIf(!hasChromium)('shows a server action of one instance on the other', async () => {
     // Chromium's sandbox does not work for root, and the page is our own.

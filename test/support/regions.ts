@@ -66,6 +66,18 @@ export class TestRegion implements AsyncDisposable {
     }
   }
 
+  /** Makes a log of `--region-log=4k` drop all that it has. `prefix` is shared. */
+  async overflowLog(prefix: string): Promise<void> {
+    await this.cache.deleteMany(Array.from({ length: 100 }, (_, at) => `${prefix}${at}`.padEnd(200, '.')));
+    const isDropped = ({ followers }: RegionsStatus) => followers.every(({ backlogBytes }) => backlogBytes === null);
+    await expect.poll(() => this.status().then(isDropped), PATIENT).toBe(true);
+  }
+
+  /** Resolves when the first link has had this many gaps. */
+  async hasGaps(count: number): Promise<void> {
+    await expect.poll(async () => (await this.status()).follows[0]?.gaps, PATIENT).toBeGreaterThanOrEqual(count);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([this.cache, ...this.#clients].map((client) => client.close()));
     await this.cluster[Symbol.asyncDispose]();

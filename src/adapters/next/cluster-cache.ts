@@ -1,5 +1,6 @@
 /** The app's entries in the cluster. A failure rejects, and the breaker in front of these methods judges it. */
 import { type Keyspace, type Stamp, timeOfStamp, type Version } from '../../index.js';
+import { LOCAL } from '../base/local.js';
 import type { Journal } from './journal.js';
 import { Leases, WAIT_MS } from './leases.js';
 import type { Load } from './loads.js';
@@ -79,9 +80,10 @@ export class ClusterCache {
   /** `stamp` is from before the value was loaded. A value with tags and no stamp only ends the stored one. */
   async write(key: string, value: object, ttl: number, tags?: readonly string[], stamp?: Stamp): Promise<void> {
     this.#held.delete(key);
-    if (tags === undefined) await this.#keys.set(key, value, { ttl });
-    else if (stamp === undefined) await this.#keys.delete(key);
-    else await this.#keys.set(key, { ...value, since: timeOfStamp(stamp) }, { ttl, tags: tagsOf(tags), stamp });
+    if (tags === undefined) await this.#keys.set(key, value, { ttl, ...LOCAL });
+    else if (stamp === undefined) await this.#keys.delete(key, LOCAL);
+    else
+      await this.#keys.set(key, { ...value, since: timeOfStamp(stamp) }, { ttl, tags: tagsOf(tags), stamp, ...LOCAL });
     await this.#leases.release(key);
   }
 
@@ -140,7 +142,7 @@ export class ClusterCache {
     if (verdict === 'fresh' && tags?.length === 0) {
       const condition = stored?.version === undefined ? { ifAbsent: true as const } : { ifVersion: stored.version };
       const value = { ...kept.value, since: timeOfStamp(stamp) };
-      await this.#keys.set(key, value, { ttl, tags: kept.tags, stamp, ...condition }).catch(() => {});
+      await this.#keys.set(key, value, { ttl, tags: kept.tags, stamp, ...condition, ...LOCAL }).catch(() => {});
     }
     return { copy: kept, isStale: verdict === 'stale' };
   }
@@ -172,15 +174,16 @@ export class ClusterCache {
     if (verdict === 'stale') return { copy: { ...built, since: this.#builtAt }, isStale: true };
     const since = timeOfStamp(stamp);
     const value = { ...built.value, build, since, builtAt: this.#builtAt };
+    const options = { ttl: LIFETIME_MS_MAX, tags: built.tags, stamp, ifAbsent: true, ...LOCAL } as const;
     // If the page cannot be stored, it is read from the build again.
-    await this.#keys.set(key, value, { ttl: LIFETIME_MS_MAX, tags: built.tags, stamp, ifAbsent: true }).catch(() => {});
+    await this.#keys.set(key, value, options).catch(() => {});
     return { copy: { ...built, since }, isStale: false };
   }
 
   /** The copy of a build may have later file times than the build, so instances agree on the earliest. */
   async #earliest(key: string, time: number): Promise<number> {
     const earliest = Math.min(time, (await this.#keys.get<number>(key)) ?? time);
-    await this.#keys.set(key, earliest, { ttl: LIFETIME_MS_MAX }).catch(() => {});
+    await this.#keys.set(key, earliest, { ttl: LIFETIME_MS_MAX, ...LOCAL }).catch(() => {});
     return earliest;
   }
 }

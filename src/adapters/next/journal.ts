@@ -7,15 +7,19 @@
  * It is text that grows by appends. A line is a row of a ledger, or a span of the namespace's clock for which the
  * journal has every invalidation. An invalidation that is not in the journal leaves a gap between the spans, whether
  * its process died, runs an older adapter, or the key was evicted. The journal vouches for nothing from before a gap.
+ *
+ * Each region has its own journal. The relay adds the invalidations that come from other regions.
  */
 
 import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';
+import { LOCAL } from '../base/local.js';
 import { sleep } from '../base/real-time.js';
 import { Ledger, type Row, rowOf, timeOfRow, type Verdict } from './ledger.js';
 import { now } from './stamps.js';
 import { ANY_TAG } from './tags.js';
 
-const KEY = 'journal';
+/** Relays find an app's namespace by this name. */
+export const JOURNAL_KEY = '_H_/journal';
 /** Longer than a build stays deployed. */
 const TTL_MS = 365 * 86_400_000;
 /** A longer journal is rewritten with one row for each tag. */
@@ -103,12 +107,23 @@ export class Journal {
     return Math.max(since, checkedAt) >= this.#vouchesSince ? this.ledger.judge(tags, since, now()) : 'dead';
   }
 
-  async invalidate(tags: readonly string[], staleMs: number): Promise<void> {
+  /** Unlike a read, this finds the key while the limit on a region's lag hides it. */
+  exists(): Promise<boolean> {
+    return this.#keys.touch(JOURNAL_KEY, TTL_MS, { deadlineMs: APPEND_MS });
+  }
+
+  invalidate(tags: readonly string[], staleMs: number, local = false): Promise<void> {
+    const options = { deadlineMs: INVALIDATION_MS, local, ...(staleMs > 0 && { staleFor: staleMs }) };
+    return this.record(tags, staleMs, () => this.#keys.invalidateTags(tags, options));
+  }
+
+  /** Lists the invalidation that `run` makes. */
+  async record(tags: readonly string[], staleMs: number, run: () => Promise<void>): Promise<void> {
     const from = timeOfStamp(await this.#stamp());
     const rowsAt = (at: number) => tags.map((tag) => rowOf(tag, at, staleMs));
     // The span of a concurrent invalidation may cover this one, so rows must be there before the clock moves.
     await this.#append(rowsAt(Math.max(from + STEP_MS, Math.floor(now()) - SKEW_MS)));
-    await this.#keys.invalidateTags(tags, { deadlineMs: INVALIDATION_MS, ...(staleMs > 0 && { staleFor: staleMs }) });
+    await run();
     const to = timeOfStamp(await this.#keys.stamp());
     const rows = rowsAt(to);
     for (const row of rows) this.ledger.add(row);
@@ -135,7 +150,7 @@ export class Journal {
     if (lacking.length === 0) return;
     await this.#append(lacking);
     // Instances read the key only after the clock has moved.
-    await this.invalidate([ANY_TAG], 0);
+    await this.invalidate([ANY_TAG], 0, true);
   }
 
   async #stamp(): Promise<Stamp> {
@@ -156,7 +171,7 @@ export class Journal {
     try {
       for (let waits = 0; !isSettled && waits <= GAP_WAITS_MAX; waits++) {
         if (waits > 0) await sleep(GAP_WAIT_MS);
-        this.#take(await this.#keys.get(KEY));
+        this.#take(await this.#keys.get(JOURNAL_KEY));
         isSettled = completeSince(this.#spans, clockMs) < now() - GAP_YOUNG_MS;
       }
     } finally {
@@ -175,17 +190,18 @@ export class Journal {
   }
 
   async #append(lines: readonly (Row | Span)[]): Promise<void> {
-    const options = { ttl: TTL_MS, deadlineMs: APPEND_MS };
+    const options = { ttl: TTL_MS, deadlineMs: APPEND_MS, ...LOCAL };
     try {
-      if ((await this.#keys.append(KEY, textOf(lines), options)) <= BYTES_MAX) return;
-      const entry = await this.#keys.getEntry<string>(KEY);
-      if (entry === undefined || !(await this.#keys.delete(KEY, { ifVersion: entry.version }))) return;
+      if ((await this.#keys.append(JOURNAL_KEY, textOf(lines), options)) <= BYTES_MAX) return;
+      const entry = await this.#keys.getEntry<string>(JOURNAL_KEY);
+      if (entry === undefined || !(await this.#keys.delete(JOURNAL_KEY, { ifVersion: entry.version, ...LOCAL })))
+        return;
       this.#take(entry.value);
       const ledger = new Ledger();
       const spans = joined(parseInto(ledger, entry.value));
       const kept = spans.map(([from, to]): Span => [Math.max(from, ledger.forgottenUntil), to]);
       // A set would compress the text, and nothing could be appended to it.
-      await this.#keys.append(KEY, textOf([...ledger.rows, ...kept]), options);
+      await this.#keys.append(JOURNAL_KEY, textOf([...ledger.rows, ...kept]), options);
     } catch {
       // This leaves a gap, which is safe. The invalidation itself must go on.
     }

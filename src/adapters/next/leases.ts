@@ -7,6 +7,7 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Keyspace } from '../../index.js';
+import { LOCAL } from '../base/local.js';
 import { sleep, uptimeMs } from '../base/real-time.js';
 
 export const WAIT_MS = 3_000;
@@ -27,7 +28,7 @@ export class Leases {
    * while `awaitsOwn` says so, because a load here may be waiting for the caller.
    */
   async takeOrAwait(key: string, awaitsOwn: () => boolean = () => false): Promise<boolean> {
-    if (await this.#keys.set(key, this.#owner, { ifAbsent: true, ttl: LIFE_MS })) return true;
+    if (await this.#keys.set(key, this.#owner, { ifAbsent: true, ttl: LIFE_MS, ...LOCAL })) return true;
     const startedAt = uptimeMs();
     for (let waitedMs = 0; waitedMs < WAIT_MS; waitedMs = uptimeMs() - startedAt) {
       const lease = await this.#keys.getEntry(key);
@@ -40,16 +41,16 @@ export class Leases {
 
   /** Takes the lease, whoever has it. */
   async seize(key: string): Promise<void> {
-    await this.#keys.set(key, this.#owner, { ttl: LIFE_MS });
+    await this.#keys.set(key, this.#owner, { ttl: LIFE_MS, ...LOCAL });
   }
 
   /** The key has a value. */
   async release(key: string): Promise<void> {
-    await this.#keys.delete(key);
+    await this.#keys.delete(key, LOCAL);
   }
 
   /** The key gets no value: ages its lease, so that nobody waits. */
   async abandon(key: string): Promise<void> {
-    await this.#keys.set(key, this.#owner, { ttl: LIFE_MS - WAIT_MS });
+    await this.#keys.set(key, this.#owner, { ttl: LIFE_MS - WAIT_MS, ...LOCAL });
   }
 }

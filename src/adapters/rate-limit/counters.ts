@@ -3,6 +3,7 @@
  * counts are exact across processes and no app's clock is compared.
  */
 import type { Connection } from '../base/connection.js';
+import { LOCAL } from '../base/local.js';
 import { finiteTtl } from '../base/settings.js';
 import { keyOf, Scope } from './scope.js';
 
@@ -25,7 +26,7 @@ export class Counters {
   /** Counts a hit. If `penaltyOf` returns milliseconds for the new count, the window ends that long from now. */
   add(key: string, windowMs: number, penaltyOf?: (current: number) => number | undefined): Promise<Hits> {
     return this.#scope.run(async (keys) => {
-      const options = { ttl: finiteTtl(windowMs), protect: this.#protect };
+      const options = { ttl: finiteTtl(windowMs), protect: this.#protect, ...LOCAL };
       const { value, ttlMs } = await keys.incrementEntry(keyOf(key), 1, options);
       // A refund can take a counter below zero for a moment.
       const current = Math.max(value, 1);
@@ -41,9 +42,9 @@ export class Counters {
   /** Takes a hit back. Creates no counter, and leaves none below zero. */
   refund(key: string): Promise<Hits | undefined> {
     return this.#scope.run(async (keys) => {
-      const count = await keys.incrementEntry(keyOf(key), -1, { create: false });
+      const count = await keys.incrementEntry(keyOf(key), -1, { create: false, ...LOCAL });
       if (count === undefined) return undefined;
-      if (count.value < 0) await keys.increment(keyOf(key), 1, { create: false });
+      if (count.value < 0) await keys.increment(keyOf(key), 1, { create: false, ...LOCAL });
       return { current: Math.max(count.value, 0), ttl: count.ttlMs };
     });
   }
@@ -55,10 +56,10 @@ export class Counters {
   }
 
   async reset(key: string): Promise<void> {
-    await this.#scope.run((keys) => keys.delete(keyOf(key)));
+    await this.#scope.run((keys) => keys.delete(keyOf(key), LOCAL));
   }
 
   async resetAll(): Promise<void> {
-    await this.#scope.run((keys) => keys.clear());
+    await this.#scope.run((keys) => keys.clear(LOCAL));
   }
 }

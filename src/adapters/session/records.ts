@@ -9,6 +9,7 @@
  */
 
 import { type AckLevel, HengeError, type Keyspace, type SetOptions, type Version } from '../../index.js';
+import { LOCAL } from '../base/local.js';
 import { uptimeMs } from '../base/real-time.js';
 import { finiteTtl } from '../base/settings.js';
 import type { Warnings } from '../base/warnings.js';
@@ -239,7 +240,7 @@ export class SessionRecords {
     const protect = this.#settings.protect && options.protect === true;
     const value = protect ? values.value : values.unprotected;
     try {
-      const version = (await this.#keys.set(id, value, { ...options, protect })) as Version | undefined;
+      const version = (await this.#keys.set(id, value, { ...options, protect, ...LOCAL })) as Version | undefined;
       return version === undefined ? undefined : { value, version };
     } catch (error) {
       if (protect && hasCode(error, 'PROTECTED_FULL')) {

@@ -1,4 +1,7 @@
-/** The requests of an import to Henge. They carry bytes and encodings as they are, and tell the versions of misses. */
+/**
+ * The requests of an import to Henge. They carry bytes and encodings as they are, and tell the versions of misses.
+ * Writes are local: an import fills this region, and must not empty the others.
+ */
 import { HengeError } from '../../client/base/errors.js';
 import { AnswerKind, Draft, ReadFlag } from '../../client/calls/call.js';
 import { putTtl, putVersion, TTL_AT } from '../../client/calls/extras.js';
@@ -59,7 +62,7 @@ export class Target {
 
   /** Resolves to the new version; undefined if the key no longer has the version `base`. `ttlMs` 0: for ever. */
   write(key: Key, base: Version, { encoding, bytes }: Value, ttlMs: number): Promise<Version | undefined> {
-    const draft = this.#begin(Opcode.SET, key, base === NO_VERSION ? RequestFlag.IF_ABSENT : 0);
+    const draft = this.#begin(Opcode.SET, key, RequestFlag.LOCAL | (base === NO_VERSION ? RequestFlag.IF_ABSENT : 0));
     putTtl(draft, TTL_AT, ttlMs);
     draft.extrasBytes = 8;
     draft.encoding = encoding;
@@ -70,7 +73,7 @@ export class Target {
 
   /** Resolves as `write` does. */
   delete(key: Key, base: Version): Promise<Version | undefined> {
-    const draft = this.#begin(Opcode.DELETE, key, 0);
+    const draft = this.#begin(Opcode.DELETE, key, RequestFlag.LOCAL);
     putVersion(draft, base);
     return this.#send(draft).then(writtenOf);
   }

@@ -5,6 +5,7 @@ import type { RegionsRecord } from '../../cluster/index.js';
 import { Relay } from '../../regions/index.js';
 import type { Secrets } from '../auth/secret.js';
 import { connectTo, type OwnSide } from '../http/own-client.js';
+import { nextJournalsOf } from './next-journals.js';
 import { connectOrigin } from './origin.js';
 import { unseal } from './seal.js';
 
@@ -41,6 +42,7 @@ void connectTo(own, {}).then((cache) => {
   relay = new Relay(
     {
       cache,
+      journals: nextJournalsOf(cache),
       connect: (link) => connectOrigin(link, unseal(link.seals, secrets)),
       logBytesMax: () => news.logBytesMax,
       oldMember: () => news.oldMember,

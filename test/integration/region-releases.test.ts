@@ -1,0 +1,143 @@
+/** Regions with the clients and the nodes of releases. */
+// @module-tag slow
+import { execFile } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { ROOT } from '../../bench/paths.js';
+import { withoutHenge } from '../../bench/targets/daemon.js';
+import type { Henge } from '../../src/client/index.js';
+import { scratch } from '../support/daemon.js';
+import { PATIENT, TestRegion } from '../support/regions.js';
+import { type Build, FIRST_RELEASE, PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
+import { MixedCluster } from '../support/releases/mixed-cluster.js';
+import { noise } from '../support/releases/stock.js';
+
+const ALL = [...(FIRST_RELEASE === undefined ? [] : [FIRST_RELEASE]), ...RELEASES];
+const WITH_TAGS = RELEASES.filter((release) => !PLAIN_RELEASES.includes(release));
+const LARGE = noise('large', 3 * 2 ** 20);
+
+let [eu, us] = [] as unknown as [TestRegion, TestRegion];
+
+beforeAll(async () => {
+  [eu, us] = await Promise.all([TestRegion.start('e', '--workers=1'), TestRegion.start('u', '--workers=1')]);
+  const prefixes = ['--prefix=shop:', '--local-sets=filled:', '--local-sets=next:'];
+  await Promise.all([eu.follow('us', us.url, ...prefixes), us.follow('eu', eu.url, ...prefixes)]);
+  return async () => void (await Promise.all([eu, us].map((region) => region[Symbol.asyncDispose]())));
+}, 120_000);
+
+const settle = (): Promise<void> => us.catchUp(eu, 'shop:').then(() => eu.catchUp(us, 'shop:'));
+
+describe('the client', () => {
+  let keys = 0;
+
+  async function connect(release: Build, options: object = {}): Promise<Henge> {
+    const client = await release.Henge.connect({ seeds: eu.cluster.seeds, deadlineMs: 20_000, ...options });
+    onTestFinished(() => client.close());
+    return client;
+  }
+
+  /** Whether the change crosses under --prefix, and under --local-sets. It must not come back. */
+  async function crosses(change: (key: string) => Promise<unknown>): Promise<boolean[]> {
+    const both = ['shop:', 'filled:'].map((prefix) => prefix + ++keys);
+    for (const key of both) await us.cache.namespace(key).set('key', 'old', { tags: ['tag'], local: true });
+    for (const key of both) await change(`${key}:key`);
+    const have = ({ cache }: TestRegion) => Promise.all(both.map((key) => cache.has(`${key}:key`)));
+    const before = await have(eu);
+    await settle();
+    expect(await have(eu)).toEqual(before);
+    return (await have(us)).map((has) => !has);
+  }
+
+  test.for(ALL)('of $name: all changes cross, and only the first one has fills that do', async (release) => {
+    const old = await connect(release);
+    expect(await crosses((key) => old.set(key, 'new'))).toEqual([true, false]);
+    expect(await crosses((key) => old.delete(key))).toEqual([true, true]);
+    expect(await crosses((key) => old.increment(key))).toEqual([true, true]);
+    expect(await crosses((key) => old.getOrSet(key, () => 'loaded'))).toEqual([release === FIRST_RELEASE, false]);
+    expect(await crosses(() => old.get('shop:other'))).toEqual([false, false]);
+    expect(await crosses(() => old.clear())).toEqual([true, true]);
+  });
+
+  test.for(RELEASES)('of $name: a refresh stays local', async (release) => {
+    const old = await connect(release);
+    const options = { ttl: 1, staleWhileRevalidate: '1h' } as const;
+    const refresh = async (key: string): Promise<void> => {
+      await eu.cache.getOrSet(key, () => 'first', options);
+      await expect.poll(() => old.getOrSet(key, () => 'second', options), PATIENT).toBe('second');
+    };
+    expect(await crosses(refresh)).toEqual([false, false]);
+  });
+
+  test.for(WITH_TAGS)('of $name: tags and large values cross', async (release) => {
+    const old = await connect(release, { largeValues: true });
+    const spaceOf = (key: string) => old.namespace(key.slice(0, -':key'.length));
+    expect(await crosses((key) => spaceOf(key).invalidateTags('tag'))).toEqual([true, true]);
+    expect(await crosses((key) => spaceOf(key).set('other', 1, { tags: ['tag'] }))).toEqual([false, false]);
+    expect(await crosses((key) => old.set(key, LARGE))).toEqual([true, false]);
+  });
+
+  test.for(WITH_TAGS)('of $name: its Next.js adapter works with local sets', async ({ main }) => {
+    using folder = scratch();
+    mkdirSync(join(folder.path, 'server'));
+    writeFileSync(join(folder.path, 'required-server-files.json'), '{ "config": {} }');
+    writeFileSync(join(folder.path, 'BUILD_ID'), 'build');
+    const run = async ({ url }: TestRegion, action: string): Promise<string> => {
+      const script = join(ROOT, 'test/support/releases/next-entries.mjs');
+      const words = [script, join(main, '../../../dist-client/next.cjs'), join(folder.path, 'server'), action];
+      return (await promisify(execFile)(process.execPath, words, { env: { ...withoutHenge(), HENGE_URL: url } }))
+        .stdout;
+    };
+    for (const region of [us, eu]) await run(region, 'write').then(settle);
+    await eu.cache.namespace('next').invalidateTags('page');
+    await settle();
+    const found = { fetch: 'kept', invalidated: null, image: 'picture', page: null, function: 'result' };
+    expect(JSON.parse(await run(us, 'read'))).toEqual(found);
+  });
+});
+
+describe.each(RELEASES.map((release) => [release.name, release] as const))('a node of %s', (_, release) => {
+  test('takes local writes, and can neither follow nor be followed', async () => {
+    await using cluster = await MixedCluster.start(release, 'a', { hasUsers: false });
+    await using cache = await cluster.connect(TODAY);
+    const local = { local: true };
+    await cache.set('tagged', 1, { tags: ['tag'], ...local });
+    await cache.invalidateTags('tag', local);
+    expect([await cache.increment('count', 2, local), await cache.append('text', 'ab', local)]).toEqual([2, 2]);
+    expect([await cache.delete('count', local), await cache.getOrSet('filled', () => 3)]).toEqual([true, 3]);
+    expect(await cache.getMany(['tagged', 'count', 'text', 'filled'])).toEqual([undefined, undefined, 'ab', 3]);
+    await cache.clear(local);
+    expect(await cache.has('text')).toBe(false);
+
+    const expectRefusals = async (node: string): Promise<void> => {
+      const refusals = await Promise.all([
+        cluster.command(TODAY, 'region', 'add', 'eu', eu.url, '--prefix=shop:'),
+        eu.henge('region', 'add', 'old', `henge://${cluster.node(node).address}`, '--prefix=shop:'),
+      ]);
+      for (const refusal of refusals)
+        expect(refusal).toMatchObject({ status: 1, stderr: expect.stringMatching(/too old.*upgrade/s) });
+    };
+    await expectRefusals('a');
+    await cluster.startNode(TODAY, 'b');
+    await cluster.settles();
+    await expectRefusals('b');
+  }, 120_000);
+
+  test('that joins a followed region is an error there, and a gap once it is upgraded', async () => {
+    await using cluster = await MixedCluster.start(TODAY, 'a', { hasUsers: false });
+    await using follower = await TestRegion.start('f', '--workers=1');
+    await follower.follow('mixed', `henge://${cluster.node('a').address}`, '--prefix=shop:');
+    await follower.cache.set('shop:key', 'old');
+    await cluster.startNode(release, 'b');
+    await cluster.settles();
+    await using cache = await cluster.connect(TODAY);
+    const status = () => cache.operate('a', { kind: 'regions' }, 5_000);
+    await expect.poll(status, PATIENT).toMatchObject({ error: expect.stringContaining('b runs an older release') });
+    await cluster.stopNode('b');
+    await cluster.startNode(TODAY, 'b');
+    await follower.hasGaps(1);
+    expect(await follower.cache.has('shop:key')).toBe(false);
+    await expect.poll(status, PATIENT).toMatchObject({ error: null });
+  }, 120_000);
+});
