@@ -8,12 +8,11 @@
  * lost one, requests that still wait for the lost node are handed back and sent to the new leader.
  */
 
-import { Opcode, type ResponseFrame, readResponse } from '../../protocol/index.js';
+import { readResponse } from '../../protocol/index.js';
 import { NO_NODE, type Slot, slotOf } from '../../ring/index.js';
 import { closedError, HengeError } from '../base/errors.js';
-import { setTimeout } from '../base/timers.js';
 import { unreachableError } from '../calls/answer.js';
-import { type Call, rawDraft } from '../calls/call.js';
+import type { Call } from '../calls/call.js';
 import type { Quota } from '../calls/copy-read.js';
 import { Entries } from '../connection/entries.js';
 import { NodeLink } from '../connection/link.js';
@@ -21,7 +20,8 @@ import type { LinkEvents, LinkOptions } from '../connection/link-events.js';
 import { Identity } from './identity.js';
 import { LeavingLinks } from './leaving.js';
 import type { FleetSettings } from './options.js';
-import { parsePushed, parseTopology, type RouteMember, Routes, type Topology } from './router.js';
+import { askTopology, Refresher } from './refresher.js';
+import { parsePushed, type RouteMember, Routes, type Topology } from './router.js';
 import { SeedLinks } from './seed-links.js';
 import { Waiters } from './waiters.js';
 import { Watches } from './watches.js';
@@ -41,10 +41,6 @@ export interface ClusterEvents extends Pick<LinkEvents, 'forwarding' | 'direct'>
   waits(): void;
 }
 
-/** Deadline of a request for the topology. */
-const TOPOLOGY_MS_MAX = 1_000;
-/** Pause before a client without a topology asks for one again. */
-const FIRST_TOPOLOGY_PAUSE_MS = 100;
 /** Longest time to wait for a failover. After that, a new leader for a lost node's keys is overdue. */
 const FAILOVER_MS_MAX = 10_000;
 /** Share of the nodes that must be reachable for a failover to be likely soon. */
@@ -73,7 +69,7 @@ export class ClusterMap {
   /** The cluster that was given up, until the first topology of the next one. */
   #former: Identity | undefined;
 
-  #fetching: Promise<void> | undefined;
+  readonly #refresher = new Refresher(this, (topology) => this.#adoptTopology(topology));
   readonly #waiters = new Waiters();
   readonly #linkOptions: LinkOptions;
   readonly #prefersUnix: boolean;
@@ -209,17 +205,16 @@ export class ClusterMap {
 
   /** Asks a node for the topology, and adopts it when it is newer. @throws HengeError */
   async fetchTopology(): Promise<Topology> {
-    const links = [...this.allLinks()];
-    const link = links.find((one) => one.isUp && !one.isDoubtful) ?? links.find((one) => one.isUp) ?? links[0];
+    const link = this.#refresher.bestLink ?? [...this.allLinks()][0];
     if (link === undefined) throw this.unreachable();
-    this.#adoptTopology(await this.#askTopology(link));
+    this.#adoptTopology(await askTopology(link));
     if (this.routes === undefined) throw this.unreachable();
     return this.routes.topology;
   }
 
   /** Fetches an epoch from the node that named it, once for all callers. Gives up after two tries. */
   async learn(epoch: number, link: NodeLink): Promise<void> {
-    for (let tries = 0; tries < 2 && epoch > this.epoch; tries++) await this.#refresh(link);
+    for (let tries = 0; tries < 2 && epoch > this.epoch; tries++) await this.#refresher.refresh(link);
   }
 
   sweep(nowMs: number): void {
@@ -271,7 +266,7 @@ export class ClusterMap {
     if (!link.forwarding.isThroughSeeds) this.#seeds.answered(link.address);
     const isSeed = link.memberName === undefined;
     if (isSeed) this.linkNamed(link.nodeName)?.offer(link.address);
-    if (isSeed || (isFirst && this.#seeds.links.length > 0) || epoch > this.epoch) void this.#refresh(link);
+    if (isSeed || (isFirst && this.#seeds.links.length > 0) || epoch > this.epoch) void this.#refresher.refresh(link);
     if (!isSeed) this.#leaving.add(this.#seeds.prune(this.#links));
   }
 
@@ -358,36 +353,6 @@ export class ClusterMap {
       // An invalid push changes nothing: the next refused request asks for the topology again.
       this.lastError = new HengeError('PROTOCOL', 'a node sent a topology that cannot be used', { cause: error });
     }
-  }
-
-  /** Fetches the topology from a node. Callers share a fetch that is already under way. */
-  #refresh(link: NodeLink): Promise<void> {
-    this.#fetching ??= this.#fetchFrom(link).finally(() => {
-      this.#fetching = undefined;
-    });
-    return this.#fetching;
-  }
-
-  async #fetchFrom(link: NodeLink): Promise<void> {
-    try {
-      this.#adoptTopology(await this.#askTopology(link));
-    } catch (error) {
-      // Calls that need the topology end at their deadline, or ask again after their next refusal. Only a client
-      // without any topology must ask again by itself.
-      this.lastError =
-        error instanceof HengeError ? error : new HengeError('PROTOCOL', String(error), { cause: error });
-      if (this.routes === undefined) setTimeout(() => this.#refreshFirst(), FIRST_TOPOLOGY_PAUSE_MS);
-    }
-  }
-
-  #refreshFirst(): void {
-    const link = [...this.allLinks()].find((candidate) => candidate.isUp);
-    if (link !== undefined && this.routes === undefined) void this.#refresh(link);
-  }
-
-  async #askTopology(link: NodeLink): Promise<Topology> {
-    const answer = (await link.pipeline.append(rawDraft(Opcode.TOPOLOGY, TOPOLOGY_MS_MAX))) as ResponseFrame;
-    return parseTopology(answer.value.toString());
   }
 
   /** Adopts a topology that is newer than ours, or has newer addresses. @throws Error when no routes follow */

@@ -151,3 +151,15 @@ it('scans every key, although its leader changes between the walks of two nodes'
   }
   expect(found).toEqual(new Set(keys));
 });
+
+it('asks for an announced topology again after a partition, although no request is redirected', async () => {
+  const news = nextTopology();
+  let unanswered = 0;
+  for (const { name } of cluster.servers) {
+    cluster.disturb(name, ({ opcode }) => (opcode === Opcode.TOPOLOGY && ++unanswered <= 3 ? 'ignore' : undefined));
+  }
+  const server = cluster.server('a');
+  for (const one of cluster.servers) one.topology = { ...one.topology, epoch: 2 };
+  server.push({ ...withoutRows(server.topology as TopologyView), table: { id: 'unknown' } });
+  expect(await news).toMatchObject({ epoch: 2 });
+});
