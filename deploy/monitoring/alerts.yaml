@@ -122,3 +122,50 @@ groups:
         annotations:
           summary: 'an operator has paused the movement of data, and nobody has resumed it'
           runbook: docs/rebalancing.md#adding-and-draining-nodes
+      # Every node reports the links of its cluster. One that is cut off from the relay sees too much lag.
+      - alert: HengeRegionBehind
+        expr: min by (job, origin) (henge_relay_lag_seconds) > 30
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'invalidations of region {{ $labels.origin }} are {{ $value | humanizeDuration }} late'
+          runbook: docs/regions.md#warnings-and-alerts
+      - alert: HengeRegionMisses
+        expr: max by (job, origin) (henge_relay_lag_exceeded) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'the keys shared with region {{ $labels.origin }} are misses, because its lag is above the limit'
+          runbook: docs/regions.md#warnings-and-alerts
+      - alert: HengeRegionGap
+        expr: time() - max by (job, origin) (henge_relay_last_gap_timestamp_seconds) < 900
+        labels: { severity: warning }
+        annotations:
+          summary: 'the keys shared with region {{ $labels.origin }} were cleared after a gap'
+          runbook: docs/regions.md#warnings-and-alerts
+      - alert: HengeRegionLogFull
+        expr: max by (job) (henge_relay_log_bytes / (henge_relay_log_limit_bytes > 0)) > 0.8
+        labels: { severity: warning }
+        annotations:
+          summary: 'the log for other regions is nearly full; a follower that needs more will clear its shared keys'
+          runbook: docs/regions.md#warnings-and-alerts
+      - alert: HengeFollowerSilent
+        expr: min by (job, follower) (henge_relay_follower_silence_seconds) > 300
+        labels: { severity: warning }
+        annotations:
+          summary: 'the follower {{ $labels.follower }} is silent; if it is gone for good, remove it'
+          runbook: docs/regions.md#warnings-and-alerts
+      - alert: HengeRelayFailing
+        expr: min by (job) (henge_relay_failing) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'invalidations may not cross to or from other regions; henge region list says why'
+          runbook: docs/regions.md#warnings-and-alerts
+      - alert: HengeSetsBounce
+        expr: max by (job, prefix) (henge_relay_bouncing) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'sets of {{ $labels.prefix }} keep crossing in both directions; use --local-sets'
+          runbook: docs/regions.md#warnings-and-alerts

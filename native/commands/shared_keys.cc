@@ -51,9 +51,11 @@ bool SharedKeys::limit(std::string_view list) {
   uint64_t firstHiddenAtMs = UINT64_MAX;
   for (const std::string& item : items) {
     if (item.size() < sizeof(uint32_t)) return false;
-    Limit limit{item.substr(sizeof(uint32_t)), store_.chunkMs() + load<uint32_t>(item.data()), false};
+    // The store's clock goes back a little whenever it is slowed down, so a limit that has passed has no time.
+    const uint32_t leftMs = load<uint32_t>(item.data());
+    Limit limit{item.substr(sizeof(uint32_t)), leftMs == 0 ? 0 : store_.chunkMs() + leftMs, false};
     const auto wasTold = [&](const Limit& before) { return before.isTold && before.prefix == limit.prefix; };
-    limit.isTold = limit.hiddenAtMs == store_.chunkMs() && std::any_of(limits_.begin(), limits_.end(), wasTold);
+    limit.isTold = leftMs == 0 && std::any_of(limits_.begin(), limits_.end(), wasTold);
     firstHiddenAtMs = std::min(firstHiddenAtMs, limit.hiddenAtMs);
     limits.push_back(std::move(limit));
   }

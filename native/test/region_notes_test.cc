@@ -206,6 +206,14 @@ TEST("beyond the limit on the lag shared keys are misses, at every level, until 
   CHECK(onlyOf(cluster.ask(get(1, "s:a")), Status::OK, 1) == "v");
 }
 
+TEST("a limit that has passed holds while the store's clock is set back") {
+  Followed cluster(1);
+  cluster.ask(set(1, "s:a", "v"));
+  CHECK(cluster.node(1).worker().shared().limit(listed(bytesOf(uint32_t{0}) + "s:")));
+  cluster.node(1).worker().view().header->clockOffsetMs.fetch_sub(10);
+  onlyOf(cluster.ask(get(1, "s:a")), Status::NOT_FOUND, 1);
+}
+
 TEST("lists that are cut short change nothing") {
   Followed cluster(1);
   henge::SharedKeys& shared = cluster.node(1).worker().shared();

@@ -142,6 +142,13 @@ const CLUSTER: readonly ((report: AssessedCluster) => readonly Finding[])[] = [
       ...(remedy !== undefined && { remedy }),
     }));
   },
+  function links({ regions }) {
+    const sound = regions?.follows.filter(({ state, error }) => state === 'following' && error === null) ?? [];
+    return sound.map(({ name, lagMs }) => ({
+      level: 'ok',
+      text: `region ${name} is followed with a lag of ${duration(lagMs)}`,
+    }));
+  },
   function change({ rebalance }) {
     if (rebalance === undefined) return [];
     return [expected(!rebalance.isPaused, progressLine(rebalance), 'Data moves again after henge rebalance resume.')];

@@ -4,7 +4,7 @@ import { locationOf } from '../client/connection/seeds.js';
 import type { Henge } from '../client/index.js';
 import { RegionCommand, type SharedPrefix } from '../cluster/index.js';
 import { isLoopback, parseHostPort } from '../daemon/config/units.js';
-import type { Removal } from '../daemon/regions/commands.js';
+import type { Removal } from '../daemon/regions/answers.js';
 import type { RegionsStatus } from '../daemon/regions/status.js';
 import { readText } from '../daemon/system/text.js';
 import { until } from '../daemon/system/until.js';

@@ -7,6 +7,8 @@ import type { Henge, Member, Topology } from '../client/index.js';
 import { Routes } from '../client/routing/router.js';
 import type { RebalanceStatus } from '../cluster/index.js';
 import { type Assessment, assess, type MemberAssessment, type MemberStats } from '../daemon/assessment.js';
+import type { RegionsStatus } from '../daemon/regions/status.js';
+import { ifLinked, regionWarnings } from '../daemon/regions/warnings.js';
 import { OPERATIONS } from '../daemon/telemetry/history.js';
 import { NO_NODE, SLOTS, slotOf } from '../ring/index.js';
 import { tellCluster } from './operator.js';
@@ -66,6 +68,8 @@ export type AssessedNode = NodeReport & MemberAssessment;
 export interface AssessedCluster extends ClusterReport, Omit<Assessment, 'members'> {
   readonly nodes: readonly AssessedNode[];
   readonly rebalance: RebalanceStatus | undefined;
+  /** Absent without links to other regions. */
+  readonly regions?: RegionsStatus;
 }
 
 export async function readCluster(cluster: Henge): Promise<ClusterReport> {
@@ -79,14 +83,28 @@ export async function assessCluster(cluster: Henge): Promise<AssessedCluster> {
   const topology = await cluster.topology();
   const { epoch, rf, next, rebalance: wish } = topology;
   const isOfInterest = next !== undefined || wish?.isPaused === true;
-  const [read, rebalance] = await Promise.all([
+  const [read, rebalance, regions] = await Promise.all([
     readNodes(cluster, topology),
     isOfInterest ? tellCluster(cluster, { kind: 'progress' }).catch(() => undefined) : undefined,
+    topology.sharing?.isLinked ? readRegions(cluster, topology) : undefined,
   ]);
   const answers = read.flatMap(({ report, answer }) => (answer === undefined ? [] : [[report.name, answer] as const]));
-  const { members, ...assessment } = assess(topology, new Map(answers));
+  const { members, ...assessment } = assess(topology, new Map(answers), regionWarnings(regions, Date.now()));
   const nodes = read.map(({ report }, index) => ({ ...report, ...(members[index] as MemberAssessment) }));
-  return { epoch, rf, nodes, ...assessment, rebalance };
+  return { epoch, rf, nodes, ...assessment, rebalance, ...(regions && { regions }) };
+}
+
+/** The primary process answers from its memory. One that hangs must not hold up the command. */
+const REGIONS_MS_MAX = 2_000;
+
+/** Takes the answer with the newest report, since a node that is cut off has an old one. Older releases refuse. */
+async function readRegions(cluster: Henge, { members }: Topology): Promise<RegionsStatus | undefined> {
+  const present = members.filter(({ state }) => state !== 'away');
+  const answers = await Promise.allSettled(
+    present.map(({ name }) => cluster.operate(name, { kind: 'regions' }, REGIONS_MS_MAX) as Promise<RegionsStatus>),
+  );
+  const known = answers.flatMap((answer) => (answer.status === 'fulfilled' ? (ifLinked(answer.value) ?? []) : []));
+  return known.sort((a, b) => a.reportAgeMs - b.reportAgeMs)[0];
 }
 
 function readNodes(cluster: Henge, topology: Topology) {

@@ -2,12 +2,14 @@
 import { styleText } from 'node:util';
 import type { Command } from 'commander';
 import type { LoadShares } from '../cluster/index.js';
+import type { RegionsStatus } from '../daemon/regions/status.js';
 import { versionText } from '../daemon/wording.js';
 import { MEMORY_KINDS } from '../store/index.js';
 import { type ClusterOptions, clusterCommand, Failure, jsonOption, printResult, quietOption } from './command.js';
 import { conditionText, findingLines } from './findings.js';
 import { hotSlotLines, readLoad, shareText } from './load.js';
 import { progressLine } from './progress.js';
+import { regionTables } from './region/lines.js';
 import {
   type AssessedCluster,
   type AssessedNode,
@@ -114,9 +116,15 @@ function draw(report: AssessedCluster, load: LoadShares | undefined): string[] {
     '',
     ...lines,
     ...hotSlotLines(load),
+    ...(report.regions === undefined ? [] : regionSection(report.regions, report.findings.length > 0)),
     ...findingLines(report.findings),
     ...warnings(report),
   ];
+}
+
+function regionSection(regions: RegionsStatus, hasMoreBelow: boolean): string[] {
+  const lines = ['', ...regionTables(regions)];
+  return hasMoreBelow ? lines : lines.slice(0, -1);
 }
 
 /** A column for each node, a line for each kind of memory. */

@@ -97,7 +97,17 @@ export function sharingOf(record: RegionsRecord): Sharing {
   return { prefixes, isLinked: isLinked(record), counter: record.counter };
 }
 
-/** What a follower tells its origin, about once a second. Without prefixes it leaves. */
+/** The follower needs the log from `kept` on, and has replayed it up to `replayed`. */
+export const Progress = z.object({
+  term: Id,
+  kept: LogPosition,
+  replayed: LogPosition,
+  /** The version of the follower's cursor, or empty. It orders the reports of two relays. */
+  version: z.string().max(64),
+});
+export type Progress = Readonly<z.infer<typeof Progress>>;
+
+/** What a follower tells its origin, twice a second. Without prefixes it leaves. */
 export const FollowWish = z.object({
   id: Id,
   counter: z.int(),
@@ -106,8 +116,7 @@ export const FollowWish = z.object({
     .array(SharedPrefix)
     .max(2 * PREFIXES_MAX)
     .readonly(),
-  /** The follower needs the log from `kept` on, and has replayed it up to `replayed`. */
-  progress: z.object({ term: Id, kept: LogPosition, replayed: LogPosition }).optional(),
+  progress: Progress.optional(),
   /** Asks whether all nodes note the changes of these prefixes. */
   isWaiting: z.boolean(),
 });

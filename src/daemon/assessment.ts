@@ -17,6 +17,7 @@ import {
   type RedundancySource,
   redundancyOf,
 } from '../ring/index.js';
+import type { RegionWarning } from './regions/warnings.js';
 import { count } from './wording.js';
 import type { Holdings } from './worker/inventory.js';
 
@@ -60,7 +61,7 @@ export type Answers = ReadonlyMap<string, MemberStats | string>;
 export interface ClusterFinding {
   readonly level: 'problem' | 'warning';
   /** Stable, for scripts. */
-  readonly code: 'no-answer' | 'not-serving' | 'cut-link' | 'under-replicated' | 'node-warning';
+  readonly code: 'no-answer' | 'not-serving' | 'cut-link' | 'under-replicated' | 'node-warning' | RegionWarning['code'];
   readonly nodes: readonly string[];
   readonly text: string;
   /** The error behind it. */
@@ -102,7 +103,11 @@ interface Node extends Member {
   readonly whySilent: string | undefined;
 }
 
-export function assess(topology: AssessedTopology, answers: Answers): Assessment {
+export function assess(
+  topology: AssessedTopology,
+  answers: Answers,
+  ofRegions: readonly RegionWarning[] = [],
+): Assessment {
   const nodes = topology.members.map((member): Node => {
     const answer = answers.get(member.name);
     const isSilent = typeof answer !== 'object';
@@ -115,6 +120,7 @@ export function assess(topology: AssessedTopology, answers: Answers): Assessment
     ...nodes.flatMap((node) => nodeFindings(node, observed.get(node.number)?.isSilent === true)),
     ...linkFindings(links, topology.rf),
     ...copyFindings(nodes, redundancy, topology.rf),
+    ...ofRegions.map(({ code, text, remedy }): ClusterFinding => ({ level: 'warning', code, nodes: [], text, remedy })),
   ].sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
   const members = nodes.map((node) => ({
     name: node.name,

@@ -15,7 +15,7 @@ import type { CertificateFiles, ConnectionCounts, Io } from '../store/index.js';
 import type { Config } from './config/config.js';
 import type { HealthReport } from './primary/health.js';
 import type { Ports } from './primary/ports.js';
-import type { RegionAnswer } from './regions/commands.js';
+import type { RegionAnswer } from './regions/answers.js';
 import type { Past } from './telemetry/history.js';
 import type { RefusalCounts } from './telemetry/refusals.js';
 import type { SlotSample } from './telemetry/slot-load.js';

@@ -106,7 +106,8 @@ export class Following {
   async #wish(): Promise<void> {
     const { counter, prefixes } = this.link;
     const [askedAtMs, saved, replayed] = [nowMs(), this.#saved, this.#reader.position];
-    const progress = saved && replayed && { term: saved.term, kept: saved.position, replayed };
+    const progress = saved &&
+      replayed && { term: saved.term, kept: saved.position, replayed, version: saved.version ?? '' };
     const isWaiting = this.#grant !== undefined && this.#grant.term !== this.#term;
     const { term, waitsFor } = await this.origin.follow({ id: this.parts.id, counter, prefixes, progress, isWaiting });
     this.#grant = { term, isActive: isWaiting && waitsFor === undefined, askedAtMs };
@@ -120,8 +121,8 @@ export class Following {
     const hasRead = await this.#read();
     this.#noteFreshness();
     await this.#replayDelayed();
-    if (nowMs() - (this.#saved?.atMs ?? 0) >= SAVE_MS && this.#done.position !== this.#saved?.position)
-      await this.#save();
+    const isSaved = this.#saved?.version !== undefined && this.#done.position === this.#saved.position;
+    if (!isSaved && nowMs() - (this.#saved?.atMs ?? 0) >= SAVE_MS) await this.#save();
     this.#troubles.end('replay');
     const dueInMs = (this.#delayed[0]?.dueAtMs ?? Number.POSITIVE_INFINITY) - nowMs();
     if (!hasRead && dueInMs > 0) await this.#bell.wait(Math.min(SAVE_MS, Math.ceil(dueInMs)));

@@ -1,7 +1,7 @@
 /** The origin's side of a link: takes a follower's wish, and says under which term its changes are noted. */
 import type { Henge } from '../client/index.js';
 import { type FollowGrant, type FollowWish, followersOf, REGIONS_MAX, type RegionsRecord } from '../cluster/index.js';
-import { progressKey } from './keys.js';
+import { noteProgress } from './retention.js';
 import { freshId } from './surroundings.js';
 import { Vault } from './vault.js';
 
@@ -34,7 +34,7 @@ export async function grant(parts: GrantParts, wish: FollowWish): Promise<Follow
   }
   if (wish.progress !== undefined) {
     // The log is then trimmed a second later.
-    await new Vault(await parts.cache()).write(progressKey(wish.id), wish.progress).catch(() => undefined);
+    await noteProgress(new Vault(await parts.cache()), wish.id, wish.progress).catch(() => undefined);
   }
   const waitsFor = wish.isWaiting ? await parts.whyNotEverywhere(record.counter) : undefined;
   return { id: record.id, term: follower.term, waitsFor };

@@ -12,4 +12,5 @@ export { Relay, type RelayEnv } from './relay.js';
 export type { Journals } from './replay.js';
 export { type RelayReport, readReport } from './report.js';
 export { freshId } from './surroundings.js';
+export { Vault } from './vault.js';
 export { walkAll } from './walks.js';

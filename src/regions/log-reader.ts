@@ -10,10 +10,12 @@ import type { LogPosition } from '../cluster/index.js';
 import { type Batch, batchIn, isAt, positionAfter } from './entries.js';
 import { batchKey, LOG_PREFIX } from './keys.js';
 import { ORIGIN_DEADLINE_MS, type Origin } from './origin.js';
-import { Loops, nowMs, type Troubles } from './surroundings.js';
+import { Loops, nowMs, sleep, type Troubles } from './surroundings.js';
 import { type Head, Vault } from './vault.js';
 
 const LOOK_MS = 250;
+/** A head may overtake its last batches. Asking for them would hold up the replay for a whole round trip. */
+const OVERTAKEN_MS = 50;
 const LISTEN_AGAIN_MS = 1_000;
 /** Published batches that wait for earlier ones. Further ones are read later. */
 const PUSHED_BYTES_MAX = 16 * 2 ** 20;
@@ -86,6 +88,7 @@ export class LogReader {
     if (found === undefined) throw new Error('it has no log');
     const { behindMs, end } = found.value;
     const completeAtMs = behindMs === null ? undefined : askedAtMs - found.ageMs - behindMs;
+    if (from !== undefined && end.number > (this.position ?? from).number) await sleep(OVERTAKEN_MS);
     this.#latest = { head: found.value, from, completeAtMs };
     this.#goal ??= this.#latest;
     this.troubles.end('head');

@@ -112,7 +112,7 @@ export class LogWriter {
   }
 
   async #write(head: Head, before: Version | undefined): Promise<Head> {
-    const version = await this.vault.write(HEAD_KEY, head, unchanged(before));
+    const version = await this.vault.writeTimed(HEAD_KEY, head, unchanged(before));
     if (version === undefined) throw overtaken();
     this.head = head;
     this.#known = { head, version };

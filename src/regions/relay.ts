@@ -51,8 +51,8 @@ export class Relay {
   readonly #notes: Notes;
   /** By the link's id: its follower, or why it has none. */
   readonly #followings = new Map<string, Following | string>();
-  /** By the link's id: the lag that the relay before has reported. */
-  #inherited: ReadonlyMap<string, number> | undefined;
+  /** The first report goes on from the lags that the relay before has reported. */
+  #hasReported = false;
   /** Notes that are not in the log yet. */
   #taken: Taken | undefined;
   #standings: readonly Standing[] = [];
@@ -173,12 +173,12 @@ export class Relay {
   }
 
   async #report(): Promise<void> {
-    if (this.#inherited === undefined) {
-      const { report, atMs = 0 } = (await readReport(this.env.cache)) ?? {};
-      const known = report?.links.flatMap(({ id, lagMs }) => (lagMs === null ? [] : [[id, atMs - lagMs] as const]));
-      this.#inherited = new Map(known);
-      for (const following of this.#running) following.freshAtMs ??= this.#inherited.get(following.link.id);
+    const before = await readReport(this.#vault);
+    for (const following of this.#hasReported ? [] : this.#running) {
+      const lagMs = before?.report.links.find(({ id }) => id === following.link.id)?.lagMs;
+      if (before !== undefined && typeof lagMs === 'number') following.freshAtMs ??= before.atMs - lagMs;
     }
+    this.#hasReported = true;
     const { head } = this.#log;
     const isFollowed = head !== undefined && followersOf(this.record).length > 0;
     const old = this.#oldMember && `node ${this.#oldMember} runs an older release, and its changes do not cross`;
@@ -194,7 +194,7 @@ export class Relay {
       bouncing: this.#bounces.among(this.record.links.flatMap(({ prefixes }) => prefixes)),
       error: old ?? this.#troubles.lasting ?? null,
     };
-    await this.#vault.write(REPORT_KEY, report);
+    await this.#vault.writeTimed(REPORT_KEY, report);
   }
 }
 

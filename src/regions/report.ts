@@ -1,9 +1,8 @@
 /** What the relay tells all nodes, through a key. They show it, and judge the limits on the lag by it. */
 import { z } from 'zod';
-import type { Henge } from '../client/index.js';
 import { REPORT_KEY } from './keys.js';
 import { nowMs } from './surroundings.js';
-import { Vault } from './vault.js';
+import type { Vault } from './vault.js';
 
 export const LinkCounts = z.object({
   replayed: z.number(),
@@ -35,8 +34,8 @@ export const RelayReport = z.object({
 export type RelayReport = Readonly<z.infer<typeof RelayReport>>;
 
 /** Resolves to the report, and the time at which it was written by the clock of `performance`. */
-export async function readReport(cache: Henge): Promise<{ report: RelayReport; atMs: number } | undefined> {
+export async function readReport(vault: Vault): Promise<{ report: RelayReport; atMs: number } | undefined> {
   const askedAtMs = nowMs();
-  const found = await new Vault(cache).read(REPORT_KEY, RelayReport, false);
+  const found = await vault.read(REPORT_KEY, RelayReport, false);
   return found?.value && { report: found.value, atMs: askedAtMs - found.ageMs };
 }

@@ -1,16 +1,20 @@
 /** How much of the log is kept: what followers still need, within the log's bound (docs/replication.md, rule 60). */
-import { z } from 'zod';
-import { type Follower, LogPosition } from '../cluster/index.js';
+import { type Follower, type LogPosition, Progress } from '../cluster/index.js';
 import { progressKey } from './keys.js';
-import type { Head, Vault } from './vault.js';
-
-export const Progress = z.object({ term: z.string(), kept: LogPosition, replayed: LogPosition });
+import { type Head, unchanged, type Vault } from './vault.js';
 
 export interface Standing {
   readonly id: string;
   /** Undefined: the follower has not said yet how far it has come. */
-  readonly progress: z.infer<typeof Progress> | undefined;
+  readonly progress: Progress | undefined;
   readonly silentMs: number | null;
+}
+
+/** A replaced relay may still report. Its older progress would look like that of a follower with a gap. */
+export async function noteProgress(vault: Vault, id: string, told: Progress): Promise<void> {
+  const found = await vault.read(progressKey(id), Progress);
+  const newest = found?.value?.term === told.term && found.value.version > told.version ? found.value : told;
+  await vault.write(progressKey(id), newest, unchanged(found?.version));
 }
 
 export function readStandings(vault: Vault, followers: readonly Follower[]): Promise<Standing[]> {

@@ -8,6 +8,7 @@ import { type AckLevel, Henge, HengeError, type Version } from '../client/index.
 import { copiesOf } from '../client/tags/marker-store.js';
 import { LogPosition } from '../cluster/index.js';
 import { HEAD_KEY } from './keys.js';
+import { nowMs } from './surroundings.js';
 
 /** The longest time for which a region may be away without a gap. */
 const TTL_MS = 30 * 86_400_000;
@@ -33,7 +34,14 @@ export const Head = z.object({
 });
 export type Head = Readonly<z.infer<typeof Head>>;
 
+/** When the record was sent, by the clock of its versions. Null: unknown. */
+const Timed = z.object({ sentAt: z.number().nullable() });
+const timeOf = (version: Version): number => Number.parseInt(version.slice(8, 20), 16);
+
 export class Vault {
+  /** For timed records: how far the clock of their versions is at least ahead of this process's. */
+  readonly #aheadMs = new Map<Key, number>();
+
   constructor(
     readonly cache: Henge,
     private readonly deadlineMs = DEADLINE_MS,
@@ -51,16 +59,29 @@ export class Vault {
     const read = isSure && this.ack === 'quorum' ? 'quorum' : 'primary';
     const entry = await this.cache.getEntry(key, { read, deadlineMs: this.deadlineMs });
     if (entry === undefined) return undefined;
-    return {
-      value: schema.safeParse(entry.value).data,
-      version: entry.version,
-      ageMs: Math.max(0, TTL_MS - entry.ttlMs),
-    };
+    const { value, version } = entry;
+    const [storedAt, storedForMs] = [timeOf(version), Math.max(0, TTL_MS - entry.ttlMs)];
+    const timed = Timed.safeParse(value).data;
+    if (timed !== undefined) this.#aheadMs.set(key, storedAt + storedForMs - nowMs());
+    const lateMs = Math.max(0, storedAt - (timed?.sentAt ?? storedAt));
+    return { value: schema.safeParse(value).data, version, ageMs: storedForMs + lateMs };
   }
 
   async readHead(): Promise<Kept<Head> | undefined> {
     const found = await this.read(HEAD_KEY, Head);
     return found?.value === undefined ? undefined : { ...found, value: found.value };
+  }
+
+  /**
+   * Writes a record whose age counts from this call, although a node that stands still may store it much later. That
+   * needs an earlier read of the key, or an earlier write with a condition.
+   */
+  async writeTimed(key: string, value: object, condition?: Condition): Promise<Version | undefined> {
+    const aheadMs = this.#aheadMs.get(key);
+    const sentAt = aheadMs === undefined ? null : Math.floor(nowMs() + aheadMs);
+    const version = await this.write(key, { ...value, sentAt }, condition);
+    if (version !== undefined) this.#aheadMs.set(key, timeOf(version) - nowMs());
+    return version;
   }
 
   /**

@@ -159,3 +159,55 @@ tests:
     promql_expr_test:
       - { eval_time: 3m, expr: *firing, exp_samples: [] }
       - { eval_time: 5m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeRegistryUnwritable"}', value: 1 }] }
+  - name: one node misses the reports of the relay, and then the link is cut
+    interval: 1m
+    input_series:
+      - { series: 'henge_relay_lag_seconds{instance="a",origin="us"}', values: 0+60x10 }
+      - { series: 'henge_relay_lag_seconds{instance="b",origin="us"}', values: 0x4 60+60x5 }
+    promql_expr_test:
+      - { eval_time: 4m, expr: *firing, exp_samples: [] }
+      - { eval_time: 7m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeRegionBehind"}', value: 1 }] }
+  - name: shared keys are misses for a moment, and then for long
+    interval: 1m
+    input_series:
+      - { series: 'henge_relay_lag_exceeded{origin="us"}', values: 0 1 0 0 1x5 }
+    promql_expr_test:
+      - { eval_time: 2m, expr: *firing, exp_samples: [] }
+      - { eval_time: 6m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeRegionMisses"}', value: 1 }] }
+  - name: a gap is shown for a quarter of an hour
+    interval: 1m
+    input_series:
+      - { series: 'henge_relay_last_gap_timestamp_seconds{origin="us"}', values: _x5 300x30 }
+    promql_expr_test:
+      - { eval_time: 4m, expr: *firing, exp_samples: [] }
+      - { eval_time: 6m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeRegionGap"}', value: 1 }] }
+      - { eval_time: 21m, expr: *firing, exp_samples: [] }
+  - name: the log for other regions fills up
+    interval: 1m
+    input_series:
+      - { series: "henge_relay_log_bytes", values: 0+10x10 }
+      - { series: "henge_relay_log_limit_bytes", values: 0 100x9 }
+    promql_expr_test:
+      - { eval_time: 7m, expr: *firing, exp_samples: [] }
+      - { eval_time: 9m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeRegionLogFull"}', value: 1 }] }
+  - name: a follower stays away
+    interval: 1m
+    input_series:
+      - { series: 'henge_relay_follower_silence_seconds{follower="us"}', values: 0+60x10 }
+    promql_expr_test:
+      - { eval_time: 4m, expr: *firing, exp_samples: [] }
+      - { eval_time: 7m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeFollowerSilent"}', value: 1 }] }
+  - name: the relay fails over, and then fails
+    interval: 1m
+    input_series:
+      - { series: "henge_relay_failing", values: 0 1 0 0 1x5 }
+    promql_expr_test:
+      - { eval_time: 2m, expr: *firing, exp_samples: [] }
+      - { eval_time: 6m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeRelayFailing"}', value: 1 }] }
+  - name: sets keep crossing
+    interval: 1m
+    input_series:
+      - { series: 'henge_relay_bouncing{prefix="shop:*"}', values: 0 1x10 }
+    promql_expr_test:
+      - { eval_time: 4m, expr: *firing, exp_samples: [] }
+      - { eval_time: 7m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeSetsBounce"}', value: 1 }] }

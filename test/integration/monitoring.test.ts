@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { ROOT } from '../../bench/paths.js';
+import { henge } from '../support/command.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 
 interface Rule {
@@ -19,17 +20,17 @@ if (!hasPromtool)
 const RULES = join(ROOT, 'deploy/monitoring/alerts.yaml');
 const files = { alerts: readFileSync(RULES, 'utf8'), dashboard: read('deploy/monitoring/grafana.json') };
 const folder = scratch();
-let daemon: TestDaemon;
 let metrics: string;
 
+// Only a node with a link to another region has all metrics.
 beforeAll(async () => {
-  daemon = await TestDaemon.start(folder.path);
+  await using daemon = await TestDaemon.start(join(folder.path, 'eu'));
+  await using origin = await TestDaemon.start(join(folder.path, 'us'));
+  const words = ['region', 'add', 'us', `henge://${origin.address}`, '--prefix=shop:', '--deadline=10s'];
+  expect(await henge([...words, '-s', daemon.address])).toMatchObject({ status: 0 });
   metrics = await (await fetch(`${daemon.http}/metrics`)).text();
-});
-afterAll(async () => {
-  await daemon[Symbol.asyncDispose]();
-  folder[Symbol.dispose]();
-});
+}, 60_000);
+afterAll(() => folder[Symbol.dispose]());
 
 function read(file: string): string {
   return readFileSync(join(ROOT, file), 'utf8');
@@ -44,6 +45,15 @@ it.each(Object.entries(files))('%s use metrics that a node exports', (_, text) =
   const used = new Set(text.match(/\bhenge_[a-z_]+/g)?.map((name) => name.replace(/_(bucket|count)$/, '')));
   expect(used.size).toBeGreaterThan(10);
   expect([...used].filter((name) => !metrics.includes(`# TYPE ${name} `))).toEqual([]);
+});
+
+it('every metric of a link is listed', () => {
+  const names = metrics.match(/(?<=^# TYPE )henge_relay_\w+/gm) ?? [];
+  expect(
+    read('docs/metrics.md')
+      .match(/henge_relay_\w+/g)
+      ?.sort(),
+  ).toEqual(names.sort());
 });
 
 it('every alert names a section of the documentation', () => {

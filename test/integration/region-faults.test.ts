@@ -2,7 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { Henge, type Member } from '../../src/client/index.js';
 import type { FollowedStatus } from '../../src/daemon/regions/status.js';
+import { HEAD_KEY } from '../../src/regions/keys.js';
 import { PATIENT, Strait, TestRegion } from '../support/regions.js';
 
 const SLOW = { timeout: 180_000, tags: ['slow'] };
@@ -178,3 +180,19 @@ test(
     expect([await countKept(follower, canaries), (await linkOf(follower)).gaps]).toEqual([canaries.length, 0]);
   },
 );
+
+test('with one copy, a node that returns empty before its failover is a gap', SLOW, async () => {
+  await using origin = await TestRegion.start('abcd', '--workers=1', '--rf=1', '--lease-ttl=2s');
+  await using follower = await TestRegion.start('x', '--workers=1');
+  await follower.follow('eu', origin.url, '--prefix=shop:');
+  // The loss of the log would be a gap too.
+  const { members } = await origin.cache.topology();
+  const { relay } = await origin.status();
+  const ownerOfHead = Henge.fleetOf(origin.cache).leaderOf(HEAD_KEY);
+  const { name } = members.find((one) => ![relay, ownerOfHead].includes(one.name)) as Member;
+  await origin.cluster.node(name)[Symbol.asyncDispose]();
+  await origin.cluster.startNode(name);
+  await expect
+    .poll(() => linkOf(follower), PATIENT)
+    .toMatchObject({ lastGap: { reason: expect.stringMatching(/lost acknowledged/) } });
+});

@@ -1,5 +1,6 @@
 /** The user, TLS and password of a link between regions, and what `henge region` refuses. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { get } from 'node:https';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { Henge } from '../../src/client/index.js';
@@ -121,6 +122,19 @@ test("a link's user can use no key, channel or command", async () => {
     () => link.operate('a', { kind: 'region-remove', name: 'eu' }, 5_000),
   ];
   for (const call of calls) await expect(call()).rejects.toMatchObject({ code: 'REFUSED' });
+});
+
+test("a link's user is refused on the HTTP port", async () => {
+  const statusOf = (user: string, path: string): Promise<number | undefined> =>
+    new Promise((resolve, reject) => {
+      const options = { ca: readFileSync(authority.file), ...pemOf(certificate), auth: `${user}:${passwords[user]}` };
+      get(origin.http.replace('http:', 'https:') + path, options, (response) =>
+        resolve(response.resume().statusCode),
+      ).on('error', reject);
+    });
+  for (const path of ['/v1/regions', '/v1/cluster', '/metrics']) {
+    expect([await statusOf('app', path), await statusOf('link', path)]).toEqual([200, 403]);
+  }
 });
 
 test("the link outlives the replacement of the cluster's secret", { timeout: 120_000 }, async () => {

@@ -9,6 +9,18 @@ export const prefixesText = (prefixes: readonly SharedPrefix[]): string =>
 export function regionLines(status: RegionsStatus): string[] {
   const { follows, followers, relay, logBytes, logBytesMax } = status;
   if (follows.length + followers.length === 0) return ['This cluster follows no region, and none follows it.'];
+  const log = followers.length > 0 ? ` Its log has ${bytes(logBytes)} of ${bytes(logBytesMax)}.` : '';
+  return [
+    ...regionTables(status),
+    ...follows.flatMap(detailsOf),
+    `Node ${relay} runs the relay.${log}`,
+    ...(status.error === null ? [] : [`The relay has a problem: ${status.error}`]),
+    ...status.bouncing.map((prefix) => `Sets of ${prefix}* keep crossing in both directions; see --local-sets.`),
+  ];
+}
+
+/** The followed regions and the followers. An empty line ends each table. */
+export function regionTables({ follows, followers }: RegionsStatus): string[] {
   const followed = table(
     [{ title: 'FOLLOWS' }, { title: 'STATE' }, ...numbers('LAG', 'BACKLOG', 'REPLAYED', 'GAPS'), { title: 'PREFIXES' }],
     follows.map((one) => [
@@ -30,15 +42,7 @@ export function regionLines(status: RegionsStatus): string[] {
       prefixesText(prefixes),
     ]),
   );
-  const log = followers.length > 0 ? ` Its log has ${bytes(logBytes)} of ${bytes(logBytesMax)}.` : '';
-  return [
-    ...(follows.length > 0 ? [...followed, ''] : []),
-    ...(followers.length > 0 ? [...following, ''] : []),
-    ...follows.flatMap(detailsOf),
-    `Node ${relay} runs the relay.${log}`,
-    ...(status.error === null ? [] : [`The relay has a problem: ${status.error}`]),
-    ...status.bouncing.map((prefix) => `Sets of ${prefix}* keep crossing in both directions; see --local-sets.`),
-  ];
+  return [...(follows.length > 0 ? [...followed, ''] : []), ...(followers.length > 0 ? [...following, ''] : [])];
 }
 
 function detailsOf({ name, url, delayMs, lagMsMax, isMissing, lastGap, error }: FollowedStatus): string[] {

@@ -96,6 +96,7 @@ export class WorkerCore {
   adopt(view: TopologyView): boolean {
     this.shared.adopt(view.sharing);
     if (view.epoch < (this.topology?.epoch ?? 0)) return false;
+    if (this.topology === undefined) this.shared.started(view);
     const isNewEpoch = view.epoch !== this.topology?.epoch;
     if (isNewEpoch) this.#enter(view);
     this.topology = view;

@@ -1,7 +1,11 @@
 /** Tells native code which keys are shared with other regions (native/commands/shared_keys.h). */
 import { byteList } from '../../protocol/index.js';
+import { SlotState } from '../../store/index.js';
+import type { TopologyView } from '../records.js';
 import type { LagLimit, Sharing } from '../regions.js';
 import type { WorkerEnv } from './env.js';
+import { slotsOf } from './slot-bits.js';
+import { SlotSets } from './survey.js';
 
 const LEFT_MS_MAX = 2 ** 32 - 1;
 
@@ -9,7 +13,7 @@ export class SharedPrefixes {
   /** The counter of the record that is in use. */
   counter = 0;
 
-  constructor(private readonly env: Pick<WorkerEnv, 'native' | 'monoMs'>) {}
+  constructor(private readonly env: Pick<WorkerEnv, 'native' | 'arena' | 'monoMs'>) {}
 
   /** A topology from another node may have an older record, or none. */
   adopt(sharing: Sharing | undefined): void {
@@ -19,6 +23,18 @@ export class SharedPrefixes {
       Buffer.from(`${hasLocalSets ? '\0' : '\x01'}${prefix}`),
     );
     this.env.native.share(byteList(items), sharing.isLinked);
+  }
+
+  /**
+   * With one copy, a node that has lost its memory leads its slots again without a failover. So nothing else reports
+   * that its notes are gone (docs/replication.md, rule 59).
+   */
+  started({ rf }: TopologyView): void {
+    if (rf !== 1 || this.counter === 0) return;
+    const { native, arena } = this.env;
+    const { items, tombstones } = arena.stats();
+    const [led] = slotsOf(SlotSets.read(native).inState(SlotState.PRIMARY));
+    if (led !== undefined && items + tombstones === 0) native.noteLoss(led);
   }
 
   limitLag(limits: readonly LagLimit[]): void {

@@ -10,6 +10,7 @@ import {
 } from '../../cluster/index.js';
 import type { MemoryKinds } from '../../ring/index.js';
 import { assess } from '../assessment.js';
+import { ifLinked, regionWarnings } from '../regions/warnings.js';
 import { EVERY_MS, type Past, type Summary } from '../telemetry/history.js';
 import type { Rated, Traffic } from '../telemetry/traffic.js';
 import { type Caller, hasRight } from './gate.js';
@@ -42,14 +43,15 @@ function readNodes(node: NodeState, { members }: TopologyView) {
   return Promise.all(nodes);
 }
 
-/** The members, the progress of a change, and the assessment of it all. */
+/** The members, the progress of a change, the links to other regions, and the assessment of it all. */
 export async function readCluster(node: NodeState) {
   const { topology } = node;
   const answered = await readNodes(node, topology);
   const answers = answered.flatMap((one) => ('stats' in one && one.stats ? [[one.name, one.stats] as const] : []));
-  const { members, ...assessment } = assess(topology, new Map(answers));
+  const regions = ifLinked(node.regions);
+  const { members, ...assessment } = assess(topology, new Map(answers), regionWarnings(regions, Date.now()));
   const nodes = answered.map((one, index) => ({ ...one, ...members[index] }));
-  return { epoch: topology.epoch, rf: topology.rf, rebalance: node.rebalance, nodes, ...assessment };
+  return { epoch: topology.epoch, rf: topology.rf, rebalance: node.rebalance, nodes, ...assessment, regions };
 }
 
 /** The bytes by kind of the members that answer. */

@@ -10,7 +10,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import type { TLSSocket } from 'node:tls';
-import { type Entitled, EVERYTHING, type USER_ROLES, type UserDoor } from '../auth/users.js';
+import { type Entitled, EVERYTHING, REGION_ROLE, type USER_ROLES, type UserDoor } from '../auth/users.js';
 import type { Config } from '../config/config.js';
 import { isLoopback } from '../config/units.js';
 import type { Refusals } from '../telemetry/refusals.js';
@@ -68,7 +68,10 @@ export class Gate {
       user === undefined || password === undefined
         ? 'this node serves only its users: give a user and a password'
         : await users.login({ user, password, address });
-    if (typeof outcome !== 'string') return { ...outcome, address, ...(user !== undefined && { user }) };
+    if (typeof outcome !== 'string') {
+      if (outcome.roles.includes(REGION_ROLE)) throw new HttpError(403, 'the role region has no rights on this port');
+      return { ...outcome, address, ...(user !== undefined && { user }) };
+    }
     response.setHeader('www-authenticate', 'Basic realm="Henge", charset="UTF-8"');
     throw new HttpError(401, outcome);
   }

@@ -2,6 +2,7 @@
 import type { Henge } from '../../client/index.js';
 import type { OperatorCommand, RebalanceStatus, SwapPlan, TopologyView } from '../../cluster/index.js';
 import type { Asker } from '../messages.js';
+import type { RegionsStatus } from '../regions/status.js';
 import type { NodeFigures } from '../telemetry/metrics.js';
 
 export interface NodeState {
@@ -9,6 +10,7 @@ export interface NodeState {
   client(): Promise<Henge> | undefined;
   readonly topology: TopologyView;
   readonly rebalance: RebalanceStatus;
+  readonly regions: RegionsStatus;
   figures(): NodeFigures;
   /** Does an operator's command. @throws ConfigError when it cannot be done */
   operate(command: OperatorCommand, by: Asker): Promise<RebalanceStatus | SwapPlan>;

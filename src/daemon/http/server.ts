@@ -219,6 +219,7 @@ export class HttpServer {
     },
     '/v1/topology': (response) => respondJson(response, 200, withoutRows(this.#started.node.topology)),
     '/v1/rebalance': (response) => respondJson(response, 200, this.#started.node.rebalance),
+    '/v1/regions': (response) => respondJson(response, 200, this.#started.node.regions),
     '/v1/cluster': async (response, { roles }) => {
       const view = await this.#view();
       respondJson(response, 200, { ...view, happened: this.parts.timeline.latest, roles });

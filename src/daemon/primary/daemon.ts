@@ -33,6 +33,8 @@ import { OwnClient } from '../http/own-client.js';
 import { HttpServer } from '../http/server.js';
 import type { Asker } from '../messages.js';
 import { Regions } from '../regions/regions.js';
+import type { RegionsStatus } from '../regions/status.js';
+import { ifLinked } from '../regions/warnings.js';
 import { until } from '../system/until.js';
 import type { Logger } from '../telemetry/log.js';
 import type { NodeFigures } from '../telemetry/metrics.js';
@@ -197,6 +199,10 @@ export class Daemon implements NodeState {
       slotsLed: this.#slotsLed,
       ...clusterFacts(this.#plane, this.parts.registry, this.parts.face.certificates),
     };
+  }
+
+  get regions(): RegionsStatus {
+    return this.#regions.status;
   }
 
   get rebalance(): RebalanceStatus {
@@ -388,6 +394,7 @@ export class Daemon implements NodeState {
       topology: this.topology,
       alive: this.#plane.alive,
       rebalance: this.rebalance,
+      regions: ifLinked(this.regions),
       copies: this.#plane.member.copies,
       isInSync: this.#plane.member.copies.syncedEpoch === this.topology.epoch,
       workers: this.parts.config.workers,

@@ -1,6 +1,5 @@
 /** Runs the commands that change links between regions: those of this cluster's operator, and a follower's wish. */
 import { randomInt } from 'node:crypto';
-import { z } from 'zod';
 import { locationOf } from '../../client/connection/seeds.js';
 import { type Henge, HengeError } from '../../client/index.js';
 import {
@@ -16,29 +15,15 @@ import { freshId, grant, type Joined, join, RegionRefusal } from '../../regions/
 import { ConfigError } from '../config/config.js';
 import type { Asker } from '../messages.js';
 import { changeRecord, counterAfter } from '../primary/membership.js';
+import { type RegionAnswer, type Removal, SharingState } from './answers.js';
 import { connectOrigin } from './origin.js';
-import type { RegionsParts } from './regions.js';
+import type { RegionsParts } from './parts.js';
 import { seal, unseal } from './seal.js';
-import type { RegionsStatus } from './status.js';
 
 /** How long the origin's nodes get to begin noting changes. */
 const JOIN_MS = 8_000;
 const ASK_MS = 2_000;
 
-const SharingState = z.object({ counter: z.number(), canProtect: z.boolean() });
-
-/** `removed`: what the name stood for. `isOriginTold`: false if the other region could not be reached. */
-export interface Removal {
-  readonly removed: 'link' | 'follower';
-  readonly isOriginTold: boolean;
-}
-
-export type RegionAnswer =
-  | RegionsStatus
-  | FollowGrant
-  | Removal
-  | z.infer<typeof SharingState>
-  | { readonly name: string };
 type Command<Kind> = Extract<RegionCommand, { kind: Kind }>;
 
 const random = (): number => randomInt(2 ** 32) / 2 ** 32;

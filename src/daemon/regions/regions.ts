@@ -4,28 +4,18 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { Worker } from 'node:worker_threads';
-import type { Henge } from '../../client/index.js';
-import {
-  type ControlPlane,
-  canRelay,
-  isLinked,
-  type LagLimit,
-  type RegionCommand,
-  type RegionsRecord,
-  type Registry,
-  relayAmong,
-} from '../../cluster/index.js';
-import type { Secrets } from '../auth/secret.js';
-import type { Config } from '../config/config.js';
+import { canRelay, isLinked, type RegionCommand, type RegionsRecord, relayAmong } from '../../cluster/index.js';
 import type { OwnSide } from '../http/own-client.js';
 import type { Asker } from '../messages.js';
 import { monotonicMs } from '../registry/clock.js';
 import { Beat } from '../system/beat.js';
-import type { Logger } from '../telemetry/log.js';
-import type { RegionAnswer } from './commands.js';
+import type { RegionAnswer } from './answers.js';
+import { Episodes } from './episodes.js';
+import type { RegionsParts } from './parts.js';
 import type { RelayBoot, RelayGap, RelayNews } from './relay-thread.js';
 import { resealed } from './seal.js';
 import { type Knowledge, NO_REGIONS, type RegionsStatus, statusOf } from './status.js';
+import { regionWarnings } from './warnings.js';
 
 const LOOK_MS = 250;
 /** After the last link is removed, the relay deletes notes and the log for this long. */
@@ -35,32 +25,23 @@ const HEAP_MB_MAX = 1_024;
 /** The log may have this part of what the cluster can protect. */
 const LOG_PART = 4;
 
-export interface RegionsParts {
-  readonly config: Config;
-  readonly plane: ControlPlane;
-  readonly registry: Registry;
-  readonly log: Logger;
-  readonly secrets: Secrets;
-  /** Undefined until the node serves. */
-  readonly client: () => Promise<Henge> | undefined;
-  readonly limitLag: (limits: readonly LagLimit[]) => void;
-  /** The oldest version of the record that a worker of this node uses. */
-  readonly workersCounter: () => number;
-}
-
 export class Regions {
+  readonly #episodes: Episodes;
   #own: OwnSide | undefined;
   #beat: Beat | undefined;
   #thread: { readonly worker: Worker; news: RelayNews } | undefined;
   #startAtMs = 0;
   #linkedAtMs = Number.NEGATIVE_INFINITY;
+  #awaitedAtMs = 0;
   #latest: Knowledge['latest'];
   #links: Knowledge['links'] = new Map();
   #hasLimits = false;
   #isReading = false;
   #resealedCounter: number | undefined;
 
-  constructor(private readonly parts: RegionsParts) {}
+  constructor(private readonly parts: RegionsParts) {
+    this.#episodes = new Episodes(parts.log);
+  }
 
   /** The node serves. */
   begin(own: OwnSide): void {
@@ -77,7 +58,9 @@ export class Regions {
   get status(): RegionsStatus {
     const record = this.#record;
     if (record === undefined || !isLinked(record)) return { ...NO_REGIONS, id: record?.id ?? null };
-    return statusOf({ record, relay: this.#relay, latest: this.#latest, links: this.#links }, performance.now());
+    const nowMs = performance.now();
+    const awaitedAtMs = this.#beat === undefined ? nowMs : this.#awaitedAtMs;
+    return statusOf({ record, relay: this.#relay, latest: this.#latest, awaitedAtMs, links: this.#links }, nowMs);
   }
 
   /** @throws ConfigError when the command cannot be done */
@@ -103,6 +86,7 @@ export class Regions {
     if (isNeeded && this.#relay === this.parts.config.name) this.#runRelay(this.#own, record);
     else void this.#stopRelay();
     if (!isNeeded) this.#beat?.close();
+    if (this.#beat === undefined) this.#awaitedAtMs = nowMs;
     this.#beat = isNeeded ? (this.#beat ?? new Beat(LOOK_MS, () => this.#tick())) : undefined;
     this.#reseal(record);
   }
@@ -121,6 +105,7 @@ export class Regions {
 
   #tick(): void {
     this.look();
+    this.#episodes.note(regionWarnings(this.status, Date.now()), performance.now());
     if (this.#isReading) return;
     this.#isReading = true;
     // Without a report the lag grows, which is what the operator has to see.
@@ -132,8 +117,8 @@ export class Regions {
   }
 
   async #readReport(): Promise<void> {
-    const [cache, { readReport }] = await Promise.all([this.parts.client(), import('../../regions/index.js')]);
-    const latest = cache && (await readReport(cache));
+    const [cache, { readReport, Vault }] = await Promise.all([this.parts.client(), import('../../regions/index.js')]);
+    const latest = cache && (await readReport(new Vault(cache)));
     if (latest === undefined) return;
     this.#latest = latest;
     const links = new Map(this.#links);

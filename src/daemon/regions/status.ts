@@ -48,7 +48,9 @@ export interface RegionsStatus {
   readonly logBytesMax: number;
   /** Prefixes whose sets keep crossing in both directions. */
   readonly bouncing: readonly string[];
-  /** Why the relay cannot write the log. */
+  /** The age of the relay's last report, or the time that this node has waited for the first. */
+  readonly reportAgeMs: number;
+  /** Why the relay cannot write the log, or that it does not report. */
   readonly error: string | null;
 }
 
@@ -60,6 +62,7 @@ export const NO_REGIONS: RegionsStatus = {
   logBytes: 0,
   logBytesMax: 0,
   bouncing: [],
+  reportAgeMs: 0,
   error: null,
 };
 
@@ -73,11 +76,13 @@ export interface Knowledge {
   readonly record: RegionsRecord;
   readonly relay: string | undefined;
   readonly latest: { readonly report: RelayReport; readonly atMs: number } | undefined;
+  /** Since when this node expects reports. */
+  readonly awaitedAtMs: number;
   /** By the link's id: since when this node knows it, and up to when all has been replayed. */
   readonly links: ReadonlyMap<string, { readonly knownAtMs: number; readonly freshAtMs: number | undefined }>;
 }
 
-export function statusOf({ record, relay, latest, links }: Knowledge, nowMs: number): RegionsStatus {
+export function statusOf({ record, relay, latest, awaitedAtMs, links }: Knowledge, nowMs: number): RegionsStatus {
   const report = latest?.report;
   const ageMs = latest === undefined ? 0 : nowMs - latest.atMs;
   const overdueMs = Math.max(0, ageMs - REPORT_AGE_MS);
@@ -113,6 +118,19 @@ export function statusOf({ record, relay, latest, links }: Knowledge, nowMs: num
     return { name, id, prefixes, backlogBytes, silentMs: silentMs === null ? null : Math.round(silentMs + overdueMs) };
   });
   const { logBytes, logBytesMax, bouncing, error } = report ?? NO_REGIONS;
-  const silence = overdueMs > BEHIND_MS ? `the relay has not reported for ${Math.round(ageMs / 1_000)} s` : error;
-  return { id: record.id, relay: relay ?? null, follows, followers, logBytes, logBytesMax, bouncing, error: silence };
+  const reportAgeMs = Math.round(latest === undefined ? nowMs - awaitedAtMs : ageMs);
+  // The last report may be of links that were removed long ago.
+  const isSilent = Math.min(reportAgeMs, nowMs - awaitedAtMs) > REPORT_AGE_MS + BEHIND_MS;
+  const silence = isSilent ? `the relay has not reported for ${Math.round(reportAgeMs / 1_000)} s` : error;
+  return {
+    id: record.id,
+    relay: relay ?? null,
+    follows,
+    followers,
+    logBytes,
+    logBytesMax,
+    bouncing,
+    reportAgeMs,
+    error: silence,
+  };
 }

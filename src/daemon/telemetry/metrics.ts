@@ -19,10 +19,12 @@ import { cutLinksOf, observeRecords } from '../assessment.js';
 import type { WorkerReport } from '../messages.js';
 import type { LoadFigures } from '../primary/balancer.js';
 import { examine, type NodeFacts } from '../primary/health.js';
+import type { RegionsStatus } from '../regions/status.js';
 import { COMMIT, VERSION } from '../version.js';
 import { DEPRECATED_METRICS } from './deprecated-metrics.js';
 import { EventLoopLag, LAG_STATISTICS, NO_LAG } from './event-loop-lag.js';
 import type { RefusalCounts } from './refusals.js';
+import { RELAY_METRICS } from './relay-metrics.js';
 
 /** The figures behind all metrics, at one moment. */
 export interface NodeFigures extends NodeFacts, LoadFigures {
@@ -34,6 +36,8 @@ export interface NodeFigures extends NodeFacts, LoadFigures {
   readonly topology: TopologyView;
   readonly alive: ReadonlyMap<string, AliveRecord>;
   readonly rebalance: RebalanceStatus;
+  /** Undefined without links to other regions. */
+  readonly regions?: RegionsStatus | undefined;
   readonly copies: ClusterReport;
   readonly isInSync: boolean;
   readonly workers: number;
@@ -53,7 +57,9 @@ const UNUSED_TIMER_MS = 86_400_000;
 const MEMBER_STATES = ['in', 'away', 'returning', 'drain', 'gone'] as const;
 
 /** Names that end in _total are counters, all others are gauges. */
-const METRICS: readonly (readonly [name: string, help: string, reading: Reading, label?: string])[] = [
+type MetricRow = readonly [name: string, help: string, reading: Reading, label?: string];
+
+const METRICS: readonly MetricRow[] = [
   ['henge_up', '1 while the node serves its slots', 'isReady'],
   ['henge_joining', '1 while the node does not serve only because it is joining the cluster', isJoining],
   ['henge_lease', '1 while the registry shows this node as alive', 'hasLease'],
@@ -286,6 +292,8 @@ const HISTOGRAMS: readonly (readonly [name: string, help: string, read: (figures
 
 export class Metrics {
   readonly #registry = new Registry();
+  /** Made at the first scrape with links to other regions. */
+  #relayRegistry: Registry | undefined;
   readonly #eventLoop = new EventLoopLag();
   #lag = NO_LAG;
   #figures: NodeFigures;
@@ -310,14 +318,21 @@ export class Metrics {
       registers,
     }).set({ version: VERSION, node: this.#figures.name, node_version: process.version, commit: COMMIT }, 1);
 
+    this.#register(METRICS, this.#registry);
+    for (const [name, help, read] of HISTOGRAMS) {
+      this.#registry.registerMetric(histogramOf(name, help, () => read(this.#figures)) as Gauge);
+    }
+  }
+
+  #register(rows: readonly MetricRow[], registry: Registry): Registry {
     const figures = (): NodeFigures => this.#figures;
-    for (const [name, help, reading, label] of METRICS) {
+    for (const [name, help, reading, label] of rows) {
       const Metric = name.endsWith('_total') ? Counter : Gauge;
       new Metric({
         name,
         help,
         labelNames: label === undefined ? [] : [label],
-        registers,
+        registers: [registry],
         collect: function (this: Counter | Gauge) {
           const read = typeof reading === 'function' ? reading(figures()) : Number(plain(figures())[reading]);
           this.reset();
@@ -326,9 +341,7 @@ export class Metrics {
         },
       });
     }
-    for (const [name, help, read] of HISTOGRAMS) {
-      this.#registry.registerMetric(histogramOf(name, help, () => read(this.#figures)) as Gauge);
-    }
+    return registry;
   }
 
   get contentType(): string {
@@ -340,11 +353,16 @@ export class Metrics {
     if (this.#text !== undefined) return this.#text;
     this.#figures = this.read();
     this.#lag = this.#eventLoop.take();
-    this.#text = this.#registry.metrics();
+    this.#text = this.#figures.regions === undefined ? this.#registry.metrics() : this.#textWithRelay();
     setImmediate(() => {
       this.#text = undefined;
     });
     return this.#text;
+  }
+
+  async #textWithRelay(): Promise<string> {
+    this.#relayRegistry ??= this.#register(RELAY_METRICS, new Registry());
+    return (await Promise.all([this.#registry.metrics(), this.#relayRegistry.metrics()])).join('\n');
   }
 }
 

@@ -81,7 +81,7 @@ test('the log is kept for the slowest follower that fits its bound', () => {
   const at = (number: number) => ({ number, id: '0'.repeat(16), offset: number * 100 });
   const head = { first: at(10), end: at(20), behindMs: 0 };
   const keptFor = (bytesMax: number, ...numbers: (number | undefined)[]): number => {
-    const progressOf = (number: number) => ({ term: '', kept: at(number), replayed: at(20) });
+    const progressOf = (number: number) => ({ term: '', version: '', kept: at(number), replayed: at(20) });
     const standings = numbers.map((number) => ({
       id: '',
       silentMs: 0,

@@ -24,6 +24,7 @@ import { drawCurves } from './curves.js';
 import { growth, only, percentile, rate } from './figures.js';
 import { assignLooks, nodeColor, swatch } from './looks.js';
 import { drawOperate } from './operate.js';
+import { drawRegions } from './regions.js';
 import { drawSlotMap } from './slot-map.js';
 import { drawTraffic } from './traffic.js';
 import { $, element, short } from './write.js';
@@ -197,6 +198,7 @@ function draw() {
   drawCards(latest, before, shown.findLast(({ at }) => at <= latest.at - MINUTE_MS) ?? shown[0]);
   drawItems(view, chosen);
   drawMoving(view.rebalance);
+  drawRegions(view.regions);
   drawCurves(shown);
   if (slotMap) drawSlotMap(slotMap, view, chosen);
   drawNodes(view, load, samples.at(-1), samples.at(-2));
