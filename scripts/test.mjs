@@ -38,6 +38,7 @@ const TIERS = {
       'native tests': [...NATIVE, 'address', '--except', ...LONG_NATIVE],
       // The slow tier has the seeds 1 to 400.
       'simulated runs': ['scripts/simulate.mjs', '--start', '401', '--seeds', '40'],
+      'simulated regions': ['scripts/simulate.mjs', '--regions', '--start', '57', '--seeds', '14'],
     },
   },
   slow: {
@@ -47,6 +48,7 @@ const TIERS = {
       'long native tests': [...NATIVE, 'address', ...LONG_NATIVE],
       ThreadSanitizer: [...NATIVE, 'thread'],
       'simulated runs': ['scripts/simulate.mjs'],
+      'simulated regions': ['scripts/simulate.mjs', '--regions', '--seeds', '56'],
     },
   },
 };

@@ -25,6 +25,8 @@ jobs:
             command: npm run simulate -- --fresh 2000
           - name: fresh seeds with tags
             command: npm run simulate -- --tags --fresh 2000
+          - name: fresh seeds with regions
+            command: npm run simulate -- --regions --fresh 2000
           - name: planted bugs
             command: npm run simulate -- --mutants
           - name: chaos

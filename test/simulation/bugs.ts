@@ -1,4 +1,6 @@
 /** Planted bugs: the simulator must catch each of them within its first seeds. */
+import { simulateRegions } from './regions/run.js';
+import { bugWorldOf } from './regions/worlds.js';
 import { type RunOptions, simulate } from './run.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
 import {
@@ -51,7 +53,10 @@ const PROBLEM_SHOWN = 100;
 export async function firstProblem(mutation: Mutation): Promise<string | undefined> {
   const first = FIRST_SEED[mutation] ?? 1;
   for (let seed = first; seed < first + SEEDS_MAX; seed++) {
-    const { problems } = await simulate({ ...worldFor(mutation, seed), seed, mutations: new Set([mutation]) });
+    const mutations = new Set([mutation]);
+    const { problems } = await (MUTATIONS[mutation].startsWith('regions:')
+      ? simulateRegions({ ...bugWorldOf(mutation, seed), mutations })
+      : simulate({ ...worldFor(mutation, seed), seed, mutations }));
     const [problem] = problems;
     if (problem !== undefined) return `caught at seed ${seed} by: ${problem.slice(0, PROBLEM_SHOWN)}`;
   }

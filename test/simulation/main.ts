@@ -14,6 +14,7 @@ const USAGE = `npm run simulate                            the slow tier: the se
 npm run simulate -- --start S --seeds N     the seeds S to S + N - 1; a single one with the end of its event log
 npm run simulate -- --fresh N               N seeds that nobody has run yet
 npm run simulate -- --tags ...              seeds whose applications use tags; prints how much was judged
+npm run simulate -- --regions ...           seeds with several regions; prints how much was judged
 npm run simulate -- --forwarding ...        only seeds with forwarding and Redis clients: every fifth
 npm run simulate -- --scenes [PART]         the scenes (scenes.ts), all or those with PART in their names
 npm run simulate -- --mutants [NAME,...]    the planted bugs, all or those named, and what catches each
@@ -90,6 +91,22 @@ const FORWARDING_STATES = [
   'worker.forwarding-failed',
   'worker.forwarding-lost',
 ] as const;
+const REGION_STATES = [
+  'a follower was forgotten',
+  'a link was added in mid-run',
+  'a link was changed',
+  'a region was cut off',
+  'a region was cut off one way',
+  'a relay died',
+  'a relay stood still',
+  'a Redis command changed a shared key',
+  'two relays ran at once',
+  'gap: it had forgotten this follower, or is another cluster',
+  'gap: it had no room to note all changes',
+  'gap: it may have lost acknowledged writes',
+  'gap: its log was full or was lost, and no longer reaches back far enough',
+  'gap: this cluster may have lost acknowledged writes',
+] as const;
 
 const { values, positionals } = parseCommandLine(USAGE, {
   seeds: { type: 'string' },
@@ -97,10 +114,12 @@ const { values, positionals } = parseCommandLine(USAGE, {
   scenes: { type: 'boolean', default: false },
   fresh: { type: 'string' },
   tags: { type: 'boolean', default: false },
+  regions: { type: 'boolean', default: false },
   forwarding: { type: 'boolean', default: false },
   mutants: { type: 'boolean', default: false },
   jobs: { type: 'string', default: String(availableParallelism()) },
 });
+const kind = values.regions ? 'regions' : values.tags ? 'tags' : 'usual';
 process.exitCode = (await main()) ? 0 : 1;
 
 async function main(): Promise<boolean> {
@@ -125,7 +144,8 @@ async function main(): Promise<boolean> {
   clearInterval(progress);
 
   if (hashes.size >= COVERAGE_SEEDS) {
-    const states = values.tags ? STATES : [...STATES, ...FORWARDING_STATES, ...CHANNEL_STATES];
+    const usual = [...STATES, ...FORWARDING_STATES, ...CHANNEL_STATES];
+    const states = { usual, tags: STATES, regions: REGION_STATES }[kind];
     const missing = states.filter((state) => !reached.has(state)).map((state) => `no seed reached the state: ${state}`);
     const lacks = [...missing, ...(await differencesOf(hashes, jobs))];
     for (const lack of lacks) console.log(lack);
@@ -137,17 +157,17 @@ async function main(): Promise<boolean> {
 }
 
 function wordsFor(task: { readonly seed: number } | { readonly scene: string }): string {
-  return 'seed' in task ? `${tagsWord()}--start ${task.seed} --seeds 1` : `--scenes '${task.scene}'`;
+  return 'seed' in task ? `${kindWord()}--start ${task.seed} --seeds 1` : `--scenes '${task.scene}'`;
 }
 
-function tagsWord(): string {
-  return values.tags ? '--tags ' : '';
+function kindWord(): string {
+  return kind === 'usual' ? '' : `--${kind} `;
 }
 
 /** Runs some seeds again in new processes, and reports those whose events differ. */
 async function differencesOf(hashes: ReadonlyMap<number, string | undefined>, jobs: number): Promise<string[]> {
   const differences: string[] = [];
-  const tasks = REPLAYED.filter((seed) => hashes.has(seed)).map((seed) => ({ seed, notes: 0, hasTags: values.tags }));
+  const tasks = REPLAYED.filter((seed) => hashes.has(seed)).map((seed): Task => ({ seed, notes: 0, kind }));
   await runAll(tasks, jobs, (task, { traceHash }) => {
     if (!('seed' in task) || hashes.get(task.seed) === traceHash) return;
     differences.push(`seed ${task.seed} ran differently in another process`);
@@ -159,7 +179,9 @@ function tasksWanted(): Task[] {
   if (values.mutants) return mutationTasks(positionals[0]);
   if (values.scenes) return sceneTasks(positionals[0]);
   const isChosen =
-    values.tags || values.forwarding || [values.seeds, values.start, values.fresh].some((value) => value !== undefined);
+    kind !== 'usual' ||
+    values.forwarding ||
+    [values.seeds, values.start, values.fresh].some((value) => value !== undefined);
   return isChosen ? seedTasks() : [...sceneTasks(), ...seedTasks()];
 }
 
@@ -176,10 +198,10 @@ function seedTasks(): Task[] {
   const step = values.forwarding ? FORWARDING_SEEDS : 1;
   const least = isFresh ? randomInt(FRESH_START, FRESH_END - step * (seeds + 1)) : Number(values.start ?? 1);
   const start = Math.ceil(least / step) * step;
-  const words = `${tagsWord()}${values.forwarding ? '--forwarding ' : ''}--start ${start} --seeds ${seeds}`;
+  const words = `${kindWord()}${values.forwarding ? '--forwarding ' : ''}--start ${start} --seeds ${seeds}`;
   if (isFresh) console.log(`seeds ${start} to ${start + step * (seeds - 1)}: npm run simulate -- ${words}`);
   const notes = seeds === 1 ? NOTES_SHOWN : 0;
-  return Array.from({ length: seeds }, (_, index) => ({ seed: start + step * index, notes, hasTags: values.tags }));
+  return Array.from({ length: seeds }, (_, index) => ({ seed: start + step * index, notes, kind }));
 }
 
 function mutationTasks(names: string | undefined): Task[] {

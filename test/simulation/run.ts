@@ -276,7 +276,7 @@ async function runAndLook(world: World, untilMs: number): Promise<void> {
   }
 }
 
-function drawWorld(random: Random, changes: Changes): WorldOptions {
+export function drawWorld(random: Random, changes: Changes): WorldOptions {
   const nodes = 3 + random.below(2);
   // With one copy a failed machine loses data, so only worlds without faults draw it. worlds.ts has others.
   const rf = random.pick([...(changes === 'planned' ? [1] : []), 2, 3, 3, Math.min(4, nodes)]);
@@ -317,7 +317,7 @@ async function converges(world: World, workload: Work): Promise<boolean> {
   return false;
 }
 
-function whyNotSettled(world: World, workload: Work): string | undefined {
+export function whyNotSettled(world: World, workload: Pick<Work, 'open'>): string | undefined {
   if (workload.open > 0) return `${workload.open} calls are open`;
   const { members, epoch, next, gone } = world.view;
   if (next !== undefined) return `a change is under way in epoch ${epoch}`;

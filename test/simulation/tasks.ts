@@ -5,7 +5,9 @@
 import { readFileSync } from 'node:fs';
 import { firstProblem } from './bugs.js';
 import type { TagCounts } from './check/tag-faults.js';
-import { simulate } from './run.js';
+import { simulateRegions } from './regions/run.js';
+import { regionsWorldOf } from './regions/worlds.js';
+import { type RunResult, simulate } from './run.js';
 import { SCENES } from './scenes.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
 import { tagWorldOf, worldOf } from './worlds.js';
@@ -13,7 +15,7 @@ import { tagWorldOf, worldOf } from './worlds.js';
 export interface SeedTask {
   readonly seed: number;
   readonly notes: number;
-  readonly hasTags: boolean;
+  readonly kind: 'usual' | 'tags' | 'regions';
 }
 
 export type Task = SeedTask | { readonly scene: string } | { readonly mutation: Mutation };
@@ -45,17 +47,15 @@ export function run(task: Task): Promise<Verdict> {
   return 'scene' in task ? playScene(task.scene) : runMutation(task.mutation);
 }
 
-async function runSeed({ seed, notes: notesShown, hasTags }: SeedTask): Promise<Verdict> {
-  const {
-    problems,
-    notes,
-    faults,
-    reached: states,
-    traceHash,
-    counts,
-  } = await simulate(hasTags ? tagWorldOf(seed) : { ...worldOf(seed), hasLocks: true });
+function simulateSeed(seed: number, kind: SeedTask['kind']): Promise<RunResult> {
+  if (kind === 'regions') return simulateRegions(regionsWorldOf(seed));
+  return simulate(kind === 'tags' ? tagWorldOf(seed) : { ...worldOf(seed), hasLocks: true });
+}
+
+async function runSeed({ seed, notes: notesShown, kind }: SeedTask): Promise<Verdict> {
+  const { problems, notes, faults, reached: states, traceHash, counts } = await simulateSeed(seed, kind);
   const reached = [...states];
-  const known = KNOWN.find((one) => one.seed === seed && !hasTags);
+  const known = KNOWN.find((one) => one.seed === seed && kind === 'usual');
   if (known !== undefined) {
     const isAsSaid = problems.length === 1 && problems[0]?.includes(known.problem) === true;
     const lines = isAsSaid ? [] : [`seed ${seed} does not fail as seeds.json says: ${problems.join('; ')}`];

@@ -22,6 +22,7 @@ export class Application {
   #stoodStillMs = 0;
   /** The process goes on, and runs what has waited. */
   #isBehind = false;
+  #isDead = false;
   readonly #due: Callback[] = [];
   readonly #arrived: Callback[] = [];
 
@@ -36,6 +37,7 @@ export class Application {
 
   /** Runs a callback of the event loop now, or when the process goes on. */
   enter(callback: Callback, isTimer = false): void {
+    if (this.#isDead) return;
     if (this.#stillSinceMs !== undefined || this.#isBehind) (isTimer ? this.#due : this.#arrived).push(callback);
     else this.run(callback);
   }
@@ -48,6 +50,13 @@ export class Application {
   /** The process stands still, or has yet to run what has waited. */
   get isPaused(): boolean {
     return this.#stillSinceMs !== undefined || this.#isBehind;
+  }
+
+  /** None of its code runs any more. */
+  kill(): void {
+    this.#isDead = true;
+    this.#due.length = 0;
+    this.#arrived.length = 0;
   }
 
   standStill(): void {

@@ -18,7 +18,7 @@ import {
 } from '../../../src/cluster/index.js';
 import type { NativeArena } from '../../../src/store/index.js';
 import { type InstallOptions, install, mutatedPut, mutatedView } from './mutations.js';
-import type { SimWorld, WorldOptions } from './parts.js';
+import type { Relaying, SimWorld, WorldOptions } from './parts.js';
 import type { Stored } from './registry.js';
 import type { Event } from './schedule.js';
 
@@ -35,8 +35,9 @@ interface WorkerState {
 }
 
 /** The world, as its control processes see it. */
-export interface ControlledWorld extends Pick<SimWorld, 'mutations' | 'schedule' | 'registry' | 'violation' | 'probe'> {
-  readonly options: Pick<WorldOptions, 'rf' | 'onPartition' | 'ttlMs' | 'graceMs'>;
+export interface ControlledWorld
+  extends Pick<SimWorld, 'mutations' | 'schedule' | 'registry' | 'violation' | 'probe' | 'beginRelaying'> {
+  readonly options: Pick<WorldOptions, 'rf' | 'onPartition' | 'ttlMs' | 'graceMs' | 'region'>;
 }
 
 /** The node that the process runs on. */
@@ -63,6 +64,7 @@ export class ControlProcess {
   readonly #watches: { close(): void }[] = [];
   readonly #silences = new WeakMap<WorkerState, Silence>();
   #plane: ControlPlane | undefined;
+  #relaying: Relaying | undefined;
   #isDead = false;
   #isPaused = false;
   /** Callbacks that came due while the process was paused. */
@@ -87,6 +89,7 @@ export class ControlProcess {
 
   kill(): void {
     this.#isDead = true;
+    this.#relaying?.kill();
     for (const timer of this.#timers) timer.isCancelled = true;
     for (const watch of this.#watches) watch.close();
   }
@@ -113,11 +116,13 @@ export class ControlProcess {
 
   pause(): void {
     this.#isPaused = true;
+    this.#relaying?.pause();
   }
 
   /** Runs the held callbacks in their original order, because a watch reports changes in order. */
   resume(): void {
     this.#isPaused = false;
+    this.#relaying?.resume();
     const held = this.#held;
     this.#held = [];
     this.#later(0, () => {
@@ -174,12 +179,27 @@ export class ControlProcess {
           'members/',
           this.#guarded((members) => {
             const isListed = members !== 'unreachable' && members.some(([key]) => key === memberKey(name));
-            if (isListed) return this.#begin(topology, members);
+            if (isListed) return this.#readRegions((regions) => this.#begin(topology, [...members, ...regions]));
             // The registry may be lost between the two answers, or may have lost this record before any node read it.
             if (members !== 'unreachable' && members.length > 0) this.#enlist();
             this.#later(200, () => this.#readTopology());
           }),
         );
+      }),
+    );
+  }
+
+  #readRegions(done: (found: [string, Stored][]) => void): void {
+    if (this.#node.world.options.region === undefined) {
+      done([]);
+      return;
+    }
+    this.#registry.list(
+      this.#node.name,
+      'regions',
+      this.#guarded((found) => {
+        if (found === 'unreachable') this.#later(200, () => this.#readTopology());
+        else done(found);
       }),
     );
   }
@@ -216,7 +236,7 @@ export class ControlProcess {
     const view = mutatedView(this.#plane.view, node.world.mutations);
     install(installationOf(view, isFounding), node.installOptions);
     if (own.incarnation === '') this.#nameMemory(own, members);
-    for (const prefix of ['topology', 'coordinator', 'rebalance', 'leadership', 'members/', 'alive/']) {
+    for (const prefix of ['topology', 'coordinator', 'rebalance', 'leadership', 'regions', 'members/', 'alive/']) {
       this.#watches.push(
         this.#registry.watch(
           node.name,
@@ -225,6 +245,7 @@ export class ControlProcess {
         ),
       );
     }
+    this.#relaying = node.world.beginRelaying?.(node.name, this.#plane);
     this.#plane.start();
     node.startWorkers(this.#plane.view);
     this.#killHung();
@@ -293,7 +314,10 @@ export class ControlProcess {
       probe: (member, timeoutMs, done) => node.world.probe(node.name, member, timeoutMs, this.#guarded(done)),
       workerBeat: () => Math.max(0, ...node.workers.map((worker) => this.#beatOf(worker))),
       setFence: (deadlineMs) => node.setFence(deadlineMs),
-      adopt: (view) => node.adoptAll(view),
+      adopt: (view) => {
+        node.adoptAll(view);
+        this.#relaying?.look();
+      },
       misplaced: (why) => node.world.violation(`${node.name} is misplaced: ${why}`),
       log: (event, details) => node.log(`control.${event}`, details),
     };

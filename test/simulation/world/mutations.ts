@@ -95,6 +95,18 @@ export const MUTATIONS = {
   messageRepeated: 'channels: Redis clients get messages twice',
   confirmedEarly: 'channels: a subscription is confirmed before the other workers know it',
   byeForgotten: 'channels: a stopping worker does not say that its last message has left, which is a gap for all',
+  notesUncopied: 'regions: rule 57: replicas acknowledge a note, and do not keep it',
+  gapNotesIgnored: 'regions: rule 58: the relay deletes a gap note, and logs no gap',
+  lossUnnoted: 'regions: rule 59: a leader that may lack acknowledged writes writes no loss note',
+  notesDeletedFirst: 'regions: rule 60: notes are deleted before they are in the log',
+  noWalk: 'regions: rule 60: the relay does not look for notes after a gap in the events',
+  cursorFirst: 'regions: rule 61: the cursor moves without waiting for the replay',
+  replayNotLocal: 'regions: rule 61: a replayed delete crosses again',
+  gapUncleared: 'regions: rule 61: a follower skips batches that it cannot read, and does not clear',
+  termIgnored: 'regions: rule 62: a follower goes on under a new term as if it had not been forgotten',
+  linkBeginsEarly: 'regions: rule 62: a link begins before all workers of the origin note its prefixes',
+  lagUnlimited: 'regions: workers are not told of the limit on the lag',
+  sessionsCleared: 'regions: a replayed clear does not spare sessions and locks',
 } as const;
 
 export type Mutation = keyof typeof MUTATIONS;
@@ -128,6 +140,7 @@ function mutatedRequest(bytes: Buffer, mutations: Mutations): Buffer {
 
 /** Rewrites a peer's requests before the node gets them. */
 export function mutatedPeerRequests(bytes: Buffer, mutations: Mutations): Buffer {
+  if (mutations.has('notesUncopied')) return withoutNotes(bytes);
   const isUntold = mutations.has('clearsUntold');
   if (!isUntold && !mutations.has('forgottenClearsIgnored')) return bytes;
   const mutated = framesOf(bytes).map((one) => {
@@ -138,6 +151,10 @@ export function mutatedPeerRequests(bytes: Buffer, mutations: Mutations): Buffer
   });
   return Buffer.concat(mutated);
 }
+
+/** Notes get keys that no relay looks for. */
+const withoutNotes = (bytes: Buffer): Buffer =>
+  Buffer.from(bytes.toString('latin1').replaceAll(':region:note{', ':region:lost{'), 'latin1');
 
 /** Rewrites the native code's responses to a client. */
 export function mutatedReplies(bytes: Buffer, mutations: Mutations): Buffer {
@@ -245,6 +262,7 @@ export function mutatedNative(native: NativeWorker, options: InstallOptions): Na
   const replaced: Partial<NativeWorker> = {
     install: (installation) => install(installation, options),
     ...handOverMutations(native, mutations),
+    ...(mutations.has('lossUnnoted') && { noteLoss: () => {} }),
     ...(mutations.has('quorumInDoubt') && {
       finishTakeOver: (epoch: number, slots: SlotBits, flags: number) =>
         native.finishTakeOver(epoch, slots, flags & ~SlotFlag.MERGING),

@@ -3,7 +3,7 @@
  * alone. The memory survives its processes, unless the whole machine is lost.
  */
 
-import type { BaseMember, ClusterReport, TopologyView } from '../../../src/cluster/index.js';
+import type { BaseMember, ClusterReport, LagLimit, TopologyView } from '../../../src/cluster/index.js';
 import { OWN_OFFER } from '../../../src/protocol/index.js';
 import { loadAddon, type NativeArena, type NativeWorker, SlotState } from '../../../src/store/index.js';
 import { statesOf } from '../../support/slot-words.js';
@@ -41,6 +41,7 @@ export class SimNode implements Machine {
   isDeaf = false;
   /** The living workers, and killed ones whose place in the memory is still taken. */
   workers: SimWorker[] = [];
+  lagLimits: readonly LagLimit[] | undefined;
   #control: ControlProcess | undefined;
   /** The primary process that was told to stop. */
   #stopping: ControlProcess | undefined;
@@ -360,10 +361,16 @@ export class SimNode implements Machine {
     for (const worker of this.workers) worker.adopt(view);
   }
 
+  limitLag(limits: readonly LagLimit[]): void {
+    this.lagLimits = limits;
+    this.setClock();
+    for (const { isDead, isPaused, core } of this.workers) if (!isDead && !isPaused) core.shared.limitLag(limits);
+  }
+
   #makeArena(): NativeArena {
     this.#incarnations++;
     this.#setMs = { wall: 0, mono: 0 };
-    return addon.create({
+    const arena = addon.create({
       bytes: this.world.options.memoryBytes,
       valueBytesMax: 1_024,
       nodeName: this.name,
@@ -372,5 +379,8 @@ export class SimNode implements Machine {
       isClockManual: true,
       seed: (BigInt(this.world.seed) << 20n) | BigInt(this.member.number << 10) | BigInt(this.#incarnations),
     });
+    const { region } = this.world.options;
+    if (region !== undefined) arena.limitProtected(region.protectedBytes);
+    return arena;
   }
 }

@@ -3,7 +3,14 @@
  * nodes and workers need.
  */
 
-import type { ClusterReport, MemberRecord, ProbeResult, TopologyView } from '../../../src/cluster/index.js';
+import type {
+  ClusterReport,
+  ControlPlane,
+  LagLimit,
+  MemberRecord,
+  ProbeResult,
+  TopologyView,
+} from '../../../src/cluster/index.js';
 import type { Guest } from '../../../src/daemon/worker/control.js';
 import type { Offer } from '../../../src/protocol/index.js';
 import type { NativeArena } from '../../../src/store/index.js';
@@ -42,6 +49,17 @@ export interface WorldOptions {
   readonly redisAck?: Level;
   /** Applications publish and subscribe (channel-workload.ts). The nodes have a Redis port for them. */
   readonly hasChannels?: boolean;
+  /** The world is one region of several (regions/). Its nodes may protect so many bytes. */
+  readonly region?: { readonly protectedBytes: number };
+}
+
+/** The part of a primary process that serves the links between regions. */
+export interface Relaying {
+  /** The topology or the record of regions may have changed. */
+  look(): void;
+  pause(): void;
+  resume(): void;
+  kill(): void;
 }
 
 export interface SimWorld {
@@ -64,6 +82,8 @@ export interface SimWorld {
   readonly reportedLosses: Set<number>;
   sometimes(condition: boolean, name: string): void;
   probe(from: string, member: MemberRecord, timeoutMs: number, done: (result: ProbeResult) => void): void;
+  /** Undefined in a world without regions. */
+  beginRelaying?(name: string, plane: ControlPlane): Relaying | undefined;
 }
 
 /** A node, as its workers see it. */
@@ -79,8 +99,11 @@ export interface Machine {
   readonly installOptions: InstallOptions;
   readonly monoMs: number;
   readonly wallMs: number;
+  /** What the primary process has told its workers last. Undefined in a world without regions. */
+  readonly lagLimits: readonly LagLimit[] | undefined;
   /** Sets the memory's clock to the machine's time. */
   setClock(): void;
+  limitLag(limits: readonly LagLimit[]): void;
   reported(report: ClusterReport): void;
   learned(view: TopologyView): void;
   log(event: string, details: Readonly<Record<string, unknown>>): void;

@@ -11,7 +11,7 @@ import { keyInSlot } from './keys.js';
 import { SLOTS } from './node.js';
 import type { World } from './world.js';
 
-const slotInWorld = (key: string): number => slotOf(key) % SLOTS;
+export const slotInWorld = (key: string): number => slotOf(key) % SLOTS;
 
 export const isTagKey = (key: Key): boolean => typeof key === 'string' && key.includes(reservedKey('', ''));
 
@@ -23,8 +23,8 @@ export const ownKeysOf = (tag: string): string[] => [tagKey('', tag), groupKey('
 
 export const tagSlotsOf = (tag: string): number[] => ownKeysOf(tag).map(slotInWorld);
 
-/** The tags for whose keys a node that has missed an epoch still answers, in a role that this epoch took from it. */
-export function tagsInDoubt(world: World, tags: readonly string[]): string[] {
+/** The slots for which a node that has missed an epoch still answers, in a role that this epoch took from it. */
+export function slotsInDoubt(world: World, slots: readonly number[]): number[] {
   const behind = world.nodes.filter(({ isUp, arena }) => isUp && arena.epoch() < world.view.epoch);
   return behind.flatMap((node) => {
     const [states, { number }, { layout }] = [node.states(), node.member, world];
@@ -32,6 +32,11 @@ export function tagsInDoubt(world: World, tags: readonly string[]): string[] {
       states[slot] === SlotState.PRIMARY
         ? layout.leaderOf(slot) !== number
         : states[slot] === SlotState.REPLICA && !layout.presentIn(slot).includes(number);
-    return tags.filter((tag) => tagSlotsOf(tag).some(isOusted));
+    return slots.filter(isOusted);
   });
+}
+
+export function tagsInDoubt(world: World, tags: readonly string[]): string[] {
+  const slots = slotsInDoubt(world, tags.flatMap(tagSlotsOf));
+  return slots.length === 0 ? [] : tags.filter((tag) => tagSlotsOf(tag).some((slot) => slots.includes(slot)));
 }

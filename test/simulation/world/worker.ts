@@ -17,8 +17,8 @@ import {
   responseFrame,
   Status,
 } from '../../../src/protocol/index.js';
-import { type ControlFrame, type NativeWorker, SlotFlag, SlotState } from '../../../src/store/index.js';
-import { flagsOf, statesOf } from '../../support/slot-words.js';
+import { type ControlFrame, type NativeWorker, SlotState } from '../../../src/store/index.js';
+import { statesOf } from '../../support/slot-words.js';
 import { Alarm } from './alarm.js';
 import { bootOf, redisPortOf } from './boot.js';
 import { ChannelBugs } from './channel-mutations.js';
@@ -42,6 +42,7 @@ import {
 import type { End, EndEvents } from './network.js';
 import { Output } from './output.js';
 import type { Machine, Socket } from './parts.js';
+import { noteLosses } from './reported-losses.js';
 import type { Event } from './schedule.js';
 import { StreamBugs } from './stream-mutations.js';
 
@@ -122,7 +123,7 @@ export class SimWorker {
       report: (report) => this.#node.reported(this.#mutations.has('unsettled') ? { ...report, handOvers: 0 } : report),
       learned: (learned) => this.#learned(learned),
       log: (event, details) => {
-        if (event === 'possible-loss') this.#noteLosses();
+        if (event === 'possible-loss') noteLosses(this.#node.world, this.native);
         this.#node.log(`worker.${event}`, details);
       },
     });
@@ -142,6 +143,7 @@ export class SimWorker {
     }
     this.#later(0, () => {
       this.core.adopt(view);
+      if (node.lagLimits !== undefined) node.limitLag(node.lagLimits);
       this.#settle();
       if (this.#ticksAsInDaemons) this.core.begin();
       this.#tick();
@@ -160,11 +162,9 @@ export class SimWorker {
     return IGNORED;
   }
 
-  /** Records the slots for which the node reports that acknowledged writes may be missing. */
-  #noteLosses(): void {
-    flagsOf(this.native).forEach((flags, slot) => {
-      if ((flags & SlotFlag.POSSIBLE_LOSS) !== 0) this.#node.world.reportedLosses.add(slot);
-    });
+  /** The number of nodes to which this worker has a link. */
+  get links(): number {
+    return [...this.#sockets.values()].filter(({ linkedNumber }) => linkedNumber !== 0).length;
   }
 
   /** Takes a topology from the primary process. */

@@ -1,9 +1,8 @@
 /**
  * The world of one run: time, randomness, a network, a registry and nodes, all from one seed. Every event goes into a
- * trace. Two runs with the same hash of their traces were the same, event for event.
+ * trace. In a run with several regions each is a world, and they share time, network and trace.
  */
-import { createHash, type Hash } from 'node:crypto';
-import type { ProbeResult } from '../../../src/cluster/index.js';
+import type { ControlPlane, ProbeResult } from '../../../src/cluster/index.js';
 import {
   type AliveRecord,
   aliveKey,
@@ -35,18 +34,25 @@ import { Moves } from './moves.js';
 import type { Mutations } from './mutations.js';
 import { Network } from './network.js';
 import { SimNode, SLOTS } from './node.js';
-import type { SimWorld, WorldOptions } from './parts.js';
+import type { Relaying, SimWorld, WorldOptions } from './parts.js';
 import { Random } from './random.js';
 import { RegistryModel } from './registry.js';
 import { Schedule } from './schedule.js';
 import { Swaps } from './swaps.js';
+import { Trace } from './trace.js';
 
-/** Lines of the trace that are kept to be shown. */
-const NOTES_MAX = 400;
-/** Number of characters of the trace that are hashed at once. */
-const TRACED_MAX = 16_384;
 /** Bandwidth between a node and a client. */
-const CLIENT_BYTES_PER_MS = 100_000;
+export const CLIENT_BYTES_PER_MS = 100_000;
+
+/** The place of a world that is one region of several. */
+export interface Site {
+  /** Begins the names of its nodes. */
+  readonly prefix: string;
+  readonly schedule: Schedule;
+  readonly network: Network;
+  readonly trace: Trace;
+  beginRelaying(node: SimNode, plane: ControlPlane): Relaying;
+}
 
 export class World implements SimWorld {
   readonly random: Random;
@@ -72,11 +78,9 @@ export class World implements SimWorld {
   readonly violations: string[] = [];
   #viewed: { readonly changes: number; readonly view: TopologyView } | undefined;
   #layout: Layout | undefined;
+  #givenUpAtMs = Number.NEGATIVE_INFINITY;
   #memoryLostAtMs = Number.NEGATIVE_INFINITY;
-  readonly #trace: Hash = createHash('sha256');
-  /** The end of the trace, which is not hashed yet. */
-  #untraced = '';
-  readonly #notes: string[] = [];
+  readonly #trace: Trace;
   /** The newest topology, even while the registry has lost it. */
   #topology: TopologyRecord;
   readonly #members = new Map<string, MemberRecord>();
@@ -89,16 +93,20 @@ export class World implements SimWorld {
     mutations: Mutations = new Set(),
     /** The run has planned changes and no faults. */
     readonly isQuiet: boolean = false,
+    private readonly site?: Site,
   ) {
     this.mutations = mutations;
     this.random = new Random(seed);
-    this.schedule = new Schedule(this.random.fork());
-    this.network = new Network(this.schedule, this.random.fork(), (from, to) =>
-      this.#isNode(from) && this.#isNode(to) ? options.linkBytesPerMs : CLIENT_BYTES_PER_MS,
-    );
+    this.schedule = site?.schedule ?? new Schedule(this.random.fork());
+    this.#trace = site?.trace ?? new Trace(this.schedule);
+    this.network =
+      site?.network ??
+      new Network(this.schedule, this.random.fork(), (from, to) =>
+        this.#isNode(from) && this.#isNode(to) ? options.linkBytesPerMs : CLIENT_BYTES_PER_MS,
+      );
     this.registry = new RegistryModel(this.schedule, this.random.fork());
     const base = Array.from({ length: options.nodes }, (_, index): BaseMember => {
-      return { name: `n${index + 1}`, number: index + 1, zone: `z${index % options.zones}`, weight: 1 };
+      return { name: this.#nameOf(index + 1), number: index + 1, zone: `z${index % options.zones}`, weight: 1 };
     });
     this.#topology = this.#found(base);
     this.registry.watchAll((key, value) => {
@@ -115,11 +123,7 @@ export class World implements SimWorld {
 
   /** Adds an event to the trace. */
   note(text: string): void {
-    const line = `${this.schedule.nowMs.toFixed(3)} ${text}`;
-    this.#untraced += `${line}\n`;
-    if (this.#untraced.length > TRACED_MAX) this.#hashTrace();
-    this.#notes.push(line);
-    if (this.#notes.length > 2 * NOTES_MAX) this.#notes.splice(0, NOTES_MAX);
+    this.#trace.note(text);
   }
 
   violation(text: string): void {
@@ -133,19 +137,12 @@ export class World implements SimWorld {
   }
 
   get notes(): readonly string[] {
-    return this.#notes.slice(-NOTES_MAX);
-  }
-
-  #hashTrace(): void {
-    this.#trace.update(this.#untraced);
-    this.#untraced = '';
+    return this.#trace.notes;
   }
 
   /** Ends the trace and returns its hash. */
   traceHash(): string {
-    this.#hashTrace();
-    this.#trace.update(`${this.schedule.steps} ${this.schedule.hash}`);
-    return this.#trace.digest('hex').slice(0, 16);
+    return this.#trace.end();
   }
 
   /** The topology as clients would get it, from the registry or from before the registry lost it. */
@@ -169,6 +166,11 @@ export class World implements SimWorld {
   /** Whether no memory was lost since that moment. */
   keptMemoriesSince(ms: number): boolean {
     return this.#memoryLostAtMs < ms;
+  }
+
+  /** Whether no member was given up since that moment. It drops its items if it returns. */
+  keptMembersSince(ms: number): boolean {
+    return this.#givenUpAtMs < ms;
   }
 
   isDeaf(number: number): boolean {
@@ -220,9 +222,17 @@ export class World implements SimWorld {
   /** Adds a node that is not a member yet. */
   addNode(zone: string, weight: number): SimNode {
     const number = this.nodes.length + 1;
-    const node = new SimNode(this, { name: `n${number}`, number, zone, weight }, this.random.fork());
+    const node = new SimNode(this, { name: this.#nameOf(number), number, zone, weight }, this.random.fork());
     this.nodes.push(node);
     return node;
+  }
+
+  beginRelaying(name: string, plane: ControlPlane): Relaying | undefined {
+    return this.site?.beginRelaying(this.nodes.find((node) => node.name === name) as SimNode, plane);
+  }
+
+  #nameOf(number: number): string {
+    return `${this.site?.prefix ?? ''}n${number}`;
   }
 
   #isNode(host: string): boolean {
@@ -294,6 +304,7 @@ export class World implements SimWorld {
     if (known === text) return;
     if (current.epoch <= before.epoch) this.violation(`epoch ${before.epoch} was followed by epoch ${current.epoch}`);
     this.#checkTables(topology);
+    if (current.gone.some((name) => !before.gone.includes(name))) this.#givenUpAtMs = this.schedule.nowMs;
     this.#topology = topology;
     this.#viewed = undefined;
     this.factors.epochChanged(before, current);

@@ -1,0 +1,68 @@
+import { expect, test } from 'vitest';
+import { type Change, checkGaps, checkRegions, checkReplays, type Hit, type LinkVersion } from './regions.js';
+
+const CHANGE: Change = {
+  ...{ region: 'eu', kind: 'change', name: 'shop:k', staleForMs: 0 },
+  ...{ beganMs: 100, endedMs: 110, isAlone: false, mayBeLost: false },
+};
+const HIT: Hit = {
+  ...{ region: 'us', key: 'shop:k', call: 'get', tags: ['t'], loadedMs: 50, filledMs: 50, beganMs: 600 },
+  ...{ mayBeStale: false, isInDoubt: false, isAfterLoss: false },
+};
+const VERSION: LinkVersion = {
+  sinceMs: 0,
+  counter: 1,
+  prefixes: [{ prefix: 'shop:', hasLocalSets: false }],
+  lagMsMax: 0,
+};
+const CLAIM = { atMs: 500, freshAtMs: 300, counter: 1 };
+const QUIET_MS = 5_000;
+const TAG = { kind: 'tag', name: 'shop:', tag: 't' } as const;
+const LOCAL_SETS = { prefixes: [...VERSION.prefixes, { prefix: 'shop:k', hasLocalSets: true }] };
+
+test.for<[string, boolean, Partial<Hit>, Partial<Change>, Partial<LinkVersion>]>([
+  ['a read after the reported arrival', true, {}, {}, {}],
+  ['a read before the report', false, { beganMs: 499 }, {}, {}],
+  ['a change that the report does not cover', false, {}, { endedMs: 310 }, {}],
+  ['such a change after all faults', true, { beganMs: QUIET_MS }, { endedMs: 310 }, {}],
+  ['a read after the limit', true, { beganMs: 400 }, {}, { lagMsMax: 200 }],
+  ['a read within the limit', false, { beganMs: 300 }, {}, { lagMsMax: 200 }],
+  ['a value loaded during the change', false, { loadedMs: 101, filledMs: 101 }, {}, {}],
+  ['a stamped write after a delete', false, { filledMs: 200 }, {}, {}],
+  ['a stamped write after a clear', true, { filledMs: 200 }, { kind: 'clear', name: 'shop:' }, {}],
+  ['a change before the link', false, {}, {}, { sinceMs: 105 }],
+  ['a key that is not shared', false, { key: 'own:k' }, { name: 'own:k' }, {}],
+  ['a local set', false, {}, { kind: 'set' }, LOCAL_SETS],
+  ['a delete among local sets', true, {}, {}, LOCAL_SETS],
+  ['a value of the tag', true, {}, TAG, {}],
+  ['a value of other tags', false, { tags: ['u'] }, TAG, {}],
+  ['a stale value within staleFor', false, { mayBeStale: true }, { ...TAG, staleForMs: 100 }, {}],
+  ['a stale value after staleFor', true, { mayBeStale: true }, { ...TAG, staleForMs: 50 }, {}],
+  ['a change that one node has', false, {}, { isAlone: true }, {}],
+  ['such a change once that node is back', true, { beganMs: QUIET_MS }, { isAlone: true }, {}],
+  ['such a change in a lost memory', false, { beganMs: QUIET_MS }, { isAlone: true, mayBeLost: true }, {}],
+  ['a read from a node that is cut off', false, { isInDoubt: true }, {}, {}],
+  ['a reported loss after all faults', true, { isAfterLoss: true, beganMs: QUIET_MS }, {}, {}],
+])('%s breaks the promise of regions: %s', ([, isBroken, hit, change, version]) => {
+  const { problems } = checkRegions({
+    hits: [{ ...HIT, ...hit }],
+    changes: [{ ...CHANGE, ...change }],
+    links: [{ origin: 'eu', follower: 'us', versions: [{ ...VERSION, ...version }], claims: [CLAIM] }],
+    quietAtMs: QUIET_MS,
+  });
+  expect(problems).toHaveLength(Number(isBroken));
+});
+
+test('a replayed delete needs a change in another region', () => {
+  const [eu, us] = [
+    { region: 'eu', key: 'k' },
+    { region: 'us', key: 'k' },
+  ];
+  expect(checkReplays([us], [eu])).toEqual([]);
+  expect(checkReplays([us, eu], [eu])).toEqual(['eu deleted k, which no other region has changed']);
+});
+
+test('a gap needs a cause', () => {
+  const gaps = ['eu', 'asia'].map((origin) => ({ origin, follower: 'us', reason: 'full', atMs: 1 }));
+  expect(checkGaps(gaps, ({ origin }) => origin === 'eu')).toEqual(['us had a needless gap from asia at 1.000: full']);
+});

@@ -1,0 +1,172 @@
+/**
+ * The promises of docs/regions.md. A value is *invalidated* by a change in a region that its own region follows, if the
+ * change was acknowledged and began after the value's load. No read may return such a value once
+ *
+ * - the follower has reported a lag which says that the change has arrived,
+ * - the link's limit on the lag has passed, or
+ * - all faults are mended and the links are quiet.
+ *
+ * The excuses are the limits that the docs state, and each is counted (`excuseOf`).
+ */
+import type { SharedPrefix } from '../../../src/cluster/index.js';
+import type { Complaint } from './history.js';
+
+/** An acknowledged invalidation. */
+export interface Change {
+  readonly region: string;
+  /** `name` is a key; for `tag` and `clear` it is the prefix of a namespace. */
+  readonly kind: 'set' | 'change' | 'tag' | 'clear';
+  readonly name: string;
+  readonly tag?: string;
+  readonly staleForMs: number;
+  readonly beganMs: number;
+  readonly endedMs: number;
+  /** A node may have acknowledged it below `quorum` without reaching its replicas. */
+  readonly isAlone: boolean;
+  /** It was alone, and its region lost a memory or gave a member up afterwards. */
+  readonly mayBeLost: boolean;
+}
+
+/** A read that returned a value from the cache. */
+export interface Hit {
+  readonly region: string;
+  readonly key: string;
+  readonly call: string;
+  readonly tags: readonly string[];
+  /** When the value was read from the database. For a plain `set`, the end of that call. */
+  readonly loadedMs: number;
+  /** The same for changes of its key, against which a stamp does not protect. */
+  readonly filledMs: number;
+  readonly beganMs: number;
+  readonly mayBeStale: boolean;
+  /** The read is not at `quorum`, and a node that was cut off still answered for the key or its markers. */
+  readonly isInDoubt: boolean;
+  /** Its region has reported a possible loss for the key or its markers. */
+  readonly isAfterLoss: boolean;
+}
+
+/** The link as one `henge region add` has left it. Later ones never share less. */
+export interface LinkVersion {
+  readonly sinceMs: number;
+  readonly counter: number;
+  readonly prefixes: readonly SharedPrefix[];
+  /** 0: none, or not all nodes have known it from the start. */
+  readonly lagMsMax: number;
+}
+
+/** At `atMs` the follower said that all changes before `freshAtMs` have arrived, for this version of the link. */
+export interface Claim {
+  readonly atMs: number;
+  readonly freshAtMs: number;
+  readonly counter: number;
+}
+
+export interface LinkHistory {
+  readonly origin: string;
+  readonly follower: string;
+  readonly versions: LinkVersion[];
+  readonly claims: Claim[];
+}
+
+export interface RegionsHistory {
+  readonly changes: readonly Change[];
+  readonly hits: readonly Hit[];
+  readonly links: readonly LinkHistory[];
+  /** From here on all faults are mended and the links are quiet. */
+  readonly quietAtMs: number;
+}
+
+/** Nodes convert an expiry between their clocks, and those drift. A lag is computed from such expiries. */
+const SLACK_MS = 20;
+
+export function checkRegions({ changes, hits, links, quietAtMs }: RegionsHistory): {
+  readonly problems: readonly Complaint[];
+  readonly counts: Readonly<Record<string, number>>;
+} {
+  const problems: Complaint[] = [];
+  const counts: Record<string, number> = { 'hits judged': hits.length, 'invalidations acknowledged': changes.length };
+  for (const link of links) {
+    const there = hits.filter(({ region }) => region === link.follower);
+    for (const change of changes.filter(({ region }) => region === link.origin)) {
+      for (const hit of there.filter((one) => invalidates(change, one))) {
+        const why = whyTooLate(link, change, hit, quietAtMs);
+        if (why === undefined) continue;
+        const excuse = excuseOf(change, hit, hit.beganMs >= quietAtMs);
+        const name = `invalidated values returned ${excuse ?? 'otherwise'}`;
+        counts[name] = (counts[name] ?? 0) + 1;
+        if (excuse === undefined) problems.push(`an invalidated value is back ${why}: ${describe(change, hit)}`);
+      }
+    }
+  }
+  return { problems, counts };
+}
+
+function invalidates({ kind, name, tag, beganMs }: Change, hit: Hit): boolean {
+  if (kind === 'set' || kind === 'change') return hit.key === name && hit.filledMs < beganMs;
+  return hit.loadedMs < beganMs && hit.key.startsWith(name) && (tag === undefined || hit.tags.includes(tag));
+}
+
+/** Undefined: the change does not cross, or may still be under way. */
+function whyTooLate(link: LinkHistory, change: Change, hit: Hit, quietAtMs: number): string | undefined {
+  const version = link.versions.find((one) => one.sinceMs < change.beganMs && shares(one, change, hit.key));
+  if (version === undefined) return undefined;
+  const isStale = hit.mayBeStale && change.staleForMs > 0;
+  const readMs = hit.beganMs - (isStale ? change.staleForMs + SLACK_MS : 0);
+  if (readMs >= quietAtMs) return 'after all faults';
+  const covers = ({ atMs, freshAtMs, counter }: Claim): boolean =>
+    atMs < readMs && freshAtMs > change.endedMs + SLACK_MS && counter >= version.counter;
+  const claim = link.claims.find(covers);
+  if (claim !== undefined) return `after its arrival was reported at ${claim.atMs.toFixed(3)}`;
+  // The time of staleness begins with the replay.
+  const isOverLimit = version.lagMsMax > 0 && !isStale && readMs > change.endedMs + version.lagMsMax + 2 * SLACK_MS;
+  return isOverLimit ? `after the limit of ${version.lagMsMax} ms` : undefined;
+}
+
+function shares({ prefixes }: LinkVersion, { kind }: Change, key: string): boolean {
+  const [longest] = prefixes
+    .filter(({ prefix }) => key.startsWith(prefix))
+    .sort((a, b) => b.prefix.length - a.prefix.length);
+  return longest !== undefined && !(kind === 'set' && longest.hasLocalSets);
+}
+
+function excuseOf(change: Change, hit: Hit, isQuiet: boolean): string | undefined {
+  if (change.mayBeLost) return 'after a node acknowledged alone, and its items were lost';
+  if (isQuiet) return undefined;
+  if (change.isAlone) return 'before the relay heard from a node that acknowledged alone';
+  if (hit.isInDoubt) return 'by a node that was cut off';
+  return hit.isAfterLoss ? 'between a reported loss and its clear' : undefined;
+}
+
+const describe = (change: Change, hit: Hit): string =>
+  `${hit.call} of ${hit.key} in ${hit.region} at ${hit.beganMs.toFixed(3)} returned a value loaded at ` +
+  `${hit.loadedMs.toFixed(3)}, but ${change.region} ran ${change.kind} ${change.name}${change.tag ?? ''} from ` +
+  `${change.beganMs.toFixed(3)} to ${change.endedMs.toFixed(3)}`;
+
+export interface KeyInRegion {
+  readonly region: string;
+  readonly key: string;
+}
+
+/**
+ * A relay deletes only keys that an application of another region has tried to change. So fills, expiry, local writes
+ * and replays do not cross.
+ */
+export function checkReplays(replays: readonly KeyInRegion[], attempts: readonly KeyInRegion[]): Complaint[] {
+  const isCaused = ({ region, key }: KeyInRegion): boolean =>
+    attempts.some((attempt) => attempt.key === key && attempt.region !== region);
+  const needless = replays.filter((replay) => !isCaused(replay));
+  return [...new Set(needless.map(({ region, key }) => `${region} deleted ${key}, which no other region has changed`))];
+}
+
+export interface Gap {
+  readonly origin: string;
+  readonly follower: string;
+  readonly reason: string;
+  readonly atMs: number;
+}
+
+/** `hasCause`: one of the causes that docs/regions.md lists has occurred on the gap's link. */
+export const checkGaps = (gaps: readonly Gap[], hasCause: (gap: Gap) => boolean): Complaint[] =>
+  gaps
+    .filter((gap) => !hasCause(gap))
+    .map((gap) => `${gap.follower} had a needless gap from ${gap.origin} at ${gap.atMs.toFixed(3)}: ${gap.reason}`);

@@ -1,0 +1,102 @@
+/** The thread of a primary process that runs the real relay. The ledger gets its reports, gaps and deletes. */
+import { isReserved } from '../../../src/client/base/reserved.js';
+import type { RegionLink, RegionsRecord } from '../../../src/cluster/index.js';
+import { Opcode } from '../../../src/protocol/index.js';
+import { type Origin, Relay, type RelayReport } from '../../../src/regions/index.js';
+import { REPORT_KEY } from '../../../src/regions/keys.js';
+import type { SimNode } from '../world/node.js';
+import type { Random } from '../world/random.js';
+import { mutatedOrigin, mutatedReplay } from './mutations.js';
+import { connectOrigin } from './origin.js';
+import { Process, type Tap } from './process.js';
+import { type Federation, historyOf, originOf, type Region } from './region.js';
+
+/** The time that a thread takes to start. */
+const START_MS = 30;
+
+export interface Place {
+  readonly federation: Federation;
+  readonly region: Region;
+  readonly node: SimNode;
+  readonly random: Random;
+}
+
+export class RelayThread extends Process {
+  #relay: Relay | undefined;
+  /** The record that the relay has, and the one that was sent to it last. */
+  #record: RegionsRecord;
+  #sent: RegionsRecord;
+
+  constructor(
+    private readonly place: Place,
+    record: RegionsRecord,
+  ) {
+    super(place.region.world, place.node.name, place.random);
+    this.#record = record;
+    this.#sent = record;
+    this.soon(() => this.#begin(), START_MS);
+  }
+
+  adopt(record: RegionsRecord): void {
+    if (record.counter === this.#sent.counter) return;
+    this.#sent = record;
+    this.soon(() => {
+      this.#record = this.#sent;
+      this.#relay?.adopt(this.#record);
+    });
+  }
+
+  #begin(): void {
+    const { region, node, random } = this.place;
+    const cache = this.connect({ seeds: [node.address] }, this.#tap);
+    const set = cache.set.bind(cache);
+    cache.set = ((key, value, options) => {
+      if (key === REPORT_KEY) this.#reported(value as RelayReport);
+      return set(key, value, options);
+    }) as typeof set;
+    const env = {
+      cache,
+      connect: (link: RegionLink) => this.#connectTo(link),
+      logBytesMax: () => region.logBytesMax,
+      oldMember: () => undefined,
+      onGap: (link: RegionLink, reason: string) => this.#hadGap(link, reason),
+      random: () => random.next(),
+      wallMs: () => node.wallMs,
+    };
+    this.#relay = new Relay(env, this.#record);
+  }
+
+  #connectTo(link: RegionLink): Origin {
+    const { federation, region, node } = this.place;
+    return mutatedOrigin(connectOrigin(this, node.name, originOf(federation, link)), link, region.world.mutations);
+  }
+
+  readonly #tap: Tap = (draft, issue) => {
+    const { federation, region, node } = this.place;
+    if (draft.opcode !== Opcode.DELETE || isReserved(Buffer.from(draft.key))) return issue();
+    const key = draft.key.toString();
+    region.world.note(`${node.name} replays ${key}`);
+    federation.ledger.replays.push({ region: region.name, key });
+    return mutatedReplay(draft, region.world.mutations, issue);
+  };
+
+  #reported({ links, logBytes, error }: RelayReport): void {
+    const { federation, region, node } = this.place;
+    const atMs = this.schedule.nowMs;
+    region.logBytes = logBytes;
+    const lags = links.map(({ id, lagMs, error: trouble }) => {
+      const { name, counter } = this.#record.links.find((link) => link.id === id) as RegionLink;
+      if (lagMs !== null)
+        historyOf(federation, name, region.name).claims.push({ atMs, freshAtMs: atMs - lagMs, counter });
+      return `${name} ${lagMs} ${trouble ?? ''}`;
+    });
+    region.world.note(`${node.name} reports a log of ${logBytes} ${error ?? ''}; lags: ${lags.join()}`);
+  }
+
+  #hadGap({ name }: RegionLink, reason: string): void {
+    const { federation, region, node } = this.place;
+    region.world.note(`${node.name} has a gap from ${name}: ${reason}`);
+    region.world.sometimes(true, `gap: ${reason}`);
+    federation.ledger.gaps.push({ origin: name, follower: region.name, reason, atMs: this.schedule.nowMs });
+  }
+}
