@@ -28,6 +28,7 @@ import { nodeSuite } from './node.js';
 import { outageSuite } from './outage.js';
 import { rebalanceSuite } from './rebalance.js';
 import { redisSuite } from './redis.js';
+import { regionsSuite } from './regions.js';
 import { replicationSuite } from './replication.js';
 import { ringSuite } from './ring.js';
 import type { Choices } from './run.js';
@@ -72,6 +73,7 @@ const TOPICS: Readonly<Record<string, readonly SuiteGroup[]>> = {
     merged('scale', '20 million keys, uneven data, and up to 300 simulated nodes', scaleSuite, membersSuite),
     alone(ringSuite),
     alone(importSuite),
+    alone(regionsSuite),
   ],
 };
 

@@ -69,6 +69,7 @@ const GOALS: ReadonlyMap<string, Goal> = new Map([
   ['rebalance.restart.sent', ratioAtMost(0.05)],
   ...scaleGoals(),
   ...outageGoals(),
+  ...regionGoals(),
   ['hotKeys.zipf', valueAtMost(1.25)],
   ['hotKeys.single', valueAtMost(1.25)],
   ['locks.pass.p50', valueAtMost(5)],
@@ -172,6 +173,18 @@ function outageGoals(): [string, Goal][] {
   return ['3of3', '2of3', '1of3'].flatMap((killed) =>
     calls.map((call): [string, Goal] => [`outage.${killed}.${call}.p50`, valueAtMost(5)]),
   );
+}
+
+/** Unshared keys are as fast as without links, within the noise of a run. No fault harms what is shared. */
+function regionGoals(): [string, Goal][] {
+  const unshared = ['get', 'set'].flatMap((call) => [`${call}.inflight1`, `${call}.inflight512`]);
+  const none = ['arrival.gaps', 'burst.failed', 'faults.cut.failed', 'faults.old', 'faults.gaps', 'faults.cleared'];
+  return [
+    ['regions.arrival.rate10000.p99', valueAtMost(50)],
+    ...[1, 64, 512].map((calls): [string, Goal] => [`regions.writes.inflight${calls}`, ratioAtLeast(0.5)]),
+    ...unshared.map((load): [string, Goal] => [`regions.unshared.${load}`, ratioAtLeast(0.95)]),
+    ...none.map((count): [string, Goal] => [`regions.${count}`, valueAtMost(0)]),
+  ];
 }
 
 function ratioAtLeast(limit: number): Goal {

@@ -24,7 +24,7 @@ if (!names.includes(name) || rest.length > 0) {
   await installClient();
   // A folder for each example, so that two can start at the same time.
   await compile('demo', `dist-example-${name}`);
-  await import(`../dist-example-${name}/demo/example.js`);
+  await import(`../dist-example-${name}/demo/${name === 'regions' ? 'regions/main' : 'example'}.js`);
 } else process.exitCode = 1;
 
 /** Gives the example a copy of the package, as npm would. A link to the root would lead bundlers in a circle. */

@@ -24,6 +24,8 @@ export interface ClusterOptions {
   readonly core?: number;
   /** Runs each daemon, in place of the pinning to `core`. */
   readonly command?: readonly string[];
+  /** The address on which the nodes listen, if `command` runs them in another network. */
+  readonly host?: string;
   /** Keeps each node's memory in a file, so that it survives the node. */
   readonly hasArenas?: boolean;
   /** The folder in which the cluster makes its own; the system's temporary folder by default. */
@@ -50,7 +52,7 @@ export class BenchCluster {
   }
 
   /** Resolves when all nodes serve. They are killed, and their files removed, when the suite ends. */
-  static async start(context: Context, options: ClusterOptions): Promise<BenchCluster> {
+  static async start(context: Pick<Context, 'defer'>, options: ClusterOptions): Promise<BenchCluster> {
     const folder = temporaryFolder(join(options.parent ?? tmpdir(), 'henge-bench-'), context.defer);
     await writeFile(join(folder, 'secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
     const registry = options.registry ?? `dir:${folder}/registry`;
@@ -109,12 +111,21 @@ export class BenchCluster {
   }
 
   async #add(name: string): Promise<Node> {
-    const { registry, rf, core, hasArenas, memory = '256mb', words = [], advertised } = this.#options;
-    const address = `127.0.0.1:${await freePort()}`;
+    const {
+      registry,
+      rf,
+      core,
+      hasArenas,
+      memory = '256mb',
+      words = [],
+      advertised,
+      host = '127.0.0.1',
+    } = this.#options;
+    const address = `${host}:${await freePort()}`;
     const node = new Node({
       name,
       address,
-      http: `127.0.0.1:${await freePort()}`,
+      http: `${host}:${await freePort()}`,
       command: this.#options.command ?? onCore(core),
       words: [
         `--registry=${registry}`,

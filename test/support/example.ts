@@ -9,6 +9,8 @@ export interface RunningExample extends AsyncDisposable {
   readonly dashboard: string;
   /** The cluster, as the instances get it in HENGE_URL. */
   readonly hengeUrl: string;
+  /** The URL that the command has printed after a label, without a slash at the end. */
+  printed(label: string): string;
   /** Everything that the command and the app have printed. */
   output(): string;
   /** Presses Ctrl-C, and resolves when every process that prints has ended. */
@@ -43,6 +45,7 @@ export async function startExample(name: string, variables: NodeJS.ProcessEnv = 
     urls: [printed('instance 1'), printed('instance 2')],
     dashboard: printed('dashboard'),
     hengeUrl: printed('cluster'),
+    printed,
     output: () => output,
     stop,
     [Symbol.asyncDispose]: stop,

@@ -1,0 +1,158 @@
+/**
+ * A region under test: three nodes and a client. On a shore of the ocean it has TLS and users, and is set up with the
+ * commands of docs/regions.md. On the loopback device it has neither.
+ */
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import { get as getPlain } from 'node:http';
+import { get as getSecure } from 'node:https';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { promisify } from 'node:util';
+import { tellCluster } from '../../src/cli/operator.js';
+import { Henge } from '../../src/client/index.js';
+import type { FollowedStatus, RegionsStatus } from '../../src/daemon/regions/status.js';
+import { until } from '../../src/daemon/system/until.js';
+import { MAIN } from '../paths.js';
+import type { Context } from '../suite.js';
+import { BenchCluster } from '../targets/cluster.js';
+import { withoutHenge } from '../targets/daemon.js';
+import { temporaryFolder } from '../targets/folders.js';
+import type { Node } from '../targets/node.js';
+import type { Ocean, Shore } from './ocean.js';
+
+export const SHARED = 'shop:';
+/** Covers a failover twice, for busy machines. */
+const DEADLINE_MS = 10_000;
+const WAIT_MS_MAX = 120_000;
+const POLL_MS = 100;
+/** A status shows the lag at the relay's last report, which may be this old. */
+const REPORT_AGE_MS = 750;
+
+export type Scope = Pick<Context, 'defer'>;
+export type Pair = readonly [Region, Region];
+
+interface Access {
+  readonly caFile: string;
+  readonly appPassword: string;
+  readonly linkPassword: string;
+  /** Arguments of `henge serve`. */
+  readonly words: readonly string[];
+}
+
+/** Starts two regions that follow each other for SHARED. */
+export async function startPair(scope: Scope, ocean?: Ocean): Promise<Pair> {
+  const eu = await Region.start(scope, 'eu', ocean?.shores[0]);
+  const us = await Region.start(scope, 'us', ocean?.shores[1]);
+  await eu.follow(us);
+  await us.follow(eu);
+  return [eu, us];
+}
+
+export class Region {
+  private constructor(
+    readonly name: string,
+    readonly cluster: BenchCluster,
+    readonly cache: Henge,
+    private readonly access: Access | undefined,
+  ) {}
+
+  static async start(scope: Scope, name: string, shore?: Shore): Promise<Region> {
+    const access = shore && (await makeAccess(scope, shore.host));
+    const cluster = await BenchCluster.start(scope, { nodes: 3, rf: 2, words: access?.words ?? [], ...shore });
+    const login = access && { user: 'app', password: access.appPassword, tls: { ca: readFileSync(access.caFile) } };
+    const deadlines = { deadlineMs: DEADLINE_MS, connectDeadlineMs: WAIT_MS_MAX };
+    const cache = await Henge.connect({ seeds: cluster.seeds, ...deadlines, ...login });
+    scope.defer(() => cache.close());
+    const region = new Region(name, cluster, cache, access);
+    await region.isWhole();
+    return region;
+  }
+
+  get nodes(): readonly Node[] {
+    return this.cluster.nodes.filter(({ isGone }) => !isGone);
+  }
+
+  async follow({ name, cluster, access }: Region): Promise<void> {
+    const url = `${access ? 'henges://link@' : 'henge://'}${cluster.seeds.join(',')}`;
+    const trust = access ? [`--link-ca=${access.caFile}`] : [];
+    await this.henge(['region', 'add', name, url, `--prefix=${SHARED}`, ...trust], access?.linkPassword);
+  }
+
+  async henge(words: readonly string[], linkPassword?: string): Promise<void> {
+    const { access } = this;
+    const login = access && { HENGE_USER: 'app', HENGE_PASSWORD: access.appPassword, HENGE_TLS_CA: access.caFile };
+    const HENGE_SEEDS = this.nodes.map(({ address }) => address).join(',');
+    await henge([...words, '--deadline=10s'], { HENGE_SEEDS, HENGE_LINK_PASSWORD: linkPassword, ...login });
+  }
+
+  status(): Promise<RegionsStatus> {
+    return tellCluster<RegionsStatus>(this.cache, { kind: 'regions' });
+  }
+
+  async link(): Promise<FollowedStatus> {
+    return (await this.status()).follows[0] as FollowedStatus;
+  }
+
+  /** Resolves when all that the other region has acknowledged so far has been replayed here. */
+  async catchUp(): Promise<void> {
+    const sinceMs = performance.now();
+    await waitFor(`${this.name} has not caught up`, async () => {
+      const askedAtMs = performance.now();
+      const { state, lagMs } = await this.link();
+      return state === 'following' && askedAtMs - lagMs - REPORT_AGE_MS >= sinceMs;
+    });
+  }
+
+  /** Resolves when the running nodes are the members, no change is under way, and all copies are in sync. */
+  isWhole(): Promise<void> {
+    return waitFor(`${this.name} is not whole`, async () => {
+      const { members, next } = await this.cache.topology();
+      const areIn = members.length === this.nodes.length && members.every(({ state }) => state === 'in');
+      if (!areIn || next !== undefined) return false;
+      const metrics = await Promise.all(this.nodes.map((node) => this.#metricsOf(node)));
+      return metrics.every((lines) => /^henge_in_sync 1$/m.test(lines));
+    });
+  }
+
+  async #metricsOf({ http }: Node): Promise<string> {
+    const { access } = this;
+    const request = access
+      ? getSecure(`https://${http}/metrics`, { ca: readFileSync(access.caFile), auth: `app:${access.appPassword}` })
+      : getPlain(`http://${http}/metrics`);
+    const [response] = (await once(request, 'response')) as [IncomingMessage];
+    return text(response);
+  }
+}
+
+/** An error counts as "not yet", since nodes may be failing. The last one is the cause of the timeout's error. */
+export async function waitFor(lack: string, holds: () => Promise<boolean>, pauseMs = POLL_MS): Promise<void> {
+  let cause: unknown;
+  const attempt = () =>
+    holds().catch((error: unknown) => {
+      cause = error;
+      return false;
+    });
+  if (!(await until(attempt, pauseMs, WAIT_MS_MAX))) throw new Error(`${lack} after ${WAIT_MS_MAX} ms`, { cause });
+}
+
+async function makeAccess({ defer }: Scope, host: string): Promise<Access> {
+  const folder = temporaryFolder(join(tmpdir(), 'henge-region-'), defer);
+  const [users, caFile] = [join(folder, 'users.json'), join(folder, 'ca.crt')];
+  const addUser = async (...words: string[]) => (await henge(['user', 'add', ...words, `--file=${users}`])).trim();
+  await henge(['cert', 'node', host, `--dir=${folder}`]);
+  return {
+    caFile,
+    appPassword: await addUser('app', '--role', 'read', 'write', 'admin'),
+    linkPassword: await addUser('link', '--role=region', `--prefix=${SHARED}`),
+    words: [`--users=${users}`, `--tls-ca=${caFile}`, `--tls-cert=${folder}/node.crt`, `--tls-key=${folder}/node.key`],
+  };
+}
+
+async function henge(words: readonly string[], variables: NodeJS.ProcessEnv = {}): Promise<string> {
+  const env = { ...withoutHenge(), ...variables };
+  return (await promisify(execFile)(process.execPath, [MAIN, ...words], { env })).stdout;
+}
