@@ -101,7 +101,7 @@ test.for(['close', 'return', 'signal', 'client'])('a loop that waits is ended by
 });
 
 test('a closed client refuses both calls', async () => {
-  const cache = fakeHenge();
+  await using cache = fakeHenge();
   await cache.close();
   await expect(cache.publish('c', 1)).rejects.toMatchObject({ code: 'CLOSED' });
   await expect(cache.subscribe('c').ready).rejects.toMatchObject({ code: 'CLOSED' });
