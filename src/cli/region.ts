@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { locationOf } from '../client/connection/seeds.js';
 import type { Henge } from '../client/index.js';
-import { RegionCommand, type SharedPrefix } from '../cluster/index.js';
+import { RegionCommand, RegionName, type SharedPrefix } from '../cluster/index.js';
 import { isLoopback, parseHostPort } from '../daemon/config/units.js';
 import type { Removal } from '../daemon/regions/answers.js';
 import type { RegionsStatus } from '../daemon/regions/status.js';
@@ -82,6 +82,8 @@ export function define(command: Command): void {
 const statusOf = (cluster: Henge): Promise<RegionsStatus> => tellCluster<RegionsStatus>(cluster, { kind: 'regions' });
 
 function addRegion(name: string, url: string, options: AddOptions): Promise<void> {
+  if (name.includes('://') && RegionName.safeParse(url).success)
+    throw new UsageError('Give the name first, then the URL.');
   const read = (path: string | undefined) => (path === undefined ? undefined : contentOf(path));
   const { linkCa, linkCert, linkKey, linkName: servername, delay: delayMs = 0, maxLag: lagMsMax = 0 } = options;
   const tls = { ca: read(linkCa), cert: read(linkCert), key: read(linkKey), servername };
@@ -97,11 +99,22 @@ function addRegion(name: string, url: string, options: AddOptions): Promise<void
   });
   if (!parsed.success) throw new UsageError(`This link cannot be made: ${parsed.error.issues[0]?.message}.`);
   return withCluster(options, async (cluster) => {
-    await tellCluster(cluster, parsed.data, COMMAND_MS);
     const find = async () => (await statusOf(cluster)).follows.find((one) => one.name === name);
+    const before = await find().catch(() => undefined);
+    await tellCluster(cluster, parsed.data, COMMAND_MS);
     await until(async () => (await find())?.state === 'following', POLL_MS, FIRST_REPORT_MS);
     const where = clusterName(await cluster.topology(), options.seeds);
-    printResult(options, await find(), `${where} follows ${name} for ${prefixesText(prefixes)}`);
+    const { follows, followers } = await statusOf(cluster);
+    const dropped = before?.prefixes.filter((old) => !prefixes.some(({ prefix }) => old.prefix.startsWith(prefix)));
+    const withComma = prefixes.find(({ prefix }) => prefix.includes(','));
+    const lines = [
+      `${where} follows ${name} for ${prefixesText(prefixes)}`,
+      dropped?.length && `It no longer follows ${prefixesText(dropped)}`,
+      withComma && `'${withComma.prefix}' is one prefix. For several, repeat the option.`,
+      !followers.some((one) => one.name === name) && `For the other direction, run henge region add in ${name}.`,
+    ];
+    const link = follows.find((one) => one.name === name);
+    printResult(options, link, lines.filter(Boolean).join('\n'));
   });
 }
 
@@ -112,6 +125,8 @@ function prefixesOf({ prefix = [], localSets = [] }: AddOptions): SharedPrefix[]
   if (all.some((one) => /^session([:/]|$)|^rate-limit([:/]|$)/.test(one))) {
     throw new UsageError('Sessions and rate limits cannot be shared: they have no database to be loaded from again.');
   }
+  const twice = prefix.find((one) => localSets.includes(one));
+  if (twice !== undefined) throw new UsageError(`Give '${twice}' to --prefix or to --local-sets, not to both.`);
   const starred = all.find((one) => one.endsWith('*'));
   if (starred !== undefined) throw new UsageError(`A prefix is no pattern: write '${starred.replace(/\*+$/, '')}'.`);
   return all.map((one) => ({ prefix: one, hasLocalSets: localSets.includes(one) }));
@@ -156,6 +171,11 @@ function removeRegion(name: string, options: ClusterOptions): Promise<void> {
     const lines = [
       `${where} ${removal.removed === 'link' ? 'no longer follows' : 'has forgotten its follower'} ${name}`,
     ];
+    if (removal.removed === 'follower') {
+      lines.push(
+        'If it still runs, it returns and clears its shared keys. To end its link, run henge region remove there.',
+      );
+    }
     if (!removal.isOriginTold) {
       const { id } = await statusOf(cluster);
       lines.push(`${name} could not be told, and goes on logging. Run this there: henge region remove ${id}`);

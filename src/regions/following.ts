@@ -3,12 +3,14 @@
  *
  *   log ─▶ replay ─▶ wait for the link's delay ─▶ replay again ─▶ cursor ─▶ the origin trims its log
  *
- * The cursor is stored last, so a relay that takes over repeats some replays and misses none.
+ * The cursor is stored last, so a relay that takes over repeats some replays and misses none. A gap moves it at
+ * once, since the second clear covers all that came before.
  */
 import { z } from 'zod';
 import type { Version } from '../client/index.js';
 import { LogPosition, type RegionLink } from '../cluster/index.js';
 import type { Bounces } from './bounces.js';
+import { Delayed } from './delayed.js';
 import { entriesIn, gapEntry, positionAfter } from './entries.js';
 import { cursorKey } from './keys.js';
 import { LogReader } from './log-reader.js';
@@ -22,14 +24,12 @@ import { unchanged, type Vault } from './vault.js';
 const WISH_MS = 500;
 const SAVE_MS = 250;
 const RETRY_MS = 50;
-/** Entries that wait for their second replay. With more, the oldest get it early. */
-const DELAYED_BYTES_MAX = 128 * 2 ** 20;
-const REPLAY_BYTES_MAX = 2 ** 20;
 const NO_COUNTS: LinkCounts = { replayed: 0, gaps: 0, lastGap: null };
 
 const Place = z.object({ term: z.string(), position: LogPosition });
 type Place = Readonly<z.infer<typeof Place>>;
-const Cursor = Place.extend({ counts: LinkCounts });
+/** `owesClear`: the clear of a gap before this place has not had its second replay. */
+const Cursor = Place.extend({ counts: LinkCounts, owesClear: z.boolean() });
 
 export interface FollowingParts {
   readonly vault: Vault;
@@ -51,9 +51,9 @@ export class Following {
   /** The term of the reader's position, and the place up to which both replays are done. */
   #term: string;
   #done: Place;
-  #delayed: { readonly entries: Buffer; readonly after: Place; readonly dueAtMs: number }[] = [];
-  #delayedBytes = 0;
+  #delayed = new Delayed<Place>();
   #counts = NO_COUNTS;
+  #unsavedGaps = 0;
   /** The origin's last response. `isActive`: it has confirmed that all its nodes note the changes. */
   #grant: { readonly term: string; readonly isActive: boolean; readonly askedAtMs: number } | undefined;
   #readAtMs: number | undefined;
@@ -122,9 +122,9 @@ export class Following {
     this.#noteFreshness();
     await this.#replayDelayed();
     const isSaved = this.#saved?.version !== undefined && this.#done.position === this.#saved.position;
-    if (!isSaved && nowMs() - (this.#saved?.atMs ?? 0) >= SAVE_MS) await this.#save();
+    if (this.#unsavedGaps > 0 || (!isSaved && nowMs() - (this.#saved?.atMs ?? 0) >= SAVE_MS)) await this.#save();
     this.#troubles.end('replay');
-    const dueInMs = (this.#delayed[0]?.dueAtMs ?? Number.POSITIVE_INFINITY) - nowMs();
+    const dueInMs = this.#delayed.dueAtMs - nowMs();
     if (!hasRead && dueInMs > 0) await this.#bell.wait(Math.min(SAVE_MS, Math.ceil(dueInMs)));
   }
 
@@ -172,6 +172,7 @@ export class Following {
     this.#counts = { ...this.#counts, replayed: replayed + plan.count };
     if (plan.gap === undefined) return plan;
     this.#counts = { ...this.#counts, gaps: gaps + 1, lastGap: { atMs: this.parts.wallMs(), reason: plan.gap } };
+    this.#unsavedGaps++;
     this.parts.onGap(this.link, plan.gap);
     return plan;
   }
@@ -179,28 +180,20 @@ export class Following {
   /** The cursor is saved at once after a clear, which the next relay should not repeat. */
   async #finish(entries: Buffer, plan: Plan): Promise<void> {
     const after = { term: this.#term, position: this.#reader.position as LogPosition };
-    if (this.link.delayMs === 0) this.#done = after;
-    else {
-      this.#delayed.push({ entries, after, dueAtMs: nowMs() + this.link.delayMs });
-      this.#delayedBytes += entries.length;
-    }
+    const isGap = plan.gap !== undefined;
+    if (this.link.delayMs === 0 || isGap) this.#done = after;
+    if (this.link.delayMs > 0) this.#delayed.add({ entries, after, isGap, dueAtMs: nowMs() + this.link.delayMs });
     if (plan.clears.size > 0) await this.#save();
   }
 
   async #replayDelayed(): Promise<void> {
-    let [count, bytes] = [0, 0];
-    for (const { entries, dueAtMs } of this.#delayed) {
-      if (bytes >= REPLAY_BYTES_MAX || (dueAtMs > nowMs() && this.#delayedBytes - bytes <= DELAYED_BYTES_MAX)) break;
-      [count, bytes] = [count + 1, bytes + entries.length];
-    }
-    const due = this.#delayed.slice(0, count);
+    const due = this.#delayed.due(nowMs());
     const last = due.at(-1);
     if (last === undefined) return;
     const plan = new Plan(this.link.prefixes, entriesIn(Buffer.concat(due.map(({ entries }) => entries))));
     await replay(this.parts.vault, plan, this.parts.journals);
-    this.#delayed.splice(0, count);
-    this.#delayedBytes -= bytes;
-    this.#done = last.after;
+    this.#delayed.drop(due.length);
+    if (!this.#delayed.hasGap) this.#done = last.after;
     if (plan.clears.size > 0) await this.#save();
   }
 
@@ -215,23 +208,29 @@ export class Following {
   /** Without a cursor the link begins at its start again, which is a gap unless the origin still has that. */
   async #load(): Promise<void> {
     const found = await this.parts.vault.read(cursorKey(this.link.id), Cursor);
-    const { counts, term, position } = found?.value ?? { ...this.#done, counts: this.#counts };
+    const { term, position, owesClear } = found?.value ?? { ...this.#done, owesClear: this.#delayed.hasGap };
     this.#done = { term, position };
     this.#saved = { term, position, version: found?.version, atMs: nowMs() };
     this.#term = term;
-    this.#counts = counts;
-    this.#delayed = [];
-    this.#delayedBytes = 0;
+    const counts = found?.value?.counts;
+    if (counts !== undefined) {
+      const { lastGap } = this.#unsavedGaps > 0 ? this.#counts : counts;
+      this.#counts = { ...counts, gaps: counts.gaps + this.#unsavedGaps, lastGap };
+    }
+    this.#delayed = new Delayed();
+    const dueAtMs = nowMs() + this.link.delayMs;
+    if (owesClear) this.#delayed.add({ entries: gapEntry('again'), after: this.#done, isGap: true, dueAtMs });
     this.#readAtMs = undefined;
     this.#reader.jumpTo(position);
   }
 
   /** After an error it is unknown which version the cursor has. If the next save finds another, it is read again. */
   async #save(): Promise<void> {
-    const done = this.#done;
-    const cursor = { ...done, counts: this.#counts };
+    const [done, gaps] = [this.#done, this.#unsavedGaps];
+    const cursor = { ...done, counts: this.#counts, owesClear: this.#delayed.hasGap };
     const version = await this.parts.vault.write(cursorKey(this.link.id), cursor, unchanged(this.#saved?.version));
     this.#saved = version === undefined ? undefined : { ...done, version, atMs: nowMs() };
     if (version === undefined) throw new Error('another node follows this region too');
+    this.#unsavedGaps -= gaps;
   }
 }

@@ -4,7 +4,7 @@ import { Redis } from 'ioredis';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Henge, type Member } from '../../src/client/index.js';
 import type { FollowedStatus } from '../../src/daemon/regions/status.js';
-import { HEAD_KEY } from '../../src/regions/keys.js';
+import { HEAD_KEY, NOTE_PREFIX } from '../../src/regions/keys.js';
 import { PATIENT, Strait, TestRegion } from '../support/regions.js';
 
 const SLOW = { timeout: 180_000, tags: ['slow'] };
@@ -88,6 +88,40 @@ describe('with one node a side', () => {
     await follower.cache.getOrSet('shop:late', () => 'old');
     expect(await follower.cache.has('shop:late')).toBe(true);
     await expect.poll(() => follower.cache.has('shop:late'), PATIENT).toBe(false);
+  });
+
+  test('with a delay, the next relay repeats the clear of a gap only when that is due', async () => {
+    await follow('--delay=10m');
+    const { id } = await follower.status();
+    await expectGap(/forgotten/, () => origin.henge('region', 'remove', id as string));
+    const { gaps } = await linkOf(follower);
+    await keep(follower, ['shop:canary']);
+    // A changed link goes on from its cursor, as another relay would.
+    await follow('--delay=9m');
+    // A new term would be confirmed by the second wish.
+    await sleep(1_500);
+    await follower.catchUp(origin, 'shop:');
+    expect([await follower.cache.has('shop:canary'), (await linkOf(follower)).gaps]).toEqual([true, gaps]);
+    await follow();
+    await expect.poll(() => follower.cache.has('shop:canary'), PATIENT).toBe(false);
+    await follower.catchUp(origin, 'shop:');
+    expect(await linkOf(follower)).toMatchObject({ gaps });
+  });
+
+  test('a gap after a loss in this region is still counted by the next relay', async () => {
+    const { gaps } = await linkOf(follower);
+    // The cursor is saved, and would not be saved again on this idle link.
+    await sleep(1_000);
+    await follower.cache.set(`${NOTE_PREFIX}ab}L`, '');
+    await expect.poll(() => linkOf(follower), PATIENT).toMatchObject({ gaps: gaps + 1 });
+    await follow();
+    const replayed = (await linkOf(follower)).replayed;
+    await follower.catchUp(origin, 'shop:');
+    await expect.poll(async () => (await linkOf(follower)).replayed, PATIENT).toBeGreaterThan(replayed);
+    expect(await linkOf(follower)).toMatchObject({
+      gaps: gaps + 1,
+      lastGap: { reason: expect.stringMatching(/this cluster/) },
+    });
   });
 
   test('beyond the limit on the lag, shared keys are misses in every reader until the link is back', async () => {

@@ -62,6 +62,8 @@ describe('henge region add refuses', () => {
     [['eu', 'henge://127.0.0.1:1', '--prefix=session:'], 'Sessions'],
     [['eu', 'henge://link@127.0.0.1:1', '--prefix=a'], 'HENGE_LINK_PASSWORD'],
     [['eu', 'redis://:hunter2@127.0.0.1:1', '--prefix=a'], 'begins with henge://'],
+    [['henge://127.0.0.1:1', 'eu', '--prefix=a'], 'the name first'],
+    [['eu', 'henge://127.0.0.1:1', '--prefix=a', '--local-sets=a'], 'not to both'],
     [['e u', 'henge://127.0.0.1:1', '--prefix=a'], 'a name has'],
     [['eu', 'henge://127.0.0.1:1', '--prefix=a', '--max-lag=1s'], '3s to 30d'],
   ])('%j as wrong usage', async (words, text) => {
@@ -72,8 +74,13 @@ describe('henge region add refuses', () => {
 
   test.each([
     ['this cluster itself', () => [`henge://${follower.address}`, '--prefix=shop:'], /itself/],
-    ['a wrong password', () => [urlOf('link', 'wrong'), '--prefix=shop:', ...tlsWords()], /password is wrong/],
-    ['an unknown authority', () => [urlOf('link'), '--prefix=shop:'], /certificate/],
+    [
+      'a wrong password',
+      () => [urlOf('link', 'wrong'), '--prefix=shop:', ...tlsWords()],
+      /^(?!.*no node answered).*password is wrong/s,
+    ],
+    ['an unknown authority', () => [urlOf('link'), '--prefix=shop:'], /--link-ca/],
+    ['a URL without TLS', () => [urlOf('link').replace('henges', 'henge'), '--prefix=shop:'], /use henges:/],
     ['a user without the role', () => [urlOf('app'), '--prefix=shop:', ...tlsWords()], /needs the role region/],
     ['a prefix beyond the user', () => [urlOf('link'), '--prefix=user:', ...tlsWords()], /may not follow 'user:'/],
   ])('%s, and stores no link', { timeout: 60_000 }, async (_, words, reason) => {
@@ -106,6 +113,9 @@ test('a link works with mutual TLS and the most prefixes, and its secrets appear
   for (const secret of [passwords.link, readFileSync(certificate.key, 'utf8').split('\n')[1]]) {
     expect(shown.join('')).not.toContain(secret);
   }
+  const fewer = await region('add', 'eu', urlOf('link'), '--prefix=shop:1,shop:2', ...tlsWords());
+  expect(fewer.stdout).toMatch(/no longer follows shop:\*.*is one prefix.*other direction/s);
+  expect(await region('add', 'eu', urlOf('link'), '--prefix=shop:', ...tlsWords())).toMatchObject({ status: 0 });
   const twice = await region('add', 'europe', urlOf('link'), '--prefix=shop:', ...tlsWords());
   expect(twice).toMatchObject({ status: 1, stderr: expect.stringContaining('follows it already, as eu') });
 });

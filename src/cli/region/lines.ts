@@ -13,6 +13,9 @@ export function regionLines(status: RegionsStatus): string[] {
   return [
     ...regionTables(status),
     ...follows.flatMap(detailsOf),
+    ...followers
+      .filter(({ backlogBytes, silentMs }) => backlogBytes === null && silentMs !== null)
+      .map(({ name }) => `The log no longer has all that ${name} needs, so ${name} will clear its shared keys.`),
     `Node ${relay} runs the relay.${log}`,
     ...(status.error === null ? [] : [`The relay has a problem: ${status.error}`]),
     ...status.bouncing.map((prefix) => `Sets of ${prefix}* keep crossing in both directions; see --local-sets.`),

@@ -153,7 +153,11 @@ function reasonOf(error: unknown): string {
   const { message, cause } = error as Error;
   if (message.includes('unknown command for operators')) return 'its nodes are too old for regions: upgrade them';
   const isWrapped = error instanceof HengeError && error.code === 'UNREACHABLE' && cause instanceof Error;
-  return isWrapped ? `no node answered (${cause.message})` : message;
+  const refusal = /refused the hello: (.*)/s.exec(message)?.[1];
+  // The client's advice names its own options.
+  return (refusal ?? (isWrapped ? `no node answered (${cause.message})` : message))
+    .replace('(tls.ca)', '(--link-ca)')
+    .replace("the client's option tls, or --tls-ca", 'henges:// and --link-ca');
 }
 
 /** A follower that still runs comes back with a new term, and clears its shared prefixes. */
