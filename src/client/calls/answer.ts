@@ -362,3 +362,6 @@ export function deadlineError(call: Call, isUnsent: boolean, cause?: HengeError)
 
 export const fullError = (what: string): HengeError =>
   new HengeError('QUEUE_FULL', `too many ${what} to one node: wait for answers before sending more`);
+
+export const lostError = (call: Call, error: HengeError): HengeError =>
+  new HengeError('CONNECTION_LOST', error.message, { maybeApplied: call.isWrite, cause: error.cause });

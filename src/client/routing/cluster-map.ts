@@ -69,7 +69,7 @@ export class ClusterMap {
   /** The cluster that was given up, until the first topology of the next one. */
   #former: Identity | undefined;
 
-  readonly #refresher = new Refresher(this, (topology) => this.#adoptTopology(topology));
+  readonly refresher = new Refresher(this, (topology) => this.#adoptTopology(topology));
   readonly #waiters = new Waiters();
   readonly #linkOptions: LinkOptions;
   readonly #prefersUnix: boolean;
@@ -205,7 +205,7 @@ export class ClusterMap {
 
   /** Asks a node for the topology, and adopts it when it is newer. @throws HengeError */
   async fetchTopology(): Promise<Topology> {
-    const link = this.#refresher.bestLink ?? [...this.allLinks()][0];
+    const link = this.refresher.bestLink ?? [...this.allLinks()][0];
     if (link === undefined) throw this.unreachable();
     this.#adoptTopology(await askTopology(link));
     if (this.routes === undefined) throw this.unreachable();
@@ -214,7 +214,7 @@ export class ClusterMap {
 
   /** Fetches an epoch from the node that named it, once for all callers. Gives up after two tries. */
   async learn(epoch: number, link: NodeLink): Promise<void> {
-    for (let tries = 0; tries < 2 && epoch > this.epoch; tries++) await this.#refresher.refresh(link);
+    for (let tries = 0; tries < 2 && epoch > this.epoch; tries++) await this.refresher.refresh(link);
   }
 
   sweep(nowMs: number): void {
@@ -266,7 +266,7 @@ export class ClusterMap {
     if (!link.forwarding.isThroughSeeds) this.#seeds.answered(link.address);
     const isSeed = link.memberName === undefined;
     if (isSeed) this.linkNamed(link.nodeName)?.offer(link.address);
-    if (isSeed || (isFirst && this.#seeds.links.length > 0) || epoch > this.epoch) void this.#refresher.refresh(link);
+    if (isSeed || (isFirst && this.#seeds.links.length > 0) || epoch > this.epoch) void this.refresher.refresh(link);
     if (!isSeed) this.#leaving.add(this.#seeds.prune(this.#links));
   }
 

@@ -13,7 +13,7 @@ import { rejectLater, SteadyClock } from '../base/clock.js';
 import { closedError, HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout, turns } from '../base/timers.js';
-import { deadlineError, errorOf, unsentError } from '../calls/answer.js';
+import { deadlineError, errorOf, lostError, unsentError } from '../calls/answer.js';
 import { Call, Chunk, type Draft, ReadFlag, type Reject, type Resolve } from '../calls/call.js';
 import { HeldCalls } from '../calls/held.js';
 import { Budget, isBehind, type MishapKind, mishapOf, retryAfter, whyNotReady } from '../calls/retry.js';
@@ -289,6 +289,8 @@ export class Fleet {
   }
 
   #sendInDoubt(call: Call, link: NodeLink | undefined): void {
+    // The push with the leader's address may have been missed.
+    if (link === undefined && this.#map.routes !== undefined) this.#map.refresher.refreshSoon();
     const copies = this.#detours.copiesFor(call);
     // A slow leader will answer in the end; a dead one will soon have a successor.
     const isOnlySlow = link?.isUp === true && !link.isBarred;
@@ -438,9 +440,6 @@ export class Fleet {
 
 const barredError = (link: NodeLink): HengeError =>
   new HengeError('UNREACHABLE', `${link.address} answers no requests in time; nothing was sent`);
-
-const lostError = (call: Call, error: HengeError): HengeError =>
-  new HengeError('CONNECTION_LOST', error.message, { maybeApplied: call.isWrite, cause: error.cause });
 
 /** The level of a GET; -1 for other requests. */
 const readLevel = (draft: Draft): number => (draft.opcode === Opcode.GET ? draft.flags & RequestFlag.LEVEL_MASK : -1);

@@ -1,4 +1,4 @@
-/** Fetches the topology when a newer one is known to exist: once for all callers, and again after a failure. */
+/** Fetches the topology when the known one will not do: once for all callers, and again after a failure. */
 
 import { Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
@@ -52,12 +52,12 @@ export class Refresher {
       const error = cause instanceof HengeError ? cause : new HengeError('PROTOCOL', String(cause), { cause });
       this.owner.lastError = error;
       // No redirect may ever come: the calls of this client may all be for a node that has left.
-      if (this.owner.routes === undefined || error.retryable) this.#refreshSoon();
+      if (this.owner.routes === undefined || error.retryable) this.refreshSoon();
     }
   }
 
   /** If no link is up, the next one that comes up tells its node's epoch. */
-  #refreshSoon(): void {
+  refreshSoon(): void {
     if (this.#isDue || this.owner.isClosed) return;
     this.#isDue = true;
     setTimeout(() => {

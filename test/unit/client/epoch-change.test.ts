@@ -109,6 +109,7 @@ it('fails a call that waits for an address when it is closed', async () => {
   const [key = ''] = cluster.keysOf(['b'], 1);
   const unheard = topology.members.map((member) => (member.name === 'b' ? { ...member, address: '' } : member));
   cluster.server('a').push({ ...topology, members: unheard });
+  for (const server of cluster.servers) server.topology = { ...topology, members: unheard };
   await pass(50);
   const write = client.set(key, 'v');
   const failed = expect(write).rejects.toMatchObject({ code: 'CLOSED' });
@@ -162,4 +163,14 @@ it('asks for an announced topology again after a partition, although no request 
   for (const one of cluster.servers) one.topology = { ...one.topology, epoch: 2 };
   server.push({ ...withoutRows(server.topology as TopologyView), table: { id: 'unknown' } });
   expect(await news).toMatchObject({ epoch: 2 });
+});
+
+it('asks for the address of a leader if no node pushes it', async () => {
+  const { topology } = cluster.server('a') as { topology: TopologyView };
+  const [key = ''] = cluster.keysOf(['b'], 1);
+  const members = topology.members.map((member) => (member.name === 'b' ? { ...member, address: '' } : member));
+  cluster.server('a').push({ ...topology, members });
+  await pass(50);
+  await client.set(key, 'v', { deadlineMs: 2_000 });
+  expect(await client.get(key)).toBe('v');
 });
