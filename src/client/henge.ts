@@ -203,6 +203,8 @@ export class Henge extends Keyspace implements AsyncDisposable {
   /** This client's counters. Calls are measured from the first use of this method on. */
   metrics(): HengeMetrics {
     this.#meter ??= new CallMeter(this);
+    // A meter that stays makes all clients of the process trace their calls.
+    if (this.#closing !== undefined) this.#meter.stop();
     const connections = this.#fleet.connections;
     const near = { hits: 0, misses: 0, ...this.#parts.near?.counts };
     const { locks, channels } = this.#parts;

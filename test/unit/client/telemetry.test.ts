@@ -148,4 +148,10 @@ describe('metrics', () => {
     await cache.close();
     expect(channel.asyncEnd.hasSubscribers).toBe(false);
   });
+
+  it('do not begin after the client is closed', async () => {
+    await cache.close();
+    expect(cache.metrics().calls).toEqual([]);
+    expect(tracingChannel('henge:command').asyncEnd.hasSubscribers).toBe(false);
+  });
 });
