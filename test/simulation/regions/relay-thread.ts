@@ -51,7 +51,8 @@ export class RelayThread extends Process {
     const cache = this.connect({ seeds: [node.address] }, this.#tap);
     const set = cache.set.bind(cache);
     cache.set = ((key, value, options) => {
-      if (key === REPORT_KEY) this.#reported(value as RelayReport);
+      // Without room the same report is sent again unprotected. Its age still counts from the first attempt.
+      if (key === REPORT_KEY && options?.protect) this.#reported(value as RelayReport);
       return set(key, value, options);
     }) as typeof set;
     const env = {
