@@ -41,6 +41,7 @@ const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
 const FIRST_SEED: Partial<Record<Mutation, number>> = {
   acknowledgeStale: 42,
   clockUnproven: 23,
+  cursorFirst: 41,
   forgetInFlight: 9,
   lockAtOne: 85,
   lockEndsEarly: 8,

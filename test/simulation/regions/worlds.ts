@@ -56,7 +56,7 @@ export function regionsWorldOf(seed: number): RegionsOptions {
 const BUG_WORLDS: Partial<Record<Mutation, WorldOf>> = {
   notesUncopied: { faults: ['node killed'], lacks: 'relay', world: { rf: 2 } },
   gapNotesIgnored: REGION_WORLDS['whose shares are small'],
-  lossUnnoted: REGION_WORLDS['with one copy'],
+  lossUnnoted: { faults: ['node killed'], lacks: 'relay', world: { rf: 1, ttlMs: 600 } },
   notesDeletedFirst: REGION_WORLDS['whose relays fail'],
   noWalk: REGION_WORLDS['whose relays fail'],
   cursorFirst: REGION_WORLDS['whose leaders are cut off'],
