@@ -69,7 +69,7 @@ export class Records {
 
 export interface WorkloadOptions {
   readonly pauseMs: number;
-  /** Of the changes, this part are clears. */
+  /** The share of changes that are clears. */
   readonly clearChance: number;
   /** The region has no faults of its own, so every call must succeed at once. */
   readonly isCalm: boolean;
