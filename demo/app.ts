@@ -1,4 +1,4 @@
-/** What all examples need: the app that the command line names, its processes, and an end at Ctrl-C. */
+/** Parts of all examples: the app that the command line names, its processes, and an end at Ctrl-C. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';

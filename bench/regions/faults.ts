@@ -30,7 +30,7 @@ export interface CutAftermath extends Aftermath {
   readonly catchUpMs: number;
 }
 
-/** What can happen to one region. Each resolves when its nodes run again. `join` must come before `drain`. */
+/** The faults of one region. Each resolves when its nodes run again. `join` must come before `drain`. */
 export const FAULTS = {
   killRelay: async (region: Region) => kill(region, await nodeOf(region, { isRelay: true })),
   killOther: async (region: Region) => kill(region, await nodeOf(region, { isRelay: false })),

@@ -1,4 +1,4 @@
-/** What links cost: the time until an invalidation arrives, and the rates of calls with and without sharing. */
+/** The cost of links: the time until an invalidation arrives, and the rates of calls with and without sharing. */
 import { generate, inLanes, type Outcome } from '../../src/bench/load/index.js';
 import type { Henge } from '../../src/client/index.js';
 import { type Context, type Measurement, roundsOf, versus } from '../suite.js';

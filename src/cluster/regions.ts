@@ -107,7 +107,7 @@ export const Progress = z.object({
 });
 export type Progress = Readonly<z.infer<typeof Progress>>;
 
-/** What a follower tells its origin, twice a second. Without prefixes it leaves. */
+/** The request that a follower sends its origin twice a second. Without prefixes it leaves. */
 export const FollowWish = z.object({
   id: Id,
   counter: z.int(),

@@ -30,7 +30,7 @@ export class Delayed<Place> {
     this.#gaps += Number(one.isGap);
   }
 
-  /** They stay until they are dropped. */
+  /** Due entries stay until they are dropped. */
   due(nowMs: number): Waiting<Place>[] {
     let [count, bytes] = [0, 0];
     for (const { entries, dueAtMs } of this.#waiting) {

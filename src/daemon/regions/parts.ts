@@ -1,4 +1,4 @@
-/** What a node's part in the links between regions needs of the primary process. */
+/** The parts of the primary process that links between regions need. */
 import type { Henge } from '../../client/index.js';
 import type { ControlPlane, LagLimit, Registry } from '../../cluster/index.js';
 import type { Secrets } from '../auth/secret.js';

@@ -26,7 +26,7 @@ export interface RegionWarning {
   readonly subject: string;
   readonly text: string;
   readonly remedy: string;
-  /** What the log says when the warning has ended. A gap has none, since it is an event and not a state. */
+  /** The log message at the end of the warning. A gap has none, since it is an event and not a state. */
   readonly recovery?: string;
 }
 

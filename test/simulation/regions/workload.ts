@@ -56,7 +56,7 @@ const spaceOf = (cache: Henge, { scope }: Row): Keyspace =>
 const slotsOf = ({ scope, key, tags }: Row): number[] =>
   [key, ...tags.flatMap((tag) => [tagKey(scope, tag), groupKey(scope, tag), clockKey(scope)])].map(slotInWorld);
 
-/** What the applications of all regions have done and seen. */
+/** The calls and results of the applications in all regions. */
 export class Records {
   readonly changes: Change[] = [];
   readonly hits: Hit[] = [];

@@ -15,7 +15,7 @@ export interface RegionsOptions {
    * `relay`: none runs during the faults, so the notes must outlast them.
    */
   readonly lacks?: 'log' | 'share' | 'relay';
-  /** What operators do in mid-run. */
+  /** The commands of operators in mid-run. */
   readonly commands?: readonly ('add' | 'change' | 'forget')[];
   /** Whether links have a limit on the lag; drawn from the seed if undefined. */
   readonly hasLimit?: boolean;

@@ -99,7 +99,7 @@ export interface Machine {
   readonly installOptions: InstallOptions;
   readonly monoMs: number;
   readonly wallMs: number;
-  /** What the primary process has told its workers last. Undefined in a world without regions. */
+  /** The limits that the primary process has sent its workers last. Undefined in a world without regions. */
   readonly lagLimits: readonly LagLimit[] | undefined;
   /** Sets the memory's clock to the machine's time. */
   setClock(): void;
