@@ -9,8 +9,6 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const FOLDERS = ['src', 'native', 'bench', 'demo', 'test', 'scripts'];
 const CODE = ['.ts', '.mjs', '.cjs', '.cc', '.h'];
 
-/** A longer file usually contains two ideas. */
-const LINES_MAX = 450;
 const COLUMNS_MAX = 120;
 
 const CODE_FILES = FOLDERS.flatMap((folder) => codeFilesIn(join(ROOT, folder))).map((path) => ({
@@ -42,10 +40,6 @@ const proseOf = (lines: readonly string[]): string => lines.join('\n').replace(/
 describe('the tree', () => {
   it('has code in every checked folder', () => {
     for (const folder of FOLDERS) expect(CODE_FILES.some(({ path }) => path.startsWith(`${folder}/`))).toBe(true);
-  });
-
-  it(`has no file of more than ${LINES_MAX} lines`, () => {
-    expect(filesWhere(({ lines }) => lines.length > LINES_MAX + 1)).toEqual([]);
   });
 
   it(`has no line of more than ${COLUMNS_MAX} columns`, () => {

@@ -17,6 +17,7 @@ export class PendingCalls {
   /** A free index has no call. */
   readonly calls: (Call | undefined)[] = [];
   #generations = new Uint16Array(0);
+  /** Stack of free indexes. */
   #free = new Uint16Array(0);
   #freeCount = 0;
 

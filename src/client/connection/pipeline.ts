@@ -231,6 +231,7 @@ export class Pipeline implements FrameSink {
     if (isReleased && !this.#isFlushScheduled) this.flush();
   }
 
+  /** The kernel has taken everything that was written. */
   written(): void {
     this.#isWriting = false;
     if (this.#batchBytes > 0 && !this.#isFlushScheduled) this.flush();
@@ -340,6 +341,7 @@ export class Pipeline implements FrameSink {
     return calls.filter((call): call is Call => call?.isSettled === false && this.isUnsent(call) !== isSent);
   }
 
+  /** Fails every call, sent or not. */
   failAll(errorFor: (call: Call, isUnsent: boolean) => HengeError): void {
     for (const call of this.#pending.calls) call?.fail(errorFor(call, this.isUnsent(call)));
     this.#take(true);
