@@ -120,6 +120,7 @@ const schema = z.object({
   tlsKey: absolutePath.optional(),
   tlsCa: absolutePath.optional(),
   tlsClientAuth: yesNo.prefault('false'),
+  trustLocal: z.enum(['loopback', 'none'], 'must be loopback or none').prefault('loopback'),
   maxConnections: count('connections').pipe(z.number().min(1, 'must be at least 1')).prefault('10000'),
   idleTimeout: duration.prefault('1h'),
   farewell: duration.prefault('30s'),
@@ -173,6 +174,9 @@ const HELP: Readonly<Record<Spelling, string>> = {
   tlsKey: 'FILE  private key of --tls-cert (PEM)',
   tlsCa: 'FILE  certificate authorities (CA) of nodes and clients (PEM)',
   tlsClientAuth: 'mutual TLS: serve only clients with a certificate signed by --tls-ca',
+  trustLocal:
+    'loopback|none  loopback: 127.0.0.1 and ::1 may use HTTP without TLS or a certificate; ' +
+    'none: treat them like other machines (default: loopback)',
   maxConnections: 'N  client connections per worker (default: 10000)',
   idleTimeout: 'TIME  close connections that are idle for this long; 0: never (default: 1h)',
   io: `${IO_CHOICES.join('|')}  system interface for sockets; auto: io_uring if the kernel allows it (default: auto)`,
@@ -354,24 +358,27 @@ function checkTogether(config: Config): void {
   if (config.redis?.port === config.listen.port && config.listen.port !== 0) {
     throw new ConfigError(`--redis and --listen both have the port ${config.listen.port}; give each its own`);
   }
-  for (const option of ['listen', 'http', 'redis'] as const) {
-    const address = config[option];
-    if (address === undefined) continue;
-    const { host, port } = address;
-    const isGuarded = config.tlsClientAuth || config.users !== undefined;
-    // HTTP and Redis clients send their passwords, which can be read on the way without TLS.
-    const isOpen = !isGuarded || (option !== 'listen' && config.tlsCert === undefined);
-    if (isLoopback(host) || config.insecure || !isOpen) continue;
-    const why = isGuarded
-      ? 'passwords would go there as they are (--tls-cert)'
-      : 'there is no authentication (--users, --tls-client-auth)';
-    throw new ConfigError(
-      `--${option} ${host}:${port} can be reached by other machines, and ${why}; ` +
-        'say --insecure if that is meant, or use 127.0.0.1',
-    );
-  }
+  for (const option of ['listen', 'http', 'redis'] as const) checkGuarded(config, option);
   checkAdvertised(config, 'listen', 'advertise');
   checkAdvertised(config, 'http', 'advertiseHttp');
+}
+
+/** Refuses a port that untrusted callers could use without authentication. */
+function checkGuarded(config: Config, option: 'listen' | 'http' | 'redis'): void {
+  const address = config[option];
+  if (address === undefined || config.insecure) return;
+  const { host, port } = address;
+  const trustsLoopback = config.trustLocal === 'loopback';
+  const isGuarded = config.tlsClientAuth || config.users !== undefined;
+  // HTTP and Redis clients send their passwords, which can be read on the way without TLS.
+  const isOpen = !isGuarded || (option !== 'listen' && config.tlsCert === undefined);
+  if (!isOpen || (trustsLoopback && isLoopback(host))) return;
+  const exposure = isLoopback(host) ? 'is not trusted (--trust-local none)' : 'can be reached by other machines';
+  const why = isGuarded
+    ? 'passwords would go there as they are (--tls-cert)'
+    : 'there is no authentication (--users, --tls-client-auth)';
+  const advice = `say --insecure if that is meant${trustsLoopback ? ', or use 127.0.0.1' : ''}`;
+  throw new ConfigError(`--${option} ${host}:${port} ${exposure}, and ${why}; ${advice}`);
 }
 
 function checkAdvertised(config: Config, option: 'listen' | 'http', advertised: 'advertise' | 'advertiseHttp'): void {

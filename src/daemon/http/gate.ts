@@ -46,11 +46,9 @@ export class Gate {
   /** @throws HttpError */
   async admit(request: IncomingMessage, response: ServerResponse, refusals: Refusals): Promise<Caller> {
     const socket = request.socket as Partial<TLSSocket>;
-    const { insecure, tlsCert, tlsClientAuth } = this.config;
+    const { tlsClientAuth } = this.config;
     const address = socket.remoteAddress ?? '';
-    if (tlsCert !== undefined && !insecure && !socket.encrypted && !isLoopback(address.replace(/^::ffff:/, ''))) {
-      throw new HttpError(403, 'this node speaks TLS with other machines: use https://');
-    }
+    if (!socket.encrypted) this.#checkPlain(socket, refusals);
     if (socket.encrypted && tlsClientAuth && !isProven(request.socket as TLSSocket)) {
       refusals.certificate(address, whyUnproven(request.socket as TLSSocket));
       throw new HttpError(403, 'this node serves clients with a certificate that it can check (--tls-client-auth)');
@@ -58,6 +56,15 @@ export class Gate {
     if (this.users !== undefined) return this.#signIn(this.users, request, response);
     if (!socket.encrypted) this.#checkHost(request.headers.host);
     return { ...EVERYTHING, address };
+  }
+
+  /** @throws HttpError unless this connection may do without TLS, and so without a certificate */
+  #checkPlain(ends: Ends, refusals: Refusals): void {
+    const { insecure, tlsCert, tlsClientAuth, trustLocal } = this.config;
+    if (tlsCert === undefined || insecure || (trustLocal === 'loopback' && isLocalCall(ends))) return;
+    refusals.handshake(ends.remoteAddress ?? '', tlsClientAuth ? 'plain HTTP has no certificate' : 'plain HTTP');
+    const callers = trustLocal === 'none' ? 'every caller (--trust-local none)' : 'other machines';
+    throw new HttpError(403, `this node speaks TLS with ${callers}: use https://`);
   }
 
   async #signIn(users: UserDoor, request: IncomingMessage, response: ServerResponse): Promise<Caller> {
@@ -86,6 +93,20 @@ export class Gate {
     if (!host.includes('.') || isIP(host) !== 0 || host.endsWith('.localhost') || this.#ownNames.has(host)) return;
     throw new HttpError(421, `this node is not known as ${host}; if it should be, say --advertise-http ${host}:PORT`);
   }
+}
+
+interface Ends {
+  readonly remoteAddress?: string | undefined;
+  readonly localAddress?: string | undefined;
+}
+
+/**
+ * Whether a program on this machine has dialled a loopback address. Linux gives all such calls the source 127.0.0.1 or
+ * ::1. Any other source was chosen on purpose: Istio's sidecar delivers traffic from outside as 127.0.0.6 or ::6.
+ */
+export function isLocalCall({ remoteAddress = '', localAddress = '' }: Ends): boolean {
+  const unmapped = (address: string): string => address.replace(/^::ffff:/, '');
+  return ['127.0.0.1', '::1'].includes(unmapped(remoteAddress)) && isLoopback(unmapped(localAddress));
 }
 
 /** `authorized` is not enough: it is also true for a client without a certificate that resumes a TLS 1.3 session. */
