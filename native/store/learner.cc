@@ -229,6 +229,10 @@ Heat Learner::kept(Heat heat) const {
   return static_cast<Heat>(((ticks - AGE_KEPT_MAX) & CLOCK_MASK) << 5 | classOf(heat));
 }
 
+bool Learner::isNews(Heat before, Heat after) {
+  return lastOf(before) / NEWS_TICKS != lastOf(after) / NEWS_TICKS || countOf(before) != countOf(after);
+}
+
 Heat Learner::carried(Heat heat) const {
   return static_cast<Heat>(((clock() - lastOf(heat)) & CLOCK_MASK) << 5 | classOf(heat));
 }

@@ -70,8 +70,9 @@ struct Learner {
   void lost(Heat heat);
   // Heat of an item that eviction appends anew: an age near the end of the range is set back, so that it never wraps.
   Heat kept(Heat heat) const;
-  // Whether replicas are to hear of a use: the first one in each period of NEWS_TICKS.
-  static bool isNews(Heat before, Heat after) { return (before ^ after) / (CLASSES * NEWS_TICKS) != 0; }
+  // Whether replicas are to hear of a use: the first one in each period of NEWS_TICKS, and those that raise the count.
+  // The clock stands still while nothing is written, and a replica would take a hot item for an unread one.
+  static bool isNews(Heat before, Heat after);
   // Between this store's ticks and the age that travels between nodes; its own inverse.
   Heat carried(Heat heat) const;
   // Which log an item is appended to: NEW if true, else KEPT.

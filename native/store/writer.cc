@@ -109,7 +109,11 @@ void Writer::publish(Index* index, const Entry& entry, const KeyPlace& place, ui
 }
 
 // Moves the learner's clock by a record that was just written. A large one does not age by its own bytes.
+//
+// Old items from other nodes take no time. A drain brings a third of a turnover within seconds, and all items in use
+// would seem to have been abandoned for that long.
 void Writer::countWritten(const Record& record, uint32_t bytes) {
+  if (!record.hasYoungBit()) return;
   bytesAdded_ += bytes;
   if (bytesAdded_ < view_.regionArea() / UNREPORTED_PART) return;
   Heat& heat = record.head()->heat;
