@@ -75,7 +75,7 @@ napi_value stats(const Call& call, ArenaBox& box) {
   const std::vector<Durations> durations(all.durations, all.durations + TIMED);
   return makeRecord(call.env(),
                     "items, bytes, memoryUsed, memoryLimit, tombstones, "
-                    "protectedBytes, protectedBytesMax, protectionsRefused, protectionsLost, "
+                    "protectedBytes, protectedBytesMax, protectedReserveBytes, protectionsRefused, protectionsLost, "
                     "hits, misses, sets, deletes, increments, appends, touches, "
                     "evictions, evictionsForIndex, evictionsOnArrival, indexRebuilds, "
                     "expirations, busy, moved, outOfMemory, "
@@ -83,7 +83,8 @@ napi_value stats(const Call& call, ArenaBox& box) {
                     "scrubs, workerDeaths, sealedMicrosecondsMax, durations, memory, "
                     "regionsTotal, regionsFree, indexBytes",
                     all.items, all.bytes, all.memoryUsed, all.memoryLimit, all.tombstones,
-                    all.protectedBytes, all.protectedBytesMax, all.protectionsRefused, all.protectionsLost,
+                    all.protectedBytes, all.protectedBytesMax, all.protectedReserveBytes,
+                    all.protectionsRefused, all.protectionsLost,
                     all.hits, all.misses, all.sets, all.deletes, all.increments, all.appends, all.touches,
                     all.evictions, all.evictionsForIndex, all.evictionsOnArrival, all.indexRebuilds,
                     all.expirations, all.busy, all.moved, all.outOfMemory,

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cassert>
 
+#include "../store/protection.h"
+
 namespace henge {
 
 namespace {
@@ -121,7 +123,7 @@ Status Commits::tryCommit(std::vector<Change>* changes, uint8_t level, uint8_t a
     growth += Retention(view_).growthOf(entry, change.draft);
     *bytes += Record::sizeOf(view_, change.draft) + HEAD_BYTES_MAX;
   }
-  if (growth > 0 && !Retention(view_).admitsWrite(growth, store_.place())) {
+  if (growth > 0 && !Protection(view_, store_.place()).admitsWrite(growth)) {
     view_.header->protectionsRefused.fetch_add(1, std::memory_order_relaxed);
     return Status::PROTECTED_FULL;
   }

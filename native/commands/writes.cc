@@ -2,9 +2,14 @@
 
 #include <cassert>
 
+#include "../store/protection.h"
+
 namespace henge {
 
 namespace {
+
+// A lock's first renewal adds its token to the value, which takes some 40 bytes.
+constexpr uint32_t RENEWAL_GROWTH_BYTES_MAX = 256;
 
 bool asksProtection(const Operation& operation) { return (operation.flags & protocol::RequestFlag::PROTECT) != 0; }
 
@@ -19,6 +24,12 @@ bool isFill(const Operation& operation, bool isPresent) {
   const bool isRefresh = (operation.encoding & protocol::Encoding::KIND_MASK) == protocol::Encoding::FRESH_UNTIL;
   return operation.opcode == protocol::Opcode::SET && (operation.flags & protocol::RequestFlag::IF_VERSION) != 0 &&
          (!isPresent || isRefresh);
+}
+
+// Whether the write renews a lock that is held.
+bool isRenewal(const Operation& operation, const Record& record) {
+  return (operation.flags & protocol::RequestFlag::IF_VERSION) != 0 && record.kind() == RecordKind::ITEM &&
+         operation.value.size() <= record.valueBytes() + RENEWAL_GROWTH_BYTES_MAX && reserved::isOfLock(operation.key);
 }
 
 // Repeats Admission's decision at the last step, which all writes of all protocols pass. HOT: loads only the slot.
@@ -94,8 +105,8 @@ Answer Writes::write(const Operation& operation, uint32_t bytesGuess, bool share
       if (operation.isProbe && !isFill(operation, entry.exists())) return stopProbe(operation);
       if (!entry.exists()) entry = index.findTombstone(operation.hash, operation.slot);
       draft.isProtected = draft.isProtected && draft.expiresAt != 0;
-      const uint64_t growth = Retention(view_).growthOf(entry, draft);
-      if (growth > 0 && !admits(growth)) return answerOf(protocol::Status::PROTECTED_FULL);
+      if (draft.isProtected && !admitProtected(operation, entry, &draft))
+        return answerOf(protocol::Status::PROTECTED_FULL);
       const Version before = store_.stampDraft(entry, place, &draft);
       if (Log* log = writer_.logFor(draft); log != nullptr) {
         noteWrite(store_, links_, operation, draft, before, &written_);
@@ -124,13 +135,21 @@ Answer Writes::stopProbe(const Operation& operation) {
   return answer;
 }
 
-// Notes may use the room of copies, so that a share full of sessions causes no gap. A slot has two gap notes at most.
-bool Writes::admits(uint64_t protectedBytes) const {
-  const Retention retention(view_);
-  if (writing_ == Writing::GAP) return retention.prepare(store_.place());
-  if (writing_ == Writing::NOTE) return retention.admitsCopy(protectedBytes, store_.place());
-  if (retention.admitsWrite(protectedBytes, store_.place())) return true;
-  view_.header->protectionsRefused.fetch_add(1, std::memory_order_relaxed);
+// False: the write is refused. A renewal never is: if even the room for held locks is used up, it is only kept as a
+// young item.
+bool Writes::admitProtected(const Operation& operation, const Entry& entry, Draft* draft) const {
+  const uint64_t growth = Retention(view_).growthOf(entry, *draft);
+  if (growth == 0) return true;
+  const Protection protection(view_, store_.place());
+  // A slot has two gap notes at most.
+  if (writing_ == Writing::GAP) return protection.admitsGranted(growth, operation.key);
+  if (protection.admitsWrite(growth, operation.key)) return true;
+  if (entry.exists() && isRenewal(operation, Record(view_, entry.offset()))) {
+    draft->isProtected = protection.admitsGranted(growth, operation.key);
+    if (!draft->isProtected) view_.header->protectionsLost.fetch_add(1, std::memory_order_relaxed);
+    return true;
+  }
+  if (writing_ == Writing::ITEM) view_.header->protectionsRefused.fetch_add(1, std::memory_order_relaxed);
   return false;
 }
 

@@ -46,7 +46,7 @@ class Writes {
   Answer write(const Operation& operation, uint32_t bytesGuess, bool sharesFragments, Decide decide);
   Answer put(const Operation& operation);
   Answer stopProbe(const Operation& operation);
-  bool admits(uint64_t protectedBytes) const;
+  bool admitProtected(const Operation& operation, const Entry& entry, Draft* draft) const;
   Answer appendOnce(const Operation& operation, uint32_t* regionsWanted);
   void fillItem(Draft* draft, std::string_view key, std::string_view value, const Chain& chain);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "../store/protection.h"
 #include "installer.h"
 #include "item_record.h"
 
@@ -140,9 +141,7 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
     Log* log = hasRoom ? writer_.logFor(draft) : nullptr;
     if (log != nullptr) {
       const uint64_t growth = Retention(view_).growthOf(entry, draft);
-      const bool isAdmitted = growth == 0 || Retention(view_).admitsCopy(growth, store_.place()) ||
-                              (reserved::isNote(item.key) && Retention(view_).prepare(store_.place()));
-      if (!isAdmitted) {
+      if (growth > 0 && !Protection(view_, store_.place()).admitsGranted(growth, item.key)) {
         draft.isProtected = false;
         view_.header->protectionsLost.fetch_add(1, std::memory_order_relaxed);
       }

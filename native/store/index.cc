@@ -3,6 +3,7 @@
 #include <tuple>
 
 #include "homes.h"
+#include "protection.h"
 #include "retention.h"
 
 #include <cassert>
@@ -215,9 +216,14 @@ uint32_t Index::bytesOf(const Record& record) const {
   return bytes;
 }
 
-// Adds the record to the segment's sums, or takes it out (`by` -1).
+// Adds the record to all sums, or takes it out (`by` -1).
 void Index::count(uint32_t offset, int32_t by) {
   const Record record(view_, offset);
+  countInSegment(record, by);
+  if (record.isProtected()) Protection(view_, place_).count(record, int64_t{bytesOf(record)} * by);
+}
+
+void Index::countInSegment(const Record& record, int32_t by) {
   const auto one = static_cast<uint32_t>(by);
   segment_.entries += one;
   const auto bytes = static_cast<uint64_t>(int64_t{bytesOf(record)} * by);
@@ -385,7 +391,7 @@ void Index::repair() {
     const KeyPlace place = Record(view_, here->offset[at]).place();
     const Entry found = findOffset(place.hash, place.slot, here->offset[at]);
     if (found.exists() && (found.bucket != here || found.at != at)) clear(here, at);
-    else count(here->offset[at], 1);
+    else countInSegment(Record(view_, here->offset[at]), 1);
   });
   rebuild();
 }

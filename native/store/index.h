@@ -152,6 +152,7 @@ class Index {
     bucket->tag[at] = 0;
   }
   void count(uint32_t offset, int32_t by);
+  void countInSegment(const Record& record, int32_t by);
   void bury(uint32_t offset, bool withFragments);
   Entry cheapestIn(Bucket* full) const;
   void giveUp(const Entry& entry);

@@ -392,6 +392,9 @@ struct Constants : Shape {
   char nodeName[128] = {};
 };
 
+// The kinds of Henge's own keys that have a reserve of protected memory (protection.h).
+enum class OwnKeys : uint8_t { LOCKS, TAGS, NOTES, REGION_LOG, NONE };
+
 struct alignas(4096) Header {
   Constants constants;
   char bootId[40];  // of the machine, when the arena was last opened
@@ -430,6 +433,11 @@ struct alignas(4096) Header {
   std::atomic<uint64_t> protectionsRefused;  // clients' writes beyond the limit
   std::atomic<uint64_t> protectionsLost;     // items that were to be protected here, and are not
   ClearState clears;  // zeros in an arena of an older release
+  // Protected bytes of each kind. Reset at every start, so older releases need not know them.
+  alignas(CACHE_LINE) std::atomic<uint64_t> ownKeyBytes[static_cast<size_t>(OwnKeys::NONE)];
+  // Recovery (coverage.h). Zeros in an arena of an older release.
+  alignas(CACHE_LINE) std::atomic<uint32_t> coveragePages;  // offset of the pages' offsets; 0: not needed yet
+  std::atomic<uint32_t> loneWriteEpoch;                     // the last one with a write that had no quorum of copies
 };
 static_assert(sizeof(Header) == 4096, "a page");
 

@@ -16,6 +16,7 @@
 #include "format.h"
 #include "index.h"
 #include "pool.h"
+#include "protection.h"
 #include "retention.h"
 
 #ifndef MADV_POPULATE_WRITE
@@ -122,6 +123,7 @@ std::unique_ptr<Memory> Memory::create(const MemoryOptions& options, Failure* fa
   if (memory->origin_ == Origin::NEW && !memory->make(options, constants, failure)) return nullptr;
   memory->startClock();
   memory->limitProtected(constants.bytes / 4);
+  for (auto& counter : memory->view_.header->ownKeyBytes) counter.store(0);
   strcpy(memory->view_.header->bootId, bootId().c_str());
   memory->view_.header->clean.store(0, std::memory_order_release);
   // On the disk before anything else changes: after a power failure a stale CLEAN would vouch for pages of two times.
@@ -349,6 +351,7 @@ Stats Memory::stats() const {
   View view = view_;
   sum.protectedBytes = Retention(view).protectedBytes();
   sum.protectedBytesMax = view_.header->protectedBytesMax.load(std::memory_order_relaxed);
+  sum.protectedReserveBytes = std::min(sum.protectedBytes, Protection(view, 0).bytesInReserves());
   sum.protectionsRefused = view_.header->protectionsRefused.load(std::memory_order_relaxed);
   sum.protectionsLost = view_.header->protectionsLost.load(std::memory_order_relaxed);
   sum.memoryLimit = view_.bytes;

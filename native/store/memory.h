@@ -53,7 +53,7 @@ struct Usage {
 struct Stats : Counters {
   uint64_t items, bytes, memoryUsed, memoryLimit, tombstones, workerDeaths;
   uint64_t evictionsForIndex, evictionsOnArrival, indexRebuilds;
-  uint64_t protectedBytes, protectedBytesMax, protectionsRefused, protectionsLost;
+  uint64_t protectedBytes, protectedBytesMax, protectedReserveBytes, protectionsRefused, protectionsLost;
   Usage memory;
 };
 

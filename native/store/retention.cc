@@ -4,14 +4,6 @@
 
 namespace henge {
 
-namespace {
-
-// Copies are protected up to twice the limit of clients' writes, which covers the slots that a node gets when another
-// one is lost. Beyond this share of the regions, the index and the young items would leave eviction too little.
-constexpr uint64_t COPIES_PERCENT_MAX = 60;
-
-}  // namespace
-
 uint64_t Retention::protectedBytes() const {
   const uint64_t* all = sums();
   uint64_t total = 0;
@@ -27,17 +19,6 @@ uint64_t Retention::growthOfProtected(const Entry& entry, const Draft& draft) co
   return draft.valueBytes - std::min(draft.valueBytes, Record(view_, entry.offset()).valueBytes());
 }
 
-bool Retention::admitsWrite(uint64_t bytes, uint32_t place) const {
-  return protectedBytes() + bytes <= view_.header->protectedBytesMax.load(std::memory_order_relaxed) && prepare(place);
-}
-
-bool Retention::admitsCopy(uint64_t bytes, uint32_t place) const {
-  const uint64_t ofWrites = view_.header->protectedBytesMax.load(std::memory_order_relaxed);
-  const uint64_t limit = std::max(ofWrites, std::min(2 * ofWrites, view_.regionArea() * COPIES_PERCENT_MAX / 100));
-  return protectedBytes() + bytes <= limit && prepare(place);
-}
-
-// Makes the table of sums, which a store without protected items does not need. False: there is no room for it.
 bool Retention::prepare(uint32_t place) const {
   if (sums() != nullptr) return true;
   const uint32_t made = Pool(view_).newPage(view_.geometry.segments * static_cast<uint32_t>(sizeof(uint64_t)), place);

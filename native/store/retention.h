@@ -7,6 +7,7 @@
 // Protected items. A client may protect an item until it expires. Each segment has the sum of its protected bytes,
 // kept under its lock and recounted by a scrub. There is no total that a dying process could leave wrong: a write that
 // adds protected bytes adds up the sums. Workers that write at the same moment may each pass the limit by one item.
+// protection.h has the limits.
 #pragma once
 
 #include "index.h"
@@ -39,11 +40,7 @@ class Retention {
   uint64_t growthOf(const Entry& entry, const Draft& draft) const {
     return draft.isProtected ? growthOfProtected(entry, draft) : 0;
   }
-  // Whether a client's write may add so many protected bytes.
-  bool admitsWrite(uint64_t bytes, uint32_t place) const;
-  // The same for an item from another node. Its client was promised protection, so it has a higher limit.
-  bool admitsCopy(uint64_t bytes, uint32_t place) const;
-  // Admits bytes beyond the limits, for notes that have a bound of their own. False: their sums find no room.
+  // Makes the table of sums, which must exist before the first protected item. False: there is no room for it.
   bool prepare(uint32_t place) const;
 
  private:

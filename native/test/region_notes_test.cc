@@ -131,7 +131,7 @@ TEST("without a relay notes stay within their part of the share, and no write fa
   CHECK(cluster.entriesOn(2) == Names{"0 s:{a}3001"});
 }
 
-TEST("a share that clients have filled causes no gap, and none at all causes no failure") {
+TEST("a share that clients have filled causes no gap, and neither does a share of 0") {
   Followed cluster(2, 64 * 1024);
   uint32_t id = 1;
   while (is(cluster.ask(set(id, std::to_string(id), "v", Flag::PROTECT, 60'000)).at(0), Status::OK, id)) id++;
@@ -139,7 +139,7 @@ TEST("a share that clients have filled causes no gap, and none at all causes no 
   CHECK(cluster.entriesOn(2) == Names{"1 s:a"});
   Followed without(2, 0);
   onlyOf(without.ask(remove(1, "s:a")), Status::NOT_FOUND, 1);
-  CHECK(without.entriesOn(2) == Names{"G"});
+  CHECK(without.entriesOn(2) == Names{"1 s:a"});
 }
 
 TEST("a clear is noted once it has succeeded, and spares the notes") {
