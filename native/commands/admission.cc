@@ -38,7 +38,7 @@ bool Admission::mayReadOther(const Operation& operation, Answer* answer) const {
   const bool isMerging = (word.flags & SlotFlag::MERGING) != 0;
   return !isMerging && answer->rowLinkCount >= links_.acksFor(WriteLevel::QUORUM, operation.slot)
              ? true
-             : refuse(answer, protocol::Status::NOT_READY);
+             : lacksCopies(answer);
 }
 
 bool Admission::mayWriteOther(const Operation& operation, Answer* answer) const {
@@ -52,7 +52,12 @@ bool Admission::mayWriteOther(const Operation& operation, Answer* answer) const 
   uint8_t voters[ROW_MAX - 1];
   const bool isMerging = (word.flags & SlotFlag::MERGING) != 0;
   const bool canSucceed = !isMerging && links_.votersUp(operation.slot, voters) >= operation.acksNeeded;
-  return canSucceed ? true : refuse(answer, protocol::Status::NOT_READY);
+  return canSucceed ? true : lacksCopies(answer);
+}
+
+bool Admission::lacksCopies(Answer* answer) const {
+  tooFewCopies_++;
+  return refuse(answer, protocol::Status::NOT_READY);
 }
 
 // The acknowledgements were counted before the lock was taken. The slot's replication factor may have changed since.

@@ -26,16 +26,20 @@ class Admission {
     if (__builtin_expect(isPlain && view_.header->fenceAtMs.load(std::memory_order_relaxed) == 0, 1)) return true;
     return mayWriteOther(operation, answer);
   }
+  // Requests that were refused because too few copies could have confirmed them.
+  uint64_t tooFewCopies() const { return tooFewCopies_; }
 
  private:
   bool mayReadOther(const Operation& operation, Answer* answer) const;
   bool mayWriteOther(const Operation& operation, Answer* answer) const;
   bool isMiscounted(const Operation& operation) const;
+  bool lacksCopies(Answer* answer) const;
   bool moved(Answer* answer, const Slot& word) const;
 
   Store& store_;
   View& view_;
   ReplicaLinks& links_;
+  mutable uint64_t tooFewCopies_ = 0;
 };
 
 }  // namespace henge

@@ -34,6 +34,7 @@ class Worker {
   Collector& collector() { return collector_; }
   Clearing& clearing() { return clearing_; }
   WholeSlots& wholeSlots() { return wholeSlots_; }
+  const Admission& admission() const { return admission_; }
   Walks& walks() { return walks_; }
   Commits& commits() { return commits_; }
   SharedKeys& shared() { return shared_; }

@@ -134,6 +134,7 @@ ConnectionCounts Engine::counts() const {
   counts.redisCommands = session_.redis().node().commands;
   counts.forwarded = session_.forwarder().sent();
   counts.forwardsInDoubt = session_.forwarder().inDoubt();
+  counts.tooFewCopies = worker_.admission().tooFewCopies();
   return counts;
 }
 

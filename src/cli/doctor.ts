@@ -1,8 +1,8 @@
 /**
  * `henge doctor`: finds problems of this machine and of the cluster, and says what to do about them.
  *
- * It checks this machine with the settings that `henge serve` would use, and the cluster, if a node answers. To add a
- * check, add a function that returns findings to MACHINE or CLUSTER.
+ * It checks this machine with the settings that `henge serve` would use, and then the cluster. To add a check, add a
+ * function that returns findings to MACHINE or CLUSTER.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { styleText } from 'node:util';
@@ -37,6 +37,7 @@ const COLOURS: Readonly<Record<Finding['level'], Colour>> = { ok: 'green', warni
 
 interface Options extends ClusterOptions {
   readonly config?: string;
+  readonly machineOnly?: boolean;
 }
 
 /** A finding that is in order, or else a warning. */
@@ -46,15 +47,18 @@ const expected = (isSo: boolean, text: string, remedy: string): Finding =>
 export function define(command: Command): void {
   command
     .option('--config <file>', 'configuration file of the node on this machine, as for henge serve')
+    .option('--machine-only', 'do not check the cluster, as before its first start')
     .addOption(jsonOption());
   clusterCommand(command, doctor, [
     'henge doctor --config /etc/henge/henge.yaml',
+    'henge doctor --config /etc/henge/henge.yaml --machine-only',
     'henge doctor --seeds 10.0.0.1:7411',
   ]);
 }
 
 async function doctor(options: Options): Promise<void> {
-  const findings = [...(await examineMachine(options.config)), ...(await examineCluster(options))];
+  const findings = await examineMachine(options.config);
+  if (!options.machineOnly) findings.push(...(await examineCluster(options)));
   const lines = findings.map(({ level, text, remedy }) => {
     const advice = remedy === undefined ? '' : `\n         ${remedy}`;
     return `${styleText(COLOURS[level], level.padEnd(7))}  ${text}${advice}`;
@@ -198,6 +202,7 @@ async function examineCluster(options: ClusterOptions): Promise<Finding[]> {
     );
     return [...CLUSTER.flatMap((check) => check(report)), ...forwarded];
   } catch (error) {
-    return [{ level: 'warning', text: (error as Error).message, remedy: 'The cluster could not be checked.' }];
+    const remedy = 'The cluster could not be checked. Before its first start, run henge doctor --machine-only.';
+    return [{ level: 'problem', text: (error as Error).message, remedy }];
   }
 }

@@ -2,6 +2,7 @@
 import { styleText } from 'node:util';
 import type { Command } from 'commander';
 import type { LoadShares } from '../cluster/index.js';
+import type { ClusterFinding } from '../daemon/assessment.js';
 import type { RegionsStatus } from '../daemon/regions/status.js';
 import { versionText } from '../daemon/wording.js';
 import { MEMORY_KINDS } from '../store/index.js';
@@ -72,11 +73,13 @@ function complaintsOf({ nodes, findings, underReplicatedSlots }: AssessedCluster
     .filter(({ isAnswering, reasons }) => isAnswering && reasons.length > 0)
     .filter(({ condition }) => condition !== 'joining' && condition !== 'in')
     .map((node) => node.name);
-  const cut = findings.filter(({ code }) => code === 'cut-link');
+  const isNamed = ({ code, nodes: [name = ''] }: ClusterFinding): boolean =>
+    code === 'no-answer' || (code === 'not-serving' && idle.includes(name));
+  const problems = findings.filter((finding) => finding.level === 'problem' && !isNamed(finding));
   return [
     ...(silent.length > 0 ? [`No answer from ${silent.join(', ')}.`] : []),
     ...(idle.length > 0 ? [`Not serving: ${idle.join(', ')}.`] : []),
-    ...cut.map(({ text }) => `${text}.`),
+    ...problems.map(({ text }) => `${text}.`),
     ...(underReplicatedSlots > 0 ? [`${count(underReplicatedSlots)} slots are under-replicated.`] : []),
   ];
 }

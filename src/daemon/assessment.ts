@@ -17,6 +17,7 @@ import {
   type RedundancySource,
   redundancyOf,
 } from '../ring/index.js';
+import { FAILING_CALLS, FAILING_KINDS } from './failing-calls.js';
 import type { RegionWarning } from './regions/warnings.js';
 import { count } from './wording.js';
 import type { Holdings } from './worker/inventory.js';
@@ -61,7 +62,14 @@ export type Answers = ReadonlyMap<string, MemberStats | string>;
 export interface ClusterFinding {
   readonly level: 'problem' | 'warning';
   /** Stable, for scripts. */
-  readonly code: 'no-answer' | 'not-serving' | 'cut-link' | 'under-replicated' | 'node-warning' | RegionWarning['code'];
+  readonly code:
+    | 'no-answer'
+    | 'not-serving'
+    | 'cut-link'
+    | 'calls-failing'
+    | 'under-replicated'
+    | 'node-warning'
+    | RegionWarning['code'];
   readonly nodes: readonly string[];
   readonly text: string;
   /** The error behind it. */
@@ -119,6 +127,7 @@ export function assess(
   const findings = [
     ...nodes.flatMap((node) => nodeFindings(node, observed.get(node.number)?.isSilent === true)),
     ...linkFindings(links, topology.rf),
+    ...failingFindings(nodes, redundancy, topology.rf),
     ...copyFindings(nodes, redundancy, topology.rf),
     ...ofRegions.map(({ code, text, remedy }): ClusterFinding => ({ level: 'warning', code, nodes: [], text, remedy })),
   ].sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
@@ -245,6 +254,7 @@ function nodeFindings(node: Node, isSilent: boolean): ClusterFinding[] {
     return [{ level: 'problem', code: 'no-answer', nodes, text, ...(whySilent && { cause: whySilent }), remedy }];
   }
   const { warnings = [], possibleLossSlots = 0 } = stats;
+  const others = warnings.filter((warning) => FAILING_KINDS.every((kind) => FAILING_CALLS[kind].text !== warning));
   const loss =
     possibleLossSlots > 0 ? [`${name} may lack acknowledged writes in ${count(possibleLossSlots)} slots`] : [];
   return [
@@ -256,10 +266,21 @@ function nodeFindings(node: Node, isSilent: boolean): ClusterFinding[] {
         text: `${name} does not serve: ${reason}`,
       }),
     ),
-    ...[...warnings.map((warning) => `${name}: ${warning}`), ...loss].map(
+    ...[...others.map((warning) => `${name}: ${warning}`), ...loss].map(
       (text): ClusterFinding => ({ level: 'warning', code: 'node-warning', nodes, text }),
     ),
   ];
+}
+
+function failingFindings(nodes: readonly Node[], { copiesMin }: Redundancy, rf: number): ClusterFinding[] {
+  // A node's warning outlasts its cause by some seconds. A rolling restart need not wait for that.
+  const kinds = FAILING_KINDS.filter((kind) => kind !== 'too-few-copies' || copiesMin < rf);
+  return kinds.flatMap((kind): ClusterFinding[] => {
+    const { text, remedy } = FAILING_CALLS[kind];
+    const names = nodes.filter(({ stats }) => stats?.warnings?.includes(text)).map(({ name }) => name);
+    if (names.length === 0) return [];
+    return [{ level: 'problem', code: 'calls-failing', nodes: names, text: `${names.join(', ')}: ${text}`, remedy }];
+  });
 }
 
 function copyFindings(

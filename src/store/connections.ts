@@ -61,6 +61,8 @@ export interface ConnectionCounts {
   /** Requests, and batches of Redis commands, that were sent to other nodes; and those whose end is not known. */
   readonly forwarded: number;
   readonly forwardsInDoubt: number;
+  /** Requests at `quorum` or `all` that were refused because too few copies could have confirmed them. */
+  readonly tooFewCopies: number;
   readonly accepted: number;
   /** Closed because there were too many, or because they did not read. */
   readonly refused: number;

@@ -25,6 +25,7 @@ import { Certificates } from '../auth/certificates.js';
 import { httpUsers, ownCredentials } from '../auth/users.js';
 import type { Config } from '../config/config.js';
 import { formatHostPort } from '../config/units.js';
+import { FailingCalls } from '../failing-calls.js';
 import { CacheDoor } from '../http/cache.js';
 import { readLoads, readMemories } from '../http/figures.js';
 import { Gate } from '../http/gate.js';
@@ -72,6 +73,14 @@ export class Daemon implements NodeState {
   #isStopping = false;
   #draining: Promise<void> | undefined;
   #orphansEnded: Promise<void> | undefined;
+  readonly #failing = new FailingCalls(() => {
+    const { tooFewCopies, refused, outOfDescriptors } = this.#supervisor.report();
+    return {
+      'too-few-copies': tooFewCopies,
+      'out-of-memory': this.parts.arena.stats().outOfMemory,
+      'connections-refused': refused + outOfDescriptors,
+    };
+  });
   #onEnd: () => void = () => {};
   /** Resolves when the cluster no longer lists this process as the node: the daemon must end and start again. */
   readonly misplaced = new Promise<void>((resolve) => {
@@ -197,6 +206,7 @@ export class Daemon implements NodeState {
       isAnswering: this.#plane.member.isAnswering && this.#supervisor.readyWorkers > 0,
       isFenced: this.parts.arena.isFenced(),
       slotsLed: this.#slotsLed,
+      failing: this.#failing.look(performance.now()),
       ...clusterFacts(this.#plane, this.parts.registry, this.parts.face.certificates),
     };
   }

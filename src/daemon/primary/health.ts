@@ -7,6 +7,7 @@
  */
 import { CLOCK_OFF_MS, type TopologyMember } from '../../cluster/index.js';
 import type { CertificateState } from '../auth/certificates.js';
+import { FAILING_CALLS, type FailingKind } from '../failing-calls.js';
 import { Beat } from '../system/beat.js';
 import type { Logger } from '../telemetry/log.js';
 
@@ -39,6 +40,8 @@ export interface NodeFacts {
   readonly brokenLinks: readonly string[];
   /** Why the registry refuses writes, although it responds. */
   readonly whyRegistryUnwritable?: string | undefined;
+  /** The kinds of calls that the node keeps refusing. */
+  readonly failing?: readonly FailingKind[];
   /** Undefined without TLS. */
   readonly certificate?: CertificateState | undefined;
 }
@@ -149,7 +152,8 @@ export function examine(facts: NodeFacts): HealthReport {
     Object.entries(rules)
       .filter(([, [, holds]]) => holds(facts))
       .map(([code, [text]]) => ({ code, text: typeof text === 'string' ? text : text(facts) }));
-  return { reasons: found(REASONS), warnings: found(WARNINGS), isCoordinator: facts.isCoordinator };
+  const failing = (facts.failing ?? []).map((code) => ({ code, text: FAILING_CALLS[code].text }));
+  return { reasons: found(REASONS), warnings: [...failing, ...found(WARNINGS)], isCoordinator: facts.isCoordinator };
 }
 
 /** How often the findings are compared with the previous ones, to log changes. */

@@ -101,6 +101,7 @@ const NO_TOTALS = {
   published: 0,
   delivered: 0,
   messageGaps: 0,
+  tooFewCopies: 0,
 };
 const NO_REFUSALS = { outOfDescriptors: 0, certificatesRefused: 0 };
 const NO_REPORT: WorkerReport = { ...NOTHING_OPEN, ...NO_TOTALS, ...NO_REFUSALS, cpuSeconds: 0 };

@@ -199,6 +199,11 @@ const METRICS: readonly MetricRow[] = [
     'Forwarded writes whose connection was lost before the response; they may have been applied',
     'forwardsInDoubt',
   ],
+  [
+    'henge_too_few_copies_total',
+    'Requests at quorum or all that were refused for lack of copies, repeats included',
+    'tooFewCopies',
+  ],
   ['henge_out_of_memory_total', 'Writes refused for lack of memory', 'outOfMemory'],
   ['henge_protections_refused_total', 'Writes refused at the limit of protected bytes', 'protectionsRefused'],
   ['henge_protections_lost_total', 'Protected items that this node had no room to protect', 'protectionsLost'],

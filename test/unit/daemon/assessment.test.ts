@@ -124,3 +124,14 @@ it.each([
     members: [{}, {}, { condition }],
   });
 });
+
+it('calls that keep failing are one problem, and a lack of copies is none once they are back', () => {
+  const warningsOf = (...failing: NonNullable<NodeFacts['failing']>) => ({
+    warnings: examine({ ...FACTS, failing }).warnings.map(({ text }) => text),
+  });
+  const [short, few] = [warningsOf('out-of-memory'), warningsOf('too-few-copies')];
+  const problem = { level: 'problem', code: 'calls-failing', nodes: ['a', 'b'] };
+  expect(assessed({ a: short, b: short, c: {} }).findings).toMatchObject([problem]);
+  expect(assessed({ a: few, b: few }, 3).findings).toMatchObject([problem]);
+  expect(assessed({ a: few, b: few }).findings).toEqual([]);
+});
