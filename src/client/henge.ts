@@ -240,6 +240,14 @@ export class Henge extends Keyspace implements AsyncDisposable {
   }
 
   /**
+   * Milliseconds that the failover of a silent node takes, by the cluster's `--lease-ttl`. The defaults of locks, tags
+   * and sessions follow it. At least 5,000, which is also its value until the client has connected.
+   */
+  get failoverMs(): number {
+    return this.#fleet.failoverMs;
+  }
+
+  /**
    * Checks whether calls can be served now: every slot has a leader that answers and accepts writes. An outage does not
    * reject the promise; the result describes it.
    * @throws HengeError INVALID_ARGUMENT

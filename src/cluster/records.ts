@@ -157,6 +157,8 @@ export type TopologyRecord = Readonly<z.infer<typeof TopologyRecord>>;
 export const AliveRecord = z.object({
   name: NodeName,
   incarnation: z.string(),
+  /** The cluster that the node runs in. Missing in records of older releases. */
+  cluster: z.string().exactOptional(),
   /** The epoch its store is in. */
   epoch: z.int(),
   /** The epoch in which all its copies were declared in sync, 0 while some are not. */
@@ -261,6 +263,8 @@ export const TopologyView = z.object({
   rebalance: RebalanceRecord.exactOptional(),
   /** Missing: the cluster never had a link to another region. */
   sharing: Sharing.exactOptional(),
+  /** How long the failover of a silent member takes (protocol/failover.ts). Missing in views of older releases. */
+  failoverMs: z.int().min(1).exactOptional(),
 });
 export type TopologyView = Readonly<z.infer<typeof TopologyView>>;
 

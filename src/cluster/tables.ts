@@ -12,13 +12,17 @@
 import { type Leaders, type PublishedTable, publishTable, readTable, STAND_INS, TABLE_RANKS } from '../ring/index.js';
 import { type BaseMember, type EpochRecord, TopologyRecord } from './records.js';
 
-/** The first topology record of a cluster: these members, in epoch 1. Only tests have fewer `slots`. */
+/** The first topology record of a cluster: these members. Only tests have fewer `slots`. */
 export function foundingTopology(
   base: readonly BaseMember[],
-  { cluster = '', slots }: { readonly cluster?: string; readonly slots?: number } = {},
+  {
+    cluster = '',
+    epoch = 1,
+    slots,
+  }: { readonly cluster?: string; readonly epoch?: number; readonly slots?: number } = {},
 ): TopologyRecord {
   const table = publishTable(base, slots === undefined ? {} : { slots });
-  return TopologyRecord.parse({ cluster, current: { epoch: 1, base }, table });
+  return TopologyRecord.parse({ cluster, current: { epoch, base }, table });
 }
 
 /** What an epoch asks of one of its tables. */

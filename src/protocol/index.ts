@@ -1,4 +1,6 @@
 /** The wire: everything that both ends of a connection must agree on. */
+
+export { FAILOVER_MS_MIN, failoverMsOf } from './failover.js';
 export * from './failure.js';
 export * from './frames.js';
 export * from './hello.js';

@@ -8,7 +8,7 @@
  * lost one, requests that still wait for the lost node are handed back and sent to the new leader.
  */
 
-import { readResponse } from '../../protocol/index.js';
+import { FAILOVER_MS_MIN, readResponse } from '../../protocol/index.js';
 import { NO_NODE, type Slot, slotOf } from '../../ring/index.js';
 import { closedError, HengeError } from '../base/errors.js';
 import { unreachableError } from '../calls/answer.js';
@@ -41,8 +41,8 @@ export interface ClusterEvents extends Pick<LinkEvents, 'forwarding' | 'direct'>
   waits(): void;
 }
 
-/** Longest time to wait for a failover. After that, a new leader for a lost node's keys is overdue. */
-const FAILOVER_MS_MAX = 10_000;
+/** After the time of this many failovers, a new leader for a lost node's keys is overdue. */
+const OVERDUE_FAILOVERS = 2;
 /** Share of the nodes that must be reachable for a failover to be likely soon. */
 const FAILOVER_SHARE_MIN = 0.5;
 /** Added to the load of a copy in another zone, so that a copy in the client's own zone always wins. */
@@ -57,6 +57,8 @@ export class ClusterMap {
   /** Undefined until a node has sent the topology. */
   routes: Routes | undefined;
   lastError: HengeError | undefined;
+  /** The last time that a node has stated. During an upgrade only some nodes state one. */
+  failoverMs = FAILOVER_MS_MIN;
   readonly watches = new Watches();
 
   /** By index in the topology's members; undefined for a member without an address. */
@@ -334,7 +336,8 @@ export class ClusterMap {
     );
     this.#isFailoverLikely = reached.length >= expected.length * FAILOVER_SHARE_MIN;
     for (const link of this.#links) {
-      if (link !== undefined) link.pipeline.patienceMs = this.#isFailoverLikely ? FAILOVER_MS_MAX : 0;
+      if (link !== undefined)
+        link.pipeline.patienceMs = this.#isFailoverLikely ? OVERDUE_FAILOVERS * this.failoverMs : 0;
     }
   }
 
@@ -366,6 +369,7 @@ export class ClusterMap {
     if (this.routes === undefined || isNews) this.routes = new Routes(topology);
     else this.routes.topology = topology;
     this.#identity.topology = topology;
+    this.failoverMs = topology.failoverMs ?? this.failoverMs;
     // A link that is being closed takes no more calls, even if its node is a member again.
     const known = [...this.allLinks()].filter((link) => !this.#leaving.links.includes(link));
     this.#use(topology, known);

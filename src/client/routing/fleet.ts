@@ -114,6 +114,10 @@ export class Fleet {
     return this.#map.routes?.topology;
   }
 
+  get failoverMs(): number {
+    return this.#map.failoverMs;
+  }
+
   linkNamed(nodeName: string): NodeLink | undefined {
     return this.#map.linkNamed(nodeName);
   }

@@ -72,6 +72,8 @@ export interface Topology {
   readonly table: PublishedTable;
   /** While the list of members changes: the slot table of the new list. */
   readonly nextTable?: PublishedTable;
+  /** Milliseconds that the failover of a silent node takes. Missing if the node's release does not state it. */
+  readonly failoverMs?: number;
   /** @internal Missing: the cluster never had a link to another region. */
   readonly sharing?: { readonly isLinked: boolean };
   /** An operator's settings for moving data. `bytesPerSecond` holds for each node; 0: no limit. */

@@ -9,7 +9,9 @@
  * it was made, and only while this node holds the coordinator's record. So if two nodes believe that they coordinate,
  * one of them is refused. Every node puts back what the registry lost (restorer.ts), and nothing is decided meanwhile.
  */
+
 import assert from 'node:assert';
+import { failoverMsOf } from '../../protocol/index.js';
 import { untilBeat } from '../beat.js';
 import {
   AliveRecord,
@@ -127,10 +129,14 @@ export class ControlPlane {
   }
 
   get view(): TopologyView {
-    const { memberRecords, rebalance, regions } = this.records;
+    const { memberRecords, rebalance, regions, config } = this.records;
     const view = topologyView(this.#topology, this.#rf, memberRecords, rebalance, regions);
     const isBehind = this.#peerView !== undefined && this.#peerView.epoch > view.epoch;
-    return isBehind ? { ...(this.#peerView as TopologyView), ...(view.sharing && { sharing: view.sharing }) } : view;
+    const newest = isBehind ? (this.#peerView as TopologyView) : view;
+    const { ttlMs, isFencing } = this.options;
+    const ttls = newest.members.map(({ name }) => memberRecords.get(name)?.leaseTtl ?? config?.leaseTtl ?? ttlMs);
+    const failoverMs = failoverMsOf(Math.max(ttlMs, ...ttls), isFencing);
+    return { ...newest, ...(view.sharing && { sharing: view.sharing }), failoverMs };
   }
 
   /** Progress of the change of members, by the reports of all nodes. */
@@ -261,7 +267,9 @@ export class ControlPlane {
   #onAlive(name: string, { value, revision }: RegistryRecord): void {
     const parsed = AliveRecord.safeParse(value);
     this.#leases.noteStarting(name, parsed.data?.isStarting === true, this.env.monoMs());
-    if (parsed.success && !parsed.data.isStarting) this.#leases.leased(parsed.data, this.env.monoMs());
+    // A node that bootstrapped a second cluster in this registry has epochs of its own, and is about to stop.
+    const isOurs = [undefined, this.#topology.cluster].includes(parsed.data?.cluster);
+    if (parsed.success && isOurs && !parsed.data.isStarting) this.#leases.leased(parsed.data, this.env.monoMs());
     else if (parsed.success || value === undefined) this.#leases.lapsed(name, this.env.monoMs());
     this.#refusals.onAlive(name, revision);
   }
