@@ -55,6 +55,7 @@ const NAMES: Readonly<Record<keyof ConnectOptions, true>> = {
   loadDeadlineMs: true,
   near: true,
   hotKeys: true,
+  waitUntil: true,
 };
 
 /** Checks a client's options. @throws HengeError INVALID_ARGUMENT */

@@ -22,7 +22,10 @@ export function checkOptions(
   for (const name in options) {
     if (!Object.hasOwn(known, name)) onSurplus(name, known, whose);
   }
-  const { signal } = options as { signal?: Partial<AbortSignal> | null };
+  const { signal, waitUntil } = options as { signal?: Partial<AbortSignal> | null; waitUntil?: unknown };
+  if (waitUntil !== undefined && typeof waitUntil !== 'function') {
+    throw wrongArgument(`waitUntil must be a function that takes a promise, not ${shown(waitUntil)}`);
+  }
   if (signal === undefined || typeof signal?.addEventListener === 'function') return;
   throw wrongArgument(`signal must be an AbortSignal, not ${shown(signal)}`);
 }

@@ -17,13 +17,25 @@ const DEADLINE_MS_MAX = 86_400_000;
 const NUMBER_PATTERN = /^\s*(\d+|Infinity)\s*$/;
 
 /** Whole milliseconds, 0 for "never expires". @throws HengeError INVALID_ARGUMENT */
-export function parseTtl(ttl: Ttl): number {
-  if (ttl === 0 || ttl === Number.POSITIVE_INFINITY) return 0;
-  if (typeof ttl === 'string' && NUMBER_PATTERN.test(ttl)) return parseTtl(Number(ttl));
-  const milliseconds = typeof ttl === 'number' ? ttl : millisecondsOf(String(ttl));
-  if (milliseconds > 0 && milliseconds <= Limit.TTL_MS_MAX) return Math.ceil(milliseconds);
-  throw wrongArgument(`ttl must be milliseconds up to 100 years, or like '90s', '5 min', '1h30m'; not ${shown(ttl)}`);
+export function parseTtl(ttl: Ttl, name = 'ttl'): number {
+  const milliseconds = parseDuration(ttl, name);
+  // Whoever writes '0s' does not mean "never expires".
+  if (milliseconds === 0 && Number(ttl) !== 0) throw wrongDuration(ttl, name);
+  return milliseconds === Number.POSITIVE_INFINITY ? 0 : milliseconds;
 }
+
+/** Whole milliseconds. Unlike in a ttl, 0 is no time and Infinity is no limit. @throws HengeError INVALID_ARGUMENT */
+export function parseDuration(duration: Ttl, name: string): number {
+  const isNumber = typeof duration === 'number' || (typeof duration === 'string' && NUMBER_PATTERN.test(duration));
+  const milliseconds = isNumber ? Number(duration) : millisecondsOf(String(duration));
+  if (milliseconds > 0 && milliseconds <= Limit.TTL_MS_MAX) return Math.ceil(milliseconds);
+  if (milliseconds === 0) return 0;
+  if (milliseconds === Number.POSITIVE_INFINITY) return milliseconds;
+  throw wrongDuration(duration, name);
+}
+
+const wrongDuration = (given: Ttl, name: string): Error =>
+  wrongArgument(`${name} must be milliseconds up to 100 years, or like '90s', '5 min', '1h30m'; not ${shown(given)}`);
 
 /** @throws HengeError INVALID_ARGUMENT */
 export function parseDeadline(deadlineMs: number, name = 'deadlineMs', msMin = 1): number {

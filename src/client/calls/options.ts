@@ -2,6 +2,7 @@
 
 import { isVersion, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { checkOptions, levelOf, shown, warnOfSurplus } from '../base/arguments.js';
+import type { WaitUntil } from '../base/background.js';
 import { wrongArgument } from '../base/errors.js';
 import { parseDeadline, parseTtl, type Ttl } from '../base/times.js';
 
@@ -20,6 +21,8 @@ export interface CallOptions {
   readonly deadlineMs?: number | undefined;
   /** Aborts the call. An aborted write may still have been applied. */
   readonly signal?: AbortSignal | undefined;
+  /** Gets a promise for work that goes on after this call. Default: the client's `waitUntil`. */
+  readonly waitUntil?: WaitUntil | undefined;
 }
 
 /** Options of a read. */
@@ -84,6 +87,11 @@ export interface CallDefaultOptions {
   readonly ack?: AckLevel | undefined;
   /** Level of this client's reads. Default 'primary'. */
   readonly read?: ReadLevel | undefined;
+  /**
+   * For serverless functions: gets a promise for work that goes on after a call, such as the refresh of a stale value.
+   * See docs/connecting.md.
+   */
+  readonly waitUntil?: WaitUntil | undefined;
 }
 
 export interface CallDefaults {
@@ -91,6 +99,7 @@ export interface CallDefaults {
   readonly ttlMs: number;
   readonly ackFlags: number;
   readonly readFlags: number;
+  readonly waitUntil?: WaitUntil | undefined;
 }
 
 const DEADLINE_MS_DEFAULT = 1_000;
@@ -99,7 +108,14 @@ const READ_FLAGS: Readonly<Record<ReadLevel, number>> = { primary: 0, quorum: 1,
 
 /** The names of a call's options. An app may pass the same levels, deadline and signal to all its calls. */
 export type Names<O> = Readonly<Record<keyof (O & ReadOptions & WriteOptions), true>>;
-export const CALL_OPTIONS: Names<CallOptions> = { deadlineMs: true, signal: true, read: true, ack: true, local: true };
+export const CALL_OPTIONS: Names<CallOptions> = {
+  deadlineMs: true,
+  signal: true,
+  read: true,
+  ack: true,
+  local: true,
+  waitUntil: true,
+};
 export const GET_OPTIONS: object = { ...CALL_OPTIONS, tags: true };
 export const ENTRY_OPTIONS: object = { ...GET_OPTIONS, stale: true };
 export const DELETE_OPTIONS: Names<DeleteOptions> = { ...CALL_OPTIONS, ifVersion: true };
@@ -112,6 +128,7 @@ export const callDefaultsOf = (options: CallDefaultOptions): CallDefaults => ({
   ttlMs: parseTtl(options.ttl ?? 0),
   ackFlags: ackFlags(options.ack, ACK_FLAGS.one),
   readFlags: readFlags(options.read, READ_FLAGS.primary),
+  waitUntil: options.waitUntil,
 });
 
 /** The deadline of a call. Every call with options asks for it, so this warns of options that are not in `names`. */

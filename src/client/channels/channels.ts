@@ -8,8 +8,9 @@
  */
 
 import { Limit, ListenKind } from '../../protocol/index.js';
-import { abortable, abortError } from '../base/abort.js';
+import { abortError } from '../base/abort.js';
 import { checkOptions, shown } from '../base/arguments.js';
+import { backgroundOf, resultOf } from '../base/background.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
 import { type CallOptions, deadlineOf } from '../calls/options.js';
 import { type Encoded, encodeValue, type ValueSettings } from '../codec/codec.js';
@@ -47,7 +48,7 @@ export class Channels {
 
   constructor(
     private readonly fleet: Pick<Fleet, 'checkOpen'>,
-    private readonly settings: ValueSettings & { readonly publishDeadlineMs: number },
+    private readonly settings: ValueSettings & Pick<CallOptions, 'waitUntil'> & { readonly publishDeadlineMs: number },
     makeCarrier: (topics: Topics) => Carrier,
   ) {
     this.#topics = new Topics(settings.classes, {
@@ -72,7 +73,7 @@ export class Channels {
       if (signal?.aborted) throw abortError(signal);
       this.fleet.checkOpen();
       const published = this.carrier.publish(name, encodeValue(value, this.settings), deadlineMs);
-      return signal === undefined ? published : abortable(published, signal, true);
+      return signal === undefined ? published : resultOf(published, signal, backgroundOf(options, this.settings), true);
     } catch (error) {
       return Promise.reject(error);
     }

@@ -5,11 +5,14 @@ import { wrongArgument } from '../base/errors.js';
 import type { Compression, CompressionMethod } from '../codec/compression.js';
 
 export interface CompressionOptions {
-  /** Compresses values of at least `bytesMin` bytes (default 4,096). Every client can read them. Off by default. */
+  /**
+   * Compresses values of at least `bytesMin` bytes (default 4,096). The default method, as for `true`, is 'deflate'.
+   * Every client can read them. Off by default.
+   */
   readonly compression?:
-    | false
+    | boolean
     | CompressionMethod
-    | { readonly method: CompressionMethod; readonly bytesMin?: number | undefined }
+    | { readonly method?: CompressionMethod | undefined; readonly bytesMin?: number | undefined }
     | undefined;
 }
 
@@ -18,11 +21,12 @@ const COMPRESSION_BYTES_MIN_DEFAULT = 4_096;
 /** @throws HengeError INVALID_ARGUMENT */
 export function parseCompression(compression: CompressionOptions['compression']): Compression | undefined {
   if (!compression) return undefined;
+  if (compression === true) return parseCompression({});
   const given = typeof compression === 'object' ? compression : { method: compression };
   checkOptions(given, { method: true, bytesMin: true }, 'compression', "{ method: 'deflate' }", warnOfSurplus);
-  const { method, bytesMin = COMPRESSION_BYTES_MIN_DEFAULT } = given;
+  const { method = 'deflate', bytesMin = COMPRESSION_BYTES_MIN_DEFAULT } = given;
   if (method !== 'deflate' && method !== 'brotli') {
-    throw wrongArgument(`compression must be 'deflate' or 'brotli', not ${shown(method)}`);
+    throw wrongArgument(`compression must be true, 'deflate' or 'brotli', not ${shown(method)}`);
   }
   return { method, bytesMin: parseCount('compression.bytesMin', bytesMin) };
 }

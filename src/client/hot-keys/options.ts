@@ -20,7 +20,7 @@ export function parseHotKeys(hotKeys: HotKeysOptions['hotKeys']): number | undef
   if (!hotKeys) return undefined;
   const given = hotKeys === true ? {} : hotKeys;
   checkOptions(given, { ttl: true }, 'hotKeys', "{ ttl: '100ms' }");
-  const ttlMs = parseTtl(given.ttl ?? HOT_TTL_DEFAULT);
+  const ttlMs = parseTtl(given.ttl ?? HOT_TTL_DEFAULT, 'hotKeys.ttl');
   if (ttlMs > 0) return ttlMs;
   throw wrongArgument(`hotKeys.ttl must be a limited time, since nothing else ends a copy; not ${shown(given.ttl)}`);
 }

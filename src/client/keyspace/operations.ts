@@ -8,6 +8,7 @@
 
 import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { checkOptions } from '../base/arguments.js';
+import { backgroundOf } from '../base/background.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
 import { performance } from '../base/timers.js';
@@ -189,10 +190,17 @@ export class Operations {
     entries: Iterable<readonly [Key, unknown, SetOptions?]> | ValuesByKey,
     options?: SetOptions,
   ): Promise<void> {
-    await inBatches(this.#parts, entriesOf(entries), (entry) => {
+    await this.#writeMany(entriesOf(entries), options, (entry) => {
       const [key, value, own] = pairOf(entry);
       return this.set(key, value, laidOver(options, own));
     });
+  }
+
+  /** The call ends with the first error, while the other writes go on. */
+  #writeMany<I, R>(items: Iterable<I>, options: CallOptions | undefined, write: (item: I) => Promise<R>): Promise<R[]> {
+    const background = backgroundOf(options, this.#settings);
+    if (background === undefined) return inBatches(this.#parts, items, write);
+    return background.after(inBatches(this.#parts, items, (item) => background.add(write(item))));
   }
 
   async take<T = unknown>(key: Key, options: WriteOptions = {}): Promise<T | undefined> {
@@ -234,7 +242,7 @@ export class Operations {
   }
 
   async deleteMany(keys: Iterable<Key>, options?: WriteOptions): Promise<number> {
-    return countOf(await inBatches(this.#parts, keys, (key) => this.delete(key, options)));
+    return countOf(await this.#writeMany(keys, options, (key) => this.delete(key, options)));
   }
 
   touch(key: Key, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
@@ -251,7 +259,7 @@ export class Operations {
   }
 
   async touchMany(keys: Iterable<Key>, ttl: Ttl, options?: WriteOptions): Promise<number> {
-    return countOf(await inBatches(this.#parts, keys, (key) => this.touch(key, ttl, options)));
+    return countOf(await this.#writeMany(keys, options, (key) => this.touch(key, ttl, options)));
   }
 
   increment(key: Key, by: number | bigint = 1, options?: IncrementOptions<number | bigint>): Promise<unknown> {

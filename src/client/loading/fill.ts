@@ -22,7 +22,7 @@ import type { FlightCache } from './flight-cache.js';
 import type { FlightReads } from './flight-reads.js';
 import { Load } from './nesting.js';
 import type { LoadSettings } from './options.js';
-import { loadDeadlineMsOf, type Task, ttlMsOf, windowMsOf } from './options.js';
+import { itemTtlMsOf, loadDeadlineMsOf, revalidateMsOf, type Task, ttlMsOf } from './options.js';
 import type { Turns } from './turns.js';
 
 /** Pause between renewals of a lease. A node considers a loader dead that has been silent for two seconds. */
@@ -127,7 +127,7 @@ export class Fill<T = unknown> {
   async #awaitLease(): Promise<Outcome | undefined> {
     const { key, options, scope } = this.task;
     const { cache, reads, settings, stamps } = this.base;
-    const staleMsMax = this.start.isRefresh ? 0 : windowMsOf(options.staleWhileRevalidate);
+    const staleMsMax = this.start.isRefresh ? 0 : revalidateMsOf(options);
     const beganAt = performance.now();
     for (let readCount = 0; ; readCount++) {
       const waitedMs = performance.now() - beganAt;
@@ -206,8 +206,10 @@ export class Fill<T = unknown> {
   }
 
   #tell(flag: number): void {
+    if (this.token === undefined) return;
     // A lease that is neither renewed nor given back ends by itself.
-    if (this.token !== undefined) this.base.cache.lease(this.task.key, flag, {}).catch(() => undefined);
+    const told = this.base.cache.lease(this.task.key, flag, {}).catch(() => undefined);
+    void this.task.background?.add(told);
   }
 
   /**
@@ -217,11 +219,8 @@ export class Fill<T = unknown> {
    */
   async #store(value: T, tagging: Tagging | undefined): Promise<boolean> {
     const { key, options } = this.task;
-    const ttlMs = value === undefined ? undefined : ttlMsOf(options, value, this.base.settings);
+    const ttlMs = ttlMsOf(options, value, this.base.settings);
     if (ttlMs === undefined) return false;
-    // A value that never expires is never stale.
-    const staleMs =
-      ttlMs === 0 ? 0 : Math.max(windowMsOf(options.staleWhileRevalidate), windowMsOf(options.staleIfError));
     const { condition } = this.#lease;
     if (condition === undefined) {
       const error = this.start.cacheError ?? new HengeError('NOT_READY', 'the leader of this key could not be reached');
@@ -230,8 +229,8 @@ export class Fill<T = unknown> {
     }
     try {
       const { protect, ack, deadlineMs } = options;
-      const ttl = ttlMs + staleMs;
-      const freshUntil = staleMs > 0 ? Date.now() + ttlMs : undefined;
+      const ttl = itemTtlMsOf(options, ttlMs);
+      const freshUntil = ttl === ttlMs ? undefined : Date.now() + ttlMs;
       await Promise.all([
         this.base.cache.store(key, value, freshUntil, { ...condition, ttl, protect, ack, deadlineMs }, tagging),
         tagging && this.base.tags.prepare(tagging.scope, tagging.tags, this.#deadlineAt, protect ? ttl : 0),
@@ -261,7 +260,7 @@ export const pause = (ms: number, keepsProcess = true): Promise<void> =>
   });
 
 /** Runs the loader with a deadline. When it passes, the loader's signal fires and the callers get an error. */
-async function inTime<T>(load: () => T | Promise<T>, deadlineMs: number, controller: AbortController): Promise<T> {
+async function inTime<T>(load: () => T | PromiseLike<T>, deadlineMs: number, controller: AbortController): Promise<T> {
   let cancel: (() => void) | undefined;
   const tooLate = new Promise<never>((_, reject) => {
     cancel = limitAppTime(() => {

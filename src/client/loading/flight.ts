@@ -20,6 +20,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { abortable, abortError } from '../base/abort.js';
+import { backgroundOf, resultOf } from '../base/background.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { performance } from '../base/timers.js';
@@ -43,7 +44,7 @@ import {
 import { FlightCache, type LoadParts } from './flight-cache.js';
 import { FlightReads } from './flight-reads.js';
 import { Load } from './nesting.js';
-import { checkLoad, type GetOrSetOptions, type Loader, type Task, windowMsOf } from './options.js';
+import { checkLoad, fallbackMsOf, type GetOrSetOptions, type Loader, revalidateMsOf, type Task } from './options.js';
 import { Turns } from './turns.js';
 
 export type { Loader };
@@ -67,7 +68,8 @@ export class Flights {
   /** The newest flight of each key, for calls with a token and for calls without. */
   readonly #leased = new Map<string, Flight>();
   readonly #unleased = new Map<string, Flight>();
-  readonly #revalidating = new Set<string>();
+  /** The refresh of each key; undefined during the pause after one that did not get the lease. */
+  readonly #revalidating = new Map<string, Promise<unknown> | undefined>();
   readonly #lastValues = new Map<string, unknown>();
   #openCount = 0;
   #clearedAt = Number.NEGATIVE_INFINITY;
@@ -96,17 +98,18 @@ export class Flights {
     // The caller may reuse its buffer.
     const key = typeof given === 'string' ? given : Buffer.from(given);
     const stamp = this.#base.stamps.last;
+    const background = backgroundOf(options, this.#base.settings);
     const result = this.#base.reads.first(key, options, scope).then(
       (found) => {
         if (!('freshUntil' in found) || !isFresh(found)) {
-          return this.#miss({ key, id: idOf(key), load, options, scope, stamp }, found);
+          return this.#miss({ key, id: idOf(key), load, options, scope, stamp, background }, found);
         }
         if (options.onCacheError === 'stale') this.#remember(idOf(key), found);
         return found.value;
       },
-      (error) => this.#withoutCache({ key, id: idOf(key), load, options, scope, stamp }, error),
+      (error) => this.#withoutCache({ key, id: idOf(key), load, options, scope, stamp, background }, error),
     );
-    return (signal === undefined ? result : abortable(result, signal)) as Promise<T>;
+    return resultOf(result, signal, background) as Promise<T>;
   }
 
   /** The key is being written: later callers must not get a value that was read or loaded before. */
@@ -132,14 +135,13 @@ export class Flights {
 
   async #miss<T>(task: Task<T>, found: Freshness | Lease): Promise<unknown> {
     if ('isTaken' in found) return this.#join(task, this.#flightFor(task, { lease: found, isMissing: true }));
-    const { staleWhileRevalidate, staleIfError } = task.options;
     const staleMs = Date.now() - found.freshUntil;
-    if (staleMs < windowMsOf(staleWhileRevalidate)) {
+    if (staleMs < revalidateMsOf(task.options)) {
       this.#revalidate(task);
       return found.value;
     }
     const flight = this.#flightFor(task, { lease: await leaseOf(this.#base.cache, task), isMissing: false });
-    return this.#join(task, flight, staleMs < windowMsOf(staleIfError) ? found : undefined);
+    return this.#join(task, flight, staleMs < fallbackMsOf(task.options) ? found : undefined);
   }
 
   /**
@@ -206,6 +208,7 @@ export class Flights {
     let outcome: Outcome;
     fill.callers++;
     waiter?.waitFor(fill.load);
+    void task.background?.add(flight.outcome);
     try {
       signal?.throwIfAborted();
       outcome = await (signal === undefined ? flight.outcome : abortable(flight.outcome, signal));
@@ -247,17 +250,24 @@ export class Flights {
   }
 
   #revalidate<T>(task: Task<T>): void {
-    if (this.#revalidating.has(task.id) || this.#base.turns.isBusy) return;
-    this.#revalidating.add(task.id);
-    this.#refresh(task)
-      // The caller was served; the value stays stale, and the next caller tries again.
-      .catch(() => undefined)
-      .finally(() => this.#revalidating.delete(task.id));
+    if (!this.#revalidating.has(task.id) && !this.#base.turns.isBusy) {
+      // After an error the value stays stale, and the next caller tries again.
+      const begun = this.#refresh(task).catch(() => true);
+      this.#revalidating.set(task.id, begun);
+      void begun.then(async (hadLease) => {
+        this.#revalidating.set(task.id, undefined);
+        if (!hadLease) await pause(WAIT_MS_MAX, false);
+        this.#revalidating.delete(task.id);
+      });
+    }
+    const refresh = this.#revalidating.get(task.id);
+    if (refresh !== undefined) void task.background?.add(refresh);
   }
 
-  async #refresh<T>(task: Task<T>): Promise<void> {
+  /** False: another process has the lease, or no node gave one. */
+  async #refresh<T>(task: Task<T>): Promise<boolean> {
     const lease = await leaseOf(this.#base.cache, task);
-    if (lease.isTaken || tokenOf(lease) === undefined) return pause(WAIT_MS_MAX, false);
+    if (lease.isTaken || tokenOf(lease) === undefined) return false;
     const flight = this.#flightFor(task, { lease, isMissing: false, isRefresh: true });
     // The refresh goes on if callers that joined it leave.
     flight.fill.callers++;
@@ -265,6 +275,7 @@ export class Flights {
     if (task.options.onCacheError === 'stale' && flight.isLatest && 'value' in outcome) {
       this.#remember(task.id, outcome);
     }
+    return true;
   }
 
   /** A value with tags is not kept: while the cache fails, nobody can tell whether it was invalidated. */

@@ -1,9 +1,12 @@
 /** The arguments of getOrSet: their checks, and the times that follow from them. */
 
+import { Limit } from '../../protocol/index.js';
 import { levelOf, parseCount } from '../base/arguments.js';
+import type { Background } from '../base/background.js';
+import { deprecate } from '../base/deprecation.js';
 import { wrongArgument } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { parseDeadline, parseTtl, type Ttl } from '../base/times.js';
+import { parseDeadline, parseDuration, parseTtl, type Ttl } from '../base/times.js';
 import {
   CALL_OPTIONS,
   type CallDefaults,
@@ -24,25 +27,28 @@ export type Loader<T> = (context: {
   readonly signal: AbortSignal;
   /** Adds tags to the value, at any time until the loader returns. A later call has no effect, and emits a warning. */
   readonly addTags: (...tags: (string | readonly string[])[]) => void;
-}) => T | Promise<T>;
+}) => T | PromiseLike<T>;
 
 /** Options of `getOrSet`. Its `deadlineMs` holds for each request, and not for the loader. */
 export interface GetOrSetOptions<T = unknown> extends CallOptions, TagOptions {
   /**
    * How long a loaded value is fresh, or a function of the value that returns it. If it returns 0 or less, the value is
-   * not stored. Default: the client's `ttl`.
+   * not stored. It is not called for undefined. Default: the client's `ttl`.
    */
-  readonly ttl?: Ttl | ((value: T) => Ttl) | undefined;
+  readonly ttl?: Ttl | ((value: T & (NonNullable<unknown> | null)) => Ttl) | undefined;
   /** Protects a loaded value from eviction until it expires. Needs a ttl. */
   readonly protect?: boolean | undefined;
-  /** How long after its `ttl` a value is still returned while a new one is loaded in the background. Needs a ttl. */
+  /**
+   * How long after its `ttl` a value is still returned while a new one is loaded in the background. Infinity: no limit.
+   * Needs a ttl.
+   */
   readonly staleWhileRevalidate?: Ttl | undefined;
-  /** How long after its `ttl` a value is still returned if the loader fails. Needs a ttl. */
+  /** How long after its `ttl` a value is still returned if the loader fails. Infinity: no limit. Needs a ttl. */
   readonly staleIfError?: Ttl | undefined;
   /**
    * What to do if the cache itself fails. 'load' (the default): call the loader. 'stale': return the last value that
-   * this process saw (it remembers 1,000 keys of calls with this option), else load. 'throw': reject with the cache's
-   * error.
+   * this process saw (it remembers 1,000 keys and 64 MiB of calls with this option), else load. 'throw': reject with
+   * the cache's error.
    */
   readonly onCacheError?: 'load' | 'stale' | 'throw' | undefined;
   /** Longest time that the loader may take, in milliseconds. Default: the client's `loadDeadlineMs`. */
@@ -74,6 +80,7 @@ export interface Task<T> {
   readonly options: GetOrSetOptions<T>;
   /** The value of `FillBase.stamps` when the call began. */
   readonly stamp: number;
+  readonly background: Background | undefined;
 }
 
 const GET_OR_SET_OPTIONS: Names<GetOrSetOptions> = {
@@ -103,37 +110,65 @@ export function checkLoad<T>(load: Loader<T>, options: GetOrSetOptions<T>, setti
   deadlineOf(options, settings.deadlineMs, GET_OR_SET_OPTIONS);
   levelOf('onCacheError', options.onCacheError ?? 'load', FALLBACKS);
   const { ttl } = options;
-  const staleMs = windowMsOf(options.staleWhileRevalidate) + windowMsOf(options.staleIfError);
-  const isLasting = typeof ttl !== 'function' && (ttl === undefined ? settings.ttlMs : durationMsOf(ttl)) === 0;
-  if (isLasting && staleMs > 0) throw wrongArgument('staleWhileRevalidate and staleIfError need a ttl');
+  const staleMs = staleMsOf(options);
+  const isLasting = typeof ttl !== 'function' && fixedTtlMsOf(ttl, settings) === 0;
+  if (staleMs === Number.POSITIVE_INFINITY) {
+    if (options.protect) deprecate('HENGE_PROTECTED_FOR_EVER', 'protect for ever', explainEndlessProtection);
+  } else if (isLasting && staleMs > 0) throw wrongArgument('staleWhileRevalidate and staleIfError need a ttl');
   parseProtect(options.protect, !isLasting);
   loadDeadlineMsOf(options, settings);
 }
 
-/** How long after its `ttl` a stale value may be returned. */
-export const windowMsOf = (window: Ttl | undefined): number => durationMsOf(window ?? 0);
+const explainEndlessProtection = (): string =>
+  'with protect, a staleWhileRevalidate or staleIfError of Infinity keeps values in the protected share until they ' +
+  'are deleted. Give a limited time.';
+
+/** How long after its `ttl` a stale value is returned during a refresh. */
+export const revalidateMsOf = <T>(options: GetOrSetOptions<T>): number =>
+  durationMsOf(options.staleWhileRevalidate ?? 0, 'staleWhileRevalidate');
+
+/** How long after its `ttl` a stale value is returned if the loader fails. */
+export const fallbackMsOf = <T>(options: GetOrSetOptions<T>): number =>
+  durationMsOf(options.staleIfError ?? 0, 'staleIfError');
+
+const staleMsOf = <T>(options: GetOrSetOptions<T>): number => Math.max(revalidateMsOf(options), fallbackMsOf(options));
+
+/** The time to live of an item whose value is fresh for `freshMs`, and may then be used while it is stale. */
+export function itemTtlMsOf<T>(options: GetOrSetOptions<T>, freshMs: number): number {
+  // A value that never expires is never stale.
+  if (freshMs === 0) return 0;
+  const totalMs = freshMs + staleMsOf(options);
+  // Only an item that expires can be protected.
+  return totalMs === Number.POSITIVE_INFINITY && !options.protect ? 0 : Math.min(totalMs, Limit.TTL_MS_MAX);
+}
 
 export const loadDeadlineMsOf = <T>(options: GetOrSetOptions<T>, settings: LoadSettings): number =>
   parseDeadline(options.loadDeadlineMs ?? settings.loadDeadlineMs, 'loadDeadlineMs');
 
-/** Undefined: the value has expired already. A TTL callback may return 0 or less. */
+/** Undefined: the value is not stored. A TTL callback may return 0 or less. */
 export function ttlMsOf<T>({ ttl }: GetOrSetOptions<T>, value: T, settings: LoadSettings): number | undefined {
-  if (typeof ttl !== 'function') return ttl === undefined ? settings.ttlMs : durationMsOf(ttl);
+  if (value === undefined) return undefined;
+  if (typeof ttl !== 'function') return fixedTtlMsOf(ttl, settings);
   const own = ttl(value);
-  return typeof own === 'number' && own <= 0 ? undefined : parseTtl(own);
+  return (typeof own === 'number' ? own : parseDuration(own, 'ttl')) <= 0 ? undefined : parseTtl(own);
+}
+
+function fixedTtlMsOf(ttl: Ttl | undefined, settings: LoadSettings): number {
+  if (ttl === undefined) return settings.ttlMs;
+  return parseTtl(durationMsOf(ttl, 'ttl') || ttl);
 }
 
 /** An app has few durations in its source. Computed ones must not fill the memory. */
 const PARSED_MAX = 100;
 const parsed = new Map<string, number>();
 
-/** Like parseTtl, but parses each text once: every hit checks its durations. */
-function durationMsOf(ttl: Ttl): number {
-  if (typeof ttl !== 'string') return parseTtl(ttl);
-  const known = parsed.get(ttl);
+/** Like parseDuration, but parses each text once: every hit checks its durations. */
+function durationMsOf(duration: Ttl, name: string): number {
+  if (typeof duration !== 'string') return parseDuration(duration, name);
+  const known = parsed.get(duration);
   if (known !== undefined) return known;
-  const ms = parseTtl(ttl);
+  const ms = parseDuration(duration, name);
   if (parsed.size >= PARSED_MAX) parsed.clear();
-  parsed.set(ttl, ms);
+  parsed.set(duration, ms);
   return ms;
 }

@@ -49,7 +49,7 @@ export function parseNear({
   const { items = NEAR_ITEMS_DEFAULT, ttl = NEAR_TTL_DEFAULT, prefixes = [''] } = given;
   return {
     items: parseCount('near.items', items),
-    ttlMs: parseTtl(ttl) || Number.POSITIVE_INFINITY,
+    ttlMs: parseTtl(ttl, 'near.ttl') || Number.POSITIVE_INFINITY,
     prefixes: near ? parsePrefixes(prefixes) : [],
     hotTtlMs: parseHotKeys(hotKeys),
   };

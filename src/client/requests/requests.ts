@@ -5,6 +5,7 @@
 
 import { Opcode } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
+import { backgroundOf, resultOf } from '../base/background.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
 import { AnswerKind, type Decoder, Draft, isWrite } from '../calls/call.js';
 import {
@@ -97,7 +98,8 @@ export class Requests {
     const sent = prepare ? this.#sender.sendPrepared(draft, prepare, signal) : this.#sender.send(draft, signal);
     // A read during a delayed write may have kept the old value.
     const ended = near === undefined ? sent : sent.finally(() => near.forget(key));
-    return (signal === undefined ? ended : abortable(ended, signal, wrote)) as Promise<T>;
+    if (signal === undefined) return ended as Promise<T>;
+    return resultOf(ended, signal, wrote ? backgroundOf(options, this.#settings) : undefined, wrote) as Promise<T>;
   }
 
   /** Runs a write of several requests in its key's turn. `draft` stands for it, and is not sent. */

@@ -2,9 +2,9 @@
 
 import { Opcode } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
-import { checkOptions, shown } from '../base/arguments.js';
-import { wrongArgument } from '../base/errors.js';
-import { parseTtl, type Ttl } from '../base/times.js';
+import { checkOptions } from '../base/arguments.js';
+import { backgroundOf, resultOf } from '../base/background.js';
+import { parseDuration } from '../base/times.js';
 import { type CallDefaults, type CallOptions, deadlineOf, localFlag } from '../calls/options.js';
 import type { Fleet } from '../routing/fleet.js';
 import { INVALIDATE_OPTIONS, type InvalidateOptions, STAMP_OPTIONS } from './call-options.js';
@@ -28,24 +28,19 @@ export async function invalidateTags(parts: TagParts, scope: string, given: unkn
     INVALIDATE_OPTIONS,
   );
   const tags = [...new Set(parseTags(typeof given === 'string' ? [given] : given, INVALIDATED_MAX))];
-  const staleMs = staleMsOf(options.staleFor ?? 0);
+  const staleMs = parseDuration(options.staleFor ?? 0, 'staleFor');
   const isLocal = localFlag(Opcode.DELETE, options.local) !== 0;
   const { signal } = options;
   if (signal?.aborted) throw abortError(signal);
   parts.fleet.checkOpen();
   if (tags.length === 0) return;
   const done = parts.tags.invalidate({ scope, tags, staleMs, isLocal }, parts.fleet.now + deadlineMs);
-  await (signal === undefined ? done : abortable(done, signal, true));
-}
-
-/** Unlike a time to live, 0 is no time at all. */
-function staleMsOf(staleFor: Ttl): number {
-  if (Number(staleFor) === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY;
-  try {
-    return parseTtl(staleFor);
-  } catch {
-    throw wrongArgument(`staleFor must be milliseconds up to 100 years, or like '90s', '1h'; not ${shown(staleFor)}`);
-  }
+  const background = backgroundOf(options, parts.settings);
+  const noteRepeats = (): void => {
+    const repeats = parts.tags.invalidations.repeatsOf(scope, tags);
+    if (repeats !== undefined) void background?.add(repeats);
+  };
+  await resultOf(background ? done.finally(noteRepeats) : done, signal, background, true);
 }
 
 export async function takeStamp(

@@ -8,6 +8,7 @@
  */
 
 import type { Version } from '../../protocol/index.js';
+import { Limit } from '../../protocol/index.js';
 import { slotOf } from '../../ring/index.js';
 import { HengeError } from '../base/errors.js';
 import { reservedKey } from '../base/reserved.js';
@@ -114,7 +115,8 @@ export class Markers {
     // The expiry of such a marker ends the stale values, and must stay.
     const keepTtl = marker.stale !== NEVER;
     if ((entry.value as string).endsWith(PROTECTED) && (keepTtl || entry.ttlMs >= ttlMs)) return;
-    const options = { ifVersion: entry.version, ttl: ttlMs + Math.min(ttlMs, DAY_MS), keepTtl, protect: true };
+    const ttl = Math.min(ttlMs + Math.min(ttlMs, DAY_MS), Limit.TTL_MS_MAX);
+    const options = { ifVersion: entry.version, ttl, keepTtl, protect: true };
     await this.store.set(key, marker.dead + marker.stale + PROTECTED, options, deadlineAt);
   }
 

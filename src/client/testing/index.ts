@@ -1,6 +1,7 @@
 /** What `import { fakeHenge } from 'henge/testing'` gives: a client for tests, whose cache is in this process. */
 
-import { parseTtl } from '../base/times.js';
+import { Limit } from '../../protocol/index.js';
+import { parseDuration } from '../base/times.js';
 import { type ConnectOptions, Henge, type HengeErrorCode, type Ttl } from '../index.js';
 import { optionsOf } from '../options.js';
 import { MemoryCarrier } from './memory-carrier.js';
@@ -34,7 +35,7 @@ class FakeHenge extends Henge {
 
   /** Moves the cache's clock forward: items that expire within that time are gone, or stale. */
   advance(time: Ttl): void {
-    this.#fleet.advance(parseTtl(time));
+    this.#fleet.advance(Math.min(parseDuration(time, 'the time to advance'), Limit.TTL_MS_MAX));
   }
 
   /** Makes every call fail with this error until `recover`. Default: UNREACHABLE, as if the cache were down. */
