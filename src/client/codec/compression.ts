@@ -73,7 +73,7 @@ export function decompressSoon(encoding: number, bytes: Buffer): Buffer | Promis
 }
 
 /** Undefined: the value is larger. */
-function decompressUpTo(maxOutputLength: number, encoding: number, bytes: Buffer): Buffer | undefined {
+export function decompressUpTo(maxOutputLength: number, encoding: number, bytes: Buffer): Buffer | undefined {
   try {
     return (isDeflate(encoding) ? zlib.inflateSync : zlib.brotliDecompressSync)(bytes, { maxOutputLength });
   } catch (error) {
