@@ -15,6 +15,7 @@ export { onlyLeavesOutDead } from './control/planned.js';
 export type { RebalanceStatus } from './control/progress.js';
 export { RELIEF_MS_MAX } from './control/relief.js';
 export { Silence } from './control/silence.js';
+export type { StopVerdict } from './control/stop-turn.js';
 export { obstacleToSwaps } from './load/obstacles.js';
 export { BUSY_REQUESTS_PER_SECOND, LoadRounds } from './load/rounds.js';
 export {

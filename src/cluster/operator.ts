@@ -4,6 +4,7 @@
  * from paths.
  */
 import { z } from 'zod';
+import type { StopVerdict } from './control/stop-turn.js';
 import { NodeName } from './records.js';
 import { FollowWish, PREFIXES_MAX, RegionName, SharedPrefix } from './regions.js';
 
@@ -39,6 +40,21 @@ export const NodeQuestion = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('load') }),
 ]);
 export type NodeQuestion = Readonly<z.infer<typeof NodeQuestion>>;
+
+/** For the named node itself: ask for its turn to stop, give the turn back, or change nothing. */
+export const StopCommand = z.object({
+  kind: z.literal('stop'),
+  node: z.string(),
+  action: z.enum(['ask', 'cancel', 'look']),
+  holdMs: z.number().min(0),
+});
+export type StopCommand = Readonly<z.infer<typeof StopCommand>>;
+
+export interface StopAnswer {
+  /** Only for `ask`. */
+  readonly verdict: StopVerdict | undefined;
+  readonly isStopping: boolean;
+}
 
 const DELAY_MS_MAX = 600_000;
 /** The lag of a healthy link is up to a second, and nodes learn of it half a second later. */

@@ -57,6 +57,7 @@ export class Member {
   #lease: ControlLease | undefined;
   #hasBegun = false;
   #isResting = false;
+  #stopClaim: number | undefined;
   #isAside = false;
   #suspects: readonly string[] = [];
   #rebuttals = 0;
@@ -115,6 +116,12 @@ export class Member {
     this.step();
   }
 
+  /** Shows the node's claim to the turn to stop (stop-turn.ts), or withdraws it. */
+  claimStop(id: number | undefined): void {
+    this.#stopClaim = id;
+    this.step();
+  }
+
   /** While the node is aside it has no lease and takes no writes, so probes find it unfit (cut-off.ts). */
   stepAside(isAside: boolean): void {
     this.#isAside = isAside;
@@ -164,6 +171,7 @@ export class Member {
       ...holdings,
       ...suspicions,
       isResting: this.#isResting,
+      ...(this.#stopClaim !== undefined && { stopClaim: this.#stopClaim }),
       isStarting: false,
       isClockOff,
       features: ['swaps', 'regions'],

@@ -41,6 +41,7 @@ import { ChangeProgress, type RebalanceStatus, type Snapshot } from './progress.
 import { Refusals } from './refusals.js';
 import { isRelieved } from './relief.js';
 import { Restorer } from './restorer.js';
+import { StopTurn } from './stop-turn.js';
 import { succession } from './succession.js';
 
 /** Lease TTLs before a member that was never seen can be declared dead; the grace period if it never started. */
@@ -64,6 +65,7 @@ export class ControlPlane {
   /** This node's lease, its alive record, and what it knows of itself. */
   readonly member: Member;
   readonly records: PermanentRecords;
+  readonly stopTurn: StopTurn;
   readonly #leases: Leases;
   readonly #prober: Prober;
   readonly #refusals: Refusals;
@@ -110,6 +112,11 @@ export class ControlPlane {
       presentMember: (name) => this.#presentMember(name),
     });
     this.#cutOff = new CutOff(env, { self: options.name, ttlMs: options.ttlMs, member: this.member });
+    this.stopTurn = new StopTurn(env, {
+      self: options.name,
+      member: this.member,
+      facts: () => ({ view: this.view, alive: this.#leases.alive, members: this.records.memberRecords }),
+    });
     this.#noteAway(topology.value.current);
   }
 
@@ -292,6 +299,7 @@ export class ControlPlane {
   #tick(): void {
     this.member.step();
     this.#cutOff.look(this.#links);
+    this.stopTurn.look();
     this.#succeed();
     if (!this.#isSettled) this.#step();
     const isIdle = this.#isSettled || !this.isCoordinator;
