@@ -12,6 +12,7 @@ import { type CallOptions, deadlineOf } from './calls/options.js';
 import { type Carrier, type ChannelCounts, Channels } from './channels/channels.js';
 import { networkCarrier } from './channels/network.js';
 import type { Topics } from './channels/topics.js';
+import type { StoredClasses } from './codec/classes.js';
 import { Compressor } from './compression/compressor.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import type { Parts } from './keyspace/operations.js';
@@ -198,6 +199,16 @@ export class Henge extends Keyspace implements AsyncDisposable {
   /** @internal For the relay, which replays invalidations by the prefix of their namespace. */
   static tagsOf(henge: Henge): Tags {
     return henge.#parts.tags;
+  }
+
+  /**
+   * Adds to the option `classes`, or replaces the classes of the same names. A client that outlives a hot reload needs
+   * this, because the reload makes new classes.
+   * @throws HengeError INVALID_ARGUMENT
+   */
+  registerClasses(classes: StoredClasses): this {
+    this.#settings.classes.register(classes);
+    return this;
   }
 
   /** This client's counters. Calls are measured from the first use of this method on. */

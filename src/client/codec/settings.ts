@@ -17,9 +17,9 @@ export interface ValueOptions {
 }
 
 /** @throws HengeError INVALID_ARGUMENT */
-export function valueSettingsOf({ classes, messagePack = 'compact' }: ValueOptions): ValueSettings {
+export function valueSettingsOf({ classes, messagePack = 'compact' }: ValueOptions) {
   if (messagePack !== 'compact' && messagePack !== 'plain' && messagePack !== 'strict') {
     throw wrongArgument(`messagePack must be 'compact' or 'plain' or 'strict', not ${shown(messagePack)}`);
   }
-  return { messagePack, classes: classes === undefined ? undefined : new Classes(classes) };
+  return { messagePack, classes: new Classes(classes) } satisfies ValueSettings;
 }

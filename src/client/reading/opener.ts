@@ -44,12 +44,12 @@ export class Opener implements Decoder {
     private readonly fleet: Fleet,
     private readonly tags: Tags,
     private readonly large: LargeValues,
-    private readonly classes: Classes | undefined,
+    private readonly classes: Classes,
   ) {}
 
   /** The decoder of a call that is being made. Registered classes revive their instances in its async context. */
   forCall(): Decoder {
-    if (this.classes === undefined) return this;
+    if (this.classes.isEmpty) return this;
     const context = new AsyncResource('HengeRead');
     return {
       opens: mayHaveInstances,
