@@ -11,9 +11,10 @@ import type { Classes } from '../classes.js';
 import { checkContent, hasToJson, isPlainObject, type ObjectKind, objectKindOf, tagOf } from './built-ins.js';
 import { ARRAY_BUFFER_CODE, DATA_VIEW_CODE, Extension, Token, TYPED_ARRAYS } from './format.js';
 import { MARK, type MarkKind } from './marks.js';
+import { pathOf, stepOf } from './paths.js';
 import { Writer } from './writer.js';
 
-/** Deeper values are refused: readers recurse, and a cycle must end somewhere. */
+/** Deeper values are refused: readers recurse, and a toJSON may make new objects for ever. */
 const DEPTH_MAX = 1_000;
 /** The range of MessagePack's integers. */
 const BIGINT_MIN = -(2n ** 63n);
@@ -47,6 +48,7 @@ export function pack(value: unknown, form: Form, classes: Classes | undefined): 
   try {
     return packer.pack(value, form, classes);
   } finally {
+    packer.release();
     if (idle.length === 0) idle.push(packer);
   }
 }
@@ -61,9 +63,12 @@ class Packer {
   #path: (string | number)[] | undefined;
   /** Above 0 within the result of a toJSON or the cause of an error, where a function is stored as undefined. */
   #leniency = 0;
+  /** The objects that contain the current part, outermost first. Only the first `#openCount` are valid. */
+  readonly #open: (object | undefined)[] = [];
+  #openCount = 0;
 
   pack(value: unknown, form: Form, classes: Classes | undefined): Packed {
-    this.#classes = classes;
+    this.#classes = classes?.isEmpty ? undefined : classes;
     this.#form = form;
     this.#hasMarks = false;
     this.#hasPrivateParts = false;
@@ -77,6 +82,33 @@ class Packer {
       hasPrivateParts: this.#hasPrivateParts,
       surplusBytes: this.#writer.surplusBytes,
     };
+  }
+
+  /** An idle packer holds neither the caller's objects nor a large buffer. */
+  release(): void {
+    this.#writer.shrink();
+    for (let i = 0; i < this.#open.length && this.#open[i] !== undefined; i++) this.#open[i] = undefined;
+    this.#openCount = 0;
+  }
+
+  /** Hot path: one comparison for each level above the object, and no allocation. */
+  #enter(object: object): void {
+    const open = this.#open;
+    const count = this.#openCount++;
+    open[count] = object;
+    for (let i = 0; i < count; i++) if (open[i] === object) this.#checkRepeat(object);
+  }
+
+  /** @throws HengeError INVALID_ARGUMENT, unless the app's own code may still end the cycle */
+  #checkRepeat(object: object): void {
+    const open = this.#open.slice(0, this.#openCount) as object[];
+    const first = open.indexOf(object);
+    const second = open.indexOf(object, first + 1);
+    // A toJSON or `encode` may return an id for an object that it has seen. It gets one more round for that.
+    const isConverted = (part: object): boolean => 'toJSON' in part || this.#classes?.find(part) !== undefined;
+    if (second === open.length - 1 && open.slice(first).some(isConverted)) return;
+    const [target, reference] = [first, second].map((at) => pathOf(open.slice(0, at + 1)));
+    throw wrongArgument(`a value cannot be stored if it contains itself: ${reference} refers back to ${target}`);
   }
 
   #value(value: unknown, depth: number): void {
@@ -122,8 +154,10 @@ class Packer {
   /** `depth` is that of the object's parts. */
   #object(value: object, depth: number): void {
     if (depth > DEPTH_MAX + 1) {
-      throw wrongArgument(`a value cannot be stored if it contains itself, or is nested over ${DEPTH_MAX} deep`);
+      const path = pathOf(this.#open.slice(0, this.#openCount) as object[]);
+      throw wrongArgument(`a value cannot be stored if it is nested over ${DEPTH_MAX} deep: ${path}`);
     }
+    this.#enter(this.#path !== undefined && value instanceof Converted ? value.source : value);
     const registered = this.#classes?.find(value);
     if (registered !== undefined) {
       this.#private(`is an instance of ${registered.name}`);
@@ -137,6 +171,7 @@ class Packer {
       else if (kind === 'plain') this.#properties(value, depth);
       else this.#other(value, kind, depth);
     }
+    this.#openCount--;
   }
 
   #converted(value: { toJSON(): unknown }, kind: ObjectKind, depth: number): void {
@@ -146,8 +181,11 @@ class Packer {
     this.#leniency++;
     if (result === value) this.#other(value, kind, depth);
     // The result may be a copy of the object, with its toJSON.
-    else if (isPlainObject(result)) this.#properties(result, depth);
-    else this.#value(result, typeof result === 'object' && result !== null && 'toJSON' in result ? depth : depth - 1);
+    else if (isPlainObject(result)) {
+      this.#enter(result);
+      this.#properties(result, depth);
+      this.#openCount--;
+    } else this.#value(result, typeof result === 'object' && result !== null && 'toJSON' in result ? depth : depth - 1);
     this.#leniency--;
   }
 
@@ -185,7 +223,7 @@ class Packer {
     if (!hasToJson(item, objectKindOf(item))) return item;
     const result = item.toJSON();
     if (result === undefined) return undefined;
-    return result === item ? item : { toJSON: () => result };
+    return result === item ? item : new Converted(item, result);
   }
 
   get #place(): string {
@@ -297,6 +335,14 @@ class Packer {
   }
 }
 
-function stepOf(key: string | number): string {
-  return typeof key === 'string' && /^[a-z_$][\w$]*$/i.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
+/** An object whose toJSON has run. */
+class Converted {
+  constructor(
+    readonly source: object,
+    private readonly result: unknown,
+  ) {}
+
+  toJSON(): unknown {
+    return this.result;
+  }
 }

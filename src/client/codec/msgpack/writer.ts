@@ -50,9 +50,12 @@ export class Writer {
   /** The value's bytes. They are valid until the next `begin`. */
   end(): Buffer {
     if (this.#bundleAt >= 0) this.#closeBundle();
-    const bytes = this.#bytes.subarray(0, this.#at);
+    return this.#bytes.subarray(0, this.#at);
+  }
+
+  /** Lets go of a large buffer, after a value has ended or failed. */
+  shrink(): void {
     if (this.#bytes.length > BUFFER_BYTES_KEPT_MAX) this.#use(Buffer.allocUnsafeSlow(BUFFER_BYTES_MIN));
-    return bytes;
   }
 
   token(token: number): void {
