@@ -1,5 +1,7 @@
 /** The entries that this process used last, for an outage or a loss of data. The least recently used one makes room. */
 
+import { LinkedMap } from '../../client/base/linked-map.js';
+
 /** The default of Next's own cache. */
 const BYTES_MAX = 50 * 1_024 * 1_024;
 /** Stands for the objects around a value, and for a number in it. */
@@ -27,14 +29,12 @@ interface Kept {
 }
 
 export class LocalCache {
-  readonly #kept = new Map<string, Kept>();
-  #bytes = 0;
+  readonly #kept = new LinkedMap<string, Kept>((kept) => kept.bytes);
   bytesMax: number = BYTES_MAX;
 
   get<T>(key: string): Copy<T> | null | undefined {
     const kept = this.#kept.get(key);
     if (kept === undefined) return undefined;
-    this.#kept.delete(key);
     this.#kept.set(key, kept);
     return kept.copy as Copy<T> | null;
   }
@@ -44,18 +44,8 @@ export class LocalCache {
     const old = this.#kept.get(key);
     const bytes = version !== undefined && old?.version === version ? old.bytes : ENTRY_BYTES + bytesOf(copy);
     const kept = bytes <= this.bytesMax ? { copy, bytes, version } : { copy: null, bytes: ENTRY_BYTES };
-    this.#delete(key);
     this.#kept.set(key, kept);
-    this.#bytes += kept.bytes;
-    for (const oldest of this.#kept.keys()) {
-      if (this.#bytes <= this.bytesMax) break;
-      this.#delete(oldest);
-    }
-  }
-
-  #delete(key: string): void {
-    this.#bytes -= this.#kept.get(key)?.bytes ?? 0;
-    this.#kept.delete(key);
+    this.#kept.trim({ bytesMax: this.bytesMax });
   }
 }
 

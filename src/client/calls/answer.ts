@@ -158,7 +158,8 @@ function foundOf(bytes: Buffer, at: number, valueAt: number, end: number): Found
 function freshnessOf(encoding: number, bytes: Buffer, from: number, to: number): unknown {
   const isPlain = encoding !== Encoding.FRESH_UNTIL && (encoding & Encoding.COMPRESSION_MASK) === 0;
   if (!isPlain) return decodeWithFreshnessSoon(encoding, bytes.subarray(from, to));
-  return { value: decodeValueSoon(encoding, bytes, from, to), freshUntil: Number.POSITIVE_INFINITY };
+  const value = decodeValueSoon(encoding, bytes, from, to);
+  return { value, freshUntil: Number.POSITIVE_INFINITY, plainBytes: to - from };
 }
 
 /** Completes a call with an answer that did not come to the call's own request. */

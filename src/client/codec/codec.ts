@@ -11,7 +11,7 @@ import { Encoding } from '../../protocol/index.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
 import type { Classes } from './classes.js';
 import { decompress, decompressSoon, isTooLarge } from './compression.js';
-import type { Tagging } from './envelope.js';
+import { envelopeBytesOf, type Tagging } from './envelope.js';
 import { unmark } from './msgpack/marks.js';
 import { type MessagePackForm, pack } from './msgpack/pack.js';
 import { unpack } from './msgpack/unpack.js';
@@ -35,6 +35,8 @@ export interface Encoded {
 export interface Freshness {
   readonly value: unknown;
   readonly freshUntil: number;
+  /** Size of the encoded value without compression, if it was read from a node. */
+  readonly plainBytes?: number;
   readonly tagging?: Tagging | undefined;
   /** One of its tags was invalidated with `staleFor`. */
   readonly isStale?: boolean;
@@ -104,6 +106,14 @@ export function withFreshness(inner: Encoded, freshUntil: number): Encoded {
   return { encoding: Encoding.FRESH_UNTIL, bytes };
 }
 
+/** A value without the tags and the time before it. Each of those ends with the encoding of what follows. */
+export function innerOf(outer: Encoded): Encoded {
+  const { encoding, bytes } = outer;
+  if (encoding !== Encoding.FRESH_UNTIL && encoding !== Encoding.TAGGED) return outer;
+  const at = encoding === Encoding.TAGGED ? envelopeBytesOf(bytes as Buffer) : FRESHNESS_BYTES;
+  return innerOf({ encoding: bytes[at - 1] as number, bytes: bytes.subarray(at) });
+}
+
 /** Reads what `withFreshness` made, or any other value. */
 export function decodeWithFreshness(encoding: number, bytes: Buffer, classes?: Classes): Freshness {
   if (encoding !== Encoding.FRESH_UNTIL) {
@@ -131,11 +141,15 @@ export function decodeWithFreshnessSoon(
 ): Freshness | Promise<Freshness> {
   const hasTime = encoding === Encoding.FRESH_UNTIL;
   const inner = hasTime ? innerEncodingOf(bytes) : encoding;
-  if ((inner & Encoding.COMPRESSION_MASK) === 0) return decodeWithFreshness(encoding, bytes, classes);
   const freshUntil = hasTime ? freshUntilOf(bytes) : Number.POSITIVE_INFINITY;
+  if ((inner & Encoding.COMPRESSION_MASK) === 0) {
+    const value = decodeValue(inner, bytes, hasTime ? FRESHNESS_BYTES : 0, bytes.length, classes);
+    return { value, freshUntil, plainBytes: bytes.length };
+  }
   const decode = (plain: Buffer): Freshness => ({
     value: decodeValue(inner & Encoding.KIND_MASK, plain, 0, plain.length, classes),
     freshUntil,
+    plainBytes: plain.length,
   });
   try {
     const plain = decompressSoon(inner, hasTime ? bytes.subarray(FRESHNESS_BYTES) : bytes);

@@ -2,7 +2,7 @@
 
 import { Encoding, Opcode } from '../../protocol/index.js';
 import type { Draft } from '../calls/call.js';
-import { type Encoded, FRESHNESS_BYTES } from '../codec/codec.js';
+import { type Encoded, innerOf } from '../codec/codec.js';
 import {
   COMPRESSED_AT_ONCE_BYTES_MAX,
   type Compression,
@@ -10,7 +10,6 @@ import {
   compressInPool,
   isTooLarge,
 } from '../codec/compression.js';
-import { envelopeBytesOf } from '../codec/envelope.js';
 import { type Encoder, heldBytesOf } from '../requests/sender.js';
 
 export class Compressor implements Encoder {
@@ -35,7 +34,7 @@ export class Compressor implements Encoder {
     const bytes = heldBytesOf(draft);
     this.#bytesInPool += bytes;
     try {
-      this.#replace(draft, await compressInPool(innerOf(draft).bytes, this.compression.method));
+      this.#replace(draft, await compressInPool(contentOf(draft).bytes, this.compression.method));
     } catch {
       // zlib found no memory. The value is as valid without compression.
     } finally {
@@ -46,7 +45,7 @@ export class Compressor implements Encoder {
   /** The bytes to compress, if any. */
   #compressible(draft: Draft): Uint8Array | undefined {
     if (draft.opcode !== Opcode.SET || typeof draft.value !== 'object') return undefined;
-    const { encoding, bytes } = innerOf(draft);
+    const { encoding, bytes } = contentOf(draft);
     if (bytes.length < this.compression.bytesMin || encoding === Encoding.CHUNKED) return undefined;
     // No client would decompress a larger value. Nodes refuse it as it is.
     const isLeft = encoding === Encoding.INTEGER || encoding === Encoding.BIGINT || isTooLarge(encoding, bytes);
@@ -55,7 +54,7 @@ export class Compressor implements Encoder {
 
   /** Puts the compressed bytes into the draft, if they are fewer. */
   #replace(draft: Draft, packed: Buffer): void {
-    const inner = innerOf(draft);
+    const inner = contentOf(draft);
     if (packed.length >= inner.bytes.length) return;
     const encoding = inner.encoding | (this.compression.method === 'brotli' ? Encoding.BROTLI : Encoding.DEFLATE);
     const whole = draft.value as Uint8Array;
@@ -69,10 +68,4 @@ export class Compressor implements Encoder {
   }
 }
 
-/** The draft's value, without the tags and the time before it. Each of those ends with the encoding of what follows. */
-function innerOf({ encoding, value }: Pick<Draft, 'encoding' | 'value'>): Encoded {
-  const bytes = value as Buffer;
-  if (encoding !== Encoding.FRESH_UNTIL && encoding !== Encoding.TAGGED) return { encoding, bytes };
-  const at = encoding === Encoding.TAGGED ? envelopeBytesOf(bytes) : FRESHNESS_BYTES;
-  return innerOf({ encoding: bytes[at - 1] as number, value: bytes.subarray(at) });
-}
+const contentOf = ({ encoding, value }: Draft): Encoded => innerOf({ encoding, bytes: value as Uint8Array });

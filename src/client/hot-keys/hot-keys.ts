@@ -6,6 +6,7 @@
  * Replicas would not do: with two copies of a key, each node still gets half of its reads.
  */
 
+import { LinkedMap } from '../base/linked-map.js';
 import { type Moment, msSince } from '../base/moment.js';
 import { Sketch } from './sketch.js';
 
@@ -24,8 +25,7 @@ const OVERHEAD_BYTES = 512;
 export class HotKeys<I> {
   readonly sketch = new Sketch();
   /** Oldest first. */
-  readonly #copies = new Map<string, Copy<I>>();
-  #bytes = 0;
+  readonly #copies = new LinkedMap<string, Copy<I>>((copy) => copy.bytes);
 
   constructor(private readonly ttlMs: number) {}
 
@@ -41,24 +41,25 @@ export class HotKeys<I> {
   /** Keeps a copy if there is room. Its `bytes` and `ttlMs` are those of the value. */
   keep(key: string, copy: Copy<I>, nowMs: number): void {
     this.forget(key);
-    for (const [oldKey, old] of this.#copies) {
-      if (isAlive(old, nowMs)) break;
-      this.forget(oldKey);
-    }
+    this.dropExpired(nowMs);
     const bytes = copy.bytes + key.length + OVERHEAD_BYTES;
-    if (this.#bytes + bytes > BYTES_MAX) return;
-    this.#bytes += bytes;
+    if (this.#copies.bytes + bytes > BYTES_MAX) return;
     this.#copies.set(key, { ...copy, bytes, ttlMs: Math.min(copy.ttlMs, this.ttlMs) });
   }
 
+  dropExpired(nowMs: number): void {
+    for (let key = this.#copies.oldestKey; key !== undefined; key = this.#copies.oldestKey) {
+      if (isAlive(this.#copies.get(key) as Copy<I>, nowMs)) return;
+      this.forget(key);
+    }
+  }
+
   forget(key: string): void {
-    this.#bytes -= this.#copies.get(key)?.bytes ?? 0;
     this.#copies.delete(key);
   }
 
   clear(): void {
     this.#copies.clear();
-    this.#bytes = 0;
   }
 }
 

@@ -8,6 +8,7 @@
 
 import { Encoding, Limit, Opcode, RequestFlag } from '../../protocol/index.js';
 import type { Key } from '../base/key.js';
+import { LinkedMap } from '../base/linked-map.js';
 import type { Draft } from '../calls/call.js';
 import type { Encoded } from '../codec/codec.js';
 import type { Sent } from '../requests/key-order.js';
@@ -33,7 +34,7 @@ export class LargeValues implements Issuer {
   #isInUse: boolean;
   /** Uploads of streams whose heads are on their way here, by id. */
   readonly #offered = new Map<string, Upload>();
-  readonly #seen = new Map<string, Head>();
+  readonly #seen = new LinkedMap<string, Head>();
 
   constructor(
     private readonly fleet: Target,
@@ -70,9 +71,8 @@ export class LargeValues implements Issuer {
   /** Remembers that the key has held this head. */
   note(key: Key, head: Head): Head {
     this.#isInUse = true;
-    this.#seen.delete(idOf(key));
     this.#seen.set(idOf(key), head);
-    if (this.#seen.size > SEEN_MAX) this.#seen.delete(this.#seen.keys().next().value as string);
+    this.#seen.trim({ sizeMax: SEEN_MAX });
     return head;
   }
 

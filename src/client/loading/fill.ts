@@ -71,6 +71,8 @@ export type Outcome = Filled | { readonly cacheError: unknown };
 
 export interface Filled {
   readonly value: unknown;
+  /** As in Freshness. */
+  readonly plainBytes?: number;
   readonly tagging?: Tagging | undefined;
   /** The value is from this fill's loader, not from the cache. */
   readonly isLoaded?: boolean;

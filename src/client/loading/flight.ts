@@ -43,14 +43,13 @@ import {
 } from './fill.js';
 import { FlightCache, type LoadParts } from './flight-cache.js';
 import { FlightReads } from './flight-reads.js';
+import { LastValues } from './last-values.js';
 import { Load } from './nesting.js';
 import { checkLoad, fallbackMsOf, type GetOrSetOptions, type Loader, revalidateMsOf, type Task } from './options.js';
 import { Turns } from './turns.js';
 
 export type { Loader };
 
-/** Values kept in this process for `onCacheError: 'stale'`. */
-const LAST_VALUES_MAX = 1_000;
 /** How long after this client's clear tokens are in doubt. Nodes void them for a millisecond, plus clock skew. */
 const DOUBT_AFTER_CLEAR_MS = 250;
 
@@ -70,7 +69,7 @@ export class Flights {
   readonly #unleased = new Map<string, Flight>();
   /** The refresh of each key; undefined during the pause after one that did not get the lease. */
   readonly #revalidating = new Map<string, Promise<unknown> | undefined>();
-  readonly #lastValues = new Map<string, unknown>();
+  readonly #lastValues: LastValues;
   #openCount = 0;
   #clearedAt = Number.NEGATIVE_INFINITY;
 
@@ -80,6 +79,7 @@ export class Flights {
     const requests = new Requests(parts, { forget: () => undefined }, '');
     const cache = new FlightCache(parts, requests);
     const reads = new FlightReads(parts, requests, cache);
+    this.#lastValues = new LastValues(settings);
     const turns = new Turns(settings.loadsMax);
     this.#base = { cache, reads, settings, turns, fleet, tags, stamps: { last: 0 }, unstored };
   }
@@ -104,7 +104,7 @@ export class Flights {
         if (!('freshUntil' in found) || !isFresh(found)) {
           return this.#miss({ key, id: idOf(key), load, options, scope, stamp, background }, found);
         }
-        if (options.onCacheError === 'stale') this.#remember(idOf(key), found);
+        if (options.onCacheError === 'stale') this.#lastValues.remember(idOf(key), found);
         return found.value;
       },
       (error) => this.#withoutCache({ key, id: idOf(key), load, options, scope, stamp, background }, error),
@@ -153,7 +153,7 @@ export class Flights {
     const wish = task.options.onCacheError ?? 'load';
     if (isWrongCall || wish === 'throw') throw error;
     if (wish === 'stale' && task.options.tags === undefined && this.#lastValues.has(task.id))
-      return this.#lastValues.get(task.id);
+      return this.#lastValues.get(task.id)?.value;
     return this.#join(task, this.#flightFor(task, { lease: NO_LEASE, isMissing: true, cacheError: error }), fallback);
   }
 
@@ -224,7 +224,7 @@ export class Flights {
     }
     if ('cacheError' in outcome) return this.#withoutCache(task, outcome.cacheError, fallback);
     if (onCacheError === 'throw' && outcome.stampError !== undefined) throw outcome.stampError;
-    if (onCacheError === 'stale' && flight.isLatest) this.#remember(task.id, outcome);
+    if (onCacheError === 'stale' && flight.isLatest) this.#lastValues.remember(task.id, outcome);
     const isTagged = outcome.tagging !== undefined || task.options.tags !== undefined;
     const isNewEnough = outcome.isLoaded === true && fill.stamp > task.stamp;
     return isTagged && !isNewEnough ? this.#recheck(task, outcome) : outcome.value;
@@ -273,18 +273,9 @@ export class Flights {
     flight.fill.callers++;
     const outcome = await flight.outcome;
     if (task.options.onCacheError === 'stale' && flight.isLatest && 'value' in outcome) {
-      this.#remember(task.id, outcome);
+      this.#lastValues.remember(task.id, outcome);
     }
     return true;
-  }
-
-  /** A value with tags is not kept: while the cache fails, nobody can tell whether it was invalidated. */
-  #remember(id: string, { value, tagging }: Filled): void {
-    if (value === undefined) return;
-    this.#lastValues.delete(id);
-    if (tagging !== undefined) return;
-    this.#lastValues.set(id, value);
-    if (this.#lastValues.size > LAST_VALUES_MAX) this.#lastValues.delete(this.#lastValues.keys().next().value ?? '');
   }
 }
 

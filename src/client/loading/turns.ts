@@ -9,6 +9,7 @@
  */
 
 import { HengeError } from '../base/errors.js';
+import { LinkedMap } from '../base/linked-map.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
 
 /** Most top-level loads that wait for a turn. Nested loads have no limit but the deadlines of their waiters. */
@@ -56,7 +57,7 @@ export class Turns {
   /** The borrower of each lender. */
   readonly #loans = new Map<Ticket, Ticket>();
   /** Loads that wait for a turn, in order, each with the function that begins it. */
-  readonly #queued = new Map<Ticket, () => void>();
+  readonly #queued = new LinkedMap<Ticket, () => void>();
   /** The queued loads that each waiter waits for. */
   readonly #nested = new Map<Ticket, Set<Ticket>>();
 
@@ -143,7 +144,7 @@ export class Turns {
     }
     while (!this.isBusy) {
       const [nested] = this.#nested.values();
-      const [ticket] = nested ?? this.#queued.keys();
+      const [ticket] = nested ?? [this.#queued.oldestKey];
       if (ticket === undefined) return;
       this.#begin(ticket);
     }

@@ -9,33 +9,27 @@
  * the network drops them. So values are served only while every node has confirmed the watch within SILENCE_MS_MAX.
  *
  * Keys that are not watched can be kept too, for a moment, if they are hot (hot-keys.ts).
- *
- * Objects are kept as encoded bytes, and decoded for every caller, so that no caller can change another's object. For
- * small objects that takes a fifth of the time of structuredClone.
  */
 
-import { Encoding } from '../../protocol/index.js';
 import type { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
+import { LinkedMap } from '../base/linked-map.js';
 import { type Moment, momentAt, msSince } from '../base/moment.js';
 import type { Kept, Lease } from '../calls/answer.js';
 import type { ReadOptions } from '../calls/options.js';
 import type { Classes } from '../codec/classes.js';
-import { decodeValue, decodeValueSoon, decodeWithFreshness, isWrapped } from '../codec/codec.js';
+import { decodeValueSoon, decodeWithFreshness, isWrapped } from '../codec/codec.js';
 import { HotKeys } from '../hot-keys/hot-keys.js';
 import { SILENCE_MS_MAX, type Watcher, warnOfBlocked } from '../routing/watches.js';
+import { decompressed, type Item, itemOf } from './item.js';
 import type { NearSettings } from './options.js';
 
 /** Hits and misses of a near cache since its client was made. */
 export interface NearCounts {
+  /** Reads that the near cache answered. */
   readonly hits: number;
+  /** Reads that went to a node. */
   readonly misses: number;
-}
-
-interface Item {
-  /** Undefined if `value` is not an object: then all callers can share it. */
-  readonly kept: Kept | undefined;
-  readonly value: unknown;
 }
 
 interface WatchedItem extends Item {
@@ -44,17 +38,23 @@ interface WatchedItem extends Item {
   isUsed: boolean;
 }
 
-/** Larger values are not kept near. Otherwise a limit on the number of items would not bound the memory. */
+/** Values that are larger when decompressed are not kept near: each would take the room of many others. */
 const VALUE_BYTES_MAX = 64 * 1_024;
+/** A hot value that is larger stays compressed, because decompressing it here would block the event loop. */
+const HOT_DECOMPRESSED_BYTES_MAX = 1_048_576;
+/** Roughly the memory of an item without its key and value. */
+const OVERHEAD_BYTES = 384;
+/** Most expired items that are dropped in one step, which then takes a few milliseconds. */
+const EXPIRED_PER_STEP_MAX = 10_000;
 
 /** A hot key that does not exist loads its node like any other. */
-const MISSING: Item = { kept: undefined, value: undefined };
+const MISSING: Item = { kept: undefined, value: undefined, bytes: 0 };
 
 export class Near implements Watcher {
   readonly prefixes: readonly Buffer[];
   readonly counts = { hits: 0, misses: 0 };
   /** Items of watched keys, in the order in which they were added. */
-  readonly #items = new Map<string, WatchedItem>();
+  readonly #items = new LinkedMap<string, WatchedItem>((item) => item.bytes);
   readonly #hot: HotKeys<Item> | undefined;
   /**
    * For each key that is being read, when its oldest read began, unless the key has changed since. Only this read's
@@ -120,8 +120,13 @@ export class Near implements Watcher {
     const item = this.#counted(near === MISSING ? undefined : near);
     if (item?.kept === undefined) return item;
     if (isWrapped(item.kept.encoding)) return undefined;
-    const found = decodeWithFreshness(item.kept.encoding, item.kept.bytes, this.classes);
-    return found.freshUntil > Date.now() ? found : undefined;
+    try {
+      const found = decodeWithFreshness(item.kept.encoding, item.kept.bytes, this.classes);
+      return found.freshUntil > Date.now() ? found : undefined;
+    } catch {
+      // The read from a node fails too, and `onCacheError` decides.
+      return undefined;
+    }
   }
 
   /** Hot path: one lookup, and the clocks. */
@@ -155,8 +160,8 @@ export class Near implements Watcher {
     try {
       const answer = await ask();
       if (this.#readings.get(key) !== askedAt) return answer;
-      if (!isWatched) this.#keepHot(key, answer, askedAt);
-      else if ('bytes' in answer) this.#keep(key, answer);
+      if (isWatched) return 'bytes' in answer ? this.#keep(key, answer) : answer;
+      this.#keepHot(key, answer, askedAt);
       return answer;
     } finally {
       if (this.#readings.get(key) === askedAt) this.#readings.delete(key);
@@ -186,6 +191,7 @@ export class Near implements Watcher {
     // A node drops events that a paused client does not read, and may report that only after this confirmation.
     if (this.#isOutOfTouch(this.clock())) this.clear();
     this.#heardAt = at;
+    this.#dropExpired();
   }
 
   gap(isWhole: boolean): void {
@@ -202,33 +208,48 @@ export class Near implements Watcher {
     this.gap(false);
   }
 
-  #keep(key: string, kept: Kept): void {
-    if (!kept.isFromLeader || kept.bytes.length > VALUE_BYTES_MAX) return;
-    const item = itemOf(kept);
-    const expiresAt = this.clock() + Math.min(kept.ttlMs, this.settings.ttlMs);
-    this.#items.delete(key);
-    this.#items.set(key, { kept: item.kept, value: item.value, expiresAt, isUsed: false });
-    if (this.#items.size > this.settings.items) this.#makeRoom();
+  /** Returns the answer, decompressed if it was kept. */
+  #keep(key: string, answer: Kept): Kept {
+    const plain = answer.isFromLeader ? decompressed(answer, VALUE_BYTES_MAX) : undefined;
+    if (plain === undefined) return answer;
+    const item = itemOf(plain);
+    const bytes = item.bytes + 2 * key.length + OVERHEAD_BYTES;
+    if (bytes > this.settings.bytesMax) return plain;
+    const expiresAt = this.clock() + Math.min(answer.ttlMs, this.settings.ttlMs);
+    this.#items.set(key, { kept: item.kept, value: item.value, bytes, expiresAt, isUsed: false });
+    this.#makeRoom();
+    return plain;
   }
 
   #keepHot(key: string, answer: Kept | Lease, askedAt: Moment): void {
     const isFound = 'bytes' in answer;
     // A miss without a condition came from replicas.
     if (isFound ? !answer.isFromLeader : answer.condition === undefined) return;
-    const item = isFound ? itemOf(answer) : MISSING;
-    // Text is kept decoded, and may be much larger than its compressed bytes.
-    const bytes = typeof item.value === 'string' ? item.value.length : (item.kept?.bytes.length ?? 0);
+    const item = isFound ? itemOf(decompressed(answer, HOT_DECOMPRESSED_BYTES_MAX) ?? answer) : MISSING;
     const ttlMs = isFound ? answer.ttlMs : Number.POSITIVE_INFINITY;
-    this.#hot?.keep(key, { item, bytes, ttlMs, askedAt }, this.clock());
+    this.#hot?.keep(key, { item, bytes: item.bytes, ttlMs, askedAt }, this.clock());
   }
 
-  /** Removes the oldest item that was not read since its last turn. Items that were read get another turn. */
+  /** Removes the oldest items that were not read since their last turn. Items that were read get another turn. */
   #makeRoom(): void {
-    for (const [key, item] of this.#items) {
-      this.#items.delete(key);
-      if (!item.isUsed) return;
+    const items = this.#items;
+    while (items.size > this.settings.items || items.bytes > this.settings.bytesMax) {
+      const key = items.oldestKey as string;
+      const item = items.get(key) as WatchedItem;
+      if (item.isUsed) items.set(key, item);
+      else items.delete(key);
       item.isUsed = false;
-      this.#items.set(key, item);
+    }
+  }
+
+  /** Frees memory. An expired item behind a valid one waits for it, which takes one `ttl` at most. */
+  #dropExpired(): void {
+    const nowMs = this.clock();
+    this.#hot?.dropExpired(nowMs);
+    for (let count = 0; count < EXPIRED_PER_STEP_MAX; count++) {
+      const key = this.#items.oldestKey;
+      if (key === undefined || (this.#items.get(key) as WatchedItem).expiresAt > nowMs) return;
+      this.#items.delete(key);
     }
   }
 }
@@ -239,16 +260,6 @@ export class Near implements Watcher {
  */
 export const isForNear = (options: ReadOptions | undefined): boolean =>
   options === undefined || (options.read === undefined && !options.signal?.aborted);
-
-function itemOf(kept: Kept): Item {
-  const { encoding, bytes } = kept;
-  if (isWrapped(encoding)) return { kept, value: undefined };
-  // Without its class, a marked instance would look like a string.
-  const mayBePlain = encoding !== Encoding.FRESH_UNTIL && (encoding & Encoding.KIND_MASK) !== Encoding.MARKED;
-  const value = mayBePlain ? decodeValue(encoding, bytes, 0, bytes.length) : undefined;
-  const isPlain = value !== undefined && (typeof value !== 'object' || value === null);
-  return isPlain ? { kept: undefined, value } : { kept, value: undefined };
-}
 
 const LONE_SURROGATE = /\p{Surrogate}/u;
 

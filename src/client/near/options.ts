@@ -10,13 +10,15 @@ import { type HotKeysOptions, parseHotKeys } from '../hot-keys/options.js';
 export interface NearOptions extends HotKeysOptions {
   /**
    * Near cache: keeps values that this process has read in its memory until they change. `items` limits their number
-   * (default 10,000), `ttl` how long each is kept (default a minute). With `prefixes`, only keys that begin with one of
-   * them are kept and watched. Off by default.
+   * (default 10,000), `bytesMax` their memory (default 64 MiB, or 4 KiB for each of `items` if that is more), and `ttl`
+   * how long each is kept (default a minute). With `prefixes`, only keys that begin with one of them are kept and
+   * watched. Off by default.
    */
   readonly near?:
     | boolean
     | {
         readonly items?: number | undefined;
+        readonly bytesMax?: number | undefined;
         readonly ttl?: Ttl | undefined;
         readonly prefixes?: readonly string[] | undefined;
       }
@@ -25,6 +27,7 @@ export interface NearOptions extends HotKeysOptions {
 
 export interface NearSettings {
   readonly items: number;
+  readonly bytesMax: number;
   readonly ttlMs: number;
   /** The keys that are watched. */
   readonly prefixes: readonly string[];
@@ -33,6 +36,9 @@ export interface NearSettings {
 }
 
 const NEAR_ITEMS_DEFAULT = 10_000;
+const NEAR_BYTES_DEFAULT = 64 * 1_048_576;
+/** An app that asks for many items gets room for them. */
+const BYTES_PER_ITEM_DEFAULT = 4_096;
 const NEAR_TTL_DEFAULT = '1m';
 
 /** Undefined: the client keeps nothing. @throws HengeError INVALID_ARGUMENT */
@@ -45,10 +51,19 @@ export function parseNear({
   if (read !== 'primary')
     throw wrongArgument(`${near ? 'near' : 'hotKeys'} needs reads at level 'primary', not '${read}'`);
   const given = !near || near === true ? {} : near;
-  checkOptions(given, { items: true, ttl: true, prefixes: true }, 'near', "{ items: 50_000, ttl: '5m' }");
-  const { items = NEAR_ITEMS_DEFAULT, ttl = NEAR_TTL_DEFAULT, prefixes = [''] } = given;
+  checkOptions(
+    given,
+    { items: true, bytesMax: true, ttl: true, prefixes: true },
+    'near',
+    "{ items: 50_000, ttl: '5m' }",
+  );
+  const { items = NEAR_ITEMS_DEFAULT, bytesMax, ttl = NEAR_TTL_DEFAULT, prefixes = [''] } = given;
   return {
     items: parseCount('near.items', items),
+    bytesMax:
+      bytesMax === undefined
+        ? Math.max(NEAR_BYTES_DEFAULT, items * BYTES_PER_ITEM_DEFAULT)
+        : parseCount('near.bytesMax', bytesMax),
     ttlMs: parseTtl(ttl, 'near.ttl') || Number.POSITIVE_INFINITY,
     prefixes: near ? parsePrefixes(prefixes) : [],
     hotTtlMs: parseHotKeys(hotKeys),

@@ -17,6 +17,8 @@ export type KeyEvent =
 
 /** Most events that wait for the caller. When there are more, one gap replaces all of them. */
 const WAITING_MAX = 10_000;
+/** The same for the length of their keys, each of which may have 64 KiB. */
+const WAITING_KEYS_LENGTH_MAX = 16 * 1_048_576;
 
 const KINDS = {
   [EventKind.WRITTEN]: 'written',
@@ -32,6 +34,7 @@ export class KeyWatch implements AsyncIterable<KeyEvent>, Watcher {
   readonly prefixes: readonly Buffer[];
   #sequence = 0;
   #waiting: KeyEvent[] = [];
+  #keysLength = 0;
   /** Lets a loop go on that waits for an event. */
   #wake: () => void = () => undefined;
   #isOver = false;
@@ -67,6 +70,7 @@ export class KeyWatch implements AsyncIterable<KeyEvent>, Watcher {
     }
     for (;;) {
       const event = this.#waiting.shift();
+      this.#keysLength -= keyLengthOf(event);
       if (event !== undefined) yield event;
       else if (this.#error !== undefined) throw this.#error;
       else if (this.#isOver) return undefined;
@@ -115,8 +119,13 @@ export class KeyWatch implements AsyncIterable<KeyEvent>, Watcher {
   readonly #abort = (): void => this.ended(undefined);
 
   #give(event: KeyEvent): void {
-    if (this.#waiting.length < WAITING_MAX) this.#waiting.push(event);
-    else this.#waiting = [{ kind: 'gap', sequence: event.sequence }];
+    this.#keysLength += keyLengthOf(event);
+    if (this.#waiting.push(event) > WAITING_MAX || this.#keysLength > WAITING_KEYS_LENGTH_MAX) {
+      this.#waiting = [{ kind: 'gap', sequence: event.sequence }];
+      this.#keysLength = 0;
+    }
     this.#wake();
   }
 }
+
+const keyLengthOf = (event: KeyEvent | undefined): number => (event && 'key' in event ? event.key.length : 0);

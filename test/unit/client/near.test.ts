@@ -1,7 +1,10 @@
 /** Which values a client keeps in its near cache, and for how long. */
+
 import { beforeEach, describe, expect, it } from 'vitest';
+import { momentAt } from '../../../src/client/base/moment.js';
 import type { Kept } from '../../../src/client/calls/answer.js';
 import { Near } from '../../../src/client/near/near.js';
+import { fakeHenge } from '../../../src/client/testing/index.js';
 import { EventKind } from '../../../src/protocol/index.js';
 import { encodeAtOnce } from '../../support/encoded.js';
 
@@ -13,7 +16,7 @@ let near: Near;
 
 beforeEach(() => {
   nowMs = 0;
-  near = new Near({ items: ITEMS, ttlMs: TTL_MS, prefixes: [''], hotTtlMs: undefined }, () => nowMs);
+  near = new Near({ items: ITEMS, bytesMax: 100_000, ttlMs: TTL_MS, prefixes: [''], hotTtlMs: undefined }, () => nowMs);
   near.gap(true);
 });
 
@@ -95,5 +98,43 @@ describe('a value that was read', () => {
     expect(await isKept('a')).toBe(true);
     await read('d', 'd');
     expect(await Promise.all(['a', 'b', 'c', 'd'].map(isKept))).toEqual([true, false, true, true]);
+  });
+});
+
+describe('the memory of the near cache', () => {
+  it.each([
+    ['text', 'x'.repeat(40_000)],
+    ['text with two bytes a character', `${'x'.repeat(20_000)}€`],
+    ['objects', { text: 'x'.repeat(40_000) }],
+  ])('is limited by the decompressed size of %s', async (_, value) => {
+    const compressed = encodeAtOnce(value, { method: 'brotli', bytesMin: 1 });
+    for (const key of ['a', 'b', 'c']) expect(await read(key, value, compressed)).toEqual(value);
+    expect(await Promise.all(['a', 'b', 'c'].map(isKept))).toEqual([false, true, true]);
+    expect(await read('c', 'unused')).toEqual(value);
+  });
+
+  it.each([{}, { staleIfError: '1h' }, { staleIfError: '1h', tags: ['t'] }])(
+    'holds no value that is large when decompressed, with %j',
+    async (options) => {
+      await using cache = fakeHenge({ near: true, compression: true });
+      for (const [key, value, hits] of [
+        ['large', 'x'.repeat(2e6), 0],
+        ['small', 'x'.repeat(9_000), 1],
+      ] as const) {
+        await cache.getOrSet(key, () => value, { ttl: '1h', ...options });
+        for (let i = 0; i < 2; i++) expect(await cache.get(key)).toBe(value);
+        expect(cache.metrics().near.hits).toBe(hits);
+      }
+    },
+  );
+
+  it('is freed of expired values without a read', async () => {
+    await read('old', 1);
+    nowMs = TTL_MS;
+    await read('new', 2);
+    near.heard(momentAt(nowMs));
+    // A value that is still there would be valid again.
+    nowMs = 0;
+    expect(await Promise.all(['old', 'new'].map(isKept))).toEqual([false, true]);
   });
 });
