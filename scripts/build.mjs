@@ -19,8 +19,14 @@ import { filesIn, makeIfStale } from './stamp.mjs';
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const SOURCE = join(ROOT, 'src');
 const TARGET = join(ROOT, 'dist');
-/** Files that are run by their path: the command, a worker process, and threads. */
-const ENTRIES = ['cli/main', 'daemon/worker/worker', 'daemon/http/cache-thread', 'daemon/regions/relay-thread'];
+/** Files that are run by their path: the command, child processes, and threads. */
+const ENTRIES = [
+  'cli/main',
+  'daemon/worker/worker',
+  'daemon/http/server-thread',
+  'daemon/http/cache/render-process',
+  'daemon/regions/relay-thread',
+];
 /** Packages that src/ loads by name when it needs them. Each becomes one file in dist/node_modules/. */
 const LATE_PACKAGES = ['hashring', 'yaml'];
 const COMMAND = join(TARGET, 'cli/main.js');

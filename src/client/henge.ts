@@ -211,6 +211,11 @@ export class Henge extends Keyspace implements AsyncDisposable {
     return this;
   }
 
+  /** @internal For a node's HTTP server, which reads values as they are stored. */
+  static partsOf(henge: Henge): Parts {
+    return henge.#parts;
+  }
+
   /** This client's counters. Calls are measured from the first use of this method on. */
   metrics(): HengeMetrics {
     this.#meter ??= new CallMeter(this);

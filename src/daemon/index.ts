@@ -1,7 +1,8 @@
 /** The daemon's public face: what the command line may use. */
 export { Certificates } from './auth/certificates.js';
+export { REGION_ROLE, USER_ROLES } from './auth/roles.js';
 export { freshSecret, type Secrets, secretsIn, secretsInFile, secretsText } from './auth/secret.js';
-export { REGION_ROLE, readUsers, USER_ROLES, type User, type Users, userWith, writeUsers } from './auth/users.js';
+export { readUsers, type User, type Users, userWith, writeUsers } from './auth/users.js';
 export { type Config, ConfigError, describeConfig, flagOf, loadConfig, OPTIONS } from './config/config.js';
 export { memoryRoom } from './config/machine.js';
 export { DevCluster, type DevClusterOptions, type DevNode } from './dev-cluster.js';

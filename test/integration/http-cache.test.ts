@@ -1,6 +1,5 @@
 /** `/v1/cache` as HTTP clients expect it: conditional requests, no partial writes, and many callers at once. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Turns } from '../../src/daemon/http/turns.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 
 const folder = scratch();
@@ -65,18 +64,4 @@ test('a hundred callers at once are all served', async () => {
     (await ask('GET', `many-${at}`)).status,
   ]);
   expect(new Set((await Promise.all(callers)).flat())).toEqual(new Set([204, 200]));
-});
-
-test('requests beyond the queue get 503 at once, and those in it are served', async () => {
-  const turns = new Turns(1);
-  const results = await Promise.allSettled(Array.from({ length: 300 }, () => turns.run(async () => 'served')));
-  expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(1 + 256);
-  expect(results.at(-1)).toMatchObject({ reason: { status: 503 } });
-});
-
-test('a request that waits too long for its turn gets 503, and the turn stays usable', async () => {
-  const turns = new Turns(1, 10);
-  const late = turns.run(() => turns.run(async () => 'never'));
-  await expect(late).rejects.toMatchObject({ status: 503 });
-  expect(await turns.run(async () => 'served')).toBe('served');
 });

@@ -22,6 +22,8 @@ type Parts = AsyncGenerator<Uint8Array, void>;
 
 /** Reads of a key whose value is replaced again and again, before the call is a miss. */
 const READS_MAX = 3;
+/** Each piece of output is a trip to the thread pool, and zlib's default is only 16 KiB. */
+const INFLATING = { chunkSize: 131_072 };
 
 /** @throws HengeError NOT_TEXT */
 export async function readStream(
@@ -55,7 +57,8 @@ async function* only(bytes: Uint8Array): Parts {
   if (bytes.length > 0) yield bytes;
 }
 
-async function* partsOf(large: LargeValues, job: Job, head: Head): Parts {
+/** @throws HengeError VALUE_LOST */
+export async function* partsOf(large: LargeValues, job: Job, head: Head): Parts {
   for await (const chunk of chunksOf(large.chunks, job, head)) {
     if (chunk === undefined) {
       await large.chunks.drop(job, head);
@@ -65,8 +68,12 @@ async function* partsOf(large: LargeValues, job: Job, head: Head): Parts {
   }
 }
 
-async function* decompressed(isDeflated: boolean, packed: Parts): Parts {
-  const plain = isDeflated ? createInflate() : createBrotliDecompress();
+/** @throws HengeError CORRUPT_VALUE */
+export async function* decompressed(
+  isDeflated: boolean,
+  packed: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): Parts {
+  const plain = isDeflated ? createInflate(INFLATING) : createBrotliDecompress(INFLATING);
   try {
     // The pipeline passes every error on to `plain`.
     yield* pipeline(Readable.from(packed, { objectMode: false }), plain, () => undefined);

@@ -29,11 +29,9 @@ import { type Config, ConfigError } from '../config/config.js';
 import { networkOf } from '../config/units.js';
 import { replaceFile } from '../system/files.js';
 import { readText } from '../system/text.js';
-import type { Logger } from '../telemetry/log.js';
+import type { ProblemLog } from '../telemetry/log.js';
+import { type Entitled, EVERYTHING, REGION_ROLE, USER_ROLES } from './roles.js';
 
-export const USER_ROLES = ['read', 'write', 'admin'] as const;
-/** The role of another region's link. It stands alone, and the user's prefixes are those that it may follow. */
-export const REGION_ROLE = 'region';
 const ROLE_BITS = { read: UserRole.READ, write: UserRole.WRITE, admin: UserRole.ADMIN, region: UserRole.READ };
 
 /** The user of a node's own client. All nodes derive its password from their secret. The file cannot have this name. */
@@ -73,10 +71,10 @@ export function readUsers(file: string): Users {
   }
 }
 
-/** The users for HTTP; undefined: this node needs none. @throws ConfigError when their file cannot be used */
-export function httpUsers({ users }: Config, log: Logger): UserDoor | undefined {
+/** @throws ConfigError if the node has a users file that cannot be used */
+export function checkUsers({ users }: Config): void {
   try {
-    return users === undefined ? undefined : new UserDoor(users, '', log);
+    if (users !== undefined) readUsers(users);
   } catch (error) {
     throw new ConfigError(`--users: ${(error as Error).message}`);
   }
@@ -108,13 +106,6 @@ export const ownCredentials = (secret: string): { readonly user: string; readonl
   user: OWN_USER,
   password: createHmac('sha256', secret).update('henge own client').digest('hex'),
 });
-
-export interface Entitled {
-  readonly roles: readonly (keyof typeof ROLE_BITS)[];
-  readonly prefixes: readonly string[];
-}
-
-export const EVERYTHING: Entitled = { roles: USER_ROLES, prefixes: [''] };
 
 export interface Login {
   readonly user: string;
@@ -157,7 +148,7 @@ export class UserDoor {
   constructor(
     private readonly file: string,
     private readonly secret: string,
-    private readonly log: Logger,
+    private readonly log: ProblemLog,
     /** Other nodes may still sign in with one of these. */
     private readonly previousSecrets: readonly string[] = [],
   ) {

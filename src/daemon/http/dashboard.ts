@@ -20,7 +20,7 @@ export function readDashboard(): Record<string, (response: ServerResponse) => vo
     const body = readFileSync(new URL(name, FOLDER));
     const show = (response: ServerResponse): void => {
       response.setHeader('content-security-policy', POLICY);
-      respond(response, 200, `${TYPES[extname(name)]}; charset=utf-8`, body);
+      respond(response, { status: 200, type: `${TYPES[extname(name)]}; charset=utf-8`, body });
     };
     return [name === 'index.html' ? '/' : `/${name}`, show] as const;
   });

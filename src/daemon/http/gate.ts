@@ -10,10 +10,11 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import type { TLSSocket } from 'node:tls';
-import { type Entitled, EVERYTHING, REGION_ROLE, type USER_ROLES, type UserDoor } from '../auth/users.js';
+import { type Entitled, EVERYTHING, REGION_ROLE, type USER_ROLES } from '../auth/roles.js';
+import type { UserDoor } from '../auth/users.js';
 import type { Config } from '../config/config.js';
 import { isLoopback } from '../config/units.js';
-import type { Refusals } from '../telemetry/refusals.js';
+import type { HttpRefusals } from '../telemetry/refusals.js';
 import { HttpError } from './respond.js';
 
 export interface HttpCall {
@@ -44,7 +45,7 @@ export class Gate {
   }
 
   /** @throws HttpError */
-  async admit(request: IncomingMessage, response: ServerResponse, refusals: Refusals): Promise<Caller> {
+  async admit(request: IncomingMessage, response: ServerResponse, refusals: HttpRefusals): Promise<Caller> {
     const socket = request.socket as Partial<TLSSocket>;
     const { tlsClientAuth } = this.config;
     const address = socket.remoteAddress ?? '';
@@ -59,7 +60,7 @@ export class Gate {
   }
 
   /** @throws HttpError unless this connection may do without TLS, and so without a certificate */
-  #checkPlain(ends: Ends, refusals: Refusals): void {
+  #checkPlain(ends: Ends, refusals: HttpRefusals): void {
     const { insecure, tlsCert, tlsClientAuth, trustLocal } = this.config;
     if (tlsCert === undefined || insecure || (trustLocal === 'loopback' && isLocalCall(ends))) return;
     refusals.handshake(ends.remoteAddress ?? '', tlsClientAuth ? 'plain HTTP has no certificate' : 'plain HTTP');
@@ -77,7 +78,7 @@ export class Gate {
         : await users.login({ user, password, address });
     if (typeof outcome !== 'string') {
       if (outcome.roles.includes(REGION_ROLE)) throw new HttpError(403, 'the role region has no rights on this port');
-      return { ...outcome, address, ...(user !== undefined && { user }) };
+      return { roles: outcome.roles, prefixes: outcome.prefixes, address, ...(user !== undefined && { user }) };
     }
     response.setHeader('www-authenticate', 'Basic realm="Henge", charset="UTF-8"');
     throw new HttpError(401, outcome);

@@ -1,15 +1,13 @@
 /**
- * Operators' commands over HTTP (docs/rebalancing.md). The answers are those of the data port.
+ * Reads and authorizes operators' commands over HTTP (docs/rebalancing.md). The main thread runs them (pages.ts).
  *
  * Commands need a header that a browser sends to another origin only with the server's permission, which this server
  * never gives. So web pages of other origins cannot make such requests.
  */
 import type { OperatorCommand } from '../../cluster/index.js';
-import { ConfigError } from '../config/config.js';
 import { contentOf, readBody } from '../system/body.js';
 import { checkRight, type HttpCall } from './gate.js';
-import type { NodeState } from './node-state.js';
-import { HttpError, respondJson } from './respond.js';
+import { HttpError } from './respond.js';
 
 const OPERATOR_HEADER = 'x-henge-operator';
 const MEMBER_PATH = /^\/v1\/members\/([^/]*)\/(drain|keep|remove|weight)$/;
@@ -18,24 +16,13 @@ const REBALANCE_PATH = /^\/v1\/rebalance\/(pause|resume|cancel|rate|rf|load|auto
 const BODY_BYTES_MAX = 1_024;
 
 /** @throws HttpError */
-export async function obey(call: HttpCall, node: NodeState): Promise<void> {
-  const { response, caller, path } = call;
+export async function readCommand(call: HttpCall): Promise<OperatorCommand> {
+  const { path } = call;
   if (!MEMBER_PATH.test(path) && !REBALANCE_PATH.test(path)) throw new HttpError(404, `there is nothing at ${path}`);
   checkOperator(call);
   const command = await commandOf(call);
   call.request.resume();
-  const status = await node.operate(command, caller).catch((error: unknown) => {
-    throw error instanceof ConfigError ? new HttpError(409, error.message) : error;
-  });
-  respondJson(response, 202, { ...status, ...echoOf(command) });
-}
-
-/** The answer to a command for a member repeats what was asked. */
-function echoOf(command: OperatorCommand): object {
-  if (!('member' in command)) return {};
-  const { member } = command;
-  if (command.kind === 'weight') return { member, weight: command.weight };
-  return { member, wanted: { drain: 'drain', keep: 'in', remove: 'gone' }[command.kind] };
+  return command;
 }
 
 /** @throws HttpError unless the request may change the cluster */

@@ -41,6 +41,7 @@ export async function connectTo(
 export class OwnClient {
   #connecting: Promise<Henge> | undefined;
   #idle: NodeJS.Timeout | undefined;
+  #users = 0;
 
   constructor(
     private readonly side: OwnSide,
@@ -49,12 +50,27 @@ export class OwnClient {
 
   /** @throws HengeError UNREACHABLE */
   get(): Promise<Henge> {
-    this.#idle = this.#idle?.refresh() ?? setTimeout(() => void this.close(), IDLE_MS_MAX).unref();
+    this.#idle = this.#idle?.refresh() ?? setTimeout(() => this.#onIdle(), IDLE_MS_MAX).unref();
     this.#connecting ??= connectTo(this.side, this.options).catch((error: unknown) => {
       this.#connecting = undefined;
       throw error;
     });
     return this.#connecting;
+  }
+
+  /** Keeps the client open during work that may take long. */
+  async use<T>(work: (client: Henge) => Promise<T>): Promise<T> {
+    this.#users++;
+    try {
+      return await work(await this.get());
+    } finally {
+      this.#users--;
+    }
+  }
+
+  #onIdle(): void {
+    if (this.#users > 0) this.#idle?.refresh();
+    else void this.close();
   }
 
   async close(): Promise<void> {

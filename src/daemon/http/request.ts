@@ -1,6 +1,6 @@
 /**
  * HTTP without pipelining. Node answers all requests of a chunk before it does anything else, and a chunk may hold
- * thousands: a few connections could keep the primary process from renewing the node's lease.
+ * thousands: a few connections could keep the server from answering probes.
  *
  * Node's parser stops in the middle of a chunk only after a request to upgrade to another protocol. This class makes
  * the second request of a chunk look like one, and the server closes the connection. Clients that wait for each answer

@@ -1,5 +1,16 @@
 /** Sends answers and errors over HTTP. */
 import type { ServerResponse } from 'node:http';
+import type { ProblemLog } from '../telemetry/log.js';
+
+export const TEXT_TYPE = 'text/plain; charset=utf-8';
+export const JSON_TYPE = 'application/json; charset=utf-8';
+
+/** A whole response. It can be passed to another thread. */
+export interface Reply {
+  readonly status: number;
+  readonly type: string;
+  readonly body: string | Uint8Array;
+}
 
 /** An error that the caller gets as an answer. `code`: a HengeErrorCode, if there is one. */
 export class HttpError extends Error {
@@ -13,16 +24,29 @@ export class HttpError extends Error {
   }
 }
 
-export function respond(response: ServerResponse, status: number, type: string, body: string | Uint8Array): void {
-  response.writeHead(status, {
-    'content-type': type,
-    'content-length': Buffer.byteLength(body),
-    'cache-control': 'no-store',
-    'x-content-type-options': 'nosniff',
-  });
+export function respond(response: ServerResponse, { status, type, body }: Reply): void {
+  writeHead(response, status, type, Buffer.byteLength(body));
   response.end(body);
 }
 
-export function respondJson(response: ServerResponse, status: number, value: unknown): void {
-  respond(response, status, 'application/json; charset=utf-8', `${JSON.stringify(value)}\n`);
+export function writeHead(response: ServerResponse, status: number, type: string, length: number): void {
+  response.writeHead(status, {
+    'content-type': type,
+    'content-length': length,
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
+  });
+}
+
+export function jsonReply(status: number, value: unknown): Reply {
+  return { status, type: JSON_TYPE, body: `${JSON.stringify(value)}\n` };
+}
+
+/** Only an HttpError is shown to the caller. Any other error goes to the log. */
+export function errorReply(error: unknown, method: string | undefined, log: ProblemLog): Reply {
+  if (error instanceof HttpError) {
+    return jsonReply(error.status, { error: error.message, ...(error.code && { code: error.code }) });
+  }
+  log.error({ event: 'http-failed', method, err: error }, 'HTTP request failed');
+  return jsonReply(500, { error: 'internal error' });
 }

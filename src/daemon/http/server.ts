@@ -1,37 +1,27 @@
 /**
- * A node's HTTP server, in the primary process: health, metrics, topology, single keys, and the dashboard.
+ * A node's HTTP server, on a thread of its own (port.ts): connections, their limits, and the routes.
  *
- * It is for people, probes and scripts. Applications use the data port, which is much faster. Single keys also go
- * through the data port, by a client of our own, so the primary process never touches the store's data.
- *
- * The server opens before everything else of a node, so `/livez` and `/readyz` answer during a long start. All other
- * paths answer 503 until the node has started.
+ * It serves `/v1/cache` and the dashboard's files itself, and asks the main thread for all that needs the node's state.
+ * It is for people, probes and scripts. Applications use the data port, which is much faster.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { withoutRows } from '../../cluster/index.js';
-import { loadAddon } from '../../store/index.js';
-import type { Certificates } from '../auth/certificates.js';
-import { formatHostPort, type HostPort, isLoopback } from '../config/units.js';
-import type { Health } from '../primary/health.js';
-import { explained } from '../primary/taken.js';
-import { Beat } from '../system/beat.js';
-import type { Logger } from '../telemetry/log.js';
-import type { Metrics } from '../telemetry/metrics.js';
-import { Refusals } from '../telemetry/refusals.js';
-import type { Timeline } from '../telemetry/timeline.js';
-import { CACHE_PATH, type CacheDoor } from './cache.js';
+import { loadAddon } from '../../store/load.js';
+import type { ProblemLog } from '../telemetry/log.js';
+import type { HttpRefusals } from '../telemetry/refusals.js';
+import { Budget } from './budget.js';
+import type { CacheRoute } from './cache/route.js';
 import { readDashboard } from './dashboard.js';
-import { readCluster, readHistory, readShares, readTraffic, shared, trafficFor } from './figures.js';
-import type { Caller, Gate } from './gate.js';
-import type { NodeState } from './node-state.js';
-import { obey } from './operator.js';
+import type { Caller, Gate, HttpCall } from './gate.js';
+import type { HttpBoot, NodeRequest } from './messages.js';
+import { readCommand } from './operator.js';
+import type { OwnSide } from './own-client.js';
 import { SingleRequest } from './request.js';
-import { HttpError, respond, respondJson } from './respond.js';
-import { readSlots } from './slot-map.js';
-import { serveTls } from './tls.js';
+import { errorReply, HttpError, type Reply, respond } from './respond.js';
+import { type Pems, serveTls } from './tls.js';
 
+const CACHE_PATH = '/v1/cache/';
 /** Enough for probes, scrapes and dashboards. */
 const CONNECTIONS_MAX = 1_000;
 /** File descriptors that stay free for the registry, probes and new workers; a quarter of a low limit. */
@@ -51,22 +41,12 @@ const CLOSE_MS_MAX = 5_000;
 const PROBES: readonly string[] = ['/livez', '/readyz'];
 const NOBODY: Caller = { roles: [], prefixes: [], address: '' };
 
-/** The parts of a started node that the pages need. */
-export interface Shown {
-  readonly node: NodeState;
-  readonly cache: CacheDoor;
-}
-
-export interface HttpParts {
-  readonly health: Health;
-  readonly log: Logger;
+interface ServerParts extends HttpBoot {
   readonly gate: Gate;
-  /** Undefined: the port does not use TLS. */
-  readonly certificates: Certificates | undefined;
-  readonly timeline: Timeline;
+  readonly log: ProblemLog;
+  readonly refusals: HttpRefusals;
+  readonly askNode: (request: NodeRequest) => Promise<Reply>;
 }
-
-type Pages = Readonly<Record<string, (response: ServerResponse, caller: Caller) => void | Promise<void>>>;
 
 interface Connection {
   readonly socket: Socket;
@@ -78,35 +58,31 @@ export class HttpServer {
   readonly #server: Server;
   /** By the client's address. The first one has been without an answer for longest. */
   readonly #connections = new Map<string, Connection>();
-  /** The address that listen() has bound. */
-  address: HostPort = { host: '', port: 0 };
-  readonly refusals: Refusals;
-  readonly #spareBeat = new Beat(SPARE_LOOK_MS, () => this.#spareDescriptors());
-  #shown: Shown | undefined;
-  readonly #view = shared(() => readCluster(this.#started.node));
-  readonly #history = shared(() => readHistory(this.#started.node));
-  readonly #traffic = shared(() => readTraffic(this.#started.node));
-  readonly #shares = shared(() => readShares(this.#started.node));
-  readonly #slots = shared(() => readSlots(this.#started.node));
-  #metrics: Promise<Metrics> | undefined;
+  /** Replaces the certificates. Undefined without TLS. */
+  readonly renew: ((pems: Pems) => void) | undefined;
+  readonly #spareTimer = setInterval(() => this.#spareDescriptors(), SPARE_LOOK_MS).unref();
+  readonly #dashboard = readDashboard();
+  /** Requests at the main thread, which stay there if their callers hang up. Probes do not wait for the others. */
+  readonly #asking = { probes: new Budget(CONNECTIONS_MAX), others: new Budget(CONNECTIONS_MAX) };
+  /** Undefined while the node starts. */
+  #own: OwnSide | undefined;
+  #cache: CacheRoute | undefined;
 
-  constructor(private readonly parts: HttpParts) {
-    this.refusals = new Refusals(parts.log);
+  constructor(private readonly parts: ServerParts) {
     const limits = { headersTimeout: HEADERS_MS_MAX, requestTimeout: REQUEST_MS_MAX, keepAliveTimeout: KEEPALIVE_MS };
     const options = { ...limits, IncomingMessage: SingleRequest };
     this.#server = createServer(options, (request, response) => void this.#serve(request, response));
     this.#server.on('upgrade', (_, socket) => socket.destroy());
-    if (parts.certificates !== undefined) serveTls(this.#server, parts.certificates);
+    this.renew = parts.pems && serveTls(this.#server, parts.pems, parts.config.tlsClientAuth);
     this.#server.on('connection', (socket) => this.#admit(socket));
   }
 
-  /** Adds a connection. If there are too many, the one that has been without an answer for longest is closed. */
+  /** Adds a connection, and closes another one if there are too many. */
   #admit(socket: Socket): void {
     const address = addressOf(socket);
     this.#connections.set(address, { socket, isAsking: false });
     socket.once('close', () => this.#connections.delete(address));
-    const [oldest] = this.#connections.values();
-    if (this.#connections.size > CONNECTIONS_MAX) oldest?.socket.destroy();
+    if (this.#connections.size > CONNECTIONS_MAX) this.#closeOldest();
     this.#spareDescriptors();
   }
 
@@ -115,38 +91,40 @@ export class HttpServer {
     for (;;) {
       const { limit, free } = loadAddon().descriptors(SPARE_DESCRIPTORS_MAX);
       if (free >= Math.min(SPARE_DESCRIPTORS_MAX, limit / 4)) return;
-      const [oldest] = this.#connections;
-      if (oldest === undefined || this.#connections.size <= CONNECTIONS_MIN) {
-        if (free === 0) this.refusals.descriptors(0, limit);
+      if (this.#connections.size <= CONNECTIONS_MIN) {
+        if (free === 0) this.parts.refusals.descriptors(0, limit);
         return;
       }
-      const [address, { socket }] = oldest;
-      this.#connections.delete(address);
-      socket.destroy();
-      this.refusals.descriptors(1, limit);
+      this.#closeOldest();
+      this.parts.refusals.descriptors(1, limit);
     }
   }
 
-  async listen({ host, port }: HostPort): Promise<void> {
-    this.#server.listen({ host, port, exclusive: true });
-    await once(this.#server, 'listening').catch((error: Error) => {
-      throw explained(error, 'http');
-    });
-    this.address = { host, port: (this.#server.address() as AddressInfo).port };
+  /**
+   * Closes the connection that has been without an answer for longest. A long download looks old, so connections with
+   * a request are passed over, but only in the older half: a new connection needs time to send its request.
+   */
+  #closeOldest(): void {
+    const older = [...this.#connections].slice(0, this.#connections.size / 2);
+    const [address = '', connection] = older.find(([, { isAsking }]) => !isAsking) ?? older[0] ?? [];
+    this.#connections.delete(address);
+    connection?.socket.destroy();
   }
 
-  /** The workers serve: all pages are available from now on. */
-  show(shown: Shown): void {
-    this.#shown = shown;
-    const address = formatHostPort(this.address);
-    // Other machines can only use TLS, if this node has certificates.
-    const url = `${this.parts.certificates && !isLoopback(this.address.host) ? 'https' : 'http'}://${address}`;
-    this.parts.log.info({ event: 'listening', transport: 'http', address }, `HTTP on ${url}`);
+  /** Resolves to the port. */
+  async listen(): Promise<number> {
+    await once(this.#server.listen({ ...this.parts.config.http, exclusive: true }), 'listening');
+    return (this.#server.address() as AddressInfo).port;
+  }
+
+  /** The workers serve: all paths are available from now on. */
+  begin(own: OwnSide): void {
+    this.#own = own;
   }
 
   /** Answers the requests in flight, and closes all connections. */
   async close(): Promise<void> {
-    this.#spareBeat.close();
+    clearInterval(this.#spareTimer);
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     for (const { socket, isAsking } of this.#connections.values()) if (!isAsking) socket.destroy();
     const killing = setTimeout(() => {
@@ -154,7 +132,7 @@ export class HttpServer {
     }, CLOSE_MS_MAX);
     await closed;
     clearTimeout(killing);
-    await this.#shown?.cache.close();
+    this.#cache?.close();
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -171,76 +149,52 @@ export class HttpServer {
     try {
       await this.#route(request, response);
     } catch (error) {
-      if (response.headersSent || request.socket.destroyed) {
-        response.destroy();
-      } else if (error instanceof HttpError) {
-        // The unread rest of a refused body would be taken for the next request.
-        if (!request.complete) response.setHeader('connection', 'close');
-        respondJson(response, error.status, { error: error.message, ...(error.code && { code: error.code }) });
-      } else {
-        this.parts.log.error({ event: 'http-failed', method: request.method, err: error }, 'HTTP request failed');
-        respondJson(response, 500, { error: 'internal error' });
-      }
+      this.#fail(request, response, error);
     }
+  }
+
+  #fail({ socket, method, complete }: IncomingMessage, response: ServerResponse, error: unknown): void {
+    if (socket.destroyed) return;
+    if (error instanceof HttpError && (error.code === 'BUSY' || response.headersSent)) {
+      this.parts.refusals.dropped(socket.remoteAddress ?? '', error.message);
+    }
+    const reply = errorReply(error, method, this.parts.log);
+    if (response.headersSent) socket.destroy();
+    // The unread rest of a refused body would be taken for the next request.
+    else respond(complete ? response : response.setHeader('connection', 'close'), reply);
   }
 
   async #route(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { gate, refusals, pagePaths } = this.parts;
     const target = request.url ?? '/';
     const path = target.split('?', 1)[0] ?? '/';
     const query = new URLSearchParams(target.slice(path.length));
-    const caller = PROBES.includes(path) ? NOBODY : await this.parts.gate.admit(request, response, this.refusals);
-    const page = this.#pages[path];
-    if (page !== undefined) {
-      if (request.method === 'GET' || request.method === 'HEAD') return page(response, caller);
+    const caller = PROBES.includes(path) ? NOBODY : await gate.admit(request, response, refusals);
+    const file = this.#dashboard[path];
+    if (file !== undefined || pagePaths.includes(path)) {
+      if (request.method === 'GET' || request.method === 'HEAD') {
+        return file === undefined ? this.#askNode(response, { kind: 'page', path, caller }) : file(response);
+      }
       response.setHeader('allow', 'GET, HEAD');
       throw new HttpError(405, `${request.method} is not offered at ${target}`);
     }
-    const { node, cache } = this.#started;
+    if (this.#own === undefined) throw new HttpError(503, 'the node is starting');
     const call = { request, response, caller, path, query };
-    return path.startsWith(CACHE_PATH) ? cache.serve(call) : obey(call, node);
+    if (path.startsWith(CACHE_PATH)) return this.#serveKey(call, this.#own);
+    return this.#askNode(response, { kind: 'command', command: await readCommand(call), caller });
   }
 
-  /** @throws HttpError while the node starts */
-  get #started(): Shown {
-    if (this.#shown === undefined) throw new HttpError(503, 'the node is starting');
-    return this.#shown;
+  async #serveKey(call: HttpCall, own: OwnSide): Promise<void> {
+    if (this.#cache === undefined) {
+      const { CacheRoute } = await import('./cache/route.js');
+      this.#cache ??= new CacheRoute(own, this.parts.config.maxValue);
+    }
+    return this.#cache.serve(call, call.path.slice(CACHE_PATH.length));
   }
 
-  readonly #pages: Pages = {
-    // This answer proves that the event loop runs.
-    '/livez': (response) => respond(response, 200, 'text/plain; charset=utf-8', 'ok\n'),
-    '/readyz': (response) => this.#showHealth(response),
-    '/metrics': async (response) => {
-      const { node } = this.#started;
-      // prom-client is loaded at the first scrape, because its memory and its timer would cost every node.
-      this.#metrics ??= import('../telemetry/metrics.js').then(({ Metrics }) => new Metrics(() => node.figures()));
-      const metrics = await this.#metrics;
-      respond(response, 200, metrics.contentType, await metrics.text());
-    },
-    '/v1/topology': (response) => respondJson(response, 200, withoutRows(this.#started.node.topology)),
-    '/v1/rebalance': (response) => respondJson(response, 200, this.#started.node.rebalance),
-    '/v1/regions': (response) => respondJson(response, 200, this.#started.node.regions),
-    '/v1/cluster': async (response, { roles }) => {
-      const view = await this.#view();
-      respondJson(response, 200, { ...view, happened: this.parts.timeline.latest, roles });
-    },
-    '/v1/history': async (response) => respondJson(response, 200, await this.#history()),
-    '/v1/load': async (response) => respondJson(response, 200, { load: await this.#shares() }),
-    '/v1/slots': async (response) => respondJson(response, 200, await this.#slots()),
-    '/v1/traffic': async (response, caller) => {
-      respondJson(response, 200, trafficFor(caller, await this.#traffic()));
-    },
-    ...readDashboard(),
-  };
-
-  #showHealth(response: ServerResponse): void {
-    const { reasons, warnings } = this.parts.health.report;
-    const isReady = reasons.length === 0;
-    respondJson(response, isReady ? 200 : 503, {
-      ready: isReady,
-      reasons: reasons.map(({ text }) => text),
-      ...(warnings.length > 0 && { warnings: warnings.map(({ text }) => text) }),
-    });
+  async #askNode(response: ServerResponse, request: NodeRequest): Promise<void> {
+    const budget = request.caller === NOBODY ? this.#asking.probes : this.#asking.others;
+    respond(response, await budget.run(() => this.parts.askNode(request)));
   }
 }
 

@@ -5,24 +5,24 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { createServer } from 'node:tls';
-import type { Certificates } from '../auth/certificates.js';
 
 /** The first byte of a TLS connection; no HTTP request begins with it. */
 const TLS_HANDSHAKE = 0x16;
 const HANDSHAKE_MS_MAX = 10_000;
 
-/** Makes an HTTP server also accept connections that begin with a TLS handshake. */
-export function serveTls(server: Server, certificates: Certificates): void {
+export type Pems = Readonly<Record<'cert' | 'key' | 'ca', string>>;
+
+/** Makes an HTTP server also accept TLS. Returns a function that replaces the certificates. */
+export function serveTls(server: Server, pems: Pems, mustClientsProve: boolean): (renewed: Pems) => void {
   const [serve] = server.listeners('connection') as [(socket: Socket) => void];
   const options = {
-    ...certificates.read(),
-    requestCert: certificates.files.mustClientsProve,
+    ...pems,
+    requestCert: mustClientsProve,
     rejectUnauthorized: false,
     handshakeTimeout: HANDSHAKE_MS_MAX,
   };
   const tls = createServer(options, (socket) => serve.call(server, socket));
   tls.on('tlsClientError', (_, socket) => socket.destroy());
-  certificates.follow(() => tls.setSecureContext(certificates.read()));
 
   server.removeListener('connection', serve);
   server.on('connection', (socket) => {
@@ -39,4 +39,5 @@ export function serveTls(server: Server, certificates: Certificates): void {
       else serve.call(server, socket);
     });
   });
+  return (renewed) => tls.setSecureContext(renewed);
 }

@@ -22,16 +22,14 @@ import {
   type TopologyView,
 } from '../../cluster/index.js';
 import { Certificates } from '../auth/certificates.js';
-import { httpUsers, ownCredentials } from '../auth/users.js';
+import { ownCredentials } from '../auth/users.js';
 import type { Config } from '../config/config.js';
 import { formatHostPort } from '../config/units.js';
 import { FailingCalls } from '../failing-calls.js';
-import { CacheDoor } from '../http/cache.js';
 import { readLoads, readMemories } from '../http/figures.js';
-import { Gate } from '../http/gate.js';
 import type { NodeState } from '../http/node-state.js';
 import { OwnClient } from '../http/own-client.js';
-import { HttpServer } from '../http/server.js';
+import { HttpPort } from '../http/port.js';
 import type { Asker } from '../messages.js';
 import { Regions } from '../regions/regions.js';
 import type { RegionsStatus } from '../regions/status.js';
@@ -160,10 +158,9 @@ export class Daemon implements NodeState {
    */
   static async start(config: Config, { log, timeline, stop }: Surroundings): Promise<Daemon> {
     const certificates = Certificates.of(config, log);
-    const gate = new Gate(config, httpUsers(config, log));
     const health = new Health(log);
-    const http = new HttpServer({ health, log, gate, certificates, timeline });
-    await http.listen(config.http);
+    const http = new HttpPort({ config, health, log, certificates, timeline });
+    await http.listen();
     try {
       return await Daemon.#start(config, { log, stop }, { health, http, certificates });
     } catch (error) {
@@ -297,7 +294,7 @@ export class Daemon implements NodeState {
       credentials: ownCredentials(membership.secret),
       isForwarded: config.users !== undefined && membership.previousSecrets.length > 0,
     };
-    face.http.show({ node: this, cache: new CacheDoor(own, config.maxValue) });
+    face.http.show(this, own);
     face.health.starting('waiting for the registry to show this node as alive');
     await patiently(() => this.#tellWhereabouts());
     registry.watch('', (record) => this.#plane.onRecord(record));
@@ -401,6 +398,7 @@ export class Daemon implements NodeState {
       stats: this.parts.arena.stats(),
       report: this.#supervisor.report(),
       httpRefusals: this.parts.face.http.refusals.counts,
+      httpDropped: this.parts.face.http.refusals.droppedRequests,
       topology: this.topology,
       alive: this.#plane.alive,
       rebalance: this.rebalance,

@@ -6,7 +6,7 @@ import type { Lease, Registry } from '../../cluster/index.js';
 import type { NativeArena } from '../../store/index.js';
 import type { Certificates } from '../auth/certificates.js';
 import type { Config } from '../config/config.js';
-import type { HttpServer } from '../http/server.js';
+import type { HttpPort } from '../http/port.js';
 import { openRegistry, whenReached } from '../registry/index.js';
 import { unless } from '../system/until.js';
 import type { Logger } from '../telemetry/log.js';
@@ -23,7 +23,7 @@ import { refuseTakenAddress } from './taken.js';
 /** What a starting node shows already. */
 export interface Face {
   readonly health: Health;
-  readonly http: HttpServer;
+  readonly http: HttpPort;
   readonly certificates: Certificates | undefined;
 }
 

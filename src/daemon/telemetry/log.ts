@@ -6,6 +6,9 @@ import type { Timeline } from './timeline.js';
 
 export type { Logger };
 
+/** The part of a log that another thread can offer by messages. */
+export type ProblemLog = Readonly<Record<'warn' | 'error', (fields: object, text: string) => void>>;
+
 export function createLog(bindings: Readonly<Record<string, unknown>>, level: string, timeline?: Timeline): Logger {
   const options = {
     level,

@@ -33,6 +33,7 @@ export interface NodeFigures extends NodeFacts, LoadFigures {
   readonly report: WorkerReport;
   /** Those of the HTTP port. */
   readonly httpRefusals: RefusalCounts;
+  readonly httpDropped: number;
   readonly topology: TopologyView;
   readonly alive: ReadonlyMap<string, AliveRecord>;
   readonly rebalance: RebalanceStatus;
@@ -230,6 +231,11 @@ const METRICS: readonly MetricRow[] = [
     'henge_certificates_refused_total',
     'Connections and HTTP requests refused because the certificate of a client or node was missing or not valid',
     refusedFor('certificatesRefused'),
+  ],
+  [
+    'henge_http_dropped_total',
+    'HTTP requests refused at a limit of memory or of a queue, and responses that could not be finished',
+    ({ httpDropped }) => httpDropped,
   ],
   ['henge_connections_timed_out_total', 'Connections closed after too long a silence', 'timedOut'],
   ['henge_worker_cpu_seconds_total', 'Processor time of the workers', 'cpuSeconds'],

@@ -1,5 +1,6 @@
 /**
- * Counts and logs the connections that a process turns away for want of file descriptors, or for their certificate.
+ * Counts and logs the connections that a process turns away for want of file descriptors, or for their certificate,
+ * and the HTTP requests that it has no room for.
  *
  * Anybody who reaches a port can cause refusals, so the log has a limit: in each period one line for each address and
  * reason, and only a few of those. The metrics count all.
@@ -24,7 +25,11 @@ export interface RefusalCounts {
   readonly certificatesRefused: number;
 }
 
+/** What the HTTP thread reports. */
+export type HttpRefusals = Pick<Refusals, 'descriptors' | 'handshake' | 'certificate' | 'dropped'>;
+
 export class Refusals {
+  droppedRequests = 0;
   readonly #counts = { outOfDescriptors: 0, certificatesRefused: 0 };
   /** By event: the subjects that were logged in its period, and the refusals since its last line. */
   readonly #periods = new Map<string, { untilMs: number; subjects: Set<string>; unlogged: number }>();
@@ -63,6 +68,12 @@ export class Refusals {
     const advice = ADVICE.find(([pattern]) => pattern.test(reason))?.[1];
     const message = `refused the certificate of ${nameOf(address)}: ${reason}${advice ? `; ${advice}` : ''}`;
     this.#tell('certificate-refused', { address, reason }, count, message);
+  }
+
+  /** An HTTP request was refused at a limit, or its response could not be finished. */
+  dropped(address: string, reason: string): void {
+    this.droppedRequests++;
+    this.#tell('http-dropped', { address, reason }, 1, `dropped an HTTP request of ${nameOf(address)}: ${reason}`);
   }
 
   #tell(event: string, details: object, count: number, message: string): void {

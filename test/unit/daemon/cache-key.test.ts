@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decodeKey } from '../../../src/daemon/http/cache.js';
+import { decodeKey } from '../../../src/daemon/http/cache/route.js';
 
 test('a key is what stands in the path, percent-decoded to bytes', () => {
   expect(decodeKey('plain')).toEqual(Buffer.from('plain'));

@@ -3,13 +3,17 @@
  * modification, so the headers with dates are ignored, as the RFC asks.
  */
 import type { IncomingHttpHeaders } from 'node:http';
-import { HttpError } from './respond.js';
+import { HttpError } from '../respond.js';
 
 /** Entity tags as they were sent, or `['*']`. Undefined: there is no such header. */
 export interface Preconditions {
   readonly ifMatch: readonly string[] | undefined;
   readonly ifNoneMatch: readonly string[] | undefined;
 }
+
+// Made once, because the stack of an error costs more than a read.
+export const MISSING = new HttpError(404, 'there is no such key');
+export const NOT_MET = new HttpError(412, 'the key does not meet If-Match or If-None-Match');
 
 const TAG = /(?:W\/)?"[^"]*"/g;
 

@@ -1,0 +1,98 @@
+/**
+ * Serves `/v1/cache/KEY`: a single key over HTTP. The key in the path is percent-decoded to bytes, so every key can be
+ * written. The body is stored as it is.
+ *
+ *   GET, HEAD   200 with the value, or 404      PUT ?ttl=90s   204      DELETE   204, or 404
+ *
+ * A value's ETag is its version, and If-Match and If-None-Match make a request conditional (preconditions.ts).
+ * Keys are read and written through the data port, by a client of our own. Nothing here needs the node's state, so any
+ * thread or process with HTTP connections can serve this route.
+ */
+import { HengeError, type HengeErrorCode } from '../../../client/index.js';
+import { Budget } from '../budget.js';
+import { checkRight, type HttpCall } from '../gate.js';
+import { OwnClient, type OwnSide } from '../own-client.js';
+import { HttpError } from '../respond.js';
+import { DEADLINE_MS, findItem } from './item.js';
+import { etagOf, preconditionsOf } from './preconditions.js';
+import { Reads } from './reads.js';
+import { Uploads } from './uploads.js';
+import { applyWrite } from './writes.js';
+
+const METHODS = 'GET, HEAD, PUT, DELETE';
+/** Calls to the data port at a time. Each may bring `--max-value` bytes before any budget can count them. */
+const CALLS_MAX = 8;
+
+/** All other errors are 503. */
+const STATUSES: Partial<Record<HengeErrorCode, number>> = {
+  INVALID_ARGUMENT: 400,
+  INVALID_KEY: 400,
+  WRONG_TYPE: 409,
+  VALUE_TOO_LARGE: 413,
+  CORRUPT_VALUE: 500,
+  DEADLINE: 504,
+  OUT_OF_MEMORY: 507,
+};
+
+export class CacheRoute {
+  readonly #client: OwnClient;
+  readonly #calls = new Budget(CALLS_MAX);
+  readonly #reads = new Reads();
+  readonly #uploads: Uploads;
+
+  constructor(own: OwnSide, valueBytesMax: number) {
+    this.#client = new OwnClient(own, { deadlineMs: DEADLINE_MS, largeValues: true });
+    this.#uploads = new Uploads(valueBytesMax);
+  }
+
+  /** `rawKey`: the rest of the path. @throws HttpError */
+  async serve(call: HttpCall, rawKey: string): Promise<void> {
+    try {
+      await this.#serve(call, decodeKey(rawKey));
+    } catch (error) {
+      throw error instanceof HengeError ? new HttpError(STATUSES[error.code] ?? 503, error.message, error.code) : error;
+    }
+  }
+
+  /** Ends the process for large objects. The client ends with its thread. */
+  close(): void {
+    this.#reads.close();
+  }
+
+  async #serve({ request, response, caller, query }: HttpCall, key: Buffer): Promise<void> {
+    const method = request.method === 'HEAD' ? 'GET' : request.method;
+    if (method !== 'GET' && method !== 'PUT' && method !== 'DELETE') {
+      response.setHeader('allow', METHODS);
+      throw new HttpError(405, `${request.method} is not offered here; use ${METHODS}`);
+    }
+    checkRight(caller, method === 'GET' ? 'read' : 'write', key);
+    if ([...query.keys()].some((name) => name !== 'ttl')) {
+      response.setHeader('warning', '299 henge "parameters other than ttl are ignored, and deprecated"');
+    }
+    if (method === 'PUT' && request.headers['content-range'] !== undefined) {
+      throw new HttpError(400, 'a PUT replaces the whole value; Content-Range is not offered here');
+    }
+    const preconditions = preconditionsOf(request.headers);
+    if (method === 'GET') {
+      return this.#client.use((cache) => {
+        const find = () => this.#calls.run(() => findItem(cache, key));
+        return this.#reads.serve({ response, key, preconditions, find });
+      });
+    }
+    const ttl = query.get('ttl') ?? undefined;
+    const write = (body?: Buffer) =>
+      this.#calls.run(() => this.#client.use((cache) => applyWrite(cache, { key, preconditions, ttl, body })));
+    const version = await (method === 'PUT' ? this.#uploads.receive(request, write) : write());
+    if (version !== undefined) response.setHeader('etag', etagOf(version));
+    response.writeHead(204).end();
+  }
+}
+
+/** Percent-decodes to bytes: `%FF` is the byte 255, which decodeURIComponent would refuse. */
+export function decodeKey(raw: string): Buffer {
+  if (/%(?![0-9a-f]{2})/i.test(raw)) throw new HttpError(400, 'the key has a % that two hex digits do not follow');
+  const latin1 = Buffer.from(raw, 'utf8').toString('latin1');
+  const bytes = latin1.replace(/%([0-9a-f]{2})/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
+  if (bytes.length === 0) throw new HttpError(400, 'the key is empty', 'INVALID_KEY');
+  return Buffer.from(bytes, 'latin1');
+}

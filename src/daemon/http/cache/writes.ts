@@ -1,0 +1,53 @@
+/** PUT and DELETE of a key, with and without preconditions. */
+import type { Henge, Version } from '../../../client/index.js';
+import { HttpError } from '../respond.js';
+import { findItem } from './item.js';
+import { failedOf, MISSING, NOT_MET, type Preconditions } from './preconditions.js';
+
+/** Tries of a conditional write. Each further one means that another write came in between, and may still match. */
+const TRIES_MAX = 16;
+
+interface Write {
+  readonly key: Buffer;
+  readonly preconditions: Preconditions;
+  readonly ttl: string | undefined;
+  /** Undefined: delete the key. */
+  readonly body: Buffer | undefined;
+}
+
+/** Resolves to the new version after a conditional PUT. @throws HttpError, HengeError */
+export async function applyWrite(cache: Henge, write: Write): Promise<Version | undefined> {
+  const { key, preconditions, ttl, body } = write;
+  if (preconditions.ifMatch !== undefined || preconditions.ifNoneMatch !== undefined) return writeIf(cache, write);
+  if (body !== undefined) await cache.set(key, body, { ttl });
+  else if (!(await cache.delete(key))) throw MISSING;
+  return undefined;
+}
+
+/** Judges the present version, and writes only if the key still has it. */
+async function writeIf(cache: Henge, write: Write): Promise<Version | undefined> {
+  const { key, preconditions, ttl, body } = write;
+  for (let tries = 0; tries < TRIES_MAX; tries++) {
+    const version = (await findItem(cache, key))?.version;
+    if (version === undefined && body === undefined) throw MISSING;
+    if (failedOf(preconditions, version) !== undefined) throw NOT_MET;
+    if (body === undefined) {
+      if (await cache.delete(key, { ifVersion: version as Version })) return undefined;
+      continue;
+    }
+    const written = await (version === undefined
+      ? create(cache, write)
+      : cache.set(key, body, { ttl, ifVersion: version }));
+    if (written !== undefined) return written;
+  }
+  throw new HttpError(409, 'other writes keep changing the key; try again');
+}
+
+/** Stores the body if the key is missing, or if its value was invalidated. */
+async function create(cache: Henge, { key, body, ttl }: Write): Promise<Version | undefined> {
+  const created = await cache.set(key, body, { ttl, ifAbsent: true });
+  if (created !== undefined || (await cache.has(key))) return created;
+  // Only a write with tags replaces an invalidated value. Released clients cannot read its stamp, which is removed.
+  const stamped = await cache.set(key, body, { ttl, ifAbsent: true, tags: [] });
+  return stamped && ((await cache.set(key, body, { ttl, ifVersion: stamped })) ?? stamped);
+}
