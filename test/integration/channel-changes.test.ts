@@ -5,7 +5,7 @@ import { GAP, message, publishing, take, untilEnd } from '../support/channels.js
 import { TestCluster } from '../support/cluster.js';
 import { henge } from '../support/command.js';
 import { clientOutside, proxyTo } from '../support/outside.js';
-import { describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
+import { describeBuilds, EARLY_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 
 const PATIENT = { deadlineMs: 20_000, connectDeadlineMs: 20_000 };
@@ -96,7 +96,7 @@ test('messages that a node without a majority has refused are sent again, in ord
   expect(events).toEqual(values.map((value) => message('c', value)));
 });
 
-describeBuilds(RELEASES, 'channels beside the release', (build) => {
+describeBuilds(EARLY_RELEASES, 'channels beside the release', (build) => {
   test('are refused clearly, and work as soon as one node has them', async () => {
     await using cluster = await MixedCluster.start(build, 'ab');
     await using client = await cluster.connect(TODAY);

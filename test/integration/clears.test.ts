@@ -2,7 +2,7 @@
 import { Redis } from 'ioredis';
 import { describe, expect, test, vi } from 'vitest';
 import type { Henge, Keyspace } from '../../src/client/index.js';
-import { type Build, describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
+import { type Build, describeBuilds, EARLY_RELEASES, LATER_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { inBatches } from '../support/releases/stock.js';
 
@@ -11,7 +11,8 @@ const PATIENCE = { timeout: 60_000, interval: 100 };
 const KEYS = Array.from({ length: 3_000 }, (_, index) => (index % 3 === 0 ? `{tag}${index}` : `k${index}`));
 /** More prefixes than a node remembers. */
 const FORGETTING_CLEARS = 1_100;
-const LAST_RELEASE = RELEASES.slice(-1);
+/** The last release without clear marks, and those with them. */
+const RECENT_RELEASES = [...EARLY_RELEASES.slice(-1), ...LATER_RELEASES];
 
 const fill = (keys: Keyspace, ack: 'one' | 'all' = 'all') =>
   keys.setMany(
@@ -42,7 +43,7 @@ async function clearWithoutC(cluster: MixedCluster, build: Build, ack: 'one' | '
   return client;
 }
 
-describeBuilds([TODAY, ...LAST_RELEASE], 'a clear by the client of', (build) => {
+describeBuilds([TODAY, ...RECENT_RELEASES], 'a clear by the client of', (build) => {
   test('holds when a dead node returns', SLOW, async () => {
     await using cluster = await MixedCluster.start(TODAY, 'abc', { hasUsers: false, config: { workers: 2 } });
     await using client = await clearWithoutC(cluster, build);
@@ -142,7 +143,7 @@ test('a clear comes after the writes that were sent before it, on both ports', S
   }
 });
 
-describe.for(LAST_RELEASE)('beside nodes of $name', { tags: ['slow'] }, (release) => {
+describe.for(RECENT_RELEASES)('beside nodes of $name', { tags: ['slow'] }, (release) => {
   test('a clear reaches old nodes that are present, and one that returns', SLOW, async () => {
     await using cluster = await MixedCluster.start(TODAY, 'ab', { hasUsers: false });
     await cluster.startNode(release, 'c');
@@ -158,3 +159,18 @@ describe.for(LAST_RELEASE)('beside nodes of $name', { tags: ['slow'] }, (release
     await expectOnlyKept(client);
   });
 });
+
+test.for(LATER_RELEASES)(
+  'the clear marks of $name survive an upgrade, and reach a node that missed the clear',
+  { ...SLOW, tags: ['slow'] },
+  async (release) => {
+    // With one copy, only the marks can tell node c of the clear.
+    await using cluster = await MixedCluster.start(release, 'abc', { hasUsers: false, config: { rf: 1 } });
+    await using client = await clearWithoutC(cluster, release, 'one');
+    for (const name of 'ab') await cluster.stopNode(name);
+
+    await Promise.all([...'abc'].map((name) => cluster.startNode(TODAY, name)));
+    await cluster.settles();
+    await expectOnlyKept(client);
+  },
+);

@@ -9,7 +9,7 @@ import { slotOf } from '../../src/ring/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { commandFor, type Finished } from '../support/command.js';
 import type { TestDaemon } from '../support/daemon.js';
-import { PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
+import { EARLY_RELEASES, PLAIN_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { SteadyLoad } from '../support/steady-load.js';
 
@@ -183,7 +183,7 @@ describe('a swap that is half done', { tags: ['slow'], timeout: TIMEOUT_MS }, ()
   });
 });
 
-describe.for(RELEASES)('a cluster of $name', { tags: ['slow'], timeout: 2 * TIMEOUT_MS }, (release) => {
+describe.for(EARLY_RELEASES)('a cluster of $name', { tags: ['slow'], timeout: 2 * TIMEOUT_MS }, (release) => {
   test('swaps only when all members are upgraded, and survives a downgrade', async () => {
     await using cluster = await MixedCluster.start(release, 'abc');
     await using client = await cluster.connect(release);

@@ -8,9 +8,18 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
 import { withoutHenge } from '../../bench/targets/daemon.js';
 import type { Henge } from '../../src/client/index.js';
+import type { RegionsStatus } from '../../src/daemon/regions/status.js';
 import { scratch } from '../support/daemon.js';
-import { PATIENT, TestRegion } from '../support/regions.js';
-import { type Build, FIRST_RELEASE, PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
+import { PATIENT, Strait, TestRegion } from '../support/regions.js';
+import {
+  type Build,
+  EARLY_RELEASES,
+  FIRST_RELEASE,
+  LATER_RELEASES,
+  PLAIN_RELEASES,
+  RELEASES,
+  TODAY,
+} from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { noise } from '../support/releases/stock.js';
 
@@ -97,7 +106,7 @@ describe('the client', () => {
   });
 });
 
-describe.each(RELEASES.map((release) => [release.name, release] as const))('a node of %s', (_, release) => {
+describe.each(EARLY_RELEASES.map((release) => [release.name, release] as const))('a node of %s', (_, release) => {
   test('takes local writes, and can neither follow nor be followed', async () => {
     await using cluster = await MixedCluster.start(release, 'a', { hasUsers: false });
     await using cache = await cluster.connect(TODAY);
@@ -141,3 +150,39 @@ describe.each(RELEASES.map((release) => [release.name, release] as const))('a no
     await expect.poll(status, PATIENT).toMatchObject({ error: null });
   }, 120_000);
 });
+
+test.for(LATER_RELEASES)(
+  'links of $name keep their passwords, logs and positions while one region after the other upgrades',
+  { timeout: 300_000 },
+  async (release) => {
+    await using west = await MixedCluster.start(release, 'abc');
+    await using east = await MixedCluster.start(release, 'abc');
+    using toWest = await Strait.open(west.node('a').address);
+    using toEast = await Strait.open(east.node('a').address);
+    await using inWest = await west.connect(release);
+    await using inEast = await east.connect(TODAY);
+    for (const [follower, url] of [
+      [east, west.withLogin(toWest.url)],
+      [west, east.withLogin(toEast.url)],
+    ] as const) {
+      const added = await follower.command(release, 'region', 'add', 'other', url, '--prefix=shop:');
+      expect(added).toMatchObject({ status: 0 });
+    }
+    const keys = ['shop:west', 'shop:east', 'shop:kept'];
+
+    for (const upgraded of [west, east]) {
+      for (const key of keys) for (const cache of [inWest, inEast]) await cache.set(key, 'old', { local: true });
+      for (const strait of [toWest, toEast]) strait.cut();
+      await Promise.all([inWest.delete('shop:west'), inEast.delete('shop:east')]);
+      await upgraded.restart(TODAY, 'abc');
+      expect([await inWest.has('shop:east'), await inEast.has('shop:west')]).toEqual([true, true]);
+      for (const strait of [toWest, toEast]) strait.mend();
+
+      for (const cache of [inWest, inEast]) {
+        await expect.poll(() => cache.getMany(keys), PATIENT).toEqual([undefined, undefined, 'old']);
+        const links = async () => ((await cache.operate('a', { kind: 'regions' }, 5_000)) as RegionsStatus).follows;
+        await expect.poll(links, PATIENT).toMatchObject([{ state: 'following', gaps: 0, error: null }]);
+      }
+    }
+  },
+);

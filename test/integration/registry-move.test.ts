@@ -121,7 +121,7 @@ test('a node that runs without a lease blocks the move, and ends if it is overru
   expect(await nodes.values()).toEqual(KEYS);
 });
 
-test.for(['ddd0d02', '82fccb06', '3d0c1fd8'])(
+test.for(['ddd0d02', '82fccb06', '3d0c1fd8', '1d6234fb'])(
   'a cluster of release %s moves, and that release no longer starts in the old registry',
   { ...LONG, tags: ['slow'] },
   async (name, { skip }) => {
@@ -140,7 +140,8 @@ test.for(['ddd0d02', '82fccb06', '3d0c1fd8'])(
     expect(await move(old, next, `--secret-file=${secret}`)).toMatchObject(failure("is not the cluster's secret"));
     expect(await move(old, next, `--secret-file=${secret}.new`)).toMatchObject({ status: 0 });
     // Earlier releases print nothing that a record says.
-    expect(await nodes.refused('a', `--registry=${old}`)).toMatchObject(failure(name === '3d0c1fd8' ? next : ''));
+    const told = ['ddd0d02', '82fccb06'].includes(name) ? '' : next;
+    expect(await nodes.refused('a', `--registry=${old}`)).toMatchObject(failure(told));
 
     nodes.main = MAIN;
     await nodes.start('a', `--registry=${next}`, `--secret-file=${secret}.new`);

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import type { Henge } from '../../src/client/index.js';
 import { henge } from '../support/command.js';
 import { scratch } from '../support/daemon.js';
-import { type Build, PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
+import { type Build, LATER_RELEASES, PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster, REGISTRY_KINDS } from '../support/releases/mixed-cluster.js';
 import { expectNone, inBatches, noise, Stock } from '../support/releases/stock.js';
 
@@ -143,7 +143,8 @@ describe.for(RELEASES)('what $name stored', (release) => {
       expect(printed).toMatchObject({ status: 0, stderr: '' });
       return printed.stdout.split('\n').map((line) => line.replace(/ +#/, ' #'));
     };
-    writeFileSync(file, PLAIN_RELEASES.includes(release) ? CONFIG : CONFIG + LATER_CONFIG);
+    const ofRegions = LATER_RELEASES.includes(release) ? 'regionLog: 2mb\n' : '';
+    writeFileSync(file, PLAIN_RELEASES.includes(release) ? CONFIG : CONFIG + LATER_CONFIG + ofRegions);
     const released = await settingsOf(release);
     expect(released.filter((line) => line.endsWith('# default'))).toEqual([]);
     expect(await settingsOf(TODAY)).toEqual(expect.arrayContaining(released));

@@ -4,11 +4,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
-import { FIRST_RELEASE, RELEASES, TODAY } from '../support/releases/builds.js';
+import { EARLY_RELEASES, FIRST_RELEASE, RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 
 const SLOW = { timeout: 120_000 };
-const OLD = [...RELEASES, ...(FIRST_RELEASE ? [FIRST_RELEASE] : [])];
+const OLD = [...EARLY_RELEASES, ...(FIRST_RELEASE ? [FIRST_RELEASE] : [])];
 
 test.for(RELEASES)('doctor and status name a node of $name beside a node of today', SLOW, async (release) => {
   await using cluster = await MixedCluster.start(release, 'a', { hasUsers: false });

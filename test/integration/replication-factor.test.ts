@@ -5,7 +5,7 @@ import { Henge } from '../../src/client/index.js';
 import type { RebalanceStatus } from '../../src/cluster/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { commandFor, type Finished } from '../support/command.js';
-import { RELEASES, TODAY } from '../support/releases/builds.js';
+import { EARLY_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { SteadyLoad } from '../support/steady-load.js';
 
@@ -151,27 +151,20 @@ describe('a member that dies during a change', { timeout: TIMEOUT_MS }, () => {
   });
 });
 
-describe.for(RELEASES)('a cluster of $name', { tags: ['slow'], timeout: 2 * TIMEOUT_MS }, (release) => {
+describe.for(EARLY_RELEASES)('a cluster of $name', { tags: ['slow'], timeout: 2 * TIMEOUT_MS }, (release) => {
   test('changes its factor once it is upgraded, with its arenas and its client', async () => {
     await using cluster = await MixedCluster.start(release, 'abc');
     await using client = await cluster.connect(release);
     const henge: Command = (...words) => cluster.command(TODAY, ...words);
-    const restart = async (build: typeof release, names: string): Promise<void> => {
-      for (const name of names) {
-        await cluster.stopNode(name);
-        expect(await cluster.startNode(build, name)).toBe('warm');
-        await cluster.settles();
-      }
-    };
     await fill(client);
     const load = new SteadyLoad(client, LOAD_KEYS, 'quorum');
     try {
-      await restart(TODAY, 'ab');
+      await cluster.restart(TODAY, 'ab');
       expect(await henge('rf', '3')).toMatchObject({
         status: 1,
         stderr: expect.stringMatching(/upgrade c|upgrade it/),
       });
-      await restart(TODAY, 'c');
+      await cluster.restart(TODAY, 'c');
       for (const rf of [3, 1, 3]) {
         expect((await henge('rf', String(rf))).status).toBe(0);
         await load.goesOn(500);
@@ -185,7 +178,7 @@ describe.for(RELEASES)('a cluster of $name', { tags: ['slow'], timeout: 2 * TIME
     await cluster.stopNode('c');
     await expect(cluster.startNode(release, 'c')).rejects.toThrow('ended with 2');
     // The second build cannot open today's arenas.
-    if (release !== RELEASES.at(-1)) rmSync(cluster.path('c.arena'));
+    if (release !== EARLY_RELEASES.at(-1)) rmSync(cluster.path('c.arena'));
     cluster.configure({ rf: 3 });
     await cluster.startNode(release, 'c');
     await cluster.settles();

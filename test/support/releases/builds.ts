@@ -62,6 +62,10 @@ const ALL_RELEASES = listed.flatMap(load);
 export const RELEASES = ALL_RELEASES.filter(({ isRolling }) => isRolling);
 /** The one of them without tags, classes, chunks, protection, adapters and the Redis port; or none. */
 export const PLAIN_RELEASES = RELEASES.filter(({ name }) => name === '82fccb06');
+/** Those of version 0.1.0. They lack locks, channels, regions, clear marks, swaps, `henge rf` and `henge import`. */
+export const EARLY_RELEASES = RELEASES.filter(({ name }) => name === '82fccb06' || name === '3d0c1fd8');
+/** Those from version 0.2.0 on, which have all of that. */
+export const LATER_RELEASES = RELEASES.filter((release) => !EARLY_RELEASES.includes(release));
 /** Undefined if this clone's history lacks it. */
 export const FIRST_RELEASE = ALL_RELEASES.find(({ name }) => name === 'ddd0d02');
 

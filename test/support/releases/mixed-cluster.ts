@@ -112,6 +112,15 @@ export class MixedCluster implements AsyncDisposable {
     expect(await this.node(name).stop()).toBe(0);
   }
 
+  /** A rolling restart into `build`. Each node must open its arena. */
+  async restart(build: Build, names: string): Promise<void> {
+    for (const name of names) {
+      await this.stopNode(name);
+      expect(await this.startNode(build, name)).toBe('warm');
+      await this.settles();
+    }
+  }
+
   /** Resolves when the running nodes are the members, all are `in`, and no data moves. */
   async settles(): Promise<void> {
     await using client = await this.connect(this.#newest.isRolling ? TODAY : this.#newest);
@@ -137,7 +146,12 @@ export class MixedCluster implements AsyncDisposable {
   /** The URL of a node's Redis port, for the admin. */
   redisUrl(name: string): string {
     const address = this.node(name).log.findLast(({ event }) => event === 'ready')?.redis;
-    return `redis://${ADMIN}:${encodeURIComponent(this.#passwords.get(ADMIN) ?? '')}@${address}`;
+    return this.withLogin(`redis://${address}`);
+  }
+
+  /** Adds the admin's name and password to a URL. */
+  withLogin(url: string): string {
+    return url.replace('://', `://${ADMIN}:${encodeURIComponent(this.#passwords.get(ADMIN) ?? '')}@`);
   }
 
   /** Runs the `henge` command of a build against this cluster. */
