@@ -12,6 +12,7 @@ const REDIS_PORT = 7379;
 
 interface DevOptions extends Pick<DevClusterOptions, 'nodes' | 'basePort' | 'baseHttpPort' | 'baseRedisPort'> {
   readonly dir?: string;
+  readonly insecure?: boolean;
   readonly memory: string;
   readonly workers: number;
 }
@@ -29,16 +30,18 @@ export function define(command: Command): void {
     .option('--dir <FOLDER>', 'folder for registry and logs (default: a new temporary folder)')
     .option('--memory <SIZE>', 'memory of each node', '256mb')
     .addOption(valueOption('--workers <N>', 'worker processes of each node', parseCount, '1'))
+    .option('--insecure', 'listen on all addresses without authentication, as the ports of a container need')
     .action(dev);
   examples(command, ['henge dev', 'henge dev --nodes 5 --memory 64mb', 'henge dev --dir ./cluster --base-port 9411']);
 }
 
 async function dev(options: DevOptions): Promise<void> {
-  const { nodes, basePort, baseHttpPort, dir, memory, workers } = options;
+  const { nodes, basePort, baseHttpPort, dir, memory, workers, insecure } = options;
   const cluster = await DevCluster.start({
     nodes,
     basePort,
     baseHttpPort,
+    insecure,
     // A second cluster on this machine leaves the usual ports to the first.
     baseRedisPort: options.baseRedisPort ?? (basePort === DATA_PORT ? REDIS_PORT : undefined),
     ...(dir !== undefined && { folder: resolve(dir) }),
@@ -54,6 +57,7 @@ async function dev(options: DevOptions): Promise<void> {
     `redis://127.0.0.1:${redisPort}`,
   ]);
   for (const line of table(columns, rows)) print(line);
+  if (insecure) print('\nAnybody who reaches these ports can read and change all data.');
   print(`\nThe logs are in ${cluster.folder}. Ctrl-C stops all nodes.`);
 
   const failure = await Promise.race([cluster.failure, once(new Interruption().signal, 'abort').then(() => undefined)]);
@@ -64,6 +68,6 @@ async function dev(options: DevOptions): Promise<void> {
 /** A node's messages name the options of `henge serve`. */
 const withOwnOptions = (sentence: string): string =>
   sentence
-    .replace('--listen', '--base-port')
-    .replace('--http', '--base-http-port')
-    .replace('--redis', '--base-redis-port');
+    .replace(/--listen(?!-)/, '--base-port')
+    .replace(/--http(?!-)/, '--base-http-port')
+    .replace(/--redis(?!-)/, '--base-redis-port');

@@ -8,6 +8,7 @@
  * Each node has an IPC channel to this process. It reports over it when it is ready, and drains when this process ends.
  * The nodes are not in the terminal's process group, so Ctrl-C reaches them only through stop().
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { mkdtemp, readFile } from 'node:fs/promises';
@@ -15,6 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { checkPlatform } from '../store/index.js';
 import { bootstrap } from './primary/membership.js';
 import type { Ports } from './primary/ports.js';
 import { isFree } from './primary/taken.js';
@@ -37,6 +39,8 @@ export interface DevClusterOptions {
   readonly baseRedisPort?: number | undefined;
   /** The folder for registry and logs; a new temporary one by default. */
   readonly folder?: string;
+  /** The nodes listen on all IPv4 addresses, without authentication. They still advertise 127.0.0.1. */
+  readonly insecure?: boolean | undefined;
   /** More arguments for `henge serve`, for instance `--memory 64mb`. */
   readonly serveArguments?: readonly string[];
 }
@@ -69,12 +73,16 @@ export class DevCluster {
   });
   readonly #stopping = new AbortController();
 
-  private constructor(readonly folder: string) {}
+  private constructor(
+    readonly folder: string,
+    private readonly listenHost: string,
+  ) {}
 
   /** Resolves when every node serves. If one does not, it stops all of them and throws. */
   static async start(options: DevClusterOptions): Promise<DevCluster> {
+    checkPlatform();
     const folder = options.folder ?? (await mkdtemp(join(tmpdir(), 'henge-dev-')));
-    const cluster = new DevCluster(folder);
+    const cluster = new DevCluster(folder, options.insecure ? '0.0.0.0' : HOST);
     const location = `dir:${join(folder, 'registry')}`;
     const names = Array.from({ length: options.nodes }, (_, index) => `node-${index + 1}`);
     await found(location, names);
@@ -113,9 +121,10 @@ export class DevCluster {
 
   /** Resolves when the node serves. From then on it is restarted whenever it dies. */
   async #run(plan: NodePlan, words: readonly string[]): Promise<void> {
-    const redisPort = (await isFree({ host: HOST, port: plan.redisPort })) ? plan.redisPort : 0;
+    const redisPort = (await isFree({ host: this.listenHost, port: plan.redisPort })) ? plan.redisPort : 0;
     this.#stopping.signal.throwIfAborted();
-    const node = startNode({ ...plan, redisPort }, this.folder, words);
+    const placed = { ...plan, redisPort };
+    const node = startNode(placed, this.folder, [...listenersOf(placed, this.listenHost), ...words]);
     this.#running.set(plan.name, node);
     node.redisPort = (await becomeReady(node)).redisPort ?? redisPort;
     // The node returns at the same Redis port, so that its clients find it again.
@@ -151,12 +160,19 @@ export async function found(location: string, names: readonly string[]): Promise
   registry.close();
 }
 
-function startNode({ name, address, http, redisPort }: NodePlan, folder: string, shared: readonly string[]): Running {
+/** A container's published ports lead to its own address, while clients outside it connect to 127.0.0.1. */
+function listenersOf({ address, http, redisPort }: NodePlan, host: string): string[] {
+  const listeners = [`--listen=${address}`, `--http=${http}`, `--redis=${HOST}:${redisPort}`];
+  if (host === HOST) return listeners;
+  const advertised = [`--advertise=${address}`, `--advertise-http=${http}`];
+  return [...listeners.map((word) => word.replace(HOST, host)), ...advertised, '--insecure'];
+}
+
+function startNode({ name, address, http, redisPort }: NodePlan, folder: string, words: readonly string[]): Running {
   const log = join(folder, `${name}.log`);
   const main = fileURLToPath(new URL('../cli/main.js', import.meta.url));
-  const own = [`--name=${name}`, `--listen=${address}`, `--http=${http}`, `--redis=${HOST}:${redisPort}`];
   const output = openSync(log, 'a', 0o600);
-  const child = spawn(process.execPath, [main, 'serve', ...own, ...shared], {
+  const child = spawn(process.execPath, [main, 'serve', `--name=${name}`, ...words], {
     detached: true,
     stdio: ['ignore', output, output, 'ipc'],
   });

@@ -13,18 +13,20 @@ const HOME = fileURLToPath(new URL('../..', import.meta.url));
 const BUILT = join(HOME, 'native/build/henge.node');
 const BUILD_SCRIPT = join(HOME, 'scripts/native.mjs');
 
-/** The published ports are those of the advertised address, so that clients outside the container find the node. */
-const CONTAINER =
-  'docker build --file deploy/container/Dockerfile --tag henge . && ' +
-  'docker run --rm -it -p 7411:7411 -p 7480:7480 henge serve ' +
-  '--listen 0.0.0.0:7411 --advertise 127.0.0.1:7411 --http 0.0.0.0:7480 --insecure';
+/** One command that every shell takes, also those of Windows. */
+const CONTAINER = 'docker compose --file deploy/container/dev.yaml up --build';
 
 type Package = readonly [name: string, version: string];
 
+/** @throws Error with the command for a container, unless this system can run a node */
+export function checkPlatform(): void {
+  if (process.platform === 'linux') return;
+  throw new Error(`A node runs on Linux only. Here, run a cluster in a container. In a clone of Henge: ${CONTAINER}`);
+}
+
 /** @throws Error with a command that gives this machine what is missing */
 export function loadAddon(): Addon {
-  if (process.platform !== 'linux')
-    throw new Error(`A node runs on Linux only. Here, run it in a container. In a clone of Henge: ${CONTAINER}`);
+  checkPlatform();
   const require = createRequire(import.meta.url);
   const prebuilt = existsSync(BUILT) ? undefined : prebuiltPackage(require);
   try {

@@ -1,0 +1,101 @@
+/**
+ * The command for macOS and Windows. No container runs here: the arguments of the compose file run in one network
+ * namespace, and a proxy publishes the file's ports in another, which stands for the developer's machine.
+ */
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { parse } from 'yaml';
+import { MAIN } from '../../bench/paths.js';
+import { withoutHenge } from '../../bench/targets/daemon.js';
+import { henge } from '../support/command.js';
+import { mayPartition, must } from '../support/network.js';
+
+const FILE = 'deploy/container/dev.yaml';
+const COMMAND = `docker compose --file ${FILE} up --build`;
+const [LAPTOP, CONTAINER] = [`henge-laptop-${process.pid}`, `henge-container-${process.pid}`];
+const CONTAINER_HOST = '198.19.0.2';
+
+const run = promisify(execFile);
+const read = (path: string): string => readFileSync(path, 'utf8');
+const service = parse(read(FILE)).services.dev as { command: string[]; ports: string[] };
+
+test.each(['darwin', 'win32'])('on %s, henge dev advises the documented command', async (platform) => {
+  const preload = encodeURIComponent(`Object.defineProperty(process, 'platform', { value: '${platform}' })`);
+  const { status, stderr } = await henge(['dev'], { NODE_OPTIONS: `--import=data:text/javascript,${preload}` });
+  expect(status).toBe(1);
+  for (const text of [stderr, read('README.md'), read('docs/install.md')]) expect(text).toContain(COMMAND);
+});
+
+test("the README's code runs behind the published ports", { timeout: 300_000 }, async ({ skip }) => {
+  skip(!mayPartition, 'this process may not make network namespaces');
+  await run(process.execPath, ['scripts/client.mjs']);
+  joinNamespaces();
+  await startContainer();
+  // A busy machine may miss the default deadline.
+  const example = /```ts\n(.*?)```/s.exec(read('README.md'))?.[1]?.replace('seeds:', 'deadlineMs: 20_000, seeds:');
+  const app = `
+    import net from 'node:net';
+    import { once } from 'node:events';
+    import { pipeline } from 'node:stream';
+    for (const port of ${JSON.stringify(service.ports.flatMap(portsOf))}) {
+      const forward = (socket) => pipeline(socket, net.connect(port, '${CONTAINER_HOST}'), socket, () => {});
+      await once(net.createServer(forward).listen(port, '127.0.0.1'), 'listening');
+    }
+    const direct = new Henge({ seeds: '127.0.0.1:7411', forward: 'never', deadlineMs: 20_000 });
+    while (!(await direct.health()).ok) await new Promise((resolve) => setTimeout(resolve, 100));
+
+    const database = { user: (id) => ({ id }) };
+    ${example}
+
+    const redis = net.connect(7379, '127.0.0.1');
+    redis.write('GET visits\\r\\n');
+    const reply = String(await once(redis, 'data'));
+    const pages = await Promise.all(['', 'v1/topology'].map((path) => fetch('http://127.0.0.1:7480/' + path)));
+    const seen = { user: await direct.get('user:42'), nodes: direct.metrics().connections, reply };
+    console.log(JSON.stringify({ ...seen, pages: pages.map(({ status }) => status) }));
+    process.exit();`;
+
+  const words = ['netns', 'exec', LAPTOP, process.execPath, '--input-type=module', '--eval', app];
+  const { stdout } = await run('ip', words, { timeout: 60_000 });
+
+  expect(JSON.parse(stdout)).toEqual({ user: { id: 42 }, nodes: 3, reply: '$1\r\n1\r\n', pages: [200, 200] });
+});
+
+/** A range must be published on loopback only, and under its own numbers. */
+function portsOf(mapping: string): number[] {
+  expect(mapping).toMatch(/^127\.0\.0\.1:(\d+-\d+):\1$/);
+  const [first = 0, last = 0] = mapping.replace(/.*:/, '').split('-').map(Number);
+  return Array.from({ length: last - first + 1 }, (_, index) => first + index);
+}
+
+function joinNamespaces(): void {
+  for (const name of [LAPTOP, CONTAINER]) {
+    must('netns', 'add', name);
+    onTestFinished(() => must('netns', 'del', name));
+  }
+  must('-n', LAPTOP, 'link', 'add', 'eth0', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', CONTAINER);
+  for (const [name, host] of Object.entries({ [LAPTOP]: '198.19.0.1', [CONTAINER]: CONTAINER_HOST })) {
+    must('-n', name, 'address', 'add', `${host}/24`, 'dev', 'eth0');
+    for (const device of ['lo', 'eth0']) must('-n', name, 'link', 'set', device, 'up');
+  }
+}
+
+async function startContainer(): Promise<void> {
+  const env = { ...withoutHenge(), TMPDIR: mkdtempSync(join(tmpdir(), 'henge-container-')) };
+  const dev = spawn('ip', ['netns', 'exec', CONTAINER, process.execPath, MAIN, ...service.command], { env });
+  const ended = once(dev, 'exit');
+  onTestFinished(async () => {
+    dev.kill('SIGTERM');
+    const [status] = await ended;
+    rmSync(env.TMPDIR, { recursive: true });
+    expect(status).toBe(0);
+  }, 60_000);
+  const output: Buffer[] = [];
+  for (const stream of [dev.stdout, dev.stderr]) stream.on('data', (chunk) => output.push(chunk));
+  await vi.waitFor(() => expect(output.join('')).toContain('Ctrl-C'), 60_000);
+}
