@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "../store/bytes.h"
+#include "lock_bells.h"
 
 namespace henge {
 
@@ -59,8 +60,8 @@ bool Rights::cover(protocol::Opcode opcode, std::string_view key, std::string_vi
       return has(Role::WRITE) && coverKey(key);
     case Opcode::WATCH: {
       std::vector<std::string> wanted;
-      return has(Role::READ) && readPrefixes(value, &wanted) &&
-             std::all_of(wanted.begin(), wanted.end(), [this](const std::string& prefix) { return coverKey(prefix); });
+      const auto mayWatch = [this](const std::string& prefix) { return coverKey(prefix) || bells::isShared(prefix); };
+      return has(Role::READ) && readPrefixes(value, &wanted) && std::all_of(wanted.begin(), wanted.end(), mayWatch);
     }
     default:
       return false;

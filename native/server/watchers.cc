@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "../commands/lock_bells.h"
 #include "../commands/rights.h"
 #include "../protocol/henge/encoder.h"
 #include "../store/bytes.h"
@@ -22,6 +23,27 @@ constexpr uint64_t PAUSE_NS_PREFIX = 1'000;
 constexpr size_t FRAME_BYTES = 32 * 1024;
 
 std::string_view keyOf(std::string_view event) { return event.substr(EVENT_HEAD_BYTES); }
+
+std::string_view takeEvent(std::string_view* events) {
+  const std::string_view event = events->substr(0, EVENT_HEAD_BYTES + load<uint16_t>(events->data() + 1));
+  events->remove_prefix(event.size());
+  return event;
+}
+
+// The second events of the bells among these events (lock_bells.h).
+std::string sharedBellsOf(std::string_view events) {
+  std::string shared;
+  while (!events.empty()) {
+    const std::string_view event = takeEvent(&events);
+    if (static_cast<uint8_t>(event[0]) != protocol::EventKind::DELETED) continue;
+    const std::string key = bells::sharedKeyOf(keyOf(event));
+    if (key.empty()) continue;
+    char head[EVENT_HEAD_BYTES] = {event[0]};
+    store(head + 1, static_cast<uint16_t>(key.size()));
+    shared.append(head, sizeof head).append(key);
+  }
+  return shared;
+}
 
 bool overlaps(const std::vector<std::string>& prefixes, std::string_view cleared) {
   return std::any_of(prefixes.begin(), prefixes.end(), [cleared](const std::string& prefix) {
@@ -157,9 +179,9 @@ void Watchers::takeEvents() {
   const bool isWhole =
       heard_ != nullptr ? !std::exchange(heard_->hasLost, false) : worker_.store().events().read(&bytes_);
   for (Watch& watch : watches_) watch.hasLost |= !isWhole;
+  if (heard_ == nullptr) bytes_ += sharedBellsOf(bytes_);
   for (std::string_view rest = bytes_; !rest.empty();) {
-    const std::string_view event = rest.substr(0, EVENT_HEAD_BYTES + load<uint16_t>(rest.data() + 1));
-    rest.remove_prefix(event.size());
+    const std::string_view event = takeEvent(&rest);
     if (static_cast<uint8_t>(event[0]) != EVENT_CLEARED) events_.push_back(event);
     else for (Watch& watch : watches_) watch.hasLost |= overlaps(watch.prefixes, keyOf(event));
   }

@@ -47,14 +47,15 @@ constexpr uint8_t EXPIRED = 0x02;
 }  // namespace EventKind
 
 namespace Feature {
-constexpr uint8_t PROTECT = 0x01;
-constexpr uint8_t CENSUS = 0x02;
-constexpr uint8_t CLUSTER_ID = 0x04;
-constexpr uint8_t CERTIFICATE_BINDING = 0x08;
-constexpr uint8_t FORWARD = 0x10;
-constexpr uint8_t CLEAR_MARKS = 0x20;
-constexpr uint8_t CHANNELS = 0x40;
-constexpr uint8_t FORWARD_WATCH = 0x80;
+constexpr uint32_t PROTECT = 1;
+constexpr uint32_t CENSUS = 2;
+constexpr uint32_t CLUSTER_ID = 4;
+constexpr uint32_t CERTIFICATE_BINDING = 8;
+constexpr uint32_t FORWARD = 16;
+constexpr uint32_t CLEAR_MARKS = 32;
+constexpr uint32_t CHANNELS = 64;
+constexpr uint32_t FORWARD_WATCH = 128;
+constexpr uint32_t SHARED_BELLS = 256;
 }  // namespace Feature
 
 namespace Hint {

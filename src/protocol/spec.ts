@@ -29,6 +29,8 @@ export const Feature = {
   CHANNELS: 0x40,
   /** WATCH on a connection whose requests are forwarded to a target. */
   FORWARD_WATCH: 0x80,
+  /** WATCH of a client's shared bell, which wakes it for any number of locks. */
+  SHARED_BELLS: 0x100,
 } as const;
 /** First four bytes of a hello's extras: 'HNGE'. A peer that is not Henge is recognised by the first frame. */
 export const PROTOCOL_MAGIC = 0x45474e48;

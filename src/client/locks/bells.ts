@@ -1,12 +1,17 @@
 /**
  * Wakes waiters by key events. A client watches one key for each lock that it waits for: its bell (queue.ts). A watch
  * stays for a moment after the wait, because every change of the watched keys costs a request to each node.
+ *
+ * A client may watch only some dozen keys. All further locks use its shared bell: one prefix, under which nodes report
+ * every bell of this client once more (docs/protocol.md, "Locks").
  */
 
+import { crc16 } from '../../ring/index.js';
+import { reservedKey } from '../base/reserved.js';
 import type { Fleet } from '../routing/fleet.js';
 import type { Watcher } from '../routing/watches.js';
 
-/** Half of what a node lets a client watch. Waiters for further locks poll. */
+/** Half of what a node lets a client watch. */
 const BELLS_MAX = 32;
 const BYTES_MAX = 2_048;
 const SWEEP_MS = 2_000;
@@ -24,7 +29,7 @@ class Bell implements Watcher {
     this.prefixes = [Buffer.from(key)];
   }
 
-  happened(): void {
+  happened(_kind: number, _key: Buffer): void {
     this.wake?.();
   }
 
@@ -42,26 +47,74 @@ class Bell implements Watcher {
   }
 }
 
+class SharedBell extends Bell {
+  readonly isSharedBell = true;
+  /** By the checksum of a bell's key, and then by that key. A collision costs one needless look. */
+  readonly #wakes = new Map<number, Map<string, Wake>>();
+
+  override wake = (): void => {
+    for (const wakes of this.#wakes.values()) for (const wake of wakes.values()) wake();
+  };
+
+  get isUsed(): boolean {
+    return this.#wakes.size > 0;
+  }
+
+  has(key: string): boolean {
+    return this.#wakes.get(checksumOf(key))?.has(key) === true;
+  }
+
+  add(key: string, wake: Wake): void {
+    const checksum = checksumOf(key);
+    this.#wakes.set(checksum, (this.#wakes.get(checksum) ?? new Map()).set(key, wake));
+  }
+
+  delete(key: string): void {
+    const checksum = checksumOf(key);
+    const wakes = this.#wakes.get(checksum);
+    if (wakes?.delete(key) && wakes.size === 0) this.#wakes.delete(checksum);
+  }
+
+  override happened(_kind: number, key: Buffer): void {
+    const checksum = Number(key.toString('latin1', this.prefixes[0].length));
+    for (const wake of this.#wakes.get(checksum)?.values() ?? []) wake();
+  }
+}
+
+const checksumOf = (key: string): number => crc16(Buffer.from(key));
+
 export class Bells {
   readonly #bells = new Map<string, Bell>();
+  #shared: SharedBell | undefined;
   #stopSweeping: (() => void) | undefined;
 
-  constructor(private readonly fleet: Fleet) {}
+  constructor(
+    private readonly fleet: Fleet,
+    private readonly clientId: () => string,
+  ) {}
 
-  /** Listens if there is room, and returns whether the bell would be heard now. May be called again. */
+  /** Listens, and returns whether the bell would be heard now. May be called again. */
   listen(key: string, wake: Wake): boolean {
+    if (this.#shared?.isHeard && this.#shared.has(key)) return true;
     const bell = this.#bells.get(key) ?? this.#add(key);
-    if (bell !== undefined) bell.wake = wake;
-    return bell?.isHeard === true;
+    if (bell !== undefined) {
+      bell.wake = wake;
+      return bell.isHeard;
+    }
+    this.#shared ??= this.#watch(new SharedBell(reservedKey('', `bell:${this.clientId()}:`)));
+    this.#shared.add(key, wake);
+    return this.#shared.isHeard;
   }
 
   ignore(key: string): void {
+    this.#shared?.delete(key);
     const bell = this.#bells.get(key);
     if (bell !== undefined) bell.wake = undefined;
   }
 
   close(): void {
     for (const key of this.#bells.keys()) this.ignore(key);
+    this.#dropShared();
     this.#sweep();
   }
 
@@ -70,6 +123,10 @@ export class Bells {
     if (!this.#hasRoomFor(key)) return undefined;
     const bell = new Bell(key);
     this.#bells.set(key, bell);
+    return this.#watch(bell);
+  }
+
+  #watch<T extends Bell>(bell: T): T {
     this.#stopSweeping ??= this.fleet.every(SWEEP_MS, () => this.#sweep());
     this.fleet.watches.add(bell);
     return bell;
@@ -79,13 +136,19 @@ export class Bells {
     return this.#bells.size < BELLS_MAX && Buffer.byteLength([key, ...this.#bells.keys()].join('')) <= BYTES_MAX;
   }
 
+  #dropShared(): void {
+    if (this.#shared !== undefined) this.fleet.watches.remove(this.#shared);
+    this.#shared = undefined;
+  }
+
   #sweep(): void {
     for (const [key, bell] of this.#bells) {
       if (bell.wake !== undefined) continue;
       this.#bells.delete(key);
       this.fleet.watches.remove(bell);
     }
-    if (this.#bells.size > 0) return;
+    if (!this.#shared?.isUsed) this.#dropShared();
+    if (this.#bells.size > 0 || this.#shared !== undefined) return;
     this.#stopSweeping?.();
     this.#stopSweeping = undefined;
   }

@@ -39,6 +39,8 @@ export interface Grant {
 export class Claim {
   /** The key may have this claim's value. */
   mayHold = false;
+  /** The time to live of the last write. It never falls, or an unacknowledged write could end the lock early. */
+  ttlMs = 0;
   /** The version of the last write that is known to have run. */
   #version: Version | undefined;
 
@@ -46,7 +48,7 @@ export class Claim {
     private readonly parts: { readonly store: LockStore; readonly leaseClock: Clock },
     readonly key: string,
     private readonly record: LockRecord,
-    readonly ttlMs: number,
+    private readonly wantedTtlMs: () => number,
   ) {}
 
   /** Tries to take the lock. If another has it, resolves to the milliseconds until it expires. */
@@ -56,6 +58,11 @@ export class Claim {
     const found = await this.parts.store.read(this.key);
     if (found === undefined || !this.#isOwn(found.value)) return found?.ttlMs ?? 0;
     return (await this.#write({ ifVersion: found.version })) ?? 0;
+  }
+
+  /** Resolves to the milliseconds until the lock expires, whoever has it; to undefined if it is free. */
+  async peek(): Promise<number | undefined> {
+    return (await this.parts.store.read(this.key))?.ttlMs;
   }
 
   /** Resolves to undefined if the lock is gone, or another's. */
@@ -87,6 +94,7 @@ export class Claim {
   async #write(condition: StoreOptions, token?: Version): Promise<Grant | undefined> {
     const { store, leaseClock } = this.parts;
     if (store.fleet.topology === undefined) await store.fleet.known(store.deadlineMs);
+    this.ttlMs = Math.max(this.ttlMs, this.wantedTtlMs());
     const aloneInEpoch = this.#isAlone ? store.fleet.topology?.epoch : undefined;
     const deadlineMs = Math.min(store.deadlineMs, Math.ceil(this.ttlMs * WRITE_SHARE));
     const ack = aloneInEpoch === undefined ? 'quorum' : 'one';

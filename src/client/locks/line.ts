@@ -9,20 +9,18 @@ import { HengeError } from '../base/errors.js';
 import type { Bells } from './bells.js';
 import type { Claim, Grant } from './claim.js';
 import type { LockSettings } from './options.js';
-import { LOOK_MS_MAX, type Queue } from './queue.js';
+import { LOOK_MS, type Pace } from './pace.js';
+import type { Queue } from './queue.js';
 import type { Clock } from './surroundings.js';
-
-/** Pause of the first waiter while no events come. Those behind it wait a multiple. */
-const POLL_MS = 20;
-const RETRY_MS = 50;
 
 export interface LineParts {
   readonly clock: Clock;
+  readonly pace: Pace;
   readonly bells: Bells;
   readonly bell: string;
   readonly queue: Queue;
   newTicket(): string;
-  newClaim(ttlMs: number): Claim;
+  newClaim(ttlMs: () => number): Claim;
   isCutOff(): boolean;
   /** Frees the key if the claim has it, and wakes the next waiter. */
   giveBack(claim: Claim): void;
@@ -54,6 +52,8 @@ export class Line {
   /** The lock has just gone to a caller of this line. */
   #isTaken = false;
   #isWoken = false;
+  /** At the last look the lock was free, and it was another client's turn. */
+  #wasFree = false;
   #endPause: (() => void) | undefined;
   /** Why the last attempt failed. */
   #error: HengeError | undefined;
@@ -68,11 +68,14 @@ export class Line {
     const { signal, waitMs, ttlMs } = caller;
     const isBehindOthers = this.#waiters.size > this.#untried.size;
     const abort = (): void => this.#fail(waiter, abortError(signal as AbortSignal));
-    const onLate = (): void => {
-      waiter.isOverdue = true;
-      if (!this.#untried.has(waiter)) this.#giveUp(waiter);
+    let cancel: (() => void) | undefined;
+    const waitOn = (waitedMs: number): void => {
+      const limitMs = waitMs();
+      waiter.isOverdue = waitedMs >= limitMs;
+      if (waiter.isOverdue) {
+        if (!this.#untried.has(waiter)) this.#giveUp(waiter);
+      } else if (Number.isFinite(limitMs)) cancel = this.parts.clock.after(limitMs - waitedMs, () => waitOn(limitMs));
     };
-    const cancel = waitMs > 0 && Number.isFinite(waitMs) ? this.parts.clock.after(waitMs, onLate) : undefined;
     const stop = (): void => {
       cancel?.();
       signal?.removeEventListener('abort', abort);
@@ -81,7 +84,7 @@ export class Line {
     signal?.addEventListener('abort', abort, { once: true });
     this.#waiters.add(waiter);
     if (!isBehindOthers) this.#untried.add(waiter);
-    if (waitMs === 0) onLate();
+    waitOn(0);
     if (!this.#isRunning) void this.#run();
   }
 
@@ -114,18 +117,38 @@ export class Line {
 
   /** Takes the lock if it is this line's turn, and else keeps its place. Resolves to the pause before the next one. */
   async #attempt(waiter: Waiter): Promise<number> {
-    const { queue, bells, bell } = this.parts;
+    const { queue, bells, bell, pace } = this.parts;
     const isTaken = this.#isTaken;
     this.#isTaken = false;
     if (isTaken && !waiter.isOverdue) return this.#join();
-    const ahead = await queue.look();
-    const expiresInMs = ahead === 0 ? await this.#take(waiter) : Number.POSITIVE_INFINITY;
+    const lookMs = this.#wasFree ? LOOK_MS : pace.lookMs();
+    const maySleep = lookMs > LOOK_MS && queue.isJoined;
+    const ahead = await queue.look(lookMs);
+    const dueInMs = await (ahead === 0 ? this.#useTurn(waiter, maySleep) : this.#standBy(waiter, maySleep));
     this.#error = undefined;
-    if (expiresInMs === undefined) return 0;
+    if (dueInMs === undefined) return 0;
     if (!queue.isJoined) return waiter.isOverdue || !this.#waiters.has(waiter) ? 0 : this.#join();
-    if (ahead === 0) await queue.tidy();
-    const pollMs = bells.listen(bell, this.wake) ? LOOK_MS_MAX : POLL_MS * (ahead + 1);
-    return Math.min(pollMs, LOOK_MS_MAX, expiresInMs + 1);
+    if (ahead === 0 || maySleep) await queue.tidy();
+    return Math.min(bells.listen(bell, this.wake) ? lookMs : pace.pollMs(ahead), lookMs, dueInMs + 1);
+  }
+
+  /** As #take. A sleeper nearly always finds the lock held, so it reads before it writes. */
+  async #useTurn(waiter: Waiter, maySleep: boolean): Promise<number | undefined> {
+    this.#wasFree = false;
+    const expiresInMs = maySleep && !waiter.claim.mayHold ? await waiter.claim.peek() : undefined;
+    return expiresInMs ?? this.#take(waiter);
+  }
+
+  /** It is the turn of others, who may be dead. Resolves to the milliseconds until this line must look again. */
+  async #standBy({ claim }: Waiter, maySleep: boolean): Promise<number> {
+    const { queue } = this.parts;
+    const wasFree = this.#wasFree;
+    if (!maySleep && !wasFree && !queue.isBehindSleeper) return LOOK_MS;
+    const expiresInMs = await claim.peek();
+    this.#wasFree = expiresInMs === undefined;
+    // A lock is free for a moment whenever it passes on, and that must not wake the whole queue.
+    if (this.#wasFree && queue.isBehindSleeper) await queue.rouse(wasFree ? 'all' : 'first');
+    return expiresInMs ?? LOOK_MS;
   }
 
   async #join(): Promise<number> {
@@ -164,7 +187,7 @@ export class Line {
     if (error.code === 'PROTECTED_FULL' || this.parts.isCutOff()) {
       for (const waiter of untried) this.#fail(waiter, this.#error);
     }
-    return RETRY_MS;
+    return this.parts.pace.retryMs();
   }
 
   async #pause(ms: number): Promise<void> {
@@ -178,7 +201,7 @@ export class Line {
   }
 
   #giveUp(waiter: Waiter): void {
-    this.#fail(waiter, this.#error ?? this.parts.timeout(waiter.waitMs));
+    this.#fail(waiter, this.#error ?? this.parts.timeout(waiter.waitMs()));
   }
 
   #fail(waiter: Waiter, error: unknown): void {

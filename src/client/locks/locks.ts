@@ -13,9 +13,11 @@ import { Claim, recordOf } from './claim.js';
 import { Hold, type HoldParts } from './hold.js';
 import { Line } from './line.js';
 import { type HeldLock, type Lock, type LockHolder, type LockOptions, lockSettingsOf } from './options.js';
-import { clientOf, Queue } from './queue.js';
+import { Pace } from './pace.js';
+import { Queue } from './queue.js';
 import { LockStore, lockKeyOf } from './store.js';
 import { realSurroundings, type Surroundings } from './surroundings.js';
+import { Tokens } from './tokens.js';
 
 /** Counts of a client's locks. */
 export interface LockCounts {
@@ -38,6 +40,8 @@ const RELEASE_RETRY_MS = 100;
 export class Locks {
   readonly #store: LockStore;
   readonly #bells: Bells;
+  readonly #pace: Pace;
+  readonly #tokens = new Tokens();
   /** By the lock's key. */
   readonly #lines = new Map<string, Line>();
   /** For each held lock, whether a callback of `withLock` runs under it. */
@@ -55,7 +59,8 @@ export class Locks {
     private readonly settings: { readonly deadlineMs: number; readonly name: string },
   ) {
     this.#store = new LockStore(fleet, settings.deadlineMs);
-    this.#bells = new Bells(fleet);
+    this.#bells = new Bells(fleet, () => this.#around.clientId);
+    this.#pace = new Pace(() => this.#lines.size, fleet.random);
   }
 
   get counts(): LockCounts {
@@ -147,7 +152,7 @@ export class Locks {
   }
 
   #acquire(name: string, options: LockOptions | undefined, hasCallback: boolean): Promise<Hold> {
-    const settings = lockSettingsOf(options);
+    const settings = lockSettingsOf(this.fleet, options);
     if (this.#isClosed) throw closedError();
     if (settings.signal?.aborted) throw abortError(settings.signal);
     if (settings.signal instanceof EventTarget) setMaxListeners(0, settings.signal);
@@ -162,6 +167,7 @@ export class Locks {
           const hold = new Hold(this.#holdParts(), name, claim, grant);
           this.#holds.set(hold, hasCallback);
           this.#counts.acquired++;
+          this.#tokens.granted(name, hold.token);
           resolve(hold);
         },
       });
@@ -185,6 +191,7 @@ export class Locks {
     return new Line({
       clock,
       queue,
+      pace: this.#pace,
       bells: this.#bells,
       bell: queue.bellOf(clientId),
       newTicket: newId,
@@ -238,13 +245,12 @@ export class Locks {
   /** Only after the lock is free: whoever joins the queue later finds it so. */
   async #wakeNext(key: string): Promise<void> {
     const queue = this.#queueOf(key);
-    const ticket = await queue.first();
-    if (ticket === undefined) return;
-    if (clientOf(ticket) === this.#around.clientId) this.#lines.get(key)?.wake();
-    else await this.#store.delete(queue.bellOf(clientOf(ticket)));
+    const wake = (client: string) =>
+      client === this.#around.clientId ? this.#lines.get(key)?.wake() : queue.ring(client);
+    await Promise.all((await queue.next()).map(wake));
   }
 
-  /** Work that no caller waits for. Its failure costs only time: places expire, and waiters poll. */
+  /** Work that no caller waits for. Its failure costs only time: places expire, and waiters look again. */
   #chore(work: Promise<unknown>): void {
     this.#chores++;
     const end = (): void => void this.#chores--;

@@ -9,9 +9,12 @@ import type { Ttl } from '../base/times.js';
 
 /** Options of `withLock` and `lock`. */
 export interface LockOptions {
-  /** How long the lock outlives a holder that stops renewing it: from 100 ms to a day. Default '15s'. */
+  /**
+   * How long the lock outlives a holder that stops renewing it: from 100 ms to a day. Default: three times the client's
+   * `failoverMs`, so '15s' or more.
+   */
   readonly ttl?: Ttl | undefined;
-  /** How long to wait for the lock. 0: try once. Infinity: no limit. Default '30s'. */
+  /** How long to wait for the lock. 0: try once. Infinity: no limit. Default: twice the default `ttl`. */
   readonly wait?: number | string | undefined;
   /** Ends the wait with ABORTED. `withLock` also passes it on to the callback's signal. */
   readonly signal?: AbortSignal | undefined;
@@ -47,15 +50,13 @@ export interface LockHolder {
   readonly waiting: number;
 }
 
+/** The times are functions, because their defaults follow the cluster, which a new client does not know yet. */
 export interface LockSettings {
-  readonly ttlMs: number;
-  readonly waitMs: number;
+  ttlMs(): number;
+  waitMs(): number;
   readonly signal: AbortSignal | undefined;
 }
 
-/** A holder with this time to live bears an outage of 8 s, which is longer than a failover. */
-const TTL_MS_DEFAULT = 15_000;
-const WAIT_MS_DEFAULT = 30_000;
 /** A shorter lock would be lost in any garbage collection. */
 const TTL_MS_MIN = 100;
 const DAY_MS = 86_400_000;
@@ -63,18 +64,24 @@ const DAY_MS = 86_400_000;
 const NAME_BYTES_MAX = 1_024;
 const NAMES: Readonly<Record<keyof LockOptions, true>> = { ttl: true, wait: true, signal: true };
 
+/** A holder bears an outage of 55 % of its time to live: by default, more than one and a half failovers. */
+export const defaultLockTtlMs = (failoverMs: number): number => 3 * failoverMs;
+
 /** @throws HengeError INVALID_ARGUMENT */
-export function lockSettingsOf(options: LockOptions = {}): LockSettings {
+export function lockSettingsOf(cluster: { readonly failoverMs: number }, options: LockOptions = {}): LockSettings {
   checkOptions(options, NAMES, 'a lock', "{ ttl: '15s', wait: '30s' }");
-  const { ttl = TTL_MS_DEFAULT, wait = WAIT_MS_DEFAULT, signal } = options;
-  const [ttlMs, waitMs] = [durationOf(ttl), durationOf(wait)];
-  if (!(ttlMs >= TTL_MS_MIN && ttlMs <= DAY_MS)) {
+  const { ttl, wait, signal } = options;
+  const defaultTtlMs = (): number => defaultLockTtlMs(cluster.failoverMs);
+  const ttlMs = (): number => (ttl === undefined ? defaultTtlMs() : durationOf(ttl));
+  // By default a caller outwaits a holder that has died.
+  const waitMs = (): number => (wait === undefined ? 2 * defaultTtlMs() : durationOf(wait));
+  if (!(ttlMs() >= TTL_MS_MIN && ttlMs() <= DAY_MS)) {
     throw wrongArgument(`a lock's ttl must be from ${TTL_MS_MIN} ms to a day, like 15000 or '15s'; not ${shown(ttl)}`);
   }
-  if (!(waitMs >= 0 && (waitMs <= DAY_MS || waitMs === Number.POSITIVE_INFINITY))) {
+  if (!(waitMs() >= 0 && (waitMs() <= DAY_MS || waitMs() === Number.POSITIVE_INFINITY))) {
     throw wrongArgument(`wait must be from 0 to a day, like 30000 or '30s', or Infinity; not ${shown(wait)}`);
   }
-  return { ttlMs: Math.ceil(ttlMs), waitMs: Math.ceil(waitMs), signal };
+  return { ttlMs: () => Math.ceil(ttlMs()), waitMs: () => Math.ceil(waitMs()), signal };
 }
 
 function durationOf(given: unknown): number {

@@ -8,32 +8,50 @@
  *
  * A waiter looks only for the nearest living ticket before its own, and a release only for the first one. So a turn
  * costs the same number of requests however long the queue is.
+ *
+ * The place of a waiter that sleeps (pace.ts) lives longer. So that a dead one does not keep a free lock from others,
+ * they rouse it: they shorten its place and ring its bell. If it lives, it renews the place.
  */
 
+import { LOOK_MS } from './pace.js';
 import type { LockStore } from './store.js';
 
-/** Longest pause between a waiter's looks. Each look renews its place. */
-export const LOOK_MS_MAX = 400;
-/** Longest time for which a dead waiter keeps its place. */
-const PLACE_TTL_MS = 4 * LOOK_MS_MAX;
+/** A waiter that is later than this for its look loses its place. */
+const LATE_MS_MAX = 1_200;
+/** A sleeper may be later by this share of its sleep, because its client has many places to renew. */
+const LATE_SHARE = 0.25;
+/** Longest life of the place of a waiter that does not sleep. */
+const PLACE_TTL_MS = LOOK_MS + LATE_MS_MAX;
+/** A sleeper renews the queue for this many sleeps more. */
+const QUEUE_SLEEPS = 8;
 const QUEUE_TTL_MS = 10_000;
-/** A queue that stands still for so long is renewed by its first waiter, who also removes dead tickets. */
+/** A queue that stands still for so long is renewed by its first waiter or a sleeper, who also removes dead tickets. */
 const TIDY_AFTER_MS = 1_000;
 /** Most places that are read at once. */
 const BATCH_MAX = 128;
 /** Removing tickets fails if somebody joins meanwhile. What stays is removed by a later holder. */
 const REMOVE_TRIES_MAX = 3;
 
+/** A ticket whose place exists. */
+interface Living {
+  readonly ticket: string;
+  readonly isAsleep: boolean;
+}
+
 export const clientOf = (ticket: string): string => ticket.slice(0, ticket.indexOf('.'));
 const ticketsOf = (text: string | undefined): string[] => (text ?? '').split(' ').filter((ticket) => ticket !== '');
 
 export class Queue {
+  /** The nearest waiter before this one was asleep at the last look. */
+  isBehindSleeper = false;
   readonly #key: string;
   /** Defined while this client waits in the queue. */
   #ticket: string | undefined;
   /** The tickets before ours at the last look. */
   #ahead: readonly string[] = [];
   #isUntidy = false;
+  /** By how much the pause after the last look may exceed LOOK_MS. */
+  #sleepMs = 0;
 
   constructor(
     private readonly store: LockStore,
@@ -59,8 +77,12 @@ export class Queue {
     await this.store.append(this.#key, `${ticket} `, QUEUE_TTL_MS);
   }
 
-  /** Resolves to 0 if it is this client's turn, and else to about the number of waiters before it. */
-  async look(): Promise<number> {
+  /**
+   * Keeps the place for a pause of `pauseMs`. Resolves to 0 if it is this client's turn, and else to about the number
+   * of waiters before it.
+   */
+  async look(pauseMs: number): Promise<number> {
+    this.#sleepMs = pauseMs - LOOK_MS;
     const ticket = this.#ticket;
     const [, queue] = await Promise.all([ticket && this.#renewPlace(ticket), this.store.read(this.#key)]);
     const tickets = ticketsOf(queue?.value);
@@ -69,17 +91,31 @@ export class Queue {
     this.#ahead = at === -1 ? tickets : tickets.slice(0, at);
     this.#isUntidy = queue !== undefined && queue.ttlMs < QUEUE_TTL_MS - TIDY_AFTER_MS;
     const others = this.#ahead.filter((other) => clientOf(other) !== this.clientId);
-    const nearest = await this.#firstLiving(others.toReversed());
-    return nearest === undefined ? 0 : others.indexOf(nearest) + 1;
+    const [nearest] = await this.#firstLiving(others.toReversed());
+    this.isBehindSleeper = nearest?.isAsleep === true;
+    return nearest === undefined ? 0 : others.indexOf(nearest.ticket) + 1;
   }
 
-  /** For the first waiter, while the lock is held. */
+  /** For a waiter that finds the lock free: rouses the sleepers before it, or only the first waiter. */
+  async rouse(which: 'all' | 'first'): Promise<void> {
+    const living = await (which === 'all' ? this.#living(this.#ahead) : this.#firstLiving(this.#ahead));
+    const clients = living.filter(({ isAsleep }) => isAsleep).map(({ ticket }) => clientOf(ticket));
+    await Promise.all(
+      clients.flatMap((client) => [this.store.touch(this.#placeOf(client), LATE_MS_MAX), this.ring(client)]),
+    );
+  }
+
+  ring(client: string): Promise<unknown> {
+    return this.store.delete(this.bellOf(client));
+  }
+
+  /** For the first waiter and for sleepers. */
   async tidy(): Promise<void> {
     if (!this.#isUntidy) return;
     this.#isUntidy = false;
-    await this.store.touch(this.#key, QUEUE_TTL_MS);
+    await this.store.touch(this.#key, QUEUE_TTL_MS + QUEUE_SLEEPS * this.#sleepMs);
     const tickets = await this.#tickets();
-    const living = new Set(await this.#living(tickets));
+    const living = new Set((await this.#living(tickets)).map(({ ticket }) => ticket));
     await this.#remove(tickets.filter((ticket) => !living.has(ticket)));
   }
 
@@ -92,9 +128,10 @@ export class Queue {
     await Promise.all([own.length > 0 && this.store.delete(this.#placeOf(this.clientId)), this.#remove(dead)]);
   }
 
-  /** The ticket whose turn it is. */
-  async first(): Promise<string | undefined> {
-    return this.#firstLiving(await this.#tickets());
+  /** The clients that a release wakes: the first, and the second if it sleeps, because the first may be dead. */
+  async next(): Promise<string[]> {
+    const living = await this.#firstLiving(await this.#tickets(), 2);
+    return living.filter(({ isAsleep }, at) => at === 0 || isAsleep).map(({ ticket }) => clientOf(ticket));
   }
 
   async count(): Promise<number> {
@@ -106,27 +143,31 @@ export class Queue {
   }
 
   #renewPlace(ticket: string): Promise<unknown> {
-    return this.store.set(this.#placeOf(this.clientId), ticket, { ttl: PLACE_TTL_MS });
+    const ttl = PLACE_TTL_MS + Math.ceil(this.#sleepMs * (1 + LATE_SHARE));
+    return this.store.set(this.#placeOf(this.clientId), ticket, { ttl });
   }
 
   async #tickets(): Promise<string[]> {
     return ticketsOf((await this.store.read(this.#key))?.value);
   }
 
-  async #firstLiving(tickets: readonly string[]): Promise<string | undefined> {
+  async #firstLiving(tickets: readonly string[], wanted = 1): Promise<Living[]> {
+    const living: Living[] = [];
     for (let at = 0, count = 2; at < tickets.length; at += count, count = Math.min(2 * count, BATCH_MAX)) {
-      const [first] = await this.#living(tickets.slice(at, at + count));
-      if (first !== undefined) return first;
+      if (living.push(...(await this.#living(tickets.slice(at, at + count)))) >= wanted) break;
     }
-    return undefined;
+    return living.slice(0, wanted);
   }
 
-  async #living(tickets: readonly string[]): Promise<string[]> {
-    const living: string[] = [];
+  async #living(tickets: readonly string[]): Promise<Living[]> {
+    const living: Living[] = [];
     for (let at = 0; at < tickets.length; at += BATCH_MAX) {
       const batch = tickets.slice(at, at + BATCH_MAX);
       const places = await Promise.all(batch.map((ticket) => this.store.read(this.#placeOf(clientOf(ticket)))));
-      living.push(...batch.filter((ticket, index) => places[index]?.value === ticket));
+      for (const [index, ticket] of batch.entries()) {
+        const place = places[index];
+        if (place?.value === ticket) living.push({ ticket, isAsleep: place.ttlMs > PLACE_TTL_MS });
+      }
     }
     return living;
   }

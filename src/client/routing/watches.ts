@@ -22,6 +22,8 @@ import type { NodeLink } from '../connection/link.js';
 export interface Watcher {
   /** With none, no node is asked for this watcher. */
   readonly prefixes: readonly Buffer[];
+  /** Only nodes with Feature.SHARED_BELLS are asked for the prefixes, since others may refuse the whole list. */
+  readonly isSharedBell?: boolean;
   /**
    * A key was changed. `kind` is one of EventKind. The key begins with a prefix, and is valid only during this call.
    */
@@ -75,6 +77,7 @@ export class Watches implements Watchable {
   #links: readonly (NodeLink | undefined)[] = [];
   #epoch = 0;
   #list: Buffer = Buffer.alloc(0);
+  #listWithoutSharedBell = this.#list;
   #lists = 0;
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
@@ -152,7 +155,9 @@ export class Watches implements Watchable {
   #relist(added?: Watcher): number {
     const watchers = added === undefined ? [...this.#watchers.keys()] : [...this.#watchers.keys(), added];
     const list = listOf(watchers.flatMap(({ prefixes }) => prefixes));
-    if (this.#lists > 0 && list.equals(this.#list)) return this.#lists;
+    const without = listOf(watchers.flatMap(({ prefixes, isSharedBell }) => (isSharedBell ? [] : prefixes)));
+    if (this.#lists > 0 && list.equals(this.#list) && without.equals(this.#listWithoutSharedBell)) return this.#lists;
+    this.#listWithoutSharedBell = without;
     this.#list = list;
     return ++this.#lists;
   }
@@ -183,7 +188,8 @@ export class Watches implements Watchable {
     const askedAt = momentAt(appNow());
     standing.isAsked = true;
     try {
-      const draft = rawDraft(Opcode.WATCH, ANSWER_MS_MAX, this.#list);
+      const prefixes = hasSharedBells(link) ? this.#list : this.#listWithoutSharedBell;
+      const draft = rawDraft(Opcode.WATCH, ANSWER_MS_MAX, prefixes);
       const { extras } = (await link.pipeline.append(draft)) as ResponseFrame;
       // The end of the watch may have come right behind this answer.
       if (standing.ends === ends) {
@@ -208,7 +214,8 @@ export class Watches implements Watchable {
     });
     const heardAt = this.#oldestConfirmation(links);
     for (const [watcher, state] of this.#watchers) {
-      const isWhole = lists.length > 0 && lists.every((list) => list >= state.list);
+      const isOffered = !watcher.isSharedBell || links.every(hasSharedBells);
+      const isWhole = isOffered && lists.length > 0 && lists.every((list) => list >= state.list);
       const isGap = isWhole !== state.isWhole || isNews;
       state.isWhole = isWhole;
       if (isWhole && heardAt !== undefined) watcher.heard?.(heardAt);
@@ -229,6 +236,8 @@ export class Watches implements Watchable {
 /** Whether the link leads through an entry whose release passes no events on. */
 const isMute = ({ isForwarded, features = 0 }: NodeLink): boolean =>
   isForwarded && (features & Feature.FORWARD_WATCH) === 0;
+
+const hasSharedBells = ({ features = 0 }: NodeLink): boolean => (features & Feature.SHARED_BELLS) !== 0;
 
 function blockedError({ nodeName }: NodeLink): HengeError {
   const remedy =
