@@ -2,11 +2,20 @@
  * Opens a connection to another node and proves, in both directions, that the two know the cluster's secret
  * (peer-secret.ts). The result is a socket that is ready for frames between nodes.
  */
+import { createHash } from 'node:crypto';
 import { on } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { introduce } from '../../client/connection/credentials.js';
 import type { NodeRole } from '../../cluster/index.js';
-import { frameBytes, type ResponseFrame, Role, readResponse, reasonOf, Status } from '../../protocol/index.js';
+import {
+  CLUSTER_ID_BYTES,
+  frameBytes,
+  type ResponseFrame,
+  Role,
+  readResponse,
+  reasonOf,
+  Status,
+} from '../../protocol/index.js';
 import type { NativeCertificates, NativeTlsStream } from '../../store/index.js';
 import { parseHostPort } from '../config/units.js';
 import { OTHER_SECRET, peerCredentials } from './peer-secret.js';
@@ -26,6 +35,8 @@ export interface PeerDialling {
   /** The number of the node that must answer. */
   readonly number: number;
   readonly self: { readonly name: string; readonly number: number };
+  /** The cluster that it must belong to, as the topology's record names it. */
+  readonly cluster?: string | undefined;
   readonly secret: string;
   /** Tried in turn if the other node does not know `secret`. */
   readonly previousSecrets?: readonly string[] | undefined;
@@ -57,6 +68,10 @@ export class TlsFailure extends Error {
 }
 
 type Outcome = Pick<PeerSocket, 'answer' | 'features'>;
+
+/** A cluster's id in the answer to HELLO. */
+export const clusterIdOf = (cluster: string | undefined): string | undefined =>
+  cluster ? createHash('sha256').update(cluster).digest().toString('hex', 0, CLUSTER_ID_BYTES) : undefined;
 
 /** Resolves to an authenticated connection. @throws Error saying what went wrong, after closing it */
 export async function dialPeer(dialling: PeerDialling): Promise<PeerSocket> {
@@ -118,11 +133,15 @@ const unencrypted = (plain: Buffer) => ({ plain, output: NOTHING, isOpen: true, 
 type Steps = Generator<Buffer, Outcome, ResponseFrame>;
 
 /** The dialer's side: yields requests and gets their answers. */
-function* handshake({ number, self, secret, question, role = Role.PEER }: PeerDialling, binding: () => Buffer): Steps {
+function* handshake(dialling: PeerDialling, binding: () => Buffer): Steps {
+  const { number, self, secret, question, role = Role.PEER } = dialling;
   const credentials = peerCredentials(secret, self.number, number);
   const exported = () => ({ kind: 'exporter', bytes: binding() }) as const;
   const welcome = yield* introduce({ role, name: self.name, credentials, binding: exported });
   if (typeof welcome === 'string') throw new Error(welcome);
+  // A member that found no registry has bootstrapped a cluster with the same secret, and with a higher epoch.
+  const [ours, theirs] = [clusterIdOf(dialling.cluster), welcome.clusterId];
+  if (ours && theirs && ours !== theirs) throw new Error('it belongs to another cluster; check its --registry');
   return { answer: question === undefined ? NOTHING : (yield question).value, features: welcome.features };
 }
 

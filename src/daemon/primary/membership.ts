@@ -2,7 +2,7 @@
  * A node's place in the cluster, from the registry's records: finds or founds the cluster, checks that this node agrees
  * with it, and says which memory the node has and where it can be reached.
  *
- * The record `topology` decides who founds: the node that writes its first version is the only member of epoch 1. Every
+ * The record `topology` decides who founds: the node that writes its first version is the first member. Every
  * other node gets a number and announces itself; the coordinator then gives it slots (cluster/control/).
  *
  * An empty registry may have lost its records while the cluster still runs. Running nodes write them back as soon as
@@ -35,6 +35,7 @@ import { migrateRegistry } from '../migrations/registry.js';
 import { parseRegistryLocation } from '../registry/location.js';
 import { until } from '../system/until.js';
 import { type Admission, admitSecrets } from './cluster-secret.js';
+import { firstEpochOf } from './first-epoch.js';
 import { admitLeaseTtl } from './lease-ttl.js';
 
 /** Attempts at compare-and-set. Each failure means that another process succeeded. */
@@ -67,7 +68,7 @@ export async function joinCluster(registry: Registry, config: Config): Promise<M
   await migrateRegistry(registry, config);
   if (!(await hasCluster(registry))) {
     const founder: BaseMember = { name: config.name, number: FIRST_NUMBER, zone: config.zone, weight: config.weight };
-    await bootstrap(registry, [founder]);
+    await bootstrap(registry, [founder], firstEpochOf);
   }
   const topology = await readTopology(registry);
   const { secrets, rf } = await agreeOn(registry, config, topology.value);
@@ -83,8 +84,13 @@ export async function joinCluster(registry: Registry, config: Config): Promise<M
 }
 
 /** Writes the first records of a cluster with these members, unless another node was first. */
-export async function bootstrap(registry: Registry, base: readonly BaseMember[]): Promise<void> {
-  const revision = await registry.put('topology', foundingTopology(base, { cluster: newClusterId() }), 0);
+export async function bootstrap(
+  registry: Registry,
+  base: readonly BaseMember[],
+  epochOf: (cluster: string) => number = () => 1,
+): Promise<void> {
+  const cluster = newClusterId();
+  const revision = await registry.put('topology', foundingTopology(base, { cluster, epoch: epochOf(cluster) }), 0);
   if (revision !== undefined) await registry.put('leadership', { isAuto: true } satisfies LeadershipRecord, 0);
 }
 

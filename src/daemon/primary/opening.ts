@@ -2,6 +2,7 @@
  * The first half of a node's start: finds its place in the registry, opens its arena, and takes its name. The daemon
  * holds the name before it writes any other record (name.ts).
  */
+
 import type { Lease, Registry } from '../../cluster/index.js';
 import type { NativeArena } from '../../store/index.js';
 import type { Certificates } from '../auth/certificates.js';
@@ -11,6 +12,7 @@ import { openRegistry, whenReached } from '../registry/index.js';
 import { unless } from '../system/until.js';
 import type { Logger } from '../telemetry/log.js';
 import { warnOfOtherFactor } from './factor.js';
+import { firstEpochOf } from './first-epoch.js';
 import { FootprintFile } from './footprint.js';
 import type { Health } from './health.js';
 import { claimMemory, joinCluster, type Membership, readTopology } from './membership.js';
@@ -78,6 +80,8 @@ export async function openParts(
   const lease = await patiently(() => claimName(registry, config, arena.incarnation));
   const isFirst = await patiently(() => claimMemory(registry, joined.self, arena, joined.ownSecret));
   const topology = await patiently(() => readTopology(registry));
-  const [membership, isFounding] = [{ ...joined, topology }, isFirst && topology.value.current.epoch === 1];
+  const membership = { ...joined, topology };
+  // Clusters of `henge dev` and of older releases begin at 1.
+  const isFounding = isFirst && [1, firstEpochOf(topology.value.cluster)].includes(topology.value.current.epoch);
   return { config, log, face, registry, footprint, lease, arena, orphans, membership, isFounding };
 }

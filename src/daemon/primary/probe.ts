@@ -11,6 +11,7 @@ const QUESTION = requestFrame({ opcode: Opcode.PROBE, id: 1 });
 
 export interface Prober {
   readonly self: { readonly name: string; readonly number: number };
+  readonly cluster?: string;
   readonly secret: string;
   readonly previousSecrets?: readonly string[];
   /** Undefined: this cluster does not use TLS. */

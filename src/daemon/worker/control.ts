@@ -5,12 +5,11 @@
  * On a node without users, a client's hello is accepted as it is. Hellos of users and of nodes are answered with a
  * challenge, and only the proof that follows opens the connection (protocol/password.ts).
  */
-import { createHash } from 'node:crypto';
+
 import { countSlots, SlotSets, type TopologyView, type WorkerCore, withoutRows } from '../../cluster/index.js';
 import {
   type Agreement,
   CERTIFICATE_BINDING,
-  CLUSTER_ID_BYTES,
   type Conversation,
   certificateBinding,
   challengeFeatures,
@@ -32,6 +31,7 @@ import {
   userChallenge,
 } from '../../protocol/index.js';
 import { type ControlFrame, type NativeArena, type NativeWorker, SlotFlag, SlotState } from '../../store/index.js';
+import { clusterIdOf } from '../auth/peer-dial.js';
 import { checkPeer, peerChallenge } from '../auth/peer-secret.js';
 import type { Rights, UserDoor } from '../auth/users.js';
 import type { WorkerBoot } from '../messages.js';
@@ -240,9 +240,7 @@ export class Control {
     const { self, config, cluster } = this.boot;
     return helloAnswerExtras({
       ...agreement,
-      clusterId: cluster
-        ? createHash('sha256').update(cluster).digest().toString('hex', 0, CLUSTER_ID_BYTES)
-        : undefined,
+      clusterId: clusterIdOf(cluster),
       nodeNumber: self.number,
       epoch: this.arena.epoch(),
       valueBytesMax: config.maxValue,

@@ -188,9 +188,9 @@ class NodeWorker {
   }
 
   async #dial({ address, number }: Pick<TopologyMember, 'address' | 'number'>, role: NodeRole): Promise<void> {
-    const { self, secret, previousSecrets } = this.boot;
+    const { self, cluster, secret, previousSecrets } = this.boot;
     try {
-      const own = { self, secret, previousSecrets, certificates: this.#certificates };
+      const own = { self, cluster, secret, previousSecrets, certificates: this.#certificates };
       const peer = await dialPeer({ address, number, role, ...own });
       const connection = this.#plane.adopt(peer.socket, true, peer.stream);
       if (connection === undefined) throw new Error('it closed the connection');
