@@ -343,6 +343,7 @@ std::vector<Method> connectionMethods() {
       {"sayFarewell", locked<tell<&Engine::sayFarewell>>},
       {"linkUp", locked<tell<&Engine::linkUp>>},
       {"forwardUp", locked<session<&Session::forwardUp>>},
+      {"setFailoverMs", locked<session<&Session::setFailoverMs>>},
       {"forward", locked<session<&Session::forward>>},
       {"relay", locked<session<&Session::relay>>},
       {"listSources", locked<sources<&Sources::list>>},

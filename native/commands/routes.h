@@ -13,6 +13,8 @@ namespace henge {
 
 class Routes {
  public:
+  static constexpr uint32_t FAILOVER_MS_MIN = 5'000;
+
   explicit Routes(const View& view) : view_(view) {}
 
   uint16_t self() const { return view_.nodeNumber; }
@@ -28,6 +30,9 @@ class Routes {
   const std::vector<uint16_t>& nodes();
   // Whether a member joins, leaves, is away or returns.
   bool isChanging();
+  // How long the slots of a silent node may be without a leader (src/protocol/failover.ts).
+  uint64_t failoverMs() const { return failoverMs_; }
+  void setFailoverMs(uint32_t ms) { failoverMs_ = ms; }
 
  private:
   void follow();
@@ -35,6 +40,7 @@ class Routes {
 
   const View& view_;
   uint32_t epoch_ = 0;
+  uint32_t failoverMs_ = FAILOVER_MS_MIN;
   std::vector<uint16_t> turned_;  // by slot: the node to ask in this epoch, or 0; empty: all are 0
   std::vector<uint16_t> nodes_;   // empty: not looked for in this epoch
   bool isChanging_ = false;

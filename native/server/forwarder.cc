@@ -227,7 +227,7 @@ std::vector<int32_t> Forwarder::silent(uint64_t nowMs) const {
   std::vector<int32_t> found;
   const auto isOverdue = [nowMs](const auto& one) { return one.second.overdueMs <= nowMs; };
   for (const Way& way : ways_) {
-    const bool isSilent = nowMs >= way.quietSinceMs + SILENCE_MS_MAX;
+    const bool isSilent = nowMs >= way.quietSinceMs + routes_.failoverMs() + SILENCE_MARGIN_MS;
     if (isSilent && std::any_of(way.awaited.begin(), way.awaited.end(), isOverdue)) found.push_back(way.connection);
   }
   return found;

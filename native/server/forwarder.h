@@ -38,9 +38,9 @@ struct Relayed {
 
 class Forwarder {
  public:
-  // A connection with overdue requests is closed after this silence. A lease runs out sooner, so a node that is lost is
-  // usually given up before.
-  static constexpr uint64_t SILENCE_MS_MAX = 6'000;
+  // A connection with overdue requests is closed when its silence is this much longer than a failover. So a node that
+  // is lost is usually given up before.
+  static constexpr uint64_t SILENCE_MARGIN_MS = 1'000;
   // A node that is silent for so long gets a NOOP, because it may be working on a long task.
   static constexpr uint64_t PROBE_MS = 2'000;
   // Bytes of requests that wait for one node or are under way to it, above which further ones are BUSY.

@@ -117,11 +117,11 @@ TEST("a lost or silent forwarding connection ends the watches, and clients can w
     Watching client(mesh);
     CHECK_TEXT(client.watch({"a"}), "watching ");
     mesh.write("a1");
-    mesh.pass(Forwarder::PROBE_MS + Forwarder::SILENCE_MS_MAX + 200);
+    mesh.pass(Forwarder::PROBE_MS + henge::Routes::FAILOVER_MS_MIN + Forwarder::SILENCE_MARGIN_MS + 200);
     CHECK_TEXT(client.told(), "a1 ");
     mesh.way(1, 2).holdsAnswers = true;
     if (isSilent) {
-      mesh.pass(Forwarder::PROBE_MS + Forwarder::SILENCE_MS_MAX + 200);
+      mesh.pass(Forwarder::PROBE_MS + henge::Routes::FAILOVER_MS_MIN + Forwarder::SILENCE_MARGIN_MS + 200);
       CHECK_TEXT(client.told(), "ended ");
     } else {
       CHECK_TEXT(client.watch({"a"}), "");

@@ -123,7 +123,7 @@ TEST("an entry waits for a long task beyond the time for which a leader may be s
   size_t readings = 0;
   mesh.onReading = [&] { readings++; };
   while (mesh.turn()) mesh.host(2).engine.tick();
-  CHECK(readings * mesh.readingNs > 2 * Forwarder::SILENCE_MS_MAX * 1'000'000);
+  CHECK(readings * mesh.readingNs > 2 * (henge::Routes::FAILOVER_MS_MIN + Forwarder::SILENCE_MARGIN_MS) * 1'000'000);
   CHECK(beginsWith(client.heard(), "[:1,:2,"));
 }
 

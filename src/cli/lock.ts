@@ -4,7 +4,8 @@ import { once } from 'node:events';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
-import type { HeldLock, Keyspace } from '../client/index.js';
+import type { HeldLock, Henge, Keyspace } from '../client/index.js';
+import { defaultLockTtlMs } from '../client/locks/options.js';
 import { harmless } from '../daemon/json.js';
 import {
   clusterCommand,
@@ -20,7 +21,7 @@ import {
 import { type KeyspaceOptions, withKeyspace } from './keyspace.js';
 
 interface LockOptions extends KeyspaceOptions {
-  readonly ttl: number;
+  readonly ttl?: number;
   readonly wait?: number;
 }
 
@@ -41,11 +42,11 @@ function parseWait(text: string): number {
 }
 
 export function define(command: Command): void {
-  const ttl = 'how long the lock outlives this process if it dies';
+  const ttl = 'how long the lock outlives this process if it dies (default: three failovers, 15s or more)';
   command
     .argument('<name>')
     .argument('[command...]', 'what to run, after --; HENGE_LOCK_TOKEN has the fencing token')
-    .addOption(valueOption('--ttl <duration>', ttl, parseDuration, '15s'))
+    .addOption(valueOption('--ttl <duration>', ttl, parseDuration))
     .addOption(valueOption('--wait <duration>', 'fail after this long; 0: try once (default: no limit)', parseWait))
     .addOption(new Option('--namespace <name>', 'use the lock of this namespace; a:b is the namespace b within a'))
     .addOption(jsonOption())
@@ -63,12 +64,13 @@ async function lock(name: string, words: readonly string[], options: LockOptions
   const [program, ...rest] = words;
   if (program === undefined) return withKeyspace(options, (keys) => show(keys, name, options));
   const { ttl, wait = Number.POSITIVE_INFINITY } = options;
-  const work = (held: HeldLock): Promise<number> => run(program, rest, held, ttl * KILL_AFTER_SHARE);
-  process.exitCode = await withKeyspace(options, (keys) =>
-    keys.withLock(name, work, { ttl, wait }).catch((error) => {
+  process.exitCode = await withKeyspace(options, (keys) => {
+    const work = (held: HeldLock): Promise<number> =>
+      run(program, rest, held, (ttl ?? defaultLockTtlMs((keys.client as Henge).failoverMs)) * KILL_AFTER_SHARE);
+    return keys.withLock(name, work, { ttl, wait }).catch((error) => {
       throw options.quiet && error.code === 'LOCK_TIMEOUT' ? NOTHING : error;
-    }),
-  );
+    });
+  });
 }
 
 /** Commander drops the `--`, and takes every flag before it for one of `henge lock`. */

@@ -24,8 +24,10 @@ export function define(command: Command): void {
   ]);
 }
 
-async function invalidate(tags: readonly string[], options: InvalidateOptions): Promise<void> {
-  const { staleFor, local, deadline: deadlineMs } = options;
+async function invalidate(tags: readonly string[], options: InvalidateOptions, command: Command): Promise<void> {
+  const { staleFor, local } = options;
+  // The client's own default outlasts a failover.
+  const deadlineMs = command.getOptionValueSource('deadline') === 'default' ? undefined : options.deadline;
   await withKeyspace(options, (keys) => keys.invalidateTags(tags, { staleFor, local, deadlineMs }));
   printResult(options, { invalidated: tags, staleForMs: staleFor ?? 0 }, 'invalidated');
 }

@@ -88,11 +88,13 @@ export class Following {
   }
 
   get report(): LinkReport {
+    const failoverMs = Math.max(this.origin.cache.failoverMs, this.parts.vault.cache.failoverMs);
     return {
       id: this.link.id,
       lagMs: this.freshAtMs === undefined ? null : Math.ceil(nowMs() - this.freshAtMs),
       backlogBytes: this.#reader.backlogBytes,
-      error: this.#troubles.lasting ?? null,
+      failoverMs,
+      error: this.#troubles.lasting(failoverMs) ?? null,
       ...this.#counts,
     };
   }

@@ -192,7 +192,7 @@ export class Relay {
       logBytes: isFollowed ? head.end.offset - head.first.offset : 0,
       logBytesMax: this.env.logBytesMax(),
       bouncing: this.#bounces.among(this.record.links.flatMap(({ prefixes }) => prefixes)),
-      error: old ?? this.#troubles.lasting ?? null,
+      error: old ?? this.#troubles.lasting(this.env.cache.failoverMs) ?? null,
     };
     await this.#vault.writeTimed(REPORT_KEY, report);
   }

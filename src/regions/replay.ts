@@ -75,7 +75,8 @@ async function isSession(cache: Henge, key: Buffer): Promise<boolean> {
 }
 
 function invalidate(cache: Henge, job: TagJob): Promise<void> {
-  return Henge.tagsOf(cache).invalidate({ ...job, isLocal: true }, Henge.fleetOf(cache).now + 2 * DEADLINE_MS);
+  const deadlineAt = Henge.fleetOf(cache).now + 2 * DEADLINE_MS;
+  return Henge.tagsOf(cache).invalidate({ ...job, isLocal: true }, () => deadlineAt);
 }
 
 function clear({ cache, ack }: Vault, prefix: Buffer): Promise<unknown> {

@@ -16,6 +16,8 @@ const LinkReport = LinkCounts.extend({
   /** All changes that the origin acknowledged this long ago have been replayed. Null: unknown. */
   lagMs: z.number().nullable(),
   backlogBytes: z.number(),
+  /** The longer of the two regions' failovers. Missing in reports of older releases. */
+  failoverMs: z.number().exactOptional(),
   error: z.string().nullable(),
 });
 export type LinkReport = Readonly<z.infer<typeof LinkReport>>;

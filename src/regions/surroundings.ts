@@ -64,7 +64,8 @@ export class Loops {
 
 /** The present failures of some loops, for the operator. One that lasts less than a failover is not shown. */
 export class Troubles {
-  static readonly #PATIENCE_MS = 3_000;
+  /** A loop notices a silent node only when its request's deadline has passed. */
+  static readonly #UNNOTICED_MS = 2_000;
   readonly #byLoop = new Map<string, { readonly sinceMs: number; readonly message: string }>();
 
   note(loop: string, error: unknown): void {
@@ -75,7 +76,8 @@ export class Troubles {
     this.#byLoop.delete(loop);
   }
 
-  get lasting(): string | undefined {
-    return [...this.#byLoop.values()].find(({ sinceMs }) => nowMs() - sinceMs >= Troubles.#PATIENCE_MS)?.message;
+  lasting(failoverMs: number): string | undefined {
+    const patienceMs = failoverMs - Troubles.#UNNOTICED_MS;
+    return [...this.#byLoop.values()].find(({ sinceMs }) => nowMs() - sinceMs >= patienceMs)?.message;
   }
 }

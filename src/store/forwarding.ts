@@ -21,6 +21,8 @@ export interface NativeForwarding {
    * `features`: those that the client's hello agreed on.
    */
   forward(connection: number, nodeNumber: number, features: number): void;
+  /** Sets how long Redis commands wait for a leader, and forwarding connections for a silent node. */
+  setFailoverMs(ms: number): void;
   /** Sends a client's control frame, with the client's id, to that node. The answer goes to the client. */
   relay(connection: number, frame: Uint8Array): void;
 

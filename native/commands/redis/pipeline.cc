@@ -197,7 +197,7 @@ bool Pipeline::send(Carrier& carrier, uint64_t first, uint64_t nowMs) {
     errand->state = Errand::State::SENT;
     errand->sentTo = node;
     errand->nextInBatch = 0;
-    if (errand->deadlineMs == 0) errand->deadlineMs = nowMs + PATIENCE_MS;
+    if (errand->deadlineMs == 0) errand->deadlineMs = nowMs + routes_.failoverMs();
     if (last != nullptr) last->nextInBatch = number;
     last = &*errand;
   }

@@ -38,7 +38,6 @@ class Carrier {
 class Pipeline {
  public:
   static constexpr size_t COMMANDS_MAX = 256;
-  static constexpr uint64_t PATIENCE_MS = 5'000;
   static constexpr uint64_t NEVER_MS = UINT64_MAX;
 
   struct Position {

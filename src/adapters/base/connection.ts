@@ -18,11 +18,14 @@ export type ClientSource = ClientOrUrl | ConnectOptions;
 export type ClientOrUrl = Keyspace | PromiseLike<Keyspace> | (() => Keyspace | PromiseLike<Keyspace>) | string;
 
 /** Longer than a write takes that waits out failovers. It ends the wait for a long scan, or for a client's promise. */
-const CLOSE_MS_MAX = 30_000;
+const CLOSE_FAILOVERS_MAX = 6;
+/** For a client that is not there yet, or is of a release without `failoverMs`. */
+const FAILOVER_MS_DEFAULT = 5_000;
 
 /** The calls that began between two closes. */
 interface Calls {
   count: number;
+  client?: Keyspace;
   onEnd?: () => void;
 }
 
@@ -53,7 +56,8 @@ export class Connection {
     const calls = this.#calls;
     calls.count++;
     try {
-      const result = await work(await this.client());
+      calls.client = await this.client();
+      const result = await work(calls.client);
       this.warnings.succeeded();
       return result;
     } catch (error) {
@@ -85,7 +89,7 @@ export class Connection {
     this.#calls = { count: 0 };
     this.#own = undefined;
     if (own !== undefined) this.#client = undefined;
-    const closed = endOf(calls).then(() => own?.close());
+    const closed = endOf(calls, CLOSE_FAILOVERS_MAX * failoverMsOf(calls.client)).then(() => own?.close());
     this.#closing = Promise.all([this.#closing, closed]).then(() => {});
     await this.#closing;
   }
@@ -102,11 +106,14 @@ export class Connection {
   }
 }
 
-function endOf(calls: Calls): Promise<void> {
+export const failoverMsOf = (keys: Keyspace | undefined): number =>
+  (keys?.client as Henge | undefined)?.failoverMs ?? FAILOVER_MS_DEFAULT;
+
+function endOf(calls: Calls, msMax: number): Promise<void> {
   return new Promise((resolve) => {
     // A caller of `client` sends its request first.
     if (calls.count === 0) return resolve(afterPoll());
-    const timer = setTimeout(resolve, CLOSE_MS_MAX);
+    const timer = setTimeout(resolve, msMax);
     calls.onEnd = () => {
       clearTimeout(timer);
       resolve();

@@ -26,7 +26,10 @@ export interface SessionStoreOptions {
   readonly touchAfter?: number | undefined;
   /** With false, a full node evicts sessions like other items. Default: true. */
   readonly protect?: boolean | undefined;
-  /** Milliseconds that a write waits for a failover, or for a cluster that it cannot reach. Default: 6,000. */
+  /**
+   * Milliseconds that a write waits for a failover, or for a cluster that it cannot reach. Default: a second more than
+   * the client's `failoverMs`, so 6,000 or more.
+   */
   readonly deadlineMs?: number | undefined;
 }
 
@@ -55,8 +58,6 @@ const RULES = {
   deadlineMs: milliseconds(1),
 };
 const DAY_MS = 86_400_000;
-/** Longer than the failover of a silent node. */
-const DEADLINE_MS = 6_000;
 const TOUCH_AFTER_SHARE = 0.01;
 const TOUCH_AFTER_MS_MAX = 60_000;
 
@@ -241,7 +242,7 @@ export class HengeSessionStore extends Emitter {
   }
 
   #open(client: Keyspace): SessionRecords {
-    const { name, protect = true, deadlineMs = DEADLINE_MS } = this.#options;
+    const { name, protect = true, deadlineMs } = this.#options;
     const keys = client.namespace(name ? `session/${encodeURIComponent(name)}` : 'session');
     const records = new SessionRecords(keys, { protect, deadlineMs }, this.#warnings);
     this.#records.set(client, records);

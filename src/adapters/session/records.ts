@@ -9,6 +9,7 @@
  */
 
 import { type AckLevel, HengeError, type Keyspace, type SetOptions, type Version } from '../../index.js';
+import { failoverMsOf } from '../base/connection.js';
 import { LOCAL } from '../base/local.js';
 import { uptimeMs } from '../base/real-time.js';
 import { finiteTtl } from '../base/settings.js';
@@ -19,7 +20,8 @@ import { ProtectedShare } from './share.js';
 
 export interface RecordSettings {
   readonly protect: boolean;
-  readonly deadlineMs: number;
+  /** Undefined: longer than a failover. */
+  readonly deadlineMs: number | undefined;
 }
 
 /** What a read found under an id: a session or a tombstone. */
@@ -52,6 +54,8 @@ const UNPROTECTED = ' ';
 const FULL = "a node's protected share is full, so it may evict idle sessions; raise --memory or --max-protected";
 /** A load waits no longer for the protection of its session: reads go on during a failover, and writes do not. */
 const PROTECT_MS_MAX = 1_000;
+/** By default a write waits this much longer than a failover takes. */
+const DEADLINE_MARGIN_MS = 1_000;
 /** About 2 MB of ids. The oldest is forgotten. */
 const EXPOSED_MAX = 20_000;
 /** Sessions that `clear` ends at once. */
@@ -124,7 +128,7 @@ export class SessionRecords {
 
   destroy(id: string): Promise<void> {
     return this.#inTurn(id, async (ack) => {
-      const options = { ttl: TOMBSTONE_MS, ack, deadlineMs: this.#settings.deadlineMs };
+      const options = { ttl: TOMBSTONE_MS, ack, deadlineMs: this.#deadlineMs };
       const isCrowded = this.#settings.protect && !this.#share.canSpare(id.length + TOMBSTONE.length);
       const protect = !isCrowded || this.#wasInUse(await this.#read(id, options.deadlineMs));
       await this.#set(id, { value: TOMBSTONE, unprotected: TOMBSTONE }, { ...options, protect });
@@ -143,11 +147,15 @@ export class SessionRecords {
     for await (const ids of this.#batchesOfIds()) await Promise.all(ids.map((id) => this.destroy(id)));
   }
 
+  get #deadlineMs(): number {
+    return this.#settings.deadlineMs ?? failoverMsOf(this.#keys) + DEADLINE_MARGIN_MS;
+  }
+
   async *#batchesOfIds(): AsyncGenerator<string[], void, undefined> {
     // A scan may repeat keys while nodes join or fail.
     const seen = new Set<string>();
     const batch: string[] = [];
-    for await (const key of this.#keys.scan({ deadlineMs: this.#settings.deadlineMs })) {
+    for await (const key of this.#keys.scan({ deadlineMs: this.#deadlineMs })) {
       if (typeof key !== 'string' || seen.has(key)) continue;
       seen.add(key);
       if (batch.push(key) === BATCH_SIZE) yield batch.splice(0);
@@ -173,7 +181,7 @@ export class SessionRecords {
 
   /** What the id holds, for each attempt at a conditional write until the deadline. */
   async *#attempts(id: string, known: Stored | undefined): AsyncGenerator<Stored | undefined, void, undefined> {
-    const { deadlineMs } = this.#settings;
+    const deadlineMs = this.#deadlineMs;
     if (known !== undefined) yield known;
     for (const endAt = uptimeMs() + deadlineMs; uptimeMs() < endAt; ) {
       yield await this.#read(id, deadlineMs);
@@ -207,7 +215,7 @@ export class SessionRecords {
       hasData: isWorthIt,
       standing: 'loaded',
     };
-    const deadlineMs = Math.min(this.#settings.deadlineMs, PROTECT_MS_MAX);
+    const deadlineMs = Math.min(this.#deadlineMs, PROTECT_MS_MAX);
     const writing = this.#put(id, draft, { ack: 'one', ifVersion: stored.version, deadlineMs }, stored);
     // The session was read, so the request can go on. Its next load tries again.
     const written = await writing.catch(() => undefined);
@@ -219,11 +227,11 @@ export class SessionRecords {
 
   #put(id: string, draft: Draft, options: SetOptions, stored?: Stored): Promise<Written | undefined> {
     const { json } = draft;
-    const { protect: mayProtect, deadlineMs } = this.#settings;
+    const { protect: mayProtect } = this.#settings;
     const protect = mayProtect && this.#deservesProtection(draft, stored);
     const life = { ttl: finiteTtl(draft.expiresAt - Date.now()), keepTtl: draft.keepsExpiry, protect };
     const unprotected = mayProtect ? json + UNPROTECTED : json;
-    return this.#set(id, { value: json, unprotected }, { deadlineMs, ...life, ...options });
+    return this.#set(id, { value: json, unprotected }, { deadlineMs: this.#deadlineMs, ...life, ...options });
   }
 
   #deservesProtection({ json, hasData, standing }: Draft, stored: Stored | undefined): boolean {

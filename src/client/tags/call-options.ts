@@ -32,7 +32,7 @@ export interface InvalidateOptions extends CallOptions {
   readonly staleFor?: Ttl | undefined;
   /** The tags stay valid in other regions (docs/regions.md). */
   readonly local?: boolean | undefined;
-  /** Longest time that the call may take, in milliseconds. Default 10,000, which outlasts a failover. */
+  /** Longest time that the call may take, in milliseconds. Default: twice `failoverMs`, so 10,000 or more. */
   readonly deadlineMs?: number | undefined;
 }
 

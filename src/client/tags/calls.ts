@@ -8,9 +8,12 @@ import { parseDuration } from '../base/times.js';
 import { type CallDefaults, type CallOptions, deadlineOf, localFlag } from '../calls/options.js';
 import type { Fleet } from '../routing/fleet.js';
 import { INVALIDATE_OPTIONS, type InvalidateOptions, STAMP_OPTIONS } from './call-options.js';
-import { INVALIDATED_MAX, INVALIDATION_DEADLINE_MS } from './invalidations.js';
+import { INVALIDATED_MAX } from './invalidations.js';
 import { parseTags, type Stamp, stampOf } from './options.js';
 import type { Tags } from './tags.js';
+
+/** By default an invalidation tries for as long as this many failovers take. */
+const DEADLINE_FAILOVERS = 2;
 
 /** The parts of a client that calls with tags need. */
 export interface TagParts {
@@ -22,19 +25,20 @@ export interface TagParts {
 /** A signal ends the caller's wait, not the invalidation. */
 export async function invalidateTags(parts: TagParts, scope: string, given: unknown, options: InvalidateOptions) {
   checkOptions(options, INVALIDATE_OPTIONS, 'invalidateTags()', "{ staleFor: '1m' }");
-  const deadlineMs = deadlineOf(
-    options,
-    Math.max(INVALIDATION_DEADLINE_MS, parts.settings.deadlineMs),
-    INVALIDATE_OPTIONS,
-  );
+  const { fleet, settings } = parts;
+  const deadlineMs = deadlineOf(options, settings.deadlineMs, INVALIDATE_OPTIONS);
+  const failovers = options.deadlineMs === undefined ? DEADLINE_FAILOVERS : 0;
+  const beganAt = fleet.now;
+  // A client that is still connecting learns the time of a failover during the call.
+  const deadlineAt = (): number => beganAt + Math.max(deadlineMs, failovers * fleet.failoverMs);
   const tags = [...new Set(parseTags(typeof given === 'string' ? [given] : given, INVALIDATED_MAX))];
   const staleMs = parseDuration(options.staleFor ?? 0, 'staleFor');
   const isLocal = localFlag(Opcode.DELETE, options.local) !== 0;
   const { signal } = options;
   if (signal?.aborted) throw abortError(signal);
-  parts.fleet.checkOpen();
+  fleet.checkOpen();
   if (tags.length === 0) return;
-  const done = parts.tags.invalidate({ scope, tags, staleMs, isLocal }, parts.fleet.now + deadlineMs);
+  const done = parts.tags.invalidate({ scope, tags, staleMs, isLocal }, deadlineAt);
   const background = backgroundOf(options, parts.settings);
   const noteRepeats = (): void => {
     const repeats = parts.tags.invalidations.repeatsOf(scope, tags);

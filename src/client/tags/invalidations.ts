@@ -26,8 +26,6 @@ import { NEVER } from './options.js';
 
 /** Most tags of one call, and most that wait to be repeated. */
 export const INVALIDATED_MAX = 10_000;
-/** A failover takes up to five seconds. */
-export const INVALIDATION_DEADLINE_MS = 10_000;
 /** Longest wait for one step, so that a call has time for several tries. */
 const STEP_MS = 2_000;
 const RETRY_MS = 50;
@@ -83,7 +81,7 @@ export class Invalidations {
   }
 
   /** `before`: requests that must have ended before the clock moves. */
-  async run(job: Job, before: Promise<unknown> | undefined, deadlineAt: number): Promise<void> {
+  async run(job: Job, before: Promise<unknown> | undefined, deadlineAt: () => number): Promise<void> {
     const debts = this.#debtsOf(job);
     this.#note(job, 1);
     try {
@@ -138,18 +136,18 @@ export class Invalidations {
   }
 
   /** Tries until the deadline. False: only leaders have the invalidation. */
-  async #persist(job: Job, deadlineAt: number): Promise<boolean> {
+  async #persist(job: Job, deadlineAt: () => number): Promise<boolean> {
     const { fleet } = this.store;
     for (;;) {
       try {
-        if (fleet.topology === undefined) await fleet.known(msLeft(fleet, deadlineAt));
+        if (fleet.topology === undefined) await fleet.known(msLeft(fleet, deadlineAt()));
         const { copies } = this.store;
-        await this.#write(job, copies === 'enough' ? 'quorum' : 'one', deadlineAt);
+        await this.#write(job, copies === 'enough' ? 'quorum' : 'one', deadlineAt());
         if (copies === 'enough' || this.store.copies === copies) return copies !== 'short';
       } catch (error) {
-        if (!isPassing(error) || fleet.isCutOff || deadlineAt - fleet.now <= 2 * RETRY_MS) throw error;
+        if (!isPassing(error) || fleet.isCutOff || deadlineAt() - fleet.now <= 2 * RETRY_MS) throw error;
         // Other clients read from the leaders, and need not wait for the missing copies.
-        if (error.code === 'NOT_ENOUGH_REPLICAS') await this.#write(job, 'one', deadlineAt).catch(() => undefined);
+        if (error.code === 'NOT_ENOUGH_REPLICAS') await this.#write(job, 'one', deadlineAt()).catch(() => undefined);
         await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
       }
     }
@@ -244,7 +242,8 @@ export class Invalidations {
     const repeats = Array.from(byScope.values(), async (debts) => {
       const { scope, isLocal } = debts[0] as Debt;
       const job = { scope, tags: debts.map((debt) => debt.tag), staleMs: 0, isLocal };
-      const isConfirmed = await this.#persist(job, fleet.now + 2 * STEP_MS);
+      const deadlineAt = fleet.now + 2 * STEP_MS;
+      const isConfirmed = await this.#persist(job, () => deadlineAt);
       for (const tag of job.tags) this.store.near?.forget(tagKey(scope, tag));
       this.#settle(debts);
       if (!isConfirmed) this.#owe(job, false);

@@ -139,7 +139,7 @@ export class Tags {
   }
 
   /** Also ends the values of writes that were called before, and still wait for their moment. */
-  invalidate(job: Job, deadlineAt: number): Promise<void> {
+  invalidate(job: Job, deadlineAt: () => number): Promise<void> {
     const before = this.#stamping.size > 0 ? Promise.allSettled(this.#stamping) : undefined;
     return this.invalidations.run(job, before, deadlineAt).finally(() => this.loadStamps.forget());
   }

@@ -100,6 +100,7 @@ export class WorkerCore {
     const isNewEpoch = view.epoch !== this.topology?.epoch;
     if (isNewEpoch) this.#enter(view);
     this.topology = view;
+    if (view.failoverMs !== undefined) this.env.native.setFailoverMs(view.failoverMs);
     this.#steward.pace.adopt(view.rebalance);
     this.#topologies.known(view.epoch);
     this.#peers.adopt(view.members);

@@ -2,9 +2,11 @@
  * A node's part in the links between regions (docs/regions.md): it runs the relay if that is its turn, reads the
  * relay's report, and tells the workers when keys become misses. A cluster without links does none of this.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { canRelay, isLinked, type RegionCommand, type RegionsRecord, relayAmong } from '../../cluster/index.js';
+import { FAILOVER_MS_MIN } from '../../protocol/index.js';
 import type { OwnSide } from '../http/own-client.js';
 import type { Asker } from '../messages.js';
 import { monotonicMs } from '../registry/clock.js';
@@ -60,7 +62,9 @@ export class Regions {
     if (record === undefined || !isLinked(record)) return { ...NO_REGIONS, id: record?.id ?? null };
     const nowMs = performance.now();
     const awaitedAtMs = this.#beat === undefined ? nowMs : this.#awaitedAtMs;
-    return statusOf({ record, relay: this.#relay, latest: this.#latest, awaitedAtMs, links: this.#links }, nowMs);
+    const { failoverMs = FAILOVER_MS_MIN } = this.parts.plane.view;
+    const known = { record, relay: this.#relay, latest: this.#latest, awaitedAtMs, failoverMs, links: this.#links };
+    return statusOf(known, nowMs);
   }
 
   /** @throws ConfigError when the command cannot be done */

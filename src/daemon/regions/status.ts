@@ -66,8 +66,6 @@ export const NO_REGIONS: RegionsStatus = {
   error: null,
 };
 
-/** A failover on either side takes less. */
-const BEHIND_MS = 5_000;
 /** A report is this old at most while the relay runs and this node reads it. More counts as lag. */
 const REPORT_AGE_MS = 750;
 
@@ -78,11 +76,16 @@ export interface Knowledge {
   readonly latest: { readonly report: RelayReport; readonly atMs: number } | undefined;
   /** Since when this node expects reports. */
   readonly awaitedAtMs: number;
+  /** How long a failover takes in this cluster. A lag or a silence counts only if it is longer. */
+  readonly failoverMs: number;
   /** By the link's id: since when this node knows it, and up to when all has been replayed. */
   readonly links: ReadonlyMap<string, { readonly knownAtMs: number; readonly freshAtMs: number | undefined }>;
 }
 
-export function statusOf({ record, relay, latest, awaitedAtMs, links }: Knowledge, nowMs: number): RegionsStatus {
+export function statusOf(
+  { record, relay, latest, awaitedAtMs, failoverMs, links }: Knowledge,
+  nowMs: number,
+): RegionsStatus {
   const report = latest?.report;
   const ageMs = latest === undefined ? 0 : nowMs - latest.atMs;
   const overdueMs = Math.max(0, ageMs - REPORT_AGE_MS);
@@ -94,7 +97,8 @@ export function statusOf({ record, relay, latest, awaitedAtMs, links }: Knowledg
       0,
       Math.round(freshAtMs === undefined ? nowMs - knownAtMs : nowMs - freshAtMs - (ageMs - overdueMs)),
     );
-    const state = lagMs > BEHIND_MS ? 'behind' : freshAtMs === undefined ? 'starting' : 'following';
+    const isBehind = lagMs > (reported?.failoverMs ?? failoverMs);
+    const state = isBehind ? 'behind' : freshAtMs === undefined ? 'starting' : 'following';
     const isMissing = lagMsMax > 0 && (freshAtMs === undefined || nowMs - freshAtMs >= lagMsMax);
     return {
       name,
@@ -120,7 +124,7 @@ export function statusOf({ record, relay, latest, awaitedAtMs, links }: Knowledg
   const { logBytes, logBytesMax, bouncing, error } = report ?? NO_REGIONS;
   const reportAgeMs = Math.round(latest === undefined ? nowMs - awaitedAtMs : ageMs);
   // The last report may be of links that were removed long ago.
-  const isSilent = Math.min(reportAgeMs, nowMs - awaitedAtMs) > REPORT_AGE_MS + BEHIND_MS;
+  const isSilent = Math.min(reportAgeMs, nowMs - awaitedAtMs) > REPORT_AGE_MS + failoverMs;
   const silence = isSilent ? `the relay has not reported for ${Math.round(reportAgeMs / 1_000)} s` : error;
   return {
     id: record.id,
