@@ -38,6 +38,7 @@ export interface MemberOptions {
   readonly membersMax?: number;
   /** The highest replication factor that this node has room for; RF_MAX by default. */
   readonly rfMax?: number;
+  readonly cluster?: string;
   readonly hasReplicas: () => boolean;
   /** Whether this node is a member. Members refuse a stranger's probes, so it would take all of them for dead. */
   readonly mayCoordinate: () => boolean;
@@ -166,6 +167,7 @@ export class Member {
     return {
       name,
       incarnation,
+      ...(this.options.cluster && { cluster: this.options.cluster }),
       membersMax,
       rfMax,
       ...holdings,
