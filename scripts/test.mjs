@@ -39,6 +39,7 @@ const TIERS = {
       // The slow tier has the seeds 1 to 400.
       'simulated runs': ['scripts/simulate.mjs', '--start', '401', '--seeds', '40'],
       'simulated regions': ['scripts/simulate.mjs', '--regions', '--start', '57', '--seeds', '14'],
+      'simulated restarts': ['scripts/simulate.mjs', '--restarts', '--seeds', '24'],
     },
   },
   slow: {
@@ -49,6 +50,8 @@ const TIERS = {
       ThreadSanitizer: [...NATIVE, 'thread'],
       'simulated runs': ['scripts/simulate.mjs'],
       'simulated regions': ['scripts/simulate.mjs', '--regions', '--seeds', '56'],
+      // Every sequence of three nodes with every set of lost arenas, and some of four.
+      'simulated restarts': ['scripts/simulate.mjs', '--restarts', '--start', '841', '--seeds', '200'],
     },
   },
 };

@@ -27,6 +27,8 @@ jobs:
             command: npm run simulate -- --tags --fresh 2000
           - name: fresh seeds with regions
             command: npm run simulate -- --regions --fresh 2000
+          - name: orders of restarts
+            command: npm run simulate -- --restarts --seeds 2640 && npm run simulate -- --restarts --fresh 500
           - name: planted bugs
             command: npm run simulate -- --mutants
           - name: chaos

@@ -77,7 +77,7 @@ napi_value stats(const Call& call, ArenaBox& box) {
                     "items, bytes, memoryUsed, memoryLimit, tombstones, "
                     "protectedBytes, protectedBytesMax, protectedReserveBytes, protectionsRefused, protectionsLost, "
                     "hits, misses, sets, deletes, increments, appends, touches, "
-                    "evictions, evictionsForIndex, evictionsOnArrival, indexRebuilds, "
+                    "evictions, evictionsForIndex, evictionsOnArrival, indexRebuilds, staleItemsDropped, "
                     "expirations, busy, moved, outOfMemory, "
                     "protocolErrors, refusals, events, eventGaps, bytesIn, bytesOut, requests, "
                     "scrubs, workerDeaths, sealedMicrosecondsMax, durations, memory, "
@@ -87,6 +87,7 @@ napi_value stats(const Call& call, ArenaBox& box) {
                     all.protectionsRefused, all.protectionsLost,
                     all.hits, all.misses, all.sets, all.deletes, all.increments, all.appends, all.touches,
                     all.evictions, all.evictionsForIndex, all.evictionsOnArrival, all.indexRebuilds,
+                    box.memory()->view().header->staleItemsDropped.load(),
                     all.expirations, all.busy, all.moved, all.outOfMemory,
                     all.protocolErrors, all.refusals, all.events, all.eventGaps, all.bytesIn, all.bytesOut,
                     all.requests, all.scrubs, all.workerDeaths, all.sealedMicrosecondsMax, durations, all.memory,
@@ -97,6 +98,10 @@ napi_value stats(const Call& call, ArenaBox& box) {
 template <uint64_t Counters::* counter>
 napi_value total(const Call& call, ArenaBox& box) {
   return makeValue(call.env(), box.memory()->total(counter));
+}
+
+napi_value loneWriteEpoch(const Call& call, ArenaBox& box) {
+  return makeValue(call.env(), box.memory()->view().header->loneWriteEpoch.load());
 }
 
 napi_value close(const Call& call, ArenaBox& box) {
@@ -272,6 +277,7 @@ void defineArena(napi_env env, napi_value exports) {
                {"requests", open<total<&Counters::requests>>},
                {"evictions", open<total<&Counters::evictions>>},
                {"refusals", open<total<&Counters::refusals>>},
+               {"loneWriteEpoch", open<loneWriteEpoch>},
                {"pulses", open<memory<&Memory::pulses>>},
                {"setClock", open<memory<&Memory::setClocks>>},
                {"close", open<close>}});

@@ -45,7 +45,7 @@ Status Commits::read(const Operation& operation, size_t valueBytesMax, ItemCopy*
     Answer answer = answerOf(Status::BUSY);
     if (!guard.holds() || !admission_.mayRead(operation, &answer)) return answer.status;
     Index index = store_.indexOf(operation.slot);
-    const Entry entry = store_.findLiving(&index, operation);
+    const Entry entry = store_.findForRead(&index, operation);
     copy->seen = seenOf(index, entry, operation);
     if (!entry.exists()) return Status::OK;
     const Record record(view_, entry.offset());

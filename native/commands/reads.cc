@@ -16,7 +16,7 @@ Answer Reads::get(const Operation& operation, char* out) {
   const bool isQuorum = (operation.flags & protocol::RequestFlag::LEVEL_MASK) == ReadLevel::QUORUM;
   const bool wantsVersion = isQuorum || (operation.flags & protocol::RequestFlag::WANT_META) != 0;
   Index index(view_, number, store_.place());
-  const Entry entry = store_.findLiving(&index, operation);
+  const Entry entry = store_.findForRead(&index, operation);
   if (!entry.exists()) {
     // With a fill lease leaseMissing() counts the miss, once for all callers that wait for the value.
     if (!wantsLease(operation)) store_.counters().misses++;
@@ -27,6 +27,9 @@ Answer Reads::get(const Operation& operation, char* out) {
     const bool isLacking = (answer.hints & protocol::Hint::LACKING) != 0;
     // An absent key may have had any version that its slot has forgotten (docs/replication.md, rule 11).
     if (isDegraded && !isLacking && answer.version.isZero()) answer.version = view_.slots[operation.slot].floor();
+    // The miss must win against another copy of a hidden item.
+    const uint32_t staleBefore = Coverage(view_).staleBefore(operation.slot);
+    if (isDegraded && answer.version.epoch < staleBefore) answer.version = Version{staleBefore, 1, 0};
     const ClearMark* mark = isDegraded ? store_.clears().find(operation.key, answer.version) : nullptr;
     if (mark != nullptr) answer.version = mark->version();
     return answer;

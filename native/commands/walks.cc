@@ -65,7 +65,7 @@ uint64_t Walks::scan(uint64_t cursor, std::string_view prefix, KeyList* list) {
     const auto add = [&](Index& index, const Entry& entry, const KeyPlace& place) {
       *leftNs -= RECORD_NS + static_cast<int32_t>(Record(view_, entry.offset()).keyBytes() / KEY_BYTES_PER_NS);
       const Record record(view_, entry.offset());
-      if (store_.isGone(record) || !begins(record, prefix, &key)) return true;
+      if (store_.isGone(record) || store_.isHidden(record, place.slot) || !begins(record, prefix, &key)) return true;
       // A cursor cannot tell keys of the same rank apart, so they belong together.
       const uint32_t rank = index.rankOf(place.hash);
       const bool isOther = std::exchange(last, rank) != rank;

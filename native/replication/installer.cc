@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cassert>
 
+#include "../store/coverage.h"
 #include "../store/evictor.h"
 
 namespace henge {
@@ -103,6 +104,22 @@ void setState(const View& view, uint16_t slot, const SlotMoment& moment) {
   view.header->slotChanges.fetch_add(1, std::memory_order_release);
 }
 
+// Keeps a slot's coverage in step with its state (docs/replication.md, rule 63).
+void cover(const View& view, uint16_t slot, const SlotMoment& moment) {
+  SlotCoverage* coverage = Coverage(view).find(slot);
+  if (coverage == nullptr) return;
+  const bool isPrimary = moment.state == SlotState::PRIMARY;
+  const bool mayHide = isPrimary ? (moment.flags & SlotFlag::POSSIBLE_LOSS) != 0 : isLed(moment.state);
+  if (!mayHide) coverage->staleBefore = 0;
+  if (moment.state != SlotState::NONE && coverage->firstHeldIn == 0) coverage->firstHeldIn = moment.epoch;
+  if (isPrimary ? coverage->staleBefore == 0 : moment.state == SlotState::REPLICA) coverage->completeIn = moment.epoch;
+}
+
+bool isEmpty(const View& view) {
+  const auto hasEntries = [](const Segment& segment) { return segment.entries != 0; };
+  return std::none_of(view.segments, view.segments + view.geometry.segments, hasEntries);
+}
+
 // The epoch is stored first: a reader of the new factor then knows that it is not for slots of older epochs.
 void installFactor(Header* header, const Installation& installation) {
   if (header->rf.load() == installation.rf && header->settledRf.load() == installation.settledRf) return;
@@ -129,6 +146,7 @@ void setMoment(const View& view, uint16_t slot, const SlotMoment& moment) {
   const bool beginsToLead = !isLed(before.state) && isLed(moment.state);
   assert((!beginsToLead || before.leader == view.nodeNumber) && "rule 34: only the first node of a row leads");
   view.slots[slot].leaderEpoch = moment.leaderEpoch;  // changes only after beginRow()
+  cover(view, slot, moment);
   setState(view, slot, moment);
 }
 
@@ -149,6 +167,9 @@ bool Installer::install(const Installation& installation) {
   Header* header = view_.header;
   if (header->epoch.load(std::memory_order_acquire) >= installation.epoch) return false;
   uint64_t clock = 0;
+  // A migrated arena has no epoch either, but it has the items of its predecessor.
+  isMigrated_ = header->epoch.load() == 0 && !isEmpty(view_);
+  isReplacement_ = header->epoch.load() == 0 && !installation.isFounding && !isMigrated_;
   enlist(installation);
   installFactor(header, installation);
   for (uint32_t i = 0; i < view_.geometry.segments; i++) {
@@ -213,15 +234,25 @@ bool Installer::freeUnused() {
 
 // Adds a node to the table of peers, for which items may have to go. NO_PEER: there is no place for it.
 uint32_t Installer::addPeer(uint16_t node) {
-  Peers peers(view_);
+  uint32_t peer = NO_PEER;
+  evictUntil([&] {
+    peer = Peers(view_).add(node, place_);
+    return peer != NO_PEER;
+  });
+  evictUntil([&] { return Coverage::prepare(view_, place_); });
+  return peer;
+}
+
+template <typename Allocate>
+void Installer::evictUntil(Allocate allocate) {
+  if (allocate()) return;
   Log fresh(view_, place_, LOG_NEW);
   Log kept(view_, place_, LOG_KEPT);
   Evictor evictor(view_, locker_, fresh, kept, view_.seed.first);
-  uint32_t peer = peers.add(node, place_);
-  while (peer == NO_PEER && Pool(view_).countFree() == 0 && evictor.run(nowMs(view_))) peer = peers.add(node, place_);
+  while (Pool(view_).countFree() == 0 && evictor.run(nowMs(view_)) && !allocate()) {
+  }
   fresh.close();
   kept.close();
-  return peer;
 }
 
 // Frees the places of peers that leave. A peer that leads no slot any more may write its watermark again: noteReign()
@@ -254,7 +285,8 @@ SlotArrival Installer::arrivalOf(const Installation& installation, const Row& ol
   arrival.isLeader = arrival.leader == view_.nodeNumber;
   arrival.isCopy = !arrival.isLeader && rank >= 0 && roleOf(row.entries[rank].role) != RowRole::AWAY;
   arrival.isFounding = installation.isFounding;
-  arrival.isAlone = installation.rf == 1 && row.length == 1;
+  // A returning member may have had a stand-in.
+  arrival.isAlone = installation.rf == 1 && row.length == 1 && roleOf(row.entries[0].role) != RowRole::RETURNING;
   arrival.hasLostCopy = losesCopy(old, row);
   return arrival;
 }
@@ -273,6 +305,7 @@ void Installer::installSlot(const Installation& installation, uint16_t slot) {
   const SlotMoment after = afterInstall(isHanded ? afterYield(before, arrival.leader, 0) : before, arrival);
   assertInstalled(before, after, arrival);
   noteReign(&row, before, after, old);
+  noteCoverage(slot, before, after);
   if (isLed(after.state)) goOnAbove(slot, row.heldUntilMs);
   beginRow(view_, slot, row);
   noteCopies(slot, before, after, old, row);
@@ -294,6 +327,19 @@ void Installer::noteReign(Row* row, const SlotMoment& before, const SlotMoment& 
   if (before.state == SlotState::PRIMARY) row->heldUntilMs = SINCE_NOTHING;
   if (before.state == SlotState::REPLICA && leader != NO_PEER)
     row->heldUntilMs = watermarkOf(view_, old) & SINCE_NOTHING;
+}
+
+void Installer::noteCoverage(uint16_t slot, const SlotMoment& before, const SlotMoment& after) const {
+  // The state may be older than the table.
+  cover(view_, slot, before);
+  SlotCoverage* coverage = Coverage(view_).find(slot);
+  if (coverage == nullptr || before.epoch != 0) return;
+  // The items of a migrated arena may be of any age.
+  if (isMigrated_) coverage->firstHeldIn = 1;
+  if (!isReplacement_) return;
+  coverage->keptSince = after.epoch + 1;
+  // With one copy it leads at once, and what former stand-ins have left over is stale.
+  if (after.state == SlotState::PRIMARY) Coverage(view_).raiseFloor(slot, after.epoch);
 }
 
 // A replica that has everything up to `heldUntilMs` is sent only what is younger. So new versions must be above that

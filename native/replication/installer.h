@@ -34,12 +34,15 @@ class Installer {
  private:
   void enlist(const Installation& installation);
   uint32_t addPeer(uint16_t node);
+  template <typename Allocate>
+  void evictUntil(Allocate allocate);
   bool freeUnused();
   Row rowOf(const Installation& installation, uint16_t slot) const;
   SlotArrival arrivalOf(const Installation& installation, const Row& old, const Row& row) const;
   void reviewPeers();
   void installSlot(const Installation& installation, uint16_t slot);
   void noteReign(Row* row, const SlotMoment& before, const SlotMoment& after, const Row& old) const;
+  void noteCoverage(uint16_t slot, const SlotMoment& before, const SlotMoment& after) const;
   void goOnAbove(uint16_t slot, uint64_t heldUntilMs) const;
   void noteCopies(uint16_t slot, const SlotMoment& before, const SlotMoment& after, const Row& old, const Row& row);
   void resumeSlot(uint16_t slot, bool isWhole);
@@ -47,6 +50,8 @@ class Installer {
   View& view_;
   Locker locker_;
   uint32_t place_;
+  bool isMigrated_ = false;
+  bool isReplacement_ = false;     // the arena is empty, and an earlier one may have taken writes
   std::vector<uint8_t> peerOf_;    // by node number
   std::bitset<PEERS_MAX> leaving_;  // peers that no row names any more
   std::bitset<PEERS_MAX> leading_;  // peers that lead a slot

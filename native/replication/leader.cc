@@ -192,6 +192,11 @@ void Leader::mergeNewer(Link& link, uint64_t ticket, std::string_view record) {
     vote(link.handle(), ticket, false);
     return;
   }
+  // This node would hide the replica's item, so both have a miss.
+  if (Coverage(store_.view()).hides(pending->slot, pending->key, item.version)) {
+    vote(link.handle(), ticket, true);
+    return;
+  }
   switch (intake_.merge(item, link.node(), copies_.slots.installedEpoch())) {
     case Applied::APPLIED:
     case Applied::SUPERSEDED:

@@ -1,7 +1,9 @@
 #include "replica_links.h"
 
+#include <algorithm>
 #include <cassert>
 
+#include "../store/coverage.h"
 #include "installer.h"
 
 namespace henge {
@@ -11,6 +13,21 @@ namespace {
 uint32_t acksOf(uint8_t level, uint32_t rf) {
   if (level == WriteLevel::QUORUM) return rf / 2;
   return level == WriteLevel::ALL && rf > 0 ? rf - 1 : 0;
+}
+
+// Notes a write that an absent member misses, if the row has no quorum of two nodes or more. Later leaders assume that
+// such a row took no writes unless they are told (docs/replication.md, rule 64).
+void noteIfLone(const View& view, uint16_t slot) {
+  const uint32_t epoch = view.slots[slot].epoch;
+  if (view.header->loneWriteEpoch.load(std::memory_order_relaxed) >= epoch) return;
+  uint32_t replicas = 0;
+  eachPeer(view.row(slot), [&](uint32_t, const RowEntry& entry) {
+    replicas += roleOf(entry.role) != RowRole::AWAY && roleOf(entry.role) != RowRole::RECEIVER;
+  });
+  if (replicas >= std::max(1U, view.header->rf.load() / 2)) return;
+  // A new arena's writes would be taken for those of the arena that was lost in the same epoch.
+  const SlotCoverage* coverage = Coverage(view).find(slot);
+  if (coverage != nullptr && coverage->keptSince <= epoch) view.header->loneWriteEpoch.store(epoch);
 }
 
 }  // namespace
@@ -94,6 +111,7 @@ void ReplicaLinks::noteWrite(uint16_t slot, uint64_t ms, Written* written) {
   eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry& entry) {
     const bool isAway = roleOf(entry.role) == RowRole::AWAY;
     const bool isSent = !isAway && canSend(peer) && written->linkCount < ROW_MAX - 1;
+    if (isAway) noteIfLone(view_, slot);
     if (!isSent) return peers_.miss(slot, peer, ms);
     rings_.push(static_cast<uint32_t>(links_[peer].ring), slot, ms);
     if (isVoter(view_, slot, entry.role)) written->voters |= 1u << written->linkCount;

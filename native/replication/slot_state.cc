@@ -8,7 +8,8 @@ SlotState whenLeading(const SlotMoment& before, const SlotArrival& arrival) {
   // After this node gave the slot away, the next leader may have led already, and be gone now.
   const bool isFirst = arrival.isFounding && before.epoch == 0;
   const bool ledOrNew = before.leader == 0 || before.leader == arrival.leader;
-  const bool isOnlyOne = arrival.isAlone && !isGiven(before) && ledOrNew;
+  const bool isInDoubt = before.state == SlotState::TAKING_OVER || (before.flags & SlotFlag::POSSIBLE_LOSS) != 0;
+  const bool isOnlyOne = arrival.isAlone && !isGiven(before) && ledOrNew && !isInDoubt;
   if (isFirst || isOnlyOne) return SlotState::PRIMARY;
   const bool leadsOn = before.state == SlotState::PRIMARY && before.leader == arrival.leader && !isGiven(before);
   return leadsOn && isContiguous(before, arrival.epoch) ? SlotState::PRIMARY : SlotState::TAKING_OVER;

@@ -1,5 +1,6 @@
 #include "slot_states.h"
 
+#include "../store/coverage.h"
 #include "installer.h"
 
 namespace henge {
@@ -18,13 +19,14 @@ std::string SlotStates::readSlotSets() const {
   constexpr uint32_t STATES = static_cast<uint32_t>(SlotState::TAKING_OVER) + 1;
   constexpr uint32_t FLAGS = 8;
   const auto setBits = static_cast<uint32_t>(noSlots(view_).size() * 8);
-  std::string sets((STATES + FLAGS) * setBits / 8, 0);
+  std::string sets((STATES + FLAGS + 1) * setBits / 8, 0);
   const auto add = [&](uint32_t set, uint32_t slot) { addSlot(&sets, set * setBits + slot); };
   for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
     const Slot& word = view_.slots[slot];
     if (word.state < STATES) add(word.state, slot);
     for (uint32_t bits = word.flags; bits != 0; bits &= bits - 1)
       add(STATES + static_cast<uint32_t>(__builtin_ctz(bits)), slot);
+    if (Coverage(view_).staleBefore(static_cast<uint16_t>(slot)) != 0) add(STATES + FLAGS, slot);
   }
   return sets;
 }
@@ -57,6 +59,41 @@ void SlotStates::finishTakeOver(uint32_t epoch, std::string_view slots, uint8_t 
 void SlotStates::clearFlags(std::string_view slots, uint8_t flags) {
   constexpr uint8_t CLEARABLE = SlotFlag::MERGING | SlotFlag::POSSIBLE_LOSS | SlotFlag::DEPOSED;
   changeSlots(view_, locker_, slots, [&](uint16_t slot) { changeFlags(view_, slot, flags & CLEARABLE, 0); });
+}
+
+std::string SlotStates::coverage(std::string_view slots) {
+  std::string bytes;
+  changeSlots(view_, locker_, slots, [&](uint16_t slot) {
+    const SlotCoverage* found = Coverage(view_).find(slot);
+    const SlotCoverage its = found == nullptr ? SlotCoverage{} : *found;
+    const uint32_t words[] = {its.completeIn, its.keptSince, its.firstHeldIn, view_.slots[slot].floorEpoch};
+    bytes.append(reinterpret_cast<const char*>(words), sizeof words);
+  });
+  return bytes;
+}
+
+void SlotStates::hide(std::string_view slots, uint32_t staleBefore) {
+  Peers peers(view_);
+  changeSlots(view_, locker_, slots, [&](uint16_t slot) {
+    SlotCoverage* coverage = Coverage(view_).find(slot);
+    if (coverage == nullptr || !peers.isLedHere(slot) || coverage->staleBefore == staleBefore) return;
+    coverage->staleBefore = staleBefore;
+    setMoment(view_, slot, momentOf(view_, slot));
+    if (staleBefore != 0) return;
+    // The replicas were not told that they are in sync, so catch-up must declare them again.
+    eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry&) {
+      clearBits(&peers.slotsOf(slot, peer).synced, peers.bitOf(slot));
+    });
+  });
+}
+
+void SlotStates::raiseFloors(std::string_view slots, uint32_t epoch, bool resyncs) {
+  Peers peers(view_);
+  changeSlots(view_, locker_, slots, [&](uint16_t slot) {
+    if (!peers.isLedHere(slot)) return;
+    Coverage(view_).raiseFloor(slot, epoch);
+    if (resyncs) eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry&) { peers.missWhole(slot, peer); });
+  });
 }
 
 }  // namespace henge

@@ -27,7 +27,8 @@ class SlotStates {
   bool leads(uint16_t slot) const { return view_.slots[slot].state == static_cast<uint8_t>(SlotState::PRIMARY); }
   // A replica is in a newer epoch, in which another node may lead.
   bool isDeposed(uint16_t slot) const { return (view_.slots[slot].flags & SlotFlag::DEPOSED) != 0; }
-  // One set of slots for each SlotState, followed by one for each bit of SlotFlag. Valid until the next call.
+  // One set of slots for each SlotState, one for each bit of SlotFlag, and one of the slots with hidden items. Valid
+  // until the next call.
   const std::string& slotSets();
   // Every slot's previous leader, and the time up to which this node has that leader's writes.
   Reigns reigns() const;
@@ -37,6 +38,14 @@ class SlotStates {
   void finishTakeOver(uint32_t epoch, std::string_view slots, uint8_t flags);
   // Marks this node's replicas of the slots that a silent node leads as DETACHED.
   void detach(uint16_t node);
+
+  // Four u32 for each slot of the set: completeIn, keptSince and firstHeldIn (store/coverage.h), and the floor's epoch.
+  std::string coverage(std::string_view slots);
+  // In slots that this node leads or takes over, hides the items of epochs before `staleBefore`; 0 shows all again.
+  void hide(std::string_view slots, uint32_t staleBefore);
+  // In slots that this node leads or takes over, refuses other nodes' items of epochs before `epoch`. With `resyncs`
+  // the replicas get the floor and all items, so they drop theirs.
+  void raiseFloors(std::string_view slots, uint32_t epoch, bool resyncs);
 
  private:
   std::string readSlotSets() const;

@@ -95,13 +95,21 @@ Forgotten WholeSlots::forgotten(uint16_t slot) {
   return {std::max(view_.slots[local].floor(), store_.clears().newest()), segment->hasGhosts != 0};
 }
 
-// The cursor is a segment and its cursor in one word, plus 1, since 0 means "from the beginning" and "at the end".
 uint64_t WholeSlots::drop(std::string_view slots, uint64_t cursor) {
+  return stepThroughSegments(&WholeSlots::dropInSegment, slots, cursor);
+}
+
+uint64_t WholeSlots::dropHidden(std::string_view slots, uint64_t cursor) {
+  return stepThroughSegments(&WholeSlots::dropHiddenInSegment, slots, cursor);
+}
+
+// The cursor is a segment and its cursor in one word, plus 1, since 0 means "from the beginning" and "at the end".
+uint64_t WholeSlots::stepThroughSegments(SegmentStep step, std::string_view slots, uint64_t cursor) {
   uint64_t at = cursor == 0 ? 0 : cursor - 1;
   for (int64_t leftNs = stepNs(view_); at / SEGMENT_END < view_.geometry.segments;) {
     if (leftNs <= 0) return at + 1;
     const auto segment = static_cast<uint32_t>(at / SEGMENT_END);
-    at = segment * SEGMENT_END + dropInSegment(slots, segment, at % SEGMENT_END, &leftNs);
+    at = segment * SEGMENT_END + (this->*step)(slots, segment, at % SEGMENT_END, &leftNs);
   }
   return 0;
 }
@@ -124,6 +132,8 @@ uint64_t WholeSlots::dropInSegment(std::string_view slots, uint32_t segment, uin
   forEachFree([&](uint16_t slot) {
     changeFlags(view_, slot, UINT8_MAX, 0);
     view_.row(slot).heldUntilMs = 0;
+    if (SlotCoverage* coverage = Coverage(view_).find(slot))
+      *coverage = {0, view_.slots[slot].epoch, coverage->firstHeldIn, 0};
     mask |= maskOf(view_, slot);
   });
   if (mask == 0) return SEGMENT_END;
@@ -137,8 +147,34 @@ uint64_t WholeSlots::dropInSegment(std::string_view slots, uint32_t segment, uin
     VersionGhosts ghosts = view_.versionGhostsOf(segment);
     ghosts.forgetSlot(slot, Version{UINT32_MAX, UINT64_MAX, UINT16_MAX});
     *leftNs -= GHOST_NS * ghosts.size();
+    if (SlotCoverage* coverage = Coverage(view_).find(slot)) coverage->firstHeldIn = 0;
   });
   return SEGMENT_END;
+}
+
+// Leaves no ghosts and no floor below the hidden items: a complete copy may send those that still exist again.
+uint64_t WholeSlots::dropHiddenInSegment(std::string_view slots, uint32_t segment, uint64_t from, int64_t* leftNs) {
+  uint32_t mask = 0;
+  for (uint32_t i = 0; i < view_.geometry.slotsPerSegment; i++) {
+    const auto slot = static_cast<uint16_t>(segment * view_.geometry.slotsPerSegment + i);
+    if (!hasSlot(slots, slot)) continue;
+    const Hold hold(store_.locker(), &view_.segments[segment]);
+    const uint32_t staleBefore = Coverage(view_).staleBefore(slot);
+    if (staleBefore == 0) continue;
+    SlotCoverage& coverage = *Coverage(view_).find(slot);
+    coverage.completeIn = 0;
+    coverage.keptSince = std::max(coverage.keptSince, staleBefore);
+    Slot& word = view_.slots[slot];
+    if (word.floorEpoch < staleBefore) word.floorTime = word.floorEpoch = word.floorNode = 0;
+    mask |= maskOf(view_, slot);
+  }
+  const auto remove = [&](Index& index, const Entry& entry, const KeyPlace& place) {
+    if (!store_.isHidden(Record(view_, entry.offset()), place.slot)) return;
+    *leftNs -= REMOVE_NS;
+    index.remove(entry);
+    view_.header->staleItemsDropped.fetch_add(1, std::memory_order_relaxed);
+  };
+  return mask == 0 ? SEGMENT_END : visitSome(segment, mask, from, leftNs, remove);
 }
 
 // The leader has forgotten which keys it deleted up to this version, so this replica drops everything that is not above

@@ -34,13 +34,18 @@ class WholeSlots {
   // One step of removing all items of slots of which this node has no copy. Leaves no tombstones, since other nodes
   // keep the items. `cursor` is 0 to begin. Returns the next cursor, 0 at the end.
   uint64_t drop(std::string_view slots, uint64_t cursor);
+  // The same for the hidden items of slots that this node leads (store/coverage.h).
+  uint64_t dropHidden(std::string_view slots, uint64_t cursor);
   // One step of taking a floor from another node, from *cursor on (0 to begin). No result: not done yet.
   std::optional<Applied> mergeFloor(const Item& floor, const Arrival& arrival, uint64_t* cursor);
 
  private:
   template <typename Visit>
   uint64_t visitSome(uint32_t segment, uint32_t mask, uint64_t from, int64_t* leftNs, Visit visit);
+  using SegmentStep = uint64_t (WholeSlots::*)(std::string_view, uint32_t, uint64_t, int64_t*);
+  uint64_t stepThroughSegments(SegmentStep step, std::string_view slots, uint64_t cursor);
   uint64_t dropInSegment(std::string_view slots, uint32_t segment, uint64_t from, int64_t* leftNs);
+  uint64_t dropHiddenInSegment(std::string_view slots, uint32_t segment, uint64_t from, int64_t* leftNs);
 
   Store& store_;
   View& view_;

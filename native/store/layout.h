@@ -438,6 +438,7 @@ struct alignas(4096) Header {
   // Recovery (coverage.h). Zeros in an arena of an older release.
   alignas(CACHE_LINE) std::atomic<uint32_t> coveragePages;  // offset of the pages' offsets; 0: not needed yet
   std::atomic<uint32_t> loneWriteEpoch;                     // the last one with a write that had no quorum of copies
+  std::atomic<uint64_t> staleItemsDropped;
 };
 static_assert(sizeof(Header) == 4096, "a page");
 

@@ -95,6 +95,11 @@ Entry Store::findLiving(Index* index, const Operation& operation) {
   const Entry entry = index->find(operation.hash, operation.slot, operation.key);
   const bool mayBeCleared = clears_.hasUnswept();
   if (!entry.exists()) return entry;
+  if (isHidden(Record(view_, entry.offset()), operation.slot)) {
+    view_.rememberVersion(operation.hash, operation.slot, Record(view_, entry.offset()).version());
+    index->remove(entry);
+    return {};
+  }
   if (!Record(view_, entry.offset()).isExpired(nowMs_))
     return mayBeCleared && removeIfCleared(index, entry, operation.slot) ? Entry() : entry;
   expire(index, entry, KeyPlace{operation.hash, operation.slot});

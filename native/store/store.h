@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "clear_marks.h"
+#include "coverage.h"
 #include "events.h"
 #include "memory.h"
 #include "writer.h"
@@ -61,7 +62,19 @@ class Store {
   bool isCleared(const Record& record) { return clears_.hasUnswept() && clears_.find(record) != nullptr; }
   // Whether the record is still in the index, but must not be shown.
   bool isGone(const Record& record) { return record.isExpired(nowMs_) || isCleared(record); }
+  // Whether the item may be stale, and is kept from clients until that is decided (coverage.h).
+  bool isHidden(const Record& record, uint16_t slot) const {
+    return Coverage(view_).staleBefore(slot) != 0 && Coverage(view_).hides(slot, record);
+  }
+  // For a write: a hidden item is removed. For a read: it stays, since it may turn out to be current.
   Entry findLiving(Index* index, const Operation& operation);
+  Entry findForRead(Index* index, const Operation& operation) {
+    if (Coverage(view_).staleBefore(operation.slot) != 0) {
+      const Entry entry = index->find(operation.hash, operation.slot, operation.key);
+      if (entry.exists() && isHidden(Record(view_, entry.offset()), operation.slot)) return {};
+    }
+    return findLiving(index, operation);
+  }
   Version versionOfGone(const Index& index, const Operation& operation) const;
   // Gives a client's write its version and heat. `entry` is the key's record, if any. Returns that one's version.
   Version stampDraft(const Entry& entry, const KeyPlace& place, Draft* draft);

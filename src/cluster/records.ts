@@ -72,6 +72,8 @@ export const MemberRecord = BaseMember.extend({
   incarnation: z.string(),
   /** When the node's last start found its memory in use, by the memory's own clock. An older file is an old copy. */
   memoryUsedAtMs: z.number().optional(),
+  /** The last epochs in which it took writes without a quorum of copies (control/lone-writes.ts). */
+  loneWriteEpochs: z.array(z.uint32()).readonly().exactOptional(),
   /** The store is in a file (`--arena`), so it outlives the daemon. */
   hasArena: z.boolean().default(false),
   /** The TTL of its lease. Missing: at most that of the ConfigRecord. */
@@ -142,6 +144,13 @@ export function summaryOf({ epoch, base, away, returning, gone, isFilling, next,
 
 const SlotTableRecord = z.object({ id: z.string(), rows: z.string() });
 
+/** Changes of the members' presence after epoch `since`, each with the state before it (absences.ts). */
+const AbsenceLog = z.object({
+  since: z.uint32(),
+  changes: z.array(z.object({ epoch: z.uint32(), number: z.int(), was: z.enum(['in', 'away', 'returning', 'gone']) })),
+});
+export type AbsenceLog = Readonly<z.infer<typeof AbsenceLog>>;
+
 /** The one record that says which member holds which slot. */
 export const TopologyRecord = z.object({
   cluster: ClusterId,
@@ -150,6 +159,8 @@ export const TopologyRecord = z.object({
   table: SlotTableRecord,
   /** Slot table of `current.next`. */
   nextTable: SlotTableRecord.exactOptional(),
+  /** Missing: nobody was absent lately, or the coordinator is of an older release. */
+  absences: AbsenceLog.exactOptional(),
 });
 export type TopologyRecord = Readonly<z.infer<typeof TopologyRecord>>;
 
@@ -261,6 +272,11 @@ export const TopologyView = z.object({
   table: SlotTableRecord,
   /** Slot table of `next`. */
   nextTable: SlotTableRecord.exactOptional(),
+  /** For nodes only: the log, with what else it takes to work out earlier rows. */
+  absences: AbsenceLog.extend({
+    gone: z.array(BaseMember),
+    loneWrites: z.array(z.object({ epoch: z.uint32(), number: z.int() })),
+  }).exactOptional(),
   /** Missing until an operator has set it. */
   rebalance: RebalanceRecord.exactOptional(),
   /** Missing: the cluster never had a link to another region. */
@@ -271,7 +287,7 @@ export const TopologyView = z.object({
 export type TopologyView = Readonly<z.infer<typeof TopologyView>>;
 
 /** The view that is pushed to clients with every epoch. It only names the slot tables, which most clients have. */
-export function withoutRows({ table, nextTable, ...view }: TopologyView): object {
+export function withoutRows({ table, nextTable, absences: _, ...view }: TopologyView): object {
   return { ...view, table: { id: table.id }, ...(nextTable && { nextTable: { id: nextTable.id } }) };
 }
 
@@ -322,9 +338,23 @@ export function topologyView(
     ...(current.nextLeaders !== undefined && { isSwap: true }),
     table: topology.table,
     ...(topology.nextTable && { nextTable: topology.nextTable }),
+    ...(topology.absences && { absences: absencesOf(topology.absences, current, memberRecords) }),
     ...(rebalance !== undefined && { rebalance }),
     ...(regions !== undefined && { sharing: sharingOf(regions) }),
   };
+}
+
+function absencesOf(
+  log: AbsenceLog,
+  { base, gone }: EpochRecord,
+  records: ReadonlyMap<string, MemberRecord>,
+): NonNullable<TopologyView['absences']> {
+  const loneWrites = base.flatMap(({ name, number }) =>
+    (records.get(name)?.loneWriteEpochs ?? [])
+      .filter((epoch) => epoch >= log.since)
+      .map((epoch) => ({ epoch, number })),
+  );
+  return { ...log, gone: base.filter(({ name }) => gone.includes(name)), loneWrites };
 }
 
 function stateOf(

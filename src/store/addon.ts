@@ -123,6 +123,8 @@ export interface NativeStats {
   readonly evictionsOnArrival: number;
   /** How often a segment's index moved all its entries at once: keys crowded it, or a process died in it. */
   readonly indexRebuilds: number;
+  /** Items that were removed because newer writes may have been lost with other nodes. */
+  readonly staleItemsDropped: number;
   readonly expirations: number;
   readonly busy: number;
   readonly moved: number;
@@ -258,8 +260,8 @@ export interface NativeWorker extends NativeChannels, NativeForwarding, NativeSh
   /** Installs an epoch. False: this one, or a newer one, is installed already. */
   install(installation: Installation): boolean;
   /**
-   * Sets of slots, one behind the other: those in each SlotState, and those with each bit of SlotFlag. Returns `known`,
-   * the result of an earlier call, where nothing has changed since.
+   * Sets of slots, one behind the other: those in each SlotState, those with each bit of SlotFlag, and those with
+   * hidden items. Returns `known`, the result of an earlier call, where nothing has changed since.
    */
   slotSets(known?: Uint8Array): Uint8Array;
   reigns(): Reigns;
@@ -319,6 +321,14 @@ export interface NativeWorker extends NativeChannels, NativeForwarding, NativeSh
   declareSynced(nodeNumber: number, slots: SlotBits): SlotBits;
   /** TAKING_OVER becomes PRIMARY with these flags, in the slots that are still in `epoch`. */
   finishTakeOver(epoch: number, slots: SlotBits, flags: number): void;
+  /** 16 bytes for each of the slots: which epochs this copy covers (cluster/worker/gaps.ts). */
+  coverage(slots: SlotBits): Buffer;
+  /** Hides the items of epochs before `staleBefore` from clients, in slots with a possible loss; 0 shows all. */
+  hide(slots: SlotBits, staleBefore: number): void;
+  /** One step of removing the hidden items. `cursor` is 0 to begin. Returns the next cursor, 0 at the end. */
+  dropHidden(slots: SlotBits, cursor: number): number;
+  /** Refuses other nodes' items of epochs before `epoch`. With `resyncs` the replicas drop theirs. */
+  raiseFloors(slots: SlotBits, epoch: number, resyncs: boolean): void;
 
   // A slot changes hands in the middle of an epoch (native/replication/hand_over.cc).
 
@@ -423,6 +433,8 @@ export interface NativeArena {
   requests(): number;
   evictions(): number;
   refusals(): number;
+  /** The last epoch in which this node took a write without a quorum of copies; 0: none. */
+  loneWriteEpoch(): number;
   /** Signs of life of each worker. */
   pulses(): readonly Pulse[];
   /** Manual clocks only: the machine's, in milliseconds since 1970, and the monotonic one. */

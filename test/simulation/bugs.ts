@@ -1,7 +1,8 @@
 /** Planted bugs: the simulator must catch each of them within its first seeds. */
 import { simulateRegions } from './regions/run.js';
 import { bugWorldOf } from './regions/worlds.js';
-import { type RunOptions, simulate } from './run.js';
+import { simulateRestarts } from './restarts/run.js';
+import { type RunOptions, type RunResult, simulate } from './run.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
 import {
   CHANNEL_WORLDS,
@@ -54,14 +55,17 @@ const PROBLEM_SHOWN = 100;
 export async function firstProblem(mutation: Mutation): Promise<string | undefined> {
   const first = FIRST_SEED[mutation] ?? 1;
   for (let seed = first; seed < first + SEEDS_MAX; seed++) {
-    const mutations = new Set([mutation]);
-    const { problems } = await (MUTATIONS[mutation].startsWith('regions:')
-      ? simulateRegions({ ...bugWorldOf(mutation, seed), mutations })
-      : simulate({ ...worldFor(mutation, seed), seed, mutations }));
-    const [problem] = problems;
+    const [problem] = (await simulateBug(mutation, seed)).problems;
     if (problem !== undefined) return `caught at seed ${seed} by: ${problem.slice(0, PROBLEM_SHOWN)}`;
   }
   return undefined;
+}
+
+function simulateBug(mutation: Mutation, seed: number): Promise<RunResult> {
+  const mutations = new Set([mutation]);
+  if (MUTATIONS[mutation].startsWith('restarts:')) return simulateRestarts(seed, mutations);
+  if (MUTATIONS[mutation].startsWith('regions:')) return simulateRegions({ ...bugWorldOf(mutation, seed), mutations });
+  return simulate({ ...worldFor(mutation, seed), seed, mutations });
 }
 
 function worldFor(mutation: Mutation, seed: number): Omit<RunOptions, 'seed'> {

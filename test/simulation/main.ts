@@ -5,6 +5,7 @@ import { randomInt } from 'node:crypto';
 import { availableParallelism } from 'node:os';
 import { parseCommandLine, refuse } from '../../bench/command-line.js';
 import { runAll } from './pool.js';
+import { ENUMERATED } from './restarts/orders.js';
 import { SCENES } from './scenes.js';
 import type { Task, Verdict } from './tasks.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
@@ -15,6 +16,7 @@ npm run simulate -- --start S --seeds N     the seeds S to S + N - 1; a single o
 npm run simulate -- --fresh N               N seeds that nobody has run yet
 npm run simulate -- --tags ...              seeds whose applications use tags; prints how much was judged
 npm run simulate -- --regions ...           seeds with several regions; prints how much was judged
+npm run simulate -- --restarts ...          orders of stops and starts; the seeds 1 to ${ENUMERATED} enumerate them
 npm run simulate -- --forwarding ...        only seeds with forwarding and Redis clients: every fifth
 npm run simulate -- --scenes [PART]         the scenes (scenes.ts), all or those with PART in their names
 npm run simulate -- --mutants [NAME,...]    the planted bugs, all or those named, and what catches each
@@ -107,6 +109,7 @@ const REGION_STATES = [
   'gap: its log was full or was lost, and no longer reaches back far enough',
   'gap: this cluster may have lost acknowledged writes',
 ] as const;
+const RESTART_STATES = ['a memory was lost', 'a node stopped as planned', 'worker.all-asked', 'worker.stale-dropped'];
 
 const { values, positionals } = parseCommandLine(USAGE, {
   seeds: { type: 'string' },
@@ -115,11 +118,12 @@ const { values, positionals } = parseCommandLine(USAGE, {
   fresh: { type: 'string' },
   tags: { type: 'boolean', default: false },
   regions: { type: 'boolean', default: false },
+  restarts: { type: 'boolean', default: false },
   forwarding: { type: 'boolean', default: false },
   mutants: { type: 'boolean', default: false },
   jobs: { type: 'string', default: String(availableParallelism()) },
 });
-const kind = values.regions ? 'regions' : values.tags ? 'tags' : 'usual';
+const kind = (['regions', 'tags', 'restarts'] as const).find((name) => values[name]) ?? 'usual';
 process.exitCode = (await main()) ? 0 : 1;
 
 async function main(): Promise<boolean> {
@@ -145,7 +149,7 @@ async function main(): Promise<boolean> {
 
   if (hashes.size >= COVERAGE_SEEDS) {
     const usual = [...STATES, ...FORWARDING_STATES, ...CHANNEL_STATES];
-    const states = { usual, tags: STATES, regions: REGION_STATES }[kind];
+    const states = { usual, tags: STATES, regions: REGION_STATES, restarts: RESTART_STATES }[kind];
     const missing = states.filter((state) => !reached.has(state)).map((state) => `no seed reached the state: ${state}`);
     const lacks = [...missing, ...(await differencesOf(hashes, jobs))];
     for (const lack of lacks) console.log(lack);

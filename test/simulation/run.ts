@@ -15,7 +15,7 @@ import { checkQuiet } from './check/quiet.js';
 import { checkTokens } from './check/redis.js';
 import { checkStops } from './check/stops.js';
 import { checkTags, type TagCounts } from './check/tag-faults.js';
-import { checkVersions } from './check/versions.js';
+import { checkNewestWins, checkVersions } from './check/versions.js';
 import { checkZones } from './check/zones.js';
 import { Absences } from './world/absences.js';
 import { replaceTimers } from './world/application.js';
@@ -47,8 +47,8 @@ export interface RunOptions {
   /** Mean pause between a client's calls, for long runs; drawn from the seed if undefined. */
   readonly pauseMs?: number;
   /**
-   * The run may lose more nodes at once than Henge promises to bear. Slots with a reported possible loss are then not
-   * judged.
+   * The run may lose more nodes at once than Henge promises to bear. Slots of which the world has struck a quorum
+   * may then lose writes (world/damage.ts).
    */
   readonly mayLoseMore?: boolean;
   /** Uneven data that the cluster holds besides the workload's keys. */
@@ -121,6 +121,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
   const faults = new Faults(world, random.fork(), { ...faultsOf(options, changes), hasDeaths });
   let history: readonly Operation[] = [];
   let lost: readonly string[] = [];
+  let convergedAtMs = Number.POSITIVE_INFINITY;
   let tagged: TagWorkload | undefined;
   let redis: RedisWorkload | undefined;
   let locks: LockWorkload | undefined;
@@ -149,7 +150,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
       if (!tagged)
         erasures = new ErasureWorkload(world, new Random(options.seed ^ 0xe7a5e), { isCalm, hasStorm, isAlone });
       if (options.hasLocks) locks = new LockWorkload(world, new Random(options.seed ^ 0x10c5), isCalm);
-      await live(world, {
+      convergedAtMs = await live(world, {
         workload: together(isAlone ? undefined : workload, [
           redis,
           erasures,
@@ -169,17 +170,26 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
       history = [];
     }
     if (faults.names.every((name) => HARMLESS.has(name))) world.violations.push(...checkStops(history));
-    const isJudged = ({ key }: Pick<Operation, 'key'>): boolean => !world.reportedLosses.has(slotOf(key));
+    const isJudged = ({ key }: Pick<Operation, 'key'>): boolean => !world.damage.excuses(slotOf(key));
     const mayLoseMore = options.mayLoseMore === true || faults.hasCutOffQuorum;
     const judged = mayLoseMore ? history.filter(isJudged) : history;
+    // Cuts and pauses destroy nothing, so the newest write must win in the end, also in slots that they excuse.
+    if (world.keptMemoriesSince(0) && world.keptMembersSince(0))
+      world.violations.push(
+        ...checkNewestWins(
+          history.filter(({ key }) => key.startsWith('q')),
+          convergedAtMs,
+        ),
+      );
     const missing = lost.filter((key) => !mayLoseMore || isJudged({ key }));
     if (missing.length > 0) world.violations.push(`${missing.length} items are lost, among them ${missing[0]}`);
     const commands = (redis?.commands ?? []).filter((command) => !mayLoseMore || isJudged(command));
-    const isLost = (slot: number): boolean => mayLoseMore && world.reportedLosses.has(slot);
+    const isLost = (slot: number): boolean => mayLoseMore && world.damage.excuses(slot);
     const tags = tagged && checkTags(tagged, (tag) => tagSlotsOf(tag).some(isLost));
     const erased = checkErasures(erasures?.effects ?? [], erasures?.sightings ?? [], {
-      mayBeLost: (key) => world.options.isFull || isLost(slotOf(key)),
-      hasHandOvers: world.reached.has('worker.handed-over'),
+      mayBeLost: (key) => isLost(slotOf(key)),
+      isFull: world.options.isFull,
+      hasHandOvers: world.changes.size > 0 && world.reached.has('worker.handed-over'),
     });
     const lockCalls = (locks?.calls ?? []).filter(({ name }) => !isLost(slotOf(name)));
     world.violations.push(...checkLocks(lockCalls, isQuiet && world.options.dropsPackets !== true));
@@ -240,8 +250,11 @@ interface Life {
   readonly safetyMs: number;
 }
 
-/** Runs both phases: calls under faults, and then the time without faults in which the world must converge. */
-async function live(world: World, { workload, faults, safetyMs }: Life): Promise<void> {
+/**
+ * Runs both phases: calls under faults, and then the time without faults in which the world must converge. Resolves to
+ * the moment at which it did.
+ */
+async function live(world: World, { workload, faults, safetyMs }: Life): Promise<number> {
   await world.schedule.runUntil(world.schedule.nowMs + CONNECT_MS);
   if (faults.names.includes('members changed') || faults.names.includes('factor changed')) {
     workload.load(BALLAST_KEYS, BALLAST_MS);
@@ -255,6 +268,7 @@ async function live(world: World, { workload, faults, safetyMs }: Life): Promise
   workload.stop();
   faults.heal();
   if (await converges(world, workload)) {
+    const convergedAtMs = world.schedule.nowMs;
     // All copies are in sync: whatever is missing now is lost.
     workload.readAll();
     await world.schedule.runUntil(world.schedule.nowMs + 1);
@@ -262,9 +276,10 @@ async function live(world: World, { workload, faults, safetyMs }: Life): Promise
     if (workload.open > 0) world.violation(`${workload.open} calls have no answer`);
     const hasEvicted = world.nodes.some(({ arena }) => arena.stats().evictions > 0);
     if (world.options.isFull && !hasEvicted) world.violation('no memory was full');
-    return;
+    return convergedAtMs;
   }
   world.violation(`not converged ${LIVENESS_MS} ms after healing: ${whyNotSettled(world, workload)}`);
+  return Number.POSITIVE_INFINITY;
 }
 
 /** Memories are checked while the world runs, because a memory that is lost takes its counters along. */

@@ -7,6 +7,7 @@ import { firstProblem } from './bugs.js';
 import type { TagCounts } from './check/tag-faults.js';
 import { simulateRegions } from './regions/run.js';
 import { regionsWorldOf } from './regions/worlds.js';
+import { simulateRestarts } from './restarts/run.js';
 import { type RunResult, simulate } from './run.js';
 import { SCENES } from './scenes.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
@@ -15,7 +16,7 @@ import { tagWorldOf, worldOf } from './worlds.js';
 export interface SeedTask {
   readonly seed: number;
   readonly notes: number;
-  readonly kind: 'usual' | 'tags' | 'regions';
+  readonly kind: 'usual' | 'tags' | 'regions' | 'restarts';
 }
 
 export type Task = SeedTask | { readonly scene: string } | { readonly mutation: Mutation };
@@ -48,6 +49,7 @@ export function run(task: Task): Promise<Verdict> {
 }
 
 function simulateSeed(seed: number, kind: SeedTask['kind']): Promise<RunResult> {
+  if (kind === 'restarts') return simulateRestarts(seed);
   if (kind === 'regions') return simulateRegions(regionsWorldOf(seed));
   return simulate(kind === 'tags' ? tagWorldOf(seed) : { ...worldOf(seed), hasLocks: true });
 }

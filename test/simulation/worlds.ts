@@ -1,7 +1,7 @@
 /**
  * Worlds that ordinary seeds rarely reach, because their runs are short and their leases long: leaders that are cut off
  * for longer than their lease and go on serving, nodes that miss epochs, and clusters with one copy. Some of these
- * worlds lose more nodes at once than Henge promises to bear. Slots with a reported possible loss are then not judged.
+ * worlds lose more nodes at once than Henge promises to bear. damage.ts then says which slots are excused.
  */
 import type { RunOptions } from './run.js';
 import { FIREWALL_MS } from './world/firewalls.js';

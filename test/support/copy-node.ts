@@ -132,6 +132,7 @@ export class CopyWorker {
         stats: () => arena.stats(),
         evictions: () => arena.evictions(),
         refusals: () => arena.refusals(),
+        loneWriteEpoch: () => arena.loneWriteEpoch(),
       },
       monoMs: () => world.nowMs,
       wallMs: () => world.wallMs(member.number),

@@ -14,9 +14,9 @@ export const flagsOf = (native: NativeWorker): Uint8Array =>
 /** Adds up what each set that a slot is in says of it. */
 function wordsOf(native: NativeWorker, meaningOf: (set: number) => number): Uint8Array {
   const sets = native.slotSets();
-  const slots = (sets.length / (STATES + FLAGS)) * 8;
+  const slots = (sets.length / (STATES + FLAGS + 1)) * 8;
   const words = new Uint8Array(slots);
-  for (let bit = 0; bit < sets.length * 8; bit++) {
+  for (let bit = 0; bit < slots * (STATES + FLAGS); bit++) {
     const isIn = ((sets[bit >> 3] as number) & (1 << (bit & 7))) !== 0;
     if (isIn) words[bit % slots] = (words[bit % slots] as number) | meaningOf(Math.floor(bit / slots));
   }

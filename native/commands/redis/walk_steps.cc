@@ -145,7 +145,7 @@ class Scan {
   void add(const Entry& entry, uint16_t slot, uint64_t rank) {
     const Record record(view_, entry.offset());
     leftNs_ -= RECORD_NS + record.keyBytes();
-    if (record.kind() != RecordKind::ITEM || store_.isGone(record)) return;
+    if (record.kind() != RecordKind::ITEM || store_.isGone(record) || store_.isHidden(record, slot)) return;
     char head[TYPE_BYTES];
     const auto headBytes = static_cast<uint32_t>(std::min<size_t>(record.valueBytes(), sizeof head));
     record.copy(record.keyBytes(), headBytes, head);

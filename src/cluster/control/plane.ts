@@ -12,6 +12,7 @@
 
 import assert from 'node:assert';
 import { failoverMsOf } from '../../protocol/index.js';
+import { absencesAfter, isWhole } from '../absences.js';
 import { untilBeat } from '../beat.js';
 import {
   AliveRecord,
@@ -34,6 +35,7 @@ import { decide, isInOrder, type Known, type Patience } from './coordinator.js';
 import { CutOff, type Links, peersToReach } from './cut-off.js';
 import type { ControlEnv, Timer } from './env.js';
 import { type Expectation, Leases, neverStarted, Prober } from './failure.js';
+import { LoneWrites } from './lone-writes.js';
 import { Member, type MemberOptions } from './member.js';
 import { PermanentRecords, type Revised } from './permanent.js';
 import { refused, whyNotJoining } from './planned.js';
@@ -66,6 +68,7 @@ export class ControlPlane {
   readonly member: Member;
   readonly records: PermanentRecords;
   readonly stopTurn: StopTurn;
+  readonly loneWrites: LoneWrites;
   readonly #leases: Leases;
   readonly #prober: Prober;
   readonly #refusals: Refusals;
@@ -98,6 +101,7 @@ export class ControlPlane {
     this.#restorer = new Restorer(env, this.records, () => this.#goOn());
     this.#epochSinceMs = env.monoMs();
     this.#leases = new Leases(env.monoMs());
+    this.loneWrites = new LoneWrites(env, options.name);
     this.#prober = new Prober(env);
     this.member = new Member(env, {
       ...options,
@@ -215,7 +219,8 @@ export class ControlPlane {
   }
 
   /** Takes the workers' report. */
-  onReport(report: ClusterReport): void {
+  onReport({ loneWriteEpoch = 0, ...report }: ClusterReport): void {
+    this.loneWrites.record(loneWriteEpoch);
     this.member.report(report);
     // A node that fences counts on its lease for the whole TTL, so nobody may end it earlier.
     if (!this.options.isFencing) this.#refusals.onLostPeers(report.lostPeers);
@@ -419,7 +424,9 @@ export class ControlPlane {
     const epoch = { ...decided, epoch: Math.max(decided.epoch, this.#newestEpochSeen() + 1) };
     assert(epoch.epoch > before.current.epoch, 'rule 22: no epoch number is published twice');
     this.env.log('publish', { ...summaryOf(epoch), before: before.current.epoch });
-    this.#change('topology', { value: topologyAfter(before, epoch, this.#rf), revision });
+    const absences = absencesAfter(before, epoch, isWhole(before.current, this.#leases.alive));
+    const value = { ...topologyAfter(before, epoch, this.#rf), ...(absences && { absences }) };
+    this.#change('topology', { value, revision });
   }
 
   /**

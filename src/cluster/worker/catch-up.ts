@@ -44,7 +44,7 @@ import {
   slotsBelow,
   withoutBits,
 } from './slot-bits.js';
-import type { Survey } from './survey.js';
+import { SlotSets, type Survey } from './survey.js';
 
 const LEG_SEGMENTS = 128;
 /** Slots with less data than this go in one leg, because every leg costs a walk, a census and a round of hand-overs. */
@@ -211,7 +211,8 @@ export class CatchUp {
 
   #declare({ epoch }: Layout, number: number, slots: SlotBits): void {
     if (this.peers.linkTo(number) === undefined || isNoSlot(slots)) return;
-    const declared = this.env.native.declareSynced(number, slots);
+    // A copy of a slot with hidden items would serve them, or take over with them (docs/replication.md, rule 66).
+    const declared = withoutBits(this.env.native.declareSynced(number, slots), SlotSets.read(this.env.native).hidden);
     if (!isNoSlot(declared)) this.peers.ask(number, epochFrame('SYNCED', epoch, declared));
   }
 

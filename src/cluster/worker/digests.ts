@@ -16,7 +16,7 @@ import type { WorkerEnv } from './env.js';
 import type { Holdings } from './holdings.js';
 import { type Answer, epochFrame, epochOf, pullFrame, staleAnswer } from './peer-frames.js';
 import type { Peers } from './peers.js';
-import { addSlot, bothBits, hasSlot, noSlots } from './slot-bits.js';
+import { addSlot, bothBits, hasSlot, noSlots, withoutBits } from './slot-bits.js';
 import { differenceOf, higherFloor, readQuestion, readSums, type Sums, sumSlots, textOf } from './slot-sums.js';
 import { SlotSets, type Survey } from './survey.js';
 
@@ -107,7 +107,7 @@ export class Digests {
 
   #compare(survey: Survey, number: number, inSegment: readonly number[]): void {
     if (this.#asked.has(number)) return;
-    const synced = bothBits(survey.sets.led, this.env.native.peerBits(number).synced);
+    const synced = bothBits(withoutBits(survey.sets.led, survey.sets.hidden), this.env.native.peerBits(number).synced);
     const suspects = [...(this.#suspects.get(number)?.keys() ?? [])];
     const slots = [...new Set([...suspects, ...inSegment])].filter((slot) => hasSlot(synced, slot));
     if (slots.length === 0) return;

@@ -6,6 +6,9 @@
  * After a completed change it does not wait. The other copies have everything then, and these items only grow older:
  * if this node had to stand in for all copies of a slot, they would bring old values and deleted keys back.
  *
+ * While any member is away or returning, the wait does not begin. A former stand-in may have the only copy of the
+ * writes that such a member missed (docs/replication.md, rule 65).
+ *
  * A member that is away serves nothing, but is still in the rows of its slots. It keeps its items, so that on its
  * return it is sent only what it missed.
  */
@@ -29,11 +32,16 @@ interface Batch {
   readonly cursor: number;
 }
 
+const isAnyAbsent = (members: TopologyView['members']): boolean =>
+  members.some(({ state }) => state === 'away' || state === 'returning');
+
 /** Whether the epoch ends a change in which no member was missing. */
 function completes({ epoch, members, next }: TopologyView, after: TopologyView): boolean {
   if (next === undefined || after.next !== undefined || after.epoch !== epoch + 1) return false;
-  const isAnyAbsent = [...members, ...after.members].some(({ state }) => state === 'away' || state === 'returning');
-  return !isAnyAbsent && next.every(({ name }) => after.members.some((member) => member.name === name));
+  return (
+    !isAnyAbsent([...members, ...after.members]) &&
+    next.every(({ name }) => after.members.some((member) => member.name === name))
+  );
 }
 
 export class Drops {
@@ -77,13 +85,19 @@ export class Drops {
     const fresh = withoutBits(free, this.#free);
     const still = withoutBits(free, fresh);
     this.#free = free;
-    const before = this.#waiting.map((batch) => ({ ...batch, slots: bothBits(batch.slots, still) }));
+    const isKept = isAnyAbsent(layout.view.members);
+    const dueAtMs = isKept ? Number.POSITIVE_INFINITY : this.env.monoMs() + this.env.dropDelayMs;
+    const before = this.#waiting.map((batch) => ({
+      ...batch,
+      slots: bothBits(batch.slots, still),
+      dueAtMs: isKept && batch.dueAtMs > 0 && batch.cursor === 0 ? dueAtMs : Math.min(batch.dueAtMs, dueAtMs),
+    }));
     const spent = bothBits(this.#spent, fresh);
     this.#spent = noSlots(layout.slots);
     const batches = [
       { slots: spent, dueAtMs: 0, cursor: 0 },
       ...before,
-      { slots: withoutBits(fresh, spent), dueAtMs: this.env.monoMs() + this.env.dropDelayMs, cursor: 0 },
+      { slots: withoutBits(fresh, spent), dueAtMs, cursor: 0 },
     ];
     this.#waiting = batches.filter(({ slots }) => !isNoSlot(slots));
   }

@@ -22,6 +22,8 @@ export interface ClusterReport
     AliveRecord,
     'epoch' | 'syncedEpoch' | 'possibleLossSlots' | 'handOvers' | 'movedBytes' | 'toMoveBytes' | 'droppedItems'
   > {
+  /** As NativeArena.loneWriteEpoch(). */
+  readonly loneWriteEpoch?: number;
   readonly clocks: ClockReport;
   /** Why members that this node needs cannot be reached. */
   readonly brokenLinks: readonly string[];
@@ -59,7 +61,15 @@ export interface WorkerEnv {
   /** This node's memory, with figures of all workers. */
   readonly arena: Pick<
     NativeArena,
-    'slots' | 'slotsPerSegment' | 'epoch' | 'isFenced' | 'requests' | 'stats' | 'evictions' | 'refusals'
+    | 'slots'
+    | 'slotsPerSegment'
+    | 'epoch'
+    | 'isFenced'
+    | 'requests'
+    | 'stats'
+    | 'evictions'
+    | 'refusals'
+    | 'loneWriteEpoch'
   >;
   /** The monotonic clock of PeerNews.heardAtMs. */
   monoMs(): number;

@@ -13,19 +13,21 @@
  *   before TCP notices, and quorum writes would wait for it;
  * - the incarnation of the receiver's arena. A new incarnation needs a full resync (NativeWorker.meet);
  * - whether the receiver waits to be declared in sync. It may have been detached, or have missed an epoch, unnoticed by
- *   the sender; catch-up.ts then declares it again.
+ *   the sender; catch-up.ts then declares it again;
+ * - the *withheld* slots: the receiver leads them, and would declare the sender in sync if it had no hidden items there
+ *   (docs/replication.md, rule 66).
  *
  * Both carry readings of the nodes' clocks (clocks.ts).
  *
  * A replica is *detached* if its leader is silent for a second and a half, or if a connection from the leader broke. It
  * may then be promoted and serve degraded reads, but no `nearest` reads.
  */
-import type { ControlFrame } from '../../store/index.js';
+import type { ControlFrame, SlotBits } from '../../store/index.js';
 import type { Clocks } from './clocks.js';
 import type { WorkerEnv } from './env.js';
-import { type Heartbeat, heartbeatAnswer, heartbeatFrame, readHeartbeat } from './peer-frames.js';
+import { type Heartbeat, heartbeatAnswer, heartbeatFrame, INCARNATION_BYTES, readHeartbeat } from './peer-frames.js';
 import type { PeerLink, Peers } from './peers.js';
-import { isNoSlot } from './slot-bits.js';
+import { bothBits, eitherBits, isNoSlot, noSlots } from './slot-bits.js';
 import { SlotSets } from './survey.js';
 
 const HEARTBEAT_MS = 500;
@@ -53,6 +55,8 @@ interface Beat {
   epoch: number;
   /** Incarnation of the peer's arena; undefined until the peer has answered on this link. */
   incarnation: string | undefined;
+  /** The withheld slots of its last answer. */
+  withheld?: SlotBits;
 }
 
 export class Heartbeats {
@@ -77,6 +81,14 @@ export class Heartbeats {
   incarnationOf(number: number): string | undefined {
     const beat = this.#beats.get(number);
     return beat !== undefined && beat.link === this.peers.linkTo(number) ? beat.incarnation : undefined;
+  }
+
+  /** Slots whose leaders have sent this node all their items in this epoch, and cannot declare it in sync. */
+  withheldIn(epoch: number): SlotBits {
+    const sets = [...this.#beats.values()].flatMap((beat) =>
+      beat.epoch === epoch && beat.withheld ? [beat.withheld] : [],
+    );
+    return sets.reduce(eitherBits, noSlots(this.env.arena.slots));
   }
 
   tick(): void {
@@ -132,12 +144,16 @@ export class Heartbeats {
     if (this.incarnationOf(frame.nodeNumber) === undefined) this.clocks.heard(frame.nodeNumber, beat.clocks);
     this.news.onEpoch(beat.epoch, frame.nodeNumber);
     this.#sets = SlotSets.read(this.env.native, this.#sets);
-    return heartbeatAnswer(frame.requestId, {
+    const { hidden } = this.#sets;
+    const isWithholding = beat.readsWithheld && !isNoSlot(hidden);
+    const withheld = isWithholding ? bothBits(hidden, this.env.native.peerBits(frame.nodeNumber).synced) : undefined;
+    const answer = {
       epoch: this.env.arena.epoch(),
       incarnation: this.#ownIncarnation(),
       isLacking: !isNoSlot(this.#sets.lacking),
       clocks: this.clocks.read(),
-    });
+    };
+    return heartbeatAnswer(frame.requestId, answer, withheld);
   }
 
   /** The incarnation changes when the node drops its items, so leaders resync it in full (rule 46). */
@@ -177,8 +193,9 @@ export class Heartbeats {
     beat.unansweredSinceMs ??= sentAtMs;
     beat.link.send(frame, ({ extras, value }) => {
       // An answer that never comes, because the link was lost, has no extras.
-      const answer = readHeartbeat(extras, value.toString());
+      const answer = readHeartbeat(extras, value.toString('utf8', 0, INCARNATION_BYTES));
       if (answer === undefined) return;
+      beat.withheld = value.subarray(INCARNATION_BYTES);
       this.clocks.answered(number, answer.clocks, sentAtMs);
       this.#onAnswer(number, beat, answer);
     });

@@ -9,8 +9,8 @@
  * settled or handed over, and the new one, whose acknowledgements count from then on. Only the leader knows which of
  * them counted when it was lost, so a take-over must meet every quorum of both (docs/replication.md, rule 30).
  *
- * If this node missed an epoch, nothing is known of earlier rows. Then the present row is asked, and its members say
- * themselves whether they were in sync.
+ * If this node missed an epoch, the present row is asked, and its members say themselves whether they were in sync. If
+ * too few were, recovery.ts names the nodes of earlier rows.
  */
 import type { SlotBits } from '../../store/index.js';
 import type { Layout } from './layout.js';

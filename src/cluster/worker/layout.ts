@@ -46,6 +46,11 @@ export class Layout {
     return Math.floor(this.view.rf / 2) + 1;
   }
 
+  /** Whether the node is a member that is not away. */
+  isPresent(number: number): boolean {
+    return this.view.members.some((member) => member.number === number && member.state !== 'away');
+  }
+
   /** Slots in whose rows a node has one of these roles. Nobody changes the sets it returns. */
   slotsOf(number: number, ...roles: readonly RowRole[]): SlotBits {
     let question = number << ANY_ROLE.length;

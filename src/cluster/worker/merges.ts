@@ -6,18 +6,19 @@
  * rest is worth keeping. So before such a member is caught up, it is asked for all items that are younger than its last
  * watermark as the leader (docs/replication.md, rule 37).
  *
- * For a slot in doubt (POSSIBLE_LOSS) this node asks every member of the slot's base row for everything. The doubt is
- * over when all have answered, whether they were in sync or not. Until a majority has answered, no quorum is served: a
- * returning member may have quorum writes that this node lacks, and must not acknowledge others in their place (rule
- * 15).
+ * For a slot in doubt (POSSIBLE_LOSS) this node asks every member of the slot's base row for everything, and every
+ * former stand-in that recovery.ts names. The doubt is over when all have answered, whether they were in sync or not.
+ * Until a majority has answered, no quorum is served: a returning member may have quorum writes that this node lacks,
+ * and must not acknowledge others in their place (rule 15).
  */
 import assert from 'node:assert';
 import { type SlotBits, SlotFlag } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
 import type { Holdings } from './holdings.js';
 import type { Layout } from './layout.js';
-import { pullFrame, readPullAnswer } from './peer-frames.js';
+import { type PullAnswer, type PullRequest, pullFrame, readPullAnswer } from './peer-frames.js';
 import type { Peers } from './peers.js';
+import type { Recovery } from './recovery.js';
 import {
   bothBits,
   countSlots,
@@ -42,7 +43,8 @@ interface Merged {
   recent: SlotBits;
   /** Slots of which it has sent all writes that a quorum may have acknowledged and this node lacked. */
   acknowledged: SlotBits;
-  isUnderWay: boolean;
+  /** The slots of the request under way. */
+  underWay: SlotBits | undefined;
   askAtMs: number;
 }
 
@@ -56,15 +58,19 @@ export class Merges {
     private readonly env: WorkerEnv,
     private readonly peers: Peers,
     private readonly holdings: Holdings,
+    readonly recovery: Recovery,
   ) {}
 
   reset(): void {
     this.#merged.clear();
+    this.recovery.reset();
     this.#layout = undefined;
   }
 
   /** A peer has sent a take-over all its items of these slots that are not older than `sinceMs`. */
-  pulled(number: number, slots: SlotBits, sinceMs: number): void {
+  pulled(number: number, request: PullRequest, answer: PullAnswer): void {
+    const { slots, sinceMs } = request;
+    this.recovery.merged(number, request, answer);
     const merged = this.#mergedOf(number);
     merged.acknowledged = eitherBits(merged.acknowledged, slots);
     if (sinceMs > 0) return;
@@ -75,17 +81,18 @@ export class Merges {
   /** Asks peers for the items that may be missing here, and clears the doubts that are over. */
   tick(survey: Survey): void {
     this.#adopt(survey.layout);
-    const doubtful = survey.sets.ledWith(SlotFlag.POSSIBLE_LOSS);
+    const underWay = [...this.#merged.values()].flatMap((merged) => (merged.underWay ? [merged.underWay] : []));
+    this.recovery.tick(survey, underWay.reduce(eitherBits, noSlots(this.env.arena.slots)));
+    const doubtful = withoutBits(survey.sets.ledWith(SlotFlag.POSSIBLE_LOSS), this.recovery.dropping);
     if (this.#suspects.size === 0 && isNoSlot(doubtful)) return;
     for (const number of this.peers.linked) {
       const merged = this.#mergedOf(number);
-      if (merged.isUnderWay || this.env.monoMs() < merged.askAtMs) continue;
-      const held = filterSlots(doubtful, (slot) => survey.layout.baseRow(slot).includes(number));
-      const whole = withoutBits(held, merged.whole);
+      if (merged.underWay !== undefined || this.env.monoMs() < merged.askAtMs) continue;
+      const whole = filterSlots(doubtful, (slot) => this.#awaitedIn(survey.layout, slot).includes(number));
       if (!isNoSlot(whole)) this.#pull(survey.layout, number, whole, 0);
       else this.#pullRecent(survey, number);
     }
-    this.#clearDoubts(survey.layout, doubtful);
+    this.#clearDoubts(survey.layout, withoutBits(doubtful, survey.sets.hidden));
   }
 
   /** Slots led here of which a peer may have writes that no other node has, and has not sent them yet. */
@@ -96,19 +103,29 @@ export class Merges {
     return withoutBits(bothBits(sets.led, suspects), this.#mergedOf(number).recent);
   }
 
-  /** Slots in doubt for which no quorum of copies was asked. A stand-in has nothing to add, and counts as asked. */
-  unasked({ layout, sets }: Survey): SlotBits {
+  /** Slots in doubt for which no quorum of copies was asked. A stand-in counts as asked, unless recovery needs it. */
+  unasked(survey: Survey): SlotBits {
+    const { layout, sets } = survey;
     const isAsked = (slot: number, number: number): boolean =>
       number === this.env.self.number ||
       hasSlot(this.#mergedOf(number).acknowledged, slot) ||
       !layout.baseRow(slot).includes(number);
     const countAsked = (slot: number): number => layout.votersIn(slot).filter((number) => isAsked(slot, number)).length;
-    return filterSlots(sets.ledWith(SlotFlag.POSSIBLE_LOSS), (slot) => countAsked(slot) < layout.quorum);
+    const mustWait = (slot: number): boolean =>
+      countAsked(slot) < layout.quorum || this.recovery.holdsQuorum(survey, slot);
+    return filterSlots(sets.ledWith(SlotFlag.POSSIBLE_LOSS), mustWait);
+  }
+
+  /** The nodes that have yet to send all their items of a slot in doubt. */
+  #awaitedIn(layout: Layout, slot: number): readonly number[] {
+    const isMissing = (number: number): boolean =>
+      number !== this.env.self.number && !hasSlot(this.#mergedOf(number).whole, slot);
+    return [...layout.baseRow(slot).filter(isMissing), ...this.recovery.verdictOf(layout, slot).awaited];
   }
 
   #pullRecent(survey: Survey, number: number): void {
     const { layout } = survey;
-    const slots = this.unmerged(survey, number);
+    const slots = withoutBits(this.unmerged(survey, number), this.recovery.dropping);
     if (isNoSlot(slots)) return;
     // The time of the first such write is known only for the former leader. Other peers are asked for everything.
     const { leaders, heldUntilMs } = this.env.native.reigns();
@@ -122,15 +139,18 @@ export class Merges {
 
   #pull(layout: Layout, number: number, slots: SlotBits, sinceMs: number): void {
     const merged = this.#mergedOf(number);
-    assert(!merged.isUnderWay, 'rule 37: a returning member gets one request for its items at a time');
-    merged.isUnderWay = true;
-    this.peers.ask(number, pullFrame({ epoch: layout.epoch, sinceMs, slots }), (answer) => {
-      merged.isUnderWay = false;
-      if (readPullAnswer(answer) === undefined) {
+    assert(merged.underWay === undefined, 'rule 37: a returning member gets one request for its items at a time');
+    merged.underWay = slots;
+    const request = { epoch: layout.epoch, sinceMs, slots };
+    this.peers.ask(number, pullFrame(request), (given) => {
+      merged.underWay = undefined;
+      const answer = readPullAnswer(given, slots);
+      if (answer === undefined) {
         merged.askAtMs = this.env.monoMs() + RETRY_MS;
         return;
       }
       if (sinceMs === 0) {
+        this.recovery.merged(number, request, answer);
         merged.whole = eitherBits(merged.whole, slots);
         merged.acknowledged = eitherBits(merged.acknowledged, slots);
       }
@@ -141,9 +161,7 @@ export class Merges {
   }
 
   #clearDoubts(layout: Layout, doubtful: SlotBits): void {
-    const isTakenIn = (slot: number, number: number): boolean =>
-      number === this.env.self.number || hasSlot(this.#mergedOf(number).whole, slot);
-    const settled = filterSlots(doubtful, (slot) => layout.baseRow(slot).every((number) => isTakenIn(slot, number)));
+    const settled = filterSlots(doubtful, (slot) => this.#awaitedIn(layout, slot).length === 0);
     if (isNoSlot(settled)) return;
     this.env.native.clearFlags(settled, SlotFlag.POSSIBLE_LOSS);
     this.env.log('all-asked', { slots: countSlots(settled) });
@@ -171,7 +189,7 @@ export class Merges {
     let merged = this.#merged.get(number);
     if (merged === undefined) {
       const none = noSlots(this.env.arena.slots);
-      merged = { whole: none, recent: none, acknowledged: none, isUnderWay: false, askAtMs: 0 };
+      merged = { whole: none, recent: none, acknowledged: none, underWay: undefined, askAtMs: 0 };
       this.#merged.set(number, merged);
     }
     return merged;

@@ -22,6 +22,8 @@ export interface Heartbeat {
   readonly hasAllBefore: boolean;
   /** Not in an answer: the receiver has applied every write that the sender made before this moment. */
   readonly watermarkMs: number;
+  /** The sender can read withheld slots in an answer. */
+  readonly readsWithheld: boolean;
 }
 
 export interface PullRequest {
@@ -37,19 +39,29 @@ export interface PullAnswer {
   readonly slotsInSync: SlotBits;
   /** Slots that the answering node leads itself, because they were handed over to it. */
   readonly slotsLed: SlotBits;
+  /** What its copy of each slot that was asked for covers (gaps.ts). Empty if either node is of an older release. */
+  readonly coverage: Buffer;
 }
 
 const INCARNATION = /^[0-9a-f]{16}$/;
+export const INCARNATION_BYTES = 16;
 const HEARTBEAT_BYTES = 32;
 const LOAD_BYTES = 16;
 const PULL_BYTES = 16;
 const PULL_ANSWER_BYTES = 8;
 
-export const heartbeatFrame = (beat: Omit<Heartbeat, 'isLacking'>): Buffer =>
+export const heartbeatFrame = (beat: Omit<Heartbeat, 'isLacking' | 'readsWithheld'>): Buffer =>
   requestFrame({ opcode: Opcode.HEARTBEAT, id: ID, extras: beatExtras(beat), key: Buffer.from(beat.incarnation) });
 
-export const heartbeatAnswer = (id: number, beat: Omit<Heartbeat, 'hasAllBefore' | 'watermarkMs'>): Buffer =>
-  responseFrame({ status: Status.OK, id, extras: beatExtras(beat), value: Buffer.from(beat.incarnation) });
+export function heartbeatAnswer(
+  id: number,
+  beat: Omit<Heartbeat, 'hasAllBefore' | 'watermarkMs' | 'readsWithheld'>,
+  withheld?: SlotBits,
+): Buffer {
+  const incarnation = Buffer.from(beat.incarnation);
+  const value = withheld === undefined ? incarnation : Buffer.concat([incarnation, withheld]);
+  return responseFrame({ status: Status.OK, id, extras: beatExtras(beat), value });
+}
 
 function beatExtras(beat: Partial<Heartbeat> & Pick<Heartbeat, 'epoch' | 'clocks'>): Buffer {
   const { epoch, clocks, isLacking = false, hasAllBefore = false, watermarkMs = 0 } = beat;
@@ -57,6 +69,7 @@ function beatExtras(beat: Partial<Heartbeat> & Pick<Heartbeat, 'epoch' | 'clocks
   extras.writeUInt32LE(epoch, 0);
   extras[4] = Number(isLacking);
   extras[5] = Number(hasAllBefore);
+  extras[6] = 1;
   writeMoment(extras, clocks.storeMs, 8);
   writeMoment(extras, clocks.machineMs, 16);
   writeMoment(extras, watermarkMs, 24);
@@ -88,6 +101,7 @@ export function readHeartbeat(extras: Buffer, incarnation: string): Heartbeat | 
     clocks: { storeMs, machineMs },
     isLacking: extras[4] !== 0,
     hasAllBefore: extras[5] !== 0,
+    readsWithheld: extras[6] !== 0,
     watermarkMs,
   };
 }
@@ -109,26 +123,38 @@ export function readLoad({ value }: Answer): Load | undefined {
 export function pullFrame({ epoch, sinceMs, slots }: PullRequest): Buffer {
   const extras = Buffer.alloc(PULL_BYTES);
   extras.writeUInt32LE(epoch, 0);
+  extras[4] = 1;
   extras.writeBigUInt64LE(BigInt(Math.floor(sinceMs)), 8);
   return requestFrame({ opcode: Opcode.PULL, id: ID, extras, value: Buffer.from(slots) });
 }
 
-export function readPull({ extras, value }: ControlFrame): PullRequest | undefined {
+export function readPull({ extras, value }: ControlFrame): (PullRequest & { wantsCoverage: boolean }) | undefined {
   if (extras.length !== PULL_BYTES || !isMoment(extras, 8)) return undefined;
-  return { epoch: extras.readUInt32LE(0), sinceMs: Number(extras.readBigUInt64LE(8)), slots: value };
+  return {
+    epoch: extras.readUInt32LE(0),
+    sinceMs: Number(extras.readBigUInt64LE(8)),
+    slots: value,
+    wantsCoverage: extras[4] !== 0,
+  };
 }
 
-export function pullAnswer(id: number, { heldUntilMs, slotsInSync, slotsLed }: PullAnswer): Buffer {
+export function pullAnswer(id: number, { heldUntilMs, slotsInSync, slotsLed, coverage }: PullAnswer): Buffer {
   const extras = Buffer.alloc(PULL_ANSWER_BYTES);
   extras.writeBigUInt64LE(BigInt(Math.floor(heldUntilMs)), 0);
-  return responseFrame({ status: Status.OK, id, extras, value: Buffer.concat([slotsInSync, slotsLed]) });
+  return responseFrame({ status: Status.OK, id, extras, value: Buffer.concat([slotsInSync, slotsLed, coverage]) });
 }
 
-export function readPullAnswer({ status, extras, value }: Answer): PullAnswer | undefined {
+/** @param asked the slots of the request */
+export function readPullAnswer({ status, extras, value }: Answer, asked: SlotBits): PullAnswer | undefined {
   if (status !== Status.OK || extras.length !== PULL_ANSWER_BYTES || !isMoment(extras, 0)) return undefined;
-  const half = value.length / 2;
-  const [slotsInSync, slotsLed] = [value.subarray(0, half), value.subarray(half)];
-  return { heldUntilMs: Number(extras.readBigUInt64LE(0)), slotsInSync, slotsLed };
+  const { length } = asked;
+  const [slotsInSync, slotsLed] = [value.subarray(0, length), value.subarray(length, 2 * length)];
+  return {
+    heldUntilMs: Number(extras.readBigUInt64LE(0)),
+    slotsInSync,
+    slotsLed,
+    coverage: value.subarray(2 * length),
+  };
 }
 
 export const topologyFrame = (): Buffer => requestFrame({ opcode: Opcode.TOPOLOGY, id: ID });

@@ -23,6 +23,8 @@ const PULLS_MAX = 32;
 interface Pull {
   readonly frame: ControlFrame;
   readonly epoch: number;
+  /** The slots whose coverage the asking node wants to know. */
+  readonly covered: SlotBits | undefined;
   readonly stream: ItemStream;
 }
 
@@ -58,7 +60,7 @@ export class Pulls {
       portions: [{ slots: wanted.slots, sinceMs: wanted.sinceMs }],
       onEnd: (end) => this.#finish(pull, end, held),
     });
-    const pull: Pull = { frame, epoch, stream };
+    const pull: Pull = { frame, epoch, covered: wanted.wantsCoverage ? wanted.slots : undefined, stream };
     this.#pulls.add(pull);
     stream.pump();
     return undefined;
@@ -77,14 +79,15 @@ export class Pulls {
     }
   }
 
-  #finish(pull: Pull, end: StreamEnd, held: PullAnswer): void {
+  #finish(pull: Pull, end: StreamEnd, held: Omit<PullAnswer, 'coverage'>): void {
     this.#pulls.delete(pull);
     const { requestId, nodeNumber } = pull.frame;
     const { items, bytes } = pull.stream;
     if (items > 0) this.env.log('pulled', { peer: nodeNumber, items, bytes });
     // Slots that were dropped during the walk were not sent completely.
     const slotsInSync = bothBits(held.slotsInSync, inSync(SlotSets.read(this.env.native)));
-    if (end === 'done') this.#answer(pull, pullAnswer(requestId, { ...held, slotsInSync }));
+    const coverage = pull.covered === undefined ? Buffer.alloc(0) : this.env.native.coverage(pull.covered);
+    if (end === 'done') this.#answer(pull, pullAnswer(requestId, { ...held, slotsInSync, coverage }));
     else if (end === 'stale') this.#answer(pull, staleAnswer(requestId, this.env.arena.epoch()));
     else this.#answer(pull, textFrame(Status.BUSY, requestId, `not all items could be sent: ${end}`));
   }

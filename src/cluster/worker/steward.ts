@@ -2,7 +2,7 @@
  * The work that is due once for a whole node. One of its workers does it, the *steward*: the live worker with the
  * lowest place.
  *
- *   take-over.ts ─▶ merges.ts ─▶ catch-up.ts ─▶ hand-over.ts ─▶ digests.ts, drops.ts
+ *   take-over.ts ─▶ merges.ts, recovery.ts ─▶ catch-up.ts ─▶ hand-over.ts ─▶ digests.ts, drops.ts
  *
  * All that it must know is in shared memory, so another worker can take its place at any time. A new steward waits for
  * two ticks before it begins, because the former one may not have noticed yet that it was replaced.
@@ -24,6 +24,7 @@ import { Layout } from './layout.js';
 import { Merges } from './merges.js';
 import { Pace } from './pace.js';
 import type { Peers } from './peers.js';
+import { Recovery } from './recovery.js';
 import { countSlots, eitherBits, isNoSlot, noSlots, withoutBits } from './slot-bits.js';
 import { SlotSets, type Survey } from './survey.js';
 import { TakeOvers } from './take-over.js';
@@ -75,7 +76,7 @@ export class Steward {
     this.pace = new Pace(env);
     this.#holdings = new Holdings(env, heartbeats);
     this.digests = new Digests(env, peers, this.#holdings);
-    this.#merges = new Merges(env, peers, this.#holdings);
+    this.#merges = new Merges(env, peers, this.#holdings, new Recovery(env, this.#holdings));
     const [holdings, merges, { pace }] = [this.#holdings, this.#merges, this];
     this.#dropped = new DroppedItems(env);
     this.#catchUp = new CatchUp(env, peers, { heartbeats, holdings, merges, pace, dropped: this.#dropped });
@@ -217,7 +218,8 @@ export class Steward {
     const nowMs = this.env.monoMs();
     const { epoch } = survey.layout;
     const handOvers = countHandOvers(survey, this.env.self.number);
-    const standing = { epoch, ...standingOf(survey, this.env.self.number) };
+    const loneWriteEpoch = this.env.arena.loneWriteEpoch();
+    const standing = { epoch, loneWriteEpoch, ...standingOf(survey, this.env.self.number, this.heartbeats) };
     const lostPeers = this.#lostPeers(survey.layout.view);
     const awaited = JSON.stringify({ ...standing, isHandedOver: handOvers === 0, lostPeers });
     if (awaited === this.#reported && nowMs < this.#reportAtMs) return;
@@ -240,11 +242,21 @@ export class Steward {
 }
 
 /** How complete this node's copies are. */
-function standingOf({ layout, sets }: Survey, self: number): Pick<ClusterReport, 'syncedEpoch' | 'possibleLossSlots'> {
+function standingOf(
+  { layout, sets }: Survey,
+  self: number,
+  heartbeats: Heartbeats,
+): Pick<ClusterReport, 'syncedEpoch' | 'possibleLossSlots'> {
   // After a cancelled change nobody waits for the copies that this node was to get.
   const received = layout.view.isCancelled === true ? layout.slotsOf(self, RowRole.RECEIVER) : noSlots(layout.slots);
   const takenOver = sets.inState(SlotState.TAKING_OVER);
-  const isSynced = isNoSlot(withoutBits(sets.lacking, received)) && isNoSlot(takenOver);
+  // Hidden items may wait long for a member that is away. Returning members are restored meanwhile, so that they can
+  // stand in (docs/replication.md, rule 66).
+  const isAnyAway = layout.view.members.some(({ state }) => state === 'away');
+  const lacking = isAnyAway
+    ? withoutBits(sets.lacking, heartbeats.withheldIn(layout.epoch))
+    : eitherBits(sets.lacking, sets.hidden);
+  const isSynced = isNoSlot(withoutBits(lacking, received)) && isNoSlot(takenOver);
   // While a slot is being taken over, a member that is away may have the only copy of an acknowledged write.
   const doubtful = eitherBits(sets.ledWith(SlotFlag.POSSIBLE_LOSS), takenOver);
   return { syncedEpoch: isSynced ? layout.epoch : 0, possibleLossSlots: countSlots(doubtful) };

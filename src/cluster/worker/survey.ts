@@ -42,6 +42,11 @@ export class SlotSets {
     return this.#lacking;
   }
 
+  /** Slots that this node leads and whose older items it keeps from clients (recovery.ts). */
+  get hidden(): SlotBits {
+    return this.#set(STATES + FLAGS);
+  }
+
   /** @param flag one bit of SlotFlag */
   flagged(flag: number): SlotBits {
     return this.#set(STATES + 31 - Math.clz32(flag));
@@ -54,7 +59,7 @@ export class SlotSets {
   }
 
   #set(number: number): SlotBits {
-    const bytes = this.all.length / (STATES + FLAGS);
+    const bytes = this.all.length / (STATES + FLAGS + 1);
     this.#views[number] ??= this.all.subarray(number * bytes, (number + 1) * bytes);
     return this.#views[number];
   }

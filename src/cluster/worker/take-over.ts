@@ -16,7 +16,8 @@
  * Which nodes it asks. Everybody in the slot's row now, and everybody in it under the former leader. With two copies, a
  * node that was in sync is enough by itself. Then it asks only the nodes of the former row, because one of them may
  * have a `one` write that no other node has. It does not wait for stand-ins that are new in the row: they have nothing
- * to add.
+ * to add. If the answers are not enough, it also asks the nodes that stood in since the best copy was complete, and
+ * hides the items that may be stale (recovery.ts).
  *
  * When it ends. With enough answers, as soon as everybody has answered; silent nodes get a second. Without enough
  * answers, `serve` goes on after that second and reports that acknowledged writes may be missing, while `fence` waits.
@@ -35,9 +36,19 @@ import type { History } from './history.js';
 import type { Holdings } from './holdings.js';
 import type { Layout } from './layout.js';
 import type { Merges } from './merges.js';
-import { type Answer, epochFrame, pullFrame, readPullAnswer } from './peer-frames.js';
+import { type Answer, epochFrame, type PullAnswer, pullFrame, readPullAnswer } from './peer-frames.js';
 import type { Peers } from './peers.js';
-import { addSlot, bothBits, countSlots, hasSlot, isNoSlot, noSlots, slotsOf, withoutBits } from './slot-bits.js';
+import {
+  addSlot,
+  bothBits,
+  countSlots,
+  filterSlots,
+  hasSlot,
+  isNoSlot,
+  noSlots,
+  slotsOf,
+  withoutBits,
+} from './slot-bits.js';
 import type { Survey } from './survey.js';
 
 /** How long a take-over waits for silent nodes. */
@@ -53,6 +64,8 @@ const MERGING_FROM_COPIES = 4;
 interface Ask {
   readonly number: number;
   readonly sinceMs: number;
+  /** The peer was in the row of an earlier epoch only, so its answer does not count as in sync. */
+  readonly isOfPast: boolean;
   slots: SlotBits;
   isUnderWay: boolean;
   isAnswered: boolean;
@@ -67,6 +80,7 @@ interface Claim {
   /** Answers so far from nodes that were in sync, and how many of them are wanted. */
   inSync: number;
   readonly wanted: number;
+  readonly isSelfInSync: boolean;
   /** The nodes whose answers count for that; empty: all. A receiver in sync may lack what the old row acknowledged. */
   readonly voters: readonly number[];
   /** All nodes that could know of acknowledged writes are asked. */
@@ -91,7 +105,7 @@ interface Run {
   /** When the last tick was, and for how long this process has waited for answers. */
   lookedAtMs: number;
   waitedMs: number;
-  readonly asks: readonly Ask[];
+  readonly asks: Ask[];
   /** Slots that are not finished yet. */
   slots: SlotBits;
   readonly claims: ReadonlyMap<number, Claim>;
@@ -166,6 +180,7 @@ export class TakeOvers {
         waiting: others.length,
         inSync: Number(isSelfInSync && isAmong(rowBefore, this.env.self.number)),
         wanted,
+        isSelfInSync,
         voters: rowBefore,
         isEverybody: rowBefore.every(isAsked) && layout.baseRow(slot).every(isAsked),
         partners: others.filter((number) => layout.isPartner(slot, number)).length,
@@ -173,17 +188,27 @@ export class TakeOvers {
         coming,
       });
       const sinceMs = isSelfInSync ? (heldUntilMs[slot] as number) : 0;
-      for (const number of others) addSlot(this.#planned(asks, number, sinceMs).slots, slot);
+      for (const number of others) addSlot(this.#planned(asks, { number, sinceMs, isOfPast: false }).slots, slot);
     }
+    this.merges.recovery.begin(layout, slots);
     const nowMs = this.env.monoMs();
     return { layout, startedAtMs: nowMs, lookedAtMs: nowMs, waitedMs: 0, asks, slots, claims };
   }
 
-  #planned(asks: Ask[], number: number, sinceMs: number): Ask {
+  #planned(asks: Ask[], { number, sinceMs, isOfPast }: Pick<Ask, 'number' | 'sinceMs' | 'isOfPast'>): Ask {
     let ask = asks.find((planned) => planned.number === number && planned.sinceMs === sinceMs);
     if (ask === undefined) {
       const slots = noSlots(this.env.arena.slots);
-      ask = { number, sinceMs, slots, isUnderWay: false, isAnswered: false, askAtMs: 0, pauseMs: RETRY_FIRST_MS };
+      ask = {
+        number,
+        sinceMs,
+        isOfPast,
+        slots,
+        isUnderWay: false,
+        isAnswered: false,
+        askAtMs: 0,
+        pauseMs: RETRY_FIRST_MS,
+      };
       asks.push(ask);
     }
     return ask;
@@ -205,11 +230,12 @@ export class TakeOvers {
   #onAnswer(run: Run, ask: Ask, given: Answer): void {
     assert(ask.isUnderWay, "rule 15: a node's answer counts once");
     ask.isUnderWay = false;
-    const answer = readPullAnswer(given);
+    const answer = readPullAnswer(given, ask.slots);
+    const request = { epoch: run.layout.epoch, sinceMs: ask.sinceMs, slots: ask.slots };
     if (!this.#runs.includes(run)) {
       // A large store may answer after its slots are served. Quorums would otherwise wait for all of its items.
       const isLate = answer !== undefined && isNoSlot(run.slots) && run.layout.epoch === this.env.arena.epoch();
-      if (isLate) this.merges.pulled(ask.number, ask.slots, ask.sinceMs);
+      if (isLate) this.merges.pulled(ask.number, request, answer);
       return;
     }
     if (answer === undefined) {
@@ -217,6 +243,13 @@ export class TakeOvers {
       return;
     }
     ask.isAnswered = true;
+    this.merges.pulled(ask.number, request, answer);
+    if (ask.isOfPast) for (const slot of slotsOf(ask.slots)) (run.claims.get(slot) as Claim).waiting--;
+    else this.#count(run, ask, answer);
+    this.#goOn();
+  }
+
+  #count(run: Run, ask: Ask, answer: PullAnswer): void {
     for (const slot of slotsOf(ask.slots)) {
       const claim = run.claims.get(slot) as Claim;
       claim.waiting--;
@@ -227,10 +260,8 @@ export class TakeOvers {
     }
     this.#yield(run, ask.number, bothBits(bothBits(run.slots, ask.slots), answer.slotsLed));
     this.#tellInherited(run, ask, answer.slotsInSync);
-    this.merges.pulled(ask.number, ask.slots, ask.sinceMs);
     const sinceMs = Math.min(ask.sinceMs, answer.heldUntilMs);
     if (sinceMs > 0) this.holdings.add(ask.number, { slots: bothBits(ask.slots, answer.slotsInSync), sinceMs });
-    this.#goOn();
   }
 
   /**
@@ -263,15 +294,28 @@ export class TakeOvers {
     const mayGoOn = isLate && this.env.onPartition === 'serve';
     const whole = noSlots(this.env.arena.slots);
     const doubtful = noSlots(this.env.arena.slots);
+    const further: Ask[] = [];
     for (const slot of slotsOf(run.slots)) {
-      const { waiting, inSync, wanted, isEverybody, partners, comingWanted } = run.claims.get(slot) as Claim;
+      const claim = run.claims.get(slot) as Claim;
+      const { waiting, inSync, wanted, isEverybody, partners, comingWanted, isSelfInSync } = claim;
       if (partners !== 0) continue;
-      const isAllAnswered = waiting === 0;
       const isEnough = inSync >= wanted && comingWanted === 0;
       const isNoMoreComing = waiting === stopped.filter((ask) => hasSlot(ask.slots, slot)).length;
-      if (isEnough && (isNoMoreComing || isLate)) addSlot(whole, slot);
-      else if (!isEnough && ((isAllAnswered && isEverybody) || mayGoOn)) addSlot(doubtful, slot);
+      if (!isNoMoreComing && !isLate) continue;
+      if (isEnough) {
+        const mayBeStale = !isSelfInSync && this.merges.recovery.verdictOf(run.layout, slot).staleBefore > 0;
+        addSlot(mayBeStale ? doubtful : whole, slot);
+        continue;
+      }
+      const { awaited, isQuorumAwaited } = this.merges.recovery.verdictOf(run.layout, slot);
+      const standIns = isNoMoreComing && !mayGoOn ? awaited.filter((number) => run.layout.isPresent(number)) : [];
+      for (const number of standIns)
+        addSlot(this.#planned(further, { number, sinceMs: 0, isOfPast: true }).slots, slot);
+      claim.waiting += standIns.length;
+      if (mayGoOn || (claim.waiting === 0 && isEverybody && !isQuorumAwaited)) addSlot(doubtful, slot);
     }
+    run.asks.push(...further);
+    for (const ask of further) this.#ask(run, ask);
     this.#serve(run, whole, 0);
     this.#serve(run, doubtful, SlotFlag.POSSIBLE_LOSS);
   }
@@ -287,6 +331,8 @@ export class TakeOvers {
     for (const slot of slotsOf(slots)) this.#assertMayServe(run.claims.get(slot) as Claim, flags);
     const isMerging = flags !== 0 || run.layout.view.rf >= MERGING_FROM_COPIES;
     const merging = isMerging ? SlotFlag.MERGING : 0;
+    const isUnsure = (slot: number): boolean => !(run.claims.get(slot) as Claim).isSelfInSync;
+    this.merges.recovery.apply(run.layout, filterSlots(slots, isUnsure));
     this.env.native.finishTakeOver(run.layout.epoch, slots, flags | merging);
     // Before any replica is declared in sync, so that the note is lost only with a new report (rule 59).
     const [first] = flags === 0 ? [] : slotsOf(slots);
@@ -303,7 +349,8 @@ export class TakeOvers {
   #assertMayServe({ waiting, inSync, wanted, partners, comingWanted }: Claim, flags: number): void {
     assert(partners === 0, 'rule 34: a take-over waits for the other node of a hand-over');
     if ((flags & SlotFlag.POSSIBLE_LOSS) !== 0) {
-      assert(this.env.onPartition === 'serve' || waiting === 0, 'rule 15: a cluster that fences waits for all answers');
+      const hasWaited = waiting === 0 || (inSync >= wanted && comingWanted === 0);
+      assert(this.env.onPartition === 'serve' || hasWaited, 'rule 15: a cluster that fences waits for all answers');
       return;
     }
     assert(inSync >= wanted, 'rule 15: a take-over with too few answers reports a possible loss');

@@ -68,6 +68,7 @@ const LINES: Readonly<Record<string, Line>> = {
   'possible-loss': ['warn', 'this node leads slots that it took over, and acknowledged writes may be missing in them'],
   yielded: ['info', 'this node stops taking over slots, because another node was given them before'],
   merged: ['debug', 'the items of another copy were merged into slots that this node took over'],
+  'stale-dropped': ['warn', 'dropped items that may be stale, because no node has all the writes that came after them'],
   'all-asked': ['info', 'slots with a possible loss were merged: no other node has more of their items'],
 };
 

@@ -40,13 +40,13 @@ export function checkCopies(world: World, write: Acknowledged): Complaint[] {
 }
 
 /**
- * A new leader of a slot must have every write that a quorum acknowledged, unless it reports a possible loss. The check
+ * A new leader of a slot must have every write that a quorum acknowledged, unless the world struck a quorum. The check
  * reads its memory, because the run may never read the missing key again.
  */
 export function checkLeader(world: World, name: string, writes: readonly Acknowledged[]): Complaint[] {
   const walk = world.nodes.find((node) => node.name === name)?.walk;
   return writes
-    .filter((write) => !world.reportedLosses.has(write.slot) && !holds(walk, write))
+    .filter((write) => !world.damage.excuses(write.slot) && !holds(walk, write))
     .map(({ key, version, slot, level }) => {
       return `${name} began to lead slot ${slot} without ${key} ${version}, which was acknowledged at ${level}`;
     });
@@ -54,11 +54,11 @@ export function checkLeader(world: World, name: string, writes: readonly Acknowl
 
 /** When the replication factor has changed, every earlier write at a level must be on a quorum of the new row. */
 export function checkFactor(world: World, writes: readonly Acknowledged[]): Complaint[] {
-  const { layout, nodes, reportedLosses } = world;
+  const { layout, nodes, damage } = world;
   return writes.flatMap((write) => {
     const row = layout.votersIn(write.slot);
     const { length } = nodes.filter((node) => row.includes(numberOf(node)) && holds(node.walk, write));
-    if (length >= Math.min(layout.quorum, row.length) || reportedLosses.has(write.slot)) return [];
+    if (length >= Math.min(layout.quorum, row.length) || damage.excuses(write.slot)) return [];
     return `${write.key} ${write.version} is on ${length} nodes when the replication factor becomes ${layout.view.rf}`;
   });
 }

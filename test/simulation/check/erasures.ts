@@ -31,8 +31,10 @@ export interface Sighting extends Span {
 }
 
 export interface ErasureRules {
-  /** Eviction, or a reported loss, may explain a missing token or a lost delete of this key. */
+  /** The loss of a quorum may explain a missing token or a lost delete of this key. */
   readonly mayBeLost: (key: string) => boolean;
+  /** Eviction may explain a missing token, but not one that is back. */
+  readonly isFull?: boolean;
   /** Slots were handed over. A key that is written during a clear may then keep its older tokens. */
   readonly hasHandOvers: boolean;
 }
@@ -54,7 +56,7 @@ export function checkErasures(
     const history = { own, erasers };
     return [
       ...checkShown(sighting, history, rules),
-      ...(rules.mayBeLost(sighting.key) ? [] : checkKept(sighting, history)),
+      ...(rules.isFull || rules.mayBeLost(sighting.key) ? [] : checkKept(sighting, history)),
     ];
   });
   return [...new Set(complaints)];

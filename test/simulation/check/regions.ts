@@ -41,7 +41,7 @@ export interface Hit {
   readonly mayBeStale: boolean;
   /** The read is not at `quorum`, and a node that was cut off still answered for the key or its markers. */
   readonly isInDoubt: boolean;
-  /** Its region has reported a possible loss for the key or its markers. */
+  /** The world has struck a quorum of the copies of the key or its markers. */
   readonly isAfterLoss: boolean;
 }
 
@@ -134,7 +134,7 @@ function excuseOf(change: Change, hit: Hit, isQuiet: boolean): string | undefine
   if (isQuiet) return undefined;
   if (change.isAlone) return 'before the relay heard from a node that acknowledged alone';
   if (hit.isInDoubt) return 'by a node that was cut off';
-  return hit.isAfterLoss ? 'between a reported loss and its clear' : undefined;
+  return hit.isAfterLoss ? 'between the loss of a quorum and its clear' : undefined;
 }
 
 const describe = (change: Change, hit: Hit): string =>

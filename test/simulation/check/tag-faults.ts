@@ -3,8 +3,8 @@
  *
  * - **A node that is cut off answers.** The read is not at `quorum`. When it began, a node had missed the epoch that
  *   took the tag's markers from it. This is the same under `serve` and `fence`, since a fenced node answers reads.
- * - **Too many copies are lost.** The run loses more nodes at once than a quorum survives, and a node has reported a
- *   possible loss in the slot of the tag's marker, of its group's marker, or of the clock.
+ * - **Too many copies are lost.** The world has struck a quorum of the copies of the tag's marker, of its group's
+ *   marker, or of the clock (world/damage.ts).
  * - **The invalidation is unconfirmed.** Too few copies were there for a quorum, and the client has emitted the event.
  */
 import type { ReadLevel } from './history.js';
@@ -50,7 +50,7 @@ export function checkTags(
       'of them unconfirmed': invalidations.filter(({ isConfirmed }) => !isConfirmed).length,
       'invalidated values returned after an unconfirmed invalidation': hitsOf(revivals) - hitsOf(confirmed),
       'invalidated values returned by a node that was cut off': hitsOf(kept) - hitsOf(broken),
-      'invalidated values returned after a reported loss': hitsOf(confirmed) - hitsOf(kept),
+      'invalidated values returned after the loss of a quorum': hitsOf(confirmed) - hitsOf(kept),
       'invalidated values returned otherwise': hitsOf(broken),
     },
   };

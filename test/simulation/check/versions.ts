@@ -100,3 +100,21 @@ const mayBeDeleted = (read: Read, list: readonly Versioned[]): boolean =>
       (other.outcome === 'ok' || other.outcome === 'unknown') &&
       other.beganMs <= read.endedMs,
   );
+
+/** Reads that begin at `sinceMs` or later return no version below that of an acknowledged write. They may miss. */
+export function checkNewestWins(operations: readonly Operation[], sinceMs: number): Complaint[] {
+  return [...byKey(operations).values()].flatMap((list) => {
+    const writes = list.filter(
+      (one): one is Write => one.kind !== 'get' && one.kind !== 'increment' && one.outcome === 'ok',
+    );
+    const reads = list.filter(
+      (one): one is Read => one.kind === 'get' && one.value !== undefined && one.beganMs >= sinceMs,
+    );
+    return reads.flatMap((read) => {
+      const newer = writes.find(({ version = '' }) => version > (read.version ?? version));
+      return newer === undefined
+        ? []
+        : [`an old value is back: ${describeOperation(read)} after ${describeOperation(newer)}`];
+    });
+  });
+}

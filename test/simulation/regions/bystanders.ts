@@ -66,7 +66,7 @@ export class Bystanders {
   readAll(): void {
     const { world, name } = this.region;
     if (hasLostOnlyCopy(this.region)) return;
-    for (const key of this.#kept.filter((one) => !world.reportedLosses.has(slotInWorld(one)))) {
+    for (const key of this.#kept.filter((one) => !world.damage.excuses(slotInWorld(one)))) {
       this.#app.start(
         async (cache) => (await cache.has(key)) || world.violation(`${name} has lost ${JSON.stringify(key)}`),
       );

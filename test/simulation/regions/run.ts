@@ -212,7 +212,9 @@ class Run implements Federation {
 
   #hasCause({ origin, follower }: Gap, links: Links): boolean {
     const ends = [origin, follower].map((name) => originOf(this, { name })) as [Region, Region];
-    const hasLoss = ends.some((end) => end.world.reached.has('worker.possible-loss') || hasLostOnlyCopy(end));
+    const isStruck = ({ world }: Region): boolean =>
+      world.damage.isAnySince(0) && world.reached.has('worker.possible-loss');
+    const hasLoss = ends.some((end) => isStruck(end) || hasLostOnlyCopy(end));
     return (
       this.options.lacks === 'log' || this.options.lacks === 'share' || hasLoss || links.wasForgotten(ends[0], follower)
     );

@@ -191,7 +191,7 @@ export class Workload {
     // After appends the first number is the oldest.
     const load = value === undefined ? undefined : this.records.loads[Number.parseInt(value, 10)];
     if (load === undefined || load.loadedMs >= beganMs) return;
-    const isAfterLoss = slots.some((slot) => world.reportedLosses.has(slot));
+    const isAfterLoss = slots.some((slot) => world.damage.excuses(slot));
     this.records.hits.push({ region, ...row, call, ...load, beganMs, mayBeStale, isInDoubt, isAfterLoss });
   }
 
@@ -221,7 +221,7 @@ export class Workload {
     const beganMs = this.#nowMs;
     let ack: AckLevel = 'quorum';
     const unconfirm = (): void => {
-      ack = 'one';
+      if (this.region.world.mayLackQuorum) ack = 'one';
     };
     cache.on('unconfirmed', unconfirm);
     const call = spaceOf(cache, row).invalidateTags(tag, staleForMs > 0 ? { staleFor: staleForMs } : {});

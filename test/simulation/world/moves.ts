@@ -63,7 +63,7 @@ export class Moves {
     this.#told = told;
   }
 
-  /** Calls `told` when a node begins to lead slots without reporting a possible loss. */
+  /** Calls `told` when a node begins to serve quorums as the leader of slots. */
   onLeader(told: (name: string, slots: readonly number[]) => void): void {
     this.#toldOfLeader = told;
   }
@@ -93,7 +93,13 @@ export class Moves {
     const finishTakeOver = native.finishTakeOver.bind(native);
     native.finishTakeOver = (epoch, slots, flags) => {
       finishTakeOver(epoch, slots, flags);
-      if ((flags & SlotFlag.POSSIBLE_LOSS) === 0) this.#led(node, native, slots);
+      // A leader that holds quorums back for its doubt is checked when it lets them in.
+      if (flags !== (SlotFlag.POSSIBLE_LOSS | SlotFlag.MERGING)) this.#led(node, native, slots);
+    };
+    const clearFlags = native.clearFlags.bind(native);
+    native.clearFlags = (slots, flags) => {
+      clearFlags(slots, flags);
+      if ((flags & SlotFlag.MERGING) !== 0) this.#led(node, native, slots);
     };
   }
 

@@ -7,6 +7,7 @@
 
 import { deflateSync } from 'node:zlib';
 import { type ClusterSide, TopologyRecord, type TopologyView } from '../../../src/cluster/index.js';
+import { COVERAGE_BYTES } from '../../../src/cluster/worker/gaps.js';
 import {
   Opcode,
   RequestFlag,
@@ -70,6 +71,12 @@ export const MUTATIONS = {
   factorAtOnce: 'rule 49: the coordinator publishes the next factor without filling the copies first',
   clearsUntold: 'rule 45: a node that was away is not told of the clears that it missed, so their keys come back',
   forgottenClearsIgnored: 'rule 46: a node keeps its items although it missed clears that the others have forgotten',
+  newArenaVouches: 'restarts: rule 63: a new arena counts as a witness of the writes that its predecessor took',
+  loneWritesUntold: 'restarts: rule 64: a node does not record that it took writes without a quorum of copies',
+  standInUnasked: 'restarts: rule 65: a leader that missed epochs does not ask the former stand-ins',
+  floorsUntold: 'restarts: rule 65: a copy does not say that it has forgotten deletes',
+  staleShown: 'restarts: rule 66: a leader serves the items from before a gap',
+  replicasKeepStale: 'restarts: rule 66: only the leader drops the items from before a gap',
   missingIsValid: 'tags: a missing marker means that the tag was never invalidated',
   stampAfterLoad: 'tags: the stamp of a value is taken after its load',
   clockUnproven: 'tags: a load creates a missing clock although an invalidation has voided its token',
@@ -262,6 +269,7 @@ export function mutatedNative(native: NativeWorker, options: InstallOptions): Na
   const replaced: Partial<NativeWorker> = {
     install: (installation) => install(installation, options),
     ...handOverMutations(native, mutations),
+    ...recoveryMutations(native, options),
     ...(mutations.has('lossUnnoted') && { noteLoss: () => {} }),
     ...(mutations.has('quorumInDoubt') && {
       finishTakeOver: (epoch: number, slots: SlotBits, flags: number) =>
@@ -289,6 +297,25 @@ export function mutatedCore(core: ClusterSide, mutations: Mutations): ClusterSid
     onDial: (dial) => core.onDial(dial),
     lost: (connection) => core.lost(connection),
     inboundLost: (nodeNumber) => core.inboundLost(nodeNumber),
+  };
+}
+
+function recoveryMutations(native: NativeWorker, { arena, mutations }: InstallOptions): Partial<NativeWorker> {
+  /** Overwrites one of the four words of each slot's coverage. */
+  const withWord = (word: number, wordOf: () => number): Partial<NativeWorker> => ({
+    coverage: (slots) => {
+      const bytes = native.coverage(slots);
+      for (let at = 4 * word; at < bytes.length; at += COVERAGE_BYTES) bytes.writeUInt32LE(wordOf(), at);
+      return bytes;
+    },
+  });
+  return {
+    // A leader whose copy passes for complete looks at no earlier epoch, and so asks only the present row.
+    ...(mutations.has('standInUnasked') && withWord(0, () => arena.epoch())),
+    ...(mutations.has('newArenaVouches') && withWord(1, () => 0)),
+    ...(mutations.has('floorsUntold') && withWord(3, () => 0)),
+    ...(mutations.has('staleShown') && { hide: () => {} }),
+    ...(mutations.has('replicasKeepStale') && { raiseFloors: () => {} }),
   };
 }
 

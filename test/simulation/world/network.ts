@@ -103,6 +103,13 @@ export class Network {
     };
   }
 
+  /** Whether packets between two hosts are dropped, in either direction. */
+  isCut(a: string, b: string): boolean {
+    return [`${a}>${b}`, `${b}>${a}`].some(
+      (way) => this.#directions.get(way)?.isCut === true || this.#blocked.has(way),
+    );
+  }
+
   /** Resets all connections of a host. Bytes that it had sent may be lost. */
   crash(host: string): void {
     for (const pipe of [...this.#pipes]) if (pipe.touches(host)) pipe.reset(host, this.#random.chance(0.5));

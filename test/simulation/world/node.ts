@@ -332,6 +332,10 @@ export class SimNode implements Machine {
     return !statesOf(worker.native).some((state) => waits.includes(state));
   }
 
+  isTakingOver(): boolean {
+    return this.states().includes(SlotState.TAKING_OVER);
+  }
+
   /** Whether the node knows the name as a member's. It refuses connections of strangers (worker/control.ts). */
   knows(name: string): boolean {
     return this.workers.some(({ core }) => core.topology?.members.some((member) => member.name === name) === true);

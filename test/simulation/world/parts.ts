@@ -13,7 +13,7 @@ import type {
 } from '../../../src/cluster/index.js';
 import type { Guest } from '../../../src/daemon/worker/control.js';
 import type { Offer } from '../../../src/protocol/index.js';
-import type { NativeArena } from '../../../src/store/index.js';
+import type { NativeArena, NativeWorker } from '../../../src/store/index.js';
 import type { Level } from '../check/history.js';
 import type { Moves } from './moves.js';
 import type { InstallOptions, Mutations } from './mutations.js';
@@ -79,7 +79,7 @@ export interface SimWorld {
   memoryLost(): void;
   note(text: string): void;
   violation(text: string): void;
-  readonly reportedLosses: Set<number>;
+  readonly damage: { noteReport(native: NativeWorker): void };
   sometimes(condition: boolean, name: string): void;
   probe(from: string, member: MemberRecord, timeoutMs: number, done: (result: ProbeResult) => void): void;
   /** Undefined in a world without regions. */

@@ -65,7 +65,11 @@ export class RegistryModel {
 
   /** Calls `changed` at every change, for checks. */
   watchAll(changed: (key: string, value: unknown) => void): void {
-    this.#changed = changed;
+    const before = this.#changed;
+    this.#changed = (key, value) => {
+      before(key, value);
+      changed(key, value);
+    };
   }
 
   found(key: string, value: unknown): void {

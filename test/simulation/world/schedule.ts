@@ -26,6 +26,7 @@ export class Schedule {
   readonly #heap: Event[] = [];
   #sequence = 0;
   #hasPromises = false;
+  readonly #observers: { readonly pauseMs: number; readonly look: () => void; atMs: number }[] = [];
 
   constructor(private readonly random: Random) {}
 
@@ -37,6 +38,11 @@ export class Schedule {
     const event: Event = { atMs, tie: this.random.word(), sequence: this.#sequence++, run, isCancelled: false };
     this.#push(event);
     return event;
+  }
+
+  /** Calls `look` between events, as time passes. It is no event itself, so it changes nothing in a run. */
+  every(pauseMs: number, look: () => void): void {
+    this.#observers.push({ pauseMs, look, atMs: 0 });
   }
 
   /** The running event uses promises. All that follows from them runs before the next event. */
@@ -62,6 +68,11 @@ export class Schedule {
       this.steps++;
       this.hash = Math.imul(this.hash ^ next.sequence, HASH_PRIME) ^ Math.floor(next.atMs * 1_000);
       next.run();
+      for (const observer of this.#observers) {
+        if (this.nowMs < observer.atMs) continue;
+        observer.atMs = this.nowMs + observer.pauseMs;
+        observer.look();
+      }
       return true;
     }
     this.nowMs = endMs;

@@ -259,6 +259,7 @@ export class TagWorkload {
   /** The event comes in the same instant as the end of its call. */
   #unconfirm(client: SimClient, tags: readonly string[]): void {
     this.world.note(`unconfirmed: ${tags}`);
+    if (!this.world.mayLackQuorum) return;
     for (const invalidation of this.#ended.get(client) ?? []) {
       if (invalidation.endedMs >= this.world.schedule.nowMs && tags.includes(invalidation.tag)) {
         invalidation.isConfirmed = false;

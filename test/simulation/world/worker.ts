@@ -42,7 +42,6 @@ import {
 import type { End, EndEvents } from './network.js';
 import { Output } from './output.js';
 import type { Machine, Socket } from './parts.js';
-import { noteLosses } from './reported-losses.js';
 import type { Event } from './schedule.js';
 import { StreamBugs } from './stream-mutations.js';
 
@@ -109,6 +108,7 @@ export class SimWorker {
         stats: () => node.arena.stats(),
         evictions: () => node.arena.evictions(),
         refusals: () => node.arena.refusals(),
+        loneWriteEpoch: () => (this.#mutations.has('loneWritesUntold') ? 0 : node.arena.loneWriteEpoch()),
       },
       monoMs: () => node.monoMs,
       wallMs: () => node.wallMs,
@@ -123,7 +123,7 @@ export class SimWorker {
       report: (report) => this.#node.reported(this.#mutations.has('unsettled') ? { ...report, handOvers: 0 } : report),
       learned: (learned) => this.#learned(learned),
       log: (event, details) => {
-        if (event === 'possible-loss') noteLosses(this.#node.world, this.native);
+        if (event === 'possible-loss') this.#node.world.damage.noteReport(this.native);
         this.#node.log(`worker.${event}`, details);
       },
     });

@@ -28,6 +28,7 @@ import {
 } from '../../../src/protocol/index.js';
 import { checkLeadersStay, checkSwap } from '../check/swaps.js';
 import type { Application } from './application.js';
+import { Damage } from './damage.js';
 import { Factors } from './factors.js';
 import { Membership } from './membership.js';
 import { Moves } from './moves.js';
@@ -72,8 +73,7 @@ export class World implements SimWorld {
   readonly mutations: Mutations;
   /** Epochs in which the list of members changed. */
   readonly changes = new Set<number>();
-  /** Slots for which a node reported that acknowledged writes may be missing. */
-  readonly reportedLosses = new Set<number>();
+  readonly damage: Damage;
   /** Broken rules that the world found while it ran. */
   readonly violations: string[] = [];
   #viewed: { readonly changes: number; readonly view: TopologyView } | undefined;
@@ -114,6 +114,7 @@ export class World implements SimWorld {
       else if (key.startsWith('members/')) this.#members.set(key.slice('members/'.length), value as MemberRecord);
       else if (key.startsWith('alive/')) this.#reported();
     });
+    this.damage = new Damage(this);
     this.swaps = new Swaps(this);
     this.factors = new Factors(this, isQuiet);
     this.moves = new Moves(this, isQuiet);
@@ -171,6 +172,12 @@ export class World implements SimWorld {
   /** Whether no member was given up since that moment. It drops its items if it returns. */
   keptMembersSince(ms: number): boolean {
     return this.#givenUpAtMs < ms;
+  }
+
+  /** Whether the world gives a client reason to find too few members for a quorum. */
+  get mayLackQuorum(): boolean {
+    const living = this.nodes.filter(({ isUp, name }) => isUp && this.view.members.some((one) => one.name === name));
+    return living.length < this.layout.quorum || this.damage.isAnySince(this.schedule.nowMs);
   }
 
   isDeaf(number: number): boolean {

@@ -1,0 +1,47 @@
+// The epochs whose writes this arena has, for each slot (docs/replication.md, rules 63 to 66). A slot's state says only
+// whether the copy is in sync now. These numbers outlast restarts and missed epochs, so that a leader without a copy in
+// sync can tell which items may be stale. src/cluster/worker/gaps.ts does that.
+//
+// The table is cut from a region when the node first has a peer. Until then every entry reads as zeros.
+#pragma once
+
+#include <string_view>
+
+#include "record.h"
+
+namespace henge {
+
+// Under the lock of the slot's segment.
+struct SlotCoverage {
+  uint32_t completeIn;   // the last epoch in which this copy was in sync, or led without hidden items; 0: none
+  uint32_t keptSince;    // all that this node received from this epoch on went into this copy
+  uint32_t firstHeldIn;  // the epoch in which the node got the copy; 0: it has no items of the slot
+  uint32_t staleBefore;  // led here: items of earlier epochs are hidden from clients; 0: none are
+};
+static_assert(sizeof(SlotCoverage) == 16, "256 KiB for all slots");
+
+class Coverage {
+ public:
+  explicit Coverage(const View& view) : view_(view) {}
+
+  // Allocates the table, under the lock of installing. False: there is no free memory for all of it.
+  static bool prepare(View& view, uint32_t place);
+  // Null while there is no table.
+  SlotCoverage* find(uint16_t slot) const;
+
+  // HOT: every lookup asks, and the flag is in a word that it has just read.
+  uint32_t staleBefore(uint16_t slot) const {
+    if ((view_.slots[slot].flags & SlotFlag::POSSIBLE_LOSS) == 0) return 0;
+    const SlotCoverage* coverage = find(slot);
+    return coverage == nullptr ? 0 : coverage->staleBefore;
+  }
+  bool hides(uint16_t slot, std::string_view key, const Version& version) const;
+  bool hides(uint16_t slot, const Record& record) const;
+  // Refuses items of earlier epochs from now on, unless the slot's leader sends them (rule 11).
+  void raiseFloor(uint16_t slot, uint32_t epoch) const;
+
+ private:
+  const View& view_;
+};
+
+}  // namespace henge

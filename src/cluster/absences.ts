@@ -1,0 +1,49 @@
+/**
+ * The log of absences: when members went away and came back since the cluster was last whole (docs/replication.md, rule
+ * 64). It is part of the topology record. A node that missed epochs works out from it which nodes may have taken writes
+ * meanwhile (worker/past-rows.ts).
+ *
+ * It describes one list of members and one replication factor. A change of either ends only when every copy is in sync,
+ * so the log begins anew there.
+ */
+import type { AbsenceLog, AliveRecord, EpochRecord, TopologyRecord } from './records.js';
+
+/** Enough to stop and start the largest cluster node by node, which takes three changes for each. */
+const CHANGES_MAX = 512;
+
+/**
+ * The log for a new epoch; undefined if there is nothing to tell.
+ * @param wasWhole no copy needs the epochs before that of `before` any more
+ */
+export function absencesAfter(before: TopologyRecord, epoch: EpochRecord, wasWhole: boolean): AbsenceLog | undefined {
+  const { current } = before;
+  const hasNewFactor = current.nextRf !== undefined && epoch.rf === current.nextRf;
+  if (hasNewFactor || JSON.stringify(current.base) !== JSON.stringify(epoch.base)) return undefined;
+  const kept = wasWhole ? undefined : before.absences;
+  const added = current.base.flatMap(({ name, number }) => {
+    const was = presenceIn(current, name);
+    return was === presenceIn(epoch, name) ? [] : [{ epoch: epoch.epoch, number, was }];
+  });
+  const changes = [...(kept?.changes ?? []), ...added];
+  if (changes.length === 0) return undefined;
+  const since = changes.at(-CHANGES_MAX - 1)?.epoch ?? kept?.since ?? current.epoch;
+  return { since, changes: changes.filter((change) => change.epoch > since) };
+}
+
+/** Whether nobody is absent, and all members that can report are in sync and miss no write. */
+export function isWhole(
+  { epoch, base, away, returning }: EpochRecord,
+  alive: ReadonlyMap<string, AliveRecord>,
+): boolean {
+  const reports = base.flatMap(({ name }) => alive.get(name) ?? []);
+  const isInSync = ({ syncedEpoch, possibleLossSlots }: AliveRecord): boolean =>
+    syncedEpoch === epoch && possibleLossSlots === 0;
+  // The replicas of one silent member speak for its slots. Two may share a slot, for which nobody speaks.
+  return away.length + returning.length === 0 && reports.length >= base.length - 1 && reports.every(isInSync);
+}
+
+function presenceIn({ away, returning, gone }: EpochRecord, name: string): AbsenceLog['changes'][number]['was'] {
+  if (gone.includes(name)) return 'gone';
+  if (away.includes(name)) return 'away';
+  return returning.includes(name) ? 'returning' : 'in';
+}

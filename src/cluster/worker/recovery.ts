@@ -1,0 +1,219 @@
+/**
+ * Keeps stale items from clients when a node leads slots without a copy in sync (docs/replication.md, rules 65 and 66).
+ * take-over.ts and merges.ts fetch other nodes' items; this file tells them whom to ask, and acts on the verdict of
+ * gaps.ts:
+ *
+ *   a gap ─▶ older items are hidden ─▶ a witness answers ──────────────────────────────────▶ they are shown
+ *                                   └▶ none is left ─▶ dropped ─▶ complete copies send again ─▶ replicas drop theirs
+ *
+ * Items are hidden first because the node that can vouch for them may only be starting later than this one. What is
+ * hidden stands in shared memory; a new steward asks everybody again.
+ */
+import { type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
+import type { WorkerEnv } from './env.js';
+import { COVERAGE_BYTES, type Coverage, isOlderThan, judgeCopies, readCoverage, type Verdict } from './gaps.js';
+import type { Holdings } from './holdings.js';
+import type { Layout } from './layout.js';
+import { PastRows } from './past-rows.js';
+import type { PullAnswer } from './peer-frames.js';
+import {
+  addSlot,
+  countSlots,
+  eitherBits,
+  filterSlots,
+  hasSlot,
+  isNoSlot,
+  noSlots,
+  slotsOf,
+  withoutBits,
+} from './slot-bits.js';
+import type { Survey } from './survey.js';
+
+/** Pause between two steps of dropping, each of a millisecond. Quorums wait for the end. */
+const PAUSE_MS = 1;
+
+interface SlotRecovery {
+  /** This node has received all writes of later epochs itself. */
+  readonly epoch: number;
+  readonly copies: Map<number, Coverage>;
+  /** Items of earlier epochs were dropped. */
+  droppedBefore: number;
+  /** A node with a complete copy, which has yet to send the dropped items that still exist. */
+  source?: number | undefined;
+  /** The last verdict, until there is an answer or a new epoch. */
+  judged: { readonly layout: Layout; readonly verdict: Verdict } | undefined;
+}
+
+interface Drop {
+  slots: SlotBits;
+  /** The arena's count of dropped items at the beginning. */
+  readonly itemsBefore: number;
+}
+
+export class Recovery {
+  readonly #slots = new Map<number, SlotRecovery>();
+  readonly #pastRows = new PastRows();
+  #drop: Drop | undefined;
+  /** What tick() saw last, unless something has happened since. */
+  #settled: Survey | undefined;
+
+  constructor(
+    private readonly env: WorkerEnv,
+    private readonly holdings: Holdings,
+  ) {}
+
+  /** Nobody may be asked for these slots now. */
+  get dropping(): SlotBits {
+    return this.#drop?.slots ?? noSlots(this.env.arena.slots);
+  }
+
+  reset(): void {
+    this.#slots.clear();
+    this.#drop = undefined;
+    this.#settled = undefined;
+  }
+
+  /** Begins anew with these slots, knowing only this node's copy. */
+  begin({ epoch }: Layout, slots: SlotBits): void {
+    if (isNoSlot(slots)) return;
+    this.#settled = undefined;
+    if (this.#drop !== undefined) this.#drop.slots = withoutBits(this.#drop.slots, slots);
+    const bytes = this.env.native.coverage(slots);
+    let index = 0;
+    for (const slot of slotsOf(slots)) {
+      const copies = new Map([[this.env.self.number, readCoverage(bytes, index++)]]);
+      this.#slots.set(slot, { epoch, copies, droppedBefore: 0, judged: undefined });
+    }
+  }
+
+  /** A peer has sent its items of these slots in `epoch`. */
+  merged(number: number, { epoch, slots }: { epoch: number; slots: SlotBits }, answer: PullAnswer): void {
+    this.#settled = undefined;
+    const { dropping } = this;
+    const isTold = answer.coverage.length === countSlots(slots) * COVERAGE_BYTES;
+    let index = 0;
+    for (const slot of slotsOf(slots)) {
+      // An older release does not say what it covers. It counts as a witness, so nothing is dropped on a guess.
+      const copy = isTold
+        ? readCoverage(answer.coverage, index++)
+        : { completeIn: hasSlot(answer.slotsInSync, slot) ? epoch : 0, keptSince: 0, firstHeldIn: 0, floorEpoch: 0 };
+      const recovery = this.#slots.get(slot);
+      if (recovery === undefined || epoch < recovery.epoch || hasSlot(dropping, slot)) continue;
+      recovery.copies.set(number, copy);
+      recovery.judged = undefined;
+      if (recovery.source === number) recovery.source = undefined;
+      // It may have brought dropped items back.
+      if (isOlderThan(copy, recovery.droppedBefore)) recovery.droppedBefore = 0;
+    }
+  }
+
+  /** For a slot that was begun, or that had a possible loss at the last tick. */
+  verdictOf(layout: Layout, slot: number): Verdict {
+    const recovery = this.#slots.get(slot) as SlotRecovery;
+    if (recovery.judged?.layout === layout) return recovery.judged.verdict;
+    const members = layout.view.members.map(({ number }) => number);
+    let verdict = judgeCopies({
+      self: this.env.self.number,
+      quorum: layout.quorum,
+      members,
+      copies: recovery.copies,
+      rows: this.#pastRows.of(layout.view, slot, recovery.epoch),
+    });
+    if (recovery.source !== undefined && members.includes(recovery.source))
+      verdict = { ...verdict, isFinal: false, awaited: [...verdict.awaited, recovery.source] };
+    recovery.judged = { layout, verdict };
+    return verdict;
+  }
+
+  /**
+   * Whether calls at `quorum` must wait. They do while the answer is on its way. They also do if only writes at `one`
+   * are missing: their own keys are then hidden but current, and a miss would break their promise.
+   */
+  holdsQuorum({ layout, sets }: Survey, slot: number): boolean {
+    if (!this.#slots.has(slot)) return true;
+    const { awaited, isFinal, isQuorumAwaited, hasOnlyLoneGaps } = this.verdictOf(layout, slot);
+    const isUnderWay = awaited.some((number) => layout.isPresent(number));
+    return hasSlot(sets.hidden, slot) ? isUnderWay || isFinal || hasOnlyLoneGaps : isUnderWay && isQuorumAwaited;
+  }
+
+  /** Hides the items that may be stale, and shows the others. */
+  apply(layout: Layout, slots: SlotBits): void {
+    const { native } = this.env;
+    const droppedBefore = (slot: number): number => this.#slots.get(slot)?.droppedBefore ?? 0;
+    const staleBefore = (slot: number): number => {
+      const verdict = this.verdictOf(layout, slot);
+      return verdict.isFinal && verdict.staleBefore <= droppedBefore(slot) ? 0 : verdict.staleBefore;
+    };
+    const shown = filterSlots(slots, (slot) => staleBefore(slot) === 0);
+    for (const [epoch, some] of groupSlots(shown, (slot) => this.verdictOf(layout, slot).floorEpoch)) {
+      if (epoch > 0) native.raiseFloors(some, epoch, false);
+    }
+    for (const [epoch, some] of groupSlots(shown, droppedBefore)) {
+      if (epoch === 0) continue;
+      native.raiseFloors(some, epoch, true);
+      this.holdings.doubt(some, 0);
+    }
+    for (const [epoch, some] of groupSlots(slots, staleBefore)) native.hide(some, epoch);
+  }
+
+  /** @param merging slots whose items are arriving, which a drop could overlook */
+  tick(survey: Survey, merging: SlotBits): void {
+    if (survey === this.#settled) return;
+    const { layout, sets } = survey;
+    const doubtful = sets.ledWith(SlotFlag.POSSIBLE_LOSS);
+    const open = eitherBits(doubtful, sets.inState(SlotState.TAKING_OVER));
+    for (const slot of this.#slots.keys()) if (!hasSlot(open, slot)) this.#slots.delete(slot);
+    this.begin(
+      layout,
+      filterSlots(doubtful, (slot) => !this.#slots.has(slot)),
+    );
+    this.#settled = isNoSlot(merging) ? survey : undefined;
+    const hidden = withoutBits(withoutBits(sets.hidden, merging), this.dropping);
+    this.apply(layout, hidden);
+    const slots = filterSlots(hidden, (slot) => {
+      const { isFinal, staleBefore } = this.verdictOf(layout, slot);
+      return isFinal && staleBefore > (this.#slots.get(slot) as SlotRecovery).droppedBefore;
+    });
+    if (this.#drop === undefined && !isNoSlot(slots)) this.#beginDrop(layout, slots);
+  }
+
+  #beginDrop(layout: Layout, slots: SlotBits): void {
+    for (const slot of slotsOf(slots)) {
+      const recovery = this.#slots.get(slot) as SlotRecovery;
+      const { staleBefore } = this.verdictOf(layout, slot);
+      recovery.droppedBefore = staleBefore;
+      const [source] = [...recovery.copies]
+        .filter(([number, { completeIn }]) => number !== this.env.self.number && completeIn >= staleBefore)
+        .sort(([, a], [, b]) => b.completeIn - a.completeIn);
+      recovery.source = source?.[0];
+      recovery.judged = undefined;
+    }
+    this.#drop = { slots, itemsBefore: this.env.arena.stats().staleItemsDropped };
+    this.#dropSome(this.#drop, 0);
+  }
+
+  #dropSome(drop: Drop, cursor: number): void {
+    if (drop !== this.#drop) return;
+    const next = this.env.native.dropHidden(drop.slots, cursor);
+    if (next !== 0) {
+      this.env.later(PAUSE_MS, () => this.#dropSome(drop, next));
+      return;
+    }
+    this.#drop = undefined;
+    this.#settled = undefined;
+    const items = this.env.arena.stats().staleItemsDropped - drop.itemsBefore;
+    if (items > 0) this.env.log('stale-dropped', { slots: countSlots(drop.slots), items });
+  }
+}
+
+/** Sorts slots by a number. */
+function groupSlots(slots: SlotBits, numberOf: (slot: number) => number): Map<number, SlotBits> {
+  const groups = new Map<number, SlotBits>();
+  for (const slot of slotsOf(slots)) {
+    const number = numberOf(slot);
+    const group = groups.get(number) ?? noSlots(slots.length * 8);
+    groups.set(number, group);
+    addSlot(group, slot);
+  }
+  return groups;
+}
