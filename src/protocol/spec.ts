@@ -88,8 +88,9 @@ export const Opcode = {
   QUERY: 0x42,
   /**
    * Extras: u32 epoch, u8 the sender waits to be declared in sync (in an answer), u8 the receiver has all that the
-   * sender wrote in earlier epochs, u8 x 2 zero, u64 ms of the store's clock, u64 ms of the machine's, u64 watermark
-   * ms. Key: incarnation. Answer: the same extras; value: incarnation.
+   * sender wrote in earlier epochs, u8 the sender reads withheld slots, u8 zero, u64 ms of the store's clock, u64 ms of
+   * the machine's, u64 watermark ms. Key: incarnation. Answer: the same extras; value: incarnation, and for such a
+   * sender a bitmap of the slots that it would be in sync in but for hidden items, if there are any.
    */
   HEARTBEAT: 0x43,
   /**
@@ -98,11 +99,11 @@ export const Opcode = {
    */
   SYNCED: 0x44,
   /**
-   * "Send me your items of these slots." Extras: u32 epoch, u32 zero, u64 since ms. Value: bitmap of slots. The items
-   * come as ITEMS on the asked node's own link. The answer comes when all were applied. Its value: bitmap of the slots
-   * for which the asked node was in sync when the former leader ended, then bitmap of the slots that it leads itself.
-   * Its extras: u64 ms; in the slots in sync the asked node has all that the former leader wrote before that. STALE,
-   * BUSY.
+   * "Send me your items of these slots." Extras: u32 epoch, u8 coverage is wanted, u8 x 3 zero, u64 since ms. Value:
+   * bitmap of slots. The items come as ITEMS on the asked node's own link. The answer comes when all were applied. Its
+   * value: bitmap of the slots for which the asked node was in sync when the former leader ended, then bitmap of the
+   * slots that it leads itself, then the coverage, four u32 for each slot (cluster/worker/gaps.ts). Its extras: u64 ms;
+   * in the slots in sync the asked node has all that the former leader wrote before that. STALE, BUSY.
    */
   PULL: 0x45,
   /**

@@ -283,6 +283,7 @@ export class Control {
       copySlots: inState(SlotState.REPLICA) + joiningSlots,
       joiningSlots,
       possibleLossSlots: countSlots(sets.flagged(SlotFlag.POSSIBLE_LOSS)),
+      hiddenSlots: countSlots(sets.hidden),
     };
   }
 }
