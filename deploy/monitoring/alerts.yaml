@@ -101,6 +101,22 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} or one of its replicas refuses writes because memory is short'
           runbook: docs/monitoring.md#alerts
+      - alert: HengeProtectedFull
+        expr: >
+          increase(henge_protections_refused_total[5m]) + increase(henge_protections_lost_total[5m]) > 0
+          or henge_protected_bytes - henge_protected_reserve_bytes >= (henge_protected_limit_bytes > 0)
+        for: 6m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has no room for protected items, such as sessions'
+          runbook: docs/monitoring.md#the-protected-share
+      - alert: HengeProtectedAtRisk
+        expr: henge_protected_after_node_loss_bytes / (henge_protected_limit_bytes > 0) > 0.875
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'the protected share of {{ $labels.instance }} is nearly full, or would be if another node died'
+          runbook: docs/monitoring.md#the-protected-share
       - alert: HengeOverloaded
         expr: increase(henge_busy_total[5m]) + increase(henge_connections_rejected_total[5m]) > 0
         labels: { severity: warning }

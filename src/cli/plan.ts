@@ -98,10 +98,20 @@ function draw(outlook: Outlook): string[] {
     `about ${itemCount(itemsMoved)} and ${bytes(bytesMoved)} are sent`,
     `about ${duration(outlook.seconds * 1000)} at ${bytes(rate)} a second from each node${RATE_WORDS[rateFrom]}`,
     `the fullest node holds ${outlook.before.peak.toFixed(3)} × its share now, ${outlook.after.peak.toFixed(3)} × then`,
+    ...shareLines(nodes),
     ...outlook.warnings.map((warning) => styleText('yellow', warning)),
     '',
     styleText('dim', 'Nothing was done.'),
   ];
+}
+
+function shareLines(nodes: readonly NodeOutlook[]): string[] {
+  const limited = nodes.filter(({ protectedBytesMax }) => protectedBytesMax > 0);
+  if (limited.every(({ protectedBytesBefore }) => protectedBytesBefore === 0)) return [];
+  const [now, then] = (['protectedBytesBefore', 'protectedBytesAfter'] as const).map((field) =>
+    percent(Math.max(...limited.map((node) => node[field] / node.protectedBytesMax)), 1),
+  );
+  return [`the fullest protected share is ${now} full now, ${then} then`];
 }
 
 function row(node: NodeOutlook, index: number): string[] {

@@ -27,6 +27,10 @@ const SILENT = {
   memoryLimit: 0,
   /** Bytes by kind, together `memoryLimit`. */
   memory: {} as Readonly<Record<string, number>>,
+  /** Bytes that are protected from eviction, the share's limit, and the part of them that is in the reserves. */
+  protectedBytes: 0,
+  protectedBytesMax: 0,
+  protectedReserveBytes: 0,
   /** Counters since the node's memory was made. */
   hits: 0,
   misses: 0,

@@ -18,6 +18,7 @@ import {
   redundancyOf,
 } from '../ring/index.js';
 import { FAILING_CALLS, FAILING_KINDS } from './failing-calls.js';
+import { type ShareFinding, type ShareStats, shareFindings } from './protected-share.js';
 import type { RegionWarning } from './regions/warnings.js';
 import { count } from './wording.js';
 import type { Holdings } from './worker/inventory.js';
@@ -43,7 +44,7 @@ export interface AssessedTopology extends RedundancySource {
 }
 
 /** The parts of a node's STATS that count here. */
-export interface MemberStats extends Partial<Holdings> {
+export interface MemberStats extends Partial<Holdings>, ShareStats {
   readonly epoch?: number;
   readonly uptimeMs?: number;
   readonly reasons?: readonly string[];
@@ -69,6 +70,7 @@ export interface ClusterFinding {
     | 'calls-failing'
     | 'under-replicated'
     | 'node-warning'
+    | ShareFinding['code']
     | RegionWarning['code'];
   readonly nodes: readonly string[];
   readonly text: string;
@@ -129,6 +131,7 @@ export function assess(
     ...linkFindings(links, topology.rf),
     ...failingFindings(nodes, redundancy, topology.rf),
     ...copyFindings(nodes, redundancy, topology.rf),
+    ...shareFindings(topology, new Map(nodes.flatMap(({ name, stats }) => (stats ? [[name, stats]] : [])))),
     ...ofRegions.map(({ code, text, remedy }): ClusterFinding => ({ level: 'warning', code, nodes: [], text, remedy })),
   ].sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
   const members = nodes.map((node) => ({

@@ -16,6 +16,10 @@ export const FAILING_CALLS = {
     text: 'writes keep failing for lack of memory',
     remedy: 'Give the node more --memory, or store smaller values. henge status --memory shows where the memory is.',
   },
+  'protection-refused': {
+    text: 'protected writes keep being refused, because the protected share has no room for them',
+    remedy: 'Raise --max-protected or --memory, add a node, or protect fewer or smaller items.',
+  },
   'connections-refused': {
     text: 'connections keep being refused or dropped at a limit',
     remedy: 'Raise --max-connections or the limit of open files, or find the client that leaks or never reads them.',

@@ -26,6 +26,27 @@ tests:
     promql_expr_test:
       - { eval_time: 2m, expr: *firing, exp_samples: [] }
       - { eval_time: 7m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeLinkCut"}', value: 1 }] }
+  - name: one node keeps refusing protected writes, one is beyond its share, and one refused a single burst
+    interval: 1m
+    input_series:
+      - { series: 'henge_protections_refused_total{instance="a"}', values: 0+5x20 }
+      - { series: 'henge_protections_lost_total{instance="a"}', values: 0x20 }
+      - { series: 'henge_protected_bytes{instance="b"}', values: 115x20 }
+      - { series: 'henge_protected_reserve_bytes{instance="b"}', values: 5x20 }
+      - { series: 'henge_protected_limit_bytes{instance="b"}', values: 100x20 }
+      - { series: 'henge_protections_refused_total{instance="c"}', values: 0 50x19 }
+      - { series: 'henge_protections_lost_total{instance="c"}', values: 0x20 }
+    promql_expr_test:
+      - { eval_time: 5m, expr: *firing, exp_samples: [] }
+      - { eval_time: 7m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeProtectedFull"}', value: 2 }] }
+  - name: a protected share would not survive the death of another node
+    interval: 1m
+    input_series:
+      - { series: "henge_protected_after_node_loss_bytes", values: 80x20 110x20 }
+      - { series: "henge_protected_limit_bytes", values: 100x41 }
+    promql_expr_test:
+      - { eval_time: 20m, expr: *firing, exp_samples: [] }
+      - { eval_time: 40m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeProtectedAtRisk"}', value: 1 }] }
   - name: a long join is quiet
     interval: 1m
     input_series:

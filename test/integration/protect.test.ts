@@ -1,6 +1,6 @@
 /** Items that are protected from eviction, on real nodes. native/test/protect_test.cc has the store's rules. */
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { Henge, type HengeError } from '../../src/index.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 import { RELEASES, TODAY } from '../support/releases/builds.js';
@@ -82,6 +82,43 @@ test('protection reaches a replica and a node that joins', { timeout: 120_000 },
     expect((await client.stats(name)).protectedBytes).toBeGreaterThan(SESSIONS.length * SESSION.length);
   }
   expect(await client.getMany(SESSIONS)).toEqual(SESSIONS.map(() => SESSION));
+});
+
+test('locks outlive a full share, of which plan, status and the metrics warn', { timeout: 180_000 }, async () => {
+  await using cluster = await MixedCluster.start(TODAY, 'abc', { config: { ...CONFIG, rf: 2 }, hasUsers: false });
+  await using client = await cluster.connect(TODAY);
+  const logins = Array.from({ length: 1_200 }, (_, i) => [`login:${i}`, SESSION] as const);
+  await client.setMany(logins, { ...PROTECT, ack: 'all' });
+  const says = (status: number, text: RegExp) => ({ status, stdout: expect.stringMatching(text) });
+
+  expect(await cluster.command(TODAY, 'status')).toMatchObject(says(0, /of a .* would overflow if [bc] died/));
+  expect(await cluster.command(TODAY, 'plan', '--remove=c')).toMatchObject(says(0, /share of a would overflow \(/));
+  const metrics = await (await fetch(`http://${cluster.node('a').http}/metrics`)).text();
+  const forecast = Number(/^henge_protected_after_node_loss_bytes\S* (\d+)/m.exec(metrics)?.[1]);
+
+  expect(await cluster.command(TODAY, 'drain', 'c')).toMatchObject({ status: 0 });
+
+  expect(Number((await client.stats('a')).protectedBytes) / forecast).toBeCloseTo(1, 0.7);
+  await expect(client.set('login', SESSION, PROTECT)).rejects.toMatchObject({ code: 'PROTECTED_FULL' });
+  const jobs = Array.from({ length: 20 }, (_, i) => i);
+  expect(await Promise.all(jobs.map((i) => client.withLock(`job:${i % 10}`, () => i)))).toEqual(jobs);
+  for (const command of ['status', 'doctor']) {
+    expect(await cluster.command(TODAY, command)).toMatchObject(says(1, /protected share of a is full/));
+  }
+});
+
+test('status fails while items that exceed the rest of the share keep being refused', { tags: ['slow'] }, async () => {
+  await using cluster = await MixedCluster.start(TODAY, 'a', { config: { maxProtected: '2kb' }, hasUsers: false });
+  await using client = await cluster.connect(TODAY);
+  await vi.waitFor(
+    async () => {
+      await expect(client.set('login', SESSION, PROTECT)).rejects.toMatchObject({ code: 'PROTECTED_FULL' });
+      expect((await client.stats('a')).warnings).toHaveLength(1);
+      const stderr = expect.stringContaining('protected writes keep being refused');
+      expect(await cluster.command(TODAY, 'status')).toMatchObject({ status: 1, stderr });
+    },
+    { timeout: 60_000, interval: 200 },
+  );
 });
 
 test.for(RELEASES.filter(({ name }) => name === '82fccb06'))(

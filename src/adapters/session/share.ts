@@ -2,7 +2,7 @@
  * Rations the nodes' protected share among sessions.
  *
  * Anybody can make a site create sessions, and most of those are never asked for again. If they were all protected,
- * they would leave no room for a login, a lock or a tag. So they get half of the share. Visitors who come back get most
+ * they would leave no room for a login or other items. So they get half of the share. Visitors who come back get most
  * of the rest, but not all: a crawler can keep its cookies too.
  *
  * The nodes' statistics say how full the share is. They are fetched in the background, and no write waits for them.
@@ -63,9 +63,9 @@ export class ProtectedShare {
 
   /** Each answer counts at once, because another node may be slow. */
   async #measureNode(name: string): Promise<void> {
-    const { protectedBytes, protectedBytesMax } = await this.#client.stats(name);
-    // A node that cannot protect has neither figure.
-    this.#parts.set(name, Number(protectedBytes) / Number(protectedBytesMax) || 0);
+    const { protectedBytes, protectedBytesMax, protectedReserveBytes = 0 } = await this.#client.stats(name);
+    // A node that cannot protect has none of these figures.
+    this.#parts.set(name, (Number(protectedBytes) - Number(protectedReserveBytes)) / Number(protectedBytesMax) || 0);
     this.#emptiest = Math.min(...this.#parts.values());
     this.#fullest = Math.max(...this.#parts.values());
   }

@@ -24,10 +24,11 @@ import {
 import { leadersIn } from '../operator.js';
 import type { ClusterReport, NodeReport } from '../report.js';
 import { bytes, count, nodeCount } from '../terminal.js';
+import { NO_SHARE, protectionAfter, type ShareOutlook } from './protection.js';
 import { membersAfter, type Wish } from './wishes.js';
 
 /** One node, before and after the change. A weight is undefined where the node is not a member. */
-export interface NodeOutlook extends Readonly<MemberMovement> {
+export interface NodeOutlook extends Readonly<MemberMovement>, ShareOutlook {
   readonly zone: string;
   readonly zoneBefore: string | undefined;
   readonly weightBefore: number | undefined;
@@ -74,6 +75,7 @@ export function lookAhead({ topology, report, wishes, rf: rfAfter = topology.rf,
   const held = new Map(report.nodes.filter(({ isAnswering }) => isAnswering).map((node) => [node.name, node]));
   const { members, ...plan } = planMovement(from, to, held);
   const balance = { before: balanceOf(from, before), after: balanceOf(to, after) };
+  const protection = protectionAfter({ from, to, after, held });
   return {
     epoch,
     rf,
@@ -88,14 +90,17 @@ export function lookAhead({ topology, report, wishes, rf: rfAfter = topology.rf,
     ...balance,
     warnings: [
       ...warningsOf({ topology: { ...topology, rf: rfAfter }, after, balance: balance.after, members, held }),
+      ...protection.warnings,
       ...(rfAfter > rf ? refusalsOf(from, to, held) : []),
     ],
-    nodes: members.map((member) => nodeOutlook(member, before, after)),
+    nodes: members.map((member) =>
+      nodeOutlook({ ...member, ...(protection.shares.get(member.name) ?? NO_SHARE) }, before, after),
+    ),
   };
 }
 
 function nodeOutlook(
-  movement: Readonly<MemberMovement>,
+  movement: Readonly<MemberMovement> & ShareOutlook,
   before: readonly RingMember[],
   after: readonly RingMember[],
 ): NodeOutlook {

@@ -73,9 +73,11 @@ export class Daemon implements NodeState {
   #orphansEnded: Promise<void> | undefined;
   readonly #failing = new FailingCalls(() => {
     const { tooFewCopies, refused, outOfDescriptors } = this.#supervisor.report();
+    const { outOfMemory, protectionsRefused } = this.parts.arena.stats();
     return {
       'too-few-copies': tooFewCopies,
-      'out-of-memory': this.parts.arena.stats().outOfMemory,
+      'out-of-memory': outOfMemory,
+      'protection-refused': protectionsRefused,
       'connections-refused': refused + outOfDescriptors,
     };
   });

@@ -19,6 +19,7 @@ import { cutLinksOf, observeRecords } from '../assessment.js';
 import type { WorkerReport } from '../messages.js';
 import type { LoadFigures } from '../primary/balancer.js';
 import { examine, type NodeFacts } from '../primary/health.js';
+import { shareBytesOf, worstLosses } from '../protected-share.js';
 import type { RegionsStatus } from '../regions/status.js';
 import { COMMIT, VERSION } from '../version.js';
 import { DEPRECATED_METRICS } from './deprecated-metrics.js';
@@ -85,6 +86,19 @@ const METRICS: readonly MetricRow[] = [
   ['henge_tombstones', 'Deleted keys remembered', 'tombstones'],
   ['henge_protected_bytes', 'Bytes of items that are protected from eviction, replicas included', 'protectedBytes'],
   ['henge_protected_limit_bytes', 'Most bytes that clients may protect (--max-protected)', 'protectedBytesMax'],
+  [
+    'henge_protected_reserve_bytes',
+    "Protected bytes in the reserves for locks and Henge's own keys, which do not count against the limit",
+    ({ stats }) => stats.protectedBytes - shareBytesOf(stats),
+  ],
+  [
+    'henge_protected_after_node_loss_bytes',
+    'Estimate of the most bytes that would count against the protected limit if one other member died',
+    ({ topology, name, stats }) => {
+      const used = shareBytesOf(stats);
+      return worstLosses(topology, new Map([[name, used]])).get(name)?.bytes ?? used;
+    },
+  ],
   ['henge_connections', 'Client connections', 'open'],
   ['henge_redis_connections', 'Connections of Redis clients', 'redisClients'],
   ['henge_forwarder_connections', 'Connections on which other nodes forward requests to this one', 'forwarders'],

@@ -11,6 +11,8 @@ interface Node {
   readonly zone?: string;
   readonly bytes?: number;
   readonly memory?: number;
+  /** Of a share of 100 MiB. */
+  readonly protectedBytes?: number;
   /** The rate in its configuration, in bytes per second. */
   readonly rate?: number;
   readonly isSilent?: boolean;
@@ -43,6 +45,8 @@ function cluster(nodes: Readonly<Record<string, Node>>, more: Partial<Topology> 
           items: nodes[name]?.bytes ?? 100 * MIB,
           bytes: nodes[name]?.bytes ?? 100 * MIB,
           memoryLimit: nodes[name]?.memory ?? 1_024 * MIB,
+          protectedBytes: nodes[name]?.protectedBytes ?? 0,
+          protectedBytesMax: 100 * MIB,
           rebalanceBytesPerSecond: nodes[name]?.rate ?? 0,
         }) as NodeReport,
     ),
@@ -73,6 +77,15 @@ describe('the time of a change', () => {
 });
 
 describe('an operator is warned', () => {
+  it('of protected shares that would overflow by the change, or by a death after it', () => {
+    const node = { protectedBytes: 55 * MIB };
+    const plan = cluster({ a: node, b: node, c: node, d: node });
+    const warningsWithout = (names: string) => plan({ wishes: [...names].map(parseRemove) }).warnings.join();
+    expect(warningsWithout('cd')).toMatch(/protected share of a would overflow \(1\d\d MiB of 100 MiB/);
+    expect(warningsWithout('d')).toMatch(/protected share of a would overflow if [bc] died/);
+    expect(plan({ wishes: [parseAdd('e:1:z')] }).warnings).toEqual([]);
+  });
+
   it('of nothing if there is no problem', () => {
     expect(cluster({ a: {}, b: {}, c: {} })({}).warnings).toEqual([]);
   });

@@ -5,7 +5,12 @@ import { FailingCalls } from '../../../src/daemon/failing-calls.js';
 /** Each character is two seconds: `x` has refusals in the input, and is failing in the result. */
 function failingFor(refusals: string): string {
   let total = 1_000;
-  const calls = new FailingCalls(() => ({ 'too-few-copies': 0, 'out-of-memory': total, 'connections-refused': 7 }));
+  const calls = new FailingCalls(() => ({
+    'too-few-copies': 0,
+    'out-of-memory': total,
+    'protection-refused': 0,
+    'connections-refused': 7,
+  }));
   const seen = [...refusals].map((mark, at) => {
     if (mark === 'x') total += 500;
     return String(calls.look(at * 2_000)).replace('out-of-memory', 'x') || '.';
