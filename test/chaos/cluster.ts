@@ -71,7 +71,7 @@ export class Cluster implements AsyncDisposable {
       writeFileSync(cluster.#secretFile, `${randomUUID()}\n`, { mode: 0o600 });
       mkdirSync(cluster.#registryFolder);
       if (options.registryDisk > 0) cluster.registry.mount(options.registryDisk);
-      await found(cluster.#location, [...options.nodes]);
+      await found(cluster.location, [...options.nodes]);
       await Promise.all([...options.nodes].map(async (name) => (await cluster.add(name)).start()));
       return cluster;
     } catch (error) {
@@ -102,7 +102,7 @@ export class Cluster implements AsyncDisposable {
 
   /** The name of the node that coordinates changes. */
   async coordinator(): Promise<string> {
-    const registry = await openRegistry(this.#location);
+    const registry = await openRegistry(this.location);
     try {
       const record = await registry.get('coordinator');
       return (record?.value as { readonly name: string } | undefined)?.name ?? '';
@@ -127,14 +127,14 @@ export class Cluster implements AsyncDisposable {
       http: `${isHttpLocal ? '127.0.0.1' : host}:${await port(HTTP_PORT)}`,
       command: [...command, ...(hasClock ? behindClock(this.#clockFile(name)) : [])],
       words: [
-        `--registry=${this.#location}`,
+        `--registry=${this.location}`,
         `--secret-file=${this.#secretFile}`,
         `--rf=${rf}`,
         `--memory=${memory}`,
         `--grace=${GRACE_MS}ms`,
         '--workers=1',
         ...(this.network === undefined ? [] : ['--insecure']),
-        ...(hasArenas ? [`--arena=${this.folder}/${name}.arena`] : []),
+        ...(hasArenas ? [`--arena=${this.arenaOf(name)}`] : []),
         ...this.options.words,
         ...words,
       ],
@@ -162,7 +162,12 @@ export class Cluster implements AsyncDisposable {
     process.off('exit', this.#abandon);
   }
 
-  get #location(): string {
+  arenaOf(name: string): string {
+    return join(this.folder, `${name}.arena`);
+  }
+
+  /** The nodes' `--registry`. */
+  get location(): string {
     return this.#etcd === undefined ? `dir:${this.#registryFolder}` : `etcd:${this.#etcd.urls.join()}`;
   }
 

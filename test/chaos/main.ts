@@ -9,7 +9,7 @@ import { SCENARIOS, SHORT } from './scenarios/index.js';
 
 const EXAMPLES_SHOWN = 3;
 
-const USAGE = `npm run chaos                        the short selection, about two minutes
+const USAGE = `npm run chaos                        the short selection, about three minutes
 npm run chaos -- NAME...             the named scenarios
 npm run chaos -- --all --seeds 5     all scenarios, with five seeds each
 npm run chaos -- --list              a list of all scenarios

@@ -12,6 +12,7 @@ import { Cluster, GRACE_MS } from './cluster.js';
 import type { Circumstances } from './judge/costs.js';
 import type { Finding, PromiseName } from './judge/history.js';
 import { LoadProcess } from './load/child.js';
+import { OtherRegion } from './other-region.js';
 import { CLUSTER, LOAD, type Scenario } from './scenario.js';
 import { Stage } from './stage.js';
 import { lacksAfter } from './steady.js';
@@ -52,10 +53,17 @@ export async function run(scenario: Scenario, seed: number): Promise<Verdict> {
   const startedMs = nowMs();
   const options = { ...CLUSTER, ...scenario.cluster };
   await using cluster = await Cluster.start(options);
-  const stage = new Stage(cluster, new Random(seed));
+  await using region = scenario.hasOtherRegion ? await OtherRegion.start(cluster) : undefined;
+  const stage = new Stage(cluster, new Random(seed), region);
   await scenario.before?.(stage);
   await stage.becomesWhole('no load has begun');
-  await using load = await LoadProcess.start({ ...LOAD, ...scenario.load, seeds: cluster.seeds, seed });
+  await using load = await LoadProcess.start({
+    ...LOAD,
+    ...scenario.load,
+    seeds: cluster.seeds,
+    otherRegion: region?.cluster.seeds,
+    seed,
+  });
   stage.load = load;
   await sleep(QUIET_MS);
   await scenario.play(stage);
@@ -70,7 +78,8 @@ export async function run(scenario: Scenario, seed: number): Promise<Verdict> {
     codesAllowed: scenario.writesMayFailWith ?? [],
     skewMs: stage.skewMs,
   };
-  const { findings, ...figures } = await load.finish(circumstances);
+  const { findings, ...figures } = await load.finish(circumstances, stage.checkups);
+  await scenario.after?.(stage);
   const all = [...stage.findings, ...findings];
   const verdict = {
     scenario: scenario.name,
@@ -83,7 +92,9 @@ export async function run(scenario: Scenario, seed: number): Promise<Verdict> {
     steadyAfterMs: steadyMs === undefined ? null : steadyMs - endedMs,
     events: stage.faults.map(({ what, fromMs }) => `${timeOfDay(fromMs)} ${what}`),
   };
-  return verdict.isPassed ? verdict : { ...verdict, logs: keep(verdict, cluster) };
+  return verdict.isPassed
+    ? verdict
+    : { ...verdict, logs: keep(verdict, [...cluster.nodes, ...(region?.cluster.nodes ?? [])]) };
 }
 
 /**
@@ -133,11 +144,11 @@ function examplesOf(findings: readonly Finding[]): Finding[] {
 /**
  * Writes the nodes' logs and the verdict to a folder, which replaces that of the previous failed run with this seed.
  */
-function keep(verdict: Pick<Verdict, 'scenario' | 'seed'>, cluster: Cluster): string {
+function keep(verdict: Pick<Verdict, 'scenario' | 'seed'>, nodes: Cluster['nodes']): string {
   const folder = join(tmpdir(), 'henge-chaos', `${verdict.scenario}-${verdict.seed}`);
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
-  for (const { name, log } of cluster.nodes)
+  for (const { name, log } of nodes)
     writeFileSync(join(folder, `${name}.log`), log.map((line) => `${JSON.stringify(line)}\n`).join(''));
   writeFileSync(join(folder, 'verdict.json'), JSON.stringify(verdict, null, 2));
   return folder;

@@ -8,7 +8,9 @@ export interface Scenario {
   /** The story in a sentence. */
   readonly about: string;
   readonly cluster?: Partial<ClusterOptions>;
-  readonly load?: Partial<Omit<LoadOptions, 'seeds' | 'seed'>>;
+  /** A second region is linked to the cluster, and the load is an app that uses every feature. */
+  readonly hasOtherRegion?: boolean;
+  readonly load?: Partial<Omit<LoadOptions, 'seeds' | 'seed' | 'otherRegion'>>;
   /**
    * Codes with which writes may fail until the cluster is whole again, because the documentation allows it for its
    * settings.
@@ -17,6 +19,8 @@ export interface Scenario {
   /** Runs before the load begins. */
   readonly before?: (stage: Stage) => Promise<void>;
   readonly play: (stage: Stage) => Promise<void>;
+  /** Runs after the load has ended. */
+  readonly after?: (stage: Stage) => Promise<void>;
 }
 
 export const CLUSTER: ClusterOptions = {

@@ -2,6 +2,7 @@
  * Everything that a scenario can do to a cluster. Each action is recorded with its time and with the harm it may do to
  * callers, so that the judge knows which failures to excuse. Scenarios need not say so themselves.
  */
+import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Node } from '../../bench/targets/node.js';
 import { Henge } from '../../src/index.js';
@@ -9,15 +10,21 @@ import type { Random } from '../simulation/world/random.js';
 import type { Finished } from '../support/command.js';
 import { nowMs } from './clock.js';
 import type { Cluster } from './cluster.js';
+import type { Checkup } from './judge/checkup.js';
 import type { Fault, Harm } from './judge/costs.js';
 import type { Finding } from './judge/history.js';
 import type { LoadProcess } from './load/child.js';
 import { around, type Way } from './network.js';
+import type { OtherRegion } from './other-region.js';
 import type { RegistryHost } from './registry.js';
 import { lacksAfter } from './steady.js';
 
 /** How long a command may run, or a change may take to begin, before it counts as broken. */
 const PATIENCE_MS = 40_000;
+/** A command that a fault has refused or broken is run again after this time. */
+const REPEAT_MS = 2_000;
+/** Clients notice the return of a node this much later than a new client does. */
+const NOTICED_MS = 1_000;
 const POLL_MS = 50;
 const FILL_BATCH = 20_000;
 const LARGE_KEYS = 50;
@@ -32,15 +39,17 @@ interface Progress {
 export class Stage {
   readonly faults: Fault[] = [];
   readonly findings: Finding[] = [];
+  readonly checkups: Checkup[] = [];
   skewMs = 0;
   /** The clients' process; undefined before the load begins. */
   load: LoadProcess | undefined;
-  /** Faults that still last, by the node's name or `network`. */
+  /** Faults that still last, by the node's name, `network`, or their text. */
   readonly #lasting = new Map<string, Fault>();
 
   constructor(
     readonly cluster: Cluster,
     readonly random: Random,
+    private readonly otherRegion?: OtherRegion,
   ) {}
 
   /** Names of the running nodes. */
@@ -58,6 +67,12 @@ export class Stage {
     const node = this.cluster.node(name);
     if (forever !== undefined) node.isGone = true;
     await node.kill();
+  }
+
+  /** Deletes the arena of a node that does not run, as a reboot does. */
+  loseArena(name: string): void {
+    this.note(`${name} loses its arena`);
+    rmSync(this.cluster.arenaOf(name));
   }
 
   async start(name: string): Promise<void> {
@@ -236,6 +251,21 @@ export class Stage {
     this.#end('network', 'the network is mended');
   }
 
+  cutRegionsFor(forMs: number): Promise<void> {
+    return this.during('the regions are cut off from each other', 'region-cut', async () => {
+      this.otherRegion?.cut();
+      await sleep(forMs);
+      this.otherRegion?.mend();
+    });
+  }
+
+  /** Records a fault that lasts while `work` runs. */
+  async during(what: string, harm: Harm, work: () => Promise<void>): Promise<void> {
+    this.#begin(what, what, harm);
+    await work();
+    this.#end(what, `over: ${what}`);
+  }
+
   setClock(name: string, offsetMs: number): void {
     this.skewMs = Math.max(this.skewMs, Math.abs(offsetMs));
     this.note(`the clock of ${name} is off by ${offsetMs} ms`);
@@ -270,6 +300,15 @@ export class Stage {
     return ended ?? undefined;
   }
 
+  /** Repeats `henge WORDS` until it succeeds, since a fault may refuse or break it. */
+  async insist(...words: readonly string[]): Promise<void> {
+    for (const untilMs = nowMs() + PATIENCE_MS; nowMs() < untilMs; await sleep(REPEAT_MS)) {
+      const ended = await this.tryTo(...words);
+      if (ended === undefined || ended.status === 0) return;
+    }
+    await this.operate(...words);
+  }
+
   /** Resolves when a change of members has moved this part of its slots, from 0 to 1. */
   async hasMoved(part: number): Promise<void> {
     const untilMs = nowMs() + PATIENCE_MS;
@@ -286,6 +325,13 @@ export class Stage {
   async becomesWhole(after: string): Promise<void> {
     const lack = await lacksAfter(this.cluster, PATIENCE_MS);
     if (lack !== undefined) this.complain(`${after}, and ${PATIENCE_MS / 1000} s later: ${lack}`);
+  }
+
+  /** Waits until the cluster is whole. The faults so far excuse nothing that happens later. */
+  async heals(after: string): Promise<void> {
+    await this.becomesWhole(after);
+    await sleep(NOTICED_MS);
+    for (const fault of this.faults) fault.healedMs ??= nowMs();
   }
 
   note(what: string): void {

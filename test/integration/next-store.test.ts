@@ -15,7 +15,8 @@ import { Store } from '../../src/adapters/next/store.js';
 import { Henge, type Keyspace } from '../../src/index.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 import { PATIENCE } from '../support/next.js';
-import { Strait, TestRegion } from '../support/regions.js';
+import { TestRegion } from '../support/regions.js';
+import { Strait } from '../support/strait.js';
 
 const PAGE = { kind: 'APP_PAGE' };
 const RANDOM_ID = 'V1StGXR8_Z5jdHi6B-myT';

@@ -17,9 +17,10 @@ import { fakeHenge } from '../../src/client/testing/index.js';
 import { Henge, type Keyspace } from '../../src/index.js';
 import { scratch } from '../support/daemon.js';
 import { sourceProgram } from '../support/import.js';
-import { PATIENT, Strait, TestRegion } from '../support/regions.js';
+import { PATIENT, TestRegion } from '../support/regions.js';
 import { type Build, describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
 import { FRAMEWORKS } from '../support/session-apps.js';
+import { Strait } from '../support/strait.js';
 import { Visitor } from '../support/web.js';
 
 const LINK = ['--prefix=', '--local-sets=keyv:', '--local-sets=unstorage/app:', '--local-sets=bentocache:'];

@@ -5,7 +5,8 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Henge, type Member } from '../../src/client/index.js';
 import type { FollowedStatus } from '../../src/daemon/regions/status.js';
 import { HEAD_KEY, NOTE_PREFIX } from '../../src/regions/keys.js';
-import { PATIENT, Strait, TestRegion } from '../support/regions.js';
+import { PATIENT, TestRegion } from '../support/regions.js';
+import { Strait } from '../support/strait.js';
 
 const SLOW = { timeout: 180_000, tags: ['slow'] };
 const keysOf = (name: string, count: number): string[] =>

@@ -10,7 +10,7 @@ import { withoutHenge } from '../../bench/targets/daemon.js';
 import type { Henge } from '../../src/client/index.js';
 import type { RegionsStatus } from '../../src/daemon/regions/status.js';
 import { scratch } from '../support/daemon.js';
-import { PATIENT, Strait, TestRegion } from '../support/regions.js';
+import { PATIENT, TestRegion } from '../support/regions.js';
 import {
   type Build,
   EARLY_RELEASES,
@@ -22,6 +22,7 @@ import {
 } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { noise } from '../support/releases/stock.js';
+import { Strait } from '../support/strait.js';
 
 const ALL = [...(FIRST_RELEASE === undefined ? [] : [FIRST_RELEASE]), ...RELEASES];
 const WITH_TAGS = RELEASES.filter((release) => !PLAIN_RELEASES.includes(release));

@@ -2,7 +2,8 @@
 import { beforeAll, expect, test } from 'vitest';
 import { complaintsOf, hasChromium, launchChromium, overflowOf } from '../support/browser.js';
 import type { TestDaemon } from '../support/daemon.js';
-import { PATIENT, Strait, TestRegion } from '../support/regions.js';
+import { PATIENT, TestRegion } from '../support/regions.js';
+import { Strait } from '../support/strait.js';
 
 let [eu, us, strait, node] = [] as unknown as [TestRegion, TestRegion, Strait, TestDaemon];
 

@@ -1,7 +1,8 @@
 /** Tests of one built app that runs in two regions. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { type App, Instance } from './next.js';
-import { Strait, TestRegion } from './regions.js';
+import { TestRegion } from './regions.js';
+import { Strait } from './strait.js';
 
 interface Stage {
   readonly app: App;

@@ -1,6 +1,4 @@
-/** Clusters that follow each other, and a stretch of network between them that a test can cut. */
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+/** Clusters that follow each other. */
 import { expect } from 'vitest';
 import { type ConnectOptions, Henge } from '../../src/client/index.js';
 import type { RegionsStatus } from '../../src/daemon/regions/status.js';
@@ -81,56 +79,5 @@ export class TestRegion implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([this.cache, ...this.#clients].map((client) => client.close()));
     await this.cluster[Symbol.asyncDispose]();
-  }
-}
-
-/** A TCP proxy in front of one node, which forwards to the others. */
-export class Strait implements Disposable {
-  readonly #sockets = new Set<Socket>();
-  readonly #server = createServer((socket) => this.#pass(socket));
-  #isCut = false;
-
-  private constructor(
-    /** HOST:PORT */
-    public target: string,
-  ) {}
-
-  static async open(target: string): Promise<Strait> {
-    const strait = new Strait(target);
-    await once(strait.#server.listen(0, '127.0.0.1'), 'listening');
-    return strait;
-  }
-
-  get url(): string {
-    return `henge://127.0.0.1:${(this.#server.address() as AddressInfo).port}?forward=always`;
-  }
-
-  cut(): void {
-    this.#isCut = true;
-    for (const socket of this.#sockets) socket.destroy();
-  }
-
-  mend(): void {
-    this.#isCut = false;
-  }
-
-  [Symbol.dispose](): void {
-    this.cut();
-    this.#server.close();
-  }
-
-  #pass(near: Socket): void {
-    if (this.#isCut) return void near.destroy();
-    const [host, port] = this.target.split(':');
-    const far = connect(Number(port), host as string);
-    for (const [from, to] of [
-      [near, far],
-      [far, near],
-    ] as const) {
-      this.#sockets.add(from);
-      from.setNoDelay().pipe(to);
-      from.on('error', () => {});
-      from.on('close', () => this.#sockets.delete(from) && to.destroy());
-    }
   }
 }

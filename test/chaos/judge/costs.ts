@@ -7,6 +7,8 @@
  *   isolated or paused when it acknowledged the write, until it learned that other nodes lead its keys.
  * - `quorum` needs a majority of the copies that the cluster is set to keep, dead or alive.
  * - Ordinary reads go on while the remaining copies include one of every acknowledged quorum.
+ *
+ * Every excuse rests on what the stage did. Henge's own reports, such as that it is whole again, only end one earlier.
  */
 import type { Span } from './history.js';
 
@@ -16,8 +18,24 @@ import type { Span } from './history.js';
  * - `division`: nodes cannot reach each other, but clients reach them all: leaders may lack a majority.
  * - `silence`: a node does not answer.
  * - `death`: a node died, and its memory is lost.
+ * - `outage`: two nodes are out at once, and so a quorum of some slots. Meanwhile calls may fail, reads may be old, and
+ *   a lock may pass on. It excuses no read afterwards.
+ * - `crowding`: the protected share is full. An app's protected writes may be refused, but no lock.
+ * - `region-cut`: the regions cannot reach each other, which only delays their invalidations.
  */
-export type Harm = 'none' | 'reconnect' | 'division' | 'silence' | 'death';
+export type Harm = 'none' | 'reconnect' | 'division' | 'silence' | 'death' | 'outage' | 'crowding' | 'region-cut';
+
+const OF_NODES: readonly Harm[] = ['reconnect', 'division', 'silence', 'death', 'outage'];
+const UNAVAILABLE = [
+  'DEADLINE',
+  'UNREACHABLE',
+  'CONNECTION_LOST',
+  'MOVED',
+  'NOT_READY',
+  'NOT_ENOUGH_REPLICAS',
+  'LOCK_LOST',
+  'LOCK_TIMEOUT',
+];
 
 export interface Fault {
   readonly what: string;
@@ -25,9 +43,13 @@ export interface Fault {
   readonly fromMs: number;
   /** Infinity while the fault lasts, and for a node that never returns. */
   untilMs: number;
+  /** When the cluster was whole again, if the scenario has waited for that. */
+  healedMs?: number;
 }
 
 export interface Failure extends Span {
+  /** The feature that made the call, in a load with several. */
+  readonly kind?: string | undefined;
   readonly isWrite: boolean;
   readonly level: string;
   readonly code: string;
@@ -65,12 +87,30 @@ export class Costs {
     return this.#losses.some(([fromMs, untilMs]) => endedMs >= fromMs && endedMs <= untilMs);
   }
 
+  /** Whether a replica that answers for its leader may lack a write that was acknowledged at `one`. */
+  mayLag(write: Span, read: Span): boolean {
+    return read.beganMs - write.endedMs < NOTICE_MS || this.isNodeHarmed(read);
+  }
+
+  /** Whether a fault of this kind lasted during the span, or ended just before it. */
+  has(harm: Harm, { beganMs, endedMs }: Span): boolean {
+    const { faults } = this.circumstances;
+    return faults.some((each) => each.harm === harm && each.fromMs <= endedMs && each.untilMs + NOTICE_MS >= beganMs);
+  }
+
+  /** Whether a node or its network had an unhealed fault during the span, or just after it. */
+  isNodeHarmed({ beganMs, endedMs }: Span): boolean {
+    return this.#during({ beganMs, endedMs: endedMs + NOTICE_MS }, OF_NODES) > 0;
+  }
+
   /** Whether a fault explains the failed call. */
   accountFor(failure: Failure): boolean {
     const { faults, codesAllowed, steadyMs, rf } = this.circumstances;
     if (failure.beganMs >= steadyMs) return false;
     if (failure.isWrite && codesAllowed.includes(failure.code)) return true;
     if (failure.isWrite && failure.maybeApplied && faults.some((fault) => cutsShort(fault, failure))) return true;
+    if (this.#explainsForFeature(failure)) return true;
+    if (this.has('outage', failure) && UNAVAILABLE.includes(failure.code)) return true;
     const majority = Math.floor(rf / 2) + 1;
     const left = rf - this.#during(failure, ['silence', 'death']);
     // Too few copies are left to include one of every acknowledged quorum, or no copy is left.
@@ -79,12 +119,23 @@ export class Costs {
     return failure.level === 'quorum' && !hasMajority && isLackOfCopies(failure.code);
   }
 
+  #explainsForFeature(failure: Failure): boolean {
+    const { kind, code, maybeApplied } = failure;
+    if (code === 'PROTECTED_FULL') {
+      return ['protected', 'limits', 'regions'].includes(kind ?? '') && this.has('crowding', failure);
+    }
+    // Chunks that get no protection may be evicted before the last one is written (docs/large-values.md).
+    if (code === 'OUT_OF_MEMORY') return kind === 'large' && this.has('crowding', failure);
+    // A publisher keeps to a silent node for some seconds (docs/channels.md).
+    return kind === 'channels' && maybeApplied && this.has('silence', failure);
+  }
+
   /** Counts the unhealed faults of these kinds at the time of the call. Each may take one copy of the key. */
   #during({ beganMs, endedMs }: Span, harms: readonly Harm[]): number {
     const { faults, steadyMs } = this.circumstances;
     return faults.filter(
-      ({ harm, fromMs, untilMs }) =>
-        harms.includes(harm) && fromMs <= endedMs && Math.min(untilMs + HEAL_MS, steadyMs) >= beganMs,
+      ({ harm, fromMs, untilMs, healedMs = steadyMs }) =>
+        harms.includes(harm) && fromMs <= endedMs && Math.min(untilMs + HEAL_MS, healedMs) >= beganMs,
     ).length;
   }
 }
@@ -96,7 +147,7 @@ const isLackOfCopies = (code: string): boolean => code === 'NOT_ENOUGH_REPLICAS'
  * ones.
  */
 function cutsShort({ harm, fromMs, untilMs }: Fault, { code, beganMs, endedMs }: Failure): boolean {
-  if (harm === 'none' || (code !== 'CONNECTION_LOST' && code !== 'DEADLINE')) return false;
+  if (!OF_NODES.includes(harm) || (code !== 'CONNECTION_LOST' && code !== 'DEADLINE')) return false;
   return [fromMs, untilMs].some((edgeMs) => beganMs <= edgeMs + NOTICE_MS && endedMs >= edgeMs);
 }
 

@@ -2,6 +2,7 @@
  * Judges a key that many callers increment by one, at `quorum`. Each answer counts at least the increments acknowledged
  * before the call began, and at most those begun before it ended. No two callers get the same count.
  */
+import type { Costs } from './costs.js';
 import { type Attempt, type Finding, type Span, storyAround } from './history.js';
 
 export interface Increment extends Attempt {
@@ -43,4 +44,14 @@ export function judgeCounter({ key, increments, reads }: CounterHistory): Findin
     return { promise: 'miscounted', key, story: `${what}: ${storyAround(events, seen.beganMs)}` };
   }
   return undefined;
+}
+
+/** A rate limiter counts at `one`, so a failover may lose its last hits. In an outage it may begin again. */
+export function judgeLimit(key: string, hits: readonly Increment[], costs: Costs): Finding | undefined {
+  const beganMs = Math.min(...hits.map((hit) => hit.beganMs));
+  const increments = hits.map((hit): Increment => {
+    const mayBeLost = costs.mayLose(hit) || costs.has('outage', { beganMs, endedMs: hit.endedMs });
+    return hit.outcome === 'ok' && mayBeLost ? { ...hit, outcome: 'unsure' } : hit;
+  });
+  return judgeCounter({ key, increments, reads: [] });
 }

@@ -1,10 +1,11 @@
 /**
  * Judges a lock: a key set with `ifAbsent` and a time to live, at `quorum`. A caller holds the lock from the answer
  * until it begins to release it, or until the time to live has passed since the request. Two callers must never hold it
- * at the same time.
+ * at the same time. The same holds for `withLock`, whose tokens must also grow.
  */
 import { timeOfDay } from '../clock.js';
-import { type Finding, TICK_MS } from './history.js';
+import type { Costs } from './costs.js';
+import { type Finding, type Span, spanText, TICK_MS } from './history.js';
 
 export interface Hold {
   readonly holder: string;
@@ -26,6 +27,24 @@ export function judgeLock(key: string, holds: readonly Hold[], skewMs: number): 
       return { promise: 'heldTwice', key, story: `held by ${spans.join(' and ')}` };
     }
     if (last === undefined || untilMs(hold) > untilMs(last)) last = hold;
+  }
+  return undefined;
+}
+
+/** A callback of `withLock`, until it ended or its signal aborted. */
+export interface Grant extends Span {
+  readonly token: string;
+}
+
+export function judgeGrants(key: string, grants: readonly Grant[], costs: Costs): Finding | undefined {
+  const judged = grants.filter(({ beganMs }) => !costs.has('outage', { beganMs, endedMs: beganMs }));
+  let last: Grant | undefined;
+  for (const grant of judged.sort((a, b) => a.beganMs - b.beganMs)) {
+    if (last !== undefined && (grant.beganMs < last.endedMs || grant.token <= last.token)) {
+      const story = [last, grant].map((each) => `${each.token} at ${spanText(each)}`).join(', then ');
+      return { promise: grant.beganMs < last.endedMs ? 'heldTwice' : 'unfenced', key, story };
+    }
+    last = grant;
   }
   return undefined;
 }

@@ -25,7 +25,15 @@ export interface RegisterRead extends Span {
   readonly isFinal: boolean;
 }
 
-export interface RegisterHistory {
+/** How a feature's reads may differ from those of a plain key on a node with free memory. */
+export interface Tolerance {
+  /** When the key may be missing: on any full node, or if it was written while the protected share was full. */
+  readonly evicted?: 'always' | 'if crowded';
+  /** A read may lack the writes of this time. */
+  readonly staleMsMax?: number;
+}
+
+export interface RegisterHistory extends Tolerance {
   readonly key: string;
   readonly level: Level;
   /** Writes in the order in which they were made. */
@@ -65,22 +73,30 @@ const readText = ({ found, level, isDegraded }: RegisterRead): string =>
 
 function brokenBy(
   read: RegisterRead,
-  { level, writes }: RegisterHistory,
+  { level, writes, evicted, staleMsMax = 0 }: RegisterHistory,
   costs: Costs,
 ): Finding['promise'] | undefined {
   const { found } = read;
   if (typeof found === 'string') return 'foreign';
+  const mayBeOld = !read.isFinal && costs.has('outage', read);
   const newest = writes.findLastIndex(
     (write) =>
       write.outcome === 'ok' &&
-      write.endedMs < read.beganMs &&
-      (level !== 'one' || !(read.isDegraded || costs.mayLose(write))),
+      !mayBeOld &&
+      write.endedMs + staleMsMax < read.beganMs &&
+      (level !== 'one' || !((read.isDegraded && costs.mayLag(write, read)) || costs.mayLose(write))),
   );
   const isPossible = (write: RegisterWrite | undefined): boolean =>
     write !== undefined && write.outcome !== 'refused' && write.beganMs < read.endedMs;
   if (found === undefined) {
+    const mayBeEvicted = (write: RegisterWrite): boolean =>
+      evicted === 'always' || (evicted === 'if crowded' && costs.has('crowding', write));
     const wasNeverThere = newest === -1;
-    if (wasNeverThere || writes.slice(newest).some((write) => write.isDelete && isPossible(write))) return undefined;
+    if (
+      wasNeverThere ||
+      writes.slice(newest).some((write) => (write.isDelete || mayBeEvicted(write)) && isPossible(write))
+    )
+      return undefined;
     return read.isFinal ? 'lost' : 'stale';
   }
   const at = writes.findIndex((write) => write.number === found && !write.isDelete);

@@ -3,7 +3,7 @@
  * change later than others, and such clients might read old values.
  */
 import { Stalls } from '../../../src/cli/verify/waits.js';
-import { Henge, HengeError } from '../../../src/index.js';
+import { type ConnectOptions, Henge, HengeError } from '../../../src/index.js';
 import type { Random } from '../../simulation/world/random.js';
 import { nowMs } from '../clock.js';
 import type { Failure } from '../judge/costs.js';
@@ -19,6 +19,21 @@ export interface Answer<T> extends Attempt {
   readonly value: T | undefined;
 }
 
+export type Calls = Pick<Caller, 'write' | 'read'>;
+
+interface Call extends Pick<Failure, 'isWrite' | 'level' | 'kind'> {
+  readonly deadlines?: number;
+}
+
+/** Makes one thing for each client, such as an adapter. */
+export function perClient<T>(make: (client: Henge) => T): (client: Henge) => T {
+  const made = new Map<Henge, T>();
+  return (client) => {
+    if (!made.has(client)) made.set(client, make(client));
+    return made.get(client) as T;
+  };
+}
+
 export class Caller implements Disposable {
   readonly failures: Failure[] = [];
   readonly overdue: string[] = [];
@@ -28,23 +43,31 @@ export class Caller implements Disposable {
   readonly #stalls = new Stalls();
 
   private constructor(
-    private readonly clients: readonly Henge[],
+    readonly clients: readonly Henge[],
     private readonly random: Random,
-    private readonly deadlineMs: number,
+    readonly deadlineMs: number,
   ) {}
 
-  static async connect(seeds: readonly string[], deadlineMs: number, random: Random): Promise<Caller> {
-    const options = { seeds, deadlineMs, connectDeadlineMs: 20_000 };
+  static async connect(given: ConnectOptions & { readonly deadlineMs: number }, random: Random): Promise<Caller> {
+    const options = { ...given, connectDeadlineMs: 20_000 };
     const clients = await Promise.all(Array.from({ length: CLIENTS }, () => Henge.connect(options)));
-    return new Caller(clients, random, deadlineMs);
+    return new Caller(clients, random, given.deadlineMs);
   }
 
   write<T>(level: string, run: (client: Henge) => Promise<T>): Promise<Answer<T>> {
-    return this.#call(true, level, run);
+    return this.#call({ isWrite: true, level }, run);
   }
 
   read<T>(level: string, run: (client: Henge) => Promise<T>): Promise<Answer<T>> {
-    return this.#call(false, level, run);
+    return this.#call({ isWrite: false, level }, run);
+  }
+
+  /** The calls of one feature. Each may take so many deadlines. */
+  of(kind: string, deadlines = 1): Calls {
+    return {
+      write: (level, run) => this.#call({ isWrite: true, level, kind, deadlines }, run),
+      read: (level, run) => this.#call({ isWrite: false, level, kind, deadlines }, run),
+    };
   }
 
   async close(): Promise<void> {
@@ -56,7 +79,8 @@ export class Caller implements Disposable {
     this.#stalls[Symbol.dispose]();
   }
 
-  async #call<T>(isWrite: boolean, level: string, run: (client: Henge) => Promise<T>): Promise<Answer<T>> {
+  async #call<T>(call: Call, run: (client: Henge) => Promise<T>): Promise<Answer<T>> {
+    const { isWrite, level, kind } = call;
     const client = this.random.pick(this.clients);
     const stalledMs = this.#stalls.totalMs;
     const beganMs = nowMs();
@@ -64,27 +88,27 @@ export class Caller implements Disposable {
     try {
       const value = await run(client);
       const endedMs = nowMs();
-      this.#time(isWrite, endedMs - beganMs - (this.#stalls.totalMs - stalledMs));
+      this.#time(call, endedMs - beganMs - (this.#stalls.totalMs - stalledMs));
       return { beganMs, endedMs, outcome: 'ok', value };
     } catch (error) {
       const endedMs = nowMs();
       const ownMs = this.#stalls.totalMs - stalledMs;
-      this.#time(isWrite, endedMs - beganMs - ownMs);
+      this.#time(call, endedMs - beganMs - ownMs);
       const { code, maybeApplied } =
         error instanceof HengeError ? error : { code: `no HengeError: ${error}`, maybeApplied: true };
       // This process itself was paused for most of the deadline, so the cluster is not to blame.
       const isOwnFault = ownMs > this.deadlineMs / 2;
       if (!isOwnFault && this.failures.length < FAILURES_MAX) {
-        this.failures.push({ beganMs, endedMs, isWrite, level, code, maybeApplied });
+        this.failures.push({ beganMs, endedMs, isWrite, level, kind, code, maybeApplied });
       }
       return { beganMs, endedMs, outcome: isWrite && maybeApplied ? 'unsure' : 'refused', value: undefined };
     }
   }
 
-  #time(isWrite: boolean, tookMs: number): void {
+  #time({ isWrite, deadlines = 1 }: Call, tookMs: number): void {
     if (isWrite) this.longestWriteMs = Math.max(this.longestWriteMs, tookMs);
     else this.longestReadMs = Math.max(this.longestReadMs, tookMs);
-    if (tookMs > this.deadlineMs + OVERDUE_MS && this.overdue.length < FAILURES_MAX) {
+    if (tookMs > deadlines * this.deadlineMs + OVERDUE_MS && this.overdue.length < FAILURES_MAX) {
       this.overdue.push(`a ${isWrite ? 'write' : 'read'} took ${tookMs.toFixed(0)} ms of ${this.deadlineMs}`);
     }
   }

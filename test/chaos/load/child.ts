@@ -2,6 +2,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
+import type { Checkup } from '../judge/checkup.js';
 import type { Circumstances } from '../judge/costs.js';
 import type { LoadOptions, LoadReport } from './load.js';
 import type { LoadOrder } from './process.js';
@@ -29,8 +30,8 @@ export class LoadProcess implements AsyncDisposable {
     }
   }
 
-  async finish(circumstances: Circumstances): Promise<LoadReport> {
-    return (await this.#ask({ kind: 'finish', circumstances })) as LoadReport;
+  async finish(circumstances: Circumstances, checkups: readonly Checkup[]): Promise<LoadReport> {
+    return (await this.#ask({ kind: 'finish', circumstances, checkups })) as LoadReport;
   }
 
   signal(signal: NodeJS.Signals): void {

@@ -1,6 +1,7 @@
 /** Items that keep the nodes' memories full. Each is read once, so that it competes with items that are in use. */
+import { randomBytes } from 'node:crypto';
 import type { Finding } from '../judge/history.js';
-import type { Caller } from './caller.js';
+import type { Calls } from './caller.js';
 import type { Part } from './part.js';
 
 export class Fillers implements Part {
@@ -8,13 +9,11 @@ export class Fillers implements Part {
   #written = 0;
 
   constructor(
-    private readonly caller: Caller,
+    private readonly caller: Calls,
     private readonly options: { readonly prefix: string; readonly bytes: number },
   ) {
-    this.#value = Buffer.alloc(options.bytes);
+    this.#value = randomBytes(options.bytes);
   }
-
-  async fill(): Promise<void> {}
 
   async write(): Promise<void> {
     const key = `${this.options.prefix}:${this.#written++}`;
@@ -24,8 +23,6 @@ export class Fillers implements Part {
   async read(): Promise<void> {
     await this.caller.read('primary', (client) => client.has(`${this.options.prefix}:${this.#written - 1}`));
   }
-
-  async check(): Promise<void> {}
 
   /** A full cache may forget any item. */
   judge(): Finding[] {

@@ -5,14 +5,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Random } from '../../simulation/world/random.js';
 import { nowMs } from '../clock.js';
+import { type Checkup, judgeCheckup, kindsFailingAround } from '../judge/checkup.js';
 import { type Circumstances, Costs, type Failure } from '../judge/costs.js';
 import { type Finding, spanText } from '../judge/history.js';
+import { APP_CLIENT, appParts } from './app.js';
 import { Caller } from './caller.js';
 import { Counters } from './counters.js';
 import { Fillers } from './fillers.js';
+import { texts } from './formats.js';
 import { Lifetimes } from './lifetimes.js';
 import { Locks } from './locks.js';
-import type { Part } from './part.js';
+import type { Parts } from './part.js';
 import { Registers } from './registers.js';
 import { Tagged } from './tagged.js';
 
@@ -30,6 +33,8 @@ export interface LoadOptions {
   readonly tags?: number;
   /** Instead of the usual keys: `keys` values with invalidation tags, and items of `bytes` that fill the memory. */
   readonly isTagged?: boolean;
+  /** The seeds of a second region. With them, the load is an app that uses every feature (app.ts). */
+  readonly otherRegion?: readonly string[] | undefined;
   /** Longer than a failover, so that writes can wait for the next leader. */
   readonly deadlineMs: number;
 }
@@ -46,9 +51,6 @@ export interface LoadReport {
   /** Calls that were skipped because too many were in flight. */
   readonly withheld: number;
 }
-
-/** Each call draws a number from 0 to 1; the first part whose bound is above it makes the call. */
-type Parts = readonly (readonly [below: number, Part])[];
 
 const TICK_MS = 4;
 /** A load that fell behind by more than this skips the missed calls: a burst would test something else. */
@@ -74,27 +76,34 @@ export class Load {
 
   /** Resolves when the first values are written and the load has begun. */
   static async start(options: LoadOptions): Promise<Load> {
-    const { seeds, seed, perSecond, deadlineMs } = options;
+    const { seeds, seed, perSecond, deadlineMs, otherRegion } = options;
     const random = new Random(seed);
-    const caller = await Caller.connect(seeds, deadlineMs, random.fork());
-    const parts = (options.isTagged ? taggedParts : usualParts)(caller, random, options);
+    const caller = await Caller.connect({ ...(otherRegion && APP_CLIENT), seeds, deadlineMs }, random.fork());
+    const parts = otherRegion
+      ? await appParts(caller, random, otherRegion)
+      : (options.isTagged ? taggedParts : usualParts)(caller, random, options);
     const load = new Load(caller, random, parts, perSecond);
-    for (const [, part] of parts) await part.fill();
+    for (const [, part] of parts) await part.fill?.();
     load.#running = load.#run();
     return load;
   }
 
   /** Ends the load, reads every key one last time, and judges all answers. */
-  async finish(circumstances: Circumstances): Promise<LoadReport> {
+  async finish(circumstances: Circumstances, checkups: readonly Checkup[]): Promise<LoadReport> {
     this.#isStopped = true;
     await this.#running;
+    for (const [, part] of this.parts) part.stop?.();
     while (this.#inFlight > 0) await sleep(TICK_MS);
     await sleep(REST_MS);
-    for (const [, part] of this.parts) await part.check();
+    for (const [, part] of this.parts) await part.check?.();
     await this.caller.close();
     const costs = new Costs(circumstances);
     const { calls, failures, overdue, longestReadMs, longestWriteMs } = this.caller;
+    const judged = this.#figures();
+    const unused = Object.keys(judged).filter((name) => judged[name] === 0);
     const findings = [
+      ...unused.map((key) => ({ promise: 'unused', key, story: 'there were none' }) as const),
+      ...checkups.flatMap((checkup) => judgeCheckup(checkup, failures) ?? []),
       ...this.parts.flatMap(([, part]) => part.judge(costs)),
       ...overdue.map((story) => ({ promise: 'overdue', key: '', story }) as const),
       ...failures.filter((failure) => !costs.accountFor(failure)).map(findingOf),
@@ -103,8 +112,20 @@ export class Load {
     for (const failure of failures) {
       if (costs.accountFor(failure)) excused[failure.code] = (excused[failure.code] ?? 0) + 1;
     }
-    const judged = Object.fromEntries(this.parts.flatMap(([, part]) => Object.entries(part.figures ?? {})));
+    if (checkups.length > 0) {
+      judged.checkups = checkups.length;
+      judged['of them while calls failed'] = checkups.filter(
+        (each) => kindsFailingAround(each, failures).length > 0,
+      ).length;
+    }
     return { calls, judged, findings, excused, longestReadMs, longestWriteMs, withheld: this.#withheld };
+  }
+
+  #figures(): Record<string, number> {
+    const figures = Object.fromEntries(this.parts.flatMap(([, part]) => Object.entries(part.figures ?? {})));
+    const near = this.caller.clients.map((client) => client.metrics().near);
+    if (near.some(({ misses }) => misses > 0)) figures['near hits'] = near.reduce((sum, { hits }) => sum + hits, 0);
+    return figures;
   }
 
   async #run(): Promise<void> {
@@ -126,7 +147,7 @@ export class Load {
     const draw = this.random.next();
     const part = this.parts.find(([below]) => draw < below)?.[1];
     this.#inFlight++;
-    const call = this.random.chance(READS) ? part?.read() : part?.write();
+    const call = this.random.chance(READS) && part?.read ? part.read() : part?.write();
     void call?.finally(() => this.#inFlight--);
   }
 }
@@ -136,7 +157,13 @@ const prefixOf = ({ seed }: LoadOptions): string => `chaos-${seed}-${process.pid
 function usualParts(caller: Caller, random: Random, options: LoadOptions): Parts {
   const { keys, bytes, isMixed = false, tags = 0 } = options;
   const prefix = prefixOf(options);
-  const registers = { keys, bytes, isMixed, tags, prefix: `${prefix}-quorum`, level: 'quorum' } as const;
+  const registers = {
+    keys,
+    format: texts({ bytes, isMixed }),
+    tags,
+    prefix: `${prefix}-quorum`,
+    level: 'quorum',
+  } as const;
   const fast = { ...registers, keys: keys / 4, prefix: `${prefix}-one`, level: 'one' } as const;
   return [
     [0.6, new Registers(caller, random.fork(), registers)],
@@ -156,7 +183,11 @@ function taggedParts(caller: Caller, random: Random, options: LoadOptions): Part
   ];
 }
 
-function findingOf({ isWrite, level, code, maybeApplied, beganMs, endedMs }: Failure): Finding {
+function findingOf({ kind, isWrite, level, code, maybeApplied, beganMs, endedMs }: Failure): Finding {
   const what = `a ${isWrite ? 'write' : 'read'} at ${level} ended with ${code}${maybeApplied ? ' (maybeApplied)' : ''}`;
-  return { promise: 'failed', key: code, story: `${what} at ${spanText({ beganMs, endedMs })}` };
+  return {
+    promise: 'failed',
+    key: kind === undefined ? code : `${kind} ${code}`,
+    story: `${what} at ${spanText({ beganMs, endedMs })}`,
+  };
 }

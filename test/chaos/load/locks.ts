@@ -31,12 +31,6 @@ export class Locks implements Part {
     this.#locks = Array.from({ length: keys }, (_, at) => ({ key: `${prefix}:${at}`, holds: [] }));
   }
 
-  async fill(): Promise<void> {}
-
-  read(): Promise<void> {
-    return this.write();
-  }
-
   async write(): Promise<void> {
     const { key, holds } = this.#random.pick(this.#locks);
     const holder = `caller-${++this.#holders}`;
@@ -54,8 +48,6 @@ export class Locks implements Part {
     holds.push({ ...hold, releasedMs: nowMs() });
     await this.#caller.write('quorum', (client) => client.delete(key, { ifVersion: version, ack: 'quorum' }));
   }
-
-  async check(): Promise<void> {}
 
   judge({ circumstances }: Costs): Finding[] {
     return this.#locks.flatMap(({ key, holds }) => judgeLock(key, holds, circumstances.skewMs) ?? []);

@@ -2,12 +2,13 @@
  * Runs the load in a process of its own. It and the harness then cannot delay each other, and it can be paused like any
  * application. The harness sends orders as messages, and each gets one reply.
  */
+import type { Checkup } from '../judge/checkup.js';
 import type { Circumstances } from '../judge/costs.js';
 import { Load, type LoadOptions } from './load.js';
 
 export type LoadOrder =
   | { readonly kind: 'start'; readonly options: LoadOptions }
-  | { readonly kind: 'finish'; readonly circumstances: Circumstances };
+  | { readonly kind: 'finish'; readonly circumstances: Circumstances; readonly checkups: readonly Checkup[] };
 
 let load: Load | undefined;
 
@@ -20,7 +21,7 @@ process.on('message', (order: LoadOrder) => {
 process.once('disconnect', () => process.exit(1));
 
 async function obey(order: LoadOrder): Promise<unknown> {
-  if (order.kind === 'finish') return load?.finish(order.circumstances);
+  if (order.kind === 'finish') return load?.finish(order.circumstances, order.checkups);
   load = await Load.start(order.options);
   return undefined;
 }

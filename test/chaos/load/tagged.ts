@@ -7,8 +7,9 @@ import type { Henge } from '../../../src/index.js';
 import { describeRevival, type Hit, type Invalidation, revivalsOf } from '../../simulation/check/tags.js';
 import type { Random } from '../../simulation/world/random.js';
 import { nowMs, timeOfDay } from '../clock.js';
-import { type Finding, TICK_MS } from '../judge/history.js';
-import type { Caller } from './caller.js';
+import type { Costs } from '../judge/costs.js';
+import { type Finding, type Span, TICK_MS } from '../judge/history.js';
+import type { Calls } from './caller.js';
 import { inBatches, type Part } from './part.js';
 
 export interface TaggedOptions {
@@ -26,11 +27,11 @@ const INVALIDATING = 0.2;
 const JUDGED_MIN = 100;
 
 export class Tagged implements Part {
-  readonly #hits: Hit[] = [];
+  readonly #hits: (Hit & Span)[] = [];
   readonly #invalidations: Invalidation[] = [];
 
   constructor(
-    private readonly caller: Caller,
+    private readonly caller: Calls,
     private readonly random: Random,
     private readonly options: TaggedOptions,
   ) {}
@@ -55,8 +56,9 @@ export class Tagged implements Part {
     return inBatches(this.#numbers(), (number) => this.#read(number, false));
   }
 
-  judge(): Finding[] {
-    const findings = revivalsOf(this.#hits, this.#invalidations, TICK_MS).map((revival): Finding => {
+  judge(costs: Costs): Finding[] {
+    const hits = this.#hits.filter((hit) => !costs.has('outage', hit));
+    const findings = revivalsOf(hits, this.#invalidations, TICK_MS).map((revival): Finding => {
       return { promise: 'invalidated', key: revival.hit.key, story: describeRevival(revival, timeOfDay) };
     });
     if (Math.min(this.#hits.length, this.#invalidations.length) >= JUDGED_MIN) return findings;
@@ -95,9 +97,17 @@ export class Tagged implements Part {
     const { key, tags } = this.#itemOf(number);
     const fetch = (client: Henge): Promise<number | undefined> =>
       isLoading ? client.getOrSet(key, () => this.#load(), { tags }) : client.get<number>(key);
-    const { beganMs, value: loadedMs } = await this.caller.read('primary', fetch);
+    const { beganMs, endedMs, value: loadedMs } = await this.caller.read('primary', fetch);
     if (loadedMs === undefined || loadedMs > beganMs) return;
-    this.#hits.push({ key, call: isLoading ? 'getOrSet' : 'get', tags, loadedMs, beganMs, mayBeStale: isLoading });
+    this.#hits.push({
+      key,
+      call: isLoading ? 'getOrSet' : 'get',
+      tags,
+      loadedMs,
+      beganMs,
+      endedMs,
+      mayBeStale: isLoading,
+    });
   }
 
   /** A read follows at once, most often through another client. */

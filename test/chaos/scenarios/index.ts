@@ -9,6 +9,7 @@ import { nodes } from './nodes.js';
 import { redis } from './redis.js';
 import { registry } from './registry.js';
 import { tags } from './tags.js';
+import { together } from './together.js';
 import { uneven } from './uneven.js';
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -22,7 +23,14 @@ export const SCENARIOS: readonly Scenario[] = [
   ...registry,
   ...networks,
   ...monkeys,
+  ...together,
 ];
 
-/** The scenarios that run when none is named, and in `npm test`. They take about two minutes. */
-export const SHORT: readonly string[] = ['kill-and-return', 'rolling-restart', 'join-and-drain', 'long-pause'];
+/** The scenarios that run when none is named, and in `npm run test:slow`. They take about three minutes. */
+export const SHORT: readonly string[] = [
+  'kill-and-return',
+  'rolling-restart',
+  'join-and-drain',
+  'long-pause',
+  'together-short',
+];
