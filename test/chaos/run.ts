@@ -102,18 +102,11 @@ export async function run(scenario: Scenario, seed: number): Promise<Verdict> {
  * cluster does not count out by itself is removed with `henge remove`, as the documentation says.
  */
 async function settle(stage: Stage): Promise<number | undefined> {
-  const { cluster } = stage;
-  const living = cluster.nodes.filter(({ isGone }) => !isGone).map(({ name }) => name);
-  const gone = cluster.nodes.map(({ name }) => name).filter((name) => !living.includes(name));
+  const { cluster, gone } = stage;
   const patienceMs = gone.length > 0 ? 4 * GRACE_MS : STEADY_MS_MAX;
   let lack = await lacksAfter(cluster, patienceMs);
   if (lack !== undefined && gone.length > 0) {
-    const { stdout } = await cluster.operate('status', '--json');
-    for (const name of gone.filter(
-      (each) => stdout.includes(`"name":"${each}"`) || stdout.includes(`"name": "${each}"`),
-    )) {
-      await stage.operate('remove', name);
-    }
+    await stage.removeGone();
     lack = await lacksAfter(cluster, STEADY_MS_MAX - patienceMs);
   }
   if (lack === undefined) {

@@ -57,6 +57,12 @@ export class Stage {
     return this.cluster.nodes.flatMap(({ name, isRunning }) => (isRunning ? [name] : []));
   }
 
+  /** Names of the nodes that have left, or whose machines never return. */
+  get gone(): readonly string[] {
+    const living = this.cluster.nodes.flatMap(({ name, isGone }) => (isGone ? [] : [name]));
+    return this.cluster.nodes.map(({ name }) => name).filter((name) => !living.includes(name));
+  }
+
   wait(forMs: number): Promise<void> {
     return sleep(forMs);
   }
@@ -135,6 +141,14 @@ export class Stage {
     if (status !== 0) return this.complain(`${name} did not leave with exit status 0: ${status}`);
     this.note(`${name} has left`);
     node.isGone = true;
+  }
+
+  /** Runs `henge remove` for the dead machines that are still members. The cluster may give them up meanwhile. */
+  async removeGone(): Promise<void> {
+    if (this.gone.length === 0) return;
+    const { stdout } = await this.cluster.operate('status', '--json', '--deadline=3s');
+    for (const name of this.gone.filter((each) => stdout.includes(`"name":"${each}"`)))
+      await this.tryTo('remove', name);
   }
 
   async registry(what: string, act: (host: RegistryHost) => Promise<unknown>): Promise<void> {

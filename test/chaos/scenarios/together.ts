@@ -129,6 +129,8 @@ async function playPair(stage: Stage, [first, second]: readonly [Action, Action]
       first.play(stage, { node: one, peer, forMs: firstMs }),
       stage.wait(delayMs).then(() => second.play(stage, { node: two, peer, forMs: secondMs })),
     ]);
+    // After an outage the cluster waits for a dead machine, which may have the last copy of a write.
+    if (isOutage) await stage.removeGone();
     await stage.heals(`${title} ended`);
   });
 }
