@@ -7,9 +7,14 @@
  */
 
 import { abortable } from './abort.js';
+import { setTimeout } from './timers.js';
 
 /** Keeps a serverless function running until the promise resolves. The promise never rejects. */
 export type WaitUntil = (promise: Promise<void>) => unknown;
+
+/** Longest wait for work that is retried. A serverless function must not run for a whole outage. */
+const POLLED_MS_MAX = 30_000;
+const POLL_MS_MAX = 250;
 
 interface Source {
   readonly waitUntil?: WaitUntil | undefined;
@@ -35,6 +40,18 @@ export class Background {
     this.#openCount++;
     work.then(end, end);
     return work;
+  }
+
+  /** Notes work that has no promise of its own, because calls share it. */
+  addWhile(isOpen: () => boolean): void {
+    const poll = async (): Promise<void> => {
+      for (let waitedMs = 0; waitedMs < POLLED_MS_MAX && isOpen(); ) {
+        const pauseMs = Math.min(waitedMs + 1, POLL_MS_MAX);
+        await new Promise((resolve) => setTimeout(resolve, pauseMs));
+        waitedMs += pauseMs;
+      }
+    };
+    if (isOpen()) void this.add(poll());
   }
 
   /** Settles like the call. If work is open by then, `waitUntil` gets one promise for all of it. */

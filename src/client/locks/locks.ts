@@ -6,7 +6,9 @@
 import { setMaxListeners } from 'node:events';
 import { abortError } from '../base/abort.js';
 import { shown } from '../base/arguments.js';
+import { backgroundOf } from '../base/background.js';
 import { closedError, HengeError, wrongArgument } from '../base/errors.js';
+import type { CallDefaults } from '../calls/options.js';
 import type { Fleet } from '../routing/fleet.js';
 import { Bells } from './bells.js';
 import { Claim, recordOf } from './claim.js';
@@ -46,17 +48,18 @@ export class Locks {
   readonly #lines = new Map<string, Line>();
   /** For each held lock, whether a callback of `withLock` runs under it. */
   readonly #holds = new Map<Hold, boolean>();
-  /** Cancel the timers of releases that will be tried again. */
-  readonly #retries = new Set<() => void>();
+  /** Cancel the timers of releases that will be tried again. Each maps to its lock's key. */
+  readonly #retries = new Map<() => void, string>();
+  /** Number of open chores, by the lock's key. */
+  readonly #chores = new Map<string, number>();
   readonly #counts = { acquired: 0, lost: 0, timeouts: 0 };
   #surroundings: Surroundings | undefined;
   #ids = 0;
-  #chores = 0;
   #isClosed = false;
 
   constructor(
     private readonly fleet: Fleet & { readonly lockSurroundings?: Surroundings },
-    private readonly settings: { readonly deadlineMs: number; readonly name: string },
+    private readonly settings: Pick<CallDefaults, 'deadlineMs' | 'waitUntil'> & { readonly name: string },
   ) {
     this.#store = new LockStore(fleet, settings.deadlineMs);
     this.#bells = new Bells(fleet, () => this.#around.clientId);
@@ -70,12 +73,12 @@ export class Locks {
 
   /** What a client that is being closed waits for. */
   get open(): number {
-    return this.#holds.size + this.#lines.size + this.#chores;
+    return this.#holds.size + this.#lines.size + this.#chores.size;
   }
 
   async lock(name: string, options: LockOptions | undefined): Promise<Lock> {
-    const hold = await this.#acquire(name, options, false);
-    const release = (): Promise<boolean> => hold.release();
+    const hold = await this.#withChores(name, options, this.#acquire(name, options, false));
+    const release = (): Promise<boolean> => this.#withChores(name, options, hold.release());
     return {
       token: hold.token,
       signal: hold.signal,
@@ -84,7 +87,15 @@ export class Locks {
     };
   }
 
-  async withLock<T>(name: string, work: (lock: HeldLock) => T, options: LockOptions | undefined): Promise<Awaited<T>> {
+  withLock<T>(name: string, work: (lock: HeldLock) => T, options: LockOptions | undefined): Promise<Awaited<T>> {
+    return this.#withChores(name, options, this.#runLocked(name, work, options));
+  }
+
+  async #runLocked<T>(
+    name: string,
+    work: (lock: HeldLock) => T,
+    options: LockOptions | undefined,
+  ): Promise<Awaited<T>> {
     if (typeof work !== 'function') {
       throw wrongArgument(`withLock takes a name, a function, and then options; ${shown(work)} is no function`);
     }
@@ -128,7 +139,7 @@ export class Locks {
     this.#isClosed = true;
     const error = closedError();
     for (const line of this.#lines.values()) line.failAll(error);
-    for (const cancel of this.#retries) cancel();
+    for (const cancel of this.#retries.keys()) cancel();
     this.#bells.close();
     for (const [hold, hasCallback] of this.#holds) {
       hold.interrupt(error);
@@ -198,7 +209,7 @@ export class Locks {
       newClaim: (ttlMs) => new Claim({ store: this.#store, leaseClock }, key, { id: newId(), ...owner }, ttlMs),
       isCutOff: () => this.fleet.isCutOff,
       giveBack: (claim) => void this.#giveBack(claim),
-      leave: (wasServed) => this.#chore(wasServed ? queue.leave(true) : this.#stepAside(key, queue)),
+      leave: (wasServed) => this.#chore(key, wasServed ? queue.leave(true) : this.#stepAside(key, queue)),
       timeout: (waitMs) => this.#timeout(name, waitMs),
       ended: () => this.#lines.delete(key),
     });
@@ -221,7 +232,10 @@ export class Locks {
   async #giveBack(claim: Claim, endAt = this.#around.clock.now() + claim.ttlMs): Promise<boolean> {
     const { clock } = this.#around;
     const dropping = claim.drop();
-    this.#chore(dropping.then(() => this.#wakeNext(claim.key)));
+    this.#chore(
+      claim.key,
+      dropping.then(() => this.#wakeNext(claim.key)),
+    );
     try {
       return await dropping;
     } catch {
@@ -231,7 +245,7 @@ export class Locks {
         this.#retries.delete(cancel);
         void this.#giveBack(claim, endAt);
       });
-      this.#retries.add(cancel);
+      this.#retries.set(cancel, claim.key);
       return true;
     }
   }
@@ -251,9 +265,24 @@ export class Locks {
   }
 
   /** Work that no caller waits for. Its failure costs only time: places expire, and waiters look again. */
-  #chore(work: Promise<unknown>): void {
-    this.#chores++;
-    const end = (): void => void this.#chores--;
+  #chore(key: string, work: Promise<unknown>): void {
+    const count = (step: number): void => {
+      const open = (this.#chores.get(key) ?? 0) + step;
+      if (open > 0) this.#chores.set(key, open);
+      else this.#chores.delete(key);
+    };
+    const end = (): void => count(-1);
+    count(1);
     work.then(end, end);
+  }
+
+  /** Gives `waitUntil` what is left to do for the lock when the call ends. An empty line has yet to leave the queue. */
+  #withChores<T>(name: string, options: LockOptions | undefined, call: Promise<T>): Promise<T> {
+    const background = backgroundOf(options, this.settings);
+    if (background === undefined) return call;
+    const key = lockKeyOf(name);
+    const isRetried = (): boolean => !this.#isClosed && [...this.#retries.values()].includes(key);
+    const isOpen = (): boolean => this.#chores.has(key) || this.#lines.get(key)?.length === 0 || isRetried();
+    return background.after(call.finally(() => background.addWhile(isOpen)));
   }
 }

@@ -2,6 +2,7 @@
 
 import type { Version } from '../../protocol/index.js';
 import { checkOptions, shown } from '../base/arguments.js';
+import type { WaitUntil } from '../base/background.js';
 import { millisecondsOf } from '../base/duration.js';
 import { wrongArgument } from '../base/errors.js';
 import { isReserved } from '../base/reserved.js';
@@ -18,6 +19,8 @@ export interface LockOptions {
   readonly wait?: number | string | undefined;
   /** Ends the wait with ABORTED. `withLock` also passes it on to the callback's signal. */
   readonly signal?: AbortSignal | undefined;
+  /** Gets a promise for the work after a release or a failed wait. Default: the client's `waitUntil`. */
+  readonly waitUntil?: WaitUntil | undefined;
 }
 
 /** A lock while it is held. */
@@ -62,7 +65,7 @@ const TTL_MS_MIN = 100;
 const DAY_MS = 86_400_000;
 /** Leaves room for the rest of the lock's keys in a list of watched prefixes. */
 const NAME_BYTES_MAX = 1_024;
-const NAMES: Readonly<Record<keyof LockOptions, true>> = { ttl: true, wait: true, signal: true };
+const NAMES: Readonly<Record<keyof LockOptions, true>> = { ttl: true, wait: true, signal: true, waitUntil: true };
 
 /** A holder bears an outage of 55 % of its time to live: by default, more than one and a half failovers. */
 export const defaultLockTtlMs = (failoverMs: number): number => 3 * failoverMs;

@@ -40,10 +40,7 @@ export async function invalidateTags(parts: TagParts, scope: string, given: unkn
   if (tags.length === 0) return;
   const done = parts.tags.invalidate({ scope, tags, staleMs, isLocal }, deadlineAt);
   const background = backgroundOf(options, parts.settings);
-  const noteRepeats = (): void => {
-    const repeats = parts.tags.invalidations.repeatsOf(scope, tags);
-    if (repeats !== undefined) void background?.add(repeats);
-  };
+  const noteRepeats = () => background?.addWhile(() => parts.tags.invalidations.isOwed(scope, tags));
   await resultOf(background ? done.finally(noteRepeats) : done, signal, background, true);
 }
 

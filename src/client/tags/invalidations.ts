@@ -30,9 +30,6 @@ export const INVALIDATED_MAX = 10_000;
 const STEP_MS = 2_000;
 const RETRY_MS = 50;
 const REPEAT_MS = 1_000;
-/** Longest time that `waitUntil` waits for repeats. A serverless function must not run for a whole outage. */
-const REPEATS_AWAITED_MS_MAX = 30_000;
-const REPEATS_POLL_MS = 250;
 
 const DEAD: Marker = { dead: ALWAYS, stale: NEVER };
 const STALE: Marker = { dead: NEVER, stale: ALWAYS };
@@ -107,15 +104,9 @@ export class Invalidations {
     }
   }
 
-  /** Resolves when none of the tags waits to be repeated any more. Undefined: none does now. */
-  repeatsOf(scope: string, tags: readonly string[]): Promise<void> | undefined {
-    const isOwed = (): boolean => !this.#isClosed && tags.some((tag) => this.#debts.has(tagKey(scope, tag)));
-    const wait = async (): Promise<void> => {
-      for (let waitedMs = 0; waitedMs < REPEATS_AWAITED_MS_MAX && isOwed(); waitedMs += REPEATS_POLL_MS) {
-        await new Promise((resolve) => setTimeout(resolve, REPEATS_POLL_MS));
-      }
-    };
-    return isOwed() ? wait() : undefined;
+  /** Whether the invalidation of one of the tags will be repeated. */
+  isOwed(scope: string, tags: readonly string[]): boolean {
+    return !this.#isClosed && tags.some((tag) => this.#debts.has(tagKey(scope, tag)));
   }
 
   close(): void {

@@ -78,6 +78,15 @@ test('the promise of a failed invalidation lasts until it was repeated', async (
   expect(await cache.get('a')).toBe(1);
 });
 
+test.each(['withLock', 'release'])('the promise of %s lasts until a failed release was repeated', async (call) => {
+  const lock = call === 'release' ? await cache.lock('l', { ttl: '1h' }) : undefined;
+  if (lock !== undefined) cache.fail();
+  await (lock?.release() ?? cache.withLock('l', () => cache.fail(), { ttl: '1h' }));
+  cache.recover();
+  await Promise.all(pending);
+  expect(await cache.lockHolder('l')).toBeUndefined();
+});
+
 test('requests that are under way when a call fails are waited for', async ({ onTestFinished }) => {
   const server = await ReferenceServer.start('a', PORT);
   onTestFinished(() => server.stop());
