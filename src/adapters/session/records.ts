@@ -8,6 +8,7 @@
  * allows, and gets another chance whenever it is loaded.
  */
 
+import { LinkedMap } from '../../client/base/linked-map.js';
 import { type AckLevel, HengeError, type Keyspace, type SetOptions, type Version } from '../../index.js';
 import { failoverMsOf } from '../base/connection.js';
 import { LOCAL } from '../base/local.js';
@@ -70,7 +71,7 @@ export class SessionRecords {
   /** The last save or logout of each session that has one under way. They keep their order, although they repeat. */
   readonly #writes = new Map<string, Promise<unknown>>();
   /** Loaded sessions that found no protection, with their expiries. Their tombstones may be evicted too. */
-  readonly #exposed = new Map<string, number>();
+  readonly #exposed = new LinkedMap<string, number>();
   #hasWarned = false;
 
   constructor(keys: Keyspace, settings: RecordSettings, warnings: Warnings) {
@@ -221,7 +222,7 @@ export class SessionRecords {
     const written = await writing.catch(() => undefined);
     this.#exposed.delete(id);
     if (written !== undefined && !isProtected(written)) this.#exposed.set(id, stored.expiresAt);
-    if (this.#exposed.size > EXPOSED_MAX) this.#exposed.delete(this.#exposed.keys().next().value as string);
+    this.#exposed.trim({ sizeMax: EXPOSED_MAX });
     return { ...stored, ...written };
   }
 
