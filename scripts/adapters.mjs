@@ -46,7 +46,7 @@ export async function declareAdapter(name, source, target) {
   await write(file, hasDefault ? assignment(ts, statements, from) : `export * from '${from}';\n`);
 }
 
-/** The types of a module with a default export. It must declare the types that it exports itself. */
+/** The types of a module with a default export. Types that it exports from other files must not be generic. */
 function assignment(ts, statements, from) {
   const has = (node, flag) => (ts.getCombinedModifierFlags(node) & flag) !== 0;
   const isType = (node) =>
@@ -59,12 +59,15 @@ function assignment(ts, statements, from) {
   const assigned = statements.find(ts.isExportAssignment)?.expression.getText();
   const main = types.find((node) => has(node, ts.ModifierFlags.Default) || node.name.text === assigned);
   const named = types.filter((node) => has(node, ts.ModifierFlags.Export) && !has(node, ts.ModifierFlags.Default));
+  const passedOn = statements
+    .filter((node) => ts.isExportDeclaration(node) && node.isTypeOnly)
+    .flatMap((node) => node.exportClause.elements);
   return [
     `import * as all from '${from}';`,
     'declare const entry: typeof all.default & typeof all;',
     ...(main ? [aliasOf(main, 'entry', 'default')] : []),
     'declare namespace entry {',
-    ...named.map((node) => `  ${aliasOf(node, node.name.text, node.name.text)}`),
+    ...[...named, ...passedOn].map((node) => `  ${aliasOf(node, node.name.text, node.name.text)}`),
     '}',
     'export = entry;\n',
   ].join('\n');

@@ -20,6 +20,11 @@ const CLIENT = {
 };
 /** What a reader looks for first. The other exports follow in alphabetical order, values before types. */
 const FIRST = ['Henge', 'Keyspace', 'ConnectOptions'];
+/** Exported parts of larger interfaces. Their members are shown in the table of the whole. */
+const FOLDED = [
+  ...['CallDefault', 'Compression', 'Connection', 'HotKeys', 'Large', 'Loading', 'Near', 'Routing', 'Value'],
+  ...['Stamp', 'Store', 'Tag'],
+].map((name) => `${name}Options`);
 const COLUMNS_MAX = 120;
 
 const API = `# The client's API
@@ -77,7 +82,9 @@ function exportsOf(module) {
     if (FIRST.includes(one.name)) return FIRST.indexOf(one.name);
     return FIRST.length + (one.kindOf(ReflectionKind.Interface | ReflectionKind.TypeAlias) ? 1 : 0);
   };
-  return module.children.toSorted((a, b) => rank(a) - rank(b) || a.name.localeCompare(b.name, 'en'));
+  return module.children
+    .filter(({ name }) => !FOLDED.includes(name))
+    .toSorted((a, b) => rank(a) - rank(b) || a.name.localeCompare(b.name, 'en'));
 }
 
 function* render(parts, isClient) {
@@ -130,7 +137,7 @@ function* sectionOf(one, isClient) {
 
 /** A base type that the pages have a section for, alone or in `Omit`. */
 function isShown(type) {
-  return membersOf(type).length > 0;
+  return !FOLDED.includes(type.name) && membersOf(type).length > 0;
 }
 
 function membersOf(type) {

@@ -14,6 +14,7 @@ import assert from 'node:assert';
 import { createRequire } from 'node:module';
 import type HashRing from 'hashring';
 
+/** A node, as far as the placement of slots depends on it. */
 export interface RingMember {
   /** Identity on the ring; unique in the member list. */
   readonly name: string;

@@ -25,9 +25,11 @@ export const STAND_INS = TABLE_RANKS - RF_MAX;
 
 const NUMBER_BYTES = 2;
 
+/** The slot table as nodes send it. */
 export interface PublishedTable {
   /** Two tables with the same id are equal, so whoever has one need not be sent the other. */
   readonly id: string;
+  /** The replica sets of all slots, encoded. */
   readonly rows: string;
 }
 

@@ -7,6 +7,8 @@ import { beforeAll, expect, test } from 'vitest';
 
 const { exports } = JSON.parse(readFileSync('package.json', 'utf8')) as { exports: Record<string, { types?: string }> };
 const ENTRIES = Object.values(exports).flatMap(({ types }) => (types === undefined ? [] : resolve(types)));
+/** Adapters' stand-ins for Node's EventEmitter and for `any`, and the base class of Keyv's stores. */
+const INTERNAL = ['Emitter', 'Any', 'Store'];
 const APP = resolve('test/app.mts');
 const APP_SOURCE = `
 import { type GetOrSetOptions, Henge, type Keyspace, type Ttl } from 'henge';
@@ -95,13 +97,14 @@ test('every type that an entry point names can be imported from it, or from heng
     };
     for (const symbol of own) resolved(symbol).declarations?.forEach(visit);
     for (const symbol of named) symbol.declarations?.forEach(visit);
-    expect(named.size).toBeGreaterThan(0);
+    expect(own.length).toBeGreaterThan(0);
     const hidden = [...named].filter((symbol) => !importable.has(symbol));
     return hidden.map((symbol) => `${file.fileName}: ${symbol.name}`);
   });
   expect(missing).toEqual([]);
 });
 
-const isOurType = ({ flags, declarations }: ts.Symbol): boolean =>
+const isOurType = ({ name, flags, declarations }: ts.Symbol): boolean =>
+  !INTERNAL.includes(name) &&
   (flags & (ts.SymbolFlags.Interface | ts.SymbolFlags.TypeAlias | ts.SymbolFlags.Class)) !== 0 &&
   declarations?.[0]?.getSourceFile().fileName.includes('/dist-client/') === true;

@@ -5,17 +5,18 @@
  * warned if it fails because of bad settings or an outage (warnings.ts).
  */
 
-import { type ConnectOptions, Henge, HengeError, type Keyspace } from '../../index.js';
+import {
+  type ClientOrUrl,
+  type ClientSource,
+  type ConnectOptions,
+  Henge,
+  HengeError,
+  type Keyspace,
+} from '../../index.js';
 import { afterPoll } from './real-time.js';
 import { Warnings } from './warnings.js';
 
-/**
- * A client or one of its namespaces, a promise of one, or a function that returns one: the caller closes it. Or a URL,
- * seeds, or the options of a client: the adapter makes a client and closes it. Without a URL or seeds, the adapter
- * reads HENGE_URL, then HENGE_SEEDS.
- */
-export type ClientSource = ClientOrUrl | ConnectOptions;
-export type ClientOrUrl = Keyspace | PromiseLike<Keyspace> | (() => Keyspace | PromiseLike<Keyspace>) | string;
+export type { ClientOrUrl, ClientSource };
 
 /** Longer than a write takes that waits out failovers. It ends the wait for a long scan, or for a client's promise. */
 const CLOSE_FAILOVERS_MAX = 6;

@@ -1,7 +1,9 @@
 /** What the handlers use of Next's cache interfaces (next/dist/server/lib, 16.4 and 16.5). Durations are seconds. */
 
+/** The headers of the request that Next is serving. */
 export type RequestHeaders = Readonly<Record<string, unknown>>;
 
+/** What Next gives a new handler. */
 export interface ServerContext {
   readonly serverDistDir?: string | undefined;
   /** `cacheMaxMemorySize` of the app, in bytes. */
@@ -10,15 +12,18 @@ export interface ServerContext {
   readonly _requestHeaders?: RequestHeaders | undefined;
 }
 
+/** Seconds until an entry is stale, and until it expires. */
 export interface CacheControl {
   readonly revalidate: number | false;
   readonly expire?: number | undefined;
 }
 
+/** Seconds for which the entries of an invalidated tag are still served. */
 export interface Durations {
   readonly expire?: number | undefined;
 }
 
+/** What Next says about a read. */
 export interface ReadContext {
   /** FETCH, IMAGE, or a kind of page or route. */
   readonly kind: string;
@@ -32,6 +37,7 @@ export interface ReadContext {
   readonly softTags?: readonly string[] | undefined;
 }
 
+/** What Next says about a write. */
 export interface WriteContext {
   readonly tags?: readonly string[] | undefined;
   readonly cacheControl?: CacheControl | undefined;

@@ -10,6 +10,17 @@ import type { Handlers } from './handlers.js';
 import type { ResponseCache } from './responses.js';
 import { refuseOldNext } from './version.js';
 
+export type {
+  CacheControl,
+  Durations,
+  FunctionEntry,
+  ReadContext,
+  RequestHeaders,
+  ResponseEntry,
+  ServerContext,
+  WriteContext,
+} from './contract.js';
+
 if (process.env.NEXT_RUNTIME !== 'edge') refuseOldNext();
 
 const loaded = process.env.NEXT_RUNTIME === 'edge' ? Promise.resolve(undefined) : import('./handlers.js');

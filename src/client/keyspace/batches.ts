@@ -10,11 +10,14 @@ const MANY_IN_FLIGHT_MAX = 4_096;
 
 /**
  * Values under their keys. The second type is for records whose type is an interface, which has no index signature. It
- * refuses lists, promises, dates and functions, which all have one of the language's own symbols.
+ * refuses lists, promises, dates and functions, which all have one of the language's own symbols. It cannot check the
+ * values, so a namespace with a value type does not take it.
  */
-export type ValuesByKey =
-  | Readonly<Record<string, unknown>>
-  | (object & { readonly [S in Extract<SymbolConstructor[keyof SymbolConstructor], symbol>]?: never });
+export type ValuesByKey<V = unknown> =
+  | Readonly<Record<string, V>>
+  | ((unknown extends V ? object : never) & {
+      readonly [S in Extract<SymbolConstructor[keyof SymbolConstructor], symbol>]?: never;
+    });
 
 export const countOf = (outcomes: readonly boolean[]): number => outcomes.filter(Boolean).length;
 

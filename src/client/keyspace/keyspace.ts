@@ -30,8 +30,11 @@ import type { ValuesByKey } from './batches.js';
 import { Operations, type Parts } from './operations.js';
 import { type Commands, commandChannel, traced, traceSubscribe } from './tracing.js';
 
-/** The methods on keys that a client and its namespaces have. A missing key is undefined, never an error. */
-export class Keyspace {
+/**
+ * The methods on keys that a client and its namespaces have. A missing key is undefined, never an error. `V` is the
+ * type of the values: see `namespace`.
+ */
+export class Keyspace<V = unknown> {
   readonly #parts: Parts;
   readonly #prefix: string;
   readonly #client: Keyspace;
@@ -58,29 +61,32 @@ export class Keyspace {
     return this.#client;
   }
 
-  /** The keys that begin with `name:`, with the same methods. Namespaces nest. */
-  namespace(name: string): Keyspace {
+  /**
+   * The keys that begin with `name:`, with the same methods. Namespaces nest. After `namespace<User>('user')`, reads
+   * return a User, and the compiler refuses to store anything else. Nothing is checked at run time.
+   */
+  namespace<T = V>(name: string): Keyspace<T> {
     if (typeof name !== 'string' || name === '') throw wrongArgument('a namespace needs a name');
     return this.behind(`${name}:`);
   }
 
   /** @internal The keys that begin with the prefix. */
-  behind(prefix: string): Keyspace {
+  behind<T = V>(prefix: string): Keyspace<T> {
     return new Keyspace(this.#parts, this.#prefix + prefix, this.#client);
   }
 
   /** The value, or undefined if the key is missing. */
-  get<T = unknown>(key: Key, options?: GetOptions): Promise<T | undefined> {
+  get<T extends V = V>(key: Key, options?: GetOptions): Promise<T | undefined> {
     return this.#calls.get<T>(key, options);
   }
 
   /** The value with its version and its remaining time to live. */
-  getEntry<T = unknown>(key: Key, options?: EntryOptions): Promise<Entry<T> | undefined> {
+  getEntry<T extends V = V>(key: Key, options?: EntryOptions): Promise<Entry<T> | undefined> {
     return this.#calls.getEntry<T>(key, options);
   }
 
   /** The values, in the order of the keys. Rejects with the first error, if any. */
-  getMany<T = unknown>(keys: Iterable<Key>, options?: GetOptions): Promise<(T | undefined)[]> {
+  getMany<T extends V = V>(keys: Iterable<Key>, options?: GetOptions): Promise<(T | undefined)[]> {
     return this.#calls.getMany<T>(keys, options);
   }
 
@@ -98,9 +104,9 @@ export class Keyspace {
    * Stores the value. With `ifAbsent` or `ifVersion` it resolves to the new version, or to undefined if the condition
    * did not hold and nothing was stored.
    */
-  set(key: Key, value: unknown, options: ConditionalSetOptions): Promise<Version | undefined>;
-  set(key: Key, value: unknown, options?: SetOptions): Promise<void>;
-  set(key: Key, value: unknown, options?: SetOptions): Promise<unknown> {
+  set(key: Key, value: V, options: ConditionalSetOptions): Promise<Version | undefined>;
+  set(key: Key, value: V, options?: SetOptions): Promise<void>;
+  set(key: Key, value: V, options?: SetOptions): Promise<unknown> {
     return this.#calls.set(key, value, options);
   }
 
@@ -123,9 +129,9 @@ export class Keyspace {
    * Stores every value under its key. An entry's own options override `options`. Rejects with the first error; the
    * other entries may have been stored.
    */
-  setMany(entries: Iterable<readonly [Key, unknown, SetOptions?]>, options?: SetOptions): Promise<void>;
-  setMany(entries: ValuesByKey, options?: SetOptions): Promise<void>;
-  setMany(entries: Iterable<readonly [Key, unknown, SetOptions?]> | ValuesByKey, options?: SetOptions): Promise<void> {
+  setMany(entries: Iterable<readonly [Key, V, SetOptions?]>, options?: SetOptions): Promise<void>;
+  setMany(entries: ValuesByKey<V>, options?: SetOptions): Promise<void>;
+  setMany(entries: Iterable<readonly [Key, V, SetOptions?]> | ValuesByKey<V>, options?: SetOptions): Promise<void> {
     return this.#calls.setMany(entries, options);
   }
 
@@ -133,7 +139,7 @@ export class Keyspace {
    * Deletes the key and resolves to its value. If several callers take a key at the same time, only one gets the value;
    * the others get undefined.
    */
-  take<T = unknown>(key: Key, options?: WriteOptions): Promise<T | undefined> {
+  take<T extends V = V>(key: Key, options?: WriteOptions): Promise<T | undefined> {
     return this.#calls.take<T>(key, options);
   }
 
@@ -202,7 +208,11 @@ export class Keyspace {
    * calls for one key in this process share one read, one run of the loader, and its result.
    * @see GetOrSetOptions for stale values and for a failing cache
    */
-  getOrSet<T>(key: Key, load: Loader<T>, options?: GetOrSetOptions<T>): Promise<T> {
+  getOrSet<T extends V | undefined>(
+    key: Key,
+    load: Loader<T>,
+    options?: GetOrSetOptions<T>,
+  ): Promise<T | (unknown extends V ? never : V)> {
     return this.#calls.getOrSet<T>(key, load, options);
   }
 
@@ -250,7 +260,7 @@ export class Keyspace {
    * and be missed if it is created or deleted meanwhile. With `values`, yields pairs, and no Redis hashes.
    */
   scan(options?: ScanOptions & { values?: false | undefined }): AsyncGenerator<FoundKey, void, undefined>;
-  scan<T = unknown>(options: ScanOptions & { values: true }): AsyncGenerator<[FoundKey, T], void, undefined>;
+  scan<T extends V = V>(options: ScanOptions & { values: true }): AsyncGenerator<[FoundKey, T], void, undefined>;
   scan(options?: ScanOptions): AsyncGenerator<FoundKey | [FoundKey, unknown], void, undefined> {
     return this.#calls.scan(options);
   }

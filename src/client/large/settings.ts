@@ -9,7 +9,8 @@ const LARGE_BYTES_DEFAULT = 268_435_456;
 /** Bounds the requests for one value on nodes with a tiny `--max-value`. */
 export const CHUNKS_MAX = 65_536;
 
-type LargeValuesOption =
+/** The forms of the option `largeValues`. */
+export type LargeValuesOption =
   | boolean
   | { readonly bytesMax?: number | undefined; readonly readBytesMax?: number | undefined };
 
