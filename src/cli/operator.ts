@@ -11,7 +11,7 @@ import { Failure } from './command.js';
 const COMMAND_MS_MAX = 10_000;
 const NAMES_SHOWN_MAX = 5;
 /** The answer of a node whose release lacks the command. */
-const UNKNOWN = 'unknown command for operators';
+export const UNKNOWN = 'unknown command for operators';
 
 /**
  * Sends a command to one node after the other until one runs it. A node whose primary process is gone refuses every

@@ -33,6 +33,7 @@ export const COMMANDS: Readonly<Record<string, readonly [description: string, lo
   ring: ['draw the share of the slots that each node leads', ring],
   where: ['show the slot of a key and the node that leads it; the key need not exist', ring],
   top: ['watch the nodes: operations a second, hit ratio, memory; q quits', () => import('./top.js')],
+  'prepare-stop': ['wait until the cluster can spare a node, before a restart', () => import('./prepare-stop.js')],
   drain: ['ask a node to leave, and wait until other nodes have all its data', members],
   remove: ['remove dead nodes at once, and wait until other nodes hold their copies', members],
   weight: ["change a node's share of the slots, and wait until the data has moved", members],

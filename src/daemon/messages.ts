@@ -8,6 +8,8 @@ import type {
   OperatorCommand,
   RebalanceStatus,
   RegionCommand,
+  StopAnswer,
+  StopCommand,
   SwapPlan,
   TopologyView,
 } from '../cluster/index.js';
@@ -67,7 +69,7 @@ export interface Asker {
   readonly address: string;
 }
 
-export type OperatorAnswer = RebalanceStatus | SwapPlan | Traffic | Past | NodeLoad | RegionAnswer;
+export type OperatorAnswer = RebalanceStatus | SwapPlan | Traffic | Past | NodeLoad | RegionAnswer | StopAnswer;
 
 /** `refusal`: why the command could not be done. */
 export type OperatorOutcome = { readonly status: OperatorAnswer } | { readonly refusal: string };
@@ -79,7 +81,7 @@ export type FromWorker =
   | {
       readonly kind: 'operate';
       readonly id: number;
-      readonly command: OperatorCommand | RegionCommand | Exclude<NodeQuestion, { kind: 'slots' }>;
+      readonly command: OperatorCommand | RegionCommand | StopCommand | Exclude<NodeQuestion, { kind: 'slots' }>;
       readonly by: Asker;
     }
   | { readonly kind: 'ready'; readonly ports: Ports; readonly io: Io }

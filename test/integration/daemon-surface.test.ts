@@ -86,7 +86,7 @@ describe('a node is not started', () => {
       return `${status} ${stdout}${stderr}`;
     };
     expect(await attempt('--name=a')).toMatch(/^2 [\s\S]*node a of the cluster in .* runs already/);
-    expect(await attempt('--name=b', '--rf=5')).toMatch(/^2 .*--rf is 5 here but \d in/);
+    expect(await attempt('--name=b', '--rf=5')).toMatch(/^2 .*--rf is 5 here but \d in.*henge rf 5/);
     expect(await attempt('--name=a', `--listen=${daemon.address}`)).toMatch(
       /^1 .*another one with --listen .*EADDRINUSE/,
     );

@@ -4,6 +4,7 @@
  * - `world`: worlds that seeds rarely draw (worlds.ts).
  * - `uneven`: worlds with giant slots, values of mixed sizes, and several workers.
  * - `stops`: nodes stop as planned and return, one at a time, like in an upgrade. No call at `quorum` fails.
+ * - `turns`: all nodes ask to stop at once, and Henge alone keeps them from doing so together.
  * - `struck`, `dead`: a fault hits a change of members, in each phase and at each participant. In `dead` scenes
  *   the machine never returns. Without other faults the promises must hold, and the change must end.
  * - `tags`: the applications use tags, in the worlds of `--tags`.
@@ -14,6 +15,7 @@
 import { firstProblem } from './bugs.js';
 import { type RunOptions, simulate } from './run.js';
 import type { Mutation } from './world/mutations.js';
+import { TOOK_TURNS } from './world/stop-turns.js';
 import { STRIKES, type Strike, strikeState } from './world/strikes.js';
 import { firewallWorldOf, stopsWith, tagWorldOf, UNEVEN_WORLDS, usualWorldOf, WORLDS } from './worlds.js';
 
@@ -119,6 +121,7 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     `locks: world ${name}`,
     () => problems({ ...world, seed: at + 1, hasLocks: true }),
   ]),
+  ...upTo(STOP_SEEDS).map((seed): [string, Scene] => [`turns: seed ${seed}`, () => tookTurns(seed)]),
   ...FOUND.map((seed): [string, Scene] => [`found: seed ${seed}`, () => problems(usualWorldOf(seed))]),
   ...[2, 3].flatMap((rf) =>
     upTo(STOP_SEEDS).map((seed): [string, Scene] => [
@@ -129,6 +132,13 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
 ]);
 
 const problems = async (options: RunOptions): Promise<readonly string[]> => (await simulate(options)).problems;
+
+async function tookTurns(seed: number): Promise<readonly string[]> {
+  const stops = stopsWith(2);
+  const world = { ...stops.world, nodes: 2 + (seed % 3) };
+  const run = await simulate({ ...stops, seed, world, faults: ['nodes take turns'] });
+  return [...run.problems, ...(run.reached.has(TOOK_TURNS) ? [] : ['the nodes wait for each other'])];
+}
 
 async function noticed(bug: Mutation): Promise<readonly string[]> {
   return (await firstProblem(bug)) === undefined ? ['no seed catches the bug'] : [];

@@ -52,6 +52,7 @@ import { patientWith } from './patience.js';
 import { announce, type Ports, withPorts } from './ports.js';
 import { type Prober, probeMember } from './probe.js';
 import { rest } from './resting.js';
+import { runStopCommand } from './stop-command.js';
 import { Supervisor } from './supervisor.js';
 
 const ALIVE_POLL_MS = 5;
@@ -148,8 +149,10 @@ export class Daemon implements NodeState {
       onWorkers: () => this.#leaveFootprint(),
       onReport: (report) => this.#plane.onReport(report),
       onTopology: (view) => this.#plane.onPeerView(view),
-      operate: (command, by) =>
-        isRegionCommand(command) ? this.#regions.operate(command, by) : this.operate(command, by),
+      operate: async (command, by) => {
+        if (command.kind === 'stop') return runStopCommand(this.#plane, self.name, command);
+        return isRegionCommand(command) ? this.#regions.operate(command, by) : this.operate(command, by);
+      },
     });
   }
 

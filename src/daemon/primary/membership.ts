@@ -290,7 +290,10 @@ async function agreeOn(
     throw new ConfigError(`the record config in ${registry.location} is damaged or has an unknown format`);
   }
   const refuse = (option: OptionName, difference: string): never => {
-    throw new ConfigError(`${flagOf(option)} ${difference} the cluster in ${registry.location}; all nodes must agree`);
+    const advice = option === 'rf' ? `. To change it, start with --rf ${found.rf} and run: henge rf ${config.rf}` : '';
+    throw new ConfigError(
+      `${flagOf(option)} ${difference} the cluster in ${registry.location}; all nodes must agree${advice}`,
+    );
   };
   const wanted = RebalanceRecord.safeParse((await registry.get('rebalance'))?.value).data?.rf;
   const wasChanged = (current.rf ?? wanted) !== undefined;

@@ -17,6 +17,7 @@ import {
   type OperatorCommand,
   type RegionCommand,
   Silence,
+  type StopCommand,
   type TopologyView,
 } from '../../cluster/index.js';
 import type { NativeArena } from '../../store/index.js';
@@ -118,7 +119,7 @@ export interface SupervisorParts {
   /** A worker learned of a newer topology from another node. */
   readonly onTopology: (topology: TopologyView) => void;
   /** An operator's command came to a worker. Rejects with a sentence when it cannot be done. */
-  readonly operate: (command: OperatorCommand | RegionCommand, by: Asker) => Promise<OperatorAnswer>;
+  readonly operate: (command: OperatorCommand | RegionCommand | StopCommand, by: Asker) => Promise<OperatorAnswer>;
 }
 
 export class Supervisor {

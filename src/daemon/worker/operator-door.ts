@@ -3,7 +3,7 @@
  * because only that process uses the registry and knows all workers. An orphaned worker refuses them. The worker
  * itself answers the question for its slots.
  */
-import { NodeQuestion, OperatorCommand, RegionCommand } from '../../cluster/index.js';
+import { NodeQuestion, OperatorCommand, RegionCommand, StopCommand } from '../../cluster/index.js';
 import { responseFrame, Status, textFrame, UserRole } from '../../protocol/index.js';
 import type { ControlFrame, SlotBits } from '../../store/index.js';
 import type { Rights } from '../auth/users.js';
@@ -12,6 +12,9 @@ import { contentOf } from '../system/body.js';
 
 /** The most commands that may wait for the primary process. */
 const WAITING_MAX = 16;
+
+const AnyCommand = OperatorCommand.or(NodeQuestion).or(RegionCommand).or(StopCommand);
+type AnyCommand = OperatorCommand | NodeQuestion | RegionCommand | StopCommand;
 
 export class OperatorDoor {
   readonly #waiting = new Map<number, (outcome: OperatorOutcome) => void>();
@@ -24,7 +27,7 @@ export class OperatorDoor {
 
   /** Resolves to the frame that answers the request; never rejects. */
   async answer({ requestId: id, value }: ControlFrame, by: Asker, rights: Rights | undefined): Promise<Buffer> {
-    const { data: command } = OperatorCommand.or(NodeQuestion).or(RegionCommand).safeParse(contentOf(value.toString()));
+    const { data: command } = AnyCommand.safeParse(contentOf(value.toString()));
     if (command === undefined) return refusal(id, 'unknown command for operators');
     const forbidden = whyForbidden(command, rights);
     if (forbidden !== undefined) return refusal(id, forbidden);
@@ -54,7 +57,7 @@ export class OperatorDoor {
   }
 }
 
-function whyForbidden(command: OperatorCommand | NodeQuestion | RegionCommand, rights?: Rights): string | undefined {
+function whyForbidden(command: AnyCommand, rights?: Rights): string | undefined {
   if (rights === undefined || (rights.roles & UserRole.ADMIN) !== 0) return undefined;
   if (command.kind === 'progress' || (command.kind === 'regions' && rights.followed === undefined)) return undefined;
   if (command.kind !== 'follow') return 'this user has no right to do that: it needs admin';

@@ -83,6 +83,10 @@ export class ControlProcess {
     return this.#plane?.view;
   }
 
+  get stopTurn(): ControlPlane['stopTurn'] | undefined {
+    return this.#plane?.stopTurn;
+  }
+
   get rebalance(): RebalanceStatus | undefined {
     return this.#plane?.rebalance;
   }

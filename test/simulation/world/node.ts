@@ -202,6 +202,10 @@ export class SimNode implements Machine {
     return this.#control !== undefined && this.#control === this.#stopping;
   }
 
+  get stopTurn(): ControlProcess['stopTurn'] {
+    return this.#control?.stopTurn;
+  }
+
   /** Starts a new primary process, which takes over the living workers. */
   restartControl(): void {
     if (this.#control !== undefined || !this.isUp) return;

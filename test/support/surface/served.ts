@@ -23,6 +23,7 @@ const COMMAND_LINES = [
   'doctor',
   'verify --duration 500ms --keys 20 --allow slow',
   'bench --duration 200ms --warmup 100ms --keys 100',
+  'prepare-stop a --hold 1ms',
   'rebalance status',
   'rebalance auto on',
 ];
