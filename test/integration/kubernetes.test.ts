@@ -4,6 +4,7 @@ import { cp } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
+import { OPTIONS } from '../../src/daemon/config/config.js';
 import { parseSize } from '../../src/daemon/config/units.js';
 import { CHART, helm, Namespace, podOf, render, set, statefulSetIn } from '../support/chart.js';
 import { henge } from '../support/command.js';
@@ -79,6 +80,35 @@ describe.skipIf(!hasKubernetes)('the Helm chart', () => {
       render(...set(`settings.registry=${ETCD}`), `--set-string=registryRights=${rights}`);
     expect(onEtcd('true')).toContain('configmaps');
     expect(onEtcd('False')).not.toContain('configmaps');
+  });
+
+  it.each([
+    ['replica=5', 'replicas'],
+    ['replicaCount=5', 'replicas'],
+    ['service_monitor=true', 'serviceMonitor'],
+    ['arena.enable=true', 'arena.enabled'],
+    ['settings.memroy=1gb', 'settings.memory'],
+    ['resources.limit.memory=4Gi', 'resources.limits'],
+    ['pod.labels.team=shop', 'podLabels'],
+  ])('refuses %s, and names %s', (value, meant) => {
+    expect(() => render(...set(value))).toThrow(`did you mean ${meant}?`);
+  });
+
+  it("takes a parent chart's values and anchors, and knows every setting of a node", () => {
+    const others = set('global.team=shop', 'enabled=true', 'podDefaults.a=1', 'replica=null', 'redis.enabled=false');
+    expect(render(...others)).toBe(render());
+    const known = readFileSync(join(ROOT, CHART, 'templates/_spelling.tpl'), 'utf8').split(/\W+/);
+    expect(OPTIONS.map(({ name }) => name).filter((name) => !known.includes(name))).toEqual([]);
+  });
+
+  it('gives labels and annotations to the pods and the ServiceMonitor as texts, and keeps the selector', () => {
+    const values = ['podLabels.tier=1', 'podAnnotations.inject=false', 'monitorLabels.a=b', 'monitorAnnotations.c=d'];
+    const rendered = render(...WITH_MONITOR, ...set(...values));
+    const metadata = { labels: { tier: '1', 'app.kubernetes.io/name': 'henge' }, annotations: { inject: 'false' } };
+    expect(statefulSetIn(rendered).spec.template).toMatchObject({ metadata });
+    expect(rendered.match(/tier/g)).toHaveLength(1);
+    expect(rendered).toContain('  labels: {"a":"b"}\n  annotations: {"c":"d"}\nspec:\n  jobLabel');
+    expect(() => render(...set('podLabels.app\\.kubernetes\\.io/name=other'))).toThrow('selects the pods');
   });
 
   it('advertises and probes the ports that the settings name', () => {
@@ -194,7 +224,9 @@ describe.skipIf(!hasKubernetes)('the API server of Kubernetes', () => {
     expect(Object.keys(secrets)).toEqual(['cache-authority', 'cache-client', 'cache-identity']);
     expect(Object.keys(secrets['cache-identity'] ?? {})).toEqual(['ca.crt', 'node.crt', 'node.key', 'secret']);
 
-    namespace.helm('upgrade', 'cache', CHART, ...set('image=henge:2'));
+    const warned = namespace.helm('upgrade', 'cache', CHART, ...set('image=henge:2', 'colour=red', 'settings.rf=3'));
+    expect(warned).toMatch(/does not know these values: colour\..*henge rf 3/s);
+    expect(podOf(namespace.statefulSet('cache')).variables.HENGE_TRUST_LOCAL).toBe('none');
     expect(choicesOf(namespace, 'cache')).toEqual(['kubernetes:cache', 'cache-identity']);
     namespace.helm('rollback', 'cache', '1');
     namespace.helm('uninstall', 'cache');
@@ -278,6 +310,20 @@ describe.skipIf(!hasKubernetes)('the API server of Kubernetes', () => {
     const words = ['--image=henge', '--restart=Never', '--override-type=strategic', `--overrides=${overrides}`];
     expect(namespace.kubectl('run', 'move', ...words)).toContain('created');
   });
+
+  it.for(RELEASES.filter(({ name }) => name === '1d6234fb'))(
+    'upgrades a release of the chart of $name, which goes on trusting loopback, and rolls it back',
+    { ...LONG, tags: ['slow'] },
+    (release) => {
+      const namespace = new Namespace(kubernetes, 'trusting');
+      namespace.helm('install', 'cache', join(dirname(release.main), '../..', CHART), ...set('replica=5'));
+      const upgrade = (...values: string[]) => namespace.helm('upgrade', 'cache', CHART, '--reuse-values', ...values);
+      expect(upgrade).toThrow('--set replica=null');
+      expect(upgrade(...set('replica=null'))).not.toContain('WARNING');
+      expect(podOf(namespace.statefulSet('cache')).variables).not.toHaveProperty('HENGE_TRUST_LOCAL');
+      expect(namespace.helm('rollback', 'cache')).toContain('success');
+    },
+  );
 
   describe.for(RELEASES.filter(({ name }) => name === '3d0c1fd8'))(
     'with a release of the chart of $name',

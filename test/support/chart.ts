@@ -46,7 +46,7 @@ export const statefulSetIn = (manifests: string): StatefulSet =>
     .find((object) => object?.kind === 'StatefulSet');
 
 /** The fields of a StatefulSet's pods and of their container, with the variables by name. */
-export function podOf({ spec }: StatefulSet) {
+export function podOf({ spec }: Pick<StatefulSet, 'spec'>) {
   const pod = spec.template.spec;
   const [container] = pod.containers;
   const variables = Object.fromEntries(container.env.map(({ name, value }) => [name, value]));

@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import { MAIN } from '../../bench/paths.js';
 import { Daemon } from '../../bench/targets/daemon.js';
 import { freePort } from '../../bench/targets/process.js';
-import { type Namespace, podOf } from './chart.js';
+import { type Namespace, type Pod, podOf } from './chart.js';
 
 export interface Placement {
   readonly name: string;
@@ -28,9 +28,9 @@ export class RunningPod extends Daemon {
     super([], ['env', ...Object.entries(variables).map(([name, value]) => `${name}=${value}`), ...spec.command]);
   }
 
-  /** Starts a pod of a StatefulSet, as the API server has it. Does not wait until it is ready. */
-  static async launch(namespace: Namespace, { name, ip, folder }: Placement): Promise<RunningPod> {
-    const spec = podOf(namespace.statefulSet(name.replace(/-\d+$/, '')));
+  /** Starts a pod of a StatefulSet, by default from its current template. Does not wait until it is ready. */
+  static async launch(namespace: Namespace, { name, ip, folder }: Placement, pod?: Pod): Promise<RunningPod> {
+    const spec = podOf(pod ? { spec: { template: { spec: pod } } } : namespace.statefulSet(name.replace(/-\d+$/, '')));
     const root = join(folder, name);
     mount(namespace, spec, root);
     const ports = new Map<string, number>();
@@ -53,6 +53,16 @@ export class RunningPod extends Daemon {
       variables[name] = valueFrom ? (fields[valueFrom.fieldRef.fieldPath] ?? '') : `${isMounted ? root : ''}${text}`;
     }
     return new RunningPod(spec, variables);
+  }
+
+  get httpPort(): number {
+    return Number(this.variables.HENGE_HTTP?.split(':').at(-1));
+  }
+
+  /** The readiness probe. */
+  async isReady(): Promise<boolean> {
+    const response = await fetch(`http://127.0.0.1:${this.httpPort}/readyz`, { method: 'HEAD' }).catch(() => undefined);
+    return response?.ok === true;
   }
 
   /** Like `kubectl exec`. Resolves to the command's output. @throws unless it succeeds */

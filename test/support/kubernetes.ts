@@ -1,6 +1,6 @@
 /**
  * The API server of Kubernetes for tests, with an etcd of its own. It checks and stores objects like that of a real
- * cluster, but nothing acts on them: no pod starts.
+ * cluster, but nothing acts on them unless a test starts the controllers.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
@@ -64,6 +64,7 @@ export class TestKubernetes implements AsyncDisposable {
   readonly #kill = () => this.#server.kill('SIGKILL');
   readonly #words: readonly string[];
   #server: ChildProcess;
+  #killControllers = (): void => {};
 
   private constructor(
     readonly etcd: Etcd,
@@ -113,6 +114,15 @@ export class TestKubernetes implements AsyncDisposable {
     const kubernetes = new TestKubernetes(await Etcd.start(), await freePort());
     await kubernetes.#untilReady();
     return kubernetes;
+  }
+
+  /** Starts the controllers that make and delete the pods of a StatefulSet. pod-runner.ts runs those pods. */
+  startControllers(): void {
+    const controllers = '--controllers=statefulset,disruption,serviceaccount,garbagecollector,namespace';
+    const words = [controllers, `--kubeconfig=${this.#kubeconfig}`, '--leader-elect=false', '--secure-port=0'];
+    const manager = spawn(join(PROGRAMS, 'kube-controller-manager'), words, { stdio: 'ignore' });
+    this.#killControllers = () => void manager.kill('SIGKILL');
+    process.once('exit', this.#killControllers);
   }
 
   /** Kills the server, and starts it again after `meanwhile`. */
@@ -190,7 +200,8 @@ export class TestKubernetes implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#kill();
-    process.off('exit', this.#kill);
+    this.#killControllers();
+    process.off('exit', this.#kill).off('exit', this.#killControllers);
     await this.etcd[Symbol.asyncDispose]();
     this.#folder[Symbol.dispose]();
   }

@@ -4,7 +4,8 @@ image: henge:latest
 # Number of nodes. When you reduce it, the nodes that go first hand all their data over.
 replicas: 3
 
-# Longest time that a node gets to hand its data over: six hours. A pod ends as soon as its node has left.
+# Longest time that a node gets to hand its data over, or to wait until the cluster can spare it: six hours. A pod ends
+# as soon as that is done.
 terminationGracePeriodSeconds: 21600
 
 # Settings of the nodes by the names that a file for `henge serve --config` has; docs/configuration.md has them.
@@ -18,6 +19,9 @@ settings:
   # `kubernetes`, or an etcd such as etcd:http://etcd:2379. Without it a release keeps its registry, and a new release
   # uses Kubernetes' API. `helm template` and Argo CD need this and `identity`: see docs/kubernetes.md.
   # registry: kubernetes
+  # `none`: callers inside the pod, such as a mesh's sidecar or `kubectl port-forward`, need a certificate like all others.
+  # `loopback`: they may use plain HTTP. Without it a release keeps what it has, and `helm install` chooses `none`.
+  # trustLocal: none
 
 # Whether pods may write ConfigMaps and Leases although their registry is etcd, as `henge registry move` needs it.
 registryRights: false
@@ -60,8 +64,16 @@ listenHost: '[::]'
 # that the chart sets too, such as securityContext, replaces the chart's as a whole.
 pod: {}
 
+# More labels and annotations for the pods.
+podLabels: {}
+podAnnotations: {}
+
 # Whether Prometheus reads the metrics. This needs the Prometheus operator.
 serviceMonitor: false
+
+# Labels and annotations for the ServiceMonitor, such as the label by which your Prometheus selects it.
+monitorLabels: {}
+monitorAnnotations: {}
 
 # If the nodes have users: name of a Secret with the `username` and `password` for Prometheus.
 monitorLogin: ''

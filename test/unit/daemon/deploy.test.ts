@@ -1,9 +1,7 @@
 /** Nodes accept the settings in deploy/. */
 import { readdirSync, readFileSync } from 'node:fs';
-import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { parseDuration } from '../../../src/cli/command.js';
 import { loadConfig } from '../../../src/daemon/config/config.js';
 
 type Environment = Record<string, string>;
@@ -28,7 +26,6 @@ interface Pod {
 interface Container {
   readonly env: readonly { readonly name: string; readonly value?: string }[];
   readonly livenessProbe: object;
-  readonly lifecycle: { readonly preStop: { readonly exec: { readonly command: readonly string[] } } };
 }
 
 const CHART = 'helm/henge';
@@ -73,39 +70,9 @@ it('the Helm chart uses each of its values', () => {
 const HOUR_SECONDS = 3_600;
 const graceSeconds = pods[0]?.terminationGracePeriodSeconds ?? 0;
 
-/** Runs the hook of pod henge-2. `statuses` are those of its `henge` commands. Resolves to their arguments. */
-async function stopPod(replicas: number, statuses: readonly number[]): Promise<readonly string[][]> {
-  const commands: string[][] = [];
-  const response = { toArray: async () => [Buffer.from(JSON.stringify({ spec: { replicas } }))] };
-  let ended: unknown;
-  const modules = {
-    spawnSync: (_: string, words: string[]) => ({ status: statuses[commands.push([...words]) - 1] }),
-    readFileSync: () => 'content',
-    setTimeout: async () => {},
-    get: (_options: object, onResponse: (answer: object) => unknown) => {
-      ended = onResponse(response);
-    },
-  };
-  const globals = { require: () => modules, process: { env: { HENGE_NAME: 'henge-2' } }, Buffer, AbortSignal };
-  runInNewContext(containers[0]?.lifecycle.preStop.exec.command.at(-1) ?? '', globals);
-  await ended;
-  return commands;
-}
-
-it('a pod that goes for good has hours to drain, and its hook waits for all of that time', async () => {
-  const [[command, node, option, wait = ''] = []] = await stopPod(2, [0]);
-  expect([command, node, option]).toEqual(['drain', 'henge-2', '--wait']);
+it('a pod has hours to drain or to wait, and its hook knows how long', () => {
   expect(graceSeconds).toBeGreaterThanOrEqual(2 * HOUR_SECONDS);
-  expect(parseDuration(wait)).toBeGreaterThanOrEqual(graceSeconds * 1_000);
-});
-
-it('the hook waits on after a failed command, but not for ever', async () => {
-  expect(await stopPod(2, [1, 1, 0])).toHaveLength(3);
-  await expect(stopPod(2, [])).rejects.toThrow('henge-2 stops before it has handed all data over');
-});
-
-it('a pod that restarts keeps its place', async () => {
-  expect(await stopPod(3, [0])).toEqual([]);
+  expect(inKubernetes.GRACE_SECONDS).toBe(String(graceSeconds));
 });
 
 it('the liveness probe spares a node that joins, and ends one that hangs without the grace period of a drain', () => {

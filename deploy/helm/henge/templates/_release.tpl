@@ -20,13 +20,15 @@ Each comes from the values, or else from the release's StatefulSet, or else is t
 { app.kubernetes.io/name: henge, app.kubernetes.io/instance: {{ .Release.Name | quote }} }
 {{- end }}
 
-{{- /* Of a pod's specification, as JSON: `registry`, its entry for HENGE_REGISTRY, and `identity`, a Secret's name. */}}
+{{- /* Of a pod's specification, as JSON: `registry`, its entry for HENGE_REGISTRY, `identity`, a Secret's name, and two settings. */}}
 {{- define "henge.choicesOf" }}
 {{- $choices := dict }}
 {{- range .containers }}
 {{- if has .name (list "henge" "henge-upgraded") }}
 {{- range .env }}
 {{- if eq .name "HENGE_REGISTRY" }}{{ $_ := set $choices "registry" (omit . "name") }}{{ end }}
+{{- if eq .name "HENGE_RF" }}{{ $_ := set $choices "rf" .value }}{{ end }}
+{{- if eq .name "HENGE_TRUST_LOCAL" }}{{ $_ := set $choices "trustLocal" .value }}{{ end }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -41,6 +43,7 @@ The decision, as JSON:
   registry         `value` or `valueFrom` of HENGE_REGISTRY; empty if the running pods have none
   identity         name of the Secret
   isIdentityMade   whether this install makes that Secret
+  trustLocal       the default of that setting: none for a new release, or else what the pods have
   before           the choices of the running pods; empty for a new release
   others           the choices of the namespace's other StatefulSets, by name
 */}}
@@ -98,7 +101,8 @@ The decision, as JSON:
 {{- end }}
 {{- end }}
 {{- end }}
-{{- dict "registry" $registry "identity" $identity "isIdentityMade" $isIdentityMade "before" $before "others" $others | toJson }}
+{{- $trustLocal := ternary $before.trustLocal "none" (empty $isNew) }}
+{{- dict "trustLocal" $trustLocal "registry" $registry "identity" $identity "isIdentityMade" $isIdentityMade "before" $before "others" $others | toJson }}
 {{- end }}
 
 {{- /*
@@ -136,5 +140,5 @@ both. A container with another name is replaced as a whole instead, so it has on
     settings.registry=kubernetes
     identity={{ .name }}-identity
 
-For a new release, create that Secret yourself: see "Argo CD and helm template" in docs/kubernetes.md.
+For a new release, also set settings.trustLocal=none, and create that Secret yourself: see "Argo CD and helm template" in docs/kubernetes.md.
 {{- end }}

@@ -35,7 +35,8 @@
 }}
 {{- /* The nodes share one certificate, so commands in a pod check this name instead of a node's address. */}}
 {{- $_ := set $variables "HENGE_TLS_NAME" "henge" }}
-{{- if .Values.redis }}{{ $_ := set $variables "HENGE_REDIS" (printf "%s:6379" $host) }}{{ end }}
+{{- if include "henge.isOn" .Values.redis }}{{ $_ := set $variables "HENGE_REDIS" (printf "%s:6379" $host) }}{{ end }}
+{{- with (include "henge.release" . | fromJson).trustLocal }}{{ $_ := set $variables "HENGE_TRUST_LOCAL" . }}{{ end }}
 {{- /* Pods may share the volume, so each file has its pod's name. */}}
 {{- if include "henge.arenaKind" . }}{{ $_ := set $variables "HENGE_ARENA" "/arena/$(POD_NAME)" }}{{ end }}
 {{- range $variable, $text := include "henge.settings" . | fromJson }}{{ $_ := set $variables $variable $text }}{{ end }}
@@ -59,9 +60,50 @@
 {{- . | default "" | trim | regexFind `[1-9]\d*$` }}
 {{- end }}
 
-{{- /* For a template the text "false", as --set-string passes it, would be true. */}}
+{{- /* For a template the text "false", as --set-string passes it, would be true. So would { enabled: false }. */}}
 {{- define "henge.isOn" }}
-{{- if and . (not (has (toString . | trim | lower) (list "false" "no" "off" "0"))) }}true{{ end }}
+{{- if and (kindIs "map" .) (hasKey . "enabled") }}{{ include "henge.isOn" .enabled }}
+{{- else if and . (not (has (toString . | trim | lower) (list "false" "no" "off" "0"))) }}true{{ end }}
+{{- end }}
+
+{{- /* Labels or annotations as JSON. Kubernetes takes only texts, where YAML and --set make numbers and booleans. */}}
+{{- define "henge.texts" }}
+{{- $texts := dict }}
+{{- if and . (not (kindIs "map" .)) }}{{ fail (printf "Labels and annotations are mappings such as { team: shop }, not %v" .) }}{{ end }}
+{{- range $key, $value := . | default dict }}
+{{- if kindIs "map" $value }}
+{{- fail (printf "The label or annotation %s must be a text. With --set, write each dot of its name as \\." $key) }}
+{{- end }}
+{{- if not (kindIs "invalid" $value) }}{{ $_ := set $texts $key (ternary $value (toJson $value) (kindIs "string" $value)) }}{{ end }}
+{{- end }}
+{{- toJson $texts }}
+{{- end }}
+
+{{- /*
+As JSON, if this upgrade changes settings.rf: `wanted`, and `actual`, the cluster's factor. The chart can read that only
+from a registry in Kubernetes.
+*/}}
+{{- define "henge.factorChange" }}
+{{- $release := include "henge.release" . | fromJson }}
+{{- $wanted := get (include "henge.settings" . | fromJson) "HENGE_RF" | default "2" | trim }}
+{{- $change := dict }}
+{{- if and $release.before (ne $wanted ($release.before.rf | default "2" | trim)) }}
+{{- $_ := set $change "wanted" $wanted }}
+{{- $registry := $release.registry.value | default "" }}
+{{- range ternary (list "config" "rebalance") list (hasPrefix "kubernetes:" $registry) }}
+{{- $record := lookup "v1" "ConfigMap" $.Release.Namespace (printf "%s.%s" (trimPrefix "kubernetes:" $registry) .) }}
+{{- with (dig "data" "value" "{}" $record | fromJson).rf }}{{ $_ := set $change "actual" (toString .) }}{{ end }}
+{{- end }}
+{{- end }}
+{{- toJson $change }}
+{{- end }}
+
+{{- /* Restarted nodes would refuse to start with another factor, or ignore it. */}}
+{{- define "henge.checkFactor" }}
+{{- $change := include "henge.factorChange" . | fromJson }}
+{{- if and $change.actual (ne $change.actual $change.wanted) }}
+{{- fail (printf "settings.rf is only for a new cluster, and this one has the replication factor %s. Keep the former value, or first run: kubectl --namespace %s exec %s-0 -- henge rf %s" $change.actual .Release.Namespace (include "henge.name" .) $change.wanted) }}
+{{- end }}
 {{- end }}
 
 {{- /* `volume`, `claim` or nothing. An upgrade with --reuse-values may have no `arena` at all. */}}

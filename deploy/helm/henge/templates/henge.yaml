@@ -1,3 +1,4 @@
+{{- $_ := include "henge.unknownValues" . }}
 {{- $name := include "henge.name" . | quote }}
 {{- $labels := include "henge.labels" . }}
 {{- $release := include "henge.release" . | fromJson }}
@@ -11,6 +12,14 @@
 {{- end }}
 {{- include "henge.checkMemory" . }}
 {{- $pod := .Values.pod | default dict }}
+{{- $graceSeconds := dig "terminationGracePeriodSeconds" .Values.terminationGracePeriodSeconds $pod }}
+{{- /* With --reuse-values the first chart's releases lack the value. */}}
+{{- $graceSeconds = ternary 21600 $graceSeconds (kindIs "invalid" $graceSeconds) | int }}
+{{- $podLabels := include "henge.texts" .Values.podLabels | fromJson }}
+{{- range $label, $text := fromYaml $labels }}
+{{- if ne (dig $label $text $podLabels) $text }}{{ fail (printf "podLabels cannot change %s, which selects the pods" $label) }}{{ end }}
+{{- end }}
+{{- include "henge.checkFactor" . }}
 {{- include "henge.checkLeftClaims" . }}
 {{- include "henge.checkClaim" . -}}
 # Clients connect to any node by the name of this service, and learn the addresses of the others from it.
@@ -23,7 +32,7 @@ spec:
   clusterIP: None
   selector: {{ $labels }}
   ports: [{ name: data, port: {{ $dataPort }} }, { name: http, port: {{ $httpPort }} }]
-{{- if .Values.redis }}
+{{- if include "henge.isOn" .Values.redis }}
 ---
 # Every node takes every key, so Redis clients use one address for all of them.
 apiVersion: v1
@@ -45,20 +54,24 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}
-  # Starts all nodes at once, so that they found the cluster together. Updates still replace one pod at a time.
+  # Starts all nodes at once, so that they found the cluster together. With this policy a rollback may delete a
+  # pod while another is down, so the preStop hook makes pods take turns.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      labels: {{ $labels }}
+      labels: {{ if $podLabels }}{{ merge (fromYaml $labels) $podLabels | toJson }}{{ else }}{{ $labels }}{{ end }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ include "henge.texts" . }}
+      {{- end }}
     spec:
       {{- if not (hasKey $pod "serviceAccountName") }}
       serviceAccountName: {{ $name }}
       {{- end }}
       {{- if not (hasKey $pod "terminationGracePeriodSeconds") }}
-      # Time to hand all data over, if that takes so long. Before a restart a node needs at most 45 s.
-      terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
+      # Time to hand all data over, or to wait until the cluster can spare the node. The shutdown itself takes at most 45 s.
+      terminationGracePeriodSeconds: {{ $graceSeconds }}
       {{- end }}
       {{- if not (hasKey $pod "securityContext") }}
       securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
@@ -93,6 +106,7 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_IP
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
+            - { name: GRACE_SECONDS, value: {{ quote $graceSeconds }} }
             {{- if not (hasKey $variables "HENGE_NAME") }}
             - name: HENGE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -111,7 +125,7 @@ spec:
           ports:
             - { name: data, containerPort: {{ $dataPort }} }
             - { name: http, containerPort: {{ $httpPort }} }
-            {{- if .Values.redis }}
+            {{- if include "henge.isOn" .Values.redis }}
             - { name: redis, containerPort: {{ include "henge.portOf" $variables.HENGE_REDIS | default 6379 }} }
             {{- end }}
           readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 2 }
@@ -181,8 +195,10 @@ metadata:
   name: {{ $name }}
   labels: {{ $labels }}
 rules:
-  # Before a pod stops, it asks how many replicas there should be.
-  - { apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [{{ $name }}], verbs: [get] }
+  # Before a pod stops, it asks how many replicas there should be, and whether its StatefulSet or namespace is being
+  # deleted. A Role gives no access to other namespaces.
+  - { apiGroups: [apps], resources: [statefulsets, statefulsets/scale], resourceNames: [{{ $name }}], verbs: [get] }
+  - { apiGroups: [""], resources: [namespaces], verbs: [get] }
   {{- if or (include "henge.isOn" .Values.registryRights) (hasPrefix "kubernetes:" ($release.registry.value | default "")) }}
   # The registry: records are ConfigMaps, and each node holds a Lease.
   - { apiGroups: [""], resources: [configmaps], verbs: [get, list, watch, create, update] }

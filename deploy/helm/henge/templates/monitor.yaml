@@ -1,4 +1,4 @@
-{{- if .Values.serviceMonitor -}}
+{{- if include "henge.isOn" .Values.serviceMonitor -}}
 {{- $secret := .Values.tlsSecret | default (include "henge.release" . | fromJson).identity }}
 {{- $file := ternary "node" "tls" (empty .Values.tlsSecret) -}}
 # For the Prometheus operator. The job is called henge, as the rules in deploy/monitoring expect.
@@ -6,6 +6,12 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ include "henge.name" . | quote }}
+  {{- with .Values.monitorLabels }}
+  labels: {{ include "henge.texts" . }}
+  {{- end }}
+  {{- with .Values.monitorAnnotations }}
+  annotations: {{ include "henge.texts" . }}
+  {{- end }}
 spec:
   jobLabel: app.kubernetes.io/name
   selector:
