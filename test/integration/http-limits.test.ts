@@ -1,5 +1,6 @@
 /** What the HTTP port refuses, so that no client can hold up the node. */
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
@@ -49,4 +50,34 @@ test('a node that stops does not wait for connections without a request', async 
   await node.ended;
   const [begun, ended] = ['draining', 'stopped'].map((event) => node.log.find((line) => line.event === event)?.time);
   expect(Date.parse(String(ended)) - Date.parse(String(begun))).toBeLessThan(HANDSHAKE_MS_MAX / 2);
+});
+
+test('a full port closes idle connections before one with a request', async () => {
+  using folder = scratch();
+  await using node = await TestDaemon.start(folder.path);
+  const headers = 'host: a\r\nconnection: close\r\nexpect: 100-continue\r\ncontent-length: 5';
+  const upload = await send(node, `PUT /v1/cache/key HTTP/1.1\r\n${headers}\r\n\r\n`);
+  await once(upload, 'readable');
+  const closed = once((await send(node, '')).resume(), 'close');
+  for (let count = 0; count < 1_000; count++) (await send(node, '')).resume();
+  await closed;
+  upload.write('value');
+  expect(await text(upload)).toContain('HTTP/1.1 204');
+});
+
+test('a failed HTTP thread is replaced on the same port', async () => {
+  using folder = scratch();
+  const fault = `${folder.path}/fault.cjs`;
+  writeFileSync(
+    fault,
+    `require('node:diagnostics_channel').subscribe('http.server.request.start', ({ request }) => {
+      if (request.url === '/fail') throw new Error('planted');
+    });`,
+  );
+  await using node = await TestDaemon.startBehind(['env', `NODE_OPTIONS=--require=${fault}`], folder.path);
+  await fetch(`${node.http}/v1/cache/key`, { method: 'PUT', body: 'value' });
+  await send(node, 'GET /fail HTTP/1.1\r\nhost: a\r\n\r\n');
+  expect(await node.event('http-failed')).toMatchObject({ err: { message: 'planted' } });
+  const read = async (): Promise<string> => (await fetch(`${node.http}/v1/cache/key`)).text();
+  await expect.poll(read, { timeout: 30_000 }).toBe('value');
 });

@@ -1,5 +1,6 @@
 /** Turns stored bytes into the body of a response: bytes as they are, strings and numbers as text, the rest as JSON. */
 import { isUtf8 } from 'node:buffer';
+import { HengeError } from '../../../client/base/errors.js';
 import { decodeValue } from '../../../client/codec/codec.js';
 import { decompressUpTo } from '../../../client/codec/compression.js';
 import { Encoding } from '../../../protocol/index.js';
@@ -42,8 +43,9 @@ export function renderAtOnce(encoding: number, bytes: Buffer): Rendered | undefi
   try {
     const plain = isCompressed(encoding) ? decompressUpTo(AT_ONCE.bytesMax, encoding, bytes) : bytes;
     return plain && render(encoding & Encoding.KIND_MASK, plain, AT_ONCE.jsonLengthMax);
-  } catch {
-    // The JSON is too long, or the value is corrupt. The way of large values serves the first and reports the second.
+  } catch (error) {
+    if (error instanceof HengeError) throw error;
+    // The JSON is too long, or zlib has failed. The way of large values serves the first and reports the second.
     return undefined;
   }
 }
