@@ -1,4 +1,4 @@
-/** A client that waits for hundreds of locks: what that costs, and that the locks still pass on at once and in order. */
+/** A client that waits for thousands of locks: what that costs, and that they still pass on at once and in order. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ConnectOptions, Henge } from '../../src/client/index.js';
@@ -18,7 +18,7 @@ beforeAll(async () => {
   const folder = scratch();
   const users = `${folder.path}/users.json`;
   writeUsers(users, { app: userWith(password, { roles: ['read', 'write'], prefixes: ['app:'] }) });
-  cluster = await TestCluster.start('ab', `--users=${users}`);
+  cluster = await TestCluster.start('ab', `--users=${users}`, '--memory=64mb');
   return async () => {
     await cluster[Symbol.asyncDispose]();
     folder[Symbol.dispose]();
@@ -64,11 +64,12 @@ async function passesOnInOrder(holder: Henge, waiters: readonly Henge[]): Promis
   for (const order of turns.values()) expect(order).toEqual([...waiters.keys()]);
 }
 
-test('waiting for 300 locks takes less than a request a second for each', async () => {
+test('waiting for 3,000 locks takes less than a request a second for each', { timeout: 90_000 }, async () => {
   const [holder, standby] = await Promise.all([connect(), connect()]);
-  const all = newNames(300);
+  const all = newNames(3_000);
   const locks = await Promise.all(all.map((name) => holder.lock(name, { ttl: HOUR_MS })));
-  const waits = all.map((name) => standby.withLock(name, () => undefined));
+  const waits = all.map((name) => standby.withLock(name, () => undefined, { wait: HOUR_MS }));
+  await hasWaiters(holder, all.at(-1) as string, 1);
   const issue = vi.spyOn(Fleet.prototype, 'issue');
   const requestsInSecond = async (): Promise<number> => {
     issue.mockClear();

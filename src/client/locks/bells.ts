@@ -15,6 +15,12 @@ import type { Watcher } from '../routing/watches.js';
 const BELLS_MAX = 32;
 const BYTES_MAX = 2_048;
 const SWEEP_MS = 2_000;
+/**
+ * After a gap, the waiters of the shared bell are woken in batches. Each one writes its place, and thousands of writes
+ * at once make a node lose events, which is the next gap.
+ */
+const BATCH_MAX = 100;
+const BATCH_MS = 100;
 
 /** A release has chosen this client, or events may have been missed. */
 type Wake = () => void;
@@ -51,10 +57,21 @@ class SharedBell extends Bell {
   readonly isSharedBell = true;
   /** By the checksum of a bell's key, and then by that key. A collision costs one needless look. */
   readonly #wakes = new Map<number, Map<string, Wake>>();
+  /** Waiters that have not been woken since the last gap. */
+  readonly #due = new Set<Wake>();
 
   override wake = (): void => {
-    for (const wakes of this.#wakes.values()) for (const wake of wakes.values()) wake();
+    for (const wakes of this.#wakes.values()) for (const wake of wakes.values()) this.#due.add(wake);
   };
+
+  wakeBatch(): void {
+    let count = 0;
+    for (const wake of this.#due) {
+      if (count++ === BATCH_MAX) return;
+      this.#due.delete(wake);
+      wake();
+    }
+  }
 
   get isUsed(): boolean {
     return this.#wakes.size > 0;
@@ -72,6 +89,8 @@ class SharedBell extends Bell {
   delete(key: string): void {
     const checksum = checksumOf(key);
     const wakes = this.#wakes.get(checksum);
+    const wake = wakes?.get(key);
+    if (wake !== undefined) this.#due.delete(wake);
     if (wakes?.delete(key) && wakes.size === 0) this.#wakes.delete(checksum);
   }
 
@@ -86,6 +105,7 @@ const checksumOf = (key: string): number => crc16(Buffer.from(key));
 export class Bells {
   readonly #bells = new Map<string, Bell>();
   #shared: SharedBell | undefined;
+  #stopWaking: (() => void) | undefined;
   #stopSweeping: (() => void) | undefined;
 
   constructor(
@@ -102,6 +122,7 @@ export class Bells {
       return bell.isHeard;
     }
     this.#shared ??= this.#watch(new SharedBell(reservedKey('', `bell:${this.clientId()}:`)));
+    this.#stopWaking ??= this.fleet.every(BATCH_MS, () => this.#shared?.wakeBatch());
     this.#shared.add(key, wake);
     return this.#shared.isHeard;
   }
@@ -139,6 +160,8 @@ export class Bells {
   #dropShared(): void {
     if (this.#shared !== undefined) this.fleet.watches.remove(this.#shared);
     this.#shared = undefined;
+    this.#stopWaking?.();
+    this.#stopWaking = undefined;
   }
 
   #sweep(): void {
