@@ -105,6 +105,7 @@ export class ControlPlane {
     this.#prober = new Prober(env);
     this.member = new Member(env, {
       ...options,
+      cluster: topology.value.cluster,
       hasReplicas: () => this.#rf > 1,
       mayCoordinate: () => this.isMember,
       onLease: (hasLease) => this.#onLease(hasLease),

@@ -92,7 +92,7 @@ export class Daemon implements NodeState {
     const { config, log, registry, membership, arena } = parts;
     const { self, secret, previousSecrets, topology } = membership;
     const { health, certificates } = parts.face;
-    this.#prober = { self, secret, previousSecrets, certificates };
+    this.#prober = { self, cluster: topology.value.cluster, secret, previousSecrets, certificates };
     const env = daemonControlEnv({
       registry,
       arena,
