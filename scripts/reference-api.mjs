@@ -184,7 +184,7 @@ const block = (lines) => `\`\`\`ts\n${lines.join('\n')}\n\`\`\``;
 
 /** The comments of a member and of its overloads, each once. */
 function summaryOf(member) {
-  const texts = [member, ...(member.signatures ?? [])].map(textOf).filter((text) => text !== '');
+  const texts = [member.getSignature ?? member, ...(member.signatures ?? [])].map(textOf).filter((text) => text !== '');
   return [...new Set(texts)].join('\n\n');
 }
 

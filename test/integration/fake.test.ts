@@ -380,6 +380,16 @@ describe.each(['a real node', 'the fake'])('%s', (kind) => {
     expect(event).toEqual({ kind: 'message', channel: 'room:1', value: { at: new Date(5) } });
   });
 
+  it('returns instances of a class that was registered later', async () => {
+    cache.registerClasses({ URL });
+    await cache.set('k', new URL('https://example.com/'));
+    expect(await cache.get('k')).toBeInstanceOf(URL);
+  });
+
+  it('tells how long a failover takes', () => {
+    expect(cache.failoverMs).toBeGreaterThanOrEqual(5_000);
+  });
+
   it('fails every call after close(), and has no public method that these tests leave out', async () => {
     await cache.close();
     expect(await failureOf(cache.get('k'))).toEqual(['CLOSED', false, false]);
