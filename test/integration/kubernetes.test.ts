@@ -318,8 +318,8 @@ describe.skipIf(!hasKubernetes)('the API server of Kubernetes', () => {
       const namespace = new Namespace(kubernetes, 'trusting');
       namespace.helm('install', 'cache', join(dirname(release.main), '../..', CHART), ...set('replica=5'));
       const upgrade = (...values: string[]) => namespace.helm('upgrade', 'cache', CHART, '--reuse-values', ...values);
-      expect(upgrade).toThrow('--set replica=null');
-      expect(upgrade(...set('replica=null'))).not.toContain('WARNING');
+      expect(upgrade).toThrow("--set replica=''");
+      expect(upgrade(...set('replica='))).not.toContain('WARNING');
       expect(podOf(namespace.statefulSet('cache')).variables).not.toHaveProperty('HENGE_TRUST_LOCAL');
       expect(namespace.helm('rollback', 'cache')).toContain('success');
     },

@@ -1,4 +1,4 @@
-/** `henge prepare-stop` with real nodes. The tests share a cluster, which has fewer nodes after each of the last ones. */
+/** `henge prepare-stop` with real nodes. The tests share a cluster, and the last ones shrink it. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';

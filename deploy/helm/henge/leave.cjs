@@ -51,13 +51,16 @@ async function main() {
       const { mayStop, code, reason, staying } = await prepareStop();
       // An uninstall deletes the pods' rights too. It differs from a wrong Role in that all nodes stop.
       if (cause === 'refused' && staying?.length === 0) return;
+      // Without its service account, a node whose registry is Kubernetes can never hand anything over.
+      if (error?.status === 401 && code === 'no-registry') return;
       if (mayStop && (isRestart || code === 'not-a-member')) return;
       if (mayStop && !mayDrain) return fail(`${node} stops before it has handed all data over`);
       silences = code === 'no-answer' ? silences + 1 : 0;
       if (!STUCK.includes(code)) movingAtMs = performance.now();
       const isOverdue = performance.now() > Math.min(waitMsMax, movingAtMs + STUCK_MS_MAX);
       if (isOverdue || silences === SILENCES_MAX) return fail(`${node} stops without waiting longer: ${reason}`);
-      if (isRestart || !mayDrain || performance.now() - knownAtMs < DOUBT_MS_MAX) continue;
+      const canDrain = mayDrain && code !== 'no-registry' && code !== 'checking';
+      if (isRestart || !canDrain || performance.now() - knownAtMs < DOUBT_MS_MAX) continue;
       fail(`${node} drains, because it cannot tell whether it will return: ${error.message}`);
     }
     if (await drain(cause)) return;

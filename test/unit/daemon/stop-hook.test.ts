@@ -91,6 +91,11 @@ it('pods that have lost their rights stop at once if all of them stop', async ()
   expect(ran).toEqual({ commands: ['prepare-stop'], errors: '', ms: 0 });
 });
 
+it('a node without its registry waits for its rights to return, unless its service account is gone', async () => {
+  const ran = await stopPod({ api: [...Array(20).fill(403), 401], verdicts: [waits('no-registry')] });
+  expect(ran).toMatchObject({ commands: Array(21).fill('prepare-stop'), errors: '' });
+});
+
 it('a drain goes on after a failed command, but not for ever', async () => {
   expect((await stopPod({ api: [scale(2)], statuses: [1, 1, 0] })).commands).toEqual(['drain', 'drain', 'drain']);
   expect((await stopPod({ api: [scale(2)], statuses: [1] })).errors).toContain('before it has handed all data over');

@@ -48,6 +48,12 @@ The decision, as JSON:
   others           the choices of the namespace's other StatefulSets, by name
 */}}
 {{- define "henge.release" }}
+{{- /* Many templates ask, and each lookup takes requests to the API server. */}}
+{{- if not (hasKey . "hengeRelease") }}{{ $_ := set . "hengeRelease" (include "henge.decideRelease" .) }}{{ end }}
+{{- .hengeRelease }}
+{{- end }}
+
+{{- define "henge.decideRelease" }}
 {{- $name := include "henge.name" . }}
 {{- $namespace := .Release.Namespace }}
 {{- $written := get (include "henge.settings" . | fromJson) "HENGE_REGISTRY" | trim }}

@@ -42,8 +42,8 @@ pod:
 {{- $values := ternary (toJson $.Values | fromJson) (get $.Values $parent) (empty $parent) }}
 {{- $prefix := ternary "" (printf "%s." $parent) (empty $parent) }}
 {{- range $key, $value := ternary $values dict (kindIs "map" $values) }}
-{{- /* null is how an upgrade removes a value. */}}
-{{- $isKnown := kindIs "invalid" $value }}
+{{- /* An upgrade with --reuse-values cannot remove a value, but it can empty it. */}}
+{{- $isKnown := or (kindIs "invalid" $value) (eq (toString $value) "") }}
 {{- range $known.keys }}
 {{- if or (eq . $key) (and (eq $parent "settings") (eq (snakecase .) (snakecase $key))) }}{{ $isKnown = true }}{{ end }}
 {{- end }}
@@ -54,7 +54,7 @@ pod:
 {{- end }}
 {{- $path := print $prefix $key }}
 {{- with $meant }}
-{{- fail (printf "There is no value %s; did you mean %s? If the release has it already, remove it with --set %s=null." $path . $path) }}
+{{- fail (printf "There is no value %s; did you mean %s? If the release has it already, empty it with --set %s=''" $path . $path) }}
 {{- end }}
 {{- if $known.keys }}{{ $unknown = append $unknown $path }}{{ end }}
 {{- end }}
