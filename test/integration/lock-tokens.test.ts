@@ -1,4 +1,4 @@
-/** Fencing tokens when a cluster is bootstrapped again, and what its higher epochs mean to a cluster that still runs. */
+/** Fencing tokens when a cluster is bootstrapped again, and what its higher epochs mean to a running cluster. */
 import { expect, test, vi } from 'vitest';
 import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
