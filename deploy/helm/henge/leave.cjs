@@ -4,7 +4,7 @@
 //   scale-down   hands all data over, since the pod will not return
 //   shutdown     nothing: all pods stop, so nobody is left to wait for
 //
-// If the API server does not say, the node hands its data over, which is safe whether the pod returns or not.
+// If the API server does not say, a pod that may be part of a scale-down hands its data over.
 const { spawn } = require('node:child_process');
 const { createHmac } = require('node:crypto');
 const { once } = require('node:events');
@@ -61,6 +61,9 @@ async function main() {
       if (isOverdue || silences === SILENCES_MAX) return fail(`${node} stops without waiting longer: ${reason}`);
       const canDrain = mayDrain && code !== 'no-registry' && code !== 'checking';
       if (isRestart || !canDrain || performance.now() - knownAtMs < DOUBT_MS_MAX) continue;
+      // A drain makes full nodes evict, and a scale-down takes only the last pods.
+      isRestart = ordinal === '0' || staying?.some((name) => Number(name.split('-').at(-1)) > Number(ordinal));
+      if (isRestart) continue;
       fail(`${node} drains, because it cannot tell whether it will return: ${error.message}`);
     }
     if (await drain(cause)) return;

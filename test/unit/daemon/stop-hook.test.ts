@@ -86,6 +86,11 @@ it.each([403, 500])('after a %i a pod asks again, and drains if it never learns 
   expect([commands.at(-1), errors]).toEqual(['drain', expect.stringContaining(`with ${status}`)]);
 });
 
+it('a pod that never learns why it stops does not drain while a later pod stays', async () => {
+  const { commands } = await stopPod({ api: [500], verdicts: [{ ...SPARED, staying: ['henge-10'] }] });
+  expect(commands).not.toContain('drain');
+});
+
 it('pods that have lost their rights stop at once if all of them stop', async () => {
   const ran = await stopPod({ api: [403], verdicts: [{ ...waits('no-registry'), staying: [] }] });
   expect(ran).toEqual({ commands: ['prepare-stop'], errors: '', ms: 0 });
