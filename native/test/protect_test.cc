@@ -3,6 +3,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../store/reserved.h"
 #include "support/audit.h"
 #include "support/crowded.h"
 
@@ -123,6 +124,83 @@ TEST("a replica stores items beyond twice its share without protection, and coun
   checkAll(replica, fillShare(leader, [&] { replicate(leader, replica); }));
   CHECK(protectedBytes(replica) > MIB - 71'000 && protectedBytes(replica) <= MIB);
   CHECK(replica.memory->stats().protectionsLost > 0);
+}
+
+const std::string LOCKS = "job" + std::string(reserved::LOCK);
+
+// Protects keys with this prefix until one is refused, and returns their number.
+uint32_t fillWith(World& store, std::string_view prefix) {
+  for (uint32_t i = 0;; i++) {
+    const Status status = protect(store, std::string(prefix) + std::to_string(i), std::string(150, 'v'));
+    if (status == Status::PROTECTED_FULL) return i;
+    CHECK(status == Status::OK);
+  }
+}
+
+// As a holder's first renewal does, which adds the token.
+Status renew(World& store, const std::string& key, World* replica = nullptr) {
+  const std::string value = store.get(key) + std::string(40, 't');
+  Operation made = operation(Opcode::SET, key, value, Flag::PROTECT | Flag::IF_VERSION, TTL_MS);
+  made.ifVersion = store.act(Opcode::GET, key, Flag::WANT_META).version;
+  const Status status = store.run(made).status;
+  if (status == Status::OK && replica != nullptr) replicate(store, *replica);
+  return status;
+}
+
+TEST("each kind of Henge's own keys has a bounded reserve, whatever else is full, and chunks have none") {
+  for (const uint64_t share : {uint64_t{0}, 4 * MIB}) {
+    Crowded store;
+    store.memory->limitProtected(4 * MIB);
+    fillWith(store, "session:");
+    store.memory->limitProtected(share);
+    CHECK(fillWith(store, std::string(reserved::MARK) + "chunk:") == 0);
+    for (const std::string_view kind : {reserved::TAG, reserved::LINKS, reserved::NOTES, std::string_view(LOCKS)}) {
+      const uint32_t count = fillWith(store, kind);
+      CHECK(count > 500 && count < 2'000);
+    }
+    store.traffic(8 * MIB);
+    CHECK(protectedBytes(store) > 4 * MIB && store.memory->stats().protectionsLost == 0);
+  }
+}
+
+TEST("locks take nothing from the share until their reserve is full, and give both back") {
+  World store;
+  store.memory->limitProtected(0);
+  const uint32_t inReserve = fillWith(store, LOCKS);
+  store.memory->limitProtected(MIB / 8);
+  CHECK(protect(store, "session", std::string(MIB / 9, 'v')) == Status::OK);
+  CHECK(fillWith(store, LOCKS) > inReserve);
+  store.advance(TTL_MS);
+  for (int i = 0; i < 1'024; i++) store.worker->tick();
+  store.memory->limitProtected(0);
+  CHECK(protectedBytes(store) == 0 && fillWith(store, LOCKS) == inReserve);
+}
+
+TEST("held locks are renewed and stay protected, on a leader and a replica whose shares and reserves are full") {
+  Crowded leader;
+  Crowded replica;
+  leader.advance(1'000);
+  for (Crowded* store : {&leader, &replica}) fillWith(*store, "session:");
+  fillWith(replica, "other " + LOCKS);
+  replica.memory->limitProtected(MIB / 2);
+  const uint32_t count = fillWith(leader, LOCKS);
+  CHECK(count > 500);
+  for (uint32_t i = 0; i < count; i++) {
+    const std::string key = LOCKS + std::to_string(i);
+    CHECK(renew(leader, key, &replica) == Status::OK);
+    CHECK(leader.find(key).isProtected() && replica.find(key).isProtected());
+  }
+  CHECK(renew(leader, keyOf(0)) == Status::PROTECTED_FULL);
+}
+
+TEST("renewals never fail, and cannot make a store protect all of its memory") {
+  World store;
+  store.memory->limitProtected(0);
+  for (uint32_t i = 0; i < 4'000; i++) {
+    const std::string key = LOCKS + std::to_string(i);
+    CHECK(store.set(key, std::string(2'000, 'v'), TTL_MS).status == Status::OK && renew(store, key) == Status::OK);
+  }
+  CHECK(protectedBytes(store) < 6 * MIB && store.memory->stats().protectionsLost > 0);
 }
 
 TEST("protection survives a restart") {
