@@ -42,6 +42,11 @@ constexpr float FADE = 0.7f;
 // Where hardly anything is used again, the newest items stay, as in an LRU. Far below the value of an item that is used
 // once in a turnover.
 constexpr float VALUE_OF_NEW = 1e-4f;
+// Hot items are used again so soon that nothing is learned about their later ages. After a burst of writes they would
+// look as worthless as unread items. So each step of the count triples the least value, up to that of one use in
+// eight turnovers. Without that cap, a loop larger than the cache had a tenth more misses.
+constexpr float COUNT_FACTORS[] = {0, 3, 9, 27, 81, 243, 729, 2187};
+constexpr float VALUE_OF_COUNT_MAX = 1.0f / (8 * Learner::TICKS_PER_TURNOVER);
 constexpr float SUM_MAX = 1e15f;  // past this a sum is garbage
 constexpr float DROPPED_SHARE = 0.2f;
 constexpr float ALIKE_SHARE = 0.8f;
@@ -130,7 +135,8 @@ void mixGeneralDistributionIn(Counts& counts) {
 }
 
 // The best hit density over any horizon, for each age of one class.
-void valuesOfClass(const float* hits, const float* lost, float* value) {
+void valuesOfClass(const float* hits, const float* lost, uint32_t count, float* value) {
+  const float valueOfCount = VALUE_OF_NEW * COUNT_FACTORS[count];
   float reached[Learner::AGES + 1] = {};
   float spent[Learner::AGES];
   for (uint32_t age = Learner::AGES; age-- > 0;) {
@@ -143,7 +149,7 @@ void valuesOfClass(const float* hits, const float* lost, float* value) {
       value[age] = age == 0 ? 0.5f : value[age - 1] * FADE;
       continue;
     }
-    float best = 0;
+    float best = std::min(VALUE_OF_COUNT_MAX, valueOfCount * priorOf(age));
     float hitsSum = 0;
     float spentSum = 0;
     for (uint32_t horizon = age; horizon < Learner::AGES; ++horizon) {
@@ -299,7 +305,7 @@ void Learner::relearn(const Waiting* waiting, size_t count, uint64_t items) {
   const uint32_t other = ~current.load(RELAXED) & 1u;
   for (uint32_t c = 0; c < CLASSES; ++c) {
     float values[AGES];
-    valuesOfClass(counts.hits[c], counts.lost[c], values);
+    valuesOfClass(counts.hits[c], counts.lost[c], countOf(static_cast<Heat>(c)), values);
     for (uint32_t age = 0; age < AGES; ++age) value[other][c][age].store(values[age], RELAXED);
   }
   current.store(other, std::memory_order_release);

@@ -26,12 +26,12 @@ async function flood(store: HengeSessionStore, count: number, comeBack = false):
     await Promise.all(Array.from({ length: 50 }, () => visit(`${visits++}`)));
 }
 
-/** Items that are read are worth more than idle sessions. */
+/** Items that are read often are worth more than idle sessions. */
 async function turnOver(henge: Henge): Promise<void> {
   for (let batch = 0; batch < 64; batch++) {
     const keys = Array.from({ length: 256 }, (_, n) => `other:${batch}:${n}`);
     await henge.setMany(keys.map((key) => [key, TEXT] as const));
-    await henge.getMany(keys);
+    for (let reads = 0; reads < 4; reads++) await henge.getMany(keys);
   }
 }
 
@@ -119,7 +119,11 @@ describe.each(FRAMEWORKS)('%s, under a flood of visitors who come back', (_name,
     await using henge = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
     const store = storeOn(henge);
     await using site = await start(store);
-    await flood(store, 1.5 * SHARE, true);
+    for (let done = 0; done < 1.5 * SHARE; done += 50) {
+      await flood(store, 50, true);
+      // The store measures the share in the background. On a busy machine the flood would outrun that.
+      await henge.stats('a');
+    }
     const user = await logIn(site, '/login/ada', `/add/${TEXT}`);
 
     await turnOver(henge);
