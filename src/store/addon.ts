@@ -106,6 +106,8 @@ export interface NativeStats {
   /** Bytes of items that are protected from eviction, and the most that clients may protect. */
   readonly protectedBytes: number;
   readonly protectedBytesMax: number;
+  /** The protected bytes of Henge's own keys that lie in their reserves, and do not count against that limit. */
+  readonly protectedReserveBytes: number;
   /** Clients' writes refused at that limit, and protected items that this node had no room to protect. */
   readonly protectionsRefused: number;
   readonly protectionsLost: number;

@@ -89,7 +89,7 @@ const METRICS: readonly MetricRow[] = [
   [
     'henge_protected_reserve_bytes',
     "Protected bytes in the reserves for locks and Henge's own keys, which do not count against the limit",
-    ({ stats }) => stats.protectedBytes - shareBytesOf(stats),
+    'protectedReserveBytes',
   ],
   [
     'henge_protected_after_node_loss_bytes',
