@@ -38,6 +38,8 @@ export class Caller implements Disposable {
   readonly failures: Failure[] = [];
   readonly overdue: string[] = [];
   calls = 0;
+  /** Calls that failed while this process did not run. They are not among the `failures`. */
+  stalledFailures = 0;
   longestReadMs = 0;
   longestWriteMs = 0;
   readonly #stalls = new Stalls();
@@ -96,8 +98,9 @@ export class Caller implements Disposable {
       this.#time(call, endedMs - beganMs - ownMs);
       const { code, maybeApplied } =
         error instanceof HengeError ? error : { code: `no HengeError: ${error}`, maybeApplied: true };
-      // This process itself was paused for most of the deadline, so the cluster is not to blame.
-      const isOwnFault = ownMs > this.deadlineMs / 2;
+      // This process itself was paused for most of the deadline and of the call, so the cluster is not to blame.
+      const isOwnFault = ownMs > Math.max(this.deadlineMs, endedMs - beganMs) / 2;
+      if (isOwnFault) this.stalledFailures++;
       if (!isOwnFault && this.failures.length < FAILURES_MAX) {
         this.failures.push({ beganMs, endedMs, isWrite, level, kind, code, maybeApplied });
       }

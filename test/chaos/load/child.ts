@@ -19,8 +19,8 @@ export class LoadProcess implements AsyncDisposable {
 
   /** Resolves when the first values are written and the load has begun. */
   static async start(options: LoadOptions): Promise<LoadProcess> {
-    // JSON cannot carry Infinity, which faults contain.
-    const load = new LoadProcess(fork(PROCESS, { serialization: 'advanced' }));
+    // JSON cannot carry Infinity, which faults contain. Adapters would warn of each failure, which the verdict has.
+    const load = new LoadProcess(fork(PROCESS, { serialization: 'advanced', execArgv: ['--no-warnings'] }));
     try {
       await load.#ask({ kind: 'start', options });
       return load;

@@ -98,7 +98,7 @@ export class Load {
     for (const [, part] of this.parts) await part.check?.();
     await this.caller.close();
     const costs = new Costs(circumstances);
-    const { calls, failures, overdue, longestReadMs, longestWriteMs } = this.caller;
+    const { calls, failures, stalledFailures, overdue, longestReadMs, longestWriteMs } = this.caller;
     const judged = this.#figures();
     const unused = Object.keys(judged).filter((name) => judged[name] === 0);
     const findings = [
@@ -108,7 +108,7 @@ export class Load {
       ...overdue.map((story) => ({ promise: 'overdue', key: '', story }) as const),
       ...failures.filter((failure) => !costs.accountFor(failure)).map(findingOf),
     ];
-    const excused: Record<string, number> = {};
+    const excused: Record<string, number> = stalledFailures > 0 ? { 'of stalled clients': stalledFailures } : {};
     for (const failure of failures) {
       if (costs.accountFor(failure)) excused[failure.code] = (excused[failure.code] ?? 0) + 1;
     }
