@@ -24,23 +24,25 @@ export async function tellCluster<Answer = RebalanceStatus>(
   deadlineMs = COMMAND_MS_MAX,
 ): Promise<Answer> {
   const { members } = await cluster.topology();
-  const reasons = new Set<string>();
+  // By their wording: under load, each node finds other figures for the same reason.
+  const reasons = new Map<string, string>();
   const present = members.filter(({ state }) => state !== 'away').map(({ name }) => name);
   // A seed that waits to join is asked first to remove members, since none of them may be left.
   for (const name of command.kind === 'remove' ? ['', ...present] : present) {
     try {
       return (await cluster.operate(name, command, deadlineMs)) as Answer;
     } catch (error) {
+      const { code, message } = error as Error & Partial<HengeError>;
       // A node that is down says nothing about the command.
-      if ((error as Partial<HengeError>).code !== 'UNREACHABLE') reasons.add((error as Error).message);
+      if (code !== 'UNREACHABLE') reasons.set(message.replaceAll(/ [\d.,]+ /g, ' '), message);
       // Each attempt waits for the other region, and a wrong password counts against the address.
-      if ((error as Error).message.includes('cannot be followed')) break;
+      if (message.includes('cannot be followed')) break;
     }
   }
   if (reasons.delete(UNKNOWN) && reasons.size === 0)
-    reasons.add('The nodes are too old for this command: upgrade them.');
+    reasons.set(UNKNOWN, 'The nodes are too old for this command: upgrade them.');
   throw new Failure(
-    [...reasons].join('; ') || 'No member of the cluster answers; henge status shows which ones are down.',
+    [...reasons.values()].join('; ') || 'No member of the cluster answers; henge status shows which ones are down.',
   );
 }
 

@@ -29,3 +29,8 @@ test('a reason that all nodes give is reported once', async () => {
   const all = clusterOf({ a: 'there is no member x', b: 'there is no member x' });
   await expect(tellCluster(all, { kind: 'drain', member: 'x' })).rejects.toThrow(/^there is no member x$/);
 });
+
+test('so is one whose figures change from node to node', async () => {
+  const all = clusterOf({ a: 'a would hold 29.0 MiB', b: 'a would hold 29.2 MiB' });
+  await expect(tellCluster(all, { kind: 'pause' })).rejects.toThrow(/^a would hold 29.2 MiB$/);
+});
