@@ -43,7 +43,11 @@ export async function lastCheckups(stage: Stage): Promise<void> {
 async function checkUp({ cluster, checkups }: Stage, command: string) {
   const seeds = cluster.nodes.flatMap(({ address, isGone }) => (isGone ? [] : [address]));
   const beganMs = nowMs();
-  const ended = await henge([command], { HENGE_SEEDS: seeds.join(), HENGE_REGISTRY: cluster.location });
+  const ended = await henge([command], {
+    HENGE_SEEDS: seeds.join(),
+    HENGE_REGISTRY: cluster.location,
+    HENGE_SECRET_FILE: cluster.secretFile,
+  });
   checkups.push({ command, beganMs, endedMs: nowMs(), status: ended.status });
   return ended;
 }

@@ -68,7 +68,7 @@ export class Cluster implements AsyncDisposable {
     const etcd = options.registry === 'folder' ? undefined : await Etcd.start(size, network?.addressOf('registry'));
     const cluster = new Cluster(options, network, etcd);
     try {
-      writeFileSync(cluster.#secretFile, `${randomUUID()}\n`, { mode: 0o600 });
+      writeFileSync(cluster.secretFile, `${randomUUID()}\n`, { mode: 0o600 });
       mkdirSync(cluster.#registryFolder);
       if (options.registryDisk > 0) cluster.registry.mount(options.registryDisk);
       await found(cluster.location, [...options.nodes]);
@@ -128,7 +128,7 @@ export class Cluster implements AsyncDisposable {
       command: [...command, ...(hasClock ? behindClock(this.#clockFile(name)) : [])],
       words: [
         `--registry=${this.location}`,
-        `--secret-file=${this.#secretFile}`,
+        `--secret-file=${this.secretFile}`,
         `--rf=${rf}`,
         `--memory=${memory}`,
         `--grace=${GRACE_MS}ms`,
@@ -179,7 +179,7 @@ export class Cluster implements AsyncDisposable {
     return join(this.folder, `${name}.clock`);
   }
 
-  get #secretFile(): string {
+  get secretFile(): string {
     return join(this.folder, 'secret');
   }
 }

@@ -54,8 +54,10 @@ export class Crossings implements Part {
 
   async read(): Promise<void> {
     if (this.#values.length === 0) return;
-    const [value = this.random.pick(this.#values)] = this.#pending;
-    await this.#read(value, false);
+    // Some delete is nearly always under way. The other values must be read too, before an outage excuses their loss.
+    const [oldest] = this.#pending;
+    await this.#read(this.random.pick(this.#values), false);
+    if (oldest !== undefined) await this.#read(oldest, false);
   }
 
   async check(): Promise<void> {
