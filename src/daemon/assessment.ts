@@ -55,6 +55,7 @@ export interface MemberStats extends Partial<Holdings>, ShareStats {
   readonly copySlots?: number;
   readonly joiningSlots?: number;
   readonly possibleLossSlots?: number;
+  readonly hiddenSlots?: number;
 }
 
 /** By member name: its statistics, or why it gave none. */
@@ -68,6 +69,7 @@ export interface ClusterFinding {
     | 'not-serving'
     | 'cut-link'
     | 'calls-failing'
+    | 'items-hidden'
     | 'under-replicated'
     | 'node-warning'
     | ShareFinding['code']
@@ -130,6 +132,7 @@ export function assess(
     ...nodes.flatMap((node) => nodeFindings(node, observed.get(node.number)?.isSilent === true)),
     ...linkFindings(links, topology.rf),
     ...failingFindings(nodes, redundancy, topology.rf),
+    ...nodes.flatMap(hiddenFindings),
     ...copyFindings(nodes, redundancy, topology.rf),
     ...shareFindings(topology, new Map(nodes.flatMap(({ name, stats }) => (stats ? [[name, stats]] : [])))),
     ...ofRegions.map(({ code, text, remedy }): ClusterFinding => ({ level: 'warning', code, nodes: [], text, remedy })),
@@ -284,6 +287,13 @@ function failingFindings(nodes: readonly Node[], { copiesMin }: Redundancy, rf: 
     if (names.length === 0) return [];
     return [{ level: 'problem', code: 'calls-failing', nodes: names, text: `${names.join(', ')}: ${text}`, remedy }];
   });
+}
+
+function hiddenFindings({ name, stats: { hiddenSlots = 0 } = {} }: Node): ClusterFinding[] {
+  if (hiddenSlots === 0) return [];
+  const text = `${name} may have missed writes, and hides older items of ${count(hiddenSlots)} slots`;
+  const remedy = 'Start the nodes that are down. If one is gone for good, give it up with henge remove.';
+  return [{ level: 'problem', code: 'items-hidden', nodes: [name], text, remedy }];
 }
 
 function copyFindings(

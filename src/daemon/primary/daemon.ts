@@ -372,6 +372,8 @@ export class Daemon implements NodeState {
     const isOrderly = await this.#supervisor.drain();
     if (!isOrderly) this.parts.log.warn({ event: 'drain-forced' }, 'a worker did not end by itself');
     await this.#orphansEnded;
+    // The workers' last report may have come before their last write.
+    await new Promise<void>((resolve) => this.#plane.loneWrites.record(arena.loneWriteEpoch(), resolve));
     // Killed workers have been reaped by now, so the memory is in order.
     arena.close(true);
     footprint.remove();

@@ -118,6 +118,8 @@ const METRICS: readonly MetricRow[] = [
   ],
   ['henge_coordinator', '1 while this node coordinates the cluster', 'isCoordinator'],
   ['henge_possible_loss_slots', 'Slots led here that may lack acknowledged writes', 'possibleLossSlots'],
+  ['henge_hidden_slots', 'Slots led here whose older items are misses, because they may be stale', 'hiddenSlots'],
+  ['henge_stale_items_dropped_total', 'Items dropped because later writes of their slot are lost', 'staleItemsDropped'],
   [
     'henge_rebalance_paused',
     '1 while an operator has paused the moving of data between nodes',
