@@ -29,6 +29,10 @@ bool isPossible(const ClearMark& mark, uint32_t epoch) {
   return mark.epoch <= epoch && mark.time >> 16 < SINCE_NOTHING;
 }
 
+void addOnce(std::vector<uint16_t>* nodes, uint16_t node) {
+  if (std::find(nodes->begin(), nodes->end(), node) == nodes->end()) nodes->push_back(node);
+}
+
 }  // namespace
 
 std::string ClearRound::extras() const {
@@ -50,18 +54,23 @@ bool ClearRound::read(std::string_view extras, std::string_view prefix) {
 const Holders* Clearing::holders() {
   const uint32_t epoch = copies_.slots.installedEpoch();
   if (holders_.epoch == epoch) return epoch == 0 ? nullptr : &holders_;
-  Holders found{epoch, {}, false, false};
+  Holders found{epoch, {}, false, false, false};
+  std::vector<uint16_t> steady;
+  std::vector<uint16_t> unsteady;
   for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
     const Hold hold(store_.locker(), store_.segmentOf(static_cast<uint16_t>(slot)));
     if (view_.slots[slot].epoch != epoch) return nullptr;
     const Row& row = view_.row(slot);
     for (uint32_t i = 0; i < row.length; i++) {
       const uint16_t node = view_.nodeOf(row.entries[i]);
-      if (roleOf(row.entries[i].role) == RowRole::AWAY) found.isAnyAway = true;
+      const RowRole role = roleOf(row.entries[i].role);
+      addOnce(role == RowRole::AWAY || role == RowRole::RETURNING ? &unsteady : &steady, node);
+      if (role == RowRole::AWAY) found.isAnyAway = true;
       else if (node == view_.nodeNumber) found.hasSelf = true;
-      else if (std::count(found.others.begin(), found.others.end(), node) == 0) found.others.push_back(node);
+      else addOnce(&found.others, node);
     }
   }
+  found.isHalfSteady = !steady.empty() && steady.size() >= unsteady.size();
   holders_ = std::move(found);
   return &holders_;
 }

@@ -50,6 +50,7 @@ struct Holders {
   std::vector<uint16_t> others;  // those that are not away, without this node
   bool hasSelf = false;
   bool isAnyAway = false;
+  bool isHalfSteady = false;  // at least half of all holders are neither away nor returning
 };
 
 class Clearing {

@@ -29,9 +29,10 @@ void Leader::tellMarks(Link& link) {
 std::optional<Status> Leader::clear(const ClearScope& scope, uint8_t level, const Asker& asker, bool* isEverywhere) {
   const Holders* holders = clearing_.holders();
   if (holders == nullptr) return Status::NOT_READY;
-  // A node that is away or has left has no say. The caller clears the others too, so there must be one.
+  // A node that is away or has left has no say. The caller clears the others too, so it must know a present one.
+  // A client of 0.1.0 does not fetch the topology again: after several failures, all that it knows may be away.
   *isEverywhere = holders->hasSelf;
-  if (!holders->hasSelf) return holders->others.empty() ? Status::NOT_READY : Status::OK;
+  if (!holders->hasSelf) return holders->isHalfSteady ? Status::OK : Status::NOT_READY;
   if (holders->isAnyAway && holders->others.size() < copies_.links.acksFor(level)) return Status::NOT_READY;
   if (pendings_.isFull()) return Status::BUSY;
   Pending pending;

@@ -115,6 +115,14 @@ TEST("a clear fails while all members are away") {
   onlyOf(cluster.ask(firstStep("a:")), Status::NOT_READY, 1);
 }
 
+TEST("a node that is away leaves a clear to the others only if the caller can be expected to know one") {
+  Synced cluster(3);
+  cluster.installAll(2, "1- 2 3", false);
+  onlyOf(cluster.ask(firstStep("a:")), Status::OK, 1);
+  cluster.installAll(3, "1- 2~ 3-", false);
+  onlyOf(cluster.ask(firstStep("a:")), Status::NOT_READY, 1);
+}
+
 void clearMany(Cluster& cluster) {
   for (uint32_t i = 0; i < ClearMarks::MARKS_MAX + 8; i++) {
     onlyOf(cluster.ask(firstStep("other" + std::to_string(i))), Status::OK, 1);
