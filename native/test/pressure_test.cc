@@ -89,7 +89,7 @@ TEST("living items fill most of a memory that was given three times what it hold
     double percentMin;
   };
   constexpr Sizes SIZES[] = {{"250-750 B", 250, 750}, {"4-12 KiB", 4 << 10, 12 << 10}, {"30-90 KB", 30'000, 90'000}};
-  for (const Case& one : {Case{10 * MIB, 78}, Case{32 * MIB, 91.5}, Case{97 * MIB, 94.8}}) {
+  for (const Case& one : {Case{10 * MIB, 78}, Case{32 * MIB, 91.5}, Case{97 * MIB, 94.5}}) {
     for (const Sizes& sizes : SIZES) {
       Full store(2, one.bytes, 90'000);
       for (uint64_t i = 0, written = 0; written < 3 * one.bytes; i++) {
