@@ -43,6 +43,7 @@ const FIRST_SEED: Partial<Record<Mutation, number>> = {
   acknowledgeStale: 42,
   clockUnproven: 23,
   cursorFirst: 41,
+  floorsUntold: 497,
   forgetInFlight: 9,
   lockAtOne: 85,
   lockEndsEarly: 8,
