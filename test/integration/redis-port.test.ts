@@ -10,6 +10,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { MAIN } from '../../bench/paths.js';
 import { withoutHenge } from '../../bench/targets/daemon.js';
 import { freePort } from '../../bench/targets/process.js';
+import { whereIs } from '../../src/cli/report.js';
+import { Henge } from '../../src/client/index.js';
 import { type User, userWith, writeUsers } from '../../src/daemon/index.js';
 import { Opcode } from '../../src/protocol/index.js';
 import { pemOf, TestAuthority } from '../support/certificates.js';
@@ -163,8 +165,12 @@ describe('with users', () => {
 
   test('--redis-ack all does not confirm a write that a replica lacks', async () => {
     using redis = await as('app', 'pässword');
+    await using cache = await Henge.connect({ seeds: cluster.seeds.join(), user: 'default', password: 'plain' });
+    // Commands for the other keys would wait for the failover, which takes as long as the lease.
+    const led = (await whereIs(cache, KEYS)).filter(({ node }) => node === 'a');
+    expect(led).not.toEqual([]);
     await cluster.node('b').freeze();
-    const outcomes = await Promise.allSettled(KEYS.map((key) => redis.set(key, 'alone')));
+    const outcomes = await Promise.allSettled(led.map(({ key }) => redis.set(key, 'alone')));
     const reasons = outcomes.map((outcome) => (outcome.status === 'rejected' ? String(outcome.reason) : 'confirmed'));
     expect(reasons.filter((reason) => !/may have been applied|^ERR .* it was not applied/.test(reason))).toEqual([]);
   });
