@@ -7,7 +7,8 @@ import { TestCluster } from '../support/cluster.js';
 import { commandFor } from '../support/command.js';
 
 test('the longest lease counts, twice if the cluster fences, from the first call of a client on', async () => {
-  await using cluster = await TestCluster.startIn({ b: { words: ['--lease-ttl=20s'] } }, 'ab', '--on-partition=fence');
+  await using cluster = await TestCluster.startIn({ b: { words: ['--lease-ttl=20s'] } }, 'a', '--on-partition=fence');
+  await cluster.startNode('b');
   await cluster.isInSync();
   await using client = new Henge({ seeds: cluster.node('a').address, forward: 'always', deadlineMs: 10_000 });
   await Promise.all([client.lock('default'), client.lock('chosen', { ttl: '15s' })]);
@@ -38,6 +39,9 @@ test('locks, tags, sessions and Redis commands outlast a silent node', {
   const locks = await Promise.all(names.map((name, at) => (at % 2 ? direct : forwarded).lock(name)));
 
   await cluster.node('c').freeze();
+  // The app's other writes time out, which opens the clients' circuit breakers.
+  for (let round = 0; round < 4; round++)
+    await Promise.allSettled([direct, forwarded].flatMap((client) => names.map((name) => client.set(name, round))));
   const calls = [direct, forwarded].flatMap((client, at) => {
     const store = new HengeSessionStore(client, { name: `store${at}` });
     const saves = names.map((name) => store.set(name, { cookie: {}, name }));

@@ -262,7 +262,17 @@ export class Fleet {
     if (link === undefined || (isOrdinaryRead && this.#map.hasOtherCopies)) {
       return this.#issueApart(draft, (call) => this.#send(call));
     }
-    return link.isBarred ? rejectLater(barredError(link)) : link.pipeline.append(draft, this.#shared);
+    if (this.#bars(link, draft.deadlineMs)) return rejectLater(barredError(link));
+    return link.pipeline.append(draft, this.#shared);
+  }
+
+  /**
+   * Whether an open circuit breaker refuses a call. Calls with more than the usual time, such as a session's, wait for
+   * the failover of a silent node.
+   */
+  #bars(link: NodeLink, msLeft: number): boolean {
+    const isSilent = !link.isUp || link.pipeline.isHeldBack;
+    return link.isBarred && !(isSilent && msLeft > Math.min(this.settings.deadlineMs, this.failoverMs));
   }
 
   /** Makes a call of the draft, and gives it to `take` instead of a pipeline. */
@@ -303,7 +313,7 @@ export class Fleet {
     else if (this.#map.routes === undefined) this.#awaitTopology(call);
     else if (copies !== undefined) this.#detours.begin(call, copies);
     else if (waitsForOthers || link === undefined) this.#retry(call, 'short', Status.NOT_READY);
-    else if (link.isBarred) call.fail(barredError(link));
+    else if (this.#bars(link, call.deadlineAt - this.#clock.now())) call.fail(barredError(link));
     else this.#adopt(link, call);
   }
 

@@ -253,6 +253,22 @@ describe('a node that answers no call in time', () => {
   });
 });
 
+describe('a silent node at which many calls have timed out', () => {
+  it('fails usual writes at once, and lets those with a longer deadline wait for its successor', async () => {
+    await begin(3, { rf: 2 }, { deadlineMs: 60 });
+    const [key = '', session = ''] = cluster.keysOf(['a'], 2);
+    cluster.disturb('a', () => 'ignore');
+    const isBarred = async () => (await errorOf(client.set(key, 1))).message.includes('answers no requests in time');
+    await Promise.all(Array.from({ length: 8 }, () => until(isBarred)));
+    await pass(300);
+    const write = client.set(session, 2, { deadlineMs: 6_000 }).catch((error: Error) => error);
+    await pass(100);
+    cluster.publish(['a']);
+    expect(await write).not.toBeInstanceOf(Error);
+    expect(await client.get(session)).toBe(2);
+  });
+});
+
 describe('a leader that is not ready', () => {
   it('has its reads answered by replicas, and its writes held until it is ready', async () => {
     await begin(3, { rf: 2 });
