@@ -1,5 +1,7 @@
 #include "reads.h"
 
+#include "../store/reserved.h"
+
 namespace henge {
 
 Answer Reads::get(const Operation& operation, char* out) {
@@ -19,7 +21,7 @@ Answer Reads::get(const Operation& operation, char* out) {
   const Entry entry = store_.findForRead(&index, operation);
   if (!entry.exists()) {
     // With a fill lease leaseMissing() counts the miss, once for all callers that wait for the value.
-    if (!wantsLease(operation)) store_.counters().misses++;
+    if (!wantsLease(operation) && !reserved::isOfLock(operation.key)) store_.counters().misses++;
     answer.status = protocol::Status::NOT_FOUND;
     if (!wantsVersion) return answer;
     answer.version = store_.versionOfGone(index, operation);
@@ -35,7 +37,7 @@ Answer Reads::get(const Operation& operation, char* out) {
     return answer;
   }
   const Record record(view_, entry.offset());
-  store_.counters().hits++;
+  if (!record.isProtected() || !reserved::isOfLock(operation.key)) store_.counters().hits++;
   store_.countUse(operation, record);
   answer.encoding = record.encoding();
   if (wantsVersion) {

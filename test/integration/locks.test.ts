@@ -49,6 +49,14 @@ describe('on a single default node', () => {
     return { child, output, closed: once(child, 'close') };
   }
 
+  test('locks count neither as hits nor as misses', async () => {
+    const [one, other] = await pair();
+    const counts = () => Promise.all(['henge_hits_total', 'henge_misses_total'].map((name) => node.metric(name)));
+    const before = await counts();
+    await one.withLock('uncounted', () => other.lockHolder('uncounted'));
+    expect(await counts()).toEqual(before);
+  });
+
   test('a holder keeps its lock beyond the time to live, over clears and under eviction', async () => {
     const [holder, other] = await pair();
     const lock = await holder.namespace('shop').lock('kept', { ttl: '2s' });
