@@ -23,6 +23,13 @@ export function reservedKey(owner: Key, name: string): Key {
   return joinKeys(owner, MARK + name);
 }
 
+/** Names a key in a message. A reserved key is named by its kind and its owner: `the lock key of "report"`. */
+export function describeKey(key: string): string {
+  const [owner, name] = key.split(MARK);
+  if (name === undefined) return JSON.stringify(key);
+  return `the ${/^[a-z-]*/.exec(name)?.[0]} key${owner ? ` of ${JSON.stringify(owner)}` : ''}`;
+}
+
 export const isReserved = (key: Buffer): boolean => key.includes(0) && key.includes(MARK_BYTES);
 
 /** Whether `scan` and `watch` hide the key. A prefix that begins like a Redis database's asks for its keys. */

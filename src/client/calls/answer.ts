@@ -15,6 +15,7 @@ import {
   type Version,
 } from '../../protocol/index.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
+import { describeKey } from '../base/reserved.js';
 import {
   decodeBigint,
   decodeInteger,
@@ -335,7 +336,7 @@ export function errorOf(status: number, sentence: string, call: Call): HengeErro
   if (sentence !== '' && status !== Status.MOVED) return new HengeError(code, sentence, { maybeApplied });
   return new HengeError(
     code,
-    message.replace('KEY', () => JSON.stringify(call.key.toString('utf8', 0, KEY_BYTES_SHOWN))),
+    message.replace('KEY', () => describeKey(call.key.toString('utf8', 0, KEY_BYTES_SHOWN))),
     { maybeApplied },
   );
 }

@@ -52,6 +52,15 @@ describe.each(['compact', 'plain', 'strict'] as const)('in the form %s', (form) 
     expect(encode({ one })).toThrow('value.one.other.json refers back to value.one');
   });
 
+  test('the path names a getter that makes a new object', () => {
+    const value: object = {
+      get list() {
+        return [value];
+      },
+    };
+    expect(encode(value)).toThrow('value.list[0] refers back to value');
+  });
+
   test('an object may occur twice, also after a refusal, and a toJSON may end its own cycle', () => {
     const { value } = cyclic((shop) => shop);
     expect(encode(value)).toThrow('contains itself');

@@ -34,7 +34,10 @@ function stepTo(child: object, parent: object): string {
     }
   }
   const key = (kind === 'Error' ? ['errors', 'cause'] : Object.keys(parent)).find((key) => holds(parent, key, child));
-  return key === undefined ? '' : stepOf(key);
+  if (key !== undefined) return stepOf(key);
+  // A getter may return a new object each time, so only a single one can be named.
+  const [getter, other] = Object.keys(parent).filter((name) => Object.getOwnPropertyDescriptor(parent, name)?.get);
+  return getter === undefined || other !== undefined || 'toJSON' in parent ? '' : stepOf(getter);
 }
 
 function holds(parent: object, key: string, child: object): boolean {
