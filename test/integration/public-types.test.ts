@@ -55,6 +55,8 @@ await users.setMany([['a', 1]]);
 // @ts-expect-error
 await users.getOrSet('a', () => 1);
 // @ts-expect-error
+export const narrowed: User | undefined = await cache.namespace<User | null>('user').get('a');
+// @ts-expect-error
 export const wrong: number | undefined = await users.get('a');
 `;
 

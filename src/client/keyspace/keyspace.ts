@@ -76,17 +76,23 @@ export class Keyspace<V = unknown> {
   }
 
   /** The value, or undefined if the key is missing. */
-  get<T extends V = V>(key: Key, options?: GetOptions): Promise<T | undefined> {
+  get<T extends V = V>(key: Key, options?: GetOptions): Promise<T | (unknown extends V ? never : V) | undefined> {
     return this.#calls.get<T>(key, options);
   }
 
   /** The value with its version and its remaining time to live. */
-  getEntry<T extends V = V>(key: Key, options?: EntryOptions): Promise<Entry<T> | undefined> {
+  getEntry<T extends V = V>(
+    key: Key,
+    options?: EntryOptions,
+  ): Promise<Entry<T | (unknown extends V ? never : V)> | undefined> {
     return this.#calls.getEntry<T>(key, options);
   }
 
   /** The values, in the order of the keys. Rejects with the first error, if any. */
-  getMany<T extends V = V>(keys: Iterable<Key>, options?: GetOptions): Promise<(T | undefined)[]> {
+  getMany<T extends V = V>(
+    keys: Iterable<Key>,
+    options?: GetOptions,
+  ): Promise<(T | (unknown extends V ? never : V) | undefined)[]> {
     return this.#calls.getMany<T>(keys, options);
   }
 
@@ -139,7 +145,7 @@ export class Keyspace<V = unknown> {
    * Deletes the key and resolves to its value. If several callers take a key at the same time, only one gets the value;
    * the others get undefined.
    */
-  take<T extends V = V>(key: Key, options?: WriteOptions): Promise<T | undefined> {
+  take<T extends V = V>(key: Key, options?: WriteOptions): Promise<T | (unknown extends V ? never : V) | undefined> {
     return this.#calls.take<T>(key, options);
   }
 
