@@ -89,6 +89,8 @@ const FOUND: readonly number[] = [
   42_472_655,
   // A degraded read asked a further copy after its deadline.
   1_880_168_877,
+  // A take-over judged a slot that was not being taken over any more.
+  605_174_782,
 ];
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);

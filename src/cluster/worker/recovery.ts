@@ -107,6 +107,11 @@ export class Recovery {
     }
   }
 
+  /** The slots that were begun, and still taken over or in doubt at the last tick. */
+  openAmong(slots: SlotBits): SlotBits {
+    return filterSlots(slots, (slot) => this.#slots.has(slot));
+  }
+
   /** For a slot that was begun, or that had a possible loss at the last tick. */
   verdictOf(layout: Layout, slot: number): Verdict {
     const recovery = this.#slots.get(slot) as SlotRecovery;

@@ -289,6 +289,8 @@ export class TakeOvers {
   }
 
   #finish(run: Run): void {
+    // A hand-over may have ended the take-over of a slot.
+    run.slots = this.merges.recovery.openAmong(run.slots);
     const isLate = run.waitedMs >= PATIENCE_MS;
     const stopped = run.asks.filter((ask) => !ask.isAnswered && this.#hasStopped(run, ask.number));
     const mayGoOn = isLate && this.env.onPartition === 'serve';
