@@ -75,10 +75,12 @@ test('every error code is explained', () => {
   expect(codes.filter((code) => !read('docs/errors.md').includes(`\`${code}\``))).toEqual([]);
 });
 
-test('every metric of a node is listed', async () => {
+test('every metric of a node is listed, and is a number', async () => {
   using folder = scratch();
   await using node = await TestDaemon.start(folder.path);
-  const names = matchesOf(await (await fetch(`${node.http}/metrics`)).text(), /^# TYPE (henge_\w+)/gm);
+  const page = await (await fetch(`${node.http}/metrics`)).text();
+  expect(matchesOf(page, /^(henge_.*) nan$/gim)).toEqual([]);
+  const names = matchesOf(page, /^# TYPE (henge_\w+)/gm);
   expect(names).toContain('henge_up');
   expect(names.filter((name) => !read('docs/metrics.md').includes(`\`${name}\``))).toEqual([]);
 });

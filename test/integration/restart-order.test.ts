@@ -70,6 +70,7 @@ test(
     const { status, stderr } = await nodes.status();
     expect(status).toBe(1);
     expect(stderr).toContain('hides older items');
+    await expect.poll(() => nodes.cluster.node('a').metric('henge_hidden_slots'), PATIENCE).toBeGreaterThan(0);
 
     await nodes.start('b');
     await expect.poll(nodes.status, PATIENCE).toMatchObject({ status: 0 });

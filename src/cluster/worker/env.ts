@@ -24,6 +24,8 @@ export interface ClusterReport
   > {
   /** As NativeArena.loneWriteEpoch(). */
   readonly loneWriteEpoch?: number;
+  /** Slots led here whose older items are hidden (recovery.ts). */
+  readonly hiddenSlots: number;
   readonly clocks: ClockReport;
   /** Why members that this node needs cannot be reached. */
   readonly brokenLinks: readonly string[];
@@ -37,6 +39,7 @@ export const NO_REPORT: ClusterReport = {
   epoch: 0,
   syncedEpoch: 0,
   possibleLossSlots: 0,
+  hiddenSlots: 0,
   handOvers: 0,
   movedBytes: 0,
   toMoveBytes: 0,

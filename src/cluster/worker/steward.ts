@@ -246,7 +246,7 @@ function standingOf(
   { layout, sets }: Survey,
   self: number,
   heartbeats: Heartbeats,
-): Pick<ClusterReport, 'syncedEpoch' | 'possibleLossSlots'> {
+): Pick<ClusterReport, 'syncedEpoch' | 'possibleLossSlots' | 'hiddenSlots'> {
   // After a cancelled change nobody waits for the copies that this node was to get.
   const received = layout.view.isCancelled === true ? layout.slotsOf(self, RowRole.RECEIVER) : noSlots(layout.slots);
   const takenOver = sets.inState(SlotState.TAKING_OVER);
@@ -259,5 +259,9 @@ function standingOf(
   const isSynced = isNoSlot(withoutBits(lacking, received)) && isNoSlot(takenOver);
   // While a slot is being taken over, a member that is away may have the only copy of an acknowledged write.
   const doubtful = eitherBits(sets.ledWith(SlotFlag.POSSIBLE_LOSS), takenOver);
-  return { syncedEpoch: isSynced ? layout.epoch : 0, possibleLossSlots: countSlots(doubtful) };
+  return {
+    syncedEpoch: isSynced ? layout.epoch : 0,
+    possibleLossSlots: countSlots(doubtful),
+    hiddenSlots: countSlots(sets.hidden),
+  };
 }
