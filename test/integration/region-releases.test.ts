@@ -89,6 +89,8 @@ describe('the client', () => {
   });
 
   test.for(WITH_TAGS)('of $name: its Next.js adapter works with local sets', async ({ main }) => {
+    // The entries of the release before would be hits.
+    await Promise.all([eu, us].map(({ cache }) => cache.clear({ local: true })));
     using folder = scratch();
     mkdirSync(join(folder.path, 'server'));
     writeFileSync(join(folder.path, 'required-server-files.json'), '{ "config": {} }');
