@@ -64,7 +64,7 @@ export class Regions {
     const awaitedAtMs = this.#beat === undefined ? nowMs : this.#awaitedAtMs;
     const { failoverMs = FAILOVER_MS_MIN } = this.parts.plane.view;
     const known = { record, relay: this.#relay, latest: this.#latest, awaitedAtMs, failoverMs, links: this.#links };
-    return statusOf(known, nowMs);
+    return statusOf({ ...known, oldMember: this.#oldMember }, nowMs);
   }
 
   /** @throws ConfigError when the command cannot be done */
@@ -101,6 +101,11 @@ export class Regions {
 
   get #relay(): string | undefined {
     return relayAmong(this.parts.plane.view.members, this.parts.plane.alive);
+  }
+
+  get #oldMember(): string | undefined {
+    const { view, alive } = this.parts.plane;
+    return view.members.find(({ name, state }) => state !== 'away' && alive.has(name) && !canRelay(alive, name))?.name;
   }
 
   get #protectedBytes(): number {
@@ -151,13 +156,11 @@ export class Regions {
   #runRelay(own: OwnSide, record: RegionsRecord): void {
     const { plane, config, secrets, log } = this.parts;
     const { members, rf } = plane.view;
-    const isOld = ({ name, state }: (typeof members)[number]) =>
-      state !== 'away' && plane.alive.has(name) && !canRelay(plane.alive, name);
     const share = (this.#protectedBytes * members.length) / Math.min(rf, members.length);
     const news = {
       record,
       logBytesMax: config.regionLog ?? Math.floor(share / LOG_PART),
-      oldMember: members.find(isOld)?.name,
+      oldMember: this.#oldMember,
     };
     if (this.#thread !== undefined) {
       if (!isDeepStrictEqual(news, this.#thread.news)) this.#thread.worker.postMessage(news);
