@@ -35,7 +35,12 @@ test.runIf(hasKubernetes).for(LATER_RELEASES)(
 
     try {
       nodes.main = TODAY.main;
-      await nodes.restart('abc', ...words);
+      for (const name of 'abc') {
+        await nodes.restart(name, ...words);
+        // The runbook stops no further node until all copies are whole.
+        const status = () => henge(['status', `--seeds=${nodes.node(name).address}`]);
+        await expect.poll(status, { timeout: 60_000, interval: 200 }).toMatchObject({ status: 0 });
+      }
       nodes.main = release.main;
       await nodes.restart('c', ...words);
       await load.goesOn(KEYS.length);
