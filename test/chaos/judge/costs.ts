@@ -22,8 +22,18 @@ import type { Span } from './history.js';
  *   a lock may pass on. It excuses no read afterwards.
  * - `crowding`: the protected share is full. An app's protected writes may be refused, but no lock.
  * - `region-cut`: the regions cannot reach each other, which only delays their invalidations.
+ * - `four-copies`: a quorum needs two replicas, so a write in flight may stay unconfirmed when a node fails or returns.
  */
-export type Harm = 'none' | 'reconnect' | 'division' | 'silence' | 'death' | 'outage' | 'crowding' | 'region-cut';
+export type Harm =
+  | 'none'
+  | 'reconnect'
+  | 'division'
+  | 'silence'
+  | 'death'
+  | 'outage'
+  | 'crowding'
+  | 'region-cut'
+  | 'four-copies';
 
 const OF_NODES: readonly Harm[] = ['reconnect', 'division', 'silence', 'death', 'outage'];
 const UNAVAILABLE = [
@@ -108,7 +118,11 @@ export class Costs {
     const { faults, codesAllowed, steadyMs, rf } = this.circumstances;
     if (failure.beganMs >= steadyMs) return false;
     if (failure.isWrite && codesAllowed.includes(failure.code)) return true;
-    if (failure.isWrite && failure.maybeApplied && faults.some((fault) => cutsShort(fault, failure))) return true;
+    // A large value whose chunk was cut short is certainly not stored.
+    const wasSent = failure.isWrite && (failure.maybeApplied || failure.kind === 'large');
+    if (wasSent && faults.some((fault) => cutsShort(fault, failure))) return true;
+    const isUnconfirmed = wasSent && isLackOfCopies(failure.code);
+    if (isUnconfirmed && this.has('four-copies', failure) && this.isNodeHarmed(failure)) return true;
     if (this.#explainsForFeature(failure)) return true;
     if (this.has('outage', failure) && UNAVAILABLE.includes(failure.code)) return true;
     const majority = Math.floor(rf / 2) + 1;

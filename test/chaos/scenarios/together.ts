@@ -93,7 +93,9 @@ const EVENTS: readonly Action[] = [
     play: async (stage) => {
       const { rf } = stage.cluster.options;
       // Full nodes have to evict for it.
-      for (const factor of [rf + 1, rf]) await stage.insist('rf', String(factor), '--force');
+      await stage.during(`the factor is ${rf + 1}`, rf >= 3 ? 'four-copies' : 'none', async () => {
+        for (const factor of [rf + 1, rf]) await stage.insist('rf', String(factor), '--force');
+      });
     },
   },
 ];
