@@ -3,10 +3,14 @@
  * Checkers take their excuses from here. Henge's report of a possible loss excuses nothing; it is a duty that comes on
  * top.
  */
+
+import type { Layout } from '../../../src/cluster/worker/layout.js';
 import { type NativeWorker, SlotFlag } from '../../../src/store/index.js';
 import { flagsOf } from '../../support/slot-words.js';
 import { type SimNode, SLOTS } from './node.js';
-import type { World } from './world.js';
+import type { SimWorld } from './parts.js';
+
+type Damaged = SimWorld & { readonly nodes: readonly SimNode[]; readonly layout: Layout };
 
 /** Shorter faults lead to no failover. */
 const LOOK_MS = 20;
@@ -23,7 +27,7 @@ export class Damage {
   /** A node that is still starting for the first time has lost nothing. */
   readonly #started = new Set<SimNode>();
 
-  constructor(private readonly world: World) {
+  constructor(private readonly world: Damaged) {
     world.schedule.every(LOOK_MS, () => this.#look());
   }
 
@@ -59,7 +63,8 @@ export class Damage {
   }
 
   #outOfAction(): SimNode[] {
-    const { nodes, network, registry, options, view } = this.world;
+    const { nodes, network, registry, options, layout } = this.world;
+    const { view } = layout;
     for (const node of nodes) if (node.livingWorkers > 0) this.#started.add(node);
     const members = [...this.#started].filter(({ name }) => view.members.some((member) => member.name === name));
     // An isolated node is at one end of all its cuts, and the nodes at the other ends are well.
