@@ -55,6 +55,7 @@ uint64_t Collector::collectGone(const Extract& wanted, uint64_t from, Collected*
     const Hold hold(store_.locker(), &view_.segments[wanted.segment]);
     for (uint32_t slot = wanted.segment * perSegment; slot < (wanted.segment + 1) * perSegment; slot++) {
       if (!isWanted(slot) || view_.slots[slot].floorTime == 0) continue;
+      if (Coverage(view_).staleBefore(static_cast<uint16_t>(slot)) != 0) continue;
       Item item;
       item.kind = protocol::ItemKind::FLOOR;
       item.slot = static_cast<uint16_t>(slot);
@@ -91,7 +92,8 @@ uint64_t Collector::collectItems(const Extract& wanted, uint64_t from, Collected
   const auto add = [&](Index& index, const Entry& entry, const KeyPlace& place) {
     const Record record(view_, entry.offset());
     if (wanted.sinceMs != 0 && record.version().time >> 16 < wanted.sinceMs) return true;
-    if (store_.isCleared(record)) return true;
+    // A hidden item would spoil a complete copy, from which it would come back (docs/replication.md, rule 66).
+    if (store_.isCleared(record) || store_.isHidden(record, place.slot)) return true;
     if (wanted.isHotOnly && Learner::isNew(record.head()->heat)) return true;
     Item item;
     store_.readItem(record, place, &item);
@@ -126,7 +128,7 @@ bool Collector::describe(const KeyPlace& place, int link, Written* out) {
   if (!entry.exists()) entry = index.findTombstone(place.hash, place.slot);
   if (!entry.exists()) return false;
   const Record record(view_, entry.offset());
-  if (store_.isGone(record)) return false;
+  if (store_.isGone(record) || store_.isHidden(record, place.slot)) return false;
   *out = Written{};
   store_.readItem(record, place, out);
   // The record may be gone when the caller sends this.

@@ -80,9 +80,9 @@ void SlotStates::hide(std::string_view slots, uint32_t staleBefore) {
     coverage->staleBefore = staleBefore;
     setMoment(view_, slot, momentOf(view_, slot));
     if (staleBefore != 0) return;
-    // The replicas were not told that they are in sync, so catch-up must declare them again.
+    // The replicas were neither sent the hidden items nor told that they are in sync.
     eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry&) {
-      clearBits(&peers.slotsOf(slot, peer).synced, peers.bitOf(slot));
+      peers.missWhole(slot, peer);
     });
   });
 }

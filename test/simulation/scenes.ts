@@ -13,6 +13,7 @@
  * - `bug`: planted bugs that the first seeds catch, to prove that the checks work. `--mutants` tries all bugs.
  */
 import { firstProblem } from './bugs.js';
+import { simulateRestarts } from './restarts/run.js';
 import { type RunOptions, simulate } from './run.js';
 import type { Mutation } from './world/mutations.js';
 import { TOOK_TURNS } from './world/stop-turns.js';
@@ -130,6 +131,11 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     () => problems({ ...world, seed: at + 1, hasLocks: true }),
   ]),
   ...upTo(STOP_SEEDS).map((seed): [string, Scene] => [`turns: seed ${seed}`, () => tookTurns(seed)]),
+  // A leader sent its hidden items to a complete copy, and got them back after it had dropped them.
+  ...[1_065, 1_195].map((seed): [string, Scene] => [
+    `found: restarts, seed ${seed}`,
+    async () => (await simulateRestarts(seed)).problems,
+  ]),
   ...FOUND.map((seed): [string, Scene] => [`found: seed ${seed}`, () => problems(usualWorldOf(seed))]),
   ...[2, 3].flatMap((rf) =>
     upTo(STOP_SEEDS).map((seed): [string, Scene] => [

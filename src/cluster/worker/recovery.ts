@@ -174,6 +174,8 @@ export class Recovery {
     );
     this.#settled = isNoSlot(merging) ? survey : undefined;
     const hidden = withoutBits(withoutBits(sets.hidden, merging), this.dropping);
+    // Whatever is shown now has not been sent to any replica.
+    this.holdings.doubt(hidden, 0);
     this.apply(layout, hidden);
     const slots = filterSlots(hidden, (slot) => {
       const { isFinal, staleBefore } = this.verdictOf(layout, slot);
