@@ -137,6 +137,9 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
       break;
     }
     noteArrival(item, entry, place.slot);
+    // An item from a node that does not lead may be stale, however young this copy is (docs/replication.md, rule 63).
+    if (SlotCoverage* coverage = isWanted ? nullptr : Coverage(view_).find(place.slot))
+      coverage->firstHeldIn = std::min(coverage->firstHeldIn, std::max(item.version.epoch, 1U));
     Draft draft = draftOf(item, place, entry, chain);
     Log* log = hasRoom ? writer_.logFor(draft) : nullptr;
     if (log != nullptr) {
