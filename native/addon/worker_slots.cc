@@ -147,6 +147,7 @@ std::vector<Method> slotMethods() {
       {"countItems", locked<itemCounts>},
       {"beginCatchUp", locked<copies<&Copies::catchUp, &CatchUp::begin>>},
       {"failCatchUp", locked<copies<&Copies::catchUp, &CatchUp::fail>>},
+      {"forgottenSince", locked<copies<&Copies::catchUp, &CatchUp::forgottenSince>>},
       {"declareSynced", locked<copies<&Copies::catchUp, &CatchUp::declareSynced>>},
       {"finishTakeOver", locked<copies<&Copies::slots, &SlotStates::finishTakeOver>>},
       {"seal", locked<copies<&Copies::handOver, &HandOver::seal>>},

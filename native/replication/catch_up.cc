@@ -37,6 +37,15 @@ PeerBits CatchUp::peerBits(uint16_t node) {
   return bits;
 }
 
+std::string CatchUp::forgottenSince(uint64_t ms) {
+  std::string slots = noSlots(view_);
+  for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
+    const uint64_t floorTime = view_.slots[slot].floorTime;
+    if (floorTime != 0 && floorTime >> 16 >= ms) addSlot(&slots, slot);
+  }
+  return slots;
+}
+
 // The slots are `sending` until declareSynced() or fail(). One worker at a time sends to a peer; slots that another
 // worker had begun to send become missed again.
 void CatchUp::begin(uint16_t node, std::string_view slots) {

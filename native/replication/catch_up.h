@@ -18,6 +18,8 @@ class CatchUp {
   void begin(uint16_t node, std::string_view slots);
   // Marks the slots as missed again, from `sinceMs` on. 0: they need a full resync.
   void fail(uint16_t node, std::string_view slots, uint64_t sinceMs);
+  // The slots that have forgotten a version of this time or later.
+  std::string forgottenSince(uint64_t ms);
   // On the leader: marks the slots in which the node has missed nothing as in sync, and returns them.
   std::string declareSynced(uint16_t node, std::string_view slots);
   // On the replica: takes the leader's declaration, and returns the slots that are in sync by it.

@@ -319,6 +319,8 @@ export interface NativeWorker extends NativeChannels, NativeForwarding, NativeSh
   beginCatchUp(nodeNumber: number, slots: SlotBits): void;
   /** The catch-up of these slots could not be finished: the peer misses writes again, from `sinceMs` on. */
   failCatchUp(nodeNumber: number, slots: SlotBits, sinceMs: number): void;
+  /** The slots that have forgotten a version of this time or later. */
+  forgottenSince(ms: number): SlotBits;
   /** Declares a peer in sync where this node leads and the peer misses nothing. Returns these slots. */
   declareSynced(nodeNumber: number, slots: SlotBits): SlotBits;
   /** TAKING_OVER becomes PRIMARY with these flags, in the slots that are still in `epoch`. */

@@ -94,6 +94,15 @@ const FOUND: readonly number[] = [
   605_174_782,
 ];
 
+const FOUND_RESTARTS: readonly number[] = [
+  // A leader sent its hidden items to a complete copy, and got them back after it had dropped them.
+  1_065, 1_195,
+  // A node that had stopped gracefully was sent only younger items, although its full successor had forgotten some.
+  1_493,
+  // A young copy had merged stale items in an earlier take-over.
+  1_511,
+];
+
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
 
 /** All scenes by name. The slowest come first, so that at the end no process works alone for long. */
@@ -131,8 +140,7 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     () => problems({ ...world, seed: at + 1, hasLocks: true }),
   ]),
   ...upTo(STOP_SEEDS).map((seed): [string, Scene] => [`turns: seed ${seed}`, () => tookTurns(seed)]),
-  // A leader sent its hidden items to a complete copy, and got them back after it had dropped them.
-  ...[1_065, 1_195].map((seed): [string, Scene] => [
+  ...FOUND_RESTARTS.map((seed): [string, Scene] => [
     `found: restarts, seed ${seed}`,
     async () => (await simulateRestarts(seed)).problems,
   ]),

@@ -268,7 +268,8 @@ export class CatchUp {
     let unknown = bothBits(slots, whole);
     portions.push({ slots: withoutBits(slots, whole), sinceMs });
     for (const holding of this.parts.holdings.of(number)) {
-      const held = bothBits(unknown, holding.slots);
+      // Only the floor of a whole slot tells the peer of a write that this node has forgotten (rule 8).
+      const held = withoutBits(bothBits(unknown, holding.slots), this.env.native.forgottenSince(holding.sinceMs));
       unknown = withoutBits(unknown, held);
       portions.push({ slots: held, sinceMs: holding.sinceMs });
     }
@@ -321,6 +322,7 @@ export class CatchUp {
     const { items, bytes } = leg.stream;
     if (isMove && !isHotOnly) this.#movedBytes += bytes;
     if (end === 'done') {
+      this.#failForgotten(leg);
       if (isHotOnly) this.#hotSent.set(number, eitherBits(this.#hotSent.get(number) ?? slots, slots));
       else this.#declare(layout, number, slots);
       if (items > 0) this.env.log('caught-up', { peer: number, slots: countSlots(slots), items, bytes, isHotOnly });
@@ -328,6 +330,13 @@ export class CatchUp {
     }
     this.#fail(leg);
     this.env.log('catch-up-failed', { peer: number, why: end, items, bytes });
+  }
+
+  /** A missed write may have been evicted and forgotten before the walk came to it. Such slots are sent whole. */
+  #failForgotten({ number, portions }: Leg): void {
+    for (const { slots, sinceMs } of portions) {
+      if (sinceMs > 0) this.env.native.failCatchUp(number, bothBits(slots, this.env.native.forgottenSince(sinceMs)), 0);
+    }
   }
 
   #fail({ number, portions, isHotOnly }: Leg): void {
