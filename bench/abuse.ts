@@ -2,7 +2,8 @@
  * Abuse of a node with users, TLS and client certificates. The suite counts the attempts that succeed, and compares the
  * latency of an honest client during the abuse with that of the seconds before.
  *
- * The honest client's p99 stays near its quiet value only if the node may start real-time threads (docs/deployment.md).
+ * The honest client's p99 stays near its quiet value only if the node may start real-time threads
+ * (docs/operating/deployment.md).
  */
 
 import { randomBytes } from 'node:crypto';

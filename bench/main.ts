@@ -21,11 +21,11 @@ npm run bench -- compare [--quick] [--html FILE] [--json FILE] [--workload PRESE
                          [--only PART,...] [--offline] [--tiny]
 npm run bench -- soak [--minutes N] [--quick] [--html FILE] [--json FILE]
 npm run bench -- diff BASE.json HEAD.json
-npm run bench -- publish [RESULT.json]         generates docs/performance.md and the README's figures
+npm run bench -- publish [RESULT.json]         generates docs/reference/performance.md and the README's figures
 npm run bench -- SUITE [--quick] [--html FILE] [--json FILE] [--traces DIR] [--kill] [--only PART|CASE] [--offline]
 
 compare runs the same workloads on Henge and its peers, in about 25 minutes, or 6 with --quick.
-  --workload  ${PRESETS.join(', ')}, or a file (docs/benchmarks.md); all presets by default
+  --workload  ${PRESETS.join(', ')}, or a file (docs/reference/benchmarks.md); all presets by default
   --against   ${OPPONENTS.join(', ')}; all but henge by default, which compares Henge with itself
   --only      ${ALL_PARTS.map(({ name }) => name).join(', ')}; all by default
   --offline   installs nothing; otherwise missing or outdated peers are fetched into node_modules/.cache

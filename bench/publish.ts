@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- publish [RESULT.json]`: generates docs/performance.md, its charts and the README's figures from the
- * result of one full run of `compare`. The result is stored beside them, so that a test can tell when they differ.
+ * `npm run bench -- publish [RESULT.json]`: generates docs/reference/performance.md, its charts and the README's
+ * figures from the result of one full run of `compare`. The result is stored beside them, so that a test can tell when
+ * they differ.
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -46,9 +47,9 @@ async function generatedFiles(file: string, root: string): Promise<Map<string, s
   if (begin === -1 || end < begin) throw new ReportError('README.md', `the figures need the lines ${BEGIN} and ${END}`);
   return new Map([
     [RESULT, toJson(report)],
-    ['docs/performance.md', renderPage(report)],
-    ['docs/performance.svg', renderChart(report)],
-    ...CURVE_CHARTS.map(({ kind, file }) => [`docs/${file}`, renderCurves(report, kind)] as const),
+    ['docs/reference/performance.md', renderPage(report)],
+    ['docs/reference/performance.svg', renderChart(report)],
+    ...CURVE_CHARTS.map(({ kind, file }) => [`docs/reference/${file}`, renderCurves(report, kind)] as const),
     ['README.md', `${readme.slice(0, begin)}${BEGIN}\n\n${renderSummary(report)}\n\n${readme.slice(end)}`],
   ]);
 }

@@ -18,7 +18,7 @@ if (!names.includes(name) || rest.length > 0) {
   console.error(`Name one example: ${names.map((known) => `npm run example -- ${known}`).join(', or ')}`);
   process.exitCode = 2;
 } else if (process.platform !== 'linux') {
-  console.error('The daemon runs on Linux; on this system run the example in a container (docs/install.md).');
+  console.error('The daemon runs on Linux; on this system run the example in a container (docs/start/install.md).');
   process.exitCode = 1;
 } else if (run('scripts/build.mjs') && run('scripts/client.mjs')) {
   await installClient();

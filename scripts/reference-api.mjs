@@ -29,10 +29,10 @@ const COLUMNS_MAX = 120;
 
 const API = `# The client's API
 
-[client.md](../client.md) explains how to use the client. [adapters.md](adapters.md) has the other entry points.`;
+[client.md](../client/client.md) explains how to use the client. [adapters.md](adapters.md) has the other entry points.`;
 const ADAPTERS = `# The adapters' API
 
-[integrations.md](../integrations.md) shows each adapter in use. It also lists the forms of a \`ClientSource\` or
+[integrations.md](../integrations/integrations.md) shows each adapter in use. It also lists the forms of a \`ClientSource\` or
 \`ClientOrUrl\`: a client, a URL, or the [options of a client](api.md#connectoptions). Methods that only the framework
 calls are left out here.`;
 
@@ -193,7 +193,7 @@ function textOf({ comment }) {
   const titles = { '@throws': 'Throws', '@see': 'See' };
   const tags = (comment?.blockTags ?? []).map(({ tag, content }) => `${titles[tag] ?? tag} ${joined(content)}.`);
   const text = [joined(comment?.summary ?? []), ...tags].join('\n\n').trim();
-  return text.replace(/\bdocs\/([\w-]+\.md)/g, '[$1](../$1)');
+  return text.replace(/\bdocs\/([\w/-]+\.md)/g, '[$1](../$1)');
 }
 
 function demand(member, text) {

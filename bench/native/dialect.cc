@@ -39,7 +39,8 @@ size_t decimalOf(std::string_view digits) {
 
 bool startsWith(std::string_view text, std::string_view start) { return text.substr(0, start.size()) == start; }
 
-// ---- Henge: docs/protocol.md --------------------------------------------------------------------------------------
+// ---- Henge: docs/internals/protocol.md
+// --------------------------------------------------------------------------------------
 
 class HengeDialect : public Dialect {
  public:

@@ -1,6 +1,6 @@
 /**
- * The main chart of docs/performance.md: each case's ratio to the best peer as a dot, and its interval as a line.
- * The scale is logarithmic, so half and double are equally far from the middle.
+ * The main chart of docs/reference/performance.md: each case's ratio to the best peer as a dot, and its interval as a
+ * line. The scale is logarithmic, so half and double are equally far from the middle.
  */
 import { type Finding, type Report, verdictOf } from '../../src/bench/report/index.js';
 import { dot, heading, line, shortened, svg, text } from './svg.js';

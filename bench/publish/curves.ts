@@ -1,4 +1,4 @@
-/** The curves of docs/performance.md: one SVG file for each kind, with a panel for each curve. */
+/** The curves of docs/reference/performance.md: one SVG file for each kind, with a panel for each curve. */
 import { lookOf } from '../../src/bench/html/figure.js';
 import type { Axis, Curve, Report } from '../../src/bench/report/index.js';
 import { dot, heading, LOOKS, line, type Place, shortened, svg, text, WIDTH } from './svg.js';

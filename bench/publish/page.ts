@@ -1,4 +1,4 @@
-/** The text of docs/performance.md. Every number in it comes from the report. */
+/** The text of docs/reference/performance.md. Every number in it comes from the report. */
 import {
   type Finding,
   formatFigure,

@@ -37,7 +37,7 @@ export function renderSummary(report: Report): string {
   return blocks(
     table(['case', 'Henge', 'best peer', 'result'], [...singleKill(report), ...shown.map(rowOf)]),
     `${headline}\nMeasured by \`${printable(report.command).replaceAll('`', "'")}\` on ${cores} cores of ` +
-      `${plain(cpu)}; [all cases and the method](docs/performance.md).`,
+      `${plain(cpu)}; [all cases and the method](docs/reference/performance.md).`,
   );
 }
 

@@ -1,6 +1,6 @@
 /**
  * A region under test: three nodes and a client. On a shore of the ocean it has TLS and users, and is set up with the
- * commands of docs/regions.md. On the loopback device it has neither.
+ * commands of docs/operating/regions.md. On the loopback device it has neither.
  */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';

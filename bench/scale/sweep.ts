@@ -80,7 +80,7 @@ class Sweep {
     }
   }
 
-  /** The layout is in docs/protocol.md, section 1. Returns the position behind the frame. */
+  /** The layout is in docs/internals/protocol.md, section 1. Returns the position behind the frame. */
   #writeFrame(number: number, frames: Buffer, at: number): number {
     const isSet = this.operation === 'SET';
     const extrasBytes = isSet ? TTL_BYTES : 0;

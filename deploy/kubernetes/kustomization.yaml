@@ -1,4 +1,4 @@
-# A cluster of three nodes with TLS, and etcd. docs/kubernetes.md says how to install it. henge.yaml and monitor.yaml are
+# A cluster of three nodes with TLS, and etcd. docs/operating/kubernetes.md says how to install it. henge.yaml and monitor.yaml are
 # made from the Helm chart in deploy/helm: change that one.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -9,14 +9,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} does not answer'
-          runbook: docs/runbooks.md#a-machine-died
+          runbook: docs/operating/runbooks.md#a-machine-died
       - alert: HengeNodeNotServing
         expr: henge_up == 0 unless henge_joining == 1
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} runs but does not serve; /readyz says why'
-          runbook: docs/monitoring.md#health-checks
+          runbook: docs/operating/monitoring.md#health-checks
       - alert: HengeJoinStalled
         expr: >
           henge_joining == 1
@@ -26,81 +26,81 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} is joining, but no data moves'
-          runbook: docs/rebalancing.md#adding-and-draining-nodes
+          runbook: docs/operating/rebalancing.md#adding-and-draining-nodes
       - alert: HengeUnderReplicated
         expr: max by (job) (henge_under_replicated_slots) > 0
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: '{{ $value }} slots have fewer copies than the replication factor'
-          runbook: docs/monitoring.md#under-replicated-slots
+          runbook: docs/operating/monitoring.md#under-replicated-slots
       - alert: HengeLinkCut
         expr: henge_peer_unreachable == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} cannot reach {{ $labels.peer }}; mend the network, or stop one of the two'
-          runbook: docs/monitoring.md#cut-links
+          runbook: docs/operating/monitoring.md#cut-links
       - alert: HengeCertificateExpiring
         expr: henge_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
           summary: 'the {{ $labels.certificate }} certificate of {{ $labels.instance }} has expired, or expires within 14 days'
-          runbook: docs/monitoring.md#alerts
+          runbook: docs/operating/monitoring.md#alerts
       - alert: HengeMemberAway
         expr: max by (job) (henge_members{state="away"}) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: '{{ $value }} members of the cluster are away; others lead their slots'
-          runbook: docs/runbooks.md#a-machine-died
+          runbook: docs/operating/runbooks.md#a-machine-died
       - alert: HengePossibleLoss
         expr: henge_possible_loss_slots > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} leads {{ $value }} slots that may lack acknowledged writes'
-          runbook: docs/runbooks.md#failover
+          runbook: docs/operating/runbooks.md#failover
       - alert: HengeNotInSync
         expr: henge_in_sync == 0 unless henge_joining == 1
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: 'replicas on {{ $labels.instance }} have not been in sync for 15 minutes'
-          runbook: docs/rebalancing.md#adding-and-draining-nodes
+          runbook: docs/operating/rebalancing.md#adding-and-draining-nodes
       - alert: HengeRegistryLost
         expr: henge_lease == 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} has no lease: it may not reach the registry'
-          runbook: docs/runbooks.md#the-registry-was-lost
+          runbook: docs/operating/runbooks.md#the-registry-was-lost
       - alert: HengeRegistryUnwritable
         expr: henge_registry_unwritable == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: 'the registry refuses writes of {{ $labels.instance }}, so failover cannot work'
-          runbook: docs/monitoring.md#alerts
+          runbook: docs/operating/monitoring.md#alerts
       - alert: HengeClockOff
         expr: henge_clock_off == 1 or abs(henge_clock_ahead_seconds) > 5
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: 'the clock of {{ $labels.instance }} is off'
-          runbook: docs/runbooks.md#clock-skew
+          runbook: docs/operating/runbooks.md#clock-skew
       - alert: HengeWorkersDie
         expr: increase(henge_worker_restarts_total[15m]) > 2
         labels: { severity: warning }
         annotations:
           summary: 'workers of {{ $labels.instance }} die repeatedly; the log says why (worker-died)'
-          runbook: docs/runbooks.md#shutdown-and-restart
+          runbook: docs/operating/runbooks.md#shutdown-and-restart
       - alert: HengeMemoryShort
         expr: increase(henge_out_of_memory_total[5m]) + increase(henge_copy_refusals_total[5m]) > 0
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} or one of its replicas refuses writes because memory is short'
-          runbook: docs/monitoring.md#alerts
+          runbook: docs/operating/monitoring.md#alerts
       - alert: HengeProtectedFull
         expr: >
           increase(henge_protections_refused_total[5m]) + increase(henge_protections_lost_total[5m]) > 0
@@ -109,20 +109,20 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} has no room for protected items, such as sessions'
-          runbook: docs/monitoring.md#the-protected-share
+          runbook: docs/operating/monitoring.md#the-protected-share
       - alert: HengeProtectedAtRisk
         expr: henge_protected_after_node_loss_bytes / (henge_protected_limit_bytes > 0) > 0.875
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: 'the protected share of {{ $labels.instance }} is nearly full, or would be if another node died'
-          runbook: docs/monitoring.md#the-protected-share
+          runbook: docs/operating/monitoring.md#the-protected-share
       - alert: HengeOverloaded
         expr: increase(henge_busy_total[5m]) + increase(henge_connections_rejected_total[5m]) > 0
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} refuses requests or connections'
-          runbook: docs/monitoring.md#alerts
+          runbook: docs/operating/monitoring.md#alerts
       - alert: HengeSlow
         expr: >
           histogram_quantile(0.99, sum by (job, instance, le) (rate(henge_command_duration_seconds_bucket[5m]))) > 0.05
@@ -130,14 +130,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'p99 of requests to {{ $labels.instance }} is above 50 ms'
-          runbook: docs/monitoring.md#alerts
+          runbook: docs/operating/monitoring.md#alerts
       - alert: HengeRebalancePaused
         expr: henge_rebalance_paused == 1
         for: 1h
         labels: { severity: info }
         annotations:
           summary: 'an operator has paused the movement of data, and nobody has resumed it'
-          runbook: docs/rebalancing.md#adding-and-draining-nodes
+          runbook: docs/operating/rebalancing.md#adding-and-draining-nodes
       # Every node reports the links of its cluster. One that is cut off from the relay sees too much lag.
       - alert: HengeRegionBehind
         expr: min by (job, origin) (henge_relay_lag_seconds) > 30
@@ -145,43 +145,43 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'invalidations of region {{ $labels.origin }} are {{ $value | humanizeDuration }} late'
-          runbook: docs/regions.md#warnings-and-alerts
+          runbook: docs/operating/regions.md#warnings-and-alerts
       - alert: HengeRegionMisses
         expr: max by (job, origin) (henge_relay_lag_exceeded) == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: 'the keys shared with region {{ $labels.origin }} are misses, because its lag is above the limit'
-          runbook: docs/regions.md#warnings-and-alerts
+          runbook: docs/operating/regions.md#warnings-and-alerts
       - alert: HengeRegionGap
         expr: time() - max by (job, origin) (henge_relay_last_gap_timestamp_seconds) < 900
         labels: { severity: warning }
         annotations:
           summary: 'the keys shared with region {{ $labels.origin }} were cleared after a gap'
-          runbook: docs/regions.md#warnings-and-alerts
+          runbook: docs/operating/regions.md#warnings-and-alerts
       - alert: HengeRegionLogFull
         expr: max by (job) (henge_relay_log_bytes / (henge_relay_log_limit_bytes > 0)) > 0.8
         labels: { severity: warning }
         annotations:
           summary: 'the log for other regions is nearly full; a follower that needs more will clear its shared keys'
-          runbook: docs/regions.md#warnings-and-alerts
+          runbook: docs/operating/regions.md#warnings-and-alerts
       - alert: HengeFollowerSilent
         expr: min by (job, follower) (henge_relay_follower_silence_seconds) > 300
         labels: { severity: warning }
         annotations:
           summary: 'the follower {{ $labels.follower }} is silent; if it is gone for good, remove it'
-          runbook: docs/regions.md#warnings-and-alerts
+          runbook: docs/operating/regions.md#warnings-and-alerts
       - alert: HengeRelayFailing
         expr: min by (job) (henge_relay_failing) == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: 'invalidations may not cross to or from other regions; henge region list says why'
-          runbook: docs/regions.md#warnings-and-alerts
+          runbook: docs/operating/regions.md#warnings-and-alerts
       - alert: HengeSetsBounce
         expr: max by (job, prefix) (henge_relay_bouncing) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: 'sets of {{ $labels.prefix }} keep crossing in both directions; use --local-sets'
-          runbook: docs/regions.md#warnings-and-alerts
+          runbook: docs/operating/regions.md#warnings-and-alerts

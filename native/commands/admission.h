@@ -1,5 +1,5 @@
 // Decides whether this node may read or write a slot now, at a request's level. The table is at the end of
-// docs/replication.md. The caller holds the lock of the slot's segment.
+// docs/internals/replication.md. The caller holds the lock of the slot's segment.
 #pragma once
 
 #include "../replication/replica_links.h"

@@ -1,4 +1,5 @@
-// Shared bells, by which one watched prefix wakes a client for any number of locks (docs/protocol.md, "Locks").
+// Shared bells, by which one watched prefix wakes a client for any number of locks (docs/internals/protocol.md,
+// "Locks").
 //
 // A release deletes the key LOCK:bell:CLIENT. That key begins with the lock's name, so it takes a prefix for each lock.
 // The node therefore reports each such delete a second time, under a key that begins with the client's id. That key has

@@ -1,5 +1,5 @@
-// The prefixes that this cluster shares with other regions (docs/regions.md): which writes cross to them, and which
-// keys are misses because their region is out of reach. "Region" here is another cluster, not a piece of memory.
+// The prefixes that this cluster shares with other regions (docs/operating/regions.md): which writes cross to them, and
+// which keys are misses because their region is out of reach. "Region" here is another cluster, not a piece of memory.
 //
 // A prefix holds in every Redis database. Reserved keys never cross, except that the end of a tag's marker stands for
 // an invalidateTags.
@@ -31,7 +31,7 @@ class SharedKeys {
   bool crosses(const Operation& operation) const { return isFollowed() && isShared(operation); }
   // Whether some shared keys may begin with this.
   bool overlaps(std::string_view prefix) const;
-  // Appends the entry of a note (docs/protocol.md, "Regions") for an operation that crosses.
+  // Appends the entry of a note (docs/internals/protocol.md, "Regions") for an operation that crosses.
   static void appendEntry(const Operation& operation, std::string* entries);
   static void appendEntry(uint8_t kind, std::string_view key, std::string* entries);
 

@@ -204,9 +204,10 @@ void HandOver::yieldTo(uint16_t slot, const SlotMoment& before, uint32_t rank) {
   setMoment(view_, slot, afterYield(before, view_.nodeOf(row.entries[0]), heirsAfterGiving(slot)));
 }
 
-// Decides which replicas count as acknowledgements for writes that are still pending here (docs/replication.md, rule
-// 35). Every present replica was in sync when the slot was given. If the replica set is incomplete, only the target is
-// sure to count, and only together with this node's own copy. So this node must stay in the set.
+// Decides which replicas count as acknowledgements for writes that are still pending here
+// (docs/internals/replication.md, rule 35). Every present replica was in sync when the slot was given. If the replica
+// set is incomplete, only the target is sure to count, and only together with this node's own copy. So this node must
+// stay in the set.
 uint8_t HandOver::heirsAfterGiving(uint16_t slot) const {
   const Row& row = view_.row(slot);
   uint32_t count = 0;

@@ -1,16 +1,16 @@
-// Hands slots over within an epoch, during a membership change (docs/replication.md, rules 28 to 34):
+// Hands slots over within an epoch, during a membership change (docs/internals/replication.md, rules 28 to 34):
 //
 //   source   PRIMARY ─seal▶ SEALED: no writes; in-flight frames drain ─give▶ GIVEN: serves nothing ─yield▶ REPLICA
 //   target   REPLICA ─────────────────────────────────────────────────── accept▶ PRIMARY
 //   others   REPLICA; the target's first frame tells them that it leads
 //
 // A slot that keeps its leader but changes replicas is settled in the same way: it is sealed and drained, and from then
-// on the new replica set acknowledges its writes (docs/replication.md, rule 30).
+// on the new replica set acknowledges its writes (docs/internals/replication.md, rule 30).
 //
 // The source (RowMark::FORMER) leads the slot until the hand-over, the target (RowMark::GOAL) from then on. A seal can
 // be opened again at any time. A slot that was given belongs to the target, unless the target refuses it or the next
-// epoch decides otherwise (docs/replication.md, rule 32). A slot changes hands at most once in an epoch: after the
-// target's first frame, a replica refuses late frames of the source.
+// epoch decides otherwise (docs/internals/replication.md, rule 32). A slot changes hands at most once in an epoch:
+// after the target's first frame, a replica refuses late frames of the source.
 #pragma once
 
 #include <vector>
@@ -48,14 +48,15 @@ class HandOver {
   std::string acceptLead(uint16_t former, uint32_t epoch, std::string_view slots);
   // Makes this node a replica of slots that `leader` has accepted, or turned out to lead.
   void yield(uint16_t leader, uint32_t epoch, std::string_view slots);
-  // Notes that `leader` had every write of this node before it served these slots (docs/replication.md, rule 35).
+  // Notes that `leader` had every write of this node before it served these slots (docs/internals/replication.md, rule
+  // 35).
   void noteHeir(uint16_t leader, uint32_t epoch, std::string_view slots);
   // Lists the links to nodes that had every write of this node before another node led the slot. Returns their number.
   uint32_t heirsOf(uint16_t slot, uint8_t* links);
 
   // The next three need the lock of the slot's segment.
 
-  // Whether the sender may change the slot's items here (docs/replication.md, rule 4).
+  // Whether the sender may change the slot's items here (docs/internals/replication.md, rule 4).
   bool hasSay(uint16_t slot, const Arrival& arrival);
   // Whether this node is a replica of the slot, and the sender its current leader.
   bool isFromLeader(uint16_t slot, const Arrival& arrival) const;

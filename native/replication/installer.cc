@@ -16,7 +16,8 @@ uint16_t leaderOf(const View& view, const Row& row) {
 }
 
 // Keeps a slot's leader in a new epoch during a membership change. If the source or the target of a hand-over led the
-// slot, that node goes on leading, even if the epoch's row names the other one first (docs/replication.md, rule 34).
+// slot, that node goes on leading, even if the epoch's row names the other one first (docs/internals/replication.md,
+// rule 34).
 //
 // After a missed epoch this node only knows whether it led the slot itself. And if the row names this node first, it
 // does not assume that the source still leads: it may have missed the hand-over. It then starts a failover, and learns
@@ -40,9 +41,9 @@ bool wasHandedUnnoticed(const View& view, const Row& old, const SlotMoment& befo
          (old.entries[rank].role & RowMark::GOAL) != 0;
 }
 
-// Whether a node that may have acknowledged writes is missing from the next row (docs/replication.md, rule 36). The end
-// of a change of members does not count, unless a node is lost with it: every member that stays has been sent
-// everything before.
+// Whether a node that may have acknowledged writes is missing from the next row (docs/internals/replication.md, rule
+// 36). The end of a change of members does not count, unless a node is lost with it: every member that stays has been
+// sent everything before.
 bool losesCopy(const Row& old, const Row& next) {
   const auto isOfChange = [](const Row& row) { return (row.entries[0].role & ~RowMark::ROLE) != 0; };
   const bool endsChange = isOfChange(old) && !isOfChange(next);
@@ -56,7 +57,8 @@ bool losesCopy(const Row& old, const Row& next) {
 }
 
 // The time up to which a replica has the writes to a slot. The slot may have been handed over without its knowledge,
-// while the source's watermark goes on rising. So the target's watermark counts too (docs/replication.md, rule 38).
+// while the source's watermark goes on rising. So the target's watermark counts too (docs/internals/replication.md,
+// rule 38).
 uint64_t watermarkOf(const View& view, const Row& row) {
   uint64_t lowest = SINCE_NOTHING;
   for (uint32_t i = 0; i < row.length && i < ROW_MAX; i++) {
@@ -104,7 +106,7 @@ void setState(const View& view, uint16_t slot, const SlotMoment& moment) {
   view.header->slotChanges.fetch_add(1, std::memory_order_release);
 }
 
-// Keeps a slot's coverage in step with its state (docs/replication.md, rule 63).
+// Keeps a slot's coverage in step with its state (docs/internals/replication.md, rule 63).
 void cover(const View& view, uint16_t slot, const SlotMoment& moment) {
   SlotCoverage* coverage = Coverage(view).find(slot);
   if (coverage == nullptr) return;

@@ -1,6 +1,6 @@
 // Installs an epoch in a node's store. Each slot's state, its row and the bits of its replicas (peers.h) change
-// together, under the segment's lock (docs/replication.md, rules 14 and 25). The primary process installs, or any
-// worker that learns of an epoch first.
+// together, under the segment's lock (docs/internals/replication.md, rules 14 and 25). The primary process installs, or
+// any worker that learns of an epoch first.
 //
 // One process installs at a time, under a lock that names it. If that process dies half way, some slots are in the new
 // epoch and the header is in the old one; the next process to install does the rest. Until then, the slot that was

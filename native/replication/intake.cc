@@ -45,7 +45,7 @@ Applied Intake::accept(Item item, const Arrival& arrival) {
 }
 
 // Compares a version from another node with the key's present one, or with what is remembered of an absent key
-// (docs/replication.md, rule 11).
+// (docs/internals/replication.md, rule 11).
 Applied Intake::judge(const Entry& entry, const KeyPlace& place, const Version& version, bool isLeaders) const {
   if (entry.exists()) return Record(view_, entry.offset()).version() < version ? Applied::APPLIED : Applied::SUPERSEDED;
   const Version ghost = view_.versionGhostsOf(view_.segmentOf(place.slot)).find(place.hash);
@@ -100,7 +100,7 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
   const bool isExpiry = item.kind == protocol::ItemKind::EXPIRY;
   Chain chain;
   // An item of a walk takes free space. Only one that is in use, young or protected may push others out
-  // (docs/replication.md, rule 13).
+  // (docs/internals/replication.md, rule 13).
   const bool mayEvict = !arrival.isMerge || !Learner::isNew(item.heat) || item.isYoung || item.isProtected;
   // Another node may take larger values than this one. Such an item finds no room, and displaces its older version.
   const bool fits = item.value.size() <= view_.valueBytesMax;
@@ -137,7 +137,8 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
       break;
     }
     noteArrival(item, entry, place.slot);
-    // An item from a node that does not lead may be stale, however young this copy is (docs/replication.md, rule 63).
+    // An item from a node that does not lead may be stale, however young this copy is (docs/internals/replication.md,
+    // rule 63).
     if (SlotCoverage* coverage = isWanted ? nullptr : Coverage(view_).find(place.slot))
       coverage->firstHeldIn = std::min(coverage->firstHeldIn, std::max(item.version.epoch, 1U));
     Draft draft = draftOf(item, place, entry, chain);

@@ -2,7 +2,7 @@
 // (catch-up, take-over) or a quorum read found. The newest version wins, so items may come twice, late or in any order.
 //
 // An item is taken from the slot's leader, in every epoch since it began to lead. While this node leads, merge() takes
-// items from any node. Both are checked under the segment's lock (docs/replication.md, rule 4).
+// items from any node. Both are checked under the segment's lock (docs/internals/replication.md, rule 4).
 #pragma once
 
 #include <optional>

@@ -243,7 +243,8 @@ void Leader::sendTo(Link& link, const Written& written, uint64_t ticket) {
         [&](uint32_t id) { return outlet_.sendWrite(link.connection(), id, written); });
 }
 
-// Tells replicas which items clients read, so that they keep them when memory is full (docs/replication.md, rule 39).
+// Tells replicas which items clients read, so that they keep them when memory is full (docs/internals/replication.md,
+// rule 39).
 void Leader::sendUses() {
   for (const Use& use : store_.uses()) {
     uint8_t links[ROW_MAX];
@@ -330,7 +331,7 @@ void Leader::askOthers(uint64_t nowMs) {
 //
 // Acknowledgements count as long as this node leads without a gap. When another node leads, the next leader counts as
 // one acknowledgement; if this node handed the slot over, every partner does. Later leaders do not count: the one in
-// between may have changed the key without having seen the write (docs/replication.md, rule 35).
+// between may have changed the key without having seen the write (docs/internals/replication.md, rule 35).
 bool Leader::askOthersFor(uint64_t ticket) {
   Pending* pending = pendings_.find(ticket);
   const uint32_t leaderEpoch = copies_.slots.leaderEpochOf(pending->slot);
@@ -357,7 +358,8 @@ bool Leader::askOthersFor(uint64_t ticket) {
 }
 
 // Takes back the acknowledgements of replicas that have no vote any more, because the slot's row has changed. Otherwise
-// some of the old row and some of the new one could add up to a majority of neither (docs/replication.md, rule 28).
+// some of the old row and some of the new one could add up to a majority of neither (docs/internals/replication.md,
+// rule 28).
 void Leader::dropVotes(Pending* pending) {
   for (uint32_t link = 0; pending->acknowledged.any() && link < PEERS_MAX; link++) {
     if (!pending->acknowledged.test(link) || copies_.links.hasVote(pending->slot, link)) continue;
@@ -366,7 +368,8 @@ void Leader::dropVotes(Pending* pending) {
   }
 }
 
-// A write from before the replication factor fell would wait for copies that are gone (docs/replication.md, rule 48).
+// A write from before the replication factor fell would wait for copies that are gone (docs/internals/replication.md,
+// rule 48).
 void Leader::lowerNeed(Pending* pending) {
   const uint32_t acks = copies_.links.acksFor(pending->level, pending->slot);
   const auto acknowledged = static_cast<uint32_t>(pending->acknowledged.count());

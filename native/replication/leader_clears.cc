@@ -18,7 +18,7 @@ ClearRound::Kind nextOf(ClearRound::Kind kind) {
 }  // namespace
 
 // Frames of a link run in order. So a peer has this node's marks before it hears that it is in sync, is given a slot,
-// or is asked for its items (docs/replication.md, rule 45).
+// or is asked for its items (docs/internals/replication.md, rule 45).
 void Leader::tellMarks(Link& link) {
   MarksFrame frame;
   if (!link.has(protocol::Feature::CLEAR_MARKS) || !clearing_.tell(link.node(), &link.marksTold(), &frame)) return;

@@ -16,7 +16,7 @@ uint32_t acksOf(uint8_t level, uint32_t rf) {
 }
 
 // Notes a write that an absent member misses, if the row has no quorum of two nodes or more. Later leaders assume that
-// such a row took no writes unless they are told (docs/replication.md, rule 64).
+// such a row took no writes unless they are told (docs/internals/replication.md, rule 64).
 void noteIfLone(const View& view, uint16_t slot) {
   const uint32_t epoch = view.slots[slot].epoch;
   if (view.header->loneWriteEpoch.load(std::memory_order_relaxed) >= epoch) return;
@@ -102,8 +102,8 @@ bool ReplicaLinks::needsAcks(uint8_t level, uint16_t slot, uint32_t acks) const 
   return acksFor(level, slot) == acks && view_.slots[slot].epoch >= view_.header->rfEpoch.load();
 }
 
-// Called before the write is published. For each replica the write is in flight or missed (docs/replication.md, rules 5
-// and 6).
+// Called before the write is published. For each replica the write is in flight or missed
+// (docs/internals/replication.md, rules 5 and 6).
 void ReplicaLinks::noteWrite(uint16_t slot, uint64_t ms, Written* written) {
   assert(holdsLock(view_, locker_, slot) && "rule 25: a write and the note of its replicas share one lock");
   written->linkCount = 0;

@@ -29,7 +29,7 @@ void changeSlots(View& view, Locker& locker, std::string_view slots, Change chan
 
 // Whether an acknowledgement of the row's entry with this role counts towards a level. While the list of members
 // changes, the old row counts until the slot is handed over or settled, and the new row from then on
-// (docs/replication.md, rule 28).
+// (docs/internals/replication.md, rule 28).
 inline bool isVoter(const View& view, uint16_t slot, uint8_t role) {
   const uint8_t leaders = view.row(slot).entries[0].role;
   const bool isSettled = (view.slots[slot].flags & SlotFlag::SETTLED) != 0;

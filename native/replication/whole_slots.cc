@@ -46,7 +46,7 @@ uint64_t WholeSlots::visitSome(uint32_t segment, uint32_t mask, uint64_t from, i
 
 // Above the floor a slot has forgotten nothing: each key's newest version is an item, a tombstone or a version ghost.
 // Equal copies have equal sums there, whatever each of them has evicted or found expired. At the floor and below, each
-// copy has forgotten other ghosts and tombstones, so only live items count (docs/replication.md, rule 13).
+// copy has forgotten other ghosts and tombstones, so only live items count (docs/internals/replication.md, rule 13).
 Digest WholeSlots::digestStep(uint16_t slot, uint64_t cursor, uint32_t floorEpoch, uint64_t floorMs) {
   Digest digest;
   const uint16_t local = view_.localSlot(slot);

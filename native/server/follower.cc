@@ -11,7 +11,7 @@ using protocol::Opcode;
 using protocol::Status;
 
 // Whether the write is acknowledged: this replica has it or a newer one, or has forgotten a newer one
-// (docs/replication.md, rule 10).
+// (docs/internals/replication.md, rule 10).
 bool tookEffect(Applied applied) {
   return applied == Applied::APPLIED || applied == Applied::SUPERSEDED || applied == Applied::REFUSED_GHOST;
 }

@@ -27,7 +27,8 @@ class Follower {
 
   // Each runs one frame of another node, and writes the answer, if there is one now, at *out.
   // BEHIND: the frame's epoch is not installed here. HOT: replicate() runs once for each write; no allocation.
-  // OUTDATED: the connection must end, so that the sender sends again what it still has (docs/replication.md, rule 46).
+  // OUTDATED: the connection must end, so that the sender sends again what it still has (docs/internals/replication.md,
+  // rule 46).
   Ran replicate(const Request& request, const Operation& operation, const Connection& peer, char** out);
   // UNFINISHED: the frame must run again, after other connections had their turn.
   Ran items(const Request& request, std::string_view records, Connection& peer, char** out);

@@ -11,7 +11,7 @@ using protocol::Status;
 
 namespace {
 
-// The number in a pushed frame that ends a watch (docs/protocol.md, "Forwarding").
+// The number in a pushed frame that ends a watch (docs/internals/protocol.md, "Forwarding").
 constexpr uint64_t ENDED = UINT64_MAX;
 
 void appendNumber(std::string* outbox, uint32_t id, uint64_t number) {

@@ -8,7 +8,7 @@
 // the next run must begin, so the engine keeps nothing between runs.
 //
 // A step of the walk writes records straight into a frame, and sends that frame at once. So no batch is older than the
-// clear marks that go ahead of it (docs/replication.md, rules 45 and 46). Requests run between the steps.
+// clear marks that go ahead of it (docs/internals/replication.md, rules 45 and 46). Requests run between the steps.
 #pragma once
 
 #include <deque>

@@ -1,6 +1,6 @@
-// The epochs whose writes this arena has, for each slot (docs/replication.md, rules 63 to 66). A slot's state says only
-// whether the copy is in sync now. These numbers outlast restarts and missed epochs, so that a leader without a copy in
-// sync can tell which items may be stale. src/cluster/worker/gaps.ts does that.
+// The epochs whose writes this arena has, for each slot (docs/internals/replication.md, rules 63 to 66). A slot's state
+// says only whether the copy is in sync now. These numbers outlast restarts and missed epochs, so that a leader without
+// a copy in sync can tell which items may be stale. src/cluster/worker/gaps.ts does that.
 //
 // The table is cut from a region when the node first has a peer. Until then every entry reads as zeros.
 #pragma once

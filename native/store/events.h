@@ -1,7 +1,8 @@
 // Events for watchers: which keys were written, deleted or have expired. Each worker notes the events of its writes in
 // its own ring in shared memory, and every worker that has watchers reads all rings.
 //
-//   ring:  ... kind 1, key length 2, key | kind, length, key | ...        as they stand in a frame (docs/protocol.md)
+//   ring:  ... kind 1, key length 2, key | kind, length, key | ...        as they stand in a frame
+// (docs/internals/protocol.md)
 //              ▲ a reader's position                 ▲ ended: readable up to here
 //                                                      ▲ begun: may be written up to here
 //

@@ -41,8 +41,8 @@ void Memory::leavePlace(uint32_t place) {
   release(place, locker);
 }
 
-// Frees a place. Writes that its worker had in flight may not have arrived: they count as missed (docs/replication.md,
-// rule 5).
+// Frees a place. Writes that its worker had in flight may not have arrived: they count as missed
+// (docs/internals/replication.md, rule 5).
 void Memory::release(uint32_t place, Locker& locker) {
   const uint32_t word = lockWord(place, view_.places[place].incarnation.load());
   Rings(view_).loseAll(word, locker);

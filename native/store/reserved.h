@@ -1,4 +1,5 @@
-// Keys that have a meaning for nodes (docs/protocol.md, section 7). Only clients and relays know all of their formats.
+// Keys that have a meaning for nodes (docs/internals/protocol.md, section 7). Only clients and relays know all of their
+// formats.
 #pragma once
 
 #include <string_view>

@@ -10,7 +10,7 @@
 
 namespace henge {
 
-// Order of writes to a key: epoch first, then hybrid time, then node number (docs/replication.md, rule 1).
+// Order of writes to a key: epoch first, then hybrid time, then node number (docs/internals/replication.md, rule 1).
 struct Version {
   uint32_t epoch = 0;
   uint64_t time = 0;  // u48 milliseconds << 16 | u16 counter

@@ -1,5 +1,5 @@
-// The assertions on the rules of docs/replication.md end a process that breaks one. Each test breaks a rule in a child
-// process, by calling below the layer that enforces it.
+// The assertions on the rules of docs/internals/replication.md end a process that breaks one. Each test breaks a rule
+// in a child process, by calling below the layer that enforces it.
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>

@@ -1,6 +1,6 @@
-// The golden bytes of docs/protocol.md, with which clients and nodes in any language can be checked. Requests must be
-// parsed as described, answers and requests to other nodes must be written exactly like this, and malformed frames must
-// get the given status. test/unit/wire/vectors.test.ts reads the same files.
+// The golden bytes of docs/internals/protocol.md, with which clients and nodes in any language can be checked. Requests
+// must be parsed as described, answers and requests to other nodes must be written exactly like this, and malformed
+// frames must get the given status. test/unit/wire/vectors.test.ts reads the same files.
 #include <map>
 
 #include "../protocol/peer/requests.h"

@@ -49,7 +49,8 @@ TEST("protected items outlive any other writes, which all succeed, with the larg
     CHECK(protectedBytes(store) > 4 * MIB - 71'000 && protectedBytes(store) <= 4 * MIB);
     store.traffic(24 * MIB);
     checkAll(store, count);
-    // Each worker holds up to four of the 109 regions, so eight leave no room for the largest value (docs/limits.md).
+    // Each worker holds up to four of the 109 regions, so eight leave no room for the largest value
+    // (docs/reference/limits.md).
     const uint32_t largeBytes = store.options.valueBytesMax / (workers == 1 ? 1 : 2);
     CHECK(store.set("large", std::string(largeBytes, 'v')).status == Status::OK);
     CHECK(store.memory->stats().protectionsLost == 0);

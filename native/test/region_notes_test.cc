@@ -1,4 +1,5 @@
-// Notes of changes for other regions, and the keys that a lagging region hides (docs/replication.md, rules 57 to 59).
+// Notes of changes for other regions, and the keys that a lagging region hides (docs/internals/replication.md, rules 57
+// to 59).
 #include <set>
 
 #include "../store/reserved.h"

@@ -1,4 +1,6 @@
-/** `henge drain`, `remove` and `weight`: change members, and wait until that is done (docs/rebalancing.md). */
+/**
+ * `henge drain`, `remove` and `weight`: change members, and wait until that is done (docs/operating/rebalancing.md).
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { Henge, Topology } from '../client/index.js';

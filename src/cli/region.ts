@@ -1,4 +1,6 @@
-/** `henge region`: makes this cluster follow the invalidations of clusters in other regions (docs/regions.md). */
+/**
+ * `henge region`: makes this cluster follow the invalidations of clusters in other regions (docs/operating/regions.md).
+ */
 import type { Command } from 'commander';
 import { locationOf } from '../client/connection/seeds.js';
 import type { Henge } from '../client/index.js';

@@ -1,4 +1,6 @@
-/** `henge rf`: shows or changes the replication factor, and waits until that is done (docs/rebalancing.md). */
+/**
+ * `henge rf`: shows or changes the replication factor, and waits until that is done (docs/operating/rebalancing.md).
+ */
 import type { Command } from 'commander';
 import type { Henge } from '../client/index.js';
 import type { RebalanceStatus } from '../cluster/index.js';

@@ -272,13 +272,16 @@ export class Henge extends Keyspace implements AsyncDisposable {
     return checkHealth(this.#fleet, deadlineOf(options, this.#settings.deadlineMs, { deadlineMs: true }));
   }
 
-  /** Asks a node for its statistics (docs/protocol.md). */
+  /** Asks a node for its statistics (docs/internals/protocol.md). */
   async stats(nodeName: string): Promise<Record<string, unknown>> {
     const draft = rawDraft(Opcode.STATS, this.#settings.deadlineMs);
     return (await this.#askNode(nodeName, draft)) as Record<string, unknown>;
   }
 
-  /** Sends an operator's command to a node, and resolves to the answer (docs/protocol.md). Not for applications. */
+  /**
+   * Sends an operator's command to a node, and resolves to the answer (docs/internals/protocol.md). Not for
+   * applications.
+   */
   async operate(nodeName: string, command: object, deadlineMs: number): Promise<unknown> {
     return this.#askNode(nodeName, rawDraft(Opcode.OPERATE, deadlineMs, Buffer.from(JSON.stringify(command))));
   }

@@ -1,6 +1,6 @@
 /**
- * The registry's record of other regions: those that this cluster follows, and those that follow it (docs/regions.md).
- * A region here is another cluster, not a piece of the store's memory.
+ * The registry's record of other regions: those that this cluster follows, and those that follow it
+ * (docs/operating/regions.md). A region here is another cluster, not a piece of the store's memory.
  */
 import { z } from 'zod';
 

@@ -1,7 +1,7 @@
 /**
  * How a client proves that it knows a user's password, and the node that it knows the user, by SCRAM-SHA-256 (RFC 5802,
- * RFC 7677) in the protocol's own frames (docs/protocol.md, section 2). Nodes prove in the same way that they know the
- * cluster's secret (daemon/auth/peer-secret.ts).
+ * RFC 7677) in the protocol's own frames (docs/internals/protocol.md, section 2). Nodes prove in the same way that they
+ * know the cluster's secret (daemon/auth/peer-secret.ts).
  *
  * The password is never sent, and the node does not have it: it keeps a verifier, which can check a password but not
  * replace it. A proof is good for this connection only. Over TLS it covers a secret of the two ends (`binding`), so

@@ -1,6 +1,6 @@
 /**
- * The wire protocol's numbers: opcodes, statuses, flags, limits and sizes, and nothing else. docs/protocol.md explains
- * all that clients use; what only nodes use among themselves is explained here.
+ * The wire protocol's numbers: opcodes, statuses, flags, limits and sizes, and nothing else. docs/internals/protocol.md
+ * explains all that clients use; what only nodes use among themselves is explained here.
  *
  * This file is the one source: `native/store/spec.h` is generated from it (scripts/protocol-header.mjs). A number
  * that was released is never given a new meaning; bits not named here are sent as 0 and ignored when received.
@@ -11,7 +11,7 @@ export const PROTOCOL_VERSION = 1;
 export const PROTOCOL_VERSION_MIN = 1;
 /**
  * Optional parts of the protocol, one bit each of 32. A connection uses a part only if both ends named it in HELLO:
- * docs/protocol.md, section 9.
+ * docs/internals/protocol.md, section 9.
  */
 export const Feature = {
   PROTECT: 0x01,
@@ -41,7 +41,7 @@ export const RESPONSE_HEADER_BYTES = 12;
 /** Opcodes from here on are for nodes among themselves, and travel on authenticated connections only. */
 export const FIRST_PEER_OPCODE = 0x40;
 
-/** Opcodes below FIRST_PEER_OPCODE are for clients: docs/protocol.md, sections 2, 4 and 5. */
+/** Opcodes below FIRST_PEER_OPCODE are for clients: docs/internals/protocol.md, sections 2, 4 and 5. */
 export const Opcode = {
   NOOP: 0x00,
   GET: 0x01,
@@ -75,9 +75,10 @@ export const Opcode = {
    */
   REPLICATE: 0x40,
   /**
-   * Some of a node's items, for a copy that lacks them. Extras: u32 epoch. Value: item records (docs/protocol.md).
-   * Answers: OK, even if there was no room for some of them; BUSY; STALE. The OK to an empty value may have the
-   * worker's load as its value: u64 nanoseconds that its I/O thread was busy, u64 requests served.
+   * Some of a node's items, for a copy that lacks them. Extras: u32 epoch. Value: item records
+   * (docs/internals/protocol.md). Answers: OK, even if there was no room for some of them; BUSY; STALE. The OK to an
+   * empty value may have the worker's load as its value: u64 nanoseconds that its I/O thread was busy, u64 requests
+   * served.
    */
   ITEMS: 0x41,
   /**
@@ -150,7 +151,10 @@ export const Opcode = {
 } as const;
 export type Opcode = (typeof Opcode)[keyof typeof Opcode];
 
-/** One bit each. A bit may mean one thing to one opcode, and another thing to another: docs/protocol.md, section 4. */
+/**
+ * One bit each. A bit may mean one thing to one opcode, and another thing to another: docs/internals/protocol.md,
+ * section 4.
+ */
 export const RequestFlag = {
   LEVEL_MASK: 0x03,
   WANT_META: 0x04,
@@ -173,10 +177,10 @@ export const RequestFlag = {
   REPLAYED: 0x40,
 } as const;
 
-/** What an entry of a note, or of the log for other regions, stands for: docs/protocol.md, "Regions". */
+/** What an entry of a note, or of the log for other regions, stands for: docs/internals/protocol.md, "Regions". */
 export const NoteKind = { SET: 0, CHANGE: 1, TAG: 2, CLEAR: 3, CLEAR_ALL: 4, GAP: 5 } as const;
 
-/** docs/protocol.md, section 6. */
+/** docs/internals/protocol.md, section 6. */
 export const Status = {
   OK: 0x00,
   NOT_FOUND: 0x01,
@@ -206,7 +210,7 @@ export const Status = {
 } as const;
 export type Status = (typeof Status)[keyof typeof Status];
 
-/** One bit each: docs/protocol.md, section 1. */
+/** One bit each: docs/internals/protocol.md, section 1. */
 export const Hint = {
   DEGRADED: 0x08,
   LACKING: 0x10,
@@ -214,17 +218,17 @@ export const Hint = {
   LOADING: 0x40,
 } as const;
 
-/** What happened to a key: docs/protocol.md, section 5. */
+/** What happened to a key: docs/internals/protocol.md, section 5. */
 export const EventKind = { WRITTEN: 0, DELETED: 1, EXPIRED: 2 } as const;
 
-/** What the key of LISTEN and UNLISTEN is: docs/protocol.md, "Channels". */
+/** What the key of LISTEN and UNLISTEN is: docs/internals/protocol.md, "Channels". */
 export const ListenKind = { CHANNEL: 0, PREFIX: 1 } as const;
 /** Extras of a pushed message: u64 origin, u64 number, u16 length of the channel. */
 export const MESSAGE_BYTES = 18;
 /** Extras of a pushed gap in messages: u8 zero. */
 export const GAP_BYTES = 1;
 
-/** How a value's bytes were made and compressed: docs/protocol.md, section 7. */
+/** How a value's bytes were made and compressed: docs/internals/protocol.md, section 7. */
 export const Encoding = {
   BYTES: 0x00,
   UTF8: 0x01,
@@ -242,7 +246,7 @@ export const Encoding = {
   COMPRESSION_MASK: 0xf0,
 } as const;
 
-/** Sizes of Meta, of a version, and of the extras of a hello and of its answer (docs/protocol.md). */
+/** Sizes of Meta, of a version, and of the extras of a hello and of its answer (docs/internals/protocol.md). */
 export const META_BYTES = 24;
 export const VERSION_BYTES = 16;
 export const HELLO_BYTES = 12;
@@ -261,7 +265,7 @@ export const REPLICATE_BYTES = 40;
 export const CLEAR_ROUND_BYTES = 18;
 /** A clear mark: u64 hash of the prefix, u64 time, u32 epoch, u16 length of the prefix, u16 as in CLEAR_ROUND. */
 export const CLEAR_MARK_BYTES = 24;
-/** Horizons with a meaning, in the answer to the first step of a CLEAR: docs/protocol.md, section 4. */
+/** Horizons with a meaning, in the answer to the first step of a CLEAR: docs/internals/protocol.md, section 4. */
 export const Horizon = { ALL_MARKED: 1, SOME_MARKED: 2 } as const;
 /** Bytes of each item in a USED frame. */
 export const USE_BYTES = 16;

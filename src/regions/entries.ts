@@ -1,5 +1,5 @@
 /**
- * The formats of notes and of the log's batches (docs/protocol.md, "Regions"). Both are lists of entries:
+ * The formats of notes and of the log's batches (docs/internals/protocol.md, "Regions"). Both are lists of entries:
  *
  *   entry: u8 NoteKind | u16 length | key, prefix, or for a tag: u64 ms of staleness and the key of its marker
  *   batch: f64 number | 8 bytes id | 8 bytes id of the batch before | entries

@@ -1,5 +1,6 @@
 /**
- * Follows one region: replays its log here, and clears the shared prefixes after a gap (docs/replication.md, rule 61).
+ * Follows one region: replays its log here, and clears the shared prefixes after a gap (docs/internals/replication.md,
+ * rule 61).
  *
  *   log ─▶ replay ─▶ wait for the link's delay ─▶ replay again ─▶ cursor ─▶ the origin trims its log
  *

@@ -1,4 +1,4 @@
-/** The reserved keys of links between regions (docs/protocol.md, "Regions"). Every clear spares them. */
+/** The reserved keys of links between regions (docs/internals/protocol.md, "Regions"). Every clear spares them. */
 import { reservedKey } from '../client/base/reserved.js';
 
 const own = (name: string): string => reservedKey('', `region:${name}`);

@@ -1,6 +1,6 @@
 /**
- * Runs another region's invalidations here (docs/replication.md, rule 61). They are local, so nothing is passed on.
- * Their order does not matter, and running one twice costs only a load.
+ * Runs another region's invalidations here (docs/internals/replication.md, rule 61). They are local, so nothing is
+ * passed on. Their order does not matter, and running one twice costs only a load.
  */
 import { ackFlags } from '../client/calls/options.js';
 import { Henge, HengeError } from '../client/index.js';

@@ -1,4 +1,7 @@
-/** How much of the log is kept: what followers still need, within the log's bound (docs/replication.md, rule 60). */
+/**
+ * How much of the log is kept: what followers still need, within the log's bound (docs/internals/replication.md, rule
+ * 60).
+ */
 import { type Follower, type LogPosition, Progress } from '../cluster/index.js';
 import { progressKey } from './keys.js';
 import { type Head, unchanged, type Vault } from './vault.js';

@@ -17,7 +17,7 @@ import { CLUSTER, LOAD, type Scenario } from './scenario.js';
 import { Stage } from './stage.js';
 import { lacksAfter } from './steady.js';
 
-/** How long a cluster may take to recover after the last fault (docs/runbooks.md). */
+/** How long a cluster may take to recover after the last fault (docs/operating/runbooks.md). */
 const STEADY_MS_MAX = 60_000;
 /** The quiet time before the first fault and after the recovery, in which no call may fail. */
 const QUIET_MS = 2_000;

@@ -1,6 +1,6 @@
 /**
- * Raw connections that behave as our client never would, using the protocol of docs/protocol.md. Some occupy a
- * connection and do nothing; others ask for much data and disconnect.
+ * Raw connections that behave as our client never would, using the protocol of docs/internals/protocol.md. Some occupy
+ * a connection and do nothing; others ask for much data and disconnect.
  */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';

@@ -1,4 +1,4 @@
-/** Cleared keys stay deleted, whichever nodes were away meanwhile (docs/replication.md, rules 44 to 46). */
+/** Cleared keys stay deleted, whichever nodes were away meanwhile (docs/internals/replication.md, rules 44 to 46). */
 import { Redis } from 'ioredis';
 import { describe, expect, test, vi } from 'vitest';
 import type { Henge, Keyspace } from '../../src/client/index.js';

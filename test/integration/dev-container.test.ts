@@ -28,7 +28,7 @@ test.each(['darwin', 'win32'])('on %s, henge dev advises the documented command'
   const preload = encodeURIComponent(`Object.defineProperty(process, 'platform', { value: '${platform}' })`);
   const { status, stderr } = await henge(['dev'], { NODE_OPTIONS: `--import=data:text/javascript,${preload}` });
   expect(status).toBe(1);
-  for (const text of [stderr, read('README.md'), read('docs/install.md')]) expect(text).toContain(COMMAND);
+  for (const text of [stderr, read('README.md'), read('docs/start/install.md')]) expect(text).toContain(COMMAND);
 });
 
 test("the README's code runs behind the published ports", { timeout: 300_000 }, async ({ skip }) => {

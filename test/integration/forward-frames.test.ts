@@ -1,4 +1,4 @@
-/** FORWARD as docs/protocol.md describes it, sent frame by frame to real nodes. */
+/** FORWARD as docs/internals/protocol.md describes it, sent frame by frame to real nodes. */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { Credentials } from '../../src/client/connection/credentials.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';

@@ -1,4 +1,7 @@
-/** Runs the folders of `henge init` in network namespaces: under systemd as docs/deployment.md says, and by hand. */
+/**
+ * Runs the folders of `henge init` in network namespaces: under systemd as docs/operating/deployment.md says, and by
+ * hand.
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +20,8 @@ const mayRun = mayPartition && isEtcdInstalled;
 const hasEtcdctl = spawnSync('etcdctl', ['version']).status === 0;
 if (!hasEtcdctl) console.warn('skipped: henge init under systemd, because etcdctl is not installed (etcd-client)');
 
-const commandsOf = (section: string) => blocksOf('docs/deployment.md', section)[0]?.map(({ text }) => text) ?? [];
+const commandsOf = (section: string) =>
+  blocksOf('docs/operating/deployment.md', section)[0]?.map(({ text }) => text) ?? [];
 
 /** A shell on the operator's machine, which remembers the variables that `.` has read. */
 class Operator {

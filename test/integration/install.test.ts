@@ -1,4 +1,4 @@
-/** The install commands of README.md and docs/install.md, run outside the checkout, with the real npm. */
+/** The install commands of README.md and docs/start/install.md, run outside the checkout, with the real npm. */
 // @module-tag slow
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,7 +12,7 @@ import { ROOT } from '../../bench/paths.js';
 import { scratch } from '../support/daemon.js';
 
 const INSTALL_TIMEOUT_MS = 900_000;
-const README = ['README.md', 'docs/install.md'].map((page) => readFileSync(join(ROOT, page), 'utf8')).join('\n');
+const README = ['README.md', 'docs/start/install.md'].map((page) => readFileSync(join(ROOT, page), 'utf8')).join('\n');
 
 const folder = scratch();
 const repository = join(folder.path, 'repository');

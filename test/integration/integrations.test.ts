@@ -1,4 +1,7 @@
-/** Runs every snippet of docs/integrations.md as it is printed there, through the built package, on a real node. */
+/**
+ * Runs every snippet of docs/integrations/integrations.md as it is printed there, through the built package, on a real
+ * node.
+ */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -82,7 +85,7 @@ const USES: Readonly<Record<string, Use>> = {
 const run = promisify(execFile);
 const BUILD_TIMEOUT_MS = 300_000;
 const SNIPPET_TIMEOUT_MS = 50_000;
-const snippets = readFileSync(join(ROOT, 'docs/integrations.md'), 'utf8')
+const snippets = readFileSync(join(ROOT, 'docs/integrations/integrations.md'), 'utf8')
   .split(/^#+ /m)
   .flatMap((section) => {
     const heading = section.slice(0, section.indexOf('\n'));

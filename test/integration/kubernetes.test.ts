@@ -306,7 +306,9 @@ describe.skipIf(!hasKubernetes)('the API server of Kubernetes', () => {
     const namespace = new Namespace(kubernetes, 'move');
     expect(namespace.helm('install', '1cache', CHART, ...WITH_REDIS)).toContain('STATUS: deployed');
     namespace.kubectl('create', 'serviceaccount', 'henge');
-    const overrides = /--overrides '([^']*)'/.exec(readFileSync(join(ROOT, 'docs/kubernetes.md'), 'utf8'))?.[1];
+    const overrides = /--overrides '([^']*)'/.exec(
+      readFileSync(join(ROOT, 'docs/operating/kubernetes.md'), 'utf8'),
+    )?.[1];
     const words = ['--image=henge', '--restart=Never', '--override-type=strategic', `--overrides=${overrides}`];
     expect(namespace.kubectl('run', 'move', ...words)).toContain('created');
   });

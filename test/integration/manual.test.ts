@@ -66,13 +66,16 @@ test("the client's page names every method and option of the reference", () => {
     .flatMap((section) => matchesOf(section, /^(?:#### |\| `)(\w+)(?:\(|\?`)/gm));
   expect(names).toEqual(expect.arrayContaining(['getOrSet', 'seeds', 'keepTtl']));
   // `operate` is for the command, and `connect` is named with its class.
-  expect(names.filter((name) => !read('docs/client.md').includes(`\`${name}\``))).toEqual(['connect', 'operate']);
+  expect(names.filter((name) => !read('docs/client/client.md').includes(`\`${name}\``))).toEqual([
+    'connect',
+    'operate',
+  ]);
 });
 
 test('every error code is explained', () => {
   const codes = matchesOf(read('src/client/base/errors.ts'), /^ {2}([A-Z_]+): (?:true|false),$/gm);
   expect(codes).toContain('DEADLINE');
-  expect(codes.filter((code) => !read('docs/errors.md').includes(`\`${code}\``))).toEqual([]);
+  expect(codes.filter((code) => !read('docs/reference/errors.md').includes(`\`${code}\``))).toEqual([]);
 });
 
 test('every metric of a node is listed, and is a number', async () => {
@@ -82,7 +85,7 @@ test('every metric of a node is listed, and is a number', async () => {
   expect(matchesOf(page, /^(henge_.*) nan$/gim)).toEqual([]);
   const names = matchesOf(page, /^# TYPE (henge_\w+)/gm);
   expect(names).toContain('henge_up');
-  expect(names.filter((name) => !read('docs/metrics.md').includes(`\`${name}\``))).toEqual([]);
+  expect(names.filter((name) => !read('docs/reference/metrics.md').includes(`\`${name}\``))).toEqual([]);
 });
 
 test('the example of the README and the recipe for a lock work on a single default node', async () => {
@@ -94,7 +97,9 @@ test('the example of the README and the recipe for a lock work on a single defau
   const run = new Function('Henge', 'database', `return (async () => { ${body} })()`);
   expect(await run(Henge, { user: (id: number) => ({ id }) })).toEqual([{ id: 42 }, 1]);
 
-  const recipe = matchesOf(read('docs/writing.md'), /^```ts\n(.*?)^```/gms).find((code) => code.includes('makeReport'));
+  const recipe = matchesOf(read('docs/client/writing.md'), /^```ts\n(.*?)^```/gms).find((code) =>
+    code.includes('makeReport'),
+  );
   const follow = new Function('cache', 'makeReport', `return (async () => { ${recipe} })()`);
   const holders: unknown[] = [];
   await follow(cache, async () => holders.push(await cache.get('lock:report')));

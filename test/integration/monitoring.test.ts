@@ -50,7 +50,7 @@ it.each(Object.entries(files))('%s use metrics that a node exports', (_, text) =
 it('every metric of a link is listed', () => {
   const names = metrics.match(/(?<=^# TYPE )henge_relay_\w+/gm) ?? [];
   expect(
-    read('docs/metrics.md')
+    read('docs/reference/metrics.md')
       .match(/henge_relay_\w+/g)
       ?.sort(),
   ).toEqual(names.sort());

@@ -33,7 +33,9 @@ const BUILDS = [
 it('tests the versions of Next.js that the adapter and the manual name', () => {
   expect(versionIn(OLDEST)).toBe(NEXT.from);
   expect(isBefore(versionIn(ROOT), NEXT.below)).toBe(true);
-  expect(readFileSync(join(ROOT, 'docs/next.md'), 'utf8')).toContain(`${versionIn(OLDEST)} and ${versionIn(ROOT)}`);
+  expect(readFileSync(join(ROOT, 'docs/integrations/next.md'), 'utf8')).toContain(
+    `${versionIn(OLDEST)} and ${versionIn(ROOT)}`,
+  );
 });
 
 describe.each(BUILDS)('an app of $title', { timeout: 300_000 }, ({ folder, config }) => {

@@ -88,7 +88,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     expect(buildOutput).not.toMatch(/henge\/next|dist-client/);
     const config = readFileSync(join(app.folder, 'example.config.mjs'), 'utf8');
     for (const page of ['next', 'integrations']) {
-      expect(readFileSync(join(ROOT, `docs/${page}.md`), 'utf8')).toContain(config);
+      expect(readFileSync(join(ROOT, `docs/integrations/${page}.md`), 'utf8')).toContain(config);
     }
   });
 

@@ -55,7 +55,7 @@ it.each([
   const { links, dead } = linksBelow(join(modules, name));
   expect(dead).toEqual([]);
   expect(links).toBeGreaterThan(300);
-  const protocol = readFileSync(join(modules, name, 'docs/protocol.md'), 'utf8');
+  const protocol = readFileSync(join(modules, name, 'docs/internals/protocol.md'), 'utf8');
   expect(protocol).toContain('`src/protocol/spec.ts` in the repository');
 });
 

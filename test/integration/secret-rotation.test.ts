@@ -1,4 +1,4 @@
-/** The procedures of docs/security.md that replace the cluster's secret and its certificate authority. */
+/** The procedures of docs/operating/security.md that replace the cluster's secret and its certificate authority. */
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
 import { Henge } from '../../src/client/index.js';

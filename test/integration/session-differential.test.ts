@@ -105,7 +105,9 @@ describe.each(FRAMEWORKS)('%s', (name, start) => {
       expect((await new Browser().visit(site, '/name/ada', 0, false)).body).toBe('ada');
 
       expect(warnings.mock.calls.filter(([text]) => String(text).includes('henge'))).toEqual([]);
-      const row = readFileSync(join(ROOT, 'docs/sessions.md'), 'utf8').split(`\n| ${name} |`)[1]?.split('\n')[0];
+      const row = readFileSync(join(ROOT, 'docs/integrations/sessions.md'), 'utf8')
+        .split(`\n| ${name} |`)[1]
+        ?.split('\n')[0];
       expect(row).toContain(version);
     });
 

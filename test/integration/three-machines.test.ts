@@ -1,4 +1,4 @@
-/** Runs commands of docs/deployment.md exactly as they are printed there, on machines of their own. */
+/** Runs commands of docs/operating/deployment.md exactly as they are printed there, on machines of their own. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -18,7 +18,7 @@ test.skipIf(!mayPartition || !isEtcdInstalled)(
     timeout: TIMEOUT_MS,
   },
   async () => {
-    const blocks = blocksOf('docs/deployment.md', 'Three machines by hand');
+    const blocks = blocksOf('docs/operating/deployment.md', 'Three machines by hand');
     const hosts = new Set([OWN, ...blocks.flat().map(({ host }) => host)]);
     using folder = scratch();
     await using machines = new TestMachines(folder.path, environmentIn(folder.path), ...hosts);
@@ -75,7 +75,7 @@ test.skipIf(!mayPartition || !isEtcdInstalled)(
     await areIn('abc');
     expect((await follow(use)).at(-1)).toBe('hello');
 
-    await follow(blocksOf('docs/rebalancing.md', 'Planning a change')[0]);
+    await follow(blocksOf('docs/operating/rebalancing.md', 'Planning a change')[0]);
 
     await losePower('10.0.0.3');
     await follow(replace);

@@ -1,4 +1,4 @@
-/** Follows docs/tutorial.md as a reader does, in three terminals. Only the ports differ from the page. */
+/** Follows docs/start/tutorial.md as a reader does, in three terminals. Only the ports differ from the page. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -70,7 +70,7 @@ function patternOf(shown: string): RegExp {
 
 test('the tutorial works word by word, and prints what it shows', { timeout: TIMEOUT_MS }, async () => {
   const [data, http] = [await freePorts(22_411), await freePorts(23_480)];
-  const page = readFileSync(join(ROOT, 'docs/tutorial.md'), 'utf8')
+  const page = readFileSync(join(ROOT, 'docs/start/tutorial.md'), 'utf8')
     .replace(/:(741\d)/g, (_, port) => `:${data + Number(port) - 7411}`)
     .replace(/:(748\d)/g, (_, port) => `:${http + Number(port) - 7480}`)
     .replace('npx henge dev', `$& --base-port ${data} --base-http-port ${http}`);

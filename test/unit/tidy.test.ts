@@ -68,14 +68,17 @@ describe('the tree', () => {
     expect(filesWhere(isNameless)).toEqual([]);
   });
 
-  it('cites only rules that docs/replication.md has, and that page only files that exist', () => {
-    const page = readFileSync(join(ROOT, 'docs/replication.md'), 'utf8');
+  it('cites only rules that docs/internals/replication.md has, and that page only files that exist', () => {
+    const page = readFileSync(join(ROOT, 'docs/internals/replication.md'), 'utf8');
     const rules = new Set(Array.from(page.matchAll(/^(\d+)\. \*\*/gm), ([, number]) => number));
     const citations = CODE_FILES.flatMap(({ path, lines }) =>
-      Array.from(proseOf(lines).matchAll(/docs\/replication\.md, rules? ([\d, andto]+)/g), ([, numbers = '']) => ({
-        path,
-        numbers: numbers.match(/\d+/g) ?? [],
-      })),
+      Array.from(
+        proseOf(lines).matchAll(/docs\/internals\/replication\.md, rules? ([\d, andto]+)/g),
+        ([, numbers = '']) => ({
+          path,
+          numbers: numbers.match(/\d+/g) ?? [],
+        }),
+      ),
     );
     expect(citations.length).toBeGreaterThan(0);
     expect(citations.filter(({ numbers }) => !numbers.every((number) => rules.has(number)))).toEqual([]);

@@ -8,7 +8,7 @@ replicas: 3
 # as soon as that is done.
 terminationGracePeriodSeconds: 21600
 
-# Settings of the nodes by the names that a file for `henge serve --config` has; docs/configuration.md has them.
+# Settings of the nodes by the names that a file for `henge serve --config` has; docs/operating/configuration.md has them.
 settings:
   # All memory of a node's store.
   memory: 1gb
@@ -17,7 +17,7 @@ settings:
   # Copies of each item in a new cluster. `henge rf` changes it later.
   rf: 2
   # `kubernetes`, or an etcd such as etcd:http://etcd:2379. Without it a release keeps its registry, and a new release
-  # uses Kubernetes' API. `helm template` and Argo CD need this and `identity`: see docs/kubernetes.md.
+  # uses Kubernetes' API. `helm template` and Argo CD need this and `identity`: see docs/operating/kubernetes.md.
   # registry: kubernetes
   # `none`: callers inside the pod, such as a mesh's sidecar or `kubectl port-forward`, need a certificate like all others.
   # `loopback`: they may use plain HTTP. Without it a release keeps what it has, and `helm install` chooses `none`.
@@ -28,7 +28,7 @@ registryRights: false
 
 # A volume for the store's memory, so that a restarted node still has its data.
 arena:
-  # Gives each pod a PersistentVolumeClaim. Kubernetes cannot add or change it in an upgrade: see docs/kubernetes.md.
+  # Gives each pod a PersistentVolumeClaim. Kubernetes cannot add or change it in an upgrade: see docs/operating/kubernetes.md.
   enabled: false
   # At least `settings.memory`, and twice that when a new version of Henge converts the file.
   size: 4Gi

@@ -8,7 +8,7 @@
 //   a task ...                               is ...
 //   was refused, or could not be sent        repeated after 1 to 50 ms, for five seconds
 //   only reads, and was lost under way       repeated likewise
-//   writes, and was lost under way           never repeated (docs/replication.md, rule 18): its error says so
+//   writes, and was lost under way           never repeated (docs/internals/replication.md, rule 18): its error says so
 //
 // A PUBLISH runs when all earlier commands have taken effect, so a subscriber that it wakes finds their writes. It does
 // not wait for the answers to earlier messages, and later commands do not wait for it.

@@ -106,7 +106,7 @@ void Transaction::expire(std::string_view name, uint64_t expiresAt) {
   if (key.operation.opcode == Opcode::NOOP) key.operation.opcode = Opcode::TOUCH;
 }
 
-// An absent key gets a tombstone too, which ends its fill lease (docs/replication.md, rule 12).
+// An absent key gets a tombstone too, which ends its fill lease (docs/internals/replication.md, rule 12).
 void Transaction::remove(std::string_view name) {
   Key& key = find(name);
   key.held = Held();

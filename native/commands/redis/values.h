@@ -1,4 +1,5 @@
-// How Redis clients see the store's encodings (docs/protocol.md, section 7), and which encoding their strings get.
+// How Redis clients see the store's encodings (docs/internals/protocol.md, section 7), and which encoding their strings
+// get.
 //
 // A value that only Henge's client can unpack or check is FOREIGN: a compressed one, whose unpacking would hold up the
 // I/O thread; a tagged one, which may have been invalidated; the head of a large one.

@@ -1,4 +1,4 @@
-// Encodes the frames that a subscriber of channels gets: docs/protocol.md, "Channels".
+// Encodes the frames that a subscriber of channels gets: docs/internals/protocol.md, "Channels".
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Channels for the whole cluster, as one worker sees them. docs/replication.md, "Channels", has the rules.
+// Channels for the whole cluster, as one worker sees them. docs/internals/replication.md, "Channels", has the rules.
 //
 // A worker that uses channels opens a *feed* to one worker of every other node, and to each other worker of its own
 // node, its *siblings*. On a feed it is the sink: it says which topics it wants, and gets their messages. A source

@@ -1,6 +1,6 @@
 /**
- * `henge/next`: the cache of a Next.js app (docs/next.md). One class serves both settings of next.config: its instances
- * are the `cacheHandler`, and its static methods are the `cacheHandlers`.
+ * `henge/next`: the cache of a Next.js app (docs/integrations/next.md). One class serves both settings of next.config:
+ * its instances are the `cacheHandler`, and its static methods are the `cacheHandlers`.
  *
  * Next also bundles this file into middleware and routes of the edge runtime, which has no sockets. So the client is
  * imported on a condition that the bundler can evaluate.
@@ -26,7 +26,7 @@ if (process.env.NEXT_RUNTIME !== 'edge') refuseOldNext();
 const loaded = process.env.NEXT_RUNTIME === 'edge' ? Promise.resolve(undefined) : import('./handlers.js');
 const handlers: Promise<Handlers | undefined> = loaded.then((all) => all?.handlersOfProcess());
 
-/** The `cacheHandler` and the `cacheHandlers` of next.config. Only Next.js calls it; see docs/next.md. */
+/** The `cacheHandler` and the `cacheHandlers` of next.config. Only Next.js calls it; see docs/integrations/next.md. */
 export default class HengeCacheHandler {
   readonly #context: ServerContext;
   readonly #responses: Promise<ResponseCache | undefined>;

@@ -1,4 +1,6 @@
-/** Checks the text of a workload file (docs/benchmarks.md), and reads the samples or the trace that it names. */
+/**
+ * Checks the text of a workload file (docs/reference/benchmarks.md), and reads the samples or the trace that it names.
+ */
 import { existsSync } from 'node:fs';
 import { dirname, parse, resolve } from 'node:path';
 import { Limit } from '../../protocol/index.js';

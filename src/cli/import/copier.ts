@@ -20,7 +20,7 @@ export interface CopierParts {
   readonly valueBytesMax: number;
 }
 
-/** What an item takes besides its key and value: docs/sizing.md. */
+/** What an item takes besides its key and value: docs/operating/sizing.md. */
 const ITEM_BYTES = 20;
 const TTL_BYTES = 8;
 /** Long strings and hashes wait while this many of their bytes are on their way. */

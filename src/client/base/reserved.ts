@@ -1,5 +1,6 @@
 /**
- * Keys that the client writes for itself: markers of tags, and chunks of large values (docs/protocol.md, section 7).
+ * Keys that the client writes for itself: markers of tags, and chunks of large values (docs/internals/protocol.md,
+ * section 7).
  *
  * Such a key begins with its owner, which is a namespace's prefix or a whole key. So a user who may write the owner may
  * write the reserved key, no other user may, and clearing a namespace deletes its reserved keys too.

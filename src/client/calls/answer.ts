@@ -56,7 +56,7 @@ export interface Count<N extends number | bigint> {
   readonly ttlMs: number;
 }
 
-/** A node's decision on who loads a missing or stale value (docs/protocol.md, "Fill leases"). */
+/** A node's decision on who loads a missing or stale value (docs/internals/protocol.md, "Fill leases"). */
 export interface Lease {
   /** Another caller is loading the value. */
   readonly isTaken: boolean;

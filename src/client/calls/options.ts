@@ -35,7 +35,9 @@ export interface ReadOptions extends CallOptions {
 export interface WriteOptions extends CallOptions {
   /** Copies that must acknowledge the write. Default: the client's `ack`. */
   readonly ack?: AckLevel | undefined;
-  /** The write invalidates nothing in other regions, although its key is shared with them (docs/regions.md). */
+  /**
+   * The write invalidates nothing in other regions, although its key is shared with them (docs/operating/regions.md).
+   */
   readonly local?: boolean | undefined;
 }
 
@@ -89,7 +91,7 @@ export interface CallDefaultOptions {
   readonly read?: ReadLevel | undefined;
   /**
    * For serverless functions: gets a promise for work that goes on after a call, such as the refresh of a stale value.
-   * See docs/connecting.md.
+   * See docs/client/connecting.md.
    */
   readonly waitUntil?: WaitUntil | undefined;
 }

@@ -1,5 +1,5 @@
 /**
- * The bytes before a value of Encoding.TAGGED (docs/protocol.md, section 7):
+ * The bytes before a value of Encoding.TAGGED (docs/internals/protocol.md, section 7):
  *
  *   u32 length of the envelope │ u16 length of the scope │ moment as text │ NUL and a tag, repeated │ u8 inner encoding
  */

@@ -3,7 +3,7 @@
  * stays for a moment after the wait, because every change of the watched keys costs a request to each node.
  *
  * A client may watch only some dozen keys. All further locks use its shared bell: one prefix, under which nodes report
- * every bell of this client once more (docs/protocol.md, "Locks").
+ * every bell of this client once more (docs/internals/protocol.md, "Locks").
  */
 
 import { crc16 } from '../../ring/index.js';

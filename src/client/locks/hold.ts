@@ -12,7 +12,7 @@ import type { Clock, Surroundings } from './surroundings.js';
 /** The share of the time to live after which a lock is renewed. */
 const RENEW_SHARE = 0.25;
 const RETRY_MS = 25;
-/** Shorter than the restart of a node, and than the fastest failover (docs/replication.md, rule 20). */
+/** Shorter than the restart of a node, and than the fastest failover (docs/internals/replication.md, rule 20). */
 const DOUBT_MS = 100;
 
 export interface HoldParts extends Pick<Surroundings, 'clock' | 'leaseClock'> {

@@ -1,6 +1,7 @@
 /**
- * The locks of one client (docs/locks.md). A caller waits in a line (line.ts), which has a place in the cluster's queue
- * (queue.ts). In its turn it writes the lock's key (claim.ts), and then renews it until the release (hold.ts).
+ * The locks of one client (docs/client/locks.md). A caller waits in a line (line.ts), which has a place in the
+ * cluster's queue (queue.ts). In its turn it writes the lock's key (claim.ts), and then renews it until the release
+ * (hold.ts).
  */
 
 import { setMaxListeners } from 'node:events';

@@ -1,4 +1,7 @@
-/** The keys of a lock (docs/protocol.md, section 7), and the requests for them. They bypass near cache and codecs. */
+/**
+ * The keys of a lock (docs/internals/protocol.md, section 7), and the requests for them. They bypass near cache and
+ * codecs.
+ */
 
 import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { slotOf } from '../../ring/index.js';

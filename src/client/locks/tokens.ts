@@ -1,6 +1,6 @@
 /**
  * Warns the app if the fencing token of a lock falls, because its database then refuses every holder. That takes a
- * cluster that has lost its epoch (docs/locks.md, "If tokens fall"). A new process has nothing to compare with.
+ * cluster that has lost its epoch (docs/client/locks.md, "If tokens fall"). A new process has nothing to compare with.
  */
 
 import type { Version } from '../../protocol/index.js';
@@ -20,7 +20,7 @@ export class Tokens {
     if (!hasFallen) return;
     process.emitWarning(
       `Henge: the token of the lock '${name}' fell from ${last} to ${token}, probably because the cluster's registry ` +
-        'was replaced. Reset the tokens that your database has stored: see "If tokens fall" in docs/locks.md',
+        'was replaced. Reset the tokens that your database has stored: see "If tokens fall" in docs/client/locks.md',
       { code: 'HENGE_LOCK_TOKEN_FELL' },
     );
   }

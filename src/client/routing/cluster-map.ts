@@ -146,7 +146,7 @@ export class ClusterMap {
 
   /**
    * Whether a call with this deadline should fail at once: no node can be reached that leads the slot, or will
-   * lead it in time (docs/outages.md, "When the cache is down").
+   * lead it in time (docs/client/outages.md, "When the cache is down").
    */
   isUnreachable(link: NodeLink | undefined, deadlineMs: number): boolean {
     if (link !== undefined) return link.pipeline.isGivenUp(deadlineMs) || (link.isBarred && !this.#isFailoverLikely);

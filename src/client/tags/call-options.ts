@@ -30,7 +30,7 @@ export interface EntryOptions extends GetOptions {
 export interface InvalidateOptions extends CallOptions {
   /** For this long at most the values are stale, not missing: `getOrSet` returns them while it loads new ones. */
   readonly staleFor?: Ttl | undefined;
-  /** The tags stay valid in other regions (docs/regions.md). */
+  /** The tags stay valid in other regions (docs/operating/regions.md). */
   readonly local?: boolean | undefined;
   /** Longest time that the call may take, in milliseconds. Default: twice `failoverMs`, so 10,000 or more. */
   readonly deadlineMs?: number | undefined;

@@ -1,5 +1,5 @@
 /**
- * The clock and the markers of a namespace, the *scope* (docs/protocol.md, "Tags").
+ * The clock and the markers of a namespace, the *scope* (docs/internals/protocol.md, "Tags").
  *
  *   tag's marker ──missing──▶ marker of the tag's group ──missing──▶ clock ──missing──▶ written anew
  *

@@ -1,6 +1,7 @@
 /**
- * How new nodes take over a cluster in which no member lives (docs/replication.md, rule 52). Only members coordinate,
- * so nobody would admit them. That happens when all nodes return under new names, or the first node fails at its start.
+ * How new nodes take over a cluster in which no member lives (docs/internals/replication.md, rule 52). Only members
+ * coordinate, so nobody would admit them. That happens when all nodes return under new names, or the first node fails
+ * at its start.
  *
  * One new node publishes an epoch in which it is the only member, and then coordinates like any other. It does so only
  * when every member would have been given up by now, or was removed by an operator.

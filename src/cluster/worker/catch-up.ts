@@ -14,7 +14,7 @@
  * epoch says that the missing member is not expected back soon. Each peer has a stream of its own. Items that a peer
  * lacks for other reasons go before those that it gets by a change of members, and only the latter have a pace
  * (pace.ts). A receiver that may run short of memory gets the items in use first, and then all items, those in use
- * again (docs/replication.md, rule 26).
+ * again (docs/internals/replication.md, rule 26).
  */
 
 import assert from 'node:assert';
@@ -211,7 +211,8 @@ export class CatchUp {
 
   #declare({ epoch }: Layout, number: number, slots: SlotBits): void {
     if (this.peers.linkTo(number) === undefined || isNoSlot(slots)) return;
-    // A copy of a slot with hidden items would serve them, or take over with them (docs/replication.md, rule 66).
+    // A copy of a slot with hidden items would serve them, or take over with them (docs/internals/replication.md, rule
+    // 66).
     const declared = withoutBits(this.env.native.declareSynced(number, slots), SlotSets.read(this.env.native).hidden);
     if (!isNoSlot(declared)) this.peers.ask(number, epochFrame('SYNCED', epoch, declared));
   }
@@ -237,7 +238,7 @@ export class CatchUp {
   /**
    * Whether a receiver has room for the slots that it gets from all senders; undefined until it has answered. The slots
    * of other senders are taken to be as large as this node's. If they are larger, the items in use still find a place,
-   * because they may evict others (docs/replication.md, rule 13).
+   * because they may evict others (docs/internals/replication.md, rule 13).
    */
   #hasRoom(survey: Survey, number: number): boolean | undefined {
     const room = this.#rooms.get(number) ?? { freeBytes: undefined };
@@ -299,7 +300,7 @@ export class CatchUp {
     stream.pump();
   }
 
-  /** Sends a leg again if the receiver lacks items for which it has room (docs/replication.md, rule 40). */
+  /** Sends a leg again if the receiver lacks items for which it has room (docs/internals/replication.md, rule 40). */
   #onCensus(leg: Leg, shortfall: Shortfall | undefined): void {
     const { number, slots, stream } = leg;
     if (this.#legs.get(number) !== leg) return;

@@ -1,6 +1,7 @@
 /**
  * Compares, in the background, what replicas in sync really have: the slots of one segment a second with each peer, by
- * sums over keys and versions (docs/replication.md, rule 13). This is the safety net for cases that no rule foresaw.
+ * sums over keys and versions (docs/internals/replication.md, rule 13). This is the safety net for cases that no rule
+ * foresaw.
  *
  * Both sides divide their sums at the higher of their two floors, because each has forgotten other things below it
  * (slot-sums.ts).

@@ -1,6 +1,6 @@
 /**
  * Answers a client's FORWARD, which makes this node the client's *entry*: native code then passes the client's requests
- * on, to one member (the *target*) or to each key's leader. See docs/protocol.md, "Forwarding".
+ * on, to one member (the *target*) or to each key's leader. See docs/internals/protocol.md, "Forwarding".
  *
  * The answer waits until the forwarding connections stand (forwarding.ts), so the client's first request finds them.
  * Control frames that ask about one node are relayed to the target. The target trusts this node, so rights are checked

@@ -1,5 +1,6 @@
 /**
- * Decides whether the copies that a leader has merged add up to a slot's history (docs/replication.md, rule 65). Pure.
+ * Decides whether the copies that a leader has merged add up to a slot's history (docs/internals/replication.md, rule
+ * 65). Pure.
  *
  * The intuition. The best copy was complete in some epoch. Every later epoch needs a *witness*: a node that was sent
  * that epoch's writes, still has the same arena, and has forgotten none of them. An epoch without a witness is a gap.

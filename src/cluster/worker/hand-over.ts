@@ -1,6 +1,6 @@
 /**
  * While the list of members changes: hands slots over to their next leaders, and settles slots that keep their leader
- * but change other copies (docs/replication.md, rules 28 to 34).
+ * but change other copies (docs/internals/replication.md, rules 28 to 34).
  *
  * A slot is handed over when every copy is in sync, by the old list and by the new one. The new leader then lacks
  * nothing, and neither do the members that leave, in case the change is cancelled. Slots go in batches, one batch at a

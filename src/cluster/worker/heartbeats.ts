@@ -4,9 +4,10 @@
  * The heartbeat tells the receiver
  * - that the sender lives;
  * - the watermark: "you have every write that I made before W". If the receiver takes over, it asks the other copies
- *   only for younger items (docs/replication.md, rule 38). Writes in flight to the receiver, or missed by it, hold W
+ *   only for younger items (docs/internals/replication.md, rule 38). Writes in flight to the receiver, or missed by it,
+ * hold W
  *   back;
- * - whether it has all that the sender wrote in earlier epochs (docs/replication.md, rule 36).
+ * - whether it has all that the sender wrote in earlier epochs (docs/internals/replication.md, rule 36).
  *
  * The answer tells the sender
  * - that the link lives. A link whose heartbeat stays unanswered is hung up: a connection can be half open for minutes
@@ -15,7 +16,7 @@
  * - whether the receiver waits to be declared in sync. It may have been detached, or have missed an epoch, unnoticed by
  *   the sender; catch-up.ts then declares it again;
  * - the *withheld* slots: the receiver leads them, and would declare the sender in sync if it had no hidden items there
- *   (docs/replication.md, rule 66).
+ *   (docs/internals/replication.md, rule 66).
  *
  * Both carry readings of the nodes' clocks (clocks.ts).
  *

@@ -3,11 +3,12 @@
  *
  * A take-over asks *them*, not only its own row. While a member is away or returning a row is longer than RF, and a
  * stand-in that acknowledged a quorum write may be missing from the next row. If W nodes could acknowledge, W - Q + 1
- * answers are sure to meet every quorum (docs/replication.md, rule 15).
+ * answers are sure to meet every quorum (docs/internals/replication.md, rule 15).
  *
  * While the list of members changes a slot has two rows: the old one, whose acknowledgements count until the slot is
  * settled or handed over, and the new one, whose acknowledgements count from then on. Only the leader knows which of
- * them counted when it was lost, so a take-over must meet every quorum of both (docs/replication.md, rule 30).
+ * them counted when it was lost, so a take-over must meet every quorum of both (docs/internals/replication.md, rule
+ * 30).
  *
  * If this node missed an epoch, the present row is asked, and its members say themselves whether they were in sync. If
  * too few were, recovery.ts names the nodes of earlier rows.

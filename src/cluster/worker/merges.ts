@@ -4,7 +4,7 @@
  * A returning member may have led a slot, and have acknowledged `one` writes that no other node got. There can be many
  * if it went on serving during a partition (`--on-partition serve`). Newer writes win every conflict with them, and the
  * rest is worth keeping. So before such a member is caught up, it is asked for all items that are younger than its last
- * watermark as the leader (docs/replication.md, rule 37).
+ * watermark as the leader (docs/internals/replication.md, rule 37).
  *
  * For a slot in doubt (POSSIBLE_LOSS) this node asks every member of the slot's base row for everything, and every
  * former stand-in that recovery.ts names. The doubt is over when all have answered, whether they were in sync or not.

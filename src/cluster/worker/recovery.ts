@@ -1,7 +1,7 @@
 /**
- * Keeps stale items from clients when a node leads slots without a copy in sync (docs/replication.md, rules 65 and 66).
- * take-over.ts and merges.ts fetch other nodes' items; this file tells them whom to ask, and acts on the verdict of
- * gaps.ts:
+ * Keeps stale items from clients when a node leads slots without a copy in sync (docs/internals/replication.md, rules
+ * 65 and 66). take-over.ts and merges.ts fetch other nodes' items; this file tells them whom to ask, and acts on the
+ * verdict of gaps.ts:
  *
  *   a gap ─▶ older items are hidden ─▶ a witness answers ──────────────────────────────────▶ they are shown
  *                                   └▶ none is left ─▶ dropped ─▶ complete copies send again ─▶ replicas drop theirs

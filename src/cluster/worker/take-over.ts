@@ -1,5 +1,6 @@
 /**
- * Failover, or take-over: how a node begins to lead a slot whose leader is gone (docs/replication.md, rule 15).
+ * Failover, or take-over: how a node begins to lead a slot whose leader is gone (docs/internals/replication.md, rule
+ * 15).
  *
  * The intuition. Every write that a quorum acknowledged is on Q of the W nodes that could acknowledge it. So among any
  * W - Q + 1 of them that were in sync, at least one has the write. The new leader asks all of them, in its own epoch.

@@ -1,4 +1,6 @@
-/** What a node's processes need besides the arena, and the `--memory` that follows from it (docs/sizing.md). */
+/**
+ * What a node's processes need besides the arena, and the `--memory` that follows from it (docs/operating/sizing.md).
+ */
 const MIB = 2 ** 20;
 
 /** The private memory of a worker that has just started, and what the primary process adds until then, with Node 20. */

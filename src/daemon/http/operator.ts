@@ -1,5 +1,6 @@
 /**
- * Reads and authorizes operators' commands over HTTP (docs/rebalancing.md). The main thread runs them (pages.ts).
+ * Reads and authorizes operators' commands over HTTP (docs/operating/rebalancing.md). The main thread runs them
+ * (pages.ts).
  *
  * Commands need a header that a browser sends to another origin only with the server's permission, which this server
  * never gives. So web pages of other origins cannot make such requests.

@@ -1,6 +1,6 @@
 /**
  * Runs a node in this process, from the configuration to the exit status. What each signal does is in
- * docs/runbooks.md, "Shutdown and restart".
+ * docs/operating/runbooks.md, "Shutdown and restart".
  *
  * If a parent process opened an IPC channel (`henge dev`, tests), the node reports over it when it is ready, and drains
  * when the parent ends.

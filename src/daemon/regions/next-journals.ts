@@ -1,5 +1,5 @@
 /**
- * Keeps the journals of Next.js apps true while the relay replays (docs/next.md, "Several regions").
+ * Keeps the journals of Next.js apps true while the relay replays (docs/integrations/next.md, "Several regions").
  *
  * An app judges the pages of its build and its local copies by its journal. Without a row for a replayed tag it would
  * distrust them all, or, if an invalidation of its own ran at the same time, trust those that the tag has ended.

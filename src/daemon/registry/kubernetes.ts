@@ -1,6 +1,7 @@
 /**
  * A registry in the API server of Kubernetes, for clusters in pods: records are ConfigMaps, and each process has a
- * Lease. A node uses its pod's service account, over plain HTTPS. docs/registries.md lists the objects and rights.
+ * Lease. A node uses its pod's service account, over plain HTTPS. docs/operating/registries.md lists the objects and
+ * rights.
  */
 import {
   type Guard,

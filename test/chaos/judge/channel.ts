@@ -1,6 +1,6 @@
 /**
- * Judges what one subscriber heard of one publisher (docs/channels.md). A missing message needs both a fault and a gap:
- * the gap alone is Henge's own word.
+ * Judges what one subscriber heard of one publisher (docs/client/channels.md). A missing message needs both a fault and
+ * a gap: the gap alone is Henge's own word.
  */
 import type { Costs } from './costs.js';
 import { type Attempt, type Finding, spanText } from './history.js';

@@ -1,6 +1,6 @@
 /**
- * The harm that a fault may do to callers, as docs/client.md says ("When a node is lost"). Any other harm is a broken
- * promise.
+ * The harm that a fault may do to callers, as docs/client/client.md says ("When a node is lost"). Any other harm is a
+ * broken promise.
  *
  * - A write in flight when its node fell silent or died may fail, and says `maybeApplied`.
  * - A write acknowledged at `one` may be lost if its node died before the copies had it, or if its node was
@@ -82,7 +82,7 @@ export interface Circumstances {
 const NOTICE_MS = 2_000;
 /** A returned node holds all its copies again after this time. If it falls earlier, both falls count as one fault. */
 const HEAL_MS = 15_000;
-/** How long after the cut an isolated node may still acknowledge writes at `one` (docs/client.md). */
+/** How long after the cut an isolated node may still acknowledge writes at `one` (docs/client/client.md). */
 const ISOLATED_MS = 5_000;
 
 export class Costs {
@@ -138,9 +138,9 @@ export class Costs {
     if (code === 'PROTECTED_FULL') {
       return ['protected', 'limits', 'regions'].includes(kind ?? '') && this.has('crowding', failure);
     }
-    // Chunks that get no protection may be evicted before the last one is written (docs/large-values.md).
+    // Chunks that get no protection may be evicted before the last one is written (docs/client/large-values.md).
     if (code === 'OUT_OF_MEMORY') return kind === 'large' && this.has('crowding', failure);
-    // A publisher keeps to a silent node for some seconds (docs/channels.md).
+    // A publisher keeps to a silent node for some seconds (docs/client/channels.md).
     return kind === 'channels' && maybeApplied && this.has('silence', failure);
   }
 

@@ -1,7 +1,7 @@
 /**
  * Judges a protected value that one region has loaded once, and that the other region deletes once or never
- * (docs/regions.md). A deleted one must go and stay away. Any other must stay, or a relay could pass by clearing
- * everything. The lag and the gaps that Henge reports play no part.
+ * (docs/operating/regions.md). A deleted one must go and stay away. Any other must stay, or a relay could pass by
+ * clearing everything. The lag and the gaps that Henge reports play no part.
  */
 import type { Costs } from './costs.js';
 import { type Attempt, type Finding, type Span, spanText } from './history.js';

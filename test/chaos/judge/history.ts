@@ -26,7 +26,10 @@ export interface Finding {
   readonly story: string;
 }
 
-/** The promises that are judged, by their names in verdicts. docs/client.md and docs/runbooks.md make them. */
+/**
+ * The promises that are judged, by their names in verdicts. docs/client/client.md and docs/operating/runbooks.md make
+ * them.
+ */
 export const PROMISES = {
   lost: 'an acknowledged write is gone',
   revived: 'a deleted key is back',

@@ -33,7 +33,7 @@ const BEHIND_MS_MAX = 1_000;
 const UNREAD_WRITES = 10;
 
 export class RedisLoad implements Disposable {
-  /** Whether requests may end with the errors that docs/redis.md names for a lost leader. */
+  /** Whether requests may end with the errors that docs/integrations/redis.md names for a lost leader. */
   isLeaderLost = false;
   readonly #redis: Redis;
   readonly #random: Random;

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { ROOT } from '../../../bench/paths.js';
 import type { SharedCluster } from './shared-cluster.js';
 
-const PAGE = readFileSync(join(ROOT, 'docs/redis.md'), 'utf8');
+const PAGE = readFileSync(join(ROOT, 'docs/integrations/redis.md'), 'utf8');
 
 /** For each feature that is not offered, the words that name it in the error, and its common commands. */
 const NOT_OFFERED = [
@@ -36,7 +36,7 @@ export function describeOffer(cluster: SharedCluster): void {
     expect(await redis.get('key')).toBeNull();
   });
 
-  it("the lock of docs/redis.md obeys only its holder's token", async () => {
+  it("the lock of docs/integrations/redis.md obeys only its holder's token", async () => {
     const redis = cluster.ioredis('a');
     const [take = '', extend = '', release = ''] = PAGE.match(/^\w+ lock:report .+$/gm) ?? [];
     const follow = (line: string, token: string) => {
@@ -48,7 +48,7 @@ export function describeOffer(cluster: SharedCluster): void {
     expect(await Promise.all([extend, release].map((line) => follow(line, 'mine')))).toEqual(['OK', 1]);
   });
 
-  it('docs/redis.md lists exactly the commands of COMMAND LIST', async () => {
+  it('docs/integrations/redis.md lists exactly the commands of COMMAND LIST', async () => {
     const table = /^## Commands\n.*?^(\|.*?)\n\n/ms.exec(PAGE)?.[1] ?? '';
     const listed = Array.from(table.matchAll(/`([A-Z]+)\b[^`]*`/g), ([, name = '']) => name.toLowerCase());
     const offered = (await cluster.ioredis('a').call('COMMAND', 'LIST')) as string[];

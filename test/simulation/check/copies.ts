@@ -1,7 +1,7 @@
 /**
  * An acknowledged write must be on as many copies as its level promises. During a change of members these are copies of
- * the old row, or of the new row once the slot was handed over or settled (docs/replication.md, rules 28 and 30). The
- * check reads the nodes' memories at the moment of the acknowledgement.
+ * the old row, or of the new row once the slot was handed over or settled (docs/internals/replication.md, rules 28 and
+ * 30). The check reads the nodes' memories at the moment of the acknowledgement.
  */
 import { ROW_MAX, RowMark } from '../../../src/ring/index.js';
 import type { NativeWorker } from '../../../src/store/index.js';

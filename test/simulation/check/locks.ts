@@ -1,5 +1,5 @@
 /**
- * The promises of locks, as docs/locks.md states them.
+ * The promises of locks, as docs/client/locks.md states them.
  *
  * - **One holder.** When a lock is granted, the signals of all earlier holders have aborted, unless their processes
  *   stand still at that moment.

@@ -9,7 +9,7 @@ import { type Complaint, describeOperation, type Operation } from './history.js'
 const CALL_MS_MAX = 10;
 
 /**
- * A client needs 250 ms to find out that a new member drops its packets (docs/connecting.md). Meanwhile the
+ * A client needs 250 ms to find out that a new member drops its packets (docs/client/connecting.md). Meanwhile the
  * call's slot may move on to the next new member, and to a third.
  */
 const TRIALS_MS_MAX = 3 * 250;

@@ -1,6 +1,6 @@
 /**
- * The promises of docs/regions.md. A value is *invalidated* by a change in a region that its own region follows, if the
- * change was acknowledged and began after the value's load. No read may return such a value once
+ * The promises of docs/operating/regions.md. A value is *invalidated* by a change in a region that its own region
+ * follows, if the change was acknowledged and began after the value's load. No read may return such a value once
  *
  * - the follower has reported a lag which says that the change has arrived,
  * - the link's limit on the lag has passed, or
@@ -165,7 +165,7 @@ export interface Gap {
   readonly atMs: number;
 }
 
-/** `hasCause`: one of the causes that docs/regions.md lists has occurred on the gap's link. */
+/** `hasCause`: one of the causes that docs/operating/regions.md lists has occurred on the gap's link. */
 export const checkGaps = (gaps: readonly Gap[], hasCause: (gap: Gap) => boolean): Complaint[] =>
   gaps
     .filter((gap) => !hasCause(gap))

@@ -1,6 +1,6 @@
 /**
- * The promises of a cluster whose nodes stop and start in any order (docs/replication.md, rules 63 to 66). Every key
- * begins as OLD, and is changed or deleted once at most.
+ * The promises of a cluster whose nodes stop and start in any order (docs/internals/replication.md, rules 63 to 66).
+ * Every key begins as OLD, and is changed or deleted once at most.
  *
  * - **Nothing stale.** After an acknowledged write no read returns OLD. There is no excuse.
  * - **Nothing lost.** In the end every key has its last value. The only excuse: the world has destroyed all arenas of a

@@ -1,6 +1,7 @@
 /**
  * Applications that cache rows of a database by `getOrSet`. They change the database first, and then delete the key. So
- * once that delete is acknowledged, the cache must never return a value from before the change (docs/get-or-set.md).
+ * once that delete is acknowledged, the cache must never return a value from before the change
+ * (docs/client/get-or-set.md).
  */
 import type { SimClient } from './client.js';
 import type { Random } from './random.js';

@@ -1,6 +1,6 @@
 /**
- * Planted bugs, to prove that the checks find them. Each one breaks a rule of docs/replication.md or a promise, at the
- * place where the simulator calls the code under test. The product itself contains none of this.
+ * Planted bugs, to prove that the checks find them. Each one breaks a rule of docs/internals/replication.md or a
+ * promise, at the place where the simulator calls the code under test. The product itself contains none of this.
  *
  * Rewriting relies on chunk boundaries: clients and nodes write whole frames.
  */

@@ -32,12 +32,12 @@ async function published(report: Report): Promise<void> {
 
 test('the page has the losses before the wins, their intervals, and the lost writes', async () => {
   await published(REPORT);
-  const page = read('docs/performance.md');
+  const page = read('docs/reference/performance.md');
   expect(page).toMatch(
     /4 ms \| 2 ms, redis \| 0.50 \(0.50 to 0.50\).*3,000 calls\/s \| 1,000 calls\/s, redis \| 3.00 \(/s,
   );
   expect(page).toContain('| kill | henge | 0 | 0 | 12 | 2 ms | 5 ms |');
-  expect(read('docs/performance.svg')).toMatch(/<g class="loss".*2.00 × worse.*<g class="win"/s);
+  expect(read('docs/reference/performance.svg')).toMatch(/<g class="loss".*2.00 × worse.*<g class="win"/s);
 });
 
 test('the README has one table: the failed reads of a kill first, a win, and the worst loss', async () => {
@@ -58,16 +58,16 @@ test('curves are drawn, even with a point that a logarithmic axis has no place f
   const axes = { x: { label: 'Load', unit: 'calls/s' }, y: { label: 'p99', unit: 'ms', scale: 'log' } } as const;
   const curve = { id: 'load', kind: 'load', title: 'load', ...axes, series: [{ contender: 'henge', points }] } as const;
   await published({ ...REPORT, curves: [curve] });
-  expect(read('docs/performance.md').match(/performance-\w+\.svg/g)).toEqual(['performance-load.svg']);
-  expect(read('docs/performance-load.svg')).toMatch(/<polyline [^>]*points="\d+,\d+ \d+,\d+"\/>\n<circle/);
+  expect(read('docs/reference/performance.md').match(/performance-\w+\.svg/g)).toEqual(['performance-load.svg']);
+  expect(read('docs/reference/performance-load.svg')).toMatch(/<polyline [^>]*points="\d+,\d+ \d+,\d+"\/>\n<circle/);
 });
 
 test('the page names a core by its number, and a build by its version alone', async () => {
   const henge = contender('henge', { server: 'Henge 0.1.0 (88f6375b)', settings: { 'Cores of the servers': '0' } });
   const contenders = [henge, ...REPORT.contenders.slice(1)];
   await published({ ...REPORT, contenders, versions: { henge: '0.1.0 (88f6375b)' } });
-  expect(read('docs/performance.md')).toContain('cores of the servers: core number 0');
-  expect(read('docs/performance.md') + read('README.md')).not.toContain('88f6375b');
+  expect(read('docs/reference/performance.md')).toContain('cores of the servers: core number 0');
+  expect(read('docs/reference/performance.md') + read('README.md')).not.toContain('88f6375b');
 });
 
 test('the README keeps all its other text', async () => {
@@ -110,7 +110,7 @@ test('names stay text', async () => {
       notes: [name],
     }),
   );
-  for (const path of ['docs/performance.md', 'docs/performance.svg', 'README.md'])
+  for (const path of ['docs/reference/performance.md', 'docs/reference/performance.svg', 'README.md'])
     expect(read(path)).not.toContain('<b>');
   expect(read('README.md')).toContain(String.raw`| \<b\>\|\[a\]\(b)\\u000a\# \$\& \<\!-- Generated: end --\> |`);
   expect(await outdatedFiles(root)).toEqual([]);

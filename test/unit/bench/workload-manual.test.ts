@@ -5,7 +5,7 @@ import { afterAll, expect, test } from 'vitest';
 import { ROOT } from '../../../bench/paths.js';
 import { loadWorkload, PRESETS, planOf } from '../../../src/bench/workload/index.js';
 
-const PAGE = readFileSync(join(ROOT, 'docs/benchmarks.md'), 'utf8');
+const PAGE = readFileSync(join(ROOT, 'docs/reference/benchmarks.md'), 'utf8');
 const folder = mkdtempSync(join(tmpdir(), 'workload-manual-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 

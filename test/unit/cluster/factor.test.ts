@@ -1,4 +1,6 @@
-/** Which copies acknowledge writes while the replication factor changes (docs/replication.md, rules 47 to 49). */
+/**
+ * Which copies acknowledge writes while the replication factor changes (docs/internals/replication.md, rules 47 to 49).
+ */
 import { describe, expect, it } from 'vitest';
 import { hasSlot, SlotSets } from '../../../src/cluster/index.js';
 import { Opcode, requestFrame, Status } from '../../../src/protocol/index.js';

@@ -1,5 +1,6 @@
 /**
- * src/protocol writes and reads the golden bytes of docs/protocol.md. native/test/golden_test.cc reads the same files.
+ * src/protocol writes and reads the golden bytes of docs/internals/protocol.md. native/test/golden_test.cc reads the
+ * same files.
  */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -71,8 +72,8 @@ describe('golden answers', () => {
   });
 });
 
-describe('docs/protocol.md', () => {
-  const documented = readFileSync(new URL('../../../docs/protocol.md', import.meta.url), 'utf8');
+describe('docs/internals/protocol.md', () => {
+  const documented = readFileSync(new URL('../../../docs/internals/protocol.md', import.meta.url), 'utf8');
   const known = new Set(
     [...vectors<RequestVector>('requests'), ...vectors<ResponseVector>('responses')].map((v) => v.hex),
   );

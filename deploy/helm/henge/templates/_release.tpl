@@ -146,5 +146,5 @@ both. A container with another name is replaced as a whole instead, so it has on
     settings.registry=kubernetes
     identity={{ .name }}-identity
 
-For a new release, also set settings.trustLocal=none, and create that Secret yourself: see "Argo CD and helm template" in docs/kubernetes.md.
+For a new release, also set settings.trustLocal=none, and create that Secret yourself: see "Argo CD and helm template" in docs/operating/kubernetes.md.
 {{- end }}

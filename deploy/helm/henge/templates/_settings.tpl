@@ -198,7 +198,7 @@ a claim of {{ include "henge.bytesOfQuantity" .resources.requests.storage }} byt
 {{- $after = include "henge.describeClaim" (include "henge.claim" $ | fromJson) }}
 {{- end }}
 {{- if ne $before $after }}
-{{- fail (printf "The StatefulSet %s has %s for the arena, and the values under `arena` ask for %s. Kubernetes cannot change that. Keep the former values, or run `kubectl --namespace %s delete statefulset %s --cascade=orphan`, which leaves the pods running, and upgrade again. Then delete the pods one by one, as docs/kubernetes.md describes." $name $before $after $.Release.Namespace $name) }}
+{{- fail (printf "The StatefulSet %s has %s for the arena, and the values under `arena` ask for %s. Kubernetes cannot change that. Keep the former values, or run `kubectl --namespace %s delete statefulset %s --cascade=orphan`, which leaves the pods running, and upgrade again. Then delete the pods one by one, as docs/operating/kubernetes.md describes." $name $before $after $.Release.Namespace $name) }}
 {{- end }}
 {{- end }}
 {{- end }}

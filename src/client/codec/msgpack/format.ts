@@ -1,6 +1,6 @@
 /**
  * MessagePack's first bytes (https://github.com/msgpack/msgpack/blob/master/spec.md), and the extensions of the library
- * msgpackr, by which released clients read values. docs/protocol.md, section 7, has the layouts.
+ * msgpackr, by which released clients read values. docs/internals/protocol.md, section 7, has the layouts.
  */
 
 export const Token = {
