@@ -20,9 +20,15 @@ const LAYERS = {
   'protocol/peer': ['protocol/henge'],
   'protocol/resp': ['protocol'],
   tls: [],
-  server: ['protocol/peer', 'protocol/resp', 'tls'],
-  addon: ['server'],
-  test: ['server'],
+  'server/connections': ['protocol/peer', 'protocol/resp'],
+  'server/channels': ['server/connections'],
+  'server/forwarding': ['server/connections'],
+  'server/sessions': ['server/channels', 'server/forwarding'],
+  'server/streams': ['server/sessions'],
+  'server/engine': ['server/streams'],
+  'server/io': ['server/engine', 'tls'],
+  addon: ['server/io'],
+  test: ['server/io'],
 };
 const NODE_API = /^[ \t]*#[ \t]*include[ \t]*[<"](?:[^>"]*\/)?((?:node_api|js_native_api|napi)\w*\.h)[>"]/m;
 

@@ -29,10 +29,12 @@ const COLUMNS_MAX = 120;
 
 const API = `# The client's API
 
-[client.md](../client/client.md) explains how to use the client. [adapters.md](adapters.md) has the other entry points.`;
+[client.md](../client/client.md) explains how to use the client.
+[adapters.md](adapters.md) has the other entry points.`;
 const ADAPTERS = `# The adapters' API
 
-[integrations.md](../integrations/integrations.md) shows each adapter in use. It also lists the forms of a \`ClientSource\` or
+[integrations.md](../integrations/integrations.md) shows each adapter in use.
+It also lists the forms of a \`ClientSource\` or
 \`ClientOrUrl\`: a client, a URL, or the [options of a client](api.md#connectoptions). Methods that only the framework
 calls are left out here.`;
 

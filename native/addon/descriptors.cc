@@ -14,7 +14,7 @@
 #include <cstring>
 #include <string>
 
-#include "../server/reserve.h"
+#include "../server/io/descriptor_reserve.h"
 #include "call.h"
 #include "classes.h"
 #include "invoke.h"

@@ -6,10 +6,10 @@
 #include <memory>
 #include <mutex>
 
-#include "../server/engine.h"
-#include "../server/lock.h"
-#include "../server/loop.h"
-#include "../server/tape.h"
+#include "../server/engine/engine.h"
+#include "../server/engine/lock.h"
+#include "../server/engine/recording_outlet.h"
+#include "../server/io/loop.h"
 #include "call.h"
 
 namespace henge {
@@ -30,7 +30,7 @@ class WorkerBox final : public Box {
   Copies& copies() { return worker().copies(); }
   Engine& engine() { return *engine_; }
   EngineLock& lock() { return lock_; }
-  Tape& tape() { return tape_; }
+  RecordingOutlet& tape() { return tape_; }
 
   // Starts the thread that serves the engine's sockets, and calls `onNews` whenever the engine has news. False after it
   // has thrown.
@@ -49,7 +49,7 @@ class WorkerBox final : public Box {
   std::shared_ptr<Memory> memory_;
   std::unique_ptr<Worker> worker_;
   EngineLock lock_;
-  Tape tape_;
+  RecordingOutlet tape_;
   std::unique_ptr<Engine> engine_;
   std::unique_ptr<Loop> loop_;
   napi_threadsafe_function onNews_ = nullptr;

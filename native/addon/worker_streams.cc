@@ -1,4 +1,4 @@
-// A worker's methods for streams of items (server/streams.h), and for the responses that come on links.
+// A worker's methods for streams of items (server/streams/streams.h), and for the responses that come on links.
 #include "classes.h"
 #include "invoke.h"
 #include "worker_box.h"

@@ -1,7 +1,7 @@
 // Connections of an engine without sockets.
 #pragma once
 
-#include "../server/engine.h"
+#include "../server/engine/engine.h"
 #include "wire_support.h"
 
 namespace wire {

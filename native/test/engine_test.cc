@@ -8,7 +8,7 @@
 #include <set>
 
 #include "../protocol/peer/requests.h"
-#include "../server/loop.h"
+#include "../server/io/loop.h"
 #include "engine_support.h"
 #include "replicate_support.h"
 
@@ -360,7 +360,7 @@ TEST("a worker gets no passed connections if another process owns its mailbox") 
   Server server;
   henge::Worker& worker = server.node.worker();
   const std::string memory = "test/" + std::to_string(getpid());
-  const henge::Neighbours squatter(memory, worker.store().place());
+  const henge::ConnectionSharing squatter(memory, worker.store().place());
   henge::EngineLock lock;
   henge::Loop loop(server.engine, lock, memory, nullptr, [] {});
   loop.listen(dup(0));
@@ -370,10 +370,10 @@ TEST("a worker gets no passed connections if another process owns its mailbox") 
 TEST("a worker accepts passed connections only from processes of its own user") {
   const std::string memory = "test/" + std::to_string(getpid());
   using henge::Speaks;
-  const henge::Neighbours worker(memory, 1);
+  const henge::ConnectionSharing worker(memory, 1);
   const auto passFrom = [&](uid_t user) {
     const pid_t sender = fork();
-    if (sender == 0) _exit(setuid(user) == 0 && henge::Neighbours(memory, 2).pass(0, 1, Speaks::REDIS) ? 0 : 1);
+    if (sender == 0) _exit(setuid(user) == 0 && henge::ConnectionSharing(memory, 2).pass(0, 1, Speaks::REDIS) ? 0 : 1);
     int status = 0;
     CHECK(waitpid(sender, &status, 0) == sender);
     return status == 0;

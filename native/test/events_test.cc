@@ -1,5 +1,5 @@
 // Watched keys: the events that a connection of one worker gets when any worker of the node writes.
-#include "../server/tape.h"
+#include "../server/engine/recording_outlet.h"
 #include "engine_support.h"
 
 namespace {
@@ -44,7 +44,7 @@ class Door {
 
  private:
   std::unique_ptr<henge::Worker> worker_;
-  henge::Tape tape_;
+  henge::RecordingOutlet tape_;
   henge::Engine engine_;
 };
 

@@ -196,7 +196,7 @@ TEST("a burst of clients that do not read keeps to the budget within its round, 
 }
 
 TEST("bytes that have left a buffer count while it keeps their memory") {
-  Waiting waiting(4096);
+  GrowingBuffer waiting(4096);
   waiting.append(std::string(MIB, 'v'));
   waiting.consume(MIB / 2 + 1);
   CHECK(waiting.heldBytes() == MIB);

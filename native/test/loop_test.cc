@@ -12,9 +12,9 @@
 #include <mutex>
 
 #include "../protocol/peer/requests.h"
-#include "../server/engine.h"
-#include "../server/loop.h"
-#include "../server/tape.h"
+#include "../server/engine/engine.h"
+#include "../server/engine/recording_outlet.h"
+#include "../server/io/loop.h"
 #include "support/uring_probe.h"
 #include "wire_support.h"
 
@@ -90,7 +90,7 @@ class Server {
   }
 
   Node node_;
-  henge::Tape tape_;
+  henge::RecordingOutlet tape_;
   henge::EngineLock lock_;
   henge::Engine engine_{node_.worker(), VALUE_BYTES_MAX, [] { return uint64_t{0}; }, tape_};
   std::vector<int32_t> greeted_;
@@ -227,7 +227,7 @@ class Pairs {
 
  private:
   Node node_;
-  henge::Tape tape_;
+  henge::RecordingOutlet tape_;
   henge::EngineLock lock_;
   henge::Engine engine_{node_.worker(), VALUE_BYTES_MAX, [] { return uint64_t{0}; }, tape_};
   std::unique_ptr<henge::Sockets> opened_;

@@ -1,7 +1,7 @@
 // What the pace of streams promises: a share of the thread's time and a limit of bytes, for all streams together.
-#include "../server/stream_pace.h"
+#include "../server/streams/stream_pace.h"
 
-#include "../server/crowding.h"
+#include "../server/io/cpu_pressure.h"
 #include "support/check.h"
 
 using henge::StreamPace;

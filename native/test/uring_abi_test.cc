@@ -1,5 +1,5 @@
 // The engine's own declarations of io_uring, compared with the kernel's headers where those are new enough.
-#include "../server/uring_abi.h"
+#include "../server/io/uring_abi.h"
 
 #include <linux/version.h>
 #include <sys/syscall.h>

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "../commands/worker.h"
-#include "../server/session.h"
+#include "../server/sessions/session.h"
 #include "../store/bytes.h"
 #include "../store/memory.h"
 #include "support/world.h"

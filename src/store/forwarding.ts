@@ -1,4 +1,7 @@
-/** The part of the addon that is about forwarding and the Redis port (native/server/forwarder.h, redis_requests.h). */
+/**
+ * The part of the addon that is about forwarding and the Redis port (native/server/forwarding/forwarder.h,
+ * redis_requests.h).
+ */
 
 export interface RedisOptions {
   /** Clients must log in first. */

@@ -1,4 +1,4 @@
-/** The native worker's interface for streams of items to other nodes (native/server/streams.h). */
+/** The native worker's interface for streams of items to other nodes (native/server/streams/streams.h). */
 import type { SlotBits } from './slots.js';
 
 /** Slots whose items are sent if they were written at `sinceMs` or later. */

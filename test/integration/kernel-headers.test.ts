@@ -18,7 +18,7 @@ test('the files that use kernel headers compile with those of Linux 4.18', { tim
     .filter((path) => /^(?!build|test).*\.(cc|h)$/.test(path))
     .map((path) => join(ROOT, 'native', path))
     .filter((path) => USES_KERNEL.test(readFileSync(path, 'utf8')));
-  expect(files).toContain(join(ROOT, 'native/server/uring.cc'));
+  expect(files).toContain(join(ROOT, 'native/server/io/uring.cc'));
 
   const includes = [HEADERS, join(ROOT, 'node_modules/node-api-headers/include')].map((path) => `-isystem${path}`);
   const words = ['-std=c++17', '-fsyntax-only', '-w', '-H', ...includes, '-x', 'c++', ...files];

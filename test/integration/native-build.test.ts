@@ -176,7 +176,7 @@ describe('the check of the native layers', () => {
   it('refuses cycles, Node-API outside the addon, missing headers and unknown folders', () => {
     const files = {
       'extra/a.cc': '',
-      'server/a.cc': '#include <js_native_api.h>',
+      'server/io/a.cc': '#include <js_native_api.h>',
       'store/a.h': including('b.h'),
       'store/b.h': including('a.h', 'c.h'),
     };
@@ -184,7 +184,7 @@ describe('the check of the native layers', () => {
       status: 1,
       lines: [
         'extra/a.cc is in no layer; scripts/native-layers.mjs lists them',
-        'server/a.cc includes js_native_api.h, but only addon/ may use Node-API',
+        'server/io/a.cc includes js_native_api.h, but only addon/ may use Node-API',
         'store/b.h includes store/c.h, which does not exist',
         'includes form a cycle: store/a.h -> store/b.h -> store/a.h',
       ],

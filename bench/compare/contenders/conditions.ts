@@ -1,7 +1,7 @@
 /**
  * Equal cores and scheduling priority for all servers.
  *
- * Henge's engine makes itself a real-time thread if it may (native/server/precedence.h), and no peer does. So every
+ * Henge's engine makes itself a real-time thread if it may (native/server/io/priority.h), and no peer does. So every
  * server starts without that right. Linux divides a core among sessions before it looks at priorities, so every server
  * process also gets a session of its own, as it would under a service manager.
  */

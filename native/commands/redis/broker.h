@@ -1,4 +1,4 @@
-// What the commands of a Redis client need of the cluster's channels. server/redis_channels.h provides it.
+// What the commands of a Redis client need of the cluster's channels. server/sessions/redis_channels.h provides it.
 #pragma once
 
 #include <memory>

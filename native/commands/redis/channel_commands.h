@@ -1,4 +1,4 @@
-// The commands on channels at their entry: limits, rights, and their plans. server/redis_channels.h runs them.
+// The commands on channels at their entry: limits, rights, and their plans. server/sessions/redis_channels.h runs them.
 #pragma once
 
 #include "call.h"

@@ -17,7 +17,7 @@
 #include <deque>
 #include <optional>
 
-#include "../outboxes.h"
+#include "../connections/outboxes.h"
 #include "sinks.h"
 #include "sources.h"
 #include "subscribers.h"

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "../../protocol/peer/feed.h"
-#include "../outboxes.h"
+#include "../connections/outboxes.h"
 
 namespace henge {
 

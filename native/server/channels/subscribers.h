@@ -7,7 +7,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
-#include "../connection.h"
+#include "../connections/connection.h"
 #include "topics.h"
 
 namespace henge {

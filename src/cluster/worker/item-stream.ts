@@ -1,9 +1,9 @@
 /**
  * Sends this node's items of some slots to another node, which must catch up, or has asked for them (PULL).
  *
- * The engine walks, sends the batches and counts their responses (native/server/streams.h). This class orders one *run*
- * after the other, each at the speed that the pace allows (pace.ts), and decides what follows a refusal. Items are
- * applied by version, so sending one twice does no harm.
+ * The engine walks, sends the batches and counts their responses (native/server/streams/streams.h). This class orders
+ * one *run* after the other, each at the speed that the pace allows (pace.ts), and decides what follows a refusal.
+ * Items are applied by version, so sending one twice does no harm.
  *
  * Every run begins with a probe. So a stream ends only after the receiver has answered a frame, even if there is no
  * item to send. The receiver then has this node's clear marks (docs/internals/replication.md, rule 45).

@@ -1,13 +1,13 @@
 /**
  * Decides how fast a node sends items for a change of members. The engine keeps to it, batch by batch
- * (native/server/stream_pace.h).
+ * (native/server/streams/stream_pace.h).
  *
  * Three things hold a node back: an operator's pause, an operator's limit in bytes a second, and the requests of
  * clients, which come first. For the requests, sender and receiver each give moving data a share of their time
  * (headroom.ts). Work of 1 ms at a share of a quarter keeps the next work 4 ms away. Both costs are measured:
  *
  *   sender     the processor time that it takes to walk and send. All streams of a node share one budget.
- *              The engine takes less of it while the machine has no free processor (native/server/crowding.h).
+ *              The engine takes less of it while the machine has no free processor (native/server/io/cpu_pressure.h).
  *   receiver   the shortest round trip of the latest batches, less that of the probes. A lasting queue at the receiver
  *              is in every round trip, and requests wait in it too, so senders back off whatever its cause. A wait for
  *              a processor or a garbage collection is only in some, and is no work. (CoDel tells queues apart in the
@@ -30,7 +30,7 @@ import type { PeerLink } from './peers.js';
 /** Batches under way without a network's delay: at full speed, and while clients are served. */
 const WINDOW_BATCHES = 8;
 const POLITE_WINDOW_BATCHES = 2;
-/** Enough for the bytes that a stream may have under way (native/server/streams.cc). */
+/** Enough for the bytes that a stream may have under way (native/server/streams/streams.cc). */
 const WINDOW_BATCHES_MAX = 32;
 /** A batch of small items. A request may have to wait for one, at the sender and at the receiver. */
 const STEP_BYTES = 64 * 1024;

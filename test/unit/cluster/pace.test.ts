@@ -31,7 +31,7 @@ interface Setting extends Loads {
   readonly preemptedMs?: number;
 }
 
-/** A sender's engine, as far as the pace can tell (native/server/stream_pace.h). */
+/** A sender's engine, as far as the pace can tell (native/server/streams/stream_pace.h). */
 interface Engine {
   isPaused: boolean;
   bytesPerSecond: number;

@@ -1,0 +1,228 @@
+// Everything that a worker knows of one connection: its state, the received bytes that wait to be run (backlog), the
+// frames that wait to be sent besides the answers of its own chunks (outbox), and the bytes that its socket has not
+// taken yet.
+//
+//   GREETING ──HELLO──▶ WAITING ──greet()──▶ OPEN        any state ──invalid bytes──▶ BROKEN
+//      │  └──HELLO of a node or user──▶ CHALLENGED ──AUTHENTICATE──▶ WAITING
+//      ├──linkUp()──▶ LINK: this worker opened the connection, and receives answers
+//      ├──forwardUp()──▶ FORWARDING: likewise, for the requests that it forwards
+//      └──feedUp()──▶ FEED: messages of channels. The other end of a feed gets there by greet()
+//
+// In WAITING frames may arrive, but none is run before JavaScript has answered the HELLO. In BROKEN all bytes are
+// dropped: the socket is about to be closed. A Redis client is OPEN from the start.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "../../commands/redis/long_task.h"
+#include "../../commands/rights.h"
+#include "../../commands/window.h"
+#include "../../protocol/henge/parser.h"
+#include "../../store/replication.h"
+#include "growing_buffer.h"
+#include "redis_state.h"
+#include "send_queue.h"
+
+namespace henge {
+
+// The buffer for bytes that are to be sent.
+struct Output {
+  char* at;
+  size_t bytes;
+};
+
+// How far an ITEMS frame has run. A floor makes a replica drop a slot's older items, which may be millions.
+struct ItemsProgress {
+  size_t doneBytes = 0;
+  uint64_t floorCursor = 0;
+  Applied worst = Applied::APPLIED;
+};
+
+// A client of Henge's protocol whose requests go to other nodes.
+struct Forwarding {
+  bool isOn = false;
+  uint16_t target = 0;  // the node that gets them all; 0: each key's leader
+  bool mayWatch = false;  // it has a target, and the feature FORWARD_WATCH
+  size_t requests = 0;  // under way
+  size_t bytes = 0;
+  Window window;
+  // These two are for Redis clients too.
+  size_t queuedBytes = 0;           // that wait in the forwarder's lanes
+  size_t answerBytes = 256 * 1024;  // expected of its next answer; a new client may ask for anything
+
+  bool hasRoom() const { return requests < window.requestsMax() && bytes < Window::BYTES_MAX; }
+};
+
+// A client's messages that wait for other workers (channels/channels.h).
+struct Publishing {
+  size_t messages = 0;
+  size_t bytes = 0;
+  bool isRefused = false;  // Henge's protocol: one was refused, and so are all later ones
+};
+
+constexpr uint32_t NEVER = UINT32_MAX;  // a tick
+
+struct Connection {
+  enum class State : uint8_t { GREETING, CHALLENGED, WAITING, OPEN, LINK, FORWARDING, FEED, BROKEN };
+  int32_t number = -1;
+  State state = State::GREETING;
+  Gate gate;
+  std::shared_ptr<const Rights> rights;  // a user's; nullptr: everything is allowed
+  uint16_t node = 0;  // number of the node at the other end; 0: a client, or not known yet
+  uint16_t controlFrames = 0;  // frames that wait for JavaScript
+  uint64_t controlTurn = 0;    // the last takeControl() that took a frame of this connection
+  bool isOwed = false;         // it is in the queue of Outboxes
+  uint64_t requests = 0;       // run since the last takeBusiest()
+  // Received bytes: an incomplete frame, or frames that are held back. An idle connection keeps enough memory for cut
+  // frames of ordinary traffic, and little for 10,000 connections.
+  GrowingBuffer backlog{4096};
+  // Whole frames to be sent besides the answers of the connection's own chunks: requests on a link, and answers that
+  // waited for other nodes. Link::UNANSWERED_BYTES_MAX and the limits of PendingTable bound them. A link fills this
+  // once or twice a chunk; a client only while its writes wait for copies.
+  GrowingBuffer outbox{256 * 1024};
+  // The first `heldBytes` of the backlog are frames that wait since `heldSinceMs`. Their deadlines count from then.
+  size_t heldBytes = 0;
+  uint64_t heldSinceMs = 0;
+  ItemsProgress itemsProgress;  // of the first frame of the backlog
+  Version marksHeard;           // of a peer: it had the clear marks up to here when it sent its next frame
+  Forwarding forwarding;
+  bool isRefusing = false;              // a forwarder at a node that stops: its requests are answered with NOT_READY
+  std::unique_ptr<RedisState> redis;  // nullptr: it speaks Henge's protocol
+  size_t prefixBytes = 0;              // that Watchers keeps for it
+  size_t subscribedBytes = 0;          // that Channels keeps for it; 0: it has no subscription
+  uint16_t listens = 0;                // that wait for their answers
+  Publishing publishing;
+  redis::LongTasks longTasks;
+  bool hasLargeTask = false;  // its first long task is the one of this worker that may grow large
+  size_t countedBytes = 0;    // its part of ConnectionTable::heldBytes()
+
+  // --- its socket, and its turns ---
+  bool isLink = false;      // this worker opened it
+  bool isFeed = false;      // either end of one
+  bool isStranger = false;  // accepted, and has not completed its HELLO
+  bool isGreeted = false;
+  bool isClient = false;
+  bool isSubscribed = false;
+  bool isDismissed = false;
+  bool isHeld = false;      // further frames wait until the answers so far have been sent
+  bool isDue = false;       // in the engine's list of connections to run
+  bool isPaused = false;    // its last chunk ended with WAIT
+  bool isDrained = false;   // no complete request is in its backlog
+  bool isResumed = false;   // in the table's list
+  bool isSlow = false;      // its last chunk took long
+  bool isEnding = false;    // to be closed when all was sent and the other end has closed
+  bool isFinished = false;  // the other end has closed its side; requests that came before still run
+  bool isReadable = true;   // the last isReadable that the outlet was given
+  bool isWatched = false;   // the last isWritable that the outlet was given
+  uint32_t epochAwaited = 0;
+  uint32_t heardAtTick = 0;
+  uint32_t sentAtTick = 0;
+  uint32_t endsAtTick = NEVER;  // closed then at the latest: when it has not been greeted, or is ending
+  // Received bytes, and sent ones that had to wait: since the last dropOverdue(), and between the two before.
+  size_t movedBytes = 0;
+  size_t movedBytesBefore = 0;
+  uint64_t slowInRound = 0;  // the last round in which it ran as a slow connection
+  SendQueue unsent;
+
+  // All memory that it holds beyond that of an idle connection. Whatever it gets to keep must be added here.
+  size_t bytes() const;
+  bool isOfNode() const { return node != 0 || isLink || gate.isForwarder || isFeed; }
+  bool isWaiting() const { return isHeld || epochAwaited != 0; }
+  // Whether requests that it has sent are still to be run or answered.
+  bool isOwedAnswers() const {
+    const bool isForwarded = forwarding.isOn && (forwarding.requests > 0 || !outbox.isEmpty());
+    return isDue || isHeld || isPaused || isForwarded || (redis != nullptr && !redis->isIdle());
+  }
+  bool mayRun() const { return state != State::WAITING && state != State::BROKEN; }
+};
+
+// A client's connection, and the requests that it has sent lately.
+struct Busy {
+  int32_t connection;
+  uint64_t requests;
+};
+
+// More than a worker's file descriptors. A power of two, which keeps a connection's number within 31 bits.
+constexpr uint32_t CONNECTIONS_MAX = 65'536;
+
+// Things by the number of their connection, which they have in `Number`; -1: the place is free. The low 16 bits of
+// a number are its place. The others change with each connection there, so the number of a closed connection never
+// finds the connection that took its place.
+template <typename Thing, int32_t Thing::*Number = &Thing::connection>
+class ByConnection {
+ public:
+  Thing& add(int32_t connection) {
+    const size_t at = placeOf(connection);
+    if (at >= things_.size()) things_.resize(at + 1);
+    things_[at] = Thing();
+    things_[at].*Number = connection;
+    return things_[at];
+  }
+  // nullptr: there is no such connection.
+  Thing* find(int32_t connection) {
+    const size_t at = placeOf(connection);
+    return connection >= 0 && at < things_.size() && things_[at].*Number == connection ? &things_[at] : nullptr;
+  }
+  void remove(int32_t connection) {
+    // An assignment alone would keep the memory of strings.
+    if (Thing* thing = find(connection)) std::exchange(*thing, Thing());
+  }
+  auto begin() { return things_.begin(); }
+  auto end() { return things_.end(); }
+
+ private:
+  static size_t placeOf(int32_t connection) { return static_cast<uint32_t>(connection) & (CONNECTIONS_MAX - 1); }
+
+  std::vector<Thing> things_;
+};
+
+// The connections of one worker. It gives them their numbers.
+class ConnectionTable {
+ public:
+  // The new connection's number; -1 when CONNECTIONS_MAX are open.
+  int32_t add();
+  void remove(int32_t number);
+  // nullptr if there is no such connection.
+  Connection* find(int32_t number) { return connections_.find(number); }
+  // Free places are among them, with the number -1.
+  auto begin() { return connections_.begin(); }
+  auto end() { return connections_.end(); }
+  // Notes that the connection can go on without new bytes.
+  void resume(Connection& connection) {
+    if (!std::exchange(connection.isResumed, true)) resumed_.push_back(connection.number);
+  }
+  bool hasResumed() const { return !resumed_.empty(); }
+  template <typename Take>
+  void takeResumed(Take take) {
+    for (const int32_t number : resumed_) {
+      Connection* connection = find(number);
+      if (connection == nullptr) continue;
+      connection->isResumed = false;
+      take(*connection);
+    }
+    resumed_.clear();
+  }
+  // The sum of Connection::bytes(), as of each connection's last count().
+  size_t heldBytes() const { return heldBytes_; }
+  void count(Connection& connection);
+  // The sum of all that heldBytes() has lost since the last forgetFreed().
+  size_t freedBytes() const { return freedBytes_; }
+  void forgetFreed() { freedBytes_ = 0; }
+  // The clients that have sent most requests since the last call, at most `count` of them.
+  std::vector<Busy> takeBusiest(size_t count);
+
+ private:
+  ByConnection<Connection, &Connection::number> connections_;
+  std::vector<int32_t> resumed_;
+  size_t heldBytes_ = 0;
+  size_t freedBytes_ = 0;
+  uint32_t places_ = 0;
+  std::vector<uint32_t> free_;  // the next number of each free place
+};
+
+}  // namespace henge

@@ -1,0 +1,41 @@
+// The part of a connection's state that only Redis clients have.
+#pragma once
+
+#include "../../commands/redis/pipeline.h"
+#include "../../protocol/resp/large_command.h"
+#include "../../protocol/resp/parser.h"
+#include "pushes.h"
+
+namespace henge {
+
+class RedisChannelJob;
+
+struct RedisState {
+  RedisState(Routes& routes, Budget& budget) : pipeline(routes, budget) {}
+
+  // Every command so far has been answered.
+  bool isIdle() const { return pipeline.isEmpty() && !hasReplies() && pushes.isEmpty() && !client.login; }
+  bool hasReplies() const { return !result.empty() || !replies.isEmpty(); }
+  bool accepts() const { return pipeline.accepts() && !client.login && !client.isClosing; }
+  size_t bytes() const {
+    return client.bytes() + large.bytes() + pipeline.bytes() + result.size() + replies.heldBytes() + pushes.heldBytes();
+  }
+
+  redis::Client client;
+  resp::Progress progress;
+  resp::LargeCommand large;  // that is arriving
+  bool hasSpoken = false;
+  bool hasPipelined = false;  // it has sent a command without waiting for the reply to the one before
+  redis::Pipeline pipeline;
+  std::string result;  // that is being encoded
+  size_t encodedBytes = 0;
+  uint8_t resultVersion = 0;
+  GrowingBuffer replies{4096};  // that the chunk's output had no room for
+  Pushes pushes;
+  RedisChannelJob* channelJob = nullptr;  // that is running, in the pipeline
+  bool hasOverflowed = false;             // it reads its messages too slowly, and is to be closed at once
+  bool isLost = false;                    // its socket is gone; its commands still run, for their messages
+  uint64_t dueMs = redis::Pipeline::NEVER_MS;  // of its timer
+};
+
+}  // namespace henge

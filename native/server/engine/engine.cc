@@ -1,0 +1,409 @@
+#include "engine.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "../../commands/buffers.h"
+
+namespace henge {
+
+namespace {
+
+constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
+// Bytes that wait to be sent, or to be run, above which nothing more is read from a connection. A few answers, or one
+// large one, are normal.
+constexpr size_t WAITING_BYTES_PAUSE = 64 * 1024;
+// A Redis client that has taken no byte for this long is taken to be writing a whole pipeline before it reads.
+constexpr uint32_t STUCK_TICKS = ticks(200);
+// How often one connection runs in a row, as long as its socket takes all answers, before others get their turn.
+constexpr int TURNS_MAX = 16;
+// The most rounds for which a subscriber's messages wait for further ones.
+constexpr uint64_t GATHERING_ROUNDS = 8;
+// Rounds after which a slow connection of another node goes before slow clients. It carries heartbeats and the requests
+// of many, so it cannot wait for thousands of them.
+constexpr uint64_t NODE_ROUNDS_MAX = 8;
+// Unsent bytes above which a connection loses events: about a second's events of a busy node.
+constexpr size_t UNSENT_EVENTS_BYTES_MAX = 1024 * 1024;
+
+// A dismissed subscriber may be blocked elsewhere, and has to connect again in any case.
+constexpr uint32_t SUBSCRIBER_LEAVE_TICKS = ticks(500);
+
+// When to close a dismissed Redis client that does not close by itself. A client that pipelines may write before it
+// reads. If it stands still until the close, that write fails, it drops its unread replies, and it sends their commands
+// again. So it gets as long as any blocked reader.
+uint32_t leaveTickOf(const Connection& connection) {
+  if (connection.subscribedBytes > 0) return connection.heardAtTick + SUBSCRIBER_LEAVE_TICKS;
+  if (!connection.unsent.isEmpty()) return NEVER;
+  return connection.heardAtTick + (connection.redis->hasPipelined ? BLOCKED_TICKS_MAX : REDIS_LEAVE_TICKS);
+}
+
+}  // namespace
+
+Engine::Engine(Worker& worker, uint32_t valueBytesMax, Clock clock, Outlet& outlet)
+    : worker_(worker),
+      clock_(std::move(clock)),
+      session_(worker, valueBytesMax, clock_),
+      connections_(session_.connections()),
+      outlet_(&outlet),
+      output_(new char[session_.outputBytesMin()]),
+      epoch_(worker.copies().slots.installedEpoch()) {
+  limit(limits_);
+}
+
+int32_t Engine::open() {
+  const int32_t number = session_.connect();
+  if (number < 0) return -1;
+  Connection& connection = *connections_.find(number);
+  connection.heardAtTick = connection.sentAtTick = tick_;
+  counts_.open++;
+  showConnections(isShown_);
+  return number;
+}
+
+void Engine::showConnections(bool isServing) {
+  isShown_ = isServing;
+  worker_.copies().siblings.showConnections(isServing ? counts_.open : NOT_SERVING);
+}
+
+int32_t Engine::accept(Speaks speaks) {
+  const int32_t number = areClientsDismissed_ ? -1 : open();
+  if (number < 0) {
+    counts_.refused++;
+    return -1;
+  }
+  Connection& connection = *connections_.find(number);
+  if (speaks == Speaks::FEED) {
+    session_.serveFeed(connection, true);
+    return number;
+  }
+  counts_.accepted++;
+  connection.isStranger = true;
+  if (speaks == Speaks::REDIS) session_.redis().open(connection);
+  // Redis clients need not greet.
+  const bool mustGreet = speaks == Speaks::HENGE || !connection.redis->client.isAuthenticated;
+  if (mustGreet) connection.endsAtTick = tick_ + HELLO_TICKS_MAX;
+  strangers_.push_back(number);
+  return number;
+}
+
+int32_t Engine::dialled() {
+  const int32_t number = open();
+  if (number >= 0) connections_.find(number)->isLink = true;
+  return number;
+}
+
+bool Engine::linkUp(int32_t number, uint16_t node, uint32_t features) {
+  return connections_.find(number) != nullptr && session_.linkUp(number, node, features);
+}
+
+void Engine::finished(int32_t number) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  connection->isFinished = true;
+  if (connection->isOwedAnswers()) return watch(*connection);
+  // Requests that wait for answers on this link must fail at once.
+  if (connection->isLink || connection->unsent.isEmpty()) return drop(number);
+  end(*connection, tick_ + BLOCKED_TICKS_MAX);
+}
+
+// A Redis client that publishes and closes at once resets its connection when the first reply arrives. Its messages may
+// still wait for its writes or for other nodes, so its commands run on without a socket.
+void Engine::lost(int32_t number) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  const bool mayPublish = connection->redis != nullptr && connection->redis->client.hasPublished;
+  if (!mayPublish || connection->isEnding || !connection->isOwedAnswers()) return forget(*connection);
+  connection->redis->isLost = connection->isFinished = true;
+  connection->isHeld = false;
+  counts_.unsentBytes -= std::exchange(connection->unsent, {}).bytes();
+  runLater(*connection);
+}
+
+void Engine::forget(Connection& connection) {
+  news_.ended.push_back({connection.number, connection.node, connection.isLink});
+  counts_.open--;
+  showConnections(isShown_);
+  counts_.unsentBytes -= connection.unsent.bytes();
+  if (connection.isClient) counts_.clients--;
+  if (connection.isClient && connection.redis != nullptr) session_.redis().node().clients--;
+  if (connection.gate.isForwarder) counts_.forwarders--;
+  makeKnown(connection);
+  session_.disconnect(connection.number);
+}
+
+void Engine::drop(int32_t number) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  outlet_->close(number);
+  forget(*connection);
+}
+
+void Engine::receive(int32_t number, std::string_view bytes) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  connection->heardAtTick = tick_;
+  connection->movedBytes += bytes.size();
+  if (connection->isDismissed && connection->redis) connection->endsAtTick = NEVER;  // it is not idle, and will close
+  if (connection->isDismissed || connection->isEnding) return;
+  if (connection->isStranger && connection->redis && connection->redis->client.isAuthenticated) admitRedis(*connection);
+  // One round may bring requests for large values from thousands of clients. Only settle() can make room for them.
+  const bool hasRoom = !isOverBudget() || connection->isOfNode() || connection->isStranger;
+  if (!connection->isDue && hasRoom && hasTurn(*connection)) return run(*connection, bytes);
+  session_.hold(number, bytes);
+  runLater(*connection);
+  watch(*connection);
+}
+
+bool Engine::hasTurn(const Connection& connection) {
+  if (!connection.isSlow) return true;
+  if (connection.isOfNode() && round_ > connection.slowInRound + NODE_ROUNDS_MAX) return true;
+  if (!hasRunSlow_ && (slowOfRound_ < 0 || slowOfRound_ == connection.number)) return true;
+  const Connection* next = connections_.find(slowOfNextRound_);
+  if (next == nullptr || connection.slowInRound < next->slowInRound) slowOfNextRound_ = connection.number;
+  return false;
+}
+
+void Engine::run(Connection& connection, std::string_view bytes) {
+  if (connection.isSlow) {
+    hasRunSlow_ = true;
+    connection.slowInRound = round_;
+    connection.isSlow = false;
+  }
+  uint64_t workNs = 0;
+  for (int turn = 0; turn < TURNS_MAX && !connection.isSlow; turn++) {
+    const Outcome outcome = session_.execute(connection.number, bytes, {output_.get(), session_.outputBytesMin()});
+    bytes = {};
+    if (connection.isStranger && session_.awaitsGreeting(connection.number)) makeKnown(connection);
+    if (outcome.bytes > 0) write(connection, std::string_view(output_.get(), outcome.bytes));
+    connections_.count(connection);
+    workNs += session_.budget().spentNs();
+    connection.isSlow = session_.sent() > Chunk::SLICE_NS || workNs >= Budget::LOW_NS;
+    const bool wasPaused = std::exchange(connection.isPaused, (outcome.flags & OutputFlag::WAIT) != 0);
+    if (wasPaused || connection.isPaused) watch(connection);
+    if (outcome.flags == 0) return;
+    if ((outcome.flags & OutputFlag::CLOSE) != 0) {
+      // Requests that wait for answers on a link must fail at once.
+      if (connection.isLink) return hangUp(connection.number);
+      // Many replies may stand before that to a QUIT.
+      const bool isBehind = connection.redis != nullptr && !connection.unsent.isEmpty();
+      return end(connection, tick_ + (isBehind ? BLOCKED_TICKS_MAX : LAST_WORDS_TICKS));
+    }
+    if ((outcome.flags & OutputFlag::BEHIND) != 0) {
+      hearOfEpoch(outcome.epochAhead, connection.node);
+      // On a link only answers name the epoch, and answers need not wait for it.
+      if (!connection.isLink) connection.epochAwaited = outcome.epochAhead;
+      return watch(connection);
+    }
+    if ((outcome.flags & OutputFlag::MORE) == 0) return;
+    if (!connection.unsent.isEmpty() && !connection.isFeed) {
+      connection.isHeld = true;
+      return watch(connection);
+    }
+  }
+  runLater(connection);
+}
+
+// Notes each epoch once: until JavaScript has installed it, every answer on a link names it again.
+void Engine::hearOfEpoch(uint32_t epoch, uint16_t node) {
+  const auto isSame = [&](const Ahead& ahead) { return ahead.epoch == epoch && ahead.node == node; };
+  if (std::none_of(news_.ahead.begin(), news_.ahead.end(), isSame)) news_.ahead.push_back({epoch, node});
+}
+
+void Engine::runLater(Connection& connection) {
+  if (!connection.isDue) due_.push_back(connection.number);
+  connection.isDue = true;
+}
+
+void Engine::writable(int32_t number) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  SendQueue& unsent = connection->unsent;
+  while (!unsent.isEmpty()) {
+    const std::string_view first = unsent.first();
+    const size_t sent = outlet_->write(number, first);
+    if (sent > 0) connection->sentAtTick = tick_;
+    unsent.consume(sent);
+    connection->movedBytes += sent;
+    counts_.unsentBytes -= sent;
+    if (sent < first.size()) break;
+  }
+  if (unsent.isEmpty() && connection->isHeld) {
+    connection->isHeld = false;
+    runLater(*connection);
+  }
+  if (unsent.isEmpty() && connection->isFinished && !connection->isOwedAnswers()) return drop(number);
+  if (unsent.isEmpty() && connection->isEnding) outlet_->finish(number);
+  watch(*connection);
+}
+
+void Engine::takeBack(int32_t number, std::string_view bytes) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  if (connection->unsent.isEmpty()) connection->sentAtTick = tick_;
+  counts_.unsentBytes += bytes.size();
+  connection->unsent.putBack(std::make_shared<const std::string>(bytes));
+  watch(*connection);
+}
+
+// HOT: once for each chunk. While nothing is queued, answers go straight from the engine's output to the socket.
+void Engine::write(Connection& connection, std::string_view bytes) {
+  if (connection.redis != nullptr && connection.redis->isLost) return;
+  const size_t sent = connection.unsent.isEmpty() ? outlet_->write(connection.number, bytes) : 0;
+  if (sent < bytes.size()) keep(connection, std::make_shared<const std::string>(bytes.substr(sent)));
+}
+
+void Engine::write(Connection& connection, Piece piece) {
+  if (connection.redis != nullptr && connection.redis->isLost) return;
+  const bool isFirst = connection.unsent.isEmpty();
+  keep(connection, std::move(piece));
+  if (isFirst) writable(connection.number);
+}
+
+// Sends the frames that requests of other connections, or answers of other nodes, have caused. A write costs as much as
+// some hundred deliveries, so messages gather for a few rounds while a publisher or a feed has more to run.
+void Engine::sendOwed() {
+  const auto bringsMessages = [this](int32_t number) {
+    const Connection* due = connections_.find(number);
+    return due != nullptr && (due->isFeed || (due->redis != nullptr && due->redis->client.hasPublished));
+  };
+  const bool mayGather = round_ % GATHERING_ROUNDS != 0 && std::any_of(due_.begin(), due_.end(), bringsMessages);
+  const auto send = [this](int32_t number, std::string_view frames) {
+    Connection* connection = connections_.find(number);
+    if (connection == nullptr || connection->isEnding) return;
+    if (frames.size() < LARGE_BYTES) return write(*connection, frames);
+    write(*connection, std::make_shared<const std::string>(takeBytes(frames, connection->outbox.bytes())));
+  };
+  session_.sendOwed(send, mayGather);
+}
+
+void Engine::tellWatchers() {
+  session_.tellWatchers([this](int32_t number, std::string frames) {
+    Connection* connection = connections_.find(number);
+    if (connection == nullptr || connection->isEnding || connection->isFinished) return false;
+    // Events come to all watchers at once, so those that are behind lose them before memory runs short.
+    const bool isShort = connections_.heldBytes() > limits_.heldBytesMax / 2;
+    if (connection->unsent.bytes() > (isShort ? 0 : UNSENT_EVENTS_BYTES_MAX)) return false;
+    write(*connection, std::make_shared<const std::string>(std::move(frames)));
+    return true;
+  });
+}
+
+void Engine::keep(Connection& connection, Piece piece) {
+  if (connection.unsent.isEmpty()) connection.sentAtTick = tick_;
+  counts_.unsentBytes += piece->size();
+  connection.unsent.append(std::move(piece));
+  watch(connection);
+}
+
+// Tells the outlet whether to read from the connection, and whether it has bytes to send. A link is always read: if
+// both ends stopped reading until the other one reads, neither would go on. Its answers are few and small.
+//
+// Redis never stops reading, and its blocking clients rely on that. So such a client's commands are read and kept, as
+// long as that leaves half of the connections' memory free.
+void Engine::watch(Connection& connection) {
+  connections_.count(connection);
+  const bool mayRun = !connection.isWaiting() && connection.unsent.bytes() <= WAITING_BYTES_PAUSE;
+  const bool isBehind = (connection.isDue || connection.isPaused) && !connection.isDrained &&
+                        connection.backlog.size() > WAITING_BYTES_PAUSE;
+  const bool isAlwaysRead = connection.isLink || connection.isFeed || connection.isEnding || connection.isDismissed;
+  const bool isStuck = connection.redis && !connection.unsent.isEmpty() && tick_ - connection.sentAtTick >= STUCK_TICKS;
+  const bool isReadAhead = isStuck && !connection.isStranger && connection.backlog.size() < redis::COMMAND_BYTES_MAX &&
+                           connections_.heldBytes() < limits_.heldBytesMax / 2;
+  const bool isReadable = !connection.isFinished && (isReadAhead || (!isBehind && (isAlwaysRead || mayRun)));
+  const bool isWatched = !connection.unsent.isEmpty();
+  if (isReadable == connection.isReadable && isWatched == connection.isWatched) return;
+  connection.isReadable = isReadable;
+  connection.isWatched = isWatched;
+  outlet_->watch(connection.number, isReadable, isWatched);
+}
+
+void Engine::end(Connection& connection, uint32_t atTick) {
+  if (connection.isEnding) return;
+  connection.isEnding = true;
+  connection.longTasks.clear();
+  connection.hasLargeTask = false;
+  connection.endsAtTick = std::min(connection.endsAtTick, atTick);
+  if (connection.unsent.isEmpty()) outlet_->finish(connection.number);
+  watch(connection);
+}
+
+bool Engine::settle() {
+  if (worker_.copies().slots.installedEpoch() != epoch_) releaseAwaiting();
+  // Before JavaScript's frames: no answer may follow a farewell.
+  sendOwed();
+  for (const Said& said : std::exchange(said_, {})) {
+    Connection* connection = connections_.find(said.connection);
+    if (connection == nullptr || connection->isEnding) continue;
+    if (said.frame != nullptr) write(*connection, said.frame);
+    else end(*connection, connection->isDismissed ? NEVER : tick_ + LAST_WORDS_TICKS);
+  }
+  if (session_.redis().dueMs() != redis::Pipeline::NEVER_MS) session_.redis().resumeDue(clock_() / NANOSECONDS_PER_MS);
+  connections_.takeResumed([this](Connection& connection) {
+    connection.heardAtTick = tick_;  // it was not silent, but waiting
+    runLater(connection);
+  });
+  for (const int32_t number : std::exchange(due_, {})) {
+    if (isOverBudget()) shedConnections();
+    if (Connection* connection = connections_.find(number)) runDue(*connection);
+  }
+  for (const int32_t number : std::exchange(hungUp_, {})) drop(number);
+  dropOldestStrangers();
+  if (connections_.heldBytes() <= limits_.heldBytesMax) neededBytes_ = 0;
+  if (isOverBudget()) shedConnections();
+  if (areClientsDismissed_) leaveChannels();
+  session_.channels().settle();
+  // The end of a link may have answered requests that waited for it.
+  sendOwed();
+  tellWatchers();
+  const bool isStreaming = streams_.takeTurn();
+  hasRunSlow_ = false;
+  slowOfRound_ = std::exchange(slowOfNextRound_, -1);
+  round_++;
+  if (session_.forwarder().isTelling()) return true;
+  return isStreaming || !due_.empty() || connections_.hasResumed() || session_.watchers().isTelling();
+}
+
+void Engine::runDue(Connection& connection) {
+  connection.isDue = false;
+  if (connection.redis != nullptr && connection.redis->hasOverflowed) return drop(connection.number);
+  if (!hasTurn(connection)) return runLater(connection);
+  const bool isRedis = connection.redis != nullptr;
+  if ((isRedis || !connection.isDismissed) && !connection.isEnding && !connection.isWaiting()) run(connection, {});
+  else if (connection.isDismissed || connection.isEnding) connection.isPaused = false;
+  const bool isDone = !connection.isOwedAnswers() || (connection.subscribedBytes > 0 && connection.isHeld);
+  if (isRedis && connection.isDismissed && isDone) end(connection, leaveTickOf(connection));
+  if (connection.isFinished) finished(connection.number);
+  else watch(connection);
+}
+
+uint64_t Engine::idleNs() const {
+  const uint64_t nowNs = clock_();
+  const uint64_t eventsNs =
+      std::min({session_.watchers().idleNs(nowNs), session_.forwarder().watchersIdleNs(nowNs), streamsDueInNs()});
+  const uint64_t dueMs = session_.redis().dueMs();
+  if (dueMs == redis::Pipeline::NEVER_MS) return eventsNs;
+  return std::min(eventsNs, std::max(dueMs * NANOSECONDS_PER_MS, nowNs) - nowNs);
+}
+
+void Engine::releaseAwaiting() {
+  epoch_ = worker_.copies().slots.installedEpoch();
+  for (Connection& connection : connections_) {
+    if (connection.epochAwaited == 0 || connection.epochAwaited > epoch_) continue;
+    connection.epochAwaited = 0;
+    runLater(connection);
+  }
+}
+
+void Engine::tick() {
+  tick_++;
+  requestsAtTick_ = worker_.counters().requests;
+  session_.tick();
+  if (connections_.heldBytes() > limits_.heldBytesMax) shedConnections();
+  if (tick_ % LOOK_TICKS == 0) dropOverdue();
+  if (counts_.unsentBytes == 0) return;
+  for (Connection& connection : connections_) {
+    if (connection.redis != nullptr) watch(connection);
+  }
+}
+
+}  // namespace henge

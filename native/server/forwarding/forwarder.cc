@@ -1,0 +1,236 @@
+#include "forwarder.h"
+
+#include <algorithm>
+
+#include "../../protocol/henge/encoder.h"
+#include "../../protocol/peer/requests.h"
+#include "../../protocol/peer/tasks.h"
+#include "../../store/bytes.h"
+
+namespace henge {
+
+using protocol::Status;
+
+namespace {
+
+// The bytes of a request, and of its answer if that is like the client's recent ones.
+size_t bytesOf(const Awaited& awaited, const Connection& client) {
+  const bool hasSmallAnswer = awaited.isWrite && !awaited.isBatch;
+  return awaited.bytes + (hasSmallAnswer ? 0 : client.forwarding.answerBytes);
+}
+
+// Small requests have some room left when large ones have none.
+bool isFull(size_t wayBytes, size_t requestBytes) {
+  return wayBytes >= Forwarder::BYTES_MAX + (requestBytes < Forwarder::COST_MIN ? Forwarder::BYTES_MAX / 2 : 0);
+}
+
+}  // namespace
+
+bool Forwarder::up(int32_t connection, uint16_t node) {
+  if (node == 0 || find(&Way::node, node) != nullptr) return false;
+  Way& way = ways_.emplace_back();
+  way.connection = connection;
+  way.node = node;
+  return true;
+}
+
+uint32_t Forwarder::begin(Way& way, const Awaited& awaited, uint64_t nowMs) {
+  if (way.awaited.empty()) way.quietSinceMs = nowMs;
+  if (++way.lastId == 0) way.lastId = 1;
+  way.awaited.emplace(way.lastId, awaited);
+  way.bytes += awaited.bytes;
+  sent_++;
+  return way.lastId;
+}
+
+Status Forwarder::relay(Connection& client, const Relayed& request, uint64_t nowMs) {
+  Way* way = find(&Way::node, request.node);
+  if (way == nullptr) return Status::NOT_READY;
+  const size_t bytes = request.frame.size();
+  if (isFull(way->bytes, bytes)) return Status::BUSY;
+  const auto clientsId = load<uint32_t>(request.frame.data() + ID_AT);
+  Awaited awaited{client.number, clientsId, nowMs + request.deadlineMs, bytes, request.slot, false, request.isWrite};
+  awaited.flags = request.flags;
+  awaited.hasDeadline = request.deadlineMs != 0;
+  submit(*way, client, awaited, request.frame, nowMs);
+  client.forwarding.requests++;
+  client.forwarding.bytes += bytes;
+  relayed_++;
+  return Status::OK;
+}
+
+bool Forwarder::sendTasks(int32_t client, uint64_t ticket, uint16_t node, uint8_t level, std::string_view batch,
+                          uint64_t nowMs) {
+  Way* way = find(&Way::node, node);
+  if (way == nullptr || isFull(way->bytes, batch.size())) return false;
+  submit(*way, *connections_.find(client), {client, ticket, nowMs, batch.size(), 0, true, true, level}, batch, nowMs);
+  return true;
+}
+
+void Forwarder::submit(Way& way, Connection& client, const Awaited& awaited, std::string_view bytes, uint64_t nowMs) {
+  const size_t cost = bytesOf(awaited, client);
+  if (way.lanes.isEmpty() && way.aheadBytes < AHEAD_BYTES_MAX) return send(way, awaited, bytes, cost, nowMs);
+  way.lanes.add({awaited, std::string(bytes), cost});
+  way.bytes += awaited.bytes;
+  client.forwarding.queuedBytes += sizeof(Queued) + awaited.bytes;
+  sendProbe(way, nowMs);
+}
+
+void Forwarder::send(Way& way, const Awaited& awaited, std::string_view bytes, size_t cost, uint64_t nowMs) {
+  const uint32_t id = begin(way, awaited, nowMs);
+  way.ahead.push_back({id, std::max(cost, COST_MIN)});
+  way.aheadBytes += way.ahead.back().cost;
+  std::string* const outbox = outboxes_.of(way.connection);
+  if (awaited.isBatch) return appendTasks(outbox, id, awaited.flags, bytes);
+  const auto deadlineMs = static_cast<uint16_t>(awaited.hasDeadline ? awaited.overdueMs - nowMs : 0);
+  appendRelayed(outbox, bytes, id, awaited.flags, deadlineMs);
+}
+
+void Forwarder::sendQueued(Way& way, uint64_t nowMs) {
+  while (!way.lanes.isEmpty() && way.aheadBytes < AHEAD_BYTES_MAX) {
+    const Queued request = way.lanes.take();
+    const Awaited& awaited = request.awaited;
+    const size_t cost = bytesOf(awaited, unqueue(way, request));
+    if (awaited.hasDeadline && awaited.overdueMs <= nowMs) {
+      fail(awaited, Status::EXPIRED);
+      continue;
+    }
+    way.lanes.charge(std::max(cost, COST_MIN));
+    // A client with a pipeline may have turned to large values, like those before it.
+    send(way, awaited, request.bytes, std::max(cost, way.lanes.has(awaited.client) ? way.answerBytes : 0), nowMs);
+  }
+  if (!way.lanes.isEmpty()) sendProbe(way, nowMs);
+}
+
+// Returns the request's client.
+Connection& Forwarder::unqueue(Way& way, const Queued& request) {
+  Connection& client = *connections_.find(request.awaited.client);
+  client.forwarding.queuedBytes -= sizeof(Queued) + request.awaited.bytes;
+  way.bytes -= request.awaited.bytes;
+  return client;
+}
+
+void Forwarder::forget(const Connection& client) {
+  Way* const target = client.forwarding.isOn ? find(&Way::node, client.forwarding.target) : nullptr;
+  if (target != nullptr && target->watches != nullptr) target->watches->watchers().remove(client.number);
+  if (client.forwarding.queuedBytes == 0) return;
+  for (Way& way : ways_) {
+    for (const Queued& request : way.lanes.remove(client.number)) {
+      unqueue(way, request);
+      if (!request.awaited.isBatch) relayed_--;
+    }
+  }
+}
+
+bool Forwarder::hear(int32_t connection, const Reply& reply, std::string_view frame, uint64_t nowMs) {
+  Way* way = find(&Way::connection, connection);
+  const bool isFarewell = reply.id == 0 && (reply.hints & protocol::Hint::FAREWELL) != 0;
+  if (isFarewell) close(connection, Status::NOT_READY);
+  if (way == nullptr || isFarewell) return false;
+  if (reply.id == 0) return way->watches != nullptr && way->watches->hear(reply);
+  const auto found = way->awaited.find(reply.id);
+  if (found == way->awaited.end()) return false;
+  const Awaited awaited = found->second;
+  way->awaited.erase(found);
+  way->bytes -= awaited.bytes;
+  way->quietSinceMs = nowMs;
+  const auto status = static_cast<Status>(reply.status);
+  // Requests begin in order. Earlier ones without an answer wait for replicas, or are long tasks, and delay nobody.
+  for (; !way->ahead.empty() && static_cast<int32_t>(reply.id - way->ahead.front().id) >= 0; way->ahead.pop_front())
+    way->aheadBytes -= way->ahead.front().cost;
+  way->answerBytes = std::max(frame.size(), way->answerBytes - way->answerBytes / 16);
+  Connection* client = connections_.find(awaited.client);
+  if (client != nullptr) client->forwarding.answerBytes = std::max(frame.size(), client->forwarding.answerBytes / 2);
+  if (reply.id == way->watchId) {
+    confirmWatches(*way, reply, nowMs);
+  } else if (awaited.isBatch) {
+    tasksEnded_(awaited.client, awaited.ticket, status, reply.value);
+  } else if (status == Status::MOVED && client != nullptr && client->forwarding.target == 0) {
+    routes_.turn(awaited.slot, way->node);
+    fail(awaited, Status::NOT_READY);
+  } else if (frame.size() > answerBytesMax_) {
+    fail(awaited, Status::TOO_LARGE);  // the other node has a higher --max-value than this client was told
+  } else if (std::string* outbox = end(awaited, frame.size())) {
+    appendRelayedAnswer(outbox, frame, static_cast<uint32_t>(awaited.ticket));
+  }
+  sendQueued(*way, nowMs);
+  return true;
+}
+
+void Forwarder::close(int32_t connection, Status ofWrites) {
+  Way* found = find(&Way::connection, connection);
+  if (found == nullptr) return;
+  Way way = std::move(*found);
+  ways_.erase(ways_.begin() + (found - ways_.data()));
+  if (way.watches != nullptr) endWatches(*way.watches);
+  std::vector<std::pair<uint32_t, Awaited>> open(way.awaited.begin(), way.awaited.end());
+  // The oldest first, since clients repeat requests in the order of their refusals.
+  const auto ageOf = [&way](uint32_t id) { return way.lastId - id; };
+  std::sort(open.begin(), open.end(), [&](const auto& a, const auto& b) { return ageOf(a.first) > ageOf(b.first); });
+  for (const auto& [id, awaited] : open) {
+    const Status status = awaited.isWrite ? ofWrites : Status::NOT_READY;
+    if (status == Status::IN_DOUBT) inDoubt_++;
+    fail(awaited, status);
+  }
+  while (!way.lanes.isEmpty()) {
+    const Queued request = way.lanes.take();
+    unqueue(way, request);
+    fail(request.awaited, Status::NOT_READY);
+  }
+}
+
+void Forwarder::fail(const Awaited& awaited, Status status) {
+  if (awaited.isBatch) return tasksEnded_(awaited.client, awaited.ticket, status, {});
+  char frame[protocol::RESPONSE_HEADER_BYTES];
+  encodeStatus(frame, static_cast<uint32_t>(awaited.ticket), status);
+  if (std::string* outbox = end(awaited, sizeof frame)) outbox->append(frame, sizeof frame);
+}
+
+// Returns the outbox for the answer; nullptr: the client is gone.
+std::string* Forwarder::end(const Awaited& awaited, size_t answerBytes) {
+  relayed_--;
+  Connection* client = connections_.find(awaited.client);
+  if (client == nullptr) return nullptr;
+  client->forwarding.requests--;
+  client->forwarding.bytes -= awaited.bytes;
+  client->forwarding.window.noteAnswer(answerBytes);
+  if (client->isPaused || client->isFinished) connections_.resume(*client);
+  return outboxes_.of(awaited.client);
+}
+
+void Forwarder::probe(uint64_t nowMs) {
+  const auto isBatch = [](const auto& one) { return one.second.isBatch; };
+  for (Way& way : ways_) {
+    const bool isQuiet = nowMs >= way.quietSinceMs + PROBE_MS;
+    const bool isInUse = isQuiet && (isWatched(way) || std::any_of(way.awaited.begin(), way.awaited.end(), isBatch));
+    if (isInUse) sendProbe(way, nowMs);
+    if (way.watches == nullptr) continue;
+    way.watches->tick(nowMs);
+    sendWatch(way, nowMs);
+  }
+}
+
+// The answer to a probe shows that the node lives, and has begun all earlier requests.
+void Forwarder::sendProbe(Way& way, uint64_t nowMs) {
+  if (way.awaited.count(way.probeId) == 0) way.probeId = sendOwn(way, protocol::Opcode::NOOP, {}, nowMs);
+}
+
+// A request of the forwarder itself is like a batch of a client that is gone. Returns its id.
+uint32_t Forwarder::sendOwn(Way& way, protocol::Opcode opcode, std::string_view value, uint64_t nowMs) {
+  const uint32_t id = begin(way, {-1, 0, nowMs, 0, 0, true, false}, nowMs);
+  sent_--;
+  appendRequest(outboxes_.of(way.connection), id, opcode, protocol::Encoding::BYTES, {}, {}, value);
+  return id;
+}
+
+std::vector<int32_t> Forwarder::silent(uint64_t nowMs) const {
+  std::vector<int32_t> found;
+  const auto isOverdue = [nowMs](const auto& one) { return one.second.overdueMs <= nowMs; };
+  for (const Way& way : ways_) {
+    const bool isSilent = nowMs >= way.quietSinceMs + routes_.failoverMs() + SILENCE_MARGIN_MS;
+    if (isSilent && std::any_of(way.awaited.begin(), way.awaited.end(), isOverdue)) found.push_back(way.connection);
+  }
+  return found;
+}
+
+}  // namespace henge

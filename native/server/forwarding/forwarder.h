@@ -1,0 +1,144 @@
+// This worker's forwarding connections to other nodes, and the requests under way on them: single requests of Henge's
+// clients, which pass as they are but for their ids, and batches of Redis clients' tasks. The other node runs them like
+// a client's and never passes them on.
+//
+// Links cannot do this work: their answers come in order, one OK covers many, and a full link makes replicas miss
+// writes.
+//
+// All clients share a connection, and its answers come one after the other. So only a few megabytes of requests and
+// expected answers are ahead on it; further requests wait in their clients' lanes (lanes.h).
+//
+// The forwarder repeats nothing. Every request ends once: with its answer, with NOT_READY if it certainly did not run,
+// or with IN_DOUBT.
+#pragma once
+
+#include <algorithm>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <unordered_map>
+#include <vector>
+
+#include "../../commands/routes.h"
+#include "../connections/outboxes.h"
+#include "lanes.h"
+#include "relayed_watches.h"
+
+namespace henge {
+
+// A request of a client of Henge's protocol.
+struct Relayed {
+  std::string_view frame;
+  uint8_t flags = 0;
+  uint16_t deadlineMs = 0;
+  bool isWrite = false;
+  uint16_t node = 0;
+  uint16_t slot = 0;
+};
+
+class Forwarder {
+ public:
+  // A connection with overdue requests is closed when its silence is this much longer than a failover. So a node that
+  // is lost is usually given up before.
+  static constexpr uint64_t SILENCE_MARGIN_MS = 1'000;
+  // A node that is silent for so long gets a NOOP, because it may be working on a long task.
+  static constexpr uint64_t PROBE_MS = 2'000;
+  // Bytes of requests that wait for one node or are under way to it, above which further ones are BUSY.
+  static constexpr size_t BYTES_MAX = 64 * 1024 * 1024;
+  // Cost of the requests that the other node has not come to yet, above which further ones wait here.
+  static constexpr size_t AHEAD_BYTES_MAX = 8 * 1024 * 1024;
+  // The least cost of a request, since any answer may be larger than expected. It allows 512 requests ahead.
+  static constexpr size_t COST_MIN = 16 * 1024;
+
+  using TasksEnded = std::function<void(int32_t client, uint64_t ticket, protocol::Status status, std::string_view)>;
+
+  Forwarder(Worker& worker, ConnectionTable& connections, Outboxes& outboxes, Routes& routes, size_t answerBytesMax,
+            TasksEnded ended)
+      : worker_(worker), connections_(connections), outboxes_(outboxes), routes_(routes),
+        answerBytesMax_(answerBytesMax), tasksEnded_(std::move(ended)) {}
+
+  // False: there is a connection to this node already.
+  bool up(int32_t connection, uint16_t node);
+  void down(int32_t connection) { close(connection, protocol::Status::IN_DOUBT); }
+  // Drops the waiting requests and the watch of a client that is gone.
+  void forget(const Connection& client);
+  // Takes an answer; `frame` is all of it. False: the connection is to be closed.
+  bool hear(int32_t connection, const Reply& reply, std::string_view frame, uint64_t nowMs);
+  // Called about every 100 ms.
+  void probe(uint64_t nowMs);
+  // The connections that are to be closed for their silence.
+  std::vector<int32_t> silent(uint64_t nowMs) const;
+
+  // OK: the client gets its answer later. Otherwise the caller answers with this status.
+  protocol::Status relay(Connection& client, const Relayed& request, uint64_t nowMs);
+  // False: it was not sent.
+  bool sendTasks(int32_t client, uint64_t ticket, uint16_t node, uint8_t level, std::string_view batch, uint64_t nowMs);
+
+  // Takes the WATCH of a client that has a target. Returns as relay() does; REFUSED: the list is not valid.
+  protocol::Status watch(Connection& client, uint32_t requestId, std::string_view prefixes, uint64_t nowMs);
+  // As in Watchers, for the clients of all targets.
+  void tellWatchers(uint64_t nowNs, Budget& budget, const Watchers::Send& send);
+  uint64_t watchersIdleNs(uint64_t nowNs) const;
+  bool isTelling() const;
+  size_t watchers() const;
+
+  // Requests of Henge's clients that are under way.
+  size_t relayed() const { return relayed_; }
+  uint64_t sent() const { return sent_; }
+  uint64_t inDoubt() const { return inDoubt_; }
+
+ private:
+  struct Ahead {
+    uint32_t id;
+    size_t cost;
+  };
+  struct Way {
+    int32_t connection = -1;
+    uint16_t node = 0;
+    uint32_t lastId = 0;
+    size_t bytes = 0;
+    uint64_t quietSinceMs = 0;
+    uint32_t probeId = 0;  // of the last NOOP
+    std::unordered_map<uint32_t, Awaited> awaited;
+    std::deque<Ahead> ahead;  // requests after the last one that was answered
+    size_t aheadBytes = 0;
+    size_t answerBytes = 0;  // the largest of the recent answers
+    Lanes lanes;
+    std::unique_ptr<RelayedWatches> watches;  // nullptr until a client watches
+    uint32_t watchId = 0;                     // of the WATCH that is under way
+  };
+
+  static bool isWatched(const Way& way) { return way.watches != nullptr && way.watches->watchers().count() > 0; }
+  // A linear search will do: there are as many ways as other nodes.
+  template <typename Field>
+  Way* find(Field Way::*field, Field value) {
+    const auto found = std::find_if(ways_.begin(), ways_.end(), [&](const Way& way) { return way.*field == value; });
+    return found == ways_.end() ? nullptr : &*found;
+  }
+  uint32_t begin(Way& way, const Awaited& awaited, uint64_t nowMs);
+  void submit(Way& way, Connection& client, const Awaited& awaited, std::string_view bytes, uint64_t nowMs);
+  void send(Way& way, const Awaited& awaited, std::string_view bytes, size_t cost, uint64_t nowMs);
+  void sendQueued(Way& way, uint64_t nowMs);
+  void sendProbe(Way& way, uint64_t nowMs);
+  uint32_t sendOwn(Way& way, protocol::Opcode opcode, std::string_view value, uint64_t nowMs);
+  void sendWatch(Way& way, uint64_t nowMs);
+  void confirmWatches(Way& way, const Reply& reply, uint64_t nowMs);
+  void endWatches(RelayedWatches& watches);
+  Connection& unqueue(Way& way, const Queued& request);
+  void close(int32_t connection, protocol::Status ofWrites);
+  void fail(const Awaited& awaited, protocol::Status status);
+  std::string* end(const Awaited& awaited, size_t answerBytes);
+
+  Worker& worker_;
+  ConnectionTable& connections_;
+  Outboxes& outboxes_;
+  Routes& routes_;
+  const size_t answerBytesMax_;
+  const TasksEnded tasksEnded_;
+  std::vector<Way> ways_;
+  size_t relayed_ = 0;
+  uint64_t sent_ = 0;
+  uint64_t inDoubt_ = 0;
+};
+
+}  // namespace henge

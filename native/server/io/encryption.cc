@@ -1,0 +1,197 @@
+#include "encryption.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "../../protocol/henge/encoder.h"
+#include "../../protocol/henge/parser.h"
+#include "../../store/bytes.h"
+#include "address.h"
+
+namespace henge {
+
+namespace {
+
+// Room for the decrypted bytes of a chunk: those of one read, and the beginning of a record that came before.
+constexpr size_t PLAIN_BYTES = 96 * 1024;
+// Bytes that are encrypted at a time. Those that the socket does not take wait in this process's memory.
+constexpr size_t PART_BYTES = 64 * 1024;
+// More encrypted bytes than this wait only for a connection that keeps renewing its keys, which must be answered each
+// time, and does not read the answers.
+constexpr size_t UNSENT_BYTES_MAX = 4 * PART_BYTES;
+// A connection may send so much while its handshake makes a step: certificates, and the client's HELLO.
+constexpr size_t EARLY_BYTES_MAX = 64 * 1024;
+constexpr const char* TLS_ONLY = "This node speaks TLS only: use the client's option tls, or --tls-ca";
+
+// Whether a connection's first bytes are TLS: a record of type 22 and version 3.x. No HELLO begins with these bytes: as
+// the length of its frame they would be too much.
+bool isTls(std::string_view bytes) {
+  static constexpr char RECORD[] = {0x16, 0x03};
+  return bytes.size() < 3 || (memcmp(bytes.data(), RECORD, sizeof RECORD) == 0 && bytes[2] != 0);
+}
+
+}  // namespace
+
+Encryption::Encryption(Engine& engine, Sockets& sockets, std::function<void()> wake, OnFailure onFailure)
+    : engine_(engine),
+      sockets_(sockets),
+      onFailure_(std::move(onFailure)),
+      plain_(new char[PLAIN_BYTES]),
+      handshakes_(std::move(wake)) {}
+
+void Encryption::begin(int32_t connection, std::unique_ptr<TlsStream> stream) {
+  lines_.add(connection).stream = std::move(stream);
+}
+
+const TlsStream* Encryption::streamOf(int32_t connection) {
+  const Line* line = lines_.find(connection);
+  return line == nullptr ? nullptr : line->stream.get();
+}
+
+void Encryption::receive(int32_t connection, std::string_view bytes) {
+  Line* line = lines_.find(connection);
+  if (line == nullptr) return engine_.receive(connection, bytes);
+  if (line->isOver) return;
+  if (line->stream == nullptr || line->stream->state() == TlsStream::State::SHAKING) return shake(*line, bytes);
+  TlsStream& stream = *line->stream;
+  size_t count = PLAIN_BYTES;
+  while (count == PLAIN_BYTES) {
+    count = stream.read(&bytes, plain_.get(), PLAIN_BYTES, &output_);
+    if (!output_.empty()) tell(*line);
+    if (count > 0) engine_.receive(connection, {plain_.get(), count});
+    // The engine may have closed the connection.
+    if (line->connection != connection) return;
+  }
+  if (stream.state() == TlsStream::State::BROKEN) return breakOff(*line);
+  if (stream.state() == TlsStream::State::ENDED) engine_.finished(connection);
+}
+
+void Encryption::shake(Line& line, std::string_view bytes) {
+  if (line.stream == nullptr) {
+    line.early.append(bytes);
+    if (line.early.size() > EARLY_BYTES_MAX) breakOff(line);
+    return;
+  }
+  if (line.stream->isFresh() && !isTls(bytes)) return refuse(line, bytes);
+  handshakes_.begin({line.connection, std::move(line.stream), std::string(bytes), {},
+                     addressOf(sockets_.descriptorOf(line.connection))});
+}
+
+void Encryption::goOn() {
+  for (HandshakeStep& step : handshakes_.takeDone()) {
+    // Also if the other end has left meanwhile, as a TLS 1.3 client may: it does not wait for the verdict.
+    if (step.stream->state() == TlsStream::State::BROKEN) onFailure_(step.address, step.stream->failure());
+    Line* line = lines_.find(step.connection);
+    if (line == nullptr || line->isOver) continue;
+    line->stream = std::move(step.stream);
+    output_ = std::move(step.output);
+    if (!output_.empty()) tell(*line);
+    const std::string rest = step.input + std::exchange(line->early, {});
+    if (line->stream->state() == TlsStream::State::BROKEN) breakOff(*line);
+    else if (!rest.empty()) receive(line->connection, rest);
+  }
+}
+
+// Refuses a client that does not use TLS: answers its HELLO with a sentence, unencrypted.
+void Encryption::refuse(Line& line, std::string_view hello) {
+  if (engine_.session().connections().find(line.connection)->redis != nullptr) {
+    sockets_.write(line.connection, "-ERR This port speaks TLS only: use rediss://, or the client's option tls\r\n");
+    return breakOff(line);
+  }
+  uint32_t id = 0;
+  if (hello.size() >= ID_AT + sizeof id) memcpy(&id, hello.data() + ID_AT, sizeof id);
+  char frame[protocol::RESPONSE_HEADER_BYTES + sizeof(Sentence::text)];
+  const size_t bytes = encodeSentence(frame, id, protocol::Status::REFUSED, TLS_ONLY);
+  sockets_.write(line.connection, {frame, bytes});
+  breakOff(line);
+}
+
+// Ends a broken connection. A client's is closed after its last bytes were sent, a link at once: requests wait for its
+// answers.
+void Encryption::breakOff(Line& line) {
+  line.isOver = true;
+  const bool isLink = line.stream != nullptr && line.stream->side() == TlsStream::Side::DIALLER;
+  if (isLink) engine_.hangUp(line.connection);
+  else engine_.finish(line.connection);
+}
+
+void Encryption::lost(int32_t connection) {
+  lines_.remove(connection);
+  engine_.lost(connection);
+}
+
+// Sends all encrypted bytes. False: the socket did not take all of them.
+bool Encryption::send(Line& line) {
+  if (!line.unsent.empty()) output_.insert(0, std::exchange(line.unsent, {}));
+  if (output_.empty()) return true;
+  const size_t sent = sockets_.write(line.connection, output_);
+  // The socket may have given back earlier bytes (takeBack()), which are in `unsent` now and go first.
+  line.unsent.append(output_, sent);
+  output_.clear();
+  return line.unsent.empty();
+}
+
+// Sends bytes that are not the engine's, such as those of a handshake. If the socket does not take them, the engine
+// gets as many bytes to keep. It offers those again when the socket takes bytes, and then write() sends `unsent`
+// instead.
+void Encryption::tell(Line& line) {
+  isWriting_ = true;
+  const bool isSent = send(line);
+  isWriting_ = false;
+  if (line.unsent.size() > UNSENT_BYTES_MAX) {
+    line.isOver = true;
+    engine_.hangUp(line.connection);
+  }
+  if (isSent || line.aheadBytes > 0) return;
+  line.aheadBytes = line.unsent.size();
+  engine_.takeBack(line.connection, line.unsent);
+}
+
+void Encryption::takeBack(int32_t connection, std::string_view bytes) {
+  Line* line = lines_.find(connection);
+  if (line == nullptr) return engine_.takeBack(connection, bytes);
+  line->unsent.insert(0, bytes);
+  if (isWriting_) return;
+  line->aheadBytes += bytes.size();
+  engine_.takeBack(connection, bytes);
+}
+
+// HOT: once for each chunk.
+size_t Encryption::write(int32_t connection, std::string_view bytes) {
+  Line* line = lines_.find(connection);
+  if (line == nullptr) return sockets_.write(connection, bytes);
+  isWriting_ = true;
+  size_t taken = 0;
+  if (line->aheadBytes > 0 && send(*line)) {
+    taken = std::min(line->aheadBytes, bytes.size());
+    line->aheadBytes -= taken;
+  }
+  while (taken < bytes.size() && line->aheadBytes == 0) {
+    const std::string_view part = bytes.substr(taken, PART_BYTES);
+    // A broken connection takes all bytes, so that the engine keeps nothing for it.
+    if (!line->stream->write(part, &output_)) taken = bytes.size();
+    else if (send(*line)) taken += part.size();
+    else line->aheadBytes = part.size();
+  }
+  isWriting_ = false;
+  return taken;
+}
+
+void Encryption::finish(int32_t connection) {
+  Line* line = lines_.find(connection);
+  if (line != nullptr && line->stream != nullptr) {
+    line->stream->end(&output_);
+    tell(*line);
+    // The engine calls finish() again when these bytes are sent.
+    if (!line->unsent.empty()) return;
+  }
+  sockets_.finish(connection);
+}
+
+void Encryption::close(int32_t connection) {
+  sockets_.close(connection);
+  lines_.remove(connection);
+}
+
+}  // namespace henge

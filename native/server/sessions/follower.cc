@@ -1,0 +1,186 @@
+#include "follower.h"
+
+#include "../../replication/item_record.h"
+#include "../../store/bytes.h"
+
+namespace henge {
+
+namespace {
+
+using protocol::Opcode;
+using protocol::Status;
+
+// Whether the write is acknowledged: this replica has it or a newer one, or has forgotten a newer one
+// (docs/internals/replication.md, rule 10).
+bool tookEffect(Applied applied) {
+  return applied == Applied::APPLIED || applied == Applied::SUPERSEDED || applied == Applied::REFUSED_GHOST;
+}
+
+// Records of ITEMS whose buckets are prefetched together.
+constexpr uint32_t PREFETCHED_RECORDS = 16;
+
+// Prefetches the home buckets of the next records. The sender's slots and hashes will do: wrong ones only cost time.
+void prefetchHomes(Store& store, std::string_view records) {
+  Item item;
+  for (uint32_t i = 0; i < PREFETCHED_RECORDS && decodeItemRecord(&records, &item); i++) {
+    if (const Bucket* home = store.indexOf(item.slot).homeBucket(item.hash)) __builtin_prefetch(home);
+  }
+}
+
+}  // namespace
+
+// A frame may be on its way for so long that the mark which covers its item is forgotten.
+bool Follower::mayBeCleared(const Item& item, const Connection& peer) {
+  return item.kind == protocol::ItemKind::ITEM && worker_.clearing().mayBeForgotten(item.version, peer.marksHeard);
+}
+
+Follower::Ran Follower::replicate(const Request& request, const Operation& operation, const Connection& peer,
+                                  char** out) {
+  Written written;
+  written.key = operation.key;
+  written.value = operation.value;
+  written.encoding = operation.encoding;
+  if (!decodeReplicateExtras(request.extras, &written)) return Ran::BROKEN;
+  if (const Ran ran = await(written.epoch); ran != Ran::DONE) return ran;
+  if (mayBeCleared(written, peer)) return Ran::OUTDATED;
+  const Version* base = written.kind == protocol::ItemKind::EXPIRY ? &written.base : nullptr;
+  const Applied applied = worker_.intake().apply(written, peer.node, written.epoch, base);
+  if (tookEffect(applied)) {
+    acknowledgedId_ = request.id;
+    return Ran::DONE;
+  }
+  acknowledge(out);
+  *out += encodeRefusal(*out, request.id, applied);
+  return Ran::DONE;
+}
+
+// Takes all records of the frame, even if one is refused: the sender then repeats the whole frame, which does no harm.
+Follower::Ran Follower::items(const Request& request, std::string_view records, Connection& peer, char** out) {
+  const uint16_t sender = peer.node;
+  const auto epoch = load<uint32_t>(request.extras.data());
+  if (const Ran ran = await(epoch); ran != Ran::DONE) return ran;
+  if (records.empty()) {
+    acknowledge(out);
+    *out += encodeLoad(*out, request.id);
+    return Ran::DONE;
+  }
+  auto [doneBytes, floorCursor, worst] = std::exchange(peer.itemsProgress, {});
+  Item item;
+  uint32_t count = 0;
+  for (std::string_view left = records.substr(doneBytes); !left.empty(); doneBytes = records.size() - left.size()) {
+    if (count++ % PREFETCHED_RECORDS == 0) prefetchHomes(worker_.store(), left);
+    if (!decodeItemRecord(&left, &item)) return Ran::BROKEN;
+    if (mayBeCleared(item, peer)) return Ran::OUTDATED;
+    const std::optional<Applied> merged =
+        item.kind == protocol::ItemKind::FLOOR
+            ? worker_.wholeSlots().mergeFloor(item, {sender, epoch, true, nullptr}, &floorCursor)
+            : worker_.intake().merge(item, sender, epoch);
+    if (!merged) {
+      peer.itemsProgress = {doneBytes, floorCursor, worst};
+      return Ran::UNFINISHED;
+    }
+    floorCursor = 0;
+    const Applied applied = *merged;
+    // An item for which this replica has no room is lost here, as if it had been evicted.
+    const bool isTaken = tookEffect(applied) || applied == Applied::NO_MEMORY;
+    if (!isTaken && worst != Applied::STALE) worst = applied;
+  }
+  acknowledge(out);
+  *out += worst == Applied::APPLIED ? encodeStatus(*out, request.id, Status::OK)
+                                    : encodeRefusal(*out, request.id, worst);
+  return Ran::DONE;
+}
+
+// ITEMS without items is a probe, which asks for this worker's load.
+size_t Follower::encodeLoad(char* out, uint32_t id) const {
+  char counts[2 * sizeof(uint64_t)];
+  store(store(counts, busyNs_()), worker_.counters().requests);
+  return encodeRecords(out, id, Status::OK, {counts, sizeof counts});
+}
+
+Follower::Ran Follower::query(const Request& request, Operation* operation, uint16_t sender, char** out) {
+  const auto epoch = load<uint32_t>(request.extras.data());
+  if (load<uint16_t>(request.extras.data() + sizeof epoch) >= protocol::SLOTS) return Ran::BROKEN;
+  if (const Ran ran = await(epoch); ran != Ran::DONE) return ran;
+  acknowledge(out);
+  worker_.prepare(operation, 1);
+  const Version theirs = loadVersion(request.extras.data() + 8);
+  const Status status = worker_.intake().query(*operation, theirs, sender, epoch, &newer_);
+  *out += status == Status::STALE ? encodeStale(*out, request.id, worker_.copies().slots.installedEpoch())
+                                  : encodeRecords(*out, request.id, status, newer_);
+  return Ran::DONE;
+}
+
+Follower::Ran Follower::used(const Request& request, std::string_view uses, char** out) {
+  acknowledge(out);
+  std::string missing;
+  Use use;
+  while (!uses.empty()) {
+    if (!decodeUse(&uses, &use)) return Ran::BROKEN;
+    if (worker_.intake().noteUse(use)) appendUse(&missing, use);
+  }
+  *out += encodeRecords(*out, request.id, Status::OK, missing);
+  return Ran::DONE;
+}
+
+Follower::Ran Follower::clearRound(const Request& request, std::string_view prefix, char** out) {
+  ClearRound round;
+  if (!round.read(request.extras, prefix)) return Ran::BROKEN;
+  if (const Ran ran = await(round.epoch); ran != Ran::DONE) return ran;
+  acknowledge(out);
+  uint64_t time = 0;
+  const Status status = worker_.clearing().run(round, &time);
+  char value[sizeof time];
+  store(value, time);
+  *out += status == Status::STALE ? encodeStale(*out, request.id, worker_.copies().slots.installedEpoch())
+                                  : encodeRecords(*out, request.id, status, {value, sizeof value});
+  return Ran::DONE;
+}
+
+Follower::Ran Follower::clearMarks(const Request& request, std::string_view marks, Connection& peer, char** out) {
+  if (const Ran ran = await(load<uint32_t>(request.extras.data())); ran != Ran::DONE) return ran;
+  const Clearing::Taken taken = worker_.clearing().take(request.extras, marks, &peer.marksHeard);
+  if (taken != Clearing::Taken::ALL) return taken == Clearing::Taken::SOME ? Ran::UNFINISHED : Ran::BROKEN;
+  acknowledge(out);
+  *out += encodeStatus(*out, request.id, Status::OK);
+  return Ran::DONE;
+}
+
+// A frame of a later epoch is refused, not held back: clients may be waiting until the slots of a HANDOVER are led.
+Follower::Ran Follower::slots(const Request& request, const Operation& operation, uint16_t sender, char** out) {
+  acknowledge(out);
+  Copies& copies = worker_.copies();
+  const auto epoch = load<uint32_t>(request.extras.data());
+  const uint32_t installed = copies.slots.installedEpoch();
+  if (epoch != installed) {
+    *out += encodeStale(*out, request.id, installed);
+    return Ran::DONE;
+  }
+  std::string taken;
+  if (operation.opcode == Opcode::SYNCED) taken = copies.catchUp.acceptSynced(sender, epoch, operation.value);
+  if (operation.opcode == Opcode::HANDOVER) taken = copies.handOver.acceptLead(sender, epoch, operation.value);
+  if (operation.opcode == Opcode::INHERITED) copies.handOver.noteHeir(sender, epoch, operation.value);
+  *out += encodeRecords(*out, request.id, Status::OK, taken);
+  return Ran::DONE;
+}
+
+void Follower::acknowledge(char** out) {
+  if (acknowledgedId_ == 0) return;
+  *out += encodeStatus(*out, acknowledgedId_, Status::OK);
+  acknowledgedId_ = 0;
+}
+
+// Whether frames of this epoch can run now (DONE), later, or never.
+Follower::Ran Follower::await(uint32_t epoch) {
+  if (epoch <= worker_.copies().slots.installedEpoch()) return Ran::DONE;
+  epochAhead_ = epoch;
+  return worker_.copies().slots.isPossible(epoch) ? Ran::BEHIND : Ran::BROKEN;
+}
+
+size_t Follower::encodeRefusal(char* out, uint32_t id, Applied applied) const {
+  if (applied == Applied::STALE) return encodeStale(out, id, worker_.copies().slots.installedEpoch());
+  if (applied == Applied::NEED_FULL) return encodeStatus(out, id, Status::NEED_FULL);
+  return encodeStatus(out, id, applied == Applied::NO_MEMORY ? Status::OUT_OF_MEMORY : Status::BUSY);
+}
+
+}  // namespace henge

@@ -1,0 +1,42 @@
+// Runs PUBLISH, LISTEN and UNLISTEN, and sends messages to the clients of Henge's protocol.
+#pragma once
+
+#include "../../protocol/henge/encoder.h"
+#include "../channels/channels.h"
+#include "../connections/chunk.h"
+
+namespace henge {
+
+class HengeChannels final : private Audience {
+ public:
+  // A client's LISTENs that may wait for their answers.
+  static constexpr size_t LISTENS_MAX = 1'024;
+
+  HengeChannels(Chunk& chunk, Channels& channels, Outboxes& outboxes, uint32_t valueBytesMax)
+      : chunk_(chunk), channels_(channels), outboxes_(outboxes), valueBytesMax_(valueBytesMax) {}
+
+  // Runs a request of the chunk's connection. False: it must wait, and the chunk ends.
+  bool run(const Request& request, const Operation& operation, bool hasExpired);
+
+ private:
+  bool publish(const Request& request, const Operation& operation, bool hasExpired);
+  void listen(const Request& request, TopicKind kind, std::string_view name);
+  void answerNow(const Request& request, protocol::Status status) {
+    chunk_.out += encodeStatus(chunk_.out, request.id, status);
+  }
+
+  void deliver(Connection& client, const Delivery& delivery) override;
+  size_t unreadBytes(const Connection& client) const override { return client.outbox.size() + client.unsent.bytes(); }
+  void reportGap(Connection& client) override;
+  void reportOverflow(Connection&) override {}
+  void answer(Connection& client, uint64_t ticket, const ChannelResult& result) override;
+
+  Chunk& chunk_;
+  Channels& channels_;
+  Outboxes& outboxes_;
+  const uint32_t valueBytesMax_;
+  std::string head_;  // of the delivery with `serial_`: its frame up to the value
+  uint64_t serial_ = 0;
+};
+
+}  // namespace henge

@@ -1,0 +1,327 @@
+#include "henge_requests.h"
+
+#include <algorithm>
+#include <cstdio>
+
+#include "../../protocol/peer/tasks.h"
+#include "../../store/databases.h"
+
+namespace henge {
+
+namespace {
+
+using protocol::Opcode;
+using protocol::Status;
+using State = Connection::State;
+
+constexpr size_t ROLE_AT = 6;  // offset of the role in HELLO's extras
+
+ClearScope scopeOf(const Operation& clear) {
+  ClearScope scope{clear.key, 0, (clear.flags & protocol::RequestFlag::LOCAL) != 0};
+  if ((clear.flags & protocol::RequestFlag::REPLAYED) != 0 && !hasDatabasePrefix(clear.key)) scope.spares = Spares::ALL;
+  return scope;
+}
+
+}  // namespace
+
+size_t HengeRequests::run(std::string_view bytes) {
+  bytes_ = bytes;
+  size_t used = 0;
+  while (chunk_.mayGoOn()) {
+    Sentence sentence;
+    size_t count = 0;
+    bool isOther = false;
+    for (size_t at = used; count < Chunk::BATCH && !isOther; at = frameEnds_[count++]) {
+      if (!parseNext(bytes.substr(at), count, &sentence)) break;
+      frameEnds_[count] = at + requests_[count].frameBytes;
+      const Request::Kind kind = requests_[count].kind;
+      isOther = kind != Request::Kind::OPERATION && kind != Request::Kind::REPLICATE;
+    }
+    if (count == 0) break;
+    // A message for many subscribers takes long. Short turns would cost each of them a system call for a few messages.
+    const bool isMessage = requests_[0].kind == Request::Kind::CHANNEL;
+    if (used > 0 && !isMessage && chunk_.isSliceOver()) {
+      chunk_.flags |= OutputFlag::MORE;
+      break;
+    }
+
+    const size_t operations = isOther ? count - 1 : count;
+    size_t done = runOperations(operations);
+    if (chunk_.connection->node == 0) {
+      chunk_.connection->requests += done;
+      if (!chunk_.connection->forwarding.isOn) keySample_.add(operations_.data(), done);
+    }
+    if (done == operations && isOther && runOther(done, sentence)) done++;
+    if (done > 0) used = frameEnds_[done - 1];
+  }
+  return used;
+}
+
+// Parses a frame, and checks the user's rights to it. False: it is incomplete.
+bool HengeRequests::parseNext(std::string_view bytes, size_t index, Sentence* sentence) {
+  Request& request = requests_[index];
+  if (!parse(bytes, chunk_.connection->gate, &request, &operations_[index], sentence)) return false;
+  const Rights* rights = chunk_.connection->rights.get();
+  if (rights == nullptr || request.kind == Request::Kind::BROKEN || request.kind == Request::Kind::REFUSED) return true;
+  if (rights->admit(&operations_[index])) return true;
+  request.kind = Request::Kind::REFUSED;
+  snprintf(sentence->text, sizeof sentence->text,
+           "This user may not do that: it lacks the role, or the key begins with none of its prefixes");
+  return true;
+}
+
+// Runs the first `count` of the parsed operations while the output has room; returns how many were run.
+size_t HengeRequests::runOperations(size_t count) {
+  if (count > 0) worker_.prepare(operations_.data(), count);
+  noted_ = count > 1 && worker_.shared().isFollowed() ? noteTogether(count) : 0;
+  for (size_t i = 0; i < count; i++) {
+    if (!chunk_.hasRoom()) {
+      chunk_.flags |= OutputFlag::MORE;
+      return i;
+    }
+    chunk_.budget.spendRequest(requests_[i].frameBytes);
+    if (chunk_.connection->forwarding.isOn) {
+      if (!mayForward()) return i;
+      if (forward(i)) continue;
+      keySample_.add(&operations_[i], 1);  // a key is sampled only where it is run
+    }
+    const bool isPeers = requests_[i].kind == Request::Kind::REPLICATE;
+    if (isPeers && !runPeers(i)) return i;
+    countRequest(operations_[i].opcode);
+    if (!isPeers) runOperation(i);
+  }
+  return count;
+}
+
+// One note for the writes of a batch costs little more than the note of one. It waits no longer than any of them may.
+uint32_t HengeRequests::noteTogether(size_t count) {
+  static_assert(Chunk::BATCH <= 32, "a bit for each operation");
+  if (chunk_.connection->isRefusing || chunk_.connection->forwarding.target != 0) return 0;
+  uint64_t waitMs = Leader::WAIT_MS;
+  for (size_t i = 0; i < count; i++) {
+    if (hasExpired(i)) return 0;
+    if (requests_[i].deadlineMs > 0) waitMs = std::min<uint64_t>(waitMs, requests_[i].deadlineMs);
+  }
+  Asker asker;
+  asker.deadlineMs = chunk_.nowMs + waitMs;
+  return executor_.noteTogether(operations_.data(), count, asker, &note_);
+}
+
+void HengeRequests::runOperation(size_t index) {
+  const Request& request = requests_[index];
+  Operation& operation = operations_[index];
+  if (hasExpired(index)) return answer(request, Status::EXPIRED);
+  if (chunk_.connection->isRefusing) return answer(request, Status::NOT_READY);
+  const uint64_t waitMs = request.deadlineMs > 0 ? request.deadlineMs : Leader::WAIT_MS;
+  const Timed timed = timedOf(operation.opcode);
+  const Asker asker{&outboxes_, 0, chunk_.connection->number, request.id, chunk_.nowMs + waitMs, chunk_.beganNs, timed};
+  Answer met;
+  const bool isAnswered = (noted_ >> index & 1) != 0
+                              ? executor_.runNoted(note_, &operation, asker, &met)
+                              : executor_.run(&operation, asker, valuePlace(chunk_.out, operation), &met);
+  chunk_.budget.spendBytes(operation.opcode == Opcode::APPEND ? static_cast<size_t>(met.number) : met.valueBytes);
+  if (met.status == Status::MOVED && chunk_.connection->forwarding.isOn) {
+    routes_.turn(operation.slot, routes_.self());
+    met.status = Status::NOT_READY;
+  }
+  if (isAnswered) {
+    chunk_.out += encodeAnswer(chunk_.out, request.id, operation, met);
+    return;
+  }
+  chunk_.ran[static_cast<size_t>(timed)]--;
+}
+
+// False: the client has too much under way, or too much to read.
+bool HengeRequests::mayForward() {
+  if (chunk_.connection->unsent.bytes() > Window::BYTES_MAX) chunk_.flags |= OutputFlag::MORE;
+  else if (!chunk_.connection->forwarding.hasRoom()) chunk_.flags |= OutputFlag::WAIT;
+  return chunk_.flags == 0;
+}
+
+// Sends a client's request to its target, or to the leader of its key. False: it is for this node.
+bool HengeRequests::forward(size_t index) {
+  const Request& request = requests_[index];
+  const Operation& operation = operations_[index];
+  Connection& connection = *chunk_.connection;
+  const bool isKeyed = request.kind == Request::Kind::OPERATION;
+  uint16_t node = connection.forwarding.target;
+  if (node == 0) node = isKeyed ? routes_.leaderOf(operation.slot) : routes_.self();
+  if (node == routes_.self() || hasExpired(index)) return false;
+  const uint64_t waitedMs = frameEnds_[index] <= connection.heldBytes ? chunk_.nowMs - connection.heldSinceMs : 0;
+  Relayed relayed;
+  relayed.frame = bytes_.substr(frameEnds_[index] - request.frameBytes, request.frameBytes);
+  relayed.flags = operation.flags;
+  relayed.deadlineMs = request.deadlineMs == 0 ? uint16_t{0} : static_cast<uint16_t>(request.deadlineMs - waitedMs);
+  relayed.isWrite = operation.opcode == Opcode::CLEAR || (isKeyed && operation.opcode != Opcode::GET);
+  relayed.node = node;
+  relayed.slot = isKeyed ? operation.slot : uint16_t{0};
+  const Status status = forwarder_.relay(connection, relayed, chunk_.nowMs);
+  // A node that cannot be reached may have handed the slot over, and cannot say so.
+  if (status == Status::NOT_READY && connection.forwarding.target == 0 && node != 0) routes_.turn(relayed.slot, node);
+  if (status != Status::OK) answer(request, status);
+  return true;
+}
+
+void HengeRequests::runTasks(const Request& request, std::string_view batch) {
+  const int32_t connection = chunk_.connection->number;
+  const uint8_t level = std::min(static_cast<uint8_t>(request.extras[0]), WriteLevel::ALL);
+  const redis::Origin origin{connection, request.id};
+  if (!runner_.run({batch, level, origin, chunk_.connection->longTasks, chunk_.spare}, &outcomes_)) return;
+  if (protocol::RESPONSE_HEADER_BYTES + outcomes_.size() <= chunk_.frameBytesMax) {
+    chunk_.out += encodeRecords(chunk_.out, request.id, Status::OK, outcomes_);
+    return;
+  }
+  appendOutcomes(outboxes_.of(connection), request.id, &outcomes_);
+  std::string().swap(outcomes_);
+  chunk_.budget.spendStep();
+}
+
+// Runs a parsed frame of another node. False: it must wait for its epoch (BEHIND), or for the next turn (MORE).
+bool HengeRequests::runPeers(size_t index) {
+  const Request& request = requests_[index];
+  Operation& operation = operations_[index];
+  const uint16_t node = chunk_.connection->node;
+  if (node == 0) {
+    refuse(request, "Only numbered nodes may send this");
+    return true;
+  }
+  // Only items may exceed this node's own limit. The answers to other frames grow with them, and must fit the output.
+  const bool hasItems = operation.opcode == Opcode::REPLICATE || operation.opcode == Opcode::ITEMS;
+  if (!hasItems && request.frameBytes > chunk_.frameBytesMax) {
+    breakOff(request.id, Status::PROTOCOL_ERROR, "Only a frame with items may be this long");
+    return true;
+  }
+  Connection& peer = *chunk_.connection;
+  Follower::Ran ran = Follower::Ran::BROKEN;
+  if (operation.opcode == Opcode::REPLICATE) ran = follower_.replicate(request, operation, peer, &chunk_.out);
+  else if (operation.opcode == Opcode::ITEMS) ran = follower_.items(request, operation.value, peer, &chunk_.out);
+  else if (operation.opcode == Opcode::QUERY) ran = follower_.query(request, &operation, node, &chunk_.out);
+  else if (operation.opcode == Opcode::USED) ran = follower_.used(request, operation.value, &chunk_.out);
+  else if (operation.opcode == Opcode::CLEAR_ROUND) ran = follower_.clearRound(request, operation.key, &chunk_.out);
+  else if (operation.opcode == Opcode::CLEAR_MARKS)
+    ran = follower_.clearMarks(request, operation.value, peer, &chunk_.out);
+  else ran = follower_.slots(request, operation, node, &chunk_.out);
+  if (ran == Follower::Ran::BROKEN) breakOff(request.id, Status::PROTOCOL_ERROR, "This frame has an invalid record");
+  if (ran == Follower::Ran::OUTDATED) breakOff(request.id, Status::BUSY, "This frame is older than forgotten clears");
+  if (ran == Follower::Ran::BEHIND) chunk_.flags |= OutputFlag::BEHIND;
+  if (ran == Follower::Ran::UNFINISHED) chunk_.flags |= OutputFlag::MORE;
+  return ran != Follower::Ran::BEHIND && ran != Follower::Ran::UNFINISHED;
+}
+
+// Runs a parsed request that is not an operation on one key. False: it must wait for the next chunk, or for its epoch.
+bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
+  const Request& request = requests_[index];
+  const Operation& operation = operations_[index];
+  const bool isWalk = request.kind == Request::Kind::WALK;
+  if (!chunk_.hasRoom()) {
+    chunk_.flags |= OutputFlag::MORE;
+    return false;
+  }
+  // Tasks count their own work.
+  chunk_.budget.spendRequest(request.kind == Request::Kind::TASKS ? 0 : request.frameBytes);
+  if (request.kind == Request::Kind::NODES) return runPeers(index);
+  if (request.kind == Request::Kind::CHANNEL) return channels_.run(request, operation, hasExpired(index));
+  const bool isForwarding = chunk_.connection->forwarding.isOn;
+  if (isForwarding && (isWalk || request.kind == Request::Kind::NOOP)) {
+    if (!mayForward()) return false;
+    if (forward(index)) return true;
+  }
+  if (isForwarding && request.kind == Request::Kind::WATCH && !mayForward()) return false;
+  if (request.kind == Request::Kind::BROKEN) {
+    breakOff(request.id, Status::PROTOCOL_ERROR, sentence.text);
+  } else if (request.kind == Request::Kind::REFUSED) {
+    refuse(request, sentence.text);
+  } else if (hasExpired(index)) {
+    answer(request, Status::EXPIRED);
+  } else if (chunk_.connection->isRefusing) {
+    answer(request, Status::NOT_READY);
+  } else if (request.kind == Request::Kind::TASKS) {
+    runTasks(request, operation.value);
+  } else if (isForwarding && request.kind == Request::Kind::WATCH && !chunk_.connection->forwarding.mayWatch) {
+    refuse(request, "A connection that forwards gets events only from a target, and with the feature FORWARD_WATCH");
+  } else if (isWalk) {
+    chunk_.budget.spendStep();
+    countRequest(operation.opcode);
+    runWalk(request, operation);
+  } else if (request.kind == Request::Kind::CONTROL) {
+    queueControl(request, operation);
+  } else if (request.kind == Request::Kind::WATCH) {
+    runWatch(request, operation.value);
+  } else {
+    answer(request, Status::OK);
+  }
+  return true;
+}
+
+void HengeRequests::runWatch(const Request& request, std::string_view prefixes) {
+  constexpr std::string_view TOO_MANY = "Watch fewer or shorter prefixes, or the empty one";
+  Connection& connection = *chunk_.connection;
+  if (connection.forwarding.isOn) {
+    const Status status = forwarder_.watch(connection, request.id, prefixes, chunk_.nowMs);
+    if (status == Status::REFUSED) refuse(request, TOO_MANY);
+    else if (status != Status::OK) answer(request, status);
+    return;
+  }
+  uint64_t next = 0;
+  if (!watchers_.set(connection.number, prefixes, &next)) return refuse(request, TOO_MANY);
+  connection.prefixBytes = prefixes.size();
+  // Other clients' answers can keep a forwarding connection too full for the frame that reports a loss.
+  if (connection.gate.isForwarder && watchers_.hasLost(connection.number)) next++;
+  chunk_.out += encodeScan(chunk_.out, request.id, next, 0);
+}
+
+void HengeRequests::runWalk(const Request& request, const Operation& operation) {
+  const std::string_view prefix = operation.key;
+  if (operation.opcode == Opcode::SCAN) {
+    KeyList list{keysPlace(chunk_.out), chunk_.frameBytesMax - SCAN_OVERHEAD_BYTES, request.keysWanted};
+    const bool isForValues = (operation.flags & protocol::RequestFlag::FOR_VALUES) != 0;
+    if (isForValues) list.valueBytesWanted = protocol::Limit::SCAN_VALUE_BYTES;
+    const uint64_t next = worker_.walks().scan(request.cursor, prefix, &list);
+    chunk_.out += encodeScan(chunk_.out, request.id, next, list.bytes);
+    return;
+  }
+  ClearStep step{request.cursor, request.horizon, 0};
+  const uint64_t waitMs = request.deadlineMs > 0 ? request.deadlineMs : Leader::WAIT_MS;
+  const Asker asker{&outboxes_, 0, chunk_.connection->number, request.id, chunk_.nowMs + waitMs, chunk_.beganNs,
+                    Timed::CLEAR};
+  const auto level = std::min<uint8_t>(operation.flags & protocol::RequestFlag::LEVEL_MASK, WriteLevel::ALL);
+  const std::optional<Status> status = runClearStep(executor_, scopeOf(operation), level, asker, &step);
+  if (!status) chunk_.ran[static_cast<size_t>(Timed::CLEAR)]--;
+  else if (*status != Status::OK) answer(request, *status);
+  else chunk_.out += encodeClear(chunk_.out, request.id, step);
+}
+
+void HengeRequests::queueControl(const Request& request, const Operation& operation) {
+  Connection& connection = *chunk_.connection;
+  if (!control_.hasRoomFor(connection)) return answer(request, Status::BUSY);
+  if (connection.node == 0 && operation.value.size() > ControlQueue::VALUE_BYTES_MAX) {
+    if (operation.opcode != Opcode::OPERATE || operation.value.size() > ControlQueue::COMMAND_BYTES_MAX)
+      return answer(request, Status::TOO_LARGE);
+    if (!control_.hasFew()) return answer(request, Status::BUSY);
+  }
+  if (operation.opcode == Opcode::HELLO) {
+    // Nodes must authenticate, and so must clients that name a user.
+    const bool mustAuthenticate = request.extras[ROLE_AT] == protocol::Role::PEER || !operation.value.empty();
+    connection.state = mustAuthenticate ? State::CHALLENGED : State::WAITING;
+    if (mustAuthenticate) connection.gate.expects = Gate::Expects::PROOF;
+  } else if (operation.opcode == Opcode::AUTHENTICATE) {
+    connection.state = State::WAITING;
+  }
+  control_.add(connection, {connection.number, connection.node, request.id, operation.opcode,
+                            std::string(request.extras), std::string(operation.key), std::string(operation.value)});
+}
+
+void HengeRequests::breakOff(uint32_t requestId, Status status, std::string_view sentence) {
+  follower_.acknowledge(&chunk_.out);
+  chunk_.out += encodeSentence(chunk_.out, requestId, status, sentence);
+  chunk_.connection->state = State::BROKEN;
+  if (status == Status::PROTOCOL_ERROR) worker_.counters().protocolErrors++;
+}
+
+bool HengeRequests::hasExpired(size_t index) const {
+  const uint16_t deadlineMs = requests_[index].deadlineMs;
+  if (deadlineMs == 0 || frameEnds_[index] > chunk_.connection->heldBytes) return false;
+  return chunk_.nowMs - chunk_.connection->heldSinceMs >= deadlineMs;
+}
+
+}  // namespace henge

@@ -1,0 +1,98 @@
+// Runs the frames of Henge's protocol that a client or another node has sent.
+//
+//   bytes ─▶ parser ─▶ Operation ×16 ─▶ Worker::prepare ─▶ Executor ─▶ encoder ─▶ output
+//                  ├─▶ control frames, queued for JavaScript
+//                  ├─▶ requests for other nodes ─▶ Forwarder
+//                  └─▶ frames of other nodes ─▶ Follower, TaskRunner
+//
+// Sixteen operations are parsed before the first one runs, so that the store can prefetch the memory of all of them at
+// once.
+#pragma once
+
+#include <array>
+
+#include "../../commands/executor.h"
+#include "../../commands/key_sample.h"
+#include "../../commands/redis/task_runner.h"
+#include "../connections/chunk.h"
+#include "../connections/control_queue.h"
+#include "../connections/watchers.h"
+#include "../forwarding/forwarder.h"
+#include "follower.h"
+#include "henge_channels.h"
+
+namespace henge {
+
+class HengeRequests {
+ public:
+  struct Parts {
+    Chunk& chunk;
+    Executor& executor;
+    ControlQueue& control;
+    Watchers& watchers;
+    KeySample& keySample;
+    Routes& routes;
+    Forwarder& forwarder;
+    redis::TaskRunner& runner;
+    Outboxes& outboxes;
+    HengeChannels& channels;
+  };
+
+  explicit HengeRequests(const Parts& parts)
+      : chunk_(parts.chunk), worker_(parts.executor.worker()), executor_(parts.executor), control_(parts.control),
+        watchers_(parts.watchers), keySample_(parts.keySample), routes_(parts.routes), forwarder_(parts.forwarder),
+        runner_(parts.runner), outboxes_(parts.outboxes), channels_(parts.channels), follower_(worker_) {}
+
+  Follower& follower() { return follower_; }
+  // Runs the complete frames at the beginning of `bytes` while the chunk may go on; returns their length.
+  size_t run(std::string_view bytes);
+  // Writes the connection's last answer, and marks it as broken.
+  void breakOff(uint32_t requestId, protocol::Status status, std::string_view sentence);
+
+ private:
+  bool parseNext(std::string_view bytes, size_t index, Sentence* sentence);
+  size_t runOperations(size_t count);
+  uint32_t noteTogether(size_t count);
+  void runOperation(size_t index);
+  bool runPeers(size_t index);
+  bool runOther(size_t index, const Sentence& sentence);
+  bool mayForward();
+  bool forward(size_t index);
+  void runTasks(const Request& request, std::string_view batch);
+  void runWatch(const Request& request, std::string_view prefixes);
+  void runWalk(const Request& request, const Operation& operation);
+  void queueControl(const Request& request, const Operation& operation);
+  bool hasExpired(size_t index) const;
+  void answer(const Request& request, protocol::Status status) {
+    chunk_.out += encodeStatus(chunk_.out, request.id, status);
+  }
+  void refuse(const Request& request, std::string_view sentence) {
+    chunk_.out += encodeSentence(chunk_.out, request.id, protocol::Status::REFUSED, sentence);
+  }
+  void countRequest(protocol::Opcode opcode) {
+    worker_.counters().requests++;
+    chunk_.ran[static_cast<size_t>(timedOf(opcode))]++;
+  }
+
+  Chunk& chunk_;
+  Worker& worker_;
+  Executor& executor_;
+  ControlQueue& control_;
+  Watchers& watchers_;
+  KeySample& keySample_;
+  Routes& routes_;
+  Forwarder& forwarder_;
+  redis::TaskRunner& runner_;
+  Outboxes& outboxes_;
+  HengeChannels& channels_;
+  Follower follower_;
+  std::string_view bytes_;  // given to run()
+  std::string outcomes_;
+  std::array<Request, Chunk::BATCH> requests_;
+  std::array<Operation, Chunk::BATCH> operations_;
+  std::array<size_t, Chunk::BATCH> frameEnds_;  // the end of each frame in the bytes given to run()
+  Note note_;           // for other regions, of the operations
+  uint32_t noted_ = 0;  // that have their bits here
+};
+
+}  // namespace henge

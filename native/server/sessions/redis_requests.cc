@@ -1,0 +1,286 @@
+#include "redis_requests.h"
+
+#include <algorithm>
+
+#include "../../commands/redis/channel_commands.h"
+#include "../../commands/redis/connection_commands.h"
+#include "../../commands/redis/databases.h"
+#include "../../commands/redis/direct.h"
+#include "../../commands/redis/planner.h"
+#include "../../protocol/resp/encoder.h"
+
+namespace henge {
+
+namespace {
+
+using Kind = resp::Parsed::Kind;
+
+// Bytes of a large command that are read between two looks at the budget.
+constexpr size_t PART_BYTES = 128 * 1024;
+// Bytes of a reply that are encoded between two looks at the budget.
+constexpr size_t ENCODED_BYTES = 32 * 1024;
+
+}  // namespace
+
+RedisRequests::RedisRequests(const Parts& parts)
+    : parts_(parts),
+      chunk_(parts.chunk),
+      worker_(parts.executor.worker()),
+      channels_(parts.channels, chunk_, parts.connections, parts.outboxes, node_),
+      node_{worker_, parts.routes, channels_} {
+  node_.random = worker_.view().seed.first ^ worker_.store().place();
+}
+
+void RedisRequests::open(Connection& connection) {
+  connection.state = Connection::State::OPEN;
+  connection.redis = std::make_unique<RedisState>(parts_.routes, chunk_.budget);
+  connection.redis->client.id = ++node_.opened * PLACES_MAX + worker_.store().place();
+  connection.redis->client.isAuthenticated = !node_.settings.needsUser;
+}
+
+void RedisRequests::close(Connection& connection) { setTimer(connection, redis::Pipeline::NEVER_MS); }
+
+size_t RedisRequests::run(std::string_view bytes) {
+  Connection& connection = *chunk_.connection;
+  RedisState& conversation = *connection.redis;
+  // Messages that came while the client waited for no reply go first.
+  if (!connection.outbox.isEmpty()) {
+    conversation.replies.append(connection.outbox.view());
+    connection.outbox.clear(0);
+  }
+  size_t used = 0;
+  while (advance(conversation)) {
+    if (conversation.client.isClosing && conversation.isIdle()) {
+      channels_.dismiss(connection);
+      connection.state = Connection::State::BROKEN;
+    }
+    if (conversation.client.isClosing || used == bytes.size()) break;
+    if (!conversation.accepts()) chunk_.flags |= OutputFlag::WAIT;
+    else if (!chunk_.hasRoom() || (used > 0 && chunk_.isSliceOver())) chunk_.flags |= OutputFlag::MORE;
+    const size_t taken = chunk_.flags == 0 ? take(conversation, bytes.substr(used)) : 0;
+    if (taken == 0) break;
+    used += taken;
+  }
+  setTimer(connection, conversation.pipeline.isEmpty() ? redis::Pipeline::NEVER_MS : conversation.pipeline.dueMs());
+  return conversation.client.isClosing ? bytes.size() : used;
+}
+
+// Sends the tasks that are due, and writes the replies that are ready. False: the chunk must end.
+bool RedisRequests::advance(RedisState& conversation) {
+  if (chunk_.connection->unsent.bytes() > Window::BYTES_MAX) chunk_.flags |= OutputFlag::MORE;
+  if (!conversation.isIdle() && chunk_.budget.isLow()) chunk_.flags |= OutputFlag::MORE;
+  while (chunk_.flags == 0 && !conversation.isIdle()) {
+    const bool hasEnded = !conversation.hasReplies() && conversation.pipeline.pump(*this, chunk_.nowMs);
+    if (!flush(conversation) && !hasEnded) break;
+    if (!conversation.isIdle() && chunk_.isSliceOver()) chunk_.flags |= OutputFlag::MORE;
+  }
+  return chunk_.flags == 0;
+}
+
+// True: it has written something.
+bool RedisRequests::flush(RedisState& conversation) {
+  GrowingBuffer& replies = conversation.replies;
+  const auto room = static_cast<size_t>(chunk_.end - chunk_.out);
+  while (replies.size() <= room && encode(conversation) && !chunk_.budget.isSpent()) continue;
+  if (replies.isEmpty()) return false;
+  const size_t bytes = replies.view().copy(chunk_.out, room);
+  chunk_.out += bytes;
+  replies.consume(bytes);
+  if (conversation.hasReplies()) chunk_.flags |= OutputFlag::MORE;
+  return true;
+}
+
+// Encodes the next part of the replies. False: no result is ready.
+bool RedisRequests::encode(RedisState& conversation) {
+  std::string& result = conversation.result;
+  if (result.empty() && !conversation.pushes.isEmpty()) {
+    const uint64_t next = conversation.pipeline.firstNumber();
+    const size_t bytes = conversation.pushes.take(next, ENCODED_BYTES, &conversation.replies);
+    chunk_.budget.spendBytes(bytes);
+    if (bytes > 0) return true;
+  }
+  if (result.empty() && !conversation.pipeline.takeResult(&result, &conversation.resultVersion)) return false;
+  std::string_view rest = std::string_view(result).substr(conversation.encodedBytes);
+  const size_t bytesBefore = rest.size();
+  chunk_.budget.spendWords(
+      resp::appendParts(conversation.replies.bytes(), &rest, ENCODED_BYTES, conversation.resultVersion));
+  chunk_.budget.spendBytes(bytesBefore - rest.size());
+  conversation.encodedBytes = rest.empty() ? 0 : result.size() - rest.size();
+  if (rest.empty()) std::string().swap(result);
+  return true;
+}
+
+// Takes a batch of commands, which ends with the first one that is not an operation. Returns the bytes that it used.
+size_t RedisRequests::take(RedisState& conversation, std::string_view bytes) {
+  redis::Client& client = conversation.client;
+  const resp::Parsed first = parse(conversation, bytes, 0);
+  if (first.kind == Kind::PART) return takePart(conversation, first);
+  if (first.kind == Kind::BROKEN || first.kind == Kind::TOO_LARGE) std::exchange(conversation.large, {});
+  if (first.kind == Kind::BROKEN) {
+    worker_.counters().protocolErrors++;
+    refuse(*chunk_.connection, first.error);
+    return bytes.size();
+  }
+  if (first.kind == Kind::TOO_LARGE)
+    conversation.pipeline.add(redis::planTooLarge(client, first.error), client.version);
+  if (first.kind != Kind::COMMAND && first.kind != Kind::LINE) return first.bytes;
+  conversation.hasSpoken = true;
+  if (first.bytes < bytes.size() || !conversation.isIdle()) conversation.hasPipelined = true;
+  if (!conversation.large.isEmpty()) return takePart(conversation, first);
+  size_t count = 1;
+  size_t operations = 0;
+  commands_[0].end = first.bytes;
+  while (readOperation(client, count - 1) && ++operations < Chunk::BATCH && first.kind == Kind::COMMAND) {
+    const size_t at = commands_[count - 1].end;
+    const resp::Parsed next = parse(conversation, bytes.substr(at), count);
+    if (next.kind != Kind::COMMAND) break;
+    commands_[count++].end = at + next.bytes;
+  }
+  size_t done = 0;
+  if (operations > 0 && conversation.isIdle()) {
+    worker_.prepare(operations_.data(), operations);
+    while (done < operations && chunk_.hasRoom() && runDirectly(done, client.version)) done++;
+    parts_.keySample.add(operations_.data(), done);
+  }
+  for (; done < count && conversation.accepts() && chunk_.hasRoom(); done++) {
+    chunk_.budget.spendRequest(commands_[done].end - (done == 0 ? 0 : commands_[done - 1].end));
+    plan(conversation, commands_[done].words);
+  }
+  node_.commands += done;
+  chunk_.connection->requests += done;
+  return commands_[done - 1].end;
+}
+
+// Takes a part of a large command, and plans the command after its last one. Returns the bytes that it used.
+size_t RedisRequests::takePart(RedisState& conversation, const resp::Parsed& part) {
+  const redis::Words& words = commands_[0].words;
+  conversation.large.add(words, static_cast<size_t>(conversation.progress.wordsLeft));
+  chunk_.budget.spendRequest(part.bytes);
+  chunk_.budget.spendWords(words.size());
+  if (part.kind == Kind::PART) return part.bytes;
+  resp::LargeCommand whole = std::exchange(conversation.large, {});
+  plan(conversation, whole.words(), whole.packed());
+  node_.commands++;
+  chunk_.connection->requests++;
+  return part.bytes;
+}
+
+// Only the first command of a batch may be left half read.
+resp::Parsed RedisRequests::parse(RedisState& conversation, std::string_view bytes, size_t index) {
+  const size_t wordBytesMax = std::max(worker_.view().valueBytesMax, protocol::Limit::KEY_BYTES_MAX);
+  const resp::Limits limits{wordBytesMax, redis::COMMAND_BYTES_MAX, !conversation.client.isAuthenticated,
+                            !conversation.hasSpoken, PART_BYTES};
+  resp::Progress ahead;
+  return resp::parse(bytes, limits, index == 0 ? &conversation.progress : &ahead, &commands_[index].words, &unquoted_);
+}
+
+bool RedisRequests::readOperation(const redis::Client& client, size_t index) {
+  Command& command = commands_[index];
+  Operation& operation = operations_[index];
+  if (!redis::asOperation(command.words, &operation)) return false;
+  if (!redis::mayRunDirectly(client, operation.opcode, command.words[1])) return false;
+  operation.key = redis::storedKey(client.database, command.words[1], &command.key);
+  return true;
+}
+
+// False: nothing has changed, and the command must be planned. HOT: no allocation.
+bool RedisRequests::runDirectly(size_t index, uint8_t version) {
+  Operation& operation = operations_[index];
+  const bool waits = operation.opcode != protocol::Opcode::GET && node_.settings.level != WriteLevel::ONE;
+  if (waits || !worker_.store().leads(operation.slot) || worker_.shared().crosses(operation)) return false;
+  char* const value = chunk_.out + resp::PART_HEAD_BYTES;
+  Answer answer;
+  parts_.executor.run(&operation, {}, value, &answer);
+  redis::Digits digits;
+  const std::optional<redis::Part> result =
+      redis::resultOf(operation, answer, {value, answer.valueBytes}, worker_.store().chunkMs(), &digits);
+  if (!result) return false;
+  chunk_.budget.spendRequest(operation.key.size() + operation.value.size() + answer.valueBytes);
+  chunk_.out = resp::encodePart(chunk_.out, *result, version);
+  worker_.counters().requests++;
+  chunk_.ran[static_cast<size_t>(timedOf(operation.opcode))]++;
+  return true;
+}
+
+void RedisRequests::plan(RedisState& conversation, const redis::Words& words, std::string* packed) {
+  redis::Client& client = conversation.client;
+  chunk_.budget.spendWords(words.size());
+  if (publishDirectly(conversation, words)) return;
+  redis::Plan plan = redis::planFor(client, node_, words, packed);
+  if (!client.login) return conversation.pipeline.add(std::move(plan), client.version);
+  Connection& connection = *chunk_.connection;
+  parts_.control.add(connection, {connection.number, 0, 0, protocol::Opcode::LOGIN, "", client.login->user,
+                                  std::exchange(client.login->password, {})});
+}
+
+// False: nothing has changed, and the command must be planned. HOT: no allocation, unless its answer must wait.
+bool RedisRequests::publishDirectly(RedisState& conversation, const redis::Words& words) {
+  redis::Client& client = conversation.client;
+  redis::Pipeline& pipeline = conversation.pipeline;
+  if (!redis::mayPublishDirectly(client, node_, words) || pipeline.firstOpen() != pipeline.nextNumber()) return false;
+  client.hasPublished = true;
+  std::string result;
+  const Sent sent = channels_.publish(pipeline.nextNumber(), words, &result);
+  if (sent == Sent::NO) return false;
+  if (sent == Sent::UNDER_WAY) pipeline.addPublished(client.version);
+  else if (conversation.isIdle()) chunk_.out = resp::encodePart(chunk_.out, redis::firstOf(result), client.version);
+  else pipeline.add({std::move(result), std::nullopt, nullptr}, client.version);
+  return true;
+}
+
+redis::Carrier::Sent RedisRequests::publish(uint64_t ticket, std::string_view command, std::string* result) {
+  redis::takeWords(&command, &published_);
+  return channels_.publish(ticket, published_, result);
+}
+
+redis::Carrier::Sent RedisRequests::carry(uint16_t node, uint64_t ticket, std::string* batch, std::string* outcomes) {
+  const int32_t client = chunk_.connection->number;
+  const uint8_t level = node_.settings.level;
+  if (node != parts_.routes.self())
+    return parts_.forwarder.sendTasks(client, ticket, node, level, *batch, chunk_.nowMs) ? Sent::UNDER_WAY : Sent::NO;
+  const redis::TaskRunner::Batch own{*batch, level, {client, ticket}, chunk_.connection->longTasks, batch};
+  return parts_.runner.run(own, outcomes) ? Sent::DONE : Sent::UNDER_WAY;
+}
+
+void RedisRequests::hear(int32_t number, uint64_t ticket, protocol::Status status, std::string_view outcomes,
+                         std::string* spare) {
+  Connection* connection = parts_.connections.find(number);
+  if (connection == nullptr) return;
+  connection->redis->pipeline.hear(ticket, status, outcomes, spare, chunk_.nowMs);
+  parts_.connections.count(*connection);
+  parts_.connections.resume(*connection);
+}
+
+void RedisRequests::endLogin(Connection& connection, std::string_view refusal, std::shared_ptr<const Rights> rights) {
+  redis::Client& client = connection.redis->client;
+  redis::Plan plan;
+  plan.result = redis::endLogin(client, refusal, std::move(rights));
+  connection.redis->pipeline.add(std::move(plan), client.version);
+  if (!channels_.areCovered(connection)) client.isClosing = true;
+  parts_.connections.resume(connection);
+}
+
+void RedisRequests::refuse(Connection& connection, std::string_view error) {
+  redis::Client& client = connection.redis->client;
+  connection.redis->pipeline.add({redis::errorOf(error), std::nullopt, nullptr}, client.version);
+  client.login.reset();
+  client.isClosing = true;
+  parts_.connections.resume(connection);
+}
+
+void RedisRequests::setTimer(Connection& connection, uint64_t dueMs) {
+  const uint64_t beforeMs = std::exchange(connection.redis->dueMs, dueMs);
+  if (beforeMs == dueMs) return;
+  timers_.erase({beforeMs, connection.number});
+  if (dueMs != redis::Pipeline::NEVER_MS) timers_.emplace(dueMs, connection.number);
+}
+
+void RedisRequests::resumeDue(uint64_t nowMs) {
+  while (dueMs() <= nowMs) {
+    Connection& connection = *parts_.connections.find(timers_.begin()->second);
+    setTimer(connection, redis::Pipeline::NEVER_MS);
+    parts_.connections.resume(connection);
+  }
+}
+
+}  // namespace henge

@@ -1,0 +1,91 @@
+// Runs the commands of Redis clients.
+//
+//   bytes ─▶ parser ─┬─▶ GET, SET, INCR of a slot led here ─▶ Executor ──────────────────────────▶ encoder ─▶ output
+//                    └─▶ planner ─▶ Pipeline ─▶ this worker's TaskRunner, or the Forwarder ─▶ Pipeline ─┘
+//
+// The first way is taken while the connection waits for nothing, in batches of sixteen like Henge's own requests. When
+// outcomes arrive, the connection is resumed, and its next chunk writes the replies. redis_channels.h has the way of
+// messages.
+#pragma once
+
+#include <array>
+#include <set>
+
+#include "../../commands/redis/task_runner.h"
+#include "../connections/chunk.h"
+#include "../connections/control_queue.h"
+#include "../forwarding/forwarder.h"
+#include "redis_channels.h"
+
+namespace henge {
+
+class RedisRequests final : private redis::Carrier {
+ public:
+  struct Parts {
+    Chunk& chunk;
+    ConnectionTable& connections;
+    Executor& executor;
+    Routes& routes;
+    redis::TaskRunner& runner;
+    Forwarder& forwarder;
+    ControlQueue& control;
+    KeySample& keySample;
+    Outboxes& outboxes;
+    Channels& channels;
+  };
+
+  explicit RedisRequests(const Parts& parts);
+
+  redis::Node& node() { return node_; }
+  const redis::Node& node() const { return node_; }
+
+  void open(Connection& connection);
+  void close(Connection& connection);
+  // Runs the complete commands at the beginning of `bytes` while the chunk may go on; returns their length.
+  size_t run(std::string_view bytes);
+  // Takes the end of a batch that had to wait, as Pipeline::hear() does.
+  void hear(int32_t connection, uint64_t ticket, protocol::Status status, std::string_view outcomes,
+            std::string* spare);
+  // Takes JavaScript's answer to a login. An empty `refusal`: the password is right.
+  void endLogin(Connection& connection, std::string_view refusal, std::shared_ptr<const Rights> rights);
+  // Gives the connection a last reply, after those that it is owed.
+  void refuse(Connection& connection, std::string_view error);
+
+  // When a connection has tasks to repeat; Pipeline::NEVER_MS: none has.
+  uint64_t dueMs() const { return timers_.empty() ? redis::Pipeline::NEVER_MS : timers_.begin()->first; }
+  void resumeDue(uint64_t nowMs);
+
+ private:
+  struct Command {
+    redis::Words words;
+    std::string key;  // with its prefix, if it needs one
+    size_t end = 0;   // in the bytes given to take()
+  };
+
+  bool advance(RedisState& conversation);
+  bool flush(RedisState& conversation);
+  bool encode(RedisState& conversation);
+  size_t take(RedisState& conversation, std::string_view bytes);
+  resp::Parsed parse(RedisState& conversation, std::string_view bytes, size_t index);
+  bool readOperation(const redis::Client& client, size_t index);
+  bool runDirectly(size_t index, uint8_t version);
+  size_t takePart(RedisState& conversation, const resp::Parsed& part);
+  void plan(RedisState& conversation, const redis::Words& words, std::string* packed = nullptr);
+  bool publishDirectly(RedisState& conversation, const redis::Words& words);
+  Sent publish(uint64_t ticket, std::string_view command, std::string* result) override;
+  Sent carry(uint16_t node, uint64_t ticket, std::string* batch, std::string* outcomes) override;
+  void setTimer(Connection& connection, uint64_t dueMs);
+
+  const Parts parts_;
+  Chunk& chunk_;
+  Worker& worker_;
+  RedisChannels channels_;
+  redis::Node node_;
+  std::set<std::pair<uint64_t, int32_t>> timers_;
+  std::array<Command, Chunk::BATCH> commands_;
+  std::array<Operation, Chunk::BATCH> operations_;
+  std::string unquoted_;
+  redis::Words published_;
+};
+
+}  // namespace henge

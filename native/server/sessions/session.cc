@@ -1,0 +1,349 @@
+#include "session.h"
+
+#include <algorithm>
+#include <cassert>
+#include <utility>
+
+#include "../../protocol/peer/replies.h"
+#include "../../protocol/peer/requests.h"
+#include "../../protocol/peer/tasks.h"
+#include "../../store/bytes.h"
+
+namespace henge {
+
+namespace {
+
+using protocol::Status;
+using State = Connection::State;
+
+constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
+// Memory of all connections up to which small long tasks run side by side.
+constexpr size_t SIDE_BY_SIDE_BYTES_MAX = 32 * 1024 * 1024;
+// Room that is reserved for another node's incomplete frame, so that a batch of items is not moved as its parts arrive.
+constexpr size_t PEER_RESERVED_BYTES_MAX = 256 * 1024;
+
+// Another node may have a higher --max-value. Its frames must not break the link; the store drops what is too large.
+size_t peerFrameBytesMax() {
+  return frameBytesMax(protocol::Limit::VALUE_BYTES_MAX);
+}
+
+}  // namespace
+
+Session::Session(Worker& worker, uint32_t valueBytesMax, Clock clock)
+    : worker_(worker), chunk_(std::move(clock), frameBytesMax(valueBytesMax)) {}
+
+void Session::greet(int32_t number, uint8_t role, uint16_t node, std::shared_ptr<const Rights> rights) {
+  Connection* connection = connections_.find(number);
+  assert(connection != nullptr);
+  if (connection->state != State::WAITING && connection->state != State::CHALLENGED) return;
+  if (role == protocol::Role::FEED) return serveFeed(*connection, false);
+  connection->state = State::OPEN;
+  connection->gate.expects = Gate::Expects::REQUESTS;
+  connection->gate.isPeer = role == protocol::Role::PEER;
+  connection->gate.frameBytesMax = connection->gate.isPeer ? peerFrameBytesMax() : chunk_.frameBytesMax;
+  connection->gate.isForwarder = role == protocol::Role::FORWARDER;
+  if (connection->gate.isForwarder) connection->gate.frameBytesMax = FORWARDED_BYTES_MAX;
+  connection->marksHeard = worker_.store().clears().newest();
+  connection->rights = std::move(rights);
+  connection->node = connection->gate.isPeer ? node : uint16_t{0};
+}
+
+void Session::disconnect(int32_t number) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  leader().linkDown(number);
+  if (connection->isLink) {
+    chunk_.nowMs = chunk_.clock() / NANOSECONDS_PER_MS;
+    forwarder_.down(number);
+  }
+  if (connection->redis != nullptr) redis_.close(*connection);
+  forwarder_.forget(*connection);
+  channels_.disconnect(*connection);
+  watchers_.remove(number);
+  control_.forget(*connection);
+  connections_.remove(number);
+}
+
+bool Session::linkUp(int32_t number, uint16_t node, uint32_t features) {
+  Connection* connection = connections_.find(number);
+  assert(connection != nullptr);
+  if (connection->state != State::GREETING || !connection->backlog.isEmpty()) return false;
+  if (!leader().linkUp(number, node, features)) return false;
+  connection->state = State::LINK;
+  connection->node = node;
+  return true;
+}
+
+bool Session::forwardUp(int32_t number, uint16_t node) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr || connection->state != State::GREETING || !connection->backlog.isEmpty()) return false;
+  if (!forwarder_.up(number, node)) return false;
+  connection->state = State::FORWARDING;
+  connection->isLink = true;
+  return true;
+}
+
+bool Session::feedUp(int32_t number, uint32_t source) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr || connection->state != State::GREETING || !connection->backlog.isEmpty()) return false;
+  if (!channels_.sourceUp(number, source)) return false;
+  connection->state = State::FEED;
+  connection->isLink = connection->isFeed = true;
+  return true;
+}
+
+void Session::serveFeed(Connection& connection, bool isSibling) {
+  connection.state = State::FEED;
+  connection.isFeed = true;
+  channels_.sinkUp(connection.number, isSibling);
+}
+
+// Requests of other nodes are never passed on, so none can go round in circles.
+void Session::forward(int32_t number, uint16_t node, uint32_t features) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr || connection->gate.isPeer || connection->gate.isForwarder) return;
+  connection->forwarding.isOn = node != routes_.self();
+  connection->forwarding.target = node;
+  connection->forwarding.mayWatch = node != 0 && (features & protocol::Feature::FORWARD_WATCH) != 0;
+  if (connection->forwarding.isOn) watchers_.remove(number);
+}
+
+void Session::relay(int32_t number, std::string_view frame) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr || frame.size() < protocol::REQUEST_HEADER_BYTES) return;
+  const Relayed request{frame, 0, 0, false, connection->forwarding.target, 0};
+  const Status status = connection->forwarding.hasRoom()
+                            ? forwarder_.relay(*connection, request, chunk_.clock() / NANOSECONDS_PER_MS)
+                            : Status::BUSY;
+  if (status != Status::OK)
+    appendAnswer(outboxes_.of(number), load<uint32_t>(frame.data() + ID_AT), {}, answerOf(status), {});
+}
+
+void Session::endBatch(const redis::Origin& origin, std::string* outcomes) {
+  const Connection* connection = connections_.find(origin.connection);
+  if (connection == nullptr) return;
+  if (connection->redis != nullptr) redis_.hear(origin.connection, origin.ticket, Status::OK, *outcomes, outcomes);
+  else appendOutcomes(outboxes_.of(origin.connection), static_cast<uint32_t>(origin.ticket), outcomes);
+}
+
+uint32_t Session::request(int32_t connection, std::string frame) {
+  assert(frame.size() >= protocol::REQUEST_HEADER_BYTES && frame.size() <= peerFrameBytesMax());
+  const uint32_t id = leader().beginOwn(connection, frame.size(), handOverEpochOf(frame));
+  if (id == 0) return 0;
+  store(frame.data() + ID_AT, id);
+  outboxes_.of(connection)->append(frame);
+  return id;
+}
+
+void Session::sendOwed(const std::function<void(int32_t, std::string_view)>& send, bool mayGather) {
+  const auto countAndSend = [&](int32_t number, std::string_view frames) {
+    worker_.counters().bytesOut += frames.size();
+    send(number, frames);
+  };
+  outboxes_.take(countAndSend, mayGather);
+}
+
+void Session::tellWatchers(const Watchers::Send& send) {
+  const uint64_t nowNs = chunk_.clock();
+  chunk_.budget.beginTurn(nowNs);
+  watchers_.tell(nowNs, chunk_.budget, send);
+  forwarder_.tellWatchers(nowNs, chunk_.budget, send);
+}
+
+void Session::tick() {
+  worker_.tick();
+  const uint64_t nowNs = chunk_.clock();
+  chunk_.nowMs = nowNs / NANOSECONDS_PER_MS;
+  executor_.look(nowNs);
+  executor_.notes().tick();
+  watchers_.tick();
+  outboxes_.trim();
+  forwarder_.probe(chunk_.nowMs);
+  for (const int32_t number : forwarder_.silent(chunk_.nowMs)) {
+    Connection& connection = *connections_.find(number);
+    connection.state = State::BROKEN;
+    connections_.resume(connection);
+  }
+}
+
+Outcome Session::execute(int32_t number, std::string_view input, Output output) {
+  assert(output.bytes >= outputBytesMin());
+  chunk_.connection = connections_.find(number);
+  assert(chunk_.connection != nullptr);
+  chunk_.beganNs = chunk_.clock();
+  chunk_.ran.fill(0);
+  worker_.counters().bytesIn += input.size();
+  chunk_.out = output.at;
+  chunk_.end = output.at + output.bytes - LAST_WORDS_BYTES;
+  chunk_.flags = 0;
+  chunk_.budget.beginTurn(chunk_.beganNs);
+  chunk_.nowMs = chunk_.beganNs / NANOSECONDS_PER_MS;
+  if (chunk_.connection->state == State::GREETING) chunk_.connection->gate.frameBytesMax = helloFrameBytesMax();
+
+  worker_.beginChunk();
+  executor_.look(chunk_.beganNs);
+  const bool hadLongTask = !chunk_.connection->longTasks.empty();
+  // A Redis client's further commands wait for its long task. Another node's tasks are those of many clients.
+  if (hadLongTask && chunk_.connection->redis != nullptr) chunk_.flags |= OutputFlag::MORE;
+  if (!chunk_.connection->backlog.isEmpty()) input = runBacklog(input);
+  if (chunk_.connection->backlog.isEmpty() && chunk_.mayGoOn()) input.remove_prefix(run(input));
+  follower().acknowledge(&chunk_.out);
+  keep(input);
+  chunk_.connection->isDrained = chunk_.flags == 0;
+  if (hadLongTask && chunk_.connection->mayRun()) runLongTask();
+  if (!chunk_.connection->longTasks.empty()) chunk_.flags |= OutputFlag::MORE;
+
+  uint32_t epochAhead = (chunk_.flags & OutputFlag::BEHIND) != 0 ? follower().epochAhead() : 0;
+  if (chunk_.connection->state == State::LINK) epochAhead = leader().takeEpochAhead();
+  if (epochAhead != 0) chunk_.flags |= OutputFlag::BEHIND;
+  if (chunk_.connection->state == State::BROKEN) chunk_.flags |= OutputFlag::CLOSE;
+  const auto outputBytes = static_cast<size_t>(chunk_.out - output.at);
+  worker_.counters().bytesOut += outputBytes;
+  return {outputBytes, chunk_.flags, epochAhead};
+}
+
+size_t Session::run(std::string_view bytes) {
+  const Connection& connection = *chunk_.connection;
+  if (connection.state == State::LINK || connection.state == State::FORWARDING) return runReplies(bytes);
+  if (connection.state == State::FEED) return runFeed(bytes);
+  return connection.redis == nullptr ? henge_.run(bytes) : redis_.run(bytes);
+}
+
+void Session::runLongTask() {
+  Connection& connection = *chunk_.connection;
+  redis::LongTask& task = connection.longTasks.front();
+  const bool hasEnded = connection.isRefusing || (mayGrow(connection) && runner_.goOn(task));
+  if (connection.isRefusing) runner_.giveUp(task);
+  // Even a turn that only waits is a slow one, so that it comes once a round.
+  if (!chunk_.budget.isLow()) chunk_.budget.spendStep();
+  if (!hasEnded && !mayGrow(connection)) task.putAside();
+  if (!hasEnded) return;
+  connection.longTasks.pop_front();
+  connection.hasLargeTask = false;
+}
+
+// A task may hold 200 MiB, so large ones run one after the other, and small ones too while connections hold much. A
+// client that does not read loses its place.
+bool Session::mayGrow(Connection& connection) {
+  const bool isCrowded = connections_.heldBytes() > SIDE_BY_SIDE_BYTES_MAX;
+  if (connection.hasLargeTask || (!isCrowded && !connection.longTasks.front().isLarge())) return true;
+  if (Connection* last = connections_.find(lastLarge_)) {
+    if (last->hasLargeTask && !last->isWaiting()) return false;
+    last->hasLargeTask = false;
+  }
+  lastLarge_ = connection.number;
+  connection.hasLargeTask = true;
+  return true;
+}
+
+// Runs the connection's backlog. An incomplete frame gets only the bytes that it lacks, so that the rest of the input
+// is run without being copied. Returns the rest.
+std::string_view Session::runBacklog(std::string_view input) {
+  GrowingBuffer& backlog = chunk_.connection->backlog;
+  while (chunk_.mayGoOn()) {
+    chunk_.spare = backlog.bytes();
+    const size_t used = run(backlog.view());
+    chunk_.spare = nullptr;
+    backlog.consume(used);
+    chunk_.connection->heldBytes -= std::min(used, chunk_.connection->heldBytes);
+    if (!chunk_.mayGoOn() || backlog.isEmpty() || input.empty()) break;
+    const bool isFramed = chunk_.connection->redis == nullptr;
+    const size_t taken = isFramed ? std::min(missingBytes(backlog.view()), input.size()) : input.size();
+    backlog.append(input.substr(0, taken));
+    input.remove_prefix(taken);
+  }
+  return input;
+}
+
+// Takes in the answers at the beginning of `bytes`, which came on a link or a forwarding connection; returns their
+// length.
+size_t Session::runReplies(std::string_view bytes) {
+  Connection& connection = *chunk_.connection;
+  const bool isLink = connection.state == State::LINK;
+  size_t used = 0;
+  Reply reply;
+  while (chunk_.mayGoOn()) {
+    const bool isPossible = parseReply(bytes.substr(used), isLink ? peerFrameBytesMax() : FORWARDED_BYTES_MAX, &reply);
+    if (isPossible && reply.frameBytes == 0) break;
+    const std::string_view frame = bytes.substr(used, reply.frameBytes);
+    used += reply.frameBytes;
+    const int32_t number = connection.number;
+    if (isPossible && (isLink ? leader().hear(number, reply) : forwarder_.hear(number, reply, frame, chunk_.nowMs)))
+      continue;
+    connection.state = State::BROKEN;
+    const bool isFarewell = isPossible && !isLink && (reply.hints & protocol::Hint::FAREWELL) != 0;
+    if (!isFarewell) worker_.counters().protocolErrors++;
+  }
+  return used;
+}
+
+size_t Session::runFeed(std::string_view bytes) {
+  Connection& connection = *chunk_.connection;
+  if (!bytes.empty()) channels_.noteBytes(connection.number);
+  size_t used = 0;
+  FeedFrame frame;
+  for (size_t frameBytes = 0; chunk_.mayGoOn(); used += frameBytes) {
+    const bool isValid = parseFeedFrame(bytes.substr(used), &frame, &frameBytes);
+    if (isValid && frameBytes == 0) break;
+    if (chunk_.budget.isLow()) {
+      chunk_.flags |= OutputFlag::MORE;
+      break;
+    }
+    if (isValid && channels_.hear(connection.number, frame)) continue;
+    connection.state = State::BROKEN;
+    worker_.counters().protocolErrors++;
+  }
+  return used;
+}
+
+// Keeps the rest of a chunk in the backlog: an incomplete frame, or frames that must wait.
+void Session::keep(std::string_view rest) {
+  GrowingBuffer& backlog = chunk_.connection->backlog;
+  if (chunk_.connection->state != State::BROKEN) refuseExcess(backlog.size() + rest.size());
+  if (chunk_.connection->state == State::BROKEN) {
+    backlog.clear();
+    chunk_.connection->heldBytes = 0;
+    return;
+  }
+  const bool beginsFrame = backlog.isEmpty() && !rest.empty() && chunk_.mayGoOn();
+  if (beginsFrame && chunk_.connection->gate.isPeer)
+    backlog.bytes()->reserve(std::min(rest.size() + missingBytes(rest), PEER_RESERVED_BYTES_MAX));
+  backlog.append(rest);
+  if (!chunk_.mayGoOn() && chunk_.connection->heldBytes == 0) {
+    chunk_.connection->heldBytes = backlog.size();
+    chunk_.connection->heldSinceMs = chunk_.nowMs;
+  }
+}
+
+void Session::hold(int32_t number, std::string_view input) {
+  Connection& connection = *connections_.find(number);
+  connection.backlog.append(input);
+  connection.isDrained = false;
+  worker_.counters().bytesIn += input.size();
+}
+
+// Ends the connection if its backlog would exceed its limit.
+void Session::refuseExcess(size_t bytes) {
+  Connection& connection = *chunk_.connection;
+  size_t frameBytes = std::max(connection.gate.frameBytesMax, chunk_.frameBytesMax);
+  if (connection.state == State::LINK) frameBytes = peerFrameBytesMax();
+  if (connection.state == State::FORWARDING) frameBytes = FORWARDED_BYTES_MAX;
+  if (connection.redis != nullptr || connection.isFeed) {
+    const size_t bytesMax = connection.isFeed ? feedFrameBytesMax() : redis::COMMAND_BYTES_MAX;
+    if (bytes > bytesMax + HELD_BYTES_MAX) connection.state = State::BROKEN;
+  } else if (connection.state == State::WAITING && bytes > WAITING_BYTES_MAX) {
+    henge_.breakOff(0, Status::PROTOCOL_ERROR, "Wait for the answer to HELLO before sending this much");
+  } else if (bytes > frameBytes + HELD_BYTES_MAX) {
+    henge_.breakOff(0, Status::BUSY, "Answers are not being read");
+  }
+}
+
+uint64_t Session::sent() {
+  const uint64_t tookNs = chunk_.clock() - chunk_.beganNs;
+  for (uint32_t i = 0; i < TIMED; i++) {
+    if (chunk_.ran[i] != 0) worker_.counters().durations[i].add(tookNs, chunk_.ran[i]);
+  }
+  return tookNs;
+}
+
+}  // namespace henge

@@ -1,0 +1,161 @@
+// Runs the received bytes of a worker's connections, by the protocol that each one speaks. A chunk of bytes goes in,
+// and answers come out, in the order of the requests.
+//
+//   bytes ─┬─▶ HengeRequests ─▶ Executor ─▶ output
+//          │                        └─▶ Leader ─▶ outboxes of links
+//          ├─▶ RedisRequests ─▶ Executor, TaskRunner or Forwarder ─▶ output
+//          ├─▶ a forwarding connection's answers ─▶ Forwarder ─▶ outboxes of clients, or RedisRequests
+//          ├─▶ a feed's frames ─▶ Channels ─▶ outboxes of subscribers and of other feeds
+//          └─▶ a link's answers ─▶ Leader ─▶ Executor ─▶ outboxes of the clients that wait for them
+//
+// It has no socket, no event loop and no clock of its own: the same code runs in the addon, in tests and in the fuzzer.
+// A chunk ends early, with MORE, when the output has no room for the largest answer, or when the turn's budget is
+// used up. A task that needs several turns gets what the connection's requests leave of each.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "../channels/channels.h"
+#include "../connections/outboxes.h"
+#include "henge_requests.h"
+#include "redis_requests.h"
+
+namespace henge {
+
+struct Outcome {
+  size_t bytes;         // written to the output
+  uint32_t flags;       // OutputFlag
+  uint32_t epochAhead;  // with BEHIND: the other node's epoch
+};
+
+class Session {
+ public:
+  // Room in the output for small answers, besides the largest one.
+  static constexpr size_t ANSWERS_BYTES = 256 * 1024;
+  // Room in the output for a chunk's last acknowledgement, and for the sentence with which a connection is closed.
+  static constexpr size_t LAST_WORDS_BYTES = 2 * protocol::RESPONSE_HEADER_BYTES + sizeof(Sentence::text);
+  // Bytes that a connection may send after its HELLO and before the answer to it: some chunks of a socket.
+  static constexpr size_t WAITING_BYTES_MAX = 256 * 1024;
+  // Bytes that may arrive while a connection's frames wait. A paused socket delivers only what was under way.
+  static constexpr size_t HELD_BYTES_MAX = 4 * 1024 * 1024;
+
+  Session(Worker& worker, uint32_t valueBytesMax, Clock clock);
+  Session(const Session&) = delete;
+  Session& operator=(const Session&) = delete;
+
+  // The number of a new connection; -1: the table is full.
+  int32_t connect() { return connections_.add(); }
+  // Whether the connection has sent HELLO, and AUTHENTICATE if need be, and waits for greet().
+  bool awaitsGreeting(int32_t connection) {
+    const Connection* found = connections_.find(connection);
+    return found != nullptr && found->state == Connection::State::WAITING;
+  }
+  // Accepts the connection's HELLO. `node` is a peer's number, if it gave one. `rights` are a user's; nullptr:
+  // everything is allowed. To run frames that came after the HELLO, call execute() without bytes.
+  void greet(int32_t connection, uint8_t role, uint16_t node = 0, std::shared_ptr<const Rights> rights = nullptr);
+  // Forgets the connection, its backlog and its control frames. If it was a link, clients that waited for its answers
+  // may have to be answered: see sendOwed().
+  void disconnect(int32_t connection);
+
+  // Makes a connection that this worker opened, and that the other node has accepted, the link to that node. False:
+  // the node has a link already, there is no room for one, or the connection has received bytes before.
+  bool linkUp(int32_t connection, uint16_t node, uint32_t features);
+  // Sends a request of JavaScript on a link; fills in and returns its id. 0: there is no link, or it has too many under
+  // way.
+  uint32_t request(int32_t connection, std::string frame);
+  // Makes such a connection the one on which requests are forwarded to that node. False: as for linkUp().
+  bool forwardUp(int32_t connection, uint16_t node);
+  // Makes such a connection the feed from this source. False: as for linkUp(), or the feed is no longer needed.
+  bool feedUp(int32_t connection, uint32_t source);
+  // Makes a connection that another worker opened a feed to that worker.
+  void serveFeed(Connection& connection, bool isSibling);
+  void setFailoverMs(uint32_t ms) { routes_.setFailoverMs(ms); }
+  // From now on a client's requests go to this node; 0: to their keys' leaders.
+  void forward(int32_t connection, uint16_t node, uint32_t features = 0);
+  // Sends a client's control frame to the node that its requests go to.
+  void relay(int32_t connection, std::string_view frame);
+  // Requests of Henge's protocol that have run or were forwarded, and wait for other nodes.
+  size_t waiting() const { return leader().waiting() + forwarder_.relayed() + channels_.unanswered(); }
+  size_t requestBytesMax() const { return chunk_.frameBytesMax; }
+
+  ConnectionTable& connections() { return connections_; }
+  RegionNotes& regionNotes() { return executor_.notes(); }
+  Leader& leader() { return executor_.leader(); }
+  const Leader& leader() const { return executor_.leader(); }
+  Follower& follower() { return henge_.follower(); }
+  const Forwarder& forwarder() const { return forwarder_; }
+  RedisRequests& redis() { return redis_; }
+  const RedisRequests& redis() const { return redis_; }
+  Channels& channels() { return channels_; }
+  const Channels& channels() const { return channels_; }
+  Watchers& watchers() { return watchers_; }
+  const Watchers& watchers() const { return watchers_; }
+  std::vector<Busy> takeBusiest(size_t count) { return connections_.takeBusiest(count); }
+  KeySample& keySample() { return keySample_; }
+  // That of the last execute().
+  const Budget& budget() const { return chunk_.budget; }
+
+  // The least size of the output for execute().
+  size_t outputBytesMin() const { return ANSWERS_BYTES + chunk_.frameBytesMax + LAST_WORDS_BYTES; }
+
+  // Takes `input` as the connection's next bytes, and runs every complete frame. The connection must exist.
+  // HOT: 16 operations at a time; allocates only to keep an incomplete frame at the end of the chunk.
+  Outcome execute(int32_t connection, std::string_view input, Output output);
+  // Keeps bytes of a connection whose turn it is not. The next execute() runs them.
+  void hold(int32_t connection, std::string_view input);
+  // Notes that the answers of the last execute() were sent. Returns the nanoseconds since execute() began.
+  uint64_t sent();
+
+  std::vector<ControlFrame> takeControl() { return control_.take(); }
+  bool hasControl() const { return !control_.isEmpty(); }
+  // Whether JavaScript has control frames or answers of other nodes to take.
+  bool hasNews() const { return hasControl() || leader().hasAnswers(); }
+
+  // Calls send(connection, frames) for every connection that is sent frames besides the answers of its own chunks.
+  // `mayGather` is as in Outboxes::take().
+  void sendOwed(const std::function<void(int32_t, std::string_view)>& send, bool mayGather = false);
+
+  // Gives watchers their events, in a turn of their own.
+  void tellWatchers(const Watchers::Send& send);
+
+  // Called about every 100 ms: does the store's background work, and ends requests that have waited too long.
+  void tick();
+
+ private:
+  std::string_view runBacklog(std::string_view input);
+  size_t run(std::string_view bytes);
+  size_t runReplies(std::string_view bytes);
+  size_t runFeed(std::string_view bytes);
+  void runLongTask();
+  bool mayGrow(Connection& connection);
+  void endBatch(const redis::Origin& origin, std::string* outcomes);
+  void keep(std::string_view rest);
+  void refuseExcess(size_t bytes);
+
+  Worker& worker_;
+  Chunk chunk_;  // that execute() is running
+  ConnectionTable connections_;
+  Outboxes outboxes_{connections_};
+  ControlQueue control_{connections_};
+  Executor executor_{worker_, outboxes_};
+  Watchers watchers_{worker_};
+  KeySample keySample_;
+  Routes routes_{worker_.view()};
+  redis::TaskRunner runner_{executor_, chunk_.budget, keySample_, chunk_.ran,
+                            [this](auto&&... done) { endBatch(done...); }};
+  Forwarder forwarder_{worker_, connections_, outboxes_, routes_, chunk_.frameBytesMax,
+                       [this](auto&&... ended) { redis_.hear(ended..., chunk_.spare); }};
+  Channels channels_{connections_, outboxes_, worker_, chunk_.budget, chunk_.clock};
+  HengeChannels hengeChannels_{chunk_, channels_, outboxes_, worker_.view().valueBytesMax};
+  HengeRequests henge_{
+      {chunk_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_, hengeChannels_}};
+  RedisRequests redis_{
+      {chunk_, connections_, executor_, routes_, runner_, forwarder_, control_, keySample_, outboxes_, channels_}};
+  int32_t lastLarge_ = -1;  // the last connection that got Connection::hasLargeTask
+};
+
+}  // namespace henge

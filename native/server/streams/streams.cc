@@ -1,0 +1,248 @@
+#include "streams.h"
+
+#include <algorithm>
+
+#include "../../protocol/peer/requests.h"
+#include "../../store/bytes.h"
+
+namespace henge {
+
+namespace {
+
+constexpr auto OK = static_cast<uint8_t>(protocol::Status::OK);
+constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
+constexpr size_t HEAD_BYTES = protocol::REQUEST_HEADER_BYTES + sizeof(uint32_t);
+// Far more than one for each peer and one for each PULL.
+constexpr size_t RUNS_MAX = 1'024;
+// An eighth of what fills a link. At a round trip of 20 ms this allows 100 MB/s.
+constexpr size_t UNDER_WAY_BYTES_MAX = 2 * 1024 * 1024;
+// A step that finds few items ends after this time, which a request may have to wait.
+constexpr uint64_t STEP_NS = 250'000;
+// Calls of the collector in a step. This limit is for the simulator, where time stands still during a step.
+constexpr uint32_t COLLECTS_MAX = 1'024;
+// A turn has one step. After a long round of requests it has more, for this part of the round's time.
+constexpr uint64_t ROUND_PARTS = 4;
+// Items are large if a step has fewer of them than of this size. They cost little for their bytes.
+constexpr size_t LARGE_ITEM_BYTES = 256;
+// Smaller batches count as this size: most of their cost does not depend on their bytes.
+constexpr size_t BATCH_BYTES_MIN = 16 * 1024;
+// Round trips in a report.
+constexpr size_t ROUND_TRIPS_KEPT = 5;
+// Rest after a step that got nowhere, because another worker holds the segment's lock.
+constexpr uint64_t LOCKED_REST_NS = Rest::CREDIT_NS + NANOSECONDS_PER_MS;
+
+void appendHead(std::string* frame, uint32_t epoch) {
+  char extras[sizeof epoch];
+  store(extras, epoch);
+  appendRequest(frame, 0, protocol::Opcode::ITEMS, 0, {extras, sizeof extras}, {}, {});
+}
+
+// Bit i: the segment's i-th slot is in the set.
+uint32_t maskOf(std::string_view slots, uint32_t segment, uint32_t slotsPerSegment) {
+  uint32_t mask = 0;
+  for (uint32_t i = 0, slot = segment * slotsPerSegment; i < slotsPerSegment && slot / 8 < slots.size(); i++, slot++) {
+    mask |= (static_cast<uint32_t>(static_cast<uint8_t>(slots[slot / 8])) >> slot % 8 & 1U) << i;
+  }
+  return mask;
+}
+
+bool isSame(const WalkPosition& a, const WalkPosition& b) {
+  return a.segment == b.segment && a.portion == b.portion && a.cursor == b.cursor;
+}
+
+}  // namespace
+
+// The rest after its last batch belongs to the run, because the next one knows nothing of it.
+uint64_t Streams::Run::endsAtNs() const {
+  return std::max(beganAtNs + order.forMs * NANOSECONDS_PER_MS, rest.untilNs());
+}
+
+uint32_t Streams::begin(int32_t connection, StreamOrder order) {
+  std::string probe;
+  appendHead(&probe, order.epoch);
+  const uint32_t id = runs_.size() < RUNS_MAX ? session_.request(connection, std::move(probe)) : 0;
+  if (id == 0) return 0;
+  Run& run = runs_.emplace_back();
+  run.order = std::move(order);
+  run.answer = {connection, id, OK, "", ""};
+  run.report.next = run.order.from;
+  run.beganAtNs = clock_();
+  return id;
+}
+
+void Streams::stop(int32_t connection, uint32_t id) {
+  for (Run& run : runs_) {
+    if (run.answer.connection == connection && run.answer.requestId == id) run.isOver = true;
+  }
+}
+
+std::vector<LinkResponse> Streams::takeResponses() {
+  hearAll();
+  return std::exchange(responses_, {});
+}
+
+void Streams::hearAll() {
+  for (LinkAnswer& answer : session_.leader().takeAnswers()) {
+    const bool isOfRun = std::any_of(runs_.begin(), runs_.end(), [&](Run& run) { return hear(run, answer); });
+    if (!isOfRun) responses_.push_back({std::move(answer), std::nullopt});
+  }
+}
+
+// False: the response is not for this run.
+bool Streams::hear(Run& run, LinkAnswer& answer) {
+  if (answer.connection != run.answer.connection) return false;
+  WalkPosition from = run.order.from;
+  if (answer.requestId == run.answer.requestId) {
+    run.isProbed = true;
+    run.report.probeNs = clock_() - run.beganAtNs;
+    run.answer.value = std::move(answer.value);
+    // A slow probe must not use up the run's time, or the stream would get nowhere.
+    run.beganAtNs += run.report.probeNs;
+  } else {
+    const auto isAnswered = [&](const Batch& batch) { return batch.id == answer.requestId; };
+    const auto batch = std::find_if(run.underWay.begin(), run.underWay.end(), isAnswered);
+    if (batch == run.underWay.end()) return false;
+    std::vector<RoundTrip>& latest = run.report.latest;
+    if (latest.size() == ROUND_TRIPS_KEPT) latest.erase(latest.begin());
+    latest.push_back({std::max(batch->bytes, BATCH_BYTES_MIN), clock_() - batch->sentAtNs});
+    from = batch->from;
+    run.underWayBytes -= batch->bytes;
+    run.underWay.erase(batch);
+  }
+  if (answer.status == OK || run.answer.status != OK) return true;
+  // The walk goes back. Repeating the refused batch alone would lose items: it may have a floor, which makes the
+  // receiver drop the older items that later batches brought (docs/internals/replication.md, rule 11).
+  run.answer.status = answer.status;
+  run.answer.extras = std::move(answer.extras);
+  run.report.next = from;
+  run.report.isComplete = false;
+  run.isOver = true;
+  return true;
+}
+
+void Streams::endRuns() {
+  const uint64_t nowNs = clock_();
+  for (auto run = runs_.begin(); run != runs_.end();) {
+    run->isOver = run->isOver || (run->isProbed && nowNs >= run->endsAtNs());
+    if (!run->isOver || !run->isProbed || !run->underWay.empty()) {
+      ++run;
+      continue;
+    }
+    responses_.push_back({std::move(run->answer), std::move(run->report)});
+    run = runs_.erase(run);
+  }
+}
+
+bool Streams::takeTurn() {
+  if (runs_.empty()) {
+    dueSinceNs_.reset();
+    return false;
+  }
+  hearAll();
+  endRuns();
+  const uint64_t beganNs = clock_();
+  const auto firstDue = [this](uint64_t nowNs) {
+    return std::find_if(runs_.begin(), runs_.end(), [&](const Run& run) { return stepAtNs(run) <= nowNs; });
+  };
+  // Responses to clients leave when the round ends. A step that has just become due lets them go first.
+  const bool hasServed = std::exchange(requestsAtTurn_, worker_.counters().requests) != worker_.counters().requests;
+  const uint64_t untilNs = beganNs + std::min((beganNs - dueSinceNs_.value_or(beganNs)) / ROUND_PARTS, Budget::TURN_NS);
+  uint64_t nowNs = beganNs;
+  for (auto run = firstDue(nowNs); run != runs_.end() && (dueSinceNs_ || !hasServed); run = firstDue(nowNs)) {
+    step(*run);
+    runs_.splice(runs_.end(), runs_, run);
+    nowNs = clock_();
+    if (nowNs >= untilNs || nowNs == beganNs) break;
+  }
+  endRuns();
+  dueSinceNs_ = firstDue(nowNs) == runs_.end() ? std::nullopt : std::optional(nowNs);
+  return dueSinceNs_.has_value();
+}
+
+uint64_t Streams::dueAtNs() const {
+  uint64_t dueNs = UINT64_MAX;
+  for (const Run& run : runs_) {
+    dueNs = std::min(dueNs, stepAtNs(run));
+    if (run.isProbed && !run.isOver) dueNs = std::min(dueNs, run.endsAtNs());
+  }
+  return dueNs;
+}
+
+// A paced run waits for its probe, whose round trip must not include the work of a batch.
+uint64_t Streams::stepAtNs(const Run& run) const {
+  if (run.isOver || run.underWay.size() >= run.order.window || run.underWayBytes >= UNDER_WAY_BYTES_MAX)
+    return UINT64_MAX;
+  if (!run.order.isPaced) return run.rest.untilNs();
+  return run.isProbed ? std::max(run.rest.untilNs(), pace_.openAtNs()) : UINT64_MAX;
+}
+
+// HOT: once for each batch. Copies each item once, and allocates only for items that are larger than a batch.
+void Streams::step(Run& run) {
+  const uint64_t nowNs = clock_();
+  const uint64_t busyNs = run.order.isPaced ? busyNs_() : 0;
+  const bool isCrowded = run.order.isPaced && pace_.isShared() && isCrowded_();
+  const WalkPosition from = run.report.next;
+  fill(run.order, &run.report.next);
+  run.report.isComplete = seek(run.order, &run.report.next) == 0;
+  run.isOver = run.report.isComplete;
+  std::string& frame = frame_.bytes;
+  const size_t bytes = frame.size() - HEAD_BYTES;
+  if (bytes == 0 && isSame(from, run.report.next)) run.rest.add(LOCKED_REST_NS, nowNs);
+  if (bytes > 0) {
+    const uint32_t id = session_.leader().beginOwn(run.answer.connection, frame.size(), 0);
+    if (id == 0) {
+      run.answer.status = LinkAnswer::LOST;
+      run.isOver = true;
+      return;
+    }
+    store(frame.data(), static_cast<uint32_t>(frame.size() - LENGTH_BYTES));
+    store(frame.data() + ID_AT, id);
+    run.underWay.push_back({id, from, bytes, clock_()});
+    run.underWayBytes += bytes;
+    run.report.items += frame_.items;
+    run.report.bytes += bytes;
+    run.rest.add(std::min(std::max(bytes, BATCH_BYTES_MIN) * run.order.restNsPerKib / 1024, Rest::WORK_NS_MAX), nowNs);
+    send_(run.answer.connection, frame);
+  }
+  if (run.order.isPaced) pace_.spend(bytes, busyNs_() - busyNs, nowNs, isCrowded);
+  if (frame.capacity() > UNDER_WAY_BYTES_MAX) std::string().swap(frame);
+}
+
+// Fills the frame from `at` on. An item that is larger than a batch travels alone, because a frame has a limit too.
+void Streams::fill(const StreamOrder& order, WalkPosition* at) {
+  frame_.bytes.clear();
+  frame_.bytes.reserve(HEAD_BYTES + order.batchBytes);
+  frame_.items = frame_.records = 0;
+  appendHead(&frame_.bytes, order.epoch);
+  const uint64_t untilNs = clock_() + STEP_NS;
+  for (uint32_t i = 0; i < COLLECTS_MAX; i++) {
+    const uint32_t mask = seek(order, at);
+    if (mask == 0) break;
+    const size_t before = frame_.bytes.size();
+    const size_t bytesMax = std::min(before + order.stepBytes, HEAD_BYTES + order.batchBytes);
+    const Extract wanted{at->segment, mask, order.portions[at->portion].sinceMs, bytesMax, order.isHotOnly};
+    worker_.collector().collectMore(wanted, at->cursor, &frame_);
+    const bool isStuck = frame_.next != 0 && frame_.next == at->cursor;
+    at->cursor = frame_.next;
+    if (at->cursor == 0) at->portion++;
+    const bool isFull = frame_.bytes.size() + order.stepBytes / 2 > HEAD_BYTES + order.batchBytes ||
+                        frame_.items >= order.stepBytes / LARGE_ITEM_BYTES;
+    if (isStuck || isFull || clock_() > untilNs) break;
+  }
+  at->records += frame_.records;
+}
+
+// Skips portions without a slot in their segment; in a large cluster most have none. Returns the mask of the slots at
+// the new position, and 0 at the end of the walk.
+uint32_t Streams::seek(const StreamOrder& order, WalkPosition* at) const {
+  const Geometry& geometry = worker_.view().geometry;
+  for (; at->segment < geometry.segments; at->segment++, at->portion = 0) {
+    for (; at->portion < order.portions.size(); at->portion++) {
+      const uint32_t mask = maskOf(order.portions[at->portion].slots, at->segment, geometry.slotsPerSegment);
+      if (mask != 0) return mask;
+    }
+  }
+  return 0;
+}
+
+}  // namespace henge

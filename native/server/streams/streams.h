@@ -1,0 +1,144 @@
+// Sends this node's items to other nodes: for moves, catch-up, repair and take-overs. JavaScript decides what is sent
+// and how fast (src/cluster/worker/item-stream.ts). It orders one *run* of a stream at a time, and gets one response:
+//
+//   begin() ─▶ a probe ─▶ batch, batch, ... ─▶ all are answered ─▶ the probe's response, with a report
+//
+// A probe is ITEMS without items. Its id names the run, its round trip is the network's delay, and its response has the
+// receiver's load. A run ends when its time is over, the walk is complete, or a batch is refused. The report says where
+// the next run must begin, so the engine keeps nothing between runs.
+//
+// A step of the walk writes records straight into a frame, and sends that frame at once. So no batch is older than the
+// clear marks that go ahead of it (docs/internals/replication.md, rules 45 and 46). Requests run between the steps.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <list>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "../sessions/session.h"
+#include "stream_pace.h"
+
+namespace henge {
+
+// Slots whose items are sent if they were written at `sinceMs` or later.
+struct Portion {
+  std::string slots;
+  uint64_t sinceMs = 0;
+};
+
+// Where a walk stands. It visits all portions of a segment before the next segment.
+struct WalkPosition {
+  uint32_t segment = 0;
+  uint32_t portion = 0;
+  uint64_t cursor = 0;   // the collector's
+  uint64_t records = 0;  // items and tombstones before this position
+};
+
+// src/store/streams.ts describes the fields of these three.
+struct StreamOrder {
+  uint32_t epoch = 0;
+  std::vector<Portion> portions;
+  bool isHotOnly = false;
+  WalkPosition from;
+  uint32_t forMs = 0;
+  uint32_t window = 1;
+  uint32_t stepBytes = 0;
+  uint32_t batchBytes = 0;
+  bool isPaced = false;
+  uint64_t restNsPerKib = 0;
+};
+
+struct RoundTrip {
+  size_t bytes;
+  uint64_t tookNs;
+};
+
+struct StreamReport {
+  WalkPosition next;
+  bool isComplete = false;
+  uint64_t items = 0;
+  uint64_t bytes = 0;
+  uint64_t probeNs = 0;
+  std::vector<RoundTrip> latest;
+};
+
+// The response to a request of JavaScript, or to a run.
+struct LinkResponse {
+  LinkAnswer answer;
+  std::optional<StreamReport> report;
+};
+
+class Streams {
+ public:
+  // Writes a frame to a link, behind the frames in its outbox.
+  using Send = std::function<void(int32_t connection, std::string_view frame)>;
+
+  Streams(Worker& worker, Session& session, Clock clock, Send send)
+      : worker_(worker), session_(session), clock_(std::move(clock)), send_(std::move(send)) {}
+  // `busyNs` tells for how long the calling thread has been busy. Without it, steps cost no time.
+  void useBusyClock(Clock busyNs) { busyNs_ = std::move(busyNs); }
+  void useCrowding(std::function<bool()> isCrowded) { isCrowded_ = std::move(isCrowded); }
+
+  // Returns the id that the run's response will have. 0: there is no link, or too much is under way.
+  uint32_t begin(int32_t connection, StreamOrder order);
+  // The run sends no further batch.
+  void stop(int32_t connection, uint32_t id);
+  void setPace(bool isPaused, uint64_t bytesPerSecond, uint32_t share) { pace_.set(isPaused, bytesPerSecond, share); }
+  // All responses that came on links, except those to batches.
+  std::vector<LinkResponse> takeResponses();
+  bool hasResponses() const { return !responses_.empty(); }
+
+  // The streams' turn, once in each round. True: a step is due, so the driver must not wait.
+  bool takeTurn();
+  // When the next step or the end of a run is due; UINT64_MAX: not before a response comes.
+  uint64_t dueAtNs() const;
+
+ private:
+  struct Batch {
+    uint32_t id;
+    WalkPosition from;
+    size_t bytes;
+    uint64_t sentAtNs;
+  };
+  struct Run {
+    StreamOrder order;
+    LinkAnswer answer;  // of the probe, with the status of the first refusal
+    StreamReport report;
+    uint64_t beganAtNs = 0;
+    bool isProbed = false;
+    bool isOver = false;  // no further batch is sent
+    Rest rest;
+    std::deque<Batch> underWay;  // the receiver answers them in order
+    size_t underWayBytes = 0;
+
+    uint64_t endsAtNs() const;
+  };
+
+  void hearAll();
+  bool hear(Run& run, LinkAnswer& answer);
+  void endRuns();
+  uint64_t stepAtNs(const Run& run) const;
+  void step(Run& run);
+  void fill(const StreamOrder& order, WalkPosition* at);
+  uint32_t seek(const StreamOrder& order, WalkPosition* at) const;
+
+  Worker& worker_;
+  Session& session_;
+  const Clock clock_;
+  const Send send_;
+  Clock busyNs_ = [] { return uint64_t{0}; };
+  std::function<bool()> isCrowded_ = [] { return false; };
+  StreamPace pace_;
+  std::list<Run> runs_;  // the one that has waited longest for a step comes first
+  std::vector<LinkResponse> responses_;
+  Collected frame_;                     // of the current step: the head of ITEMS, and records
+  uint64_t requestsAtTurn_ = 0;         // that this worker had served at the last turn
+  std::optional<uint64_t> dueSinceNs_;  // the end of the last turn, if it left a step due
+};
+
+}  // namespace henge
