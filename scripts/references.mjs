@@ -1,11 +1,11 @@
 /**
- * `npm run docs`: generates docs/reference/ from the source. The API's pages come from the types and doc comments of
- * the package's entry points, and the command's page from its `--help`.
+ * `npm run docs`: generates pages of docs/reference/ from the source. The API's pages come from the types and doc
+ * comments of the package's entry points, and the command's page from its `--help`.
  *
  *   node scripts/references.mjs           writes the pages
  *   node scripts/references.mjs --check   changes nothing, and fails if a page is stale
  */
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -30,8 +30,6 @@ try {
 
 /** @param {Map<string, string>} pages */
 async function write(pages) {
-  await rm(TARGET, { recursive: true, force: true });
-  await mkdir(TARGET);
   for (const [name, text] of pages) await writeFile(join(TARGET, name), text);
   console.log(`wrote ${pages.size} pages into docs/reference/`);
 }
@@ -39,7 +37,7 @@ async function write(pages) {
 /** @param {Map<string, string>} pages */
 async function check(pages) {
   const present = await readdir(TARGET).catch(() => []);
-  for (const name of new Set([...pages.keys(), ...present])) {
+  for (const name of pages.keys()) {
     if (present.includes(name) && (await readFile(join(TARGET, name), 'utf8')) === pages.get(name)) continue;
     console.error(`docs/reference/${name} differs from the source. Run: npm run docs`);
     process.exitCode = 1;
