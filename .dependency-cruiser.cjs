@@ -9,7 +9,8 @@ const LAYERS = [
   ['store'],
   ['cluster'],
   ['client'],
-  ['regions'],
+  ['regions', 'formats', 'system'],
+  ['status'],
   ['daemon'],
   ['bench'],
   ['cli'],
@@ -23,9 +24,20 @@ const CLIENT_FOLDERS = [
   ...['keyspace', 'telemetry', 'testing'],
 ];
 
+/** The folders of src/daemon, like LAYERS. Only the last two put the parts together, one for each kind of process. */
+const DAEMON_LAYERS = [
+  ['log'],
+  ['config'],
+  ['auth'],
+  ['registry', 'ipc'],
+  ['arena', 'membership', 'regions', 'telemetry', 'http'],
+  ['primary', 'worker'],
+];
+
 /** The files of a folder that other folders may import. */
 const FACES = {
   ring: 'index\\.ts',
+  daemon: 'index\\.ts',
 };
 
 /** Adapters stand on the client. The relay writes the journals of Next.js apps with the adapter's own code. */
@@ -52,6 +64,16 @@ const clientInOrder = CLIENT_FOLDERS.slice(0, -1).map((folder, at) => ({
   to: { path: '^src/client/', pathNot: `^src/client/(${CLIENT_FOLDERS.slice(0, at + 1).join('|')})/` },
 }));
 
+const daemonInLayers = DAEMON_LAYERS.flatMap((folders, layer) =>
+  folders.map((folder) => ({
+    name: `daemon-${folder}-imports-downward-only`,
+    comment: `src/daemon/${folder} may import only the folders of lower DAEMON_LAYERS, types included.`,
+    severity: 'error',
+    from: { path: `^src/daemon/${folder}/` },
+    to: { path: '^src/daemon/', pathNot: `^src/daemon/(${[folder, ...DAEMON_LAYERS.slice(0, layer).flat()].join('|')})/` },
+  })),
+);
+
 const publicFaces = Object.entries(FACES).map(([folder, face]) => ({
   name: `${folder}-by-its-face`,
   comment: `Other folders import src/${folder} by its public face only.`,
@@ -64,7 +86,15 @@ module.exports = {
   forbidden: [
     ...downwardOnly,
     ...clientInOrder,
+    ...daemonInLayers,
     ...publicFaces,
+    {
+      name: 'daemon-folders-are-listed',
+      comment: 'A folder of src/daemon needs its place in DAEMON_LAYERS.',
+      severity: 'error',
+      from: {},
+      to: { path: '^src/daemon/[^/]+/', pathNot: `^src/daemon/(${DAEMON_LAYERS.flat().join('|')})/` },
+    },
     {
       name: 'client-folders-are-listed',
       comment: 'A folder of src/client needs its place in CLIENT_FOLDERS. Nothing there imports the client for tests.',

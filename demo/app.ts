@@ -6,7 +6,7 @@ import { connect } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ROOT } from '../bench/paths.js';
-import { signal } from '../src/daemon/system/processes.js';
+import { signal } from '../src/system/processes.js';
 
 interface Manifest {
   readonly scripts: { readonly build?: string; readonly start: string };

@@ -1,6 +1,6 @@
 /**
  * Finds the commit that a source tree was made from, and stamps it into a build. The stamp is a file beside the
- * bundles (src/daemon/version.ts reads it), so a new commit compiles and bundles nothing.
+ * bundles (src/system/version.ts reads it), so a new commit compiles and bundles nothing.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';

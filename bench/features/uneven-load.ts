@@ -4,8 +4,8 @@
  */
 import { generate } from '../../src/bench/load/index.js';
 import { LOAD_ROUND_MS } from '../../src/cluster/index.js';
-import { until } from '../../src/daemon/system/until.js';
 import { Henge } from '../../src/index.js';
+import { until } from '../../src/system/until.js';
 import type { Suite } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import { imbalanceOf } from './hot-keys.js';

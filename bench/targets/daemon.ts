@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { signal } from '../../src/daemon/system/processes.js';
+import { signal } from '../../src/system/processes.js';
 import { MAIN } from '../paths.js';
 
 /** A daemon that does not serve after this time is taken for broken. */

@@ -12,7 +12,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { renderHtml } from '../bench/html/index.js';
 import { printable, type Report } from '../bench/report/index.js';
 import { PRESETS, type Preset, presetText } from '../bench/workload/index.js';
-import { parseDuration as parseTime } from '../daemon/config/units.js';
+import { parseDuration as parseTime } from '../formats/units.js';
 import { reportOf } from './bench/cluster-report.js';
 import { IN_FLIGHT_CLOSED, IN_FLIGHT_OPEN, jobOf, KEYS, NAMESPACE, type Options } from './bench/job.js';
 import { Measurement } from './bench/measure.js';

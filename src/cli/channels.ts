@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { buffer } from 'node:stream/consumers';
 import { type Command, Option } from 'commander';
 import type { ChannelEvent, Subscription } from '../client/index.js';
-import { harmless, toJson } from '../daemon/json.js';
+import { harmless, toJson } from '../formats/json.js';
 import {
   clusterCommand,
   Interruption,

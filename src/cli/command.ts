@@ -8,7 +8,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { FORWARD_MODES, type ForwardMode } from '../client/connection/forward-mode.js';
 import { locationOf } from '../client/connection/seeds.js';
-import { parseSize, parseDuration as parseTime, sizeAdvice, ungrouped } from '../daemon/config/units.js';
+import { parseSize, parseDuration as parseTime, sizeAdvice, ungrouped } from '../formats/units.js';
 import { RF_MAX } from '../ring/index.js';
 
 /** The command could not do what was asked. The message is one sentence for a person. */

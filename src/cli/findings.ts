@@ -1,6 +1,6 @@
-/** Draws an assessment of the cluster (daemon/assessment.ts) for `henge status` and `henge top`. */
+/** Draws an assessment of the cluster (status/assessment.ts) for `henge status` and `henge top`. */
 import { styleText } from 'node:util';
-import type { ClusterFinding } from '../daemon/assessment.js';
+import type { ClusterFinding } from '../status/assessment.js';
 import type { AssessedNode } from './report.js';
 
 export const conditionText = ({ condition, hasProblem }: AssessedNode): string =>

@@ -6,9 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { isAbsolute, join, resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { z } from 'zod';
-import { WORKERS_MAX } from '../daemon/config/config.js';
-import { ARENA_BYTES_MIN } from '../daemon/config/memory-advice.js';
-import { ConfigError, parseRegistryLocation } from '../daemon/index.js';
+import { ARENA_BYTES_MIN, ConfigError, parseRegistryLocation, WORKERS_MAX } from '../daemon/index.js';
 import { DAYS_DEFAULT } from './cert/authority.js';
 import {
   examples,

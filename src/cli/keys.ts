@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { buffer } from 'node:stream/consumers';
 import { Argument, type Command, InvalidArgumentError, Option } from 'commander';
 import type { Keyspace } from '../client/index.js';
-import { harmless, toJson } from '../daemon/json.js';
+import { harmless, toJson } from '../formats/json.js';
 import { isVersion, type Version } from '../protocol/index.js';
 import {
   clusterCommand,

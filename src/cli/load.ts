@@ -9,7 +9,7 @@ import {
   type SwapPlan,
   sharesOf,
 } from '../cluster/index.js';
-import { until } from '../daemon/system/until.js';
+import { until } from '../system/until.js';
 import { type ClusterOptions, Failure, printResult } from './command.js';
 import { leadersIn, tellCluster } from './operator.js';
 import { count, limitText, nodeColour, numbers, percent, table } from './terminal.js';

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import type { HeldLock, Henge, Keyspace } from '../client/index.js';
 import { defaultLockTtlMs } from '../client/locks/options.js';
-import { harmless } from '../daemon/json.js';
+import { harmless } from '../formats/json.js';
 import {
   clusterCommand,
   Failure,

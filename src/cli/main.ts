@@ -2,10 +2,10 @@
 /** The `henge` command: runs one of subcommands.ts. command.ts says how they end. */
 import { Command, CommanderError } from 'commander';
 import { withoutPassword } from '../client/base/arguments.js';
-import { harmless } from '../daemon/json.js';
-import { surviveClosedTerminal } from '../daemon/system/closed-terminal.js';
-import { COMMIT, VERSION } from '../daemon/version.js';
-import { versionText } from '../daemon/wording.js';
+import { harmless } from '../formats/json.js';
+import { versionText } from '../formats/wording.js';
+import { surviveClosedTerminal } from '../system/closed-terminal.js';
+import { COMMIT, VERSION } from '../system/version.js';
 import { UsageError } from './command.js';
 import { COMMANDS } from './subcommands.js';
 

@@ -5,11 +5,11 @@ import type { Command } from 'commander';
 import { locationOf } from '../client/connection/seeds.js';
 import type { Henge } from '../client/index.js';
 import { RegionCommand, RegionName, type SharedPrefix } from '../cluster/index.js';
-import { isLoopback, parseHostPort } from '../daemon/config/units.js';
-import type { Removal } from '../daemon/regions/answers.js';
-import type { RegionsStatus } from '../daemon/regions/status.js';
-import { readText } from '../daemon/system/text.js';
-import { until } from '../daemon/system/until.js';
+import { isLoopback, parseHostPort } from '../formats/addresses.js';
+import type { Removal } from '../status/region-responses.js';
+import type { RegionsStatus } from '../status/regions.js';
+import { readText } from '../system/text-files.js';
+import { until } from '../system/until.js';
 import {
   type ClusterOptions,
   clusterCommand,

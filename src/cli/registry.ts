@@ -1,10 +1,12 @@
-/** `henge registry move`: moves a stopped cluster to another registry (daemon/migrations/move.ts has the steps). */
+/**
+ * `henge registry move`: moves a stopped cluster to another registry (daemon/registry/migrations/move.ts has the
+ * steps).
+ */
 import { existsSync, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { ConfigRecord, MemberRecord } from '../cluster/index.js';
-import { isLoopback, parseHostPort } from '../daemon/config/units.js';
 import {
   DraftRecords,
   type EtcdCertificates,
@@ -16,7 +18,8 @@ import {
   type Records,
   secretsInFile,
 } from '../daemon/index.js';
-import { readText } from '../daemon/system/text.js';
+import { isLoopback, parseHostPort } from '../formats/addresses.js';
+import { readText } from '../system/text-files.js';
 import { examples, Failure, jsonOption, printResult, UsageError } from './command.js';
 
 interface Options {

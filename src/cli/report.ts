@@ -6,11 +6,11 @@
 import type { Henge, Member, Topology } from '../client/index.js';
 import { Routes } from '../client/routing/router.js';
 import type { RebalanceStatus } from '../cluster/index.js';
-import { type Assessment, assess, type MemberAssessment, type MemberStats } from '../daemon/assessment.js';
-import type { RegionsStatus } from '../daemon/regions/status.js';
-import { ifLinked, regionWarnings } from '../daemon/regions/warnings.js';
-import { OPERATIONS } from '../daemon/telemetry/history.js';
 import { NO_NODE, SLOTS, slotOf } from '../ring/index.js';
+import { type Assessment, assess, type MemberAssessment, type MemberStats } from '../status/assessment.js';
+import { OPERATIONS } from '../status/history.js';
+import { ifLinked, regionWarnings } from '../status/region-warnings.js';
+import type { RegionsStatus } from '../status/regions.js';
 import { tellCluster } from './operator.js';
 
 /** What a node tells of itself, with the values that stand for a node that does not answer. */

@@ -1,6 +1,6 @@
 /**
  * `henge secret`: the two edits that replace a cluster's secret, each followed by a rolling restart. They change a
- * secret file, or the secret that a folder registry keeps (daemon/primary/cluster-secret.ts).
+ * secret file, or the secret that a folder registry keeps (daemon/membership/cluster-secret.ts).
  */
 import { chownSync, existsSync, realpathSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import type { Command } from 'commander';

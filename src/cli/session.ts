@@ -5,7 +5,7 @@
  */
 
 import type { ConnectOptions, Henge, HengeError } from '../client/index.js';
-import { readText } from '../daemon/system/text.js';
+import { readText } from '../system/text-files.js';
 import { type ClusterOptions, Failure, UsageError } from './command.js';
 
 /** Runs `work` with a client, closes the client, and returns the result of `work`. Throws Failure or UsageError. */

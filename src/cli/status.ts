@@ -2,9 +2,9 @@
 import { styleText } from 'node:util';
 import type { Command } from 'commander';
 import type { LoadShares } from '../cluster/index.js';
-import type { ClusterFinding } from '../daemon/assessment.js';
-import type { RegionsStatus } from '../daemon/regions/status.js';
-import { versionText } from '../daemon/wording.js';
+import { versionText } from '../formats/wording.js';
+import type { ClusterFinding } from '../status/assessment.js';
+import type { RegionsStatus } from '../status/regions.js';
 import { MEMORY_KINDS } from '../store/index.js';
 import { type ClusterOptions, clusterCommand, Failure, jsonOption, printResult, quietOption } from './command.js';
 import { conditionText, findingLines } from './findings.js';

@@ -1,12 +1,12 @@
 /**
  * Drawing in a terminal: bars, sparklines, tables, and a panel that is redrawn in place. Colours come from Node's
  * styleText, which leaves them out where the output is not a terminal or NO_COLOR is set. Numbers are written by
- * daemon/wording.ts.
+ * formats/wording.ts.
  */
 import type { WriteStream } from 'node:tty';
 import { stripVTControlCharacters, styleText } from 'node:util';
 
-export * from '../daemon/wording.js';
+export * from '../formats/wording.js';
 
 type Output = NodeJS.WritableStream & Partial<Pick<WriteStream, 'isTTY' | 'columns' | 'rows'>>;
 

@@ -1,5 +1,5 @@
 /** Converts values for the command line: stored values to printed text, and typed text to values. */
-import { toJson } from '../daemon/json.js';
+import { toJson } from '../formats/json.js';
 import { UsageError } from './command.js';
 
 /** How a typed text becomes a value. */

@@ -1,5 +1,5 @@
 /** Says which versions the nodes of a cluster run. Two commits of one version count as different. */
-import { versionText } from '../daemon/wording.js';
+import { versionText } from '../formats/wording.js';
 import type { NodeReport } from './report.js';
 
 type Node = Pick<NodeReport, 'name' | 'isAnswering' | 'version' | 'commit'>;

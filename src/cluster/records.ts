@@ -27,7 +27,7 @@ const ClusterId = z.string().default('');
  */
 const Counter = z.int().min(0).exactOptional();
 
-/** The cluster's hash seed, which only a node with the secret can read (daemon/primary/cluster-secret.ts). */
+/** The cluster's hash seed, which only a node with the secret can read (daemon/membership/cluster-secret.ts). */
 const SealedSeed = z.string().regex(/^[0-9a-f]{16}$/);
 
 /**
@@ -40,7 +40,7 @@ export const ConfigRecord = z.object({
   rf: z.int().min(1),
   /** A node without the registry goes on (`serve`), or stops writing before its lease can have ended (`fence`). */
   onPartition: z.enum(['serve', 'fence']).default('serve'),
-  /** In a cluster that fences, the longest lease TTL that any node ever had (daemon/primary/lease-ttl.ts). */
+  /** In a cluster that fences, the longest lease TTL that any node ever had (daemon/membership/lease-ttl.ts). */
   leaseTtl: z.int().min(1).default(3_000),
   maxValue: z.int().min(1),
   /** First half of the secret's SHA-256 in hex; empty when the cluster has no secret. */

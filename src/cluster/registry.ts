@@ -38,7 +38,7 @@ export interface RegistryRecord {
 
 /**
  * Condition of a change: that record still has this revision; 0: it does not exist. Only etcd checks the guard in
- * one step with the change (daemon/registry/directory.ts and kubernetes-records.ts say why that is enough).
+ * one step with the change (daemon/registry/directory/registry.ts and kubernetes/records.ts say why that is enough).
  */
 export interface Guard {
   readonly key: RecordKey;

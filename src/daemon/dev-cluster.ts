@@ -17,11 +17,11 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { checkPlatform } from '../store/index.js';
-import { bootstrap } from './primary/membership.js';
-import type { Ports } from './primary/ports.js';
-import { isFree } from './primary/taken.js';
+import { signal } from '../system/processes.js';
+import { isFree } from './config/address-in-use.js';
+import type { Ports } from './config/ports.js';
+import { bootstrap } from './membership/join.js';
 import { openRegistry } from './registry/index.js';
-import { signal } from './system/processes.js';
 
 /** The longest time a node needs to start. */
 const READY_MS_MAX = 30_000;

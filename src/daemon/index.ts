@@ -1,18 +1,20 @@
 /** The daemon's public face: what the command line may use. */
+
 export { Certificates } from './auth/certificates.js';
 export { REGION_ROLE, USER_ROLES } from './auth/roles.js';
 export { freshSecret, type Secrets, secretsIn, secretsInFile, secretsText } from './auth/secret.js';
-export { readUsers, type User, type Users, userWith, writeUsers } from './auth/users.js';
-export { type Config, ConfigError, describeConfig, flagOf, loadConfig, OPTIONS } from './config/config.js';
+export { readUsers, type User, type Users, usersText, userWith, writeUsers } from './auth/users-file.js';
+export { type Config, ConfigError, describeConfig, flagOf, loadConfig, OPTIONS, WORKERS_MAX } from './config/config.js';
 export { memoryRoom } from './config/machine.js';
+export { ARENA_BYTES_MIN } from './config/memory-advice.js';
+export { maskPasswords, parseRegistryLocation } from './config/registry-location.js';
 export { DevCluster, type DevClusterOptions, type DevNode } from './dev-cluster.js';
-export { DraftRecords, type Records } from './migrations/draft.js';
-export { type MovedCluster, moveCluster } from './migrations/move.js';
-export { admitSecrets, isSecretOf } from './primary/cluster-secret.js';
-export { changeRecord, counterAfter } from './primary/membership.js';
+export { silentLog } from './log/log.js';
+export { admitSecrets, isSecretOf } from './membership/cluster-secret.js';
 export { runNode } from './primary/run.js';
-export type { EtcdCertificates } from './registry/etcd-gateway.js';
-export { NoGatewayError } from './registry/etcd-gateway.js';
+export type { EtcdCertificates } from './registry/etcd/gateway.js';
+export { NoGatewayError } from './registry/etcd/gateway.js';
 export { openRegistry } from './registry/index.js';
-export { parseRegistryLocation } from './registry/location.js';
-export { silentLog } from './telemetry/log.js';
+export { DraftRecords, type Records } from './registry/migrations/dry-run.js';
+export { type MovedCluster, moveCluster } from './registry/migrations/move.js';
+export { changeRecord, counterAfter } from './registry/records.js';

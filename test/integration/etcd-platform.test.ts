@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { Etcd } from '../../bench/targets/etcd.js';
 import type { Registry } from '../../src/cluster/index.js';
-import { claimName } from '../../src/daemon/primary/name.js';
+import { claimName } from '../../src/daemon/membership/name-lease.js';
 import { openRegistry } from '../../src/daemon/registry/index.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 import { isEtcdInstalled } from '../support/etcd.js';

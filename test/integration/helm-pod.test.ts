@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { freePort } from '../../bench/targets/process.js';
 import { Henge } from '../../src/client/index.js';
-import { userWith, writeUsers } from '../../src/daemon/auth/users.js';
+import { userWith, writeUsers } from '../../src/daemon/auth/users-file.js';
 import { loadConfig } from '../../src/daemon/config/config.js';
 import { CHART, Namespace, podOf, render, set, statefulSetIn } from '../support/chart.js';
 import { henge } from '../support/command.js';

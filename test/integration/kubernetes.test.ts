@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
 import { OPTIONS } from '../../src/daemon/config/config.js';
-import { parseSize } from '../../src/daemon/config/units.js';
+import { parseSize } from '../../src/formats/units.js';
 import { CHART, helm, Namespace, podOf, render, set, statefulSetIn } from '../support/chart.js';
 import { henge } from '../support/command.js';
 import { scratch } from '../support/daemon.js';

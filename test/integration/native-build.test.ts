@@ -26,8 +26,8 @@ const SOURCES: Files = {
   'store/types.h': '',
   'store/index.h': including('types.h'),
   'store/index.cc': including('index.h'),
-  'server/types.h': '',
-  'server/loop.cc': including('types.h'),
+  'server/io/types.h': '',
+  'server/io/loop.cc': including('types.h'),
   'protocol/resp/parser.cc': including('../../store/index.h'),
   'test/index_test.cc': including('../store/index.h'),
 };
@@ -63,7 +63,13 @@ function project(files: Files) {
 describe('the native build', () => {
   it('compiles the sources of every folder but the tests, once', () => {
     using tree = project({ ...SOURCES, 'build/threaded/empty.cc': '' });
-    expect(tree.build()).toEqual(['addon.cc', 'link', 'protocol/resp/parser.cc', 'server/loop.cc', 'store/index.cc']);
+    expect(tree.build()).toEqual([
+      'addon.cc',
+      'link',
+      'protocol/resp/parser.cc',
+      'server/io/loop.cc',
+      'store/index.cc',
+    ]);
     tree.write(SOURCES);
     expect(tree.build()).toEqual([]);
   });
@@ -73,21 +79,21 @@ describe('the native build', () => {
     tree.build();
     tree.write({ 'store/types.h': '// changed' });
     expect(tree.build()).toEqual(['link', 'protocol/resp/parser.cc', 'store/index.cc']);
-    tree.write({ 'server/loop.cc': including('../store/types.h') });
-    expect(tree.build()).toEqual(['link', 'server/loop.cc']);
-    tree.write({ 'server/types.h': '// included by nothing' });
+    tree.write({ 'server/io/loop.cc': including('../../store/types.h') });
+    expect(tree.build()).toEqual(['link', 'server/io/loop.cc']);
+    tree.write({ 'server/io/types.h': '// included by nothing' });
     expect(tree.build()).toEqual([]);
     tree.write({ 'store/types.h': including('index.h') });
-    expect(tree.build()).toEqual(['link', 'protocol/resp/parser.cc', 'server/loop.cc', 'store/index.cc']);
+    expect(tree.build()).toEqual(['link', 'protocol/resp/parser.cc', 'server/io/loop.cc', 'store/index.cc']);
   });
 
   it('notices a removed header, object or source', () => {
     using tree = project(SOURCES);
     tree.build();
-    rmSync(join(tree.path, 'native/server/types.h'));
+    rmSync(join(tree.path, 'native/server/io/types.h'));
     rmSync(join(tree.path, `native/build/release-${process.arch}/addon.o`));
-    expect(tree.build()).toEqual(['addon.cc', 'link', 'server/loop.cc']);
-    rmSync(join(tree.path, 'native/server/loop.cc'));
+    expect(tree.build()).toEqual(['addon.cc', 'link', 'server/io/loop.cc']);
+    rmSync(join(tree.path, 'native/server/io/loop.cc'));
     expect(tree.build()).toEqual(['link']);
     expect(readFileSync(join(tree.path, 'native/build/henge.node'), 'utf8')).not.toContain('loop.o');
   });
@@ -154,11 +160,12 @@ describe('the check of the native layers', () => {
 
   it('refuses an include of a higher or a neighbouring layer', () => {
     const pairs = [
-      ['commands', 'server'],
+      ['commands', 'server/connections'],
       ['protocol/henge', 'protocol/peer'],
       ['protocol/peer', 'protocol/resp'],
       ['protocol/resp', 'protocol/henge'],
-      ['server', 'test'],
+      ['server/io', 'test'],
+      ['server/sessions', 'server/io'],
       ['store', 'replication'],
       ['test', 'addon'],
       ['tls', 'store'],

@@ -2,12 +2,12 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { Orphans } from '../../src/daemon/arena/orphans.js';
+import { type Footprint, PidFile } from '../../src/daemon/arena/pid-file.js';
 import { loadConfig } from '../../src/daemon/config/config.js';
-import { type Footprint, FootprintFile } from '../../src/daemon/primary/footprint.js';
-import { Orphans } from '../../src/daemon/primary/orphans.js';
-import { bootId, isRunning, type ProcessMark, processMark } from '../../src/daemon/system/processes.js';
-import { createLog } from '../../src/daemon/telemetry/log.js';
+import { createLog } from '../../src/daemon/log/log.js';
 import { loadAddon } from '../../src/store/index.js';
+import { bootId, isRunning, type ProcessMark, processMark } from '../../src/system/processes.js';
 import { scratch } from '../support/daemon.js';
 
 const MIB = 2 ** 20;
@@ -138,7 +138,7 @@ describe('workers whose daemon was killed alone', () => {
 
 test('a footprint is read as it was written, and ignored if it is truncated', () => {
   using folder = scratch();
-  const file = new FootprintFile({ name: 'a', registry: `dir:${folder.path}` });
+  const file = new PidFile({ name: 'a', registry: `dir:${folder.path}` });
   expect(file.read()).toBeUndefined();
   const mark = processMark(process.pid) as ProcessMark;
   const footprint: Footprint = {

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Henge, type Member } from '../../src/client/index.js';
-import type { FollowedStatus } from '../../src/daemon/regions/status.js';
 import { HEAD_KEY, NOTE_PREFIX } from '../../src/regions/keys.js';
+import type { FollowedStatus } from '../../src/status/regions.js';
 import { PATIENT, TestRegion } from '../support/regions.js';
 import { Strait } from '../support/strait.js';
 

@@ -8,7 +8,7 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
 import { withoutHenge } from '../../bench/targets/daemon.js';
 import type { Henge } from '../../src/client/index.js';
-import type { RegionsStatus } from '../../src/daemon/regions/status.js';
+import type { RegionsStatus } from '../../src/status/regions.js';
 import { scratch } from '../support/daemon.js';
 import { PATIENT, TestRegion } from '../support/regions.js';
 import {

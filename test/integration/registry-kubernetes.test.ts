@@ -8,8 +8,8 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import type { Lease } from '../../src/cluster/index.js';
-import { monotonicMs } from '../../src/daemon/registry/clock.js';
-import { KubernetesRegistry } from '../../src/daemon/registry/kubernetes.js';
+import { KubernetesRegistry } from '../../src/daemon/registry/kubernetes/registry.js';
+import { monotonicMs } from '../../src/system/clock.js';
 import { henge } from '../support/command.js';
 import { scratch } from '../support/daemon.js';
 import {

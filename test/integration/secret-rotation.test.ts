@@ -2,8 +2,8 @@
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
 import { Henge } from '../../src/client/index.js';
+import { ownCredentials } from '../../src/daemon/auth/authenticator.js';
 import { dialPeer } from '../../src/daemon/auth/peer-dial.js';
-import { ownCredentials } from '../../src/daemon/auth/users.js';
 import { henge } from '../support/command.js';
 import { KEYS, RestartableNodes } from '../support/restartable.js';
 import { SteadyLoad } from '../support/steady-load.js';

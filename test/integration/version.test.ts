@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
-import { VERSION } from '../../src/daemon/version.js';
+import { VERSION } from '../../src/system/version.js';
 import { hasChromium, launchChromium } from '../support/browser.js';
 import { commandFor } from '../support/command.js';
 import { scratch, TestDaemon } from '../support/daemon.js';

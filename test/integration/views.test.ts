@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { MAIN } from '../../bench/paths.js';
 import type { AssessedCluster } from '../../src/cli/report.js';
 import type { readCluster } from '../../src/daemon/http/figures.js';
-import type { Happening } from '../../src/daemon/telemetry/timeline.js';
+import type { Happening } from '../../src/daemon/log/timeline.js';
 import { Henge } from '../../src/index.js';
 import { hasChromium, launchChromium } from '../support/browser.js';
 import { TestCluster } from '../support/cluster.js';

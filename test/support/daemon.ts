@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Daemon, type LogLine, logged } from '../../bench/targets/daemon.js';
 import { found } from '../../src/daemon/dev-cluster.js';
-import { until } from '../../src/daemon/system/until.js';
+import { until } from '../../src/system/until.js';
 
 export type { LogLine };
 

@@ -3,7 +3,7 @@
  * in the docs, or fd00::N. Nothing else can reach them, so several tests may use the same addresses at the same time.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { signal } from '../../src/daemon/system/processes.js';
+import { signal } from '../../src/system/processes.js';
 import { must } from './network.js';
 
 export interface Output {

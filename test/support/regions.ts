@@ -1,7 +1,7 @@
 /** Clusters that follow each other. */
 import { expect } from 'vitest';
 import { type ConnectOptions, Henge } from '../../src/client/index.js';
-import type { RegionsStatus } from '../../src/daemon/regions/status.js';
+import type { RegionsStatus } from '../../src/status/regions.js';
 import { TestCluster } from './cluster.js';
 import { commandFor, type Finished } from './command.js';
 

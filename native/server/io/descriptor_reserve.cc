@@ -64,7 +64,8 @@ int DescriptorReserve::firstBelow(int limit) const { return std::max(0, limit - 
 
 bool DescriptorReserve::has(int descriptor) const { return descriptor >= firstBelow(descriptorLimit()); }
 
-std::vector<int32_t> DescriptorReserve::crowdedOut(ConnectionTable& connections, Sockets& sockets, Encryption* encryption) {
+std::vector<int32_t> DescriptorReserve::crowdedOut(ConnectionTable& connections, Sockets& sockets,
+                                                   Encryption* encryption) {
   const int limit = descriptorLimit();
   const int first = firstBelow(limit);
   const int free = countFreeDescriptors(first, limit);

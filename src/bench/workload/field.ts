@@ -4,9 +4,9 @@
  */
 import { createRequire } from 'node:module';
 import type Yaml from 'yaml';
-import { withoutComments } from '../../daemon/config/comments.js';
-import { suggestionFor } from '../../daemon/config/spelling.js';
-import { parseDuration, parseSize, sizeAdvice } from '../../daemon/config/units.js';
+import { withoutComments } from '../../formats/json-comments.js';
+import { suggestionFor } from '../../formats/spelling.js';
+import { parseDuration, parseSize, sizeAdvice } from '../../formats/units.js';
 import { type Range, WorkloadError } from './workload.js';
 
 interface Origin {

@@ -1,7 +1,7 @@
 /** Workloads for `henge bench` and `npm run bench`: a preset or a user's file, and the operations made from it. */
 import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { suggestionFor } from '../../daemon/config/spelling.js';
+import { suggestionFor } from '../../formats/spelling.js';
 import { parseWorkload } from './description.js';
 import { readWhole } from './input.js';
 import { isPreset, PRESETS, presetText } from './presets.js';

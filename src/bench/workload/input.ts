@@ -2,7 +2,7 @@
 import { createReadStream, readFileSync, statSync } from 'node:fs';
 import { pipeline, type Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { decodeText, utf16Of } from '../../daemon/system/text.js';
+import { decodeText, utf16Of } from '../../system/text-files.js';
 import { WorkloadError } from './workload.js';
 
 export interface Head {

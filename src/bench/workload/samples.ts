@@ -4,7 +4,7 @@
  */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { withoutComments } from '../../daemon/config/comments.js';
+import { withoutComments } from '../../formats/json-comments.js';
 import { readWhole, unreadable } from './input.js';
 import { jsonFault } from './json-fault.js';
 import { WorkloadError } from './workload.js';

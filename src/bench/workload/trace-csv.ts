@@ -2,7 +2,7 @@
  * Reads the requests of a trace in CSV, as programs, logs and spreadsheets write it, and says which columns it used
  * (trace-layout.ts). Ids stay text, because 64-bit ids do not fit a number. A row that cannot be read is an error.
  */
-import { sizeAdvice } from '../../daemon/config/units.js';
+import { sizeAdvice } from '../../formats/units.js';
 import { CsvError, type Row, rowsOf, widthOf } from './csv.js';
 import { doubtsAbout } from './trace-doubts.js';
 import {

@@ -2,7 +2,7 @@
  * What the names and the cells of a trace's columns mean. A name is plain (`key`, `size`), or one that logs and exports
  * use (`request_uri`, `body_bytes_sent`, `EdgeResponseBytes`). Plain names win.
  */
-import { parseSize, ungrouped } from '../../daemon/config/units.js';
+import { parseSize, ungrouped } from '../../formats/units.js';
 
 const PLAIN_KEY = /^((obj|object|item|block|cache)?(id|key)|lbn|lba|url)$/;
 const PLAIN_SIZE = /^(obj|object|item|value)?(size|bytes|length|len)(b|bytes)?$/;

@@ -1,8 +1,8 @@
 /** Puts a run of `henge bench` into the report model that `npm run bench` writes too. */
 import type { LoadResult } from '../../bench/load/index.js';
 import { type Case, type Curve, describeMachine, FORMAT, type Report } from '../../bench/report/index.js';
-import { COMMIT, VERSION } from '../../daemon/version.js';
-import { versionText } from '../../daemon/wording.js';
+import { versionText } from '../../formats/wording.js';
+import { COMMIT, VERSION } from '../../system/version.js';
 import type { ClusterReport, NodeReport } from '../report.js';
 import { bytes, copyCount, count, duration, itemCount, latency, nodeCount, percent } from '../terminal.js';
 import type { Job, Options } from './job.js';

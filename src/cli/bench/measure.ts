@@ -6,7 +6,7 @@ import { Failure } from '../command.js';
 import { type ClusterReport, readCluster } from '../report.js';
 import { count, duration, isTerminal, latency, ProgressLine, percent } from '../terminal.js';
 import { IN_FLIGHT_OPEN, type Job, keyCount, type Options } from './job.js';
-import { evictionWarning } from './room.js';
+import { evictionWarning } from './memory-check.js';
 import { countUnstored, type Unstored } from './unstored.js';
 
 export interface Measured {

@@ -4,7 +4,7 @@
  */
 import { createHash, createPublicKey, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
 import { isIP } from 'node:net';
-import { groupsOf } from '../../daemon/config/units.js';
+import { groupsOf } from '../../formats/addresses.js';
 
 /** The name and key of a certificate, or of its issuer. */
 export interface Identity {

@@ -1,7 +1,7 @@
 /** Reads the URL of a source, and the options that say how to sign in to it. No message repeats a password. */
 import { isIP } from 'node:net';
 import { type ConnectionOptions, createSecureContext } from 'node:tls';
-import { readText } from '../../daemon/system/text.js';
+import { readText } from '../../system/text-files.js';
 import { UsageError } from '../command.js';
 import { contentOf } from '../session.js';
 

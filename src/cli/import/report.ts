@@ -1,5 +1,5 @@
 /** What an import tells: its progress on standard error, and its result as text or JSON. */
-import { harmless, toJson } from '../../daemon/json.js';
+import { harmless, toJson } from '../../formats/json.js';
 import { bytes, count, duration, isTerminal, numbers, ProgressLine, table } from '../terminal.js';
 import { COPIED } from './items.js';
 import type { Phase, Run } from './run.js';

@@ -9,11 +9,21 @@ import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ConfigRecord } from '../../cluster/index.js';
-import { freshSecret, type Secrets, secretsIn, secretsInFile, secretsText } from '../../daemon/auth/secret.js';
-import { usersText } from '../../daemon/auth/users.js';
-import { openRegistry, USER_ROLES, type User, type Users, userWith } from '../../daemon/index.js';
-import { readText } from '../../daemon/system/text.js';
+import {
+  freshSecret,
+  openRegistry,
+  type Secrets,
+  secretsIn,
+  secretsInFile,
+  secretsText,
+  USER_ROLES,
+  type User,
+  type Users,
+  usersText,
+  userWith,
+} from '../../daemon/index.js';
 import { verifierOf } from '../../protocol/index.js';
+import { readText } from '../../system/text-files.js';
 import { AUTHORITY_DAYS, authorityOf, issue, type KeyPair, nodeHosts } from '../cert/authority.js';
 import type { Issuer } from '../cert/x509.js';
 import { Failure, UsageError } from '../command.js';

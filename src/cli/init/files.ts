@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
-import { formatHostPort } from '../../daemon/config/units.js';
+import { formatHostPort } from '../../formats/addresses.js';
 import { type Passwords, ROLES } from './credentials.js';
 import { type Folder, Mode } from './folder.js';
 import { etcdUrl, type Layout, type Machine, membersOf, peerUrl, registryOf } from './layout.js';

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { makeFolder, replaceFile } from '../../daemon/system/files.js';
+import { makeFolder, replaceFile } from '../../system/files.js';
 import { Failure } from '../command.js';
 
 export const Mode = { PRIVATE: 0o600, PUBLIC: 0o644, PROGRAM: 0o755 } as const;

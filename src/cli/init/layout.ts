@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { NodeName } from '../../cluster/index.js';
-import { formatHostPort } from '../../daemon/config/units.js';
+import { formatHostPort } from '../../formats/addresses.js';
 import { UsageError } from '../command.js';
 import { type Address, checkTogether, hostWith, PORTS } from './machines.js';
 

@@ -1,7 +1,7 @@
 /** Reads and checks the machines on the command line of `henge init`: `NAME=HOST[:PORT]`. It asks no name server. */
 import { BlockList, isIP, isIPv6 } from 'node:net';
 import { NodeName } from '../../cluster/index.js';
-import { formatHostPort, type HostPort, parseHostPort } from '../../daemon/config/units.js';
+import { formatHostPort, type HostPort, parseHostPort } from '../../formats/addresses.js';
 import { UsageError } from '../command.js';
 
 export interface Address extends HostPort {

@@ -1,7 +1,7 @@
 /** What `henge init` prints: the machines, the next steps, the client's URL, and warnings. */
 import { isIPv4, isIPv6 } from 'node:net';
 import { isAbsolute } from 'node:path';
-import { maskPasswords } from '../../daemon/registry/location.js';
+import { maskPasswords } from '../../daemon/index.js';
 import type { Passwords } from './credentials.js';
 import { quoted, urlOf } from './files.js';
 import type { Folder } from './folder.js';

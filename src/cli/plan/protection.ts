@@ -3,8 +3,9 @@
  *
  * A node that joins, or does not answer, is taken to have the smallest share of the others.
  */
-import { shareBytesOf, worstLosses } from '../../daemon/protected-share.js';
+
 import { planMovement, publishTable, type RingMember, type SlotTable } from '../../ring/index.js';
+import { shareBytesOf, worstLosses } from '../../status/protected-share.js';
 import type { NodeReport } from '../report.js';
 import { bytes } from '../terminal.js';
 

@@ -1,6 +1,6 @@
 /** The links of a cluster as lines for a terminal. */
 import type { SharedPrefix } from '../../cluster/index.js';
-import type { FollowedStatus, RegionsStatus } from '../../daemon/regions/status.js';
+import type { FollowedStatus, RegionsStatus } from '../../status/regions.js';
 import { bytes, count, duration, numbers, table } from '../terminal.js';
 
 export const prefixesText = (prefixes: readonly SharedPrefix[]): string =>

@@ -3,24 +3,19 @@
  * reads the files first. If it can use them, it tells the workers to read them too. Open connections keep the
  * certificates that they began with.
  */
+
 import { type StatsListener, unwatchFile, watchFile } from 'node:fs';
+import type { CertificateState, Validity } from '../../status/reports.js';
 import { type CertificateFiles, loadAddon, type NativeCertificates } from '../../store/index.js';
+import { readText } from '../../system/text-files.js';
 import { type Config, ConfigError } from '../config/config.js';
-import { readText } from '../system/text.js';
-import type { Logger } from '../telemetry/log.js';
-import { type Validity, validityOf, whyInvalid } from './validity.js';
+import type { Logger } from '../log/log.js';
+import { validityOf, whyInvalid } from './validity.js';
 
 /** How often to check whether the files have changed. */
 const LOOK_MS = 2_000;
 /** The longest wait for a certificate that is not valid yet, because this machine's clock may be corrected. */
 const RETRY_MS_MAX = 60_000;
-
-export interface CertificateState extends Validity {
-  /** Why peers refuse the certificate in use. */
-  readonly whyInvalid: string | undefined;
-  /** Why the files, which have changed, are not in use. */
-  readonly whyNotRenewed: string | undefined;
-}
 
 export class Certificates {
   readonly native: NativeCertificates;

@@ -7,6 +7,7 @@ import { on } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { introduce } from '../../client/connection/credentials.js';
 import type { NodeRole } from '../../cluster/index.js';
+import { parseHostPort } from '../../formats/addresses.js';
 import {
   CLUSTER_ID_BYTES,
   frameBytes,
@@ -17,7 +18,6 @@ import {
   Status,
 } from '../../protocol/index.js';
 import type { NativeCertificates, NativeTlsStream } from '../../store/index.js';
-import { parseHostPort } from '../config/units.js';
 import { OTHER_SECRET, peerCredentials } from './peer-secret.js';
 
 /** Connecting and two round trips. A peer that needs longer is stuck, and is dialled again later. */

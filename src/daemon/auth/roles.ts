@@ -1,4 +1,4 @@
-/** The roles of users. They are apart from the users file (users.ts), whose parser is costly to load. */
+/** The roles of users. They are apart from the users file (users-file.ts), whose parser is costly to load. */
 
 export const USER_ROLES = ['read', 'write', 'admin'] as const;
 /** The role of another region's link. It stands alone, and the user's prefixes are those that it may follow. */

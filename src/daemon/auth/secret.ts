@@ -1,8 +1,8 @@
-/** Secrets by which the nodes of a cluster know each other; primary/cluster-secret.ts says which ones count. */
+/** Secrets by which the nodes of a cluster know each other; membership/cluster-secret.ts says which ones count. */
 import { createHash, randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
+import { utf16Of } from '../../system/text-files.js';
 import { ConfigError } from '../config/config.js';
-import { utf16Of } from '../system/text.js';
 
 const SECRET_CHARACTERS_MIN = 16;
 const SECRET_BYTES = 32;

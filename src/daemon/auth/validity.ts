@@ -2,16 +2,9 @@
  * The period in which peers accept a node's certificate. It also depends on the authorities that vouch for the
  * certificate, so this follows the chain from the node's certificate to the first trusted authority.
  */
-import { X509Certificate } from 'node:crypto';
 
-export interface Validity {
-  readonly subject: string;
-  readonly fromMs: number;
-  /** When the node's own certificate expires. */
-  readonly untilMs: number;
-  /** When the first authority in the chain expires; undefined if the files have no issuer of the certificate. */
-  readonly authorityUntilMs: number | undefined;
-}
+import { X509Certificate } from 'node:crypto';
+import type { Validity } from '../../status/reports.js';
 
 const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 

@@ -9,26 +9,18 @@ import { homedir, hostname } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
 import { NodeName } from '../../cluster/index.js';
+import { formatHostPort, isLoopback, isWildcard, parseHostPort } from '../../formats/addresses.js';
+import { isOneEditApart, suggestionFor } from '../../formats/spelling.js';
+import { parseDuration, parseSize, sizeAdvice, ungrouped } from '../../formats/units.js';
+import { bytes } from '../../formats/wording.js';
 import { Limit } from '../../protocol/spec.js';
 import { RF_MAX, WEIGHT_MAX } from '../../ring/index.js';
 import { IO_CHOICES } from '../../store/index.js';
-import { maskPasswords, parseRegistryLocation } from '../registry/location.js';
-import { bytes } from '../wording.js';
 import { ConfigError } from './error.js';
 import { readConfigFile } from './file.js';
 import { memoryLimit, processorLimit, reachableAddress } from './machine.js';
 import { ARENA_BYTES_MIN, memoryAdvice } from './memory-advice.js';
-import { isOneEditApart, suggestionFor } from './spelling.js';
-import {
-  formatHostPort,
-  isLoopback,
-  isWildcard,
-  parseDuration,
-  parseHostPort,
-  parseSize,
-  sizeAdvice,
-  ungrouped,
-} from './units.js';
+import { maskPasswords, parseRegistryLocation } from './registry-location.js';
 import { isVerbatim, plainValue, variableValue } from './values.js';
 import { reachable } from './wildcard.js';
 

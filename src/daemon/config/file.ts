@@ -1,8 +1,8 @@
 /** Reads a configuration file, YAML or JSON with comments, into its entries. It knows nothing of the options. */
 import { createRequire } from 'node:module';
 import type Yaml from 'yaml';
-import { readText } from '../system/text.js';
-import { withoutComments } from './comments.js';
+import { withoutComments } from '../../formats/json-comments.js';
+import { readText } from '../../system/text-files.js';
 import { ConfigError } from './error.js';
 
 export interface FileEntry {

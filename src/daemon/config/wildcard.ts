@@ -1,6 +1,7 @@
 /** Makes a listener on a wildcard agree with the address that the node advertises for it. */
+
+import { type HostPort, isWildcard } from '../../formats/addresses.js';
 import { isLinkLocal, reachableAddress } from './machine.js';
-import { type HostPort, isWildcard } from './units.js';
 
 /**
  * The address to listen on. `0.0.0.0` takes only IPv4, so it becomes `::` where the node advertises IPv6. A node

@@ -9,10 +9,10 @@ import {
   type TopologyView,
 } from '../../cluster/index.js';
 import type { MemoryKinds } from '../../ring/index.js';
-import { assess } from '../assessment.js';
-import { ifLinked, regionWarnings } from '../regions/warnings.js';
-import { EVERY_MS, type Past, type Summary } from '../telemetry/history.js';
-import type { Rated, Traffic } from '../telemetry/traffic.js';
+import { assess } from '../../status/assessment.js';
+import { EVERY_MS, type Past, type Summary } from '../../status/history.js';
+import { ifLinked, regionWarnings } from '../../status/region-warnings.js';
+import type { Rated, Traffic } from '../../status/reports.js';
 import { type Caller, hasRight } from './gate.js';
 import type { NodeState } from './node-state.js';
 

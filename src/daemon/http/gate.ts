@@ -10,11 +10,11 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import type { TLSSocket } from 'node:tls';
+import { isLoopback } from '../../formats/addresses.js';
+import type { Authenticator } from '../auth/authenticator.js';
 import { type Entitled, EVERYTHING, REGION_ROLE, type USER_ROLES } from '../auth/roles.js';
-import type { UserDoor } from '../auth/users.js';
 import type { Config } from '../config/config.js';
-import { isLoopback } from '../config/units.js';
-import type { HttpRefusals } from '../telemetry/refusals.js';
+import type { HttpRefusals } from '../log/refused-connections.js';
 import { HttpError } from './respond.js';
 
 export interface HttpCall {
@@ -37,7 +37,7 @@ export class Gate {
 
   constructor(
     private readonly config: Config,
-    private readonly users: UserDoor | undefined,
+    private readonly users: Authenticator | undefined,
   ) {
     const { http, advertiseHttp, advertise } = config;
     const told = [http, advertiseHttp, advertise].flatMap((address) => address?.host.toLowerCase() ?? []);
@@ -68,7 +68,7 @@ export class Gate {
     throw new HttpError(403, `this node speaks TLS with ${callers}: use https://`);
   }
 
-  async #signIn(users: UserDoor, request: IncomingMessage, response: ServerResponse): Promise<Caller> {
+  async #signIn(users: Authenticator, request: IncomingMessage, response: ServerResponse): Promise<Caller> {
     const { remoteAddress: address = '' } = request.socket;
     const [, coded = ''] = /^(?:basic|bearer) +(\S+)$/i.exec(request.headers.authorization ?? '') ?? [];
     const [, user, password] = /^([^:]*):(.*)$/s.exec(Buffer.from(coded, 'base64').toString()) ?? [];

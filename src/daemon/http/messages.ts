@@ -1,8 +1,8 @@
 /** The messages between the main thread of the primary process (port.ts) and its HTTP thread. None carries a value. */
 import type { OperatorCommand } from '../../cluster/index.js';
 import type { Config } from '../config/config.js';
+import type { OwnSide } from '../ipc/own-client.js';
 import type { Caller } from './gate.js';
-import type { OwnSide } from './own-client.js';
 import type { Reply } from './respond.js';
 import type { Pems } from './tls.js';
 

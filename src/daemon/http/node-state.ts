@@ -1,9 +1,8 @@
 /** What the HTTP face may know of the node it belongs to. */
 import type { Henge } from '../../client/index.js';
 import type { OperatorCommand, RebalanceStatus, SwapPlan, TopologyView } from '../../cluster/index.js';
-import type { Asker } from '../messages.js';
-import type { RegionsStatus } from '../regions/status.js';
-import type { NodeFigures } from '../telemetry/metrics.js';
+import type { RegionsStatus } from '../../status/regions.js';
+import type { Asker } from '../ipc/messages.js';
 
 export interface NodeState {
   /** A client of the cluster. Undefined while the data port is not served yet. @throws HengeError UNREACHABLE */
@@ -11,7 +10,7 @@ export interface NodeState {
   readonly topology: TopologyView;
   readonly rebalance: RebalanceStatus;
   readonly regions: RegionsStatus;
-  figures(): NodeFigures;
+  metrics(): Promise<{ readonly contentType: string; text(): Promise<string> }>;
   /** Does an operator's command. @throws ConfigError when it cannot be done */
   operate(command: OperatorCommand, by: Asker): Promise<RebalanceStatus | SwapPlan>;
 }

@@ -6,7 +6,7 @@
  * never gives. So web pages of other origins cannot make such requests.
  */
 import type { OperatorCommand } from '../../cluster/index.js';
-import { contentOf, readBody } from '../system/body.js';
+import { contentOf, readBody } from '../../system/body.js';
 import { checkRight, type HttpCall } from './gate.js';
 import { HttpError } from './respond.js';
 

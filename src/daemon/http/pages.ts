@@ -2,12 +2,12 @@
  * The HTTP responses that need the node's state: health, metrics, the dashboard's figures, and operators' commands.
  * They are made on the main thread, for requests that the HTTP thread has parsed and authorized.
  */
+
 import { type OperatorCommand, withoutRows } from '../../cluster/index.js';
+import type { HealthReport } from '../../status/health.js';
 import { ConfigError } from '../config/config.js';
-import type { Health } from '../primary/health.js';
-import type { Logger } from '../telemetry/log.js';
-import type { Metrics } from '../telemetry/metrics.js';
-import type { Timeline } from '../telemetry/timeline.js';
+import type { Logger } from '../log/log.js';
+import type { Timeline } from '../log/timeline.js';
 import { readCluster, readHistory, readShares, readTraffic, shared, trafficFor } from './figures.js';
 import type { Caller } from './gate.js';
 import type { NodeRequest } from './messages.js';
@@ -16,7 +16,7 @@ import { errorReply, HttpError, jsonReply, type Reply, TEXT_TYPE } from './respo
 import { readSlots } from './slot-map.js';
 
 export interface PageParts {
-  readonly health: Health;
+  readonly health: { readonly report: HealthReport };
   readonly log: Logger;
   readonly timeline: Timeline;
 }
@@ -30,7 +30,6 @@ export class Pages {
   readonly #traffic = shared(() => readTraffic(this.#node));
   readonly #shares = shared(() => readShares(this.#node));
   readonly #slots = shared(() => readSlots(this.#node));
-  #metrics: Promise<Metrics> | undefined;
 
   constructor(private readonly parts: PageParts) {}
 
@@ -63,10 +62,7 @@ export class Pages {
     '/livez': () => ({ status: 200, type: TEXT_TYPE, body: 'ok\n' }),
     '/readyz': () => this.#readiness(),
     '/metrics': async () => {
-      const node = this.#node;
-      // prom-client is loaded at the first scrape, because its memory and its timer would cost every node.
-      this.#metrics ??= import('../telemetry/metrics.js').then(({ Metrics }) => new Metrics(() => node.figures()));
-      const metrics = await this.#metrics;
+      const metrics = await this.#node.metrics();
       return { status: 200, type: metrics.contentType, body: await metrics.text() };
     },
     '/v1/topology': () => jsonReply(200, withoutRows(this.#node.topology)),

@@ -8,16 +8,16 @@
  * paths answer 503 until the node has started.
  */
 import { Worker } from 'node:worker_threads';
+import { formatHostPort, type HostPort, isLoopback } from '../../formats/addresses.js';
 import { loadAddon } from '../../store/index.js';
 import type { Certificates } from '../auth/certificates.js';
-import { checkUsers } from '../auth/users.js';
+import { checkUsers } from '../auth/users-file.js';
+import { explained } from '../config/address-in-use.js';
 import type { Config } from '../config/config.js';
-import { formatHostPort, type HostPort, isLoopback } from '../config/units.js';
-import { explained } from '../primary/taken.js';
-import { Refusals } from '../telemetry/refusals.js';
+import type { OwnSide } from '../ipc/own-client.js';
+import { Refusals } from '../log/refused-connections.js';
 import type { FromHttp, HttpBoot, ToHttp } from './messages.js';
 import type { NodeState } from './node-state.js';
-import type { OwnSide } from './own-client.js';
 import { type PageParts, Pages } from './pages.js';
 import type { Pems } from './tls.js';
 

@@ -1,6 +1,6 @@
 /** Sends answers and errors over HTTP. */
 import type { ServerResponse } from 'node:http';
-import type { ProblemLog } from '../telemetry/log.js';
+import type { ProblemLog } from '../log/log.js';
 
 export const TEXT_TYPE = 'text/plain; charset=utf-8';
 export const JSON_TYPE = 'application/json; charset=utf-8';

@@ -5,8 +5,8 @@
  * the first request for `/v1/cache`.
  */
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import type { ProblemLog } from '../telemetry/log.js';
-import type { HttpRefusals } from '../telemetry/refusals.js';
+import type { ProblemLog } from '../log/log.js';
+import type { HttpRefusals } from '../log/refused-connections.js';
 import { Gate } from './gate.js';
 import type { FromHttp, HttpBoot, NodeRequest, ToHttp } from './messages.js';
 import type { Reply } from './respond.js';
@@ -33,7 +33,8 @@ async function run(boot: HttpBoot, parent: MessagePort): Promise<void> {
     });
 
   const file = boot.config.users;
-  const users = file === undefined ? undefined : new (await import('../auth/users.js')).UserDoor(file, '', log);
+  const users =
+    file === undefined ? undefined : new (await import('../auth/authenticator.js')).Authenticator(file, '', log);
   const server = new HttpServer({ ...boot, gate: new Gate(boot.config, users), log, refusals, askNode });
   tell({ kind: 'listening', port: await server.listen() });
 

@@ -21,38 +21,37 @@ import {
   type SwapPlan,
   type TopologyView,
 } from '../../cluster/index.js';
+import { formatHostPort } from '../../formats/addresses.js';
+import { FailingCalls } from '../../status/failing-calls.js';
+import type { NodeFacts } from '../../status/health.js';
+import { ifLinked } from '../../status/region-warnings.js';
+import type { RegionsStatus } from '../../status/regions.js';
+import { until } from '../../system/until.js';
+import { footprintOf } from '../arena/pid-file.js';
+import { ownCredentials } from '../auth/authenticator.js';
 import { Certificates } from '../auth/certificates.js';
-import { ownCredentials } from '../auth/users.js';
 import type { Config } from '../config/config.js';
-import { formatHostPort } from '../config/units.js';
-import { FailingCalls } from '../failing-calls.js';
+import { announce, type Ports, withPorts } from '../config/ports.js';
 import { readLoads, readMemories } from '../http/figures.js';
 import type { NodeState } from '../http/node-state.js';
-import { OwnClient } from '../http/own-client.js';
 import { HttpPort } from '../http/port.js';
-import type { Asker } from '../messages.js';
+import type { Asker } from '../ipc/messages.js';
+import { OwnClient } from '../ipc/own-client.js';
+import type { Logger } from '../log/log.js';
+import { changesOf } from '../log/member-events.js';
+import type { Timeline } from '../log/timeline.js';
+import { daemonControlEnv } from '../membership/control-env.js';
+import { Leaving } from '../membership/drain.js';
+import { rest, runStopCommand } from '../membership/graceful-stop.js';
+import { Balancer } from '../membership/leader-balancer.js';
+import { changeMember, whereaboutsOf } from '../membership/member-record.js';
+import { operate } from '../membership/operator-commands.js';
+import { type Prober, probeMember } from '../membership/probe.js';
 import { Regions } from '../regions/regions.js';
-import type { RegionsStatus } from '../regions/status.js';
-import { ifLinked } from '../regions/warnings.js';
-import { until } from '../system/until.js';
-import type { Logger } from '../telemetry/log.js';
-import type { NodeFigures } from '../telemetry/metrics.js';
-import type { Timeline } from '../telemetry/timeline.js';
-import { Balancer } from './balancer.js';
-import { daemonControlEnv } from './control-env.js';
-import { clusterFacts } from './facts.js';
-import { footprintOf } from './footprint.js';
-import { Health, type NodeFacts } from './health.js';
-import { Leaving } from './leaving.js';
-import { changesOf } from './member-news.js';
-import { changeMember, whereaboutsOf } from './membership.js';
-import { type DaemonParts, type Face, openParts } from './opening.js';
-import { operate } from './operator.js';
-import { patientWith } from './patience.js';
-import { announce, type Ports, withPorts } from './ports.js';
-import { type Prober, probeMember } from './probe.js';
-import { rest } from './resting.js';
-import { runStopCommand } from './stop-command.js';
+import { boundedRetry } from '../registry/retry.js';
+import type { Metrics, NodeFigures } from '../telemetry/metrics.js';
+import { clusterFacts, Health } from './health-monitor.js';
+import { type DaemonParts, type Face, openParts } from './startup.js';
 import { Supervisor } from './supervisor.js';
 
 const ALIVE_POLL_MS = 5;
@@ -64,6 +63,7 @@ export class Daemon implements NodeState {
   readonly #leaving: Leaving;
   readonly #balancer: Balancer;
   readonly #regions: Regions;
+  #metrics: Promise<Metrics> | undefined;
   #slotsLed: number;
   #ports: Ports = { port: 0 };
   #client: OwnClient | undefined;
@@ -285,9 +285,9 @@ export class Daemon implements NodeState {
     const { config, log, registry, arena, orphans, face, membership } = this.parts;
     face.health.starting('starting the workers');
     face.health.tellTo((report) => this.#supervisor.tellHealth(report));
-    const patiently = patientWith(log, face.health);
+    const retry = boundedRetry(log, face.health);
     const prefixes = ['config', 'members/', 'rebalance', 'leadership', 'regions'];
-    this.#plane.load((await patiently(() => Promise.all(prefixes.map((prefix) => registry.list(prefix))))).flat());
+    this.#plane.load((await retry(() => Promise.all(prefixes.map((prefix) => registry.list(prefix))))).flat());
     await orphans?.drain(arena, config.workers);
     this.#ports = await this.#supervisor.start();
     this.#leaveFootprint();
@@ -301,7 +301,7 @@ export class Daemon implements NodeState {
     };
     face.http.show(this, own);
     face.health.starting('waiting for the registry to show this node as alive');
-    await patiently(() => this.#tellWhereabouts());
+    await retry(() => this.#tellWhereabouts());
     registry.watch('', (record) => this.#plane.onRecord(record));
     await this.#showAlive();
     this.#client = new OwnClient(own);
@@ -397,7 +397,13 @@ export class Daemon implements NodeState {
     }
   }
 
-  figures(): NodeFigures {
+  /** prom-client is loaded at the first scrape, because its memory and its timer would cost every node. */
+  metrics(): Promise<Metrics> {
+    this.#metrics ??= import('../telemetry/metrics.js').then(({ Metrics }) => new Metrics(() => this.#figures()));
+    return this.#metrics;
+  }
+
+  #figures(): NodeFigures {
     return {
       ...this.#facts(),
       ...this.#balancer.figures,

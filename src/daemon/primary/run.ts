@@ -6,11 +6,11 @@
  * when the parent ends.
  */
 import { readFile } from 'node:fs/promises';
+import { optimizeLater } from '../../system/compiler.js';
 import { secretsInFile } from '../auth/secret.js';
 import { ConfigError, type ConfigInput, loadConfig } from '../config/config.js';
-import { optimizeLater } from '../system/compiler.js';
-import { createLog, type Logger } from '../telemetry/log.js';
-import { Timeline } from '../telemetry/timeline.js';
+import { createLog, type Logger } from '../log/log.js';
+import { Timeline } from '../log/timeline.js';
 import { Daemon } from './daemon.js';
 
 /** Resolves when the node serves. The process runs until it is told to end. @throws ConfigError for wrong settings */

@@ -8,6 +8,7 @@
  *
  * The first worker binds the ports before the others start, so that port 0 is chosen once, by the kernel.
  */
+
 import cluster, { type Worker } from 'node:cluster';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
@@ -20,8 +21,13 @@ import {
   type StopCommand,
   type TopologyView,
 } from '../../cluster/index.js';
+import type { HealthReport } from '../../status/health.js';
+import { History } from '../../status/history.js';
+import type { Traffic } from '../../status/reports.js';
 import type { NativeArena } from '../../store/index.js';
+import { Beat } from '../../system/clock.js';
 import type { Config } from '../config/config.js';
+import { type Ports, withPorts } from '../config/ports.js';
 import type {
   Asker,
   FromWorker,
@@ -31,14 +37,11 @@ import type {
   WorkerBoot,
   WorkerNews,
   WorkerReport,
-} from '../messages.js';
-import { Beat } from '../system/beat.js';
-import { History } from '../telemetry/history.js';
-import type { Logger } from '../telemetry/log.js';
+} from '../ipc/messages.js';
+import { DRAIN_MS_MAX } from '../ipc/messages.js';
+import type { Logger } from '../log/log.js';
 import { SlotLoadMeter } from '../telemetry/slot-load.js';
-import { addTraffic, NO_TRAFFIC, type Traffic } from '../telemetry/traffic.js';
-import type { HealthReport } from './health.js';
-import { type Ports, withPorts } from './ports.js';
+import { addTraffic, NO_TRAFFIC } from '../telemetry/traffic.js';
 
 const LOOK_MS = 500;
 /**
@@ -57,8 +60,6 @@ const BACKOFF_FIRST_MS = 100;
 const BACKOFF_MS_MAX = 5_000;
 /** The time to load the code and attach to the memory. */
 const START_MS_MAX = 10_000;
-/** A worker waits up to 12 s for other nodes' answers, besides its wait for clients. One that takes longer is stuck. */
-export const DRAIN_MS_MAX = 15_000;
 
 type OperateMessage = Extract<FromWorker, { kind: 'operate' }>;
 

@@ -12,10 +12,10 @@ import {
   RegionsRecord,
 } from '../../cluster/index.js';
 import { freshId, grant, type Joined, join, RegionRefusal } from '../../regions/index.js';
+import { type RegionAnswer, type Removal, SharingState } from '../../status/region-responses.js';
 import { ConfigError } from '../config/config.js';
-import type { Asker } from '../messages.js';
-import { changeRecord, counterAfter } from '../primary/membership.js';
-import { type RegionAnswer, type Removal, SharingState } from './answers.js';
+import type { Asker } from '../ipc/messages.js';
+import { changeRecord, counterAfter } from '../registry/records.js';
 import { connectOrigin } from './origin.js';
 import type { RegionsParts } from './parts.js';
 import { seal, unseal } from './seal.js';

@@ -2,8 +2,9 @@
  * Logs each warning about other regions once when it begins, and once when it has ended. Gaps are left out, since the
  * relay logs each of them.
  */
-import type { Logger } from '../telemetry/log.js';
-import type { RegionWarning } from './warnings.js';
+
+import type { RegionWarning } from '../../status/region-warnings.js';
+import type { Logger } from '../log/log.js';
 
 /** A node that has just started needs a moment to read the relay's report. */
 const BEGINS_AFTER_MS = 1_000;

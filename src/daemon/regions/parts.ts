@@ -3,7 +3,7 @@ import type { Henge } from '../../client/index.js';
 import type { ControlPlane, LagLimit, Registry } from '../../cluster/index.js';
 import type { Secrets } from '../auth/secret.js';
 import type { Config } from '../config/config.js';
-import type { Logger } from '../telemetry/log.js';
+import type { Logger } from '../log/log.js';
 
 export interface RegionsParts {
   readonly config: Config;

@@ -7,17 +7,16 @@ import { isDeepStrictEqual } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { canRelay, isLinked, type RegionCommand, type RegionsRecord, relayAmong } from '../../cluster/index.js';
 import { FAILOVER_MS_MIN } from '../../protocol/index.js';
-import type { OwnSide } from '../http/own-client.js';
-import type { Asker } from '../messages.js';
-import { monotonicMs } from '../registry/clock.js';
-import { Beat } from '../system/beat.js';
-import type { RegionAnswer } from './answers.js';
+import type { RegionAnswer } from '../../status/region-responses.js';
+import { regionWarnings } from '../../status/region-warnings.js';
+import { type Knowledge, NO_REGIONS, type RegionsStatus, statusOf } from '../../status/regions.js';
+import { Beat, monotonicMs } from '../../system/clock.js';
+import type { Asker } from '../ipc/messages.js';
+import type { OwnSide } from '../ipc/own-client.js';
 import { Episodes } from './episodes.js';
 import type { RegionsParts } from './parts.js';
 import type { RelayBoot, RelayGap, RelayNews } from './relay-thread.js';
 import { resealed } from './seal.js';
-import { type Knowledge, NO_REGIONS, type RegionsStatus, statusOf } from './status.js';
-import { regionWarnings } from './warnings.js';
 
 const LOOK_MS = 250;
 /** After the last link is removed, the relay deletes notes and the log for this long. */

@@ -4,7 +4,7 @@ import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import type { RegionsRecord } from '../../cluster/index.js';
 import { Relay } from '../../regions/index.js';
 import type { Secrets } from '../auth/secret.js';
-import { connectTo, type OwnSide } from '../http/own-client.js';
+import { connectTo, type OwnSide } from '../ipc/own-client.js';
 import { nextJournalsOf } from './next-journals.js';
 import { connectOrigin } from './origin.js';
 import { unseal } from './seal.js';

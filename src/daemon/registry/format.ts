@@ -16,7 +16,7 @@ import {
   type RegistryRecord,
 } from '../../cluster/index.js';
 import { ConfigError } from '../config/config.js';
-import type { Logger } from '../telemetry/log.js';
+import type { Logger } from '../log/log.js';
 import type { RegistryListener } from './known.js';
 import { MovedError } from './moved.js';
 

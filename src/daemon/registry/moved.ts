@@ -1,5 +1,5 @@
 /**
- * The mark that `henge registry move` puts on a record to keep nodes out of a registry (migrations/move.ts).
+ * The mark that `henge registry move` puts on a record to keep nodes out of a registry (registry/migrations/move.ts).
  *
  * A marked record has a sentence as its format. Releases that know formats refuse the record and print that sentence.
  * For those that do not, one field gets a value that they refuse; the mark keeps the true one.

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isLeased, isSameMemory, type Lease, type RecordKey, untilBeat } from '../../cluster/index.js';
-import { monotonicMs } from './clock.js';
+import { monotonicMs } from '../../system/clock.js';
 
 /** Attempts at holding a record. Each failure means that another process wrote it. */
 const HOLD_ATTEMPTS_MAX = 20;

@@ -14,17 +14,17 @@ import {
   type TopologyView,
 } from '../../cluster/index.js';
 import { redundancyOf } from '../../ring/index.js';
+import { cutLinksOf, observeRecords } from '../../status/assessment.js';
+import { examine, type NodeFacts } from '../../status/health.js';
+import { shareBytesOf, worstLosses } from '../../status/protected-share.js';
+import type { RegionsStatus } from '../../status/regions.js';
+import type { LoadFigures } from '../../status/reports.js';
 import { type Durations, type NativeStats, TIMED } from '../../store/index.js';
-import { cutLinksOf, observeRecords } from '../assessment.js';
-import type { WorkerReport } from '../messages.js';
-import type { LoadFigures } from '../primary/balancer.js';
-import { examine, type NodeFacts } from '../primary/health.js';
-import { shareBytesOf, worstLosses } from '../protected-share.js';
-import type { RegionsStatus } from '../regions/status.js';
-import { COMMIT, VERSION } from '../version.js';
+import { COMMIT, VERSION } from '../../system/version.js';
+import type { WorkerReport } from '../ipc/messages.js';
+import type { RefusalCounts } from '../log/refused-connections.js';
 import { DEPRECATED_METRICS } from './deprecated-metrics.js';
 import { EventLoopLag, LAG_STATISTICS, NO_LAG } from './event-loop-lag.js';
-import type { RefusalCounts } from './refusals.js';
 import { RELAY_METRICS } from './relay-metrics.js';
 
 /** The figures behind all metrics, at one moment. */

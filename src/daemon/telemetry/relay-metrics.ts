@@ -4,7 +4,7 @@
  * Their names begin with henge_relay_, because henge_regions counts pieces of memory. No label is called `region`,
  * because many scrape jobs give that label to their targets.
  */
-import { type FollowedStatus, type FollowerStatus, NO_REGIONS, type RegionsStatus } from '../regions/status.js';
+import { type FollowedStatus, type FollowerStatus, NO_REGIONS, type RegionsStatus } from '../../status/regions.js';
 
 interface Figures {
   /** The node's name. */

@@ -5,6 +5,7 @@
  * A plan that swapped them would gain less than it expects, and the next plan would swap others. So a slot's hits are
  * discounted by the Good-Turing estimate (Good, Biometrika 1953), and slots with few hits are not reported.
  */
+
 import {
   LOAD_ROUND_MS,
   type NodeLoad,
@@ -13,13 +14,7 @@ import {
   type TopologyView,
 } from '../../cluster/index.js';
 import { leaderFinder } from '../../ring/index.js';
-
-/** A worker's requests since its last report, and the slots of a uniform sample of them. */
-export interface SlotSample {
-  readonly requests: number;
-  readonly seconds: number;
-  readonly slots: readonly number[];
-}
+import type { SlotSample } from '../../status/reports.js';
 
 const HITS_MIN = 3;
 /** Good-Turing needs this many slots with the same number of hits. */

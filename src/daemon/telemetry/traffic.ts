@@ -5,35 +5,10 @@
  * Clients are counted. Keys and slots are estimated from a sample of the requests (native/commands/key_sample.h),
  * so only those with a hundredth of all requests are reported: the others are noise.
  */
+
 import { Role } from '../../protocol/index.js';
+import type { ClientTraffic, Rated, SlotSample, Traffic } from '../../status/reports.js';
 import type { NativeWorker } from '../../store/index.js';
-import type { SlotSample } from './slot-load.js';
-
-export interface Rated {
-  readonly requestsPerSecond: number;
-}
-
-interface ClientTraffic extends Rated {
-  /** As the client calls itself; clients of the same name, user and address are one. */
-  readonly name: string;
-  readonly user?: string | undefined;
-  readonly address: string;
-}
-
-interface SlotTraffic extends Rated {
-  readonly slot: number;
-}
-
-interface KeyTraffic extends SlotTraffic {
-  /** The key's first bytes as Latin-1, which keeps every byte. */
-  readonly key: string;
-}
-
-export interface Traffic {
-  readonly clients: readonly ClientTraffic[];
-  readonly keys: readonly KeyTraffic[];
-  readonly slots: readonly SlotTraffic[];
-}
 
 export const NO_TRAFFIC: Traffic = { clients: [], keys: [], slots: [] };
 

@@ -30,13 +30,14 @@ import {
   textFrame,
   userChallenge,
 } from '../../protocol/index.js';
+import type { HealthReport } from '../../status/health.js';
 import { type ControlFrame, type NativeArena, type NativeWorker, SlotFlag, SlotState } from '../../store/index.js';
+import { COMMIT, VERSION } from '../../system/version.js';
+import type { Authenticator } from '../auth/authenticator.js';
 import { clusterIdOf } from '../auth/peer-dial.js';
 import { checkPeer, peerChallenge } from '../auth/peer-secret.js';
-import type { Rights, UserDoor } from '../auth/users.js';
-import type { WorkerBoot } from '../messages.js';
-import type { HealthReport } from '../primary/health.js';
-import { COMMIT, VERSION } from '../version.js';
+import type { Rights } from '../auth/rights.js';
+import type { WorkerBoot } from '../ipc/messages.js';
 import { Inventory } from './inventory.js';
 
 export interface ControlAnswer {
@@ -88,7 +89,7 @@ export class Control {
     private readonly native: Pick<NativeWorker, 'slotSets' | 'countItems' | 'tls' | 'address'>,
     private readonly core: Pick<WorkerCore, 'clocks' | 'topology' | 'unreachable'>,
     /** Undefined: clients need no user. */
-    private readonly users?: UserDoor,
+    private readonly users?: Authenticator,
   ) {
     this.health = boot.health;
     this.#inventory = new Inventory(boot.self.number, arena.slotsPerSegment, native);
@@ -166,7 +167,7 @@ export class Control {
     return { frame: answer, isWelcome: true };
   }
 
-  #challengeUser(users: UserDoor, frame: ControlFrame, guest: Guest): ControlAnswer {
+  #challengeUser(users: Authenticator, frame: ControlFrame, guest: Guest): ControlAnswer {
     const hello = readUserHello(frame.value);
     if (hello === undefined) {
       return last(Status.REFUSED, frame.requestId, 'this node serves only its users: give a user and a password');

@@ -3,7 +3,8 @@
  * requests never wait for this code:
  *
  *   sockets ◀──▶ engine ──▶ news ──▶ Dispatcher ─┬▶ the worker's core (cluster/worker/): frames of other nodes, links
- *                   ▲                            └▶ control.ts, operator-door.ts: hello, topology, statistics, commands
+ *                   ▲                            └▶ control.ts, operator-endpoint.ts: hello, topology, statistics,
+ * commands
  *                   │                               entry.ts, redis-port.ts: FORWARD, passwords of Redis clients
  *                   └── greet(), answer(), publish() ...
  */
@@ -11,12 +12,12 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { type ClusterSide, Dispatcher, type ForwardingEntry } from '../../cluster/index.js';
 import { Opcode, Role, Status, textFrame } from '../../protocol/index.js';
 import type { ControlFrame, EngineOptions, Io, NativeTlsStream, NativeWorker } from '../../store/index.js';
-import type { WorkerReport } from '../messages.js';
-import { until } from '../system/until.js';
-import type { RefusalCounts } from '../telemetry/refusals.js';
+import { until } from '../../system/until.js';
+import type { WorkerReport } from '../ipc/messages.js';
+import type { RefusalCounts } from '../log/refused-connections.js';
 import { TrafficMeter } from '../telemetry/traffic.js';
 import type { Control, Guest } from './control.js';
-import type { OperatorDoor } from './operator-door.js';
+import type { OperatorEndpoint } from './operator-endpoint.js';
 import type { RedisPort } from './redis-port.js';
 
 /** How long connections may take to send their last answers. */
@@ -32,7 +33,7 @@ const NOTHING = Buffer.alloc(0);
 export interface DataPlaneOptions extends EngineOptions {
   readonly native: NativeWorker;
   readonly control: Control;
-  readonly operators: OperatorDoor;
+  readonly operators: OperatorEndpoint;
   readonly cluster: ClusterSide;
   readonly entry: Pick<ForwardingEntry, 'take' | 'ended'>;
   readonly redis: Pick<RedisPort, 'login'>;

@@ -1,9 +1,10 @@
 /**
  * What a node holds, as far as the topology cannot tell: the items of the slots that it leads, and the slots of which
- * its copy is incomplete. STATS carries both, and daemon/assessment.ts adds them up for the cluster.
+ * its copy is incomplete. STATS carries both, and status/assessment.ts adds them up for the cluster.
  *
  * Items are counted in the index, because keys may be spread over the slots in any way. A large store is sampled.
  */
+
 import {
   bothBits,
   eitherBits,
@@ -15,6 +16,7 @@ import {
   type TopologyView,
 } from '../../cluster/index.js';
 import { epochRows, ROW_MAX, RowMark, RowRole, roleOf } from '../../ring/index.js';
+import type { Holdings, ItemCounts } from '../../status/reports.js';
 import { type NativeStats, type NativeWorker, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 
 /** Bounds of one count. It takes a few milliseconds then, and a sample of this size errs by less than one per cent. */
@@ -30,18 +32,6 @@ const LOOKS_UNTIL_LAGGING = 3;
 /** Groups of slots. The members follow, by their index in the topology. */
 const [OTHER, LED, FIRST_MEMBER] = [0, 1, 2];
 const GROUPS = 256;
-
-export interface ItemCounts {
-  /** Items of the slots that the node leads. */
-  readonly ledItems: number;
-  /** By their leader's name: items of the slots in which the node is next in line. */
-  readonly backedItems: readonly (readonly [leader: string, items: number])[];
-}
-
-export interface Holdings extends ItemCounts {
-  /** Slots of which the node's copy is not in sync, as bits in base64; empty if there are none. */
-  readonly incomplete: string;
-}
 
 /** This node's place in the rows of an epoch. */
 interface Places {

@@ -6,10 +6,11 @@ import { createHash } from 'node:crypto';
 import { machine, release, type } from 'node:os';
 import { byteList } from '../../protocol/index.js';
 import type { ControlFrame, NativeWorker } from '../../store/index.js';
-import { rightsOf, TOO_MANY, type UserDoor } from '../auth/users.js';
+import { VERSION } from '../../system/version.js';
+import { type Authenticator, TOO_MANY } from '../auth/authenticator.js';
+import { rightsOf } from '../auth/rights.js';
 import { ACK_LEVELS } from '../config/config.js';
-import type { WorkerBoot } from '../messages.js';
-import { VERSION } from '../version.js';
+import type { WorkerBoot } from '../ipc/messages.js';
 import type { Guest } from './control.js';
 
 /** Clients know this error by its text. */
@@ -21,7 +22,7 @@ export class RedisPort {
     private readonly boot: WorkerBoot,
     private readonly native: Pick<NativeWorker, 'serveRedis' | 'listenRedis' | 'login' | 'address'>,
     /** Undefined: clients need no user. */
-    private readonly users: UserDoor | undefined,
+    private readonly users: Authenticator | undefined,
   ) {}
 
   /** Serves Redis clients on a listening socket. */

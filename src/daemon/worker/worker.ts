@@ -13,21 +13,20 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { DROP_DELAY_MS, type NodeRole, SlotSets, type TopologyMember, WorkerCore } from '../../cluster/index.js';
 import { Role } from '../../protocol/index.js';
+import { ORPHANED } from '../../status/health.js';
 import { loadAddon, type NativeCertificates, type NativeWorker, SIBLING } from '../../store/index.js';
+import { Beat, monotonicMs } from '../../system/clock.js';
+import { surviveClosedTerminal } from '../../system/closed-terminal.js';
+import { optimizeLater } from '../../system/compiler.js';
+import { Authenticator } from '../auth/authenticator.js';
 import { dialPeer, TlsFailure } from '../auth/peer-dial.js';
-import { UserDoor } from '../auth/users.js';
-import type { FromWorker, ToWorker, WorkerBoot } from '../messages.js';
-import { ORPHANED } from '../primary/health.js';
-import { monotonicMs } from '../registry/clock.js';
-import { Beat } from '../system/beat.js';
-import { surviveClosedTerminal } from '../system/closed-terminal.js';
-import { optimizeLater } from '../system/compiler.js';
-import { logClusterEvent } from '../telemetry/cluster-log.js';
-import { createLog } from '../telemetry/log.js';
-import { Refusals } from '../telemetry/refusals.js';
+import type { FromWorker, ToWorker, WorkerBoot } from '../ipc/messages.js';
+import { logClusterEvent } from '../log/cluster-events.js';
+import { createLog } from '../log/log.js';
+import { Refusals } from '../log/refused-connections.js';
 import { Control } from './control.js';
 import { DataPlane } from './data-plane.js';
-import { OperatorDoor } from './operator-door.js';
+import { OperatorEndpoint } from './operator-endpoint.js';
 import { RedisPort } from './redis-port.js';
 
 /** Connections that may wait to be accepted: enough for a burst of reconnecting clients. */
@@ -74,7 +73,7 @@ class NodeWorker {
   readonly #control: Control;
   readonly #plane: DataPlane;
   readonly #redis: RedisPort;
-  readonly #operators = new OperatorDoor(tell, () => SlotSets.read(this.#native).led);
+  readonly #operators = new OperatorEndpoint(tell, () => SlotSets.read(this.#native).led);
   readonly #certificates: NativeCertificates | undefined;
   readonly #refusals = new Refusals(log);
   #isDraining = false;
@@ -108,7 +107,7 @@ class NodeWorker {
       log: (event, details) => logClusterEvent(log, event, details),
     });
     const users =
-      config.users === undefined ? undefined : new UserDoor(config.users, secret, log, boot.previousSecrets);
+      config.users === undefined ? undefined : new Authenticator(config.users, secret, log, boot.previousSecrets);
     this.#control = new Control(boot, arena, this.#native, this.#core, users);
     this.#control.onRefusedCertificate = (connection, reason) =>
       this.#refusals.certificate(this.#native.address(connection), reason);

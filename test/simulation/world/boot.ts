@@ -1,6 +1,6 @@
 /** The settings that a daemon gives its workers, as far as simulated ones need them. */
 import type { TopologyView } from '../../../src/cluster/index.js';
-import type { WorkerBoot } from '../../../src/daemon/messages.js';
+import type { WorkerBoot } from '../../../src/daemon/ipc/messages.js';
 import type { NativeWorker } from '../../../src/store/index.js';
 import type { Machine, WorldOptions } from './parts.js';
 

@@ -105,7 +105,7 @@ export class ControlProcess {
 
   /** Asks other nodes to lead this node's slots. Calls `relieved` when they do, or when that takes too long. */
   rest(relieved: () => void): void {
-    // The same limits as in daemon/primary/resting.ts.
+    // The same limits as in daemon/membership/graceful-stop.ts.
     const [unheardMsMax, pollMs] = [3_000, 10];
     this.#plane?.member.rest();
     const askedAtMs = this.#node.monoMs;

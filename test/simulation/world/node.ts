@@ -214,7 +214,7 @@ export class SimNode implements Machine {
   }
 
   /**
-   * Stops the daemon as planned (resting.ts, data-plane.ts). Calls `stopped` unless something else ended it
+   * Stops the daemon as planned (graceful-stop.ts, data-plane.ts). Calls `stopped` unless something else ended it
    * first.
    */
   stop(losesMemory: boolean, stopped: () => void): void {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { csvRequests } from '../../../src/bench/workload/trace-csv.js';
-import { decodeText } from '../../../src/daemon/system/text.js';
+import { decodeText } from '../../../src/system/text-files.js';
 
 const SEEDED = { seed: 37, numRuns: 200 };
 const read = (text: string) => [...csvRequests(decodeText(Buffer.from(text)))];

@@ -2,7 +2,7 @@ import { InvalidArgumentError } from 'commander';
 import { describe, expect, it } from 'vitest';
 import { parseBytes, parseCount, parseDuration, UsageError } from '../../../src/cli/command.js';
 import { printable, valueFrom } from '../../../src/cli/value.js';
-import { toJson } from '../../../src/daemon/json.js';
+import { toJson } from '../../../src/formats/json.js';
 
 describe('arguments', () => {
   it('reads durations, and refuses what is none', () => {

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { progressLine, progressLines } from '../../../src/cli/progress.js';
 import type { RebalanceStatus } from '../../../src/cluster/index.js';
-import { fractionDone, whatChanges } from '../../../src/daemon/wording.js';
+import { fractionDone, whatChanges } from '../../../src/formats/wording.js';
 
 const MIB = 1024 ** 2;
 

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { ROOT } from '../../../bench/paths.js';
 import { versionsOf } from '../../../src/cli/versions.js';
-import { VERSION } from '../../../src/daemon/version.js';
+import { VERSION } from '../../../src/system/version.js';
 
 const node = (name: string, version: string, commit = '') => ({ name, version, commit, isAnswering: true });
 const read = (path: string) => readFileSync(join(ROOT, path), 'utf8');

@@ -8,8 +8,8 @@ import {
   topologyView,
 } from '../../../src/cluster/index.js';
 import { LASTING_ROUNDS } from '../../../src/cluster/load/rounds.js';
-import { Balancer } from '../../../src/daemon/primary/balancer.js';
-import { createLog } from '../../../src/daemon/telemetry/log.js';
+import { createLog } from '../../../src/daemon/log/log.js';
+import { Balancer } from '../../../src/daemon/membership/leader-balancer.js';
 import { leaderFinder } from '../../../src/ring/index.js';
 import { nodeLoad } from '../../support/node-load.js';
 import { smallTopology } from '../../support/tables.js';

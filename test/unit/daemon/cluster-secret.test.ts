@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { PermanentRecords } from '../../../src/cluster/control/permanent.js';
 import { foundingTopology } from '../../../src/cluster/index.js';
 import { type Secrets, secretFingerprint, secretsIn, secretsText } from '../../../src/daemon/auth/secret.js';
-import { DraftRecords } from '../../../src/daemon/migrations/draft.js';
-import { admitSecrets } from '../../../src/daemon/primary/cluster-secret.js';
+import { admitSecrets } from '../../../src/daemon/membership/cluster-secret.js';
+import { DraftRecords } from '../../../src/daemon/registry/migrations/dry-run.js';
 
 const BASE = ['a', 'b'].map((name, at) => ({ name, number: at + 1, zone: 'z', weight: 1 }));
 const TOPOLOGY = foundingTopology(BASE, { cluster: 'c' });

@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { describeConfig, loadConfig } from '../../../src/daemon/config/config.js';
 import { reachableAddress } from '../../../src/daemon/config/machine.js';
-import { networkOf, parseDuration, parseHostPort, parseSize } from '../../../src/daemon/config/units.js';
-import { whereaboutsOf } from '../../../src/daemon/primary/membership.js';
+import { whereaboutsOf } from '../../../src/daemon/membership/member-record.js';
+import { networkOf, parseHostPort } from '../../../src/formats/addresses.js';
+import { parseDuration, parseSize } from '../../../src/formats/units.js';
 
 let folder: string;
 beforeAll(() => {

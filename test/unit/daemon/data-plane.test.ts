@@ -4,10 +4,10 @@ import { connect, type Socket } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ClusterSide } from '../../../src/cluster/index.js';
-import type { WorkerBoot } from '../../../src/daemon/messages.js';
+import type { WorkerBoot } from '../../../src/daemon/ipc/messages.js';
 import { Control } from '../../../src/daemon/worker/control.js';
 import { DataPlane } from '../../../src/daemon/worker/data-plane.js';
-import type { OperatorDoor } from '../../../src/daemon/worker/operator-door.js';
+import type { OperatorEndpoint } from '../../../src/daemon/worker/operator-endpoint.js';
 import type { RedisPort } from '../../../src/daemon/worker/redis-port.js';
 import {
   frameBytes,
@@ -76,7 +76,7 @@ function serve({ clientsMax = 10, workers = 1, farewellMs = 5_000, onAnswers = (
           unreachable: [],
         }),
         // These tests send no frames to these.
-        operators: {} as OperatorDoor,
+        operators: {} as OperatorEndpoint,
         entry: { take: () => false, ended: () => {} },
         redis: {} as RedisPort,
         cluster: { onAnswers } as unknown as ClusterSide,

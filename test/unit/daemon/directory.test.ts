@@ -3,9 +3,9 @@ import { cp, mkdir, mkdtemp, readdir, rename, rm, unlink, utimes, writeFile } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { DirectoryRegistry } from '../../../src/daemon/registry/directory.js';
-import { lockPlace } from '../../../src/daemon/registry/process-lock.js';
-import { VersionedFiles } from '../../../src/daemon/registry/versions.js';
+import { lockPlace } from '../../../src/daemon/registry/directory/process-lock.js';
+import { DirectoryRegistry } from '../../../src/daemon/registry/directory/registry.js';
+import { VersionedFiles } from '../../../src/daemon/registry/directory/versions.js';
 
 let folder: string;
 let registry: DirectoryRegistry;

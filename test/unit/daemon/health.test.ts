@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { TopologyMember } from '../../../src/cluster/index.js';
-import { examine, type NodeFacts } from '../../../src/daemon/primary/health.js';
+import { examine, type NodeFacts } from '../../../src/status/health.js';
 
 const SELF: TopologyMember = { name: 'a', number: 1, address: '', zone: 'default', weight: 1, state: 'in' };
 const SERVING: NodeFacts = {

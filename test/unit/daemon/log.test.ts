@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { readable } from '../../../src/daemon/telemetry/log.js';
+import { readable } from '../../../src/daemon/log/log.js';
 
 const time = '2026-01-02T03:04:05.678Z';
 

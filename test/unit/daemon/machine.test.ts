@@ -5,9 +5,9 @@ import os from 'node:os';
 import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { shortageOf } from '../../../src/daemon/arena/memory-limit.js';
 import { loadConfig } from '../../../src/daemon/config/config.js';
 import { memoryRoom, reachableAddress } from '../../../src/daemon/config/machine.js';
-import { shortageOf } from '../../../src/daemon/primary/room.js';
 import { scratch } from '../../support/daemon.js';
 
 const MIB = 2 ** 20;

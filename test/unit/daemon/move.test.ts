@@ -1,8 +1,8 @@
 /** No interruption or order of moves lets nodes start in two registries, or loses a record. */
 import { expect, test } from 'vitest';
 import { foundingTopology, type RecordKey } from '../../../src/cluster/index.js';
-import { DraftRecords, type Records } from '../../../src/daemon/migrations/draft.js';
-import { type MoveOrder, moveCluster } from '../../../src/daemon/migrations/move.js';
+import { DraftRecords, type Records } from '../../../src/daemon/registry/migrations/dry-run.js';
+import { type MoveOrder, moveCluster } from '../../../src/daemon/registry/migrations/move.js';
 
 const SECRET = 'the secret that the folder keeps';
 

@@ -4,8 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { TopologyView } from '../../../src/cluster/index.js';
 import { dialPeer } from '../../../src/daemon/auth/peer-dial.js';
 import { loadConfig } from '../../../src/daemon/config/config.js';
-import type { WorkerBoot } from '../../../src/daemon/messages.js';
-import { HEALTHY } from '../../../src/daemon/primary/health.js';
+import type { WorkerBoot } from '../../../src/daemon/ipc/messages.js';
 import { Control, type Guest } from '../../../src/daemon/worker/control.js';
 import {
   frameBytes,
@@ -23,6 +22,7 @@ import {
   userChallenge,
   userHello,
 } from '../../../src/protocol/index.js';
+import { HEALTHY } from '../../../src/status/health.js';
 import { loadAddon, type NativeArena, type NativeWorker } from '../../../src/store/index.js';
 
 const SECRET = 'a secret that is long enough';

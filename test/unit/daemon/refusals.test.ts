@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Refusals } from '../../../src/daemon/telemetry/refusals.js';
+import { Refusals } from '../../../src/daemon/log/refused-connections.js';
 
 function watched() {
   const lines: Record<string, unknown>[] = [];

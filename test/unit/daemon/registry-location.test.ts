@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { maskPasswords, parseRegistryLocation } from '../../../src/daemon/registry/location.js';
+import { maskPasswords, parseRegistryLocation } from '../../../src/daemon/config/registry-location.js';
 
 test('a folder is taken as it is', () => {
   expect(parseRegistryLocation('dir:/var/lib/henge')).toEqual({ kind: 'directory', path: '/var/lib/henge' });

@@ -3,15 +3,15 @@ import { homedir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, afterEach, describe, expect, test, vi } from 'vitest';
+import { type Footprint, PidFile } from '../../../src/daemon/arena/pid-file.js';
 import { Certificates } from '../../../src/daemon/auth/certificates.js';
 import { secretsInFile } from '../../../src/daemon/auth/secret.js';
-import { readUsers, userWith, writeUsers } from '../../../src/daemon/auth/users.js';
+import { readUsers, userWith, writeUsers } from '../../../src/daemon/auth/users-file.js';
 import { describeConfig, loadConfig } from '../../../src/daemon/config/config.js';
 import { processorQuota } from '../../../src/daemon/config/machine.js';
-import { type Footprint, FootprintFile } from '../../../src/daemon/primary/footprint.js';
-import { decodeText, readText } from '../../../src/daemon/system/text.js';
-import { silentLog } from '../../../src/daemon/telemetry/log.js';
+import { silentLog } from '../../../src/daemon/log/log.js';
 import { loadAddon } from '../../../src/store/index.js';
+import { decodeText, readText } from '../../../src/system/text-files.js';
 import { TestAuthority } from '../../support/certificates.js';
 import { scratch } from '../../support/daemon.js';
 
@@ -161,7 +161,7 @@ describe('in a container', () => {
   test('a temporary folder that cannot be written costs only the footprint', () => {
     // Root ignores permissions, but cannot make a folder in a file either.
     vi.stubEnv('XDG_RUNTIME_DIR', file('', 'not-a-folder'));
-    const footprint = new FootprintFile({ name: 'a', registry: 'etcd:http://127.0.0.1:2379' });
+    const footprint = new PidFile({ name: 'a', registry: 'etcd:http://127.0.0.1:2379' });
     expect(footprint.read()).toBeUndefined();
     expect(() => footprint.write({} as Footprint)).toThrow(/ENOTDIR/);
     expect(() => footprint.remove()).not.toThrow();

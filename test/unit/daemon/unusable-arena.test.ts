@@ -2,10 +2,10 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { clearUnusableArena } from '../../../src/daemon/primary/unusable-arena.js';
-import { bootId } from '../../../src/daemon/system/processes.js';
-import type { Logger } from '../../../src/daemon/telemetry/log.js';
+import { clearUnusableArena } from '../../../src/daemon/arena/unusable.js';
+import type { Logger } from '../../../src/daemon/log/log.js';
 import { type ArenaOptions, loadAddon } from '../../../src/store/index.js';
+import { bootId } from '../../../src/system/processes.js';
 import { scratch } from '../../support/daemon.js';
 
 const MIB = 2 ** 20;

@@ -113,7 +113,7 @@ from a registry in Kubernetes.
 {{- end }}
 {{- end }}
 
-{{- /* Bytes of a size, as parseSize() in src/daemon/config/units.ts reads it; nothing if it is none. */}}
+{{- /* Bytes of a size, as parseSize() in src/formats/units.ts reads it; nothing if it is none. */}}
 {{- define "henge.bytesOfSize" }}
 {{- $size := `^(\d.*?)\s*([kmgt]?)i?(?:b|bytes?)?$` }}
 {{- $text := trimAll "\"'“”‘’ \t\r\n" . | lower }}

@@ -3,8 +3,8 @@ import { isUtf8 } from 'node:buffer';
 import { HengeError } from '../../../client/base/errors.js';
 import { decodeValue } from '../../../client/codec/codec.js';
 import { decompressUpTo } from '../../../client/codec/compression.js';
+import { toJson } from '../../../formats/json.js';
 import { Encoding } from '../../../protocol/index.js';
-import { toJson } from '../../json.js';
 import { JSON_TYPE, TEXT_TYPE } from '../respond.js';
 
 const BYTES_TYPE = 'application/octet-stream';

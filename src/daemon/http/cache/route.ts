@@ -9,9 +9,9 @@
  * thread or process with HTTP connections can serve this route.
  */
 import { HengeError, type HengeErrorCode } from '../../../client/index.js';
+import { OwnClient, type OwnSide } from '../../ipc/own-client.js';
 import { Budget } from '../budget.js';
 import { checkRight, type HttpCall } from '../gate.js';
-import { OwnClient, type OwnSide } from '../own-client.js';
 import { HttpError } from '../respond.js';
 import { DEADLINE_MS, findItem } from './item.js';
 import { etagOf, preconditionsOf } from './preconditions.js';

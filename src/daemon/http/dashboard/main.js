@@ -3,7 +3,7 @@
  * behind the # of its address, it shows that node alone.
  */
 
-import { summaryOf } from '../../telemetry/history.ts';
+import { summaryOf } from '../../../status/history.js';
 import {
   bytes,
   copiesText,
@@ -19,7 +19,7 @@ import {
   percent,
   versionText,
   whatChanges,
-} from '../../wording.ts';
+} from '../../../formats/wording.js';
 import { drawCurves } from './curves.js';
 import { growth, only, percentile, rate } from './figures.js';
 import { assignLooks, nodeColor, swatch } from './looks.js';

@@ -1,5 +1,5 @@
 /** The panel of links: the regions that this cluster follows, and those that follow it. */
-import { bytes, count, duration } from '../../wording.ts';
+import { bytes, count, duration } from '../../../formats/wording.js';
 import { $, element } from './write.js';
 
 const prefixesOf = ({ prefixes }) =>

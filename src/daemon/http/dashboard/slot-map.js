@@ -4,7 +4,7 @@
  */
 import { onThemeChange, resolved } from '../../../charts/browser/theme.ts';
 import { Tip } from '../../../charts/browser/tip.ts';
-import { count } from '../../wording.ts';
+import { count } from '../../../formats/wording.js';
 import { lookOf, nodeColor, swatch } from './looks.js';
 import { $, element } from './write.js';
 

@@ -1,0 +1,116 @@
+/**
+ * The footprint is a small file that tells the next daemon of this node which processes serve, on which port, and with
+ * which memory. It is next to the registry's records, or in the user's folder for temporary files if the registry is
+ * not a folder. Its reader checks it against /proc. A node without a writable temporary folder runs without it.
+ */
+import { createHash } from 'node:crypto';
+import { readFileSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { z } from 'zod';
+import { makeFolder, replaceFile } from '../../system/files.js';
+import { bootId, ProcessMark, processMark } from '../../system/processes.js';
+import { type Config, ConfigError } from '../config/config.js';
+import { parseRegistryLocation } from '../config/registry-location.js';
+
+const Footprint = z.object({
+  cluster: z.string(),
+  incarnation: z.string(),
+  bootId: z.string(),
+  /** The data port, as it was bound. */
+  port: z.int(),
+  redisPort: z.int().optional(),
+  /** The settings that the memory was made for. A daemon with other settings cannot use it. */
+  memory: z.int(),
+  maxValue: z.int(),
+  arena: z.string().optional(),
+  /** Only older releases compare it. */
+  rf: z.int(),
+  primary: ProcessMark,
+  workers: z.array(ProcessMark),
+});
+export type Footprint = Readonly<z.infer<typeof Footprint>>;
+
+export function footprintOf(
+  { memory, maxValue, rf, arena }: Config,
+  node: Pick<Footprint, 'cluster' | 'incarnation' | 'port' | 'redisPort'> & { readonly workers: readonly number[] },
+): Footprint {
+  const primary = processMark(process.pid);
+  if (primary === undefined) throw new Error('/proc does not show this process');
+  const workers = node.workers.flatMap((pid) => processMark(pid) ?? []);
+  return { memory, maxValue, rf, arena, ...node, bootId: bootId(), primary, workers };
+}
+
+export class PidFile {
+  readonly path: string;
+  /** Why the folder could not be made. It is then never used, because another user may make it later. */
+  readonly #obstacle: Error | undefined;
+
+  constructor({ name, registry }: Pick<Config, 'name' | 'registry'>) {
+    const { folder, obstacle } = folderFor(registry);
+    this.path = join(folder, `${name}.json`);
+    this.#obstacle = obstacle;
+  }
+
+  /** Undefined when there is none, or none that this release can read. */
+  read(): Footprint | undefined {
+    if (this.#obstacle) return undefined;
+    try {
+      return Footprint.safeParse(JSON.parse(readFileSync(this.path, 'utf8'))).data;
+    } catch {
+      // Missing, or cut off by a crash of the machine, which no process outlived.
+      return undefined;
+    }
+  }
+
+  write(footprint: Footprint): void {
+    if (this.#obstacle) throw this.#obstacle;
+    // The registry's folder may have been removed.
+    makeFolder(dirname(this.path));
+    replaceFile(this.path, `${JSON.stringify(footprint, undefined, 2)}\n`);
+  }
+
+  remove(): void {
+    if (this.#obstacle) return;
+    try {
+      rmSync(this.path, { force: true });
+    } catch {
+      // The folder is read-only. The file does no harm, because its processes are gone when it is read.
+    }
+  }
+}
+
+function folderFor(registry: string): { readonly folder: string; readonly obstacle?: Error } {
+  const location = parseRegistryLocation(registry);
+  if (location.kind === 'directory') {
+    try {
+      return { folder: made(join(location.path, '.nodes')) };
+    } catch (cause) {
+      throw new ConfigError(`--registry ${registry}: ${(cause as Error).message}`);
+    }
+  }
+  const user = process.getuid?.() ?? 0;
+  // Outside pods, one name may mean clusters in several namespaces.
+  const account = location.kind === 'kubernetes' ? (process.env.HENGE_KUBERNETES_ACCOUNT ?? '') : '';
+  const digest = createHash('sha256')
+    .update(registry + account)
+    .digest('hex')
+    .slice(0, 16);
+  const above = join(process.env.XDG_RUNTIME_DIR || tmpdir(), `henge-${user}`);
+  try {
+    return { folder: made(join(made(above), digest)) };
+  } catch (error) {
+    if (error instanceof ConfigError) throw error;
+    return { folder: join(above, digest), obstacle: error as Error };
+  }
+}
+
+/** Makes the folder. The folder above may be open to everybody, so another user may have made it first. */
+function made(folder: string): string {
+  makeFolder(folder);
+  const { uid, mode } = statSync(folder);
+  if (uid !== process.getuid?.() || (mode & 0o022) !== 0) {
+    throw new ConfigError(`${folder} is for a file about this node's processes, but other users may write there`);
+  }
+  return folder;
+}

@@ -1,0 +1,163 @@
+/**
+ * Signs users in, by a proof (protocol/password.ts) or by a password.
+ *
+ * The users file is read again when it changes. Users whose rights or passwords have changed lose their connections.
+ */
+
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import { type StatsListener, watchFile } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type Conversation,
+  freshNonce,
+  isClientProof,
+  isPassword,
+  NONCE_BYTES,
+  SALT_BYTES,
+  serverProof,
+  type UserChallenge,
+  type UserHello,
+  type Verifier,
+  verifierOf,
+} from '../../protocol/index.js';
+import type { ProblemLog } from '../log/log.js';
+import { FailedLogins } from './failed-logins.js';
+import { type Rights, rightsOf } from './rights.js';
+import { type Entitled, EVERYTHING } from './roles.js';
+import { ITERATIONS, readUsers, type User, type Users } from './users-file.js';
+
+/** The user of a node's own client. All nodes derive its password from their secret. The file cannot have this name. */
+const OWN_USER = '.node';
+const LOOK_MS = 500;
+export const TOO_MANY = 'too many wrong passwords came from your address: wait a minute';
+const NOTHING = Buffer.alloc(0);
+
+export const ownCredentials = (secret: string): { readonly user: string; readonly password: string } => ({
+  user: OWN_USER,
+  password: createHmac('sha256', secret).update('henge own client').digest('hex'),
+});
+
+export interface Login {
+  readonly user: string;
+  readonly password: string;
+  readonly address: string;
+}
+
+export interface Welcome {
+  readonly rights: Rights;
+  readonly proof: Buffer;
+}
+
+export class Authenticator {
+  readonly #attempts = new FailedLogins();
+  #users: Users;
+  /** The last correct password of each user, as a hash, because browsers send the password with every request. */
+  readonly #known = new WeakMap<User, Buffer>();
+  readonly #hashKey = randomBytes(NONCE_BYTES);
+  /** The last sign-in of each address. The next one waits for it, so parallel guesses cannot exceed the limits. */
+  readonly #logins = new Map<string, Promise<unknown>>();
+  /** Called with the names of users whose rights or passwords have changed. */
+  onChanged: (names: ReadonlySet<string>) => void = () => {};
+
+  /** @throws Error when the file cannot be used */
+  constructor(
+    private readonly file: string,
+    private readonly secret: string,
+    private readonly log: ProblemLog,
+    /** Other nodes may still sign in with one of these. */
+    private readonly previousSecrets: readonly string[] = [],
+  ) {
+    this.#users = readUsers(file);
+    watchFile(file, { interval: LOOK_MS, persistent: false }, this.#onFile);
+  }
+
+  /** Challenges unknown users too, so that nobody learns which users exist. */
+  challenge({ user }: UserHello): UserChallenge {
+    const { salt, iterations } = this.#verifiersOf(user)[0] ?? { salt: this.#saltFor(user), iterations: ITERATIONS };
+    return { nonce: freshNonce(), salt, iterations };
+  }
+
+  /** Returns a sentence when the proof is wrong. */
+  check(conversation: Conversation, proof: Buffer, address: string): Welcome | string {
+    const { user } = conversation.hello;
+    if (!this.#attempts.mayTry(address, user)) return TOO_MANY;
+    const verifier = this.#verifiersOf(user).find((one) => isClientProof(proof, one, conversation));
+    if (verifier === undefined) return this.#refuse(user, address);
+    const rights = rightsOf(user === OWN_USER ? EVERYTHING : (this.#users[user] as Entitled));
+    return { rights, proof: serverProof(verifier.serverKey, conversation) };
+  }
+
+  /** Resolves to a sentence when the password is wrong. */
+  async login(login: Login): Promise<Entitled | string> {
+    const known = this.#recognize(login);
+    if (known !== undefined) return known;
+    const { address } = login;
+    const next = () => this.#recognize(login) ?? this.#try(login);
+    const outcome = (this.#logins.get(address) ?? Promise.resolve()).then(next, next);
+    this.#logins.set(address, outcome);
+    try {
+      return await outcome;
+    } finally {
+      if (this.#logins.get(address) === outcome) this.#logins.delete(address);
+    }
+  }
+
+  /** Finds the user without the slow check when the password is the last correct one. */
+  #recognize({ user, password }: Login): User | undefined {
+    const found = this.#find(user);
+    const known = found && this.#known.get(found);
+    return known !== undefined && timingSafeEqual(known, this.#hashOf(password)) ? found : undefined;
+  }
+
+  /** The check takes as long for an unknown user as for others. */
+  async #try({ user, password, address }: Login): Promise<User | string> {
+    if (!this.#attempts.mayTry(address, user)) return TOO_MANY;
+    const found = this.#find(user);
+    const nobody = { salt: this.#saltFor(user), iterations: ITERATIONS, storedKey: randomBytes(NONCE_BYTES) };
+    const isRight = await isPassword(password, { serverKey: NOTHING, ...(found ?? nobody) });
+    // The file changed during the check. A connection must not get rights that were just taken away.
+    if (found !== this.#find(user)) return this.#try({ user, password, address });
+    if (found === undefined || !isRight) return this.#refuse(user, address);
+    this.#known.set(found, this.#hashOf(password));
+    return found;
+  }
+
+  #find(user: string): User | undefined {
+    return Object.hasOwn(this.#users, user) ? this.#users[user] : undefined;
+  }
+
+  #hashOf(password: string): Buffer {
+    return createHmac('sha256', this.#hashKey).update(password).digest();
+  }
+
+  #refuse(user: string, address: string): string {
+    this.#attempts.failed(address, user);
+    this.log.warn({ event: 'sign-in-refused', user, address }, `a wrong password for ${user} came from ${address}`);
+    return 'the user or the password is wrong';
+  }
+
+  #saltFor(user: string): Buffer {
+    return createHmac('sha256', this.secret).update(`henge salt ${user}`).digest().subarray(0, SALT_BYTES);
+  }
+
+  #verifiersOf(user: string): readonly Verifier[] {
+    // Without a secret, everybody could derive this password.
+    if (user === OWN_USER && this.secret !== '') {
+      const salt = this.#saltFor(user);
+      return [this.secret, ...this.previousSecrets].map((one) => verifierOf(ownCredentials(one).password, salt, 1));
+    }
+    const found = this.#find(user);
+    return found === undefined ? [] : [found];
+  }
+
+  readonly #onFile: StatsListener = () => {
+    try {
+      const [before, now] = [this.#users, readUsers(this.file)];
+      this.#users = now;
+      const names = new Set([...Object.keys(before), ...Object.keys(now)]);
+      this.onChanged(new Set([...names].filter((name) => !isDeepStrictEqual(before[name], now[name]))));
+    } catch (error) {
+      this.log.error({ event: 'users-refused', err: error }, 'the users file cannot be used: the old users stay');
+    }
+  };
+}

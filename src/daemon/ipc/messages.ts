@@ -1,0 +1,98 @@
+/** The messages between the primary process and its workers, over node:cluster's channel. */
+
+import type {
+  BaseMember,
+  ClusterReport,
+  LagLimit,
+  NodeLoad,
+  NodeQuestion,
+  OperatorCommand,
+  RebalanceStatus,
+  RegionCommand,
+  StopAnswer,
+  StopCommand,
+  SwapPlan,
+  TopologyView,
+} from '../../cluster/index.js';
+import type { HealthReport } from '../../status/health.js';
+import type { Past } from '../../status/history.js';
+import type { RegionAnswer } from '../../status/region-responses.js';
+import type { SlotSample, Traffic } from '../../status/reports.js';
+import type { CertificateFiles, ConnectionCounts, Io } from '../../store/index.js';
+import type { Config } from '../config/config.js';
+import type { Ports } from '../config/ports.js';
+import type { RefusalCounts } from '../log/refused-connections.js';
+
+/** Everything a worker needs to start. It contains the cluster's secret, so it must not go into an environment. */
+export interface WorkerBoot {
+  /** As the node was started, with the ports that its workers share. */
+  readonly config: Config;
+  readonly self: Pick<BaseMember, 'name' | 'number'>;
+  /** The cluster's id in the registry; empty if it was founded without one. */
+  readonly cluster: string;
+  readonly arenaPath: string;
+  readonly startedAtMs: number;
+  /** The node's health, which workers include in their statistics. */
+  readonly health: HealthReport;
+  readonly topology: TopologyView;
+  readonly lagLimits?: readonly LagLimit[];
+  /** The cluster's secret, for the handshake between nodes. */
+  readonly secret: string;
+  /** Accepted from other nodes too, while the secret is being replaced. */
+  readonly previousSecrets?: readonly string[];
+  /** Undefined: this cluster does not use TLS. */
+  readonly certificateFiles?: CertificateFiles | undefined;
+}
+
+/** What has changed since `boot`. */
+export type WorkerNews = Partial<Pick<WorkerBoot, 'config' | 'health' | 'topology' | 'lagLimits'>>;
+
+export type ToWorker =
+  /** The answer to `awake`. */
+  | { readonly kind: 'boot'; readonly boot: WorkerBoot }
+  | ({ readonly kind: 'news' } & WorkerNews)
+  /** The certificate files have changed, and the primary process could read them. */
+  | { readonly kind: 'certificates' }
+  | { readonly kind: 'operated'; readonly id: number; readonly outcome: OperatorOutcome }
+  /** Stop accepting, send what is owed, close, exit. */
+  | { readonly kind: 'drain' };
+
+export interface WorkerReport extends ConnectionCounts, RefusalCounts {
+  /** Processor time of the whole process, its native thread included. */
+  readonly cpuSeconds: number;
+}
+
+/** The person or program that gives a command. */
+export interface Asker {
+  /** Undefined: the node knows no users. */
+  readonly user?: string | undefined;
+  readonly address: string;
+}
+
+export type OperatorAnswer = RebalanceStatus | SwapPlan | Traffic | Past | NodeLoad | RegionAnswer | StopAnswer;
+
+/** `refusal`: why the command could not be done. */
+export type OperatorOutcome = { readonly status: OperatorAnswer } | { readonly refusal: string };
+
+export type FromWorker =
+  /** A worker's first message: it is ready for `boot`. */
+  | { readonly kind: 'awake' }
+  /** An operator's command came over the data port. */
+  | {
+      readonly kind: 'operate';
+      readonly id: number;
+      readonly command: OperatorCommand | RegionCommand | StopCommand | Exclude<NodeQuestion, { kind: 'slots' }>;
+      readonly by: Asker;
+    }
+  | { readonly kind: 'ready'; readonly ports: Ports; readonly io: Io }
+  | { readonly kind: 'failed'; readonly message: string }
+  | ({ readonly kind: 'report'; readonly traffic: Traffic; readonly sample: SlotSample } & WorkerReport)
+  /** From the worker that does the node's background work, every second and when it changes. */
+  | ({ readonly kind: 'cluster' } & ClusterReport)
+  /** The worker uses this version of the prefixes that other regions follow. */
+  | { readonly kind: 'sharing'; readonly counter: number }
+  /** A newer topology that the worker learned from another node and has installed. */
+  | { readonly kind: 'topology'; readonly topology: TopologyView };
+
+/** A worker waits up to 12 s for other nodes' answers, besides its wait for clients. One that takes longer is stuck. */
+export const DRAIN_MS_MAX = 15_000;

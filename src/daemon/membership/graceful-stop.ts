@@ -1,0 +1,51 @@
+/**
+ * How a node stops that will return. It marks itself as resting (alive/NAME), and the next epoch gives its slots to
+ * other leaders. They fetch from it what they lack, while it redirects its clients. When they report that they have
+ * done so, its daemon ends. So no acknowledged write is lost, and no connection closes with a request in flight.
+ */
+import type { ControlPlane, StopAnswer, StopCommand } from '../../cluster/index.js';
+import { RELIEF_MS_MAX } from '../../cluster/index.js';
+import { until } from '../../system/until.js';
+import { ConfigError } from '../config/config.js';
+import type { Logger } from '../log/log.js';
+
+/** The longest wait of a node that does not reach the registry: nobody may learn that it stops. */
+const UNHEARD_MS_MAX = 3_000;
+/** The shortest time in the new epoch. Clients learn of it meanwhile, and so do nodes that cannot report. */
+const FAREWELL_MS = 1_000;
+const POLL_MS = 10;
+
+/** Resolves when the node may end, with or without other leaders for its slots. */
+export async function rest(plane: ControlPlane, log: Logger, signal: AbortSignal): Promise<void> {
+  const { self, view } = plane;
+  if (view.members.length === 1 || self === undefined || self.isJoining === true) return;
+  plane.member.rest();
+  const askedAtMs = performance.now();
+  const waitedMs = (): number => Math.round(performance.now() - askedAtMs);
+  const isInVain = (): boolean => signal.aborted || !plane.hasOthers;
+  const isOverdue = (): boolean => waitedMs() >= (plane.member.hasLease ? RELIEF_MS_MAX : UNHEARD_MS_MAX);
+  const waitFor = (holds: () => boolean) => until(() => holds() || isInVain() || isOverdue(), POLL_MS, RELIEF_MS_MAX);
+  const warn = (text: string): void => log.warn({ event: 'unrelieved', tookMs: waitedMs() }, text);
+
+  const isAway = (): boolean => plane.self?.isResting === true;
+  await waitFor(isAway);
+  if (!isAway()) return warn('no other node leads the slots of this node yet; it stops nevertheless');
+  log.info(
+    { event: 'resting', tookMs: waitedMs(), epoch: plane.view.epoch },
+    'other nodes lead the slots of this node',
+  );
+  await until(isInVain, POLL_MS, FAREWELL_MS);
+  await waitFor(() => plane.isRelieved);
+  if (!plane.isRelieved && !isInVain()) warn('not all nodes report that they took over; this node stops nevertheless');
+}
+
+/**
+ * Runs a request of `henge prepare-stop` (cluster/control/stop-turn.ts).
+ * @throws ConfigError if the command is for another node
+ */
+export function runStopCommand({ stopTurn, alive }: ControlPlane, self: string, command: StopCommand): StopAnswer {
+  if (command.node !== self) throw new ConfigError(`there is no node ${command.node}`);
+  if (command.action === 'cancel') stopTurn.cancel();
+  const verdict = command.action === 'ask' ? stopTurn.ask(command.holdMs) : undefined;
+  return { verdict, isStopping: stopTurn.isWanted || alive.get(self)?.isResting === true };
+}

@@ -1,0 +1,128 @@
+/** Changes a member's record in the registry: its arena, its addresses, and its desired state. */
+
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type BaseMember,
+  MemberRecord,
+  memberKey,
+  participantsOf,
+  type Registry,
+  type RegistryRecord,
+  type TopologyRecord,
+} from '../../cluster/index.js';
+import { formatHostPort, isWildcard } from '../../formats/addresses.js';
+import { WEIGHT_MAX } from '../../ring/index.js';
+import type { NativeArena } from '../../store/index.js';
+import { type Config, ConfigError } from '../config/config.js';
+import { reachableAddress } from '../config/machine.js';
+import { changeRecord, counterAfter, readTopology } from '../registry/records.js';
+
+/**
+ * Records the node's secret, its memory if it never had one, and that the memory is in use. When the record names
+ * another memory, the node restarted empty, and the coordinator decides what follows. Resolves to whether this is the
+ * node's first memory.
+ */
+export async function claimMemory(
+  registry: Registry,
+  self: BaseMember,
+  arena: NativeArena,
+  secret?: MemberRecord['secret'],
+): Promise<boolean> {
+  const { incarnation } = arena;
+  const memoryUsedAtMs = arena.usedAtMs();
+  let isFirst = false;
+  const { current } = (await readTopology(registry)).value;
+  const isMember = participantsOf(current).some(({ name }) => name === self.name);
+  await changeMember(registry, self, ({ secret: _, ...found }) => {
+    isFirst = found.incarnation === '';
+    // Starting a node that left, or was removed, means that it is to join again.
+    const wanted = found.wanted === 'drain' && isMember ? 'drain' : 'in';
+    const memory = { incarnation: isFirst ? incarnation : found.incarnation, memoryUsedAtMs };
+    return { ...found, ...memory, wanted, ...(secret && { secret }) };
+  });
+  return isFirst;
+}
+
+/** Where others reach this node, which listens at these ports, and what the coordinator must know of its settings. */
+export function whereaboutsOf(
+  { listen, advertise, http, advertiseHttp, unix, arena, leaseTtl }: Config,
+  ports: { readonly data: number; readonly http: number },
+): Pick<MemberRecord, 'address' | 'unix' | 'http' | 'hasArena' | 'leaseTtl'> {
+  const told = (host: string, port: number): string =>
+    formatHostPort({ host: isWildcard(host) ? (reachableAddress() ?? host) : host, port });
+  return {
+    address: advertise ? formatHostPort(advertise) : told(listen.host, ports.data),
+    unix,
+    http: advertiseHttp ? formatHostPort(advertiseHttp) : told(http.host, ports.http),
+    hasArena: arena !== undefined,
+    leaseTtl,
+  };
+}
+
+/**
+ * Records an operator's wish: a member is to leave, or to stay after all, or gets another weight. That weight holds
+ * until the member is started with a `--weight` of its own.
+ * @throws ConfigError when there is no such member or weight, the member is away, or nobody could take its items
+ */
+export async function directMember(
+  registry: Registry,
+  name: string,
+  wish: Partial<Pick<MemberRecord, 'wanted' | 'weight'>>,
+): Promise<RegistryRecord | undefined> {
+  const { wanted, weight = 1 } = wish;
+  if (!(weight > 0 && weight <= WEIGHT_MAX)) {
+    throw new ConfigError(`a weight is above 0 and at most ${WEIGHT_MAX}, not ${weight}`);
+  }
+  const { value } = await readTopology(registry);
+  const { away, gone } = value.current;
+  const member = participantsOf(value.current).find((one) => one.name === name);
+  if (member === undefined) {
+    throw new ConfigError(
+      gone.includes(name) ? `${name} is dead, and no member any more` : `there is no member ${name}`,
+    );
+  }
+  if (wanted !== 'in' && away.includes(name)) {
+    throw new ConfigError(
+      `${name} is away, and no data can move to or from it: if it is dead, use henge remove ${name}`,
+    );
+  }
+  if (wanted === 'drain' && !(await isAnybodyElse(registry, value, name))) {
+    throw new ConfigError(`${name} cannot leave: no other member is present that could take its items`);
+  }
+  return changeMember(registry, member, (found) => ({ ...found, ...wish }));
+}
+
+/** Records that this node is not a member. True: it was asked to leave. False: it was taken for dead, and rejoins. */
+export async function leave(registry: Registry, self: BaseMember): Promise<boolean> {
+  let wasAsked = false;
+  await changeMember(registry, self, (found) => {
+    wasAsked = found.wanted === 'drain';
+    return { ...found, wanted: wasAsked ? 'gone' : 'in' };
+  });
+  return wasAsked;
+}
+
+/** Whether another member is reachable and stays. */
+async function isAnybodyElse(registry: Registry, { current }: TopologyRecord, name: string): Promise<boolean> {
+  for (const other of participantsOf(current)) {
+    if (current.away.includes(other.name)) continue;
+    const record = await registry.get(memberKey(other.name));
+    if (other.name !== name && (record === undefined || MemberRecord.parse(record.value).wanted === 'in')) return true;
+  }
+  return false;
+}
+
+export function changeMember(
+  registry: Registry,
+  self: BaseMember,
+  change: (found: MemberRecord) => MemberRecord,
+): Promise<RegistryRecord | undefined> {
+  return changeRecord(registry, memberKey(self.name), (found) => {
+    const fresh = { ...self, address: '', wanted: 'in', incarnation: '' };
+    const before = MemberRecord.parse(found ?? fresh);
+    const { counter = 0 } = before;
+    const after = MemberRecord.parse({ ...change(before), counter });
+    const isSame = found !== undefined && isDeepStrictEqual(after, { ...before, counter });
+    return isSame ? undefined : { ...after, counter: counterAfter(counter) };
+  });
+}

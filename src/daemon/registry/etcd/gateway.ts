@@ -1,0 +1,320 @@
+/**
+ * etcd v3 over its JSON gateway: POST requests over HTTP, answers and streams of JSON, 64-bit numbers as strings, keys
+ * and values in base64. This file chooses the member to call, and tells from an error whether the call may be repeated.
+ * The requests are in records.ts, lease.ts and watch.ts.
+ *
+ * A call goes to the member that answered last. If that one refuses or does not answer, the call goes to the next
+ * member, provided that repeating it does no harm or that it was never sent. Each attempt has a deadline.
+ */
+import { once } from 'node:events';
+import {
+  type ClientRequest,
+  Agent as HttpAgent,
+  request as httpRequest,
+  type IncomingMessage,
+  type RequestOptions,
+} from 'node:http';
+import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
+import { rootCertificates } from 'node:tls';
+import { z } from 'zod';
+import { reasonOf } from '../../../protocol/index.js';
+import { contentOf, readBody } from '../../../system/body.js';
+import type { EtcdUser } from '../../config/registry-location.js';
+import { type Diagnosis, diagnose, excerptOf, NOT_ETCD } from './diagnosis.js';
+
+/** How long a member may take to answer. A linearizable read takes a round trip between members, an election 1 s. */
+const TRY_MS_MAX = 2_000;
+/** Records are small, so a larger answer is not from our registry. */
+const ANSWER_BYTES_MAX = 64 * 2 ** 20;
+/** A single member is tried twice, because it may have closed the connection of the last call. */
+const TRIES_MIN = 2;
+
+/** gRPC status codes that are worth another attempt: cancelled, deadline exceeded, unavailable. */
+const TRANSIENT_CODES: readonly number[] = [1, 4, 14];
+const NOT_FOUND_CODE = 5;
+/** Every error of the gateway has a gRPC code, which streaming calls nest. A proxy may put its 5xx there. */
+const GRPC_CODE = /"(grpc_)?code": ?(\d\d?|5\d\d)\b/;
+const NOT_FOUND_STATUS = 404;
+/** HTTP statuses of a proxy whose etcd is down or busy. */
+const BUSY_STATUSES: readonly number[] = [408, 429, 502, 503, 504];
+/** etcd's message for a token that has expired or is older than the last change of its users. */
+const OLD_TOKEN = /invalid auth token|auth store is old/;
+
+/** Permission denied, resource exhausted (the NOSPACE alarm), data loss (the CORRUPT alarm). */
+const UNWRITABLE_CODES: readonly number[] = [7, 8, 15];
+
+/**
+ * Up to 3.5 etcd sends the reason as `error` and as `message`, since 3.6 only as `message`
+ * (https://github.com/etcd-io/etcd/issues/21100). Streaming calls nest it in `error`.
+ */
+const ErrorAnswer = z.object({
+  error: z.union([z.string(), z.object({ message: z.string() }).transform(({ message }) => message)]).optional(),
+  message: z.string().optional(),
+  // A proxy may send JSON too, with a code that is not gRPC's.
+  code: z.int().min(1).max(16).optional().catch(undefined),
+});
+
+export class EtcdError extends Error {
+  override readonly name = 'EtcdError';
+
+  /** `code`: the gRPC status code, if etcd answered. `isUnsent`: the call never reached etcd. */
+  constructor(
+    message: string,
+    readonly code?: number,
+    readonly isUnsent = false,
+  ) {
+    super(message);
+  }
+
+  get isNotFound(): boolean {
+    return this.code === NOT_FOUND_CODE;
+  }
+
+  get isUnwritable(): boolean {
+    return this.code !== undefined && UNWRITABLE_CODES.includes(this.code);
+  }
+
+  /** The call was not made: sign in again first. */
+  get isSignedOut(): boolean {
+    return OLD_TOKEN.test(this.message);
+  }
+
+  /** Another member may answer: etcd has not decided about the call. */
+  get isTransient(): boolean {
+    return this.code === undefined || TRANSIENT_CODES.includes(this.code);
+  }
+}
+
+/** Something answers, but not etcd's gateway. A node waits, because the operator may correct the server. */
+export class NoGatewayError extends EtcdError {
+  /** The two parts of the message. */
+  readonly diagnosis: Diagnosis;
+
+  constructor(url: string, said: string, { cause, remedy }: Diagnosis) {
+    const found = `${cause} (${url}: ${said})`;
+    super(`${found}. ${remedy}`);
+    this.diagnosis = { cause: found, remedy };
+  }
+}
+
+export interface CallOptions<T> {
+  readonly path: string;
+  readonly body: unknown;
+  readonly answer: z.ZodType<T>;
+  readonly isRepeatable: boolean;
+  readonly tryMsMax?: number;
+}
+
+export interface StreamOptions<T> {
+  readonly path: string;
+  readonly body: unknown;
+  readonly message: z.ZodType<T>;
+  readonly onMessage: (message: T) => void;
+}
+
+export interface EtcdStream {
+  /** Resolves when the stream is over, however it ended. */
+  readonly ended: Promise<void>;
+  close(): void;
+}
+
+/** A node's certificates, or those of a command, which may be an authority alone. */
+export interface EtcdCertificates {
+  read(): { readonly ca: Buffer | string } & Partial<Record<'cert' | 'key', Buffer | string | undefined>>;
+  follow?(onRenewed: () => void): void;
+}
+
+export interface GatewayOptions {
+  readonly endpoints: readonly string[];
+  readonly user?: EtcdUser | undefined;
+  readonly certificates?: EtcdCertificates | undefined;
+}
+
+export class EtcdGateway {
+  #agents: { readonly http: HttpAgent; readonly https: HttpsAgent };
+  /** Their addresses, in the order in which they are asked. */
+  readonly #members: string[];
+  /** Proves that the user has signed in. */
+  #token: string | undefined;
+  /** Concurrent calls share one sign-in, because each costs etcd a bcrypt hash. */
+  #signingIn: Promise<string> | undefined;
+
+  constructor(private readonly options: GatewayOptions) {
+    const { endpoints, certificates } = options;
+    this.#members = [...endpoints];
+    this.#agents = agentsWith(certificates);
+    certificates?.follow?.(() => {
+      this.close();
+      this.#agents = agentsWith(certificates);
+    });
+  }
+
+  /** Connections that are in use end with their calls. */
+  close(): void {
+    this.#agents.http.destroy();
+    this.#agents.https.destroy();
+  }
+
+  /** @throws EtcdError */
+  async call<T>(options: CallOptions<T>): Promise<T> {
+    const { user } = this.options;
+    const triesMax = Math.max(this.#members.length, TRIES_MIN);
+    for (let tries = 1; ; tries++) {
+      const member = this.#preferred;
+      let token = this.#token;
+      try {
+        if (user !== undefined) token ??= await this.#signIn(member, user);
+        return await this.#callAt(member, options, token);
+      } catch (error) {
+        if (!(error instanceof EtcdError)) throw error;
+        if (error.isTransient) this.#avoid(member);
+        // Another call may have signed in again already.
+        if (error.isSignedOut && this.#token === token) this.#token = undefined;
+        const mayRepeat = error.isUnsent || error.isSignedOut || (options.isRepeatable && error.isTransient);
+        if (tries >= triesMax || !mayRepeat) throw error;
+      }
+    }
+  }
+
+  /** Opens a stream of messages, one a line, at the preferred member; when it ends, another one is preferred. */
+  stream<T>({ path, body, message, onMessage }: StreamOptions<T>): EtcdStream {
+    const member = this.#preferred;
+    // Makes a member without a leader end its streams instead of staying silent.
+    const request = this.#post(`${member}${path}`, body, this.#token, { 'grpc-metadata-hasleader': 'true' });
+    // The first message says that the stream is open, and comes at once.
+    const opening = setTimeout(() => request.destroy(), TRY_MS_MAX).unref();
+    let partial = '';
+    const take = (text: string): void => {
+      const lines = (partial + text).split('\n');
+      partial = lines.pop() ?? '';
+      if (partial.length > ANSWER_BYTES_MAX) request.destroy();
+      for (const line of lines.filter((one) => one !== '')) {
+        clearTimeout(opening);
+        const parsed = message.safeParse(contentOf(line));
+        if (parsed.success) onMessage(parsed.data);
+        else request.destroy();
+      }
+    };
+    request.on('socket', (socket) => socket.unref());
+    request.on('response', (response) => {
+      response.setEncoding('utf8').on('data', take);
+      response.on('error', () => request.destroy());
+    });
+    // The reason does not matter: the caller reads everything again, and meets a lasting error then.
+    request.on('error', () => request.destroy());
+    const ended = new Promise<void>((resolve) => {
+      request.on('close', () => {
+        clearTimeout(opening);
+        this.#avoid(member);
+        resolve();
+      });
+    });
+    return { ended, close: () => request.destroy() };
+  }
+
+  #signIn(member: string, user: EtcdUser): Promise<string> {
+    const answer = z.object({ token: z.string() });
+    this.#signingIn ??= this.#callAt(member, { path: '/v3/auth/authenticate', body: user, answer, isRepeatable: true })
+      .then(({ token }) => {
+        this.#token = token;
+        return token;
+      })
+      .finally(() => {
+        this.#signingIn = undefined;
+      });
+    return this.#signingIn;
+  }
+
+  async #callAt<T>(member: string, options: CallOptions<T>, token?: string): Promise<T> {
+    const { path, body, answer, tryMsMax = TRY_MS_MAX } = options;
+    const url = `${member}${path}`;
+    const { status, text } = await this.#exchange(this.#post(url, body, token), url, tryMsMax);
+    const content = contentOf(text);
+    const parsed = status === 200 ? answer.safeParse(content) : undefined;
+    if (parsed?.success) return parsed.data;
+    const refusal = ErrorAnswer.safeParse(content).data;
+    const said = refusal?.error ?? refusal?.message ?? `HTTP status ${status}: ${excerptOf(text)}`;
+    if (GRPC_CODE.test(text) || BUSY_STATUSES.includes(status)) throw new EtcdError(`${url}: ${said}`, refusal?.code);
+    const version = status === NOT_FOUND_STATUS ? await this.#versionAt(member) : undefined;
+    throw new NoGatewayError(url, said, diagnose(said, version));
+  }
+
+  /** Undefined: the server does not say that it is etcd. Etcd answers this without its gateway too. */
+  async #versionAt(member: string): Promise<string | undefined> {
+    const url = `${member}/version`;
+    const answer = await this.#exchange(this.#request(url, { method: 'GET' }).end(), url, TRY_MS_MAX).catch(() => {
+      // The caller has an error to report already, and the version would only have made it more exact.
+    });
+    return z.object({ etcdserver: z.string() }).safeParse(contentOf(answer?.text ?? '')).data?.etcdserver;
+  }
+
+  async #exchange(request: ClientRequest, url: string, tryMsMax: number): Promise<{ status: number; text: string }> {
+    let isConnected = false;
+    request.on('socket', (socket) => {
+      isConnected = !socket.connecting;
+      // A reused connection never emits `connect`, and would only collect listeners.
+      if (socket.connecting) {
+        socket.once('connect', () => {
+          isConnected = true;
+        });
+      }
+    });
+    // Once the answer has begun, its reader gets the error too.
+    request.on('error', () => {});
+    const late = new Error(`no answer within ${tryMsMax} ms`);
+    const deadline = setTimeout(() => request.destroy(late), tryMsMax).unref();
+    try {
+      const [response] = (await once(request, 'response')) as [IncomingMessage];
+      const tooLarge = () => new Error(`an answer of more than ${ANSWER_BYTES_MAX} bytes`);
+      const bytes = await readBody(response, ANSWER_BYTES_MAX, tooLarge);
+      return { status: response.statusCode ?? 0, text: bytes.toString() };
+    } catch (error) {
+      request.destroy();
+      // Node's HTTP parser says this of an answer that does not begin with `HTTP/`.
+      if ((error as NodeJS.ErrnoException).code === 'HPE_INVALID_CONSTANT')
+        throw new NoGatewayError(url, 'no HTTP', NOT_ETCD);
+      const isAlert = /ALERT_(BAD_CERTIFICATE|CERTIFICATE_|UNKNOWN_CA)/.test(String((error as { code?: string }).code));
+      const why = isAlert
+        ? 'etcd wants a client certificate of its authority (--tls-cert, --tls-key)'
+        : reasonOf(error);
+      throw new EtcdError(`${url}: ${why}`, undefined, !isConnected);
+    } finally {
+      clearTimeout(deadline);
+    }
+  }
+
+  #post(url: string, body: unknown, token: string | undefined, headers: Record<string, string> = {}): ClientRequest {
+    const bytes = Buffer.from(JSON.stringify(body));
+    const options = {
+      method: 'POST',
+      headers: {
+        ...headers,
+        'content-type': 'application/json',
+        'content-length': bytes.length,
+        ...(token !== undefined && { authorization: token }),
+      },
+    };
+    return this.#request(url, options).end(bytes);
+  }
+
+  #request(url: string, options: RequestOptions): ClientRequest {
+    return url.startsWith('https:')
+      ? httpsRequest(url, { ...options, agent: this.#agents.https })
+      : httpRequest(url, { ...options, agent: this.#agents.http });
+  }
+
+  get #preferred(): string {
+    return this.#members[0] as string;
+  }
+
+  /** Puts a member last, unless another call has already done so. */
+  #avoid(member: string): void {
+    if (this.#preferred === member) this.#members.push(...this.#members.splice(0, 1));
+  }
+}
+
+function agentsWith(certificates: EtcdCertificates | undefined): { http: HttpAgent; https: HttpsAgent } {
+  const own = certificates?.read();
+  const tls = own && { cert: own.cert, key: own.key, ca: [...rootCertificates, own.ca.toString()] };
+  return { http: new HttpAgent({ keepAlive: true }), https: new HttpsAgent({ keepAlive: true, ...tls }) };
+}

@@ -1,0 +1,102 @@
+/**
+ * A lease in etcd. It is lost only when etcd says that it does not exist. An etcd that was out of reach for longer than
+ * the TTL may have been stopped, and a new leader gives every lease its full TTL again. `validUntilMs` is the earliest
+ * moment at which others can see the lease ended; it counts from the sending of the last good keep-alive.
+ *
+ * etcd grants no TTL below one and a half election timeouts, so a lease may last longer than we asked for.
+ */
+import { randomBytes } from 'node:crypto';
+import { z } from 'zod';
+import type { LeaseState, RecordKey } from '../../../cluster/index.js';
+import { monotonicMs } from '../../../system/clock.js';
+import { type HeldVersion, KEEP_ALIVES_PER_TTL, RecordLease } from '../record-lease.js';
+import { EtcdError } from './gateway.js';
+import type { EtcdRecords } from './records.js';
+
+/** etcd's status code for a lease that exists already. */
+const FAILED_PRECONDITION_CODE = 9;
+
+/** An answer without a TTL means that the lease does not exist. */
+const KeptAlive = z.object({ result: z.object({ TTL: z.coerce.number().default(0) }) });
+
+/** The TTL is in whole seconds, rounded towards zero, and negative for a lease that has lapsed. */
+const TimeToLive = z.object({
+  header: z.object({ raft_term: z.coerce.string().default('') }),
+  TTL: z.coerce.number().default(0),
+  grantedTTL: z.coerce.number().default(0),
+});
+
+export class EtcdLease extends RecordLease {
+  private constructor(
+    private readonly records: EtcdRecords,
+    id: string,
+    ttlMs: number,
+    sentMs: number,
+  ) {
+    super(id, ttlMs, sentMs);
+  }
+
+  /** @throws EtcdError */
+  static async open(records: EtcdRecords, ttlMs: number): Promise<EtcdLease> {
+    // 63 random bits, in decimal as etcd's JSON has them; 0 is not an identifier.
+    const id = String((randomBytes(8).readBigUInt64BE() >> 1n) | 1n);
+    const sentMs = monotonicMs();
+    const body = { ID: id, TTL: String(Math.ceil(ttlMs / 1_000)) };
+    try {
+      await records.gateway.call({ path: '/v3/lease/grant', body, answer: z.object({}), isRepeatable: true });
+    } catch (error) {
+      // We chose the identifier. If the lease exists, an earlier attempt succeeded and its answer was lost.
+      if (!(error instanceof EtcdError) || error.code !== FAILED_PRECONDITION_CODE) throw error;
+    }
+    return new EtcdLease(records, id, ttlMs, sentMs);
+  }
+
+  protected async read(key: RecordKey): Promise<HeldVersion> {
+    return (await this.records.get(key)) ?? { revision: 0, lease: undefined };
+  }
+
+  protected async write(key: RecordKey, value: unknown, revision: number): Promise<number | undefined> {
+    try {
+      return await this.records.commit({ key, value, lease: this.id, expected: [{ key, revision }] });
+    } catch (error) {
+      if (error instanceof EtcdError && error.isNotFound) this.lose();
+      throw error;
+    }
+  }
+
+  protected async end(lease: string): Promise<void> {
+    // If etcd is out of reach, the lease ends with its TTL.
+    await revokeLease(this.records, lease).catch(() => {});
+  }
+
+  protected async keep(): Promise<boolean> {
+    const { result } = await this.records.gateway.call({
+      path: '/v3/lease/keepalive',
+      body: { ID: this.id },
+      answer: KeptAlive,
+      isRepeatable: true,
+      tryMsMax: this.ttlMs / KEEP_ALIVES_PER_TTL,
+    });
+    return result.TTL > 0;
+  }
+}
+
+/** A new leader of etcd renews all leases, and begins a new Raft term. @throws EtcdError */
+export async function leaseState({ gateway }: EtcdRecords, id: string): Promise<LeaseState> {
+  const call = { path: '/v3/lease/timetolive', body: { ID: id }, answer: TimeToLive, isRepeatable: true };
+  const { header, TTL, grantedTTL } = await gateway.call(call);
+  // A new leader adds an election timeout, which is less than a TTL. Until it has taken over, it reports centuries.
+  const seconds = Math.min(TTL, 2 * grantedTTL) + 1;
+  return { remainingMs: Math.max(0, seconds) * 1_000, term: header.raft_term };
+}
+
+/** False: the lease had ended already. @throws EtcdError */
+export async function revokeLease({ gateway }: EtcdRecords, id: string): Promise<boolean> {
+  try {
+    await gateway.call({ path: '/v3/lease/revoke', body: { ID: id }, answer: z.object({}), isRepeatable: true });
+    return true;
+  } catch (error) {
+    if (error instanceof EtcdError && error.isNotFound) return false;
+    throw error;
+  }
+}

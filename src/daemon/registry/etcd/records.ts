@@ -1,0 +1,137 @@
+/**
+ * Records as keys of etcd: PREFIX/topology, PREFIX/members/a and so on. Values are JSON, revisions are those of the
+ * whole etcd store. Every change is a transaction that compares mod_revision, which is 0 for a missing key.
+ */
+import { z } from 'zod';
+import type { RecordKey, RegistryRecord } from '../../../cluster/index.js';
+import { contentOf } from '../../../system/body.js';
+import { EtcdError, type EtcdGateway } from './gateway.js';
+
+/** A 64-bit number, a string in JSON, absent when it is 0. Revisions stay below 2 ** 53. */
+const Revision = z.coerce.number().default(0);
+const Header = z.object({ revision: Revision });
+
+export const KeyValue = z.object({
+  key: z.string(),
+  value: z.string().default(''),
+  mod_revision: Revision,
+  /** The identifier as decimal text, because it has 63 bits. */
+  lease: z.string().default('0'),
+});
+export type KeyValue = z.infer<typeof KeyValue>;
+
+const RangeAnswer = z.object({ header: Header, kvs: z.array(KeyValue).default([]) });
+const TransactionAnswer = z.object({ header: Header, succeeded: z.boolean().default(false) });
+
+export interface EtcdRecord extends RegistryRecord {
+  readonly lease: string;
+}
+
+export interface Snapshot {
+  /** The revision of the whole store when it was read. */
+  readonly revision: number;
+  readonly records: readonly EtcdRecord[];
+}
+
+export interface Change {
+  readonly key: RecordKey;
+  readonly value: unknown;
+  readonly lease?: string;
+  /** The change is made only if these records have these revisions. */
+  readonly expected: readonly { readonly key: RecordKey; readonly revision: number }[];
+}
+
+export class EtcdRecords {
+  readonly #prefix: string;
+  /** etcd's reason for refusing the last write that it decided about. */
+  whyUnwritable: string | undefined;
+
+  constructor(
+    readonly gateway: EtcdGateway,
+    prefix: string,
+  ) {
+    this.#prefix = `${prefix}/`;
+  }
+
+  async get(key: RecordKey): Promise<EtcdRecord | undefined> {
+    return (await this.#range({ key: this.#encode(key) })).records[0];
+  }
+
+  list(prefix: string): Promise<Snapshot> {
+    return this.#range(this.rangeOf(prefix));
+  }
+
+  /** As list(), without the values. */
+  listKeys(prefix: string): Promise<Snapshot> {
+    return this.#range({ ...this.rangeOf(prefix), keys_only: true });
+  }
+
+  /** The revision of the whole store. The answer has the same size however many records there are. */
+  async revision(prefix: string): Promise<number> {
+    return (await this.#range({ ...this.rangeOf(prefix), count_only: true })).revision;
+  }
+
+  /** Resolves to the revision of the change, or to undefined when a record was not as expected. @throws EtcdError */
+  async commit({ key, value, lease = '0', expected }: Change): Promise<number | undefined> {
+    const compare = expected.map((record) => ({
+      key: this.#encode(record.key),
+      target: 'MOD',
+      result: 'EQUAL',
+      mod_revision: String(record.revision),
+    }));
+    const put = { key: this.#encode(key), value: base64(JSON.stringify(value)), lease };
+    const body = { compare, success: [{ request_put: put }] };
+    try {
+      const call = { path: '/v3/kv/txn', body, answer: TransactionAnswer, isRepeatable: false };
+      const { header, succeeded } = await this.gateway.call(call);
+      this.whyUnwritable = undefined;
+      return succeeded ? header.revision : undefined;
+    } catch (error) {
+      if (error instanceof EtcdError && error.isUnwritable) this.whyUnwritable = error.message;
+      throw error;
+    }
+  }
+
+  /**
+   * Updates `whyUnwritable` without changing anything: no record has a negative revision. etcd checks its quota and
+   * the user's permission before it compares, and unlike its list of alarms this needs no further permission.
+   */
+  async checkWrite(): Promise<void> {
+    const key = 'rebalance';
+    await this.commit({ key, value: {}, expected: [{ key, revision: -1 }] }).catch(() => {});
+  }
+
+  /** The keys from `prefix` up to the first that does not begin with it, as etcd wants them. */
+  rangeOf(prefix: string): { readonly key: string; readonly range_end: string } {
+    const first = Buffer.from(this.#prefix + prefix);
+    const end = Buffer.from(first);
+    // Keys are letters, digits and a few signs, so the last byte has a successor.
+    end.writeUInt8(end.readUInt8(end.length - 1) + 1, end.length - 1);
+    return { key: first.toString('base64'), range_end: end.toString('base64') };
+  }
+
+  decode(found: KeyValue): EtcdRecord {
+    return {
+      key: Buffer.from(found.key, 'base64').toString('utf8').slice(this.#prefix.length) as RecordKey,
+      revision: found.mod_revision,
+      value: contentOf(Buffer.from(found.value, 'base64').toString('utf8')),
+      lease: found.lease,
+    };
+  }
+
+  async #range(body: {
+    readonly key: string;
+    readonly keys_only?: true;
+    readonly count_only?: true;
+  }): Promise<Snapshot> {
+    const answer = RangeAnswer;
+    const { header, kvs } = await this.gateway.call({ path: '/v3/kv/range', body, answer, isRepeatable: true });
+    return { revision: header.revision, records: kvs.map((found) => this.decode(found)) };
+  }
+
+  #encode(key: RecordKey): string {
+    return base64(this.#prefix + key);
+  }
+}
+
+const base64 = (text: string): string => Buffer.from(text).toString('base64');

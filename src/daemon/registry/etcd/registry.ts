@@ -1,0 +1,82 @@
+/**
+ * A registry in etcd v3, for clusters on many machines. Records are etcd's keys, compare-and-set and guards are its
+ * transactions, and liveness is its leases. We reach etcd through its JSON gateway, which needs no client library. An
+ * etcd without that gateway (`--enable-grpc-gateway=false`) cannot be used.
+ */
+import {
+  type Guard,
+  isLeased,
+  type Lease,
+  type LeaseState,
+  type RecordKey,
+  type Registry,
+  type RegistryRecord,
+} from '../../../cluster/index.js';
+import { Beat } from '../../../system/clock.js';
+import { maskPasswords } from '../../config/registry-location.js';
+import type { RegistryListener } from '../known.js';
+import { EtcdGateway, type GatewayOptions } from './gateway.js';
+import { EtcdLease, leaseState, revokeLease } from './lease.js';
+import { EtcdRecords } from './records.js';
+import { EtcdWatch, WATCH_NOTICE_MS_MAX } from './watch.js';
+
+/** A quiet cluster writes nothing, so it would notice a full etcd only when it needs a failover. */
+const WRITE_CHECK_MS = 10_000;
+
+export class EtcdRegistry implements Registry {
+  readonly location: string;
+  readonly noticeMsMax = WATCH_NOTICE_MS_MAX;
+  readonly #records: EtcdRecords;
+  readonly #watches: EtcdWatch[] = [];
+  #writeChecks: Beat | undefined;
+
+  constructor(location: string, { prefix, ...gateway }: GatewayOptions & { readonly prefix: string }) {
+    this.location = maskPasswords(location);
+    this.#records = new EtcdRecords(new EtcdGateway(gateway), prefix);
+  }
+
+  async get(key: RecordKey): Promise<RegistryRecord | undefined> {
+    const found = await this.#records.get(key);
+    return found && recordOf(found);
+  }
+
+  async list(prefix: string): Promise<RegistryRecord[]> {
+    return (await this.#records.list(prefix)).records.map(recordOf);
+  }
+
+  async put(key: RecordKey, value: unknown, revision: number, guard?: Guard): Promise<number | undefined> {
+    if (isLeased(key)) throw new RangeError(`${key} is leased: it is changed by Lease.hold()`);
+    return this.#records.commit({ key, value, expected: [{ key, revision }, ...(guard ? [guard] : [])] });
+  }
+
+  watch(prefix: string, listener: RegistryListener): void {
+    this.#watches.push(new EtcdWatch(this.#records, prefix, listener));
+    this.#writeChecks ??= new Beat(WRITE_CHECK_MS, () => void this.#records.checkWrite());
+  }
+
+  get whyUnwritable(): string | undefined {
+    return this.#records.whyUnwritable;
+  }
+
+  openLease(ttlMs: number): Promise<Lease> {
+    return EtcdLease.open(this.#records, ttlMs);
+  }
+
+  async endLease({ key, revision }: Guard): Promise<boolean> {
+    const found = await this.#records.get(key);
+    return found?.revision === revision && revokeLease(this.#records, found.lease);
+  }
+
+  async leaseOf(key: RecordKey): Promise<LeaseState | undefined> {
+    const found = await this.#records.get(key);
+    return found && leaseState(this.#records, found.lease);
+  }
+
+  close(): void {
+    this.#writeChecks?.close();
+    for (const watch of this.#watches) watch.close();
+    this.#records.gateway.close();
+  }
+}
+
+const recordOf = ({ key, revision, value }: RegistryRecord): RegistryRecord => ({ key, revision, value });

@@ -1,0 +1,320 @@
+/**
+ * Requests to the API server of Kubernetes, for the ConfigMaps and Leases of one cluster in one namespace.
+ *
+ * Each call has a deadline. Within it a request is repeated if it certainly had no effect: after 429 and the pause
+ * that Retry-After asks for, and after 401 with a newer token. A read is also repeated if an idle connection had been
+ * closed. After any other failure the outcome of a write is unknown.
+ */
+import type { IncomingMessage } from 'node:http';
+import { Agent, request } from 'node:https';
+import { isIPv6 } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { z } from 'zod';
+import { reasonOf } from '../../../protocol/index.js';
+import { contentOf, readBody } from '../../../system/body.js';
+import { monotonicMs } from '../../../system/clock.js';
+import type { ServiceAccount } from './account.js';
+
+/** The API server aims at one second for a call on one object. */
+const CALL_MS_MAX = 5_000;
+/** An object has at most 1.5 MB, and only the topology comes near that. */
+const RESPONSE_BYTES_MAX = 64 * 2 ** 20;
+const TRIES_MAX = 5;
+/** Bounds of the pause after 429. The API server asks for 1 to 32 s. */
+const THROTTLED_MS_MIN = 1_000;
+const THROTTLED_MS_MAX = 32_000;
+/** Two watches and a renewal. Idle connections end before the server's limit of 90 s. */
+const IDLE_SOCKETS_MAX = 4;
+const IDLE_MS_MAX = 30_000;
+/** How long a refusal is shown, unless the same kind of call succeeds. Calls that matter are repeated sooner. */
+const REFUSAL_SHOWN_MS = 15_000;
+
+export const CLUSTER_LABEL = 'henge.dev/cluster';
+
+const RESOURCES = {
+  configmaps: { root: '/api/v1', group: '' },
+  leases: { root: '/apis/coordination.k8s.io/v1', group: 'coordination.k8s.io' },
+} as const;
+export type Resource = keyof typeof RESOURCES;
+
+/** By the verbs of RBAC. */
+const METHODS = { get: 'GET', list: 'GET', watch: 'GET', create: 'POST', update: 'PUT', delete: 'DELETE' } as const;
+
+const Texts = z.record(z.string(), z.string()).default({});
+
+/** The fields of a ConfigMap or a Lease that the registry reads. */
+export const ApiObject = z.object({
+  metadata: z.object({
+    name: z.string().default(''),
+    uid: z.string().default(''),
+    resourceVersion: z.string(),
+    labels: Texts,
+    annotations: Texts,
+  }),
+  data: Texts,
+  spec: z.object({ leaseDurationSeconds: z.number().optional() }).optional(),
+});
+export type ApiObject = z.infer<typeof ApiObject>;
+
+const ApiList = z.object({ metadata: z.object({ resourceVersion: z.string() }), items: z.array(ApiObject) });
+export type ApiList = z.infer<typeof ApiList>;
+
+const Status = z.object({ kind: z.literal('Status'), message: z.string().default('') });
+
+interface Call {
+  readonly verb: keyof typeof METHODS;
+  readonly resource: Resource;
+  readonly name?: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly body?: object;
+  /** Status codes that mean "missing" or "changed meanwhile" to this call, and are no error. */
+  readonly misses?: readonly number[];
+  readonly msMax?: number | undefined;
+  readonly signal?: AbortSignal;
+}
+
+export interface WatchOptions {
+  /** Changes after this version are reported. */
+  readonly version: string;
+  /** The server ends the stream after this time. */
+  readonly seconds: number;
+  /** A stream that has not ended by then has died silently. */
+  readonly msMax: number;
+  readonly signal: AbortSignal;
+}
+
+const WatchEvent = z.object({ type: z.enum(['ADDED', 'MODIFIED', 'DELETED', 'BOOKMARK']), object: ApiObject });
+export type WatchEvent = z.infer<typeof WatchEvent>;
+
+export class KubernetesError extends Error {
+  override readonly name = 'KubernetesError';
+
+  /** `status`: the HTTP status, if the server responded. */
+  constructor(
+    message: string,
+    readonly status?: number,
+  ) {
+    super(message);
+  }
+
+  /** The same call may succeed later without anybody's help. */
+  get isTransient(): boolean {
+    return this.status === undefined || this.status === 408 || this.status === 429 || this.status >= 500;
+  }
+}
+
+export class KubernetesApi {
+  /** When a call on one object last failed for a transient reason. Renewals may have failed like it. */
+  failedAtMs = 0;
+  readonly #agent = new Agent({ keepAlive: true, maxFreeSockets: IDLE_SOCKETS_MAX, timeout: IDLE_MS_MAX });
+  readonly #server: string;
+  /** For each kind of call, so that a throttled list does not hold renewals back. */
+  readonly #throttledUntilMs = new Map<string, number>();
+  #refusal: { readonly kind: string; readonly message: string; readonly atMs: number } | undefined;
+
+  constructor(
+    private readonly account: ServiceAccount,
+    readonly cluster: string,
+  ) {
+    const { host, port } = account;
+    this.#server = `the Kubernetes API server at ${isIPv6(host) ? `[${host}]` : host}:${port}`;
+  }
+
+  /** The message of a recent call that the server refused for a lasting reason, such as a missing right or a quota. */
+  get refusal(): string | undefined {
+    return this.#refusal && monotonicMs() - this.#refusal.atMs < REFUSAL_SHOWN_MS ? this.#refusal.message : undefined;
+  }
+
+  get(resource: Resource, name: string, msMax?: number): Promise<ApiObject | undefined> {
+    return this.#call({ verb: 'get', resource, name, misses: [404], msMax }, this.#reader(ApiObject));
+  }
+
+  /** The cluster's objects that also have these labels, each written as `NAME=VALUE`. */
+  async list(resource: Resource, ...labels: readonly string[]): Promise<ApiList> {
+    const query = { labelSelector: [this.#selector, ...labels].join(',') };
+    // The call has no misses.
+    return (await this.#call({ verb: 'list', resource, query }, this.#reader(ApiList))) as ApiList;
+  }
+
+  /** Undefined: the name is taken. */
+  create(resource: Resource, body: object): Promise<ApiObject | undefined> {
+    return this.#call({ verb: 'create', resource, body, misses: [409] }, this.#reader(ApiObject));
+  }
+
+  /** Undefined: the object is gone, or does not have the `resourceVersion` of `body`. */
+  update(resource: Resource, body: { metadata: { name: string } }, msMax?: number): Promise<ApiObject | undefined> {
+    const { name } = body.metadata;
+    return this.#call({ verb: 'update', resource, name, body, misses: [404, 409], msMax }, this.#reader(ApiObject));
+  }
+
+  /** False: the object is gone, or does not have the given version. */
+  async delete(resource: Resource, name: string, resourceVersion?: string): Promise<boolean> {
+    const body = { preconditions: { resourceVersion } };
+    const call = { verb: 'delete', resource, name, body, misses: [404, 409] } as const;
+    return (await this.#call(call, this.#reader(z.object({})))) !== undefined;
+  }
+
+  /** Resolves to true when the stream has ended in time, and to false if its version has expired (410). */
+  async watch(resource: Resource, options: WatchOptions, take: (event: WatchEvent) => void): Promise<boolean> {
+    const { version, seconds, msMax, signal } = options;
+    const query = {
+      labelSelector: this.#selector,
+      watch: 'true',
+      allowWatchBookmarks: 'true',
+      resourceVersion: version,
+      timeoutSeconds: String(seconds),
+    };
+    const hasEnded = await this.#call(
+      { verb: 'watch', resource, query, misses: [410], msMax, signal },
+      async (body) => {
+        for await (const line of this.#linesOf(body)) {
+          // Anything else is an event of the type ERROR, after which only a list helps.
+          const event = WatchEvent.safeParse(contentOf(line)).data;
+          if (event === undefined) return false;
+          take(event);
+        }
+        return true;
+      },
+    );
+    return hasEnded === true;
+  }
+
+  close(): void {
+    this.#agent.destroy();
+  }
+
+  get #selector(): string {
+    return `${CLUSTER_LABEL}=${this.cluster}`;
+  }
+
+  /** @throws KubernetesError */
+  async #call<T>(call: Call, read: (response: IncomingMessage) => Promise<T>): Promise<T | undefined> {
+    const kind = `${call.verb} ${call.resource}`;
+    try {
+      const result = await this.#attempts(call, kind, read);
+      if (this.#refusal?.kind === kind) this.#refusal = undefined;
+      return result;
+    } catch (error) {
+      if (!(error instanceof KubernetesError)) throw error;
+      if (!error.isTransient) this.#refusal = { kind, message: error.message, atMs: monotonicMs() };
+      else if (call.name !== undefined) this.failedAtMs = monotonicMs();
+      throw error;
+    }
+  }
+
+  async #attempts<T>(call: Call, kind: string, read: (body: IncomingMessage) => Promise<T>): Promise<T | undefined> {
+    const untilMs = monotonicMs() + (call.msMax ?? CALL_MS_MAX);
+    for (let tries = 1; tries <= TRIES_MAX; tries++) {
+      const notBeforeMs = this.#throttledUntilMs.get(kind) ?? 0;
+      if (notBeforeMs >= untilMs) break;
+      if (notBeforeMs > monotonicMs()) await sleep(Math.ceil(notBeforeMs - monotonicMs()));
+      const { token } = this.account.credentials;
+      const response = await this.#send(call, untilMs);
+      const status = response.statusCode ?? 0;
+      if (status >= 200 && status < 300) return read(response);
+
+      const text = await this.#textOf(response);
+      const told = Status.safeParse(contentOf(text)).data?.message;
+      // A 404 without a Status comes from something that is not the API server, and says nothing about the object.
+      if (told !== undefined && call.misses?.includes(status)) return undefined;
+      const retryAfter = response.headers['retry-after'];
+      if (status === 429 || retryAfter !== undefined) {
+        const pauseMs = Math.min(Math.max(Number(retryAfter) * 1_000 || 0, THROTTLED_MS_MIN), THROTTLED_MS_MAX);
+        this.#throttledUntilMs.set(kind, monotonicMs() + pauseMs);
+      }
+      if (status === 401) this.account.refresh();
+      const isRepeated = status === 429 || (status === 401 && this.account.credentials.token !== token);
+      if (!isRepeated) throw new KubernetesError(this.#explain(call, status, told ?? text.slice(0, 200)), status);
+    }
+    throw new KubernetesError(`${this.#server} throttles this node's requests to ${kind} (429)`, 429);
+  }
+
+  /** The deadline also covers the response's body. */
+  #send(call: Call, untilMs: number): Promise<IncomingMessage> {
+    const { verb, resource, name, query, body, signal } = call;
+    const { host, port, namespace, credentials } = this.account;
+    const collection = `${RESOURCES[resource].root}/namespaces/${namespace}/${resource}`;
+    const object = name === undefined ? '' : `/${encodeURIComponent(name)}`;
+    const path = collection + object + (query ? `?${new URLSearchParams(query)}` : '');
+    const payload = body && Buffer.from(JSON.stringify(body));
+    const headers = {
+      authorization: `Bearer ${credentials.token}`,
+      accept: 'application/json',
+      'user-agent': 'henge',
+      ...(payload && { 'content-type': 'application/json', 'content-length': payload.length }),
+    };
+    const method = METHODS[verb];
+    return new Promise((resolve, reject) => {
+      const sent = request({ host, port, path, method, headers, signal, ca: credentials.ca, agent: this.#agent });
+      const timer = setTimeout(() => sent.destroy(new Error('no response in time')), untilMs - monotonicMs());
+      let hasResponse = false;
+      sent.on('close', () => clearTimeout(timer));
+      sent.on('response', (response) => {
+        hasResponse = true;
+        resolve(response);
+      });
+      sent.on('error', (error: NodeJS.ErrnoException) => {
+        if (hasResponse) return;
+        // Each repetition uses up one of the few idle connections.
+        if (method === 'GET' && sent.reusedSocket && error.code === 'ECONNRESET') resolve(this.#send(call, untilMs));
+        else reject(this.#unreached(error));
+      });
+      sent.end(payload);
+    });
+  }
+
+  #reader<T>(schema: z.ZodType<T>): (response: IncomingMessage) => Promise<T> {
+    return async (response) => {
+      const parsed = schema.safeParse(contentOf(await this.#textOf(response)));
+      if (parsed.success) return parsed.data;
+      throw new KubernetesError(`${this.#server} sent a response that is not of Kubernetes' API`, response.statusCode);
+    };
+  }
+
+  async #textOf(response: IncomingMessage): Promise<string> {
+    try {
+      return String(await readBody(response, RESPONSE_BYTES_MAX, () => new Error('the response is too large')));
+    } catch (error) {
+      response.destroy();
+      throw this.#unreached(error as Error);
+    }
+  }
+
+  async *#linesOf(response: IncomingMessage): AsyncGenerator<string> {
+    let rest = '';
+    try {
+      for await (const text of response.setEncoding('utf8') as AsyncIterable<string>) {
+        const lines = (rest + text).split('\n');
+        rest = lines.pop() ?? '';
+        if (rest.length > RESPONSE_BYTES_MAX) throw new Error('an event is too large');
+        yield* lines;
+      }
+    } catch (error) {
+      throw this.#unreached(error as Error);
+    }
+  }
+
+  #unreached(error: Error): KubernetesError {
+    // The server may have a certificate of a new authority.
+    this.account.refresh();
+    return new KubernetesError(`${this.#server}: ${reasonOf(error)}`);
+  }
+
+  #explain({ verb, resource }: Call, status: number, told: string): string {
+    const { folder, namespace } = this.account;
+    if (status === 401) {
+      return (
+        `${this.#server} does not accept the token in ${folder} (401): it has expired, belongs to another ` +
+        'Kubernetes cluster, or its service account or pod was deleted'
+      );
+    }
+    // Quotas and admission policies respond with 403 too.
+    const [, user] = (status === 403 && /User "([^"]*)" cannot /.exec(told)) || [];
+    if (user === undefined) return `${this.#server} does not ${verb} ${resource} (${status}): ${told.trim()}`;
+    return (
+      `${this.#server} does not let ${user} ${verb} ${resource} (403): bind it to a Role in the namespace ` +
+      `${namespace} with the rule { apiGroups: ["${RESOURCES[resource].group}"], resources: [${resource}], ` +
+      `verbs: [${verb}] }`
+    );
+  }
+}

@@ -1,0 +1,61 @@
+/**
+ * Follows a cluster's objects of one resource: lists them, and then streams changes from the list's version on.
+ *
+ * A stream may die silently, with its connection open. So the server is asked to end each stream after some seconds,
+ * and the next one goes on from the last version seen. That costs the server much less than a list. After any other
+ * end (an expired version, a restart, silence) everything is listed again, so the reason does not matter.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { monotonicMs } from '../../../system/clock.js';
+import { type ApiObject, type KubernetesApi, KubernetesError, type Resource } from './api.js';
+
+/** Two such streams make a third of a request a second. */
+const STREAM_SECONDS = 6;
+const STREAM_MS_MAX = STREAM_SECONDS * 1_000 + 1_500;
+/** Streams between two lists while all is well: ten minutes. */
+const STREAMS_MAX = 100;
+/** The pause before a list grows from the first to the second while streams end sooner than the second. */
+const PAUSE_MS_MIN = 50;
+const PAUSE_MS_MAX = 2_000;
+export const NOTICE_MS_MAX = STREAM_MS_MAX + PAUSE_MS_MIN;
+
+export interface Follower {
+  readonly signal: AbortSignal;
+  readonly listed: (objects: readonly ApiObject[]) => void;
+  readonly changed: (object: ApiObject, isDeleted: boolean) => void;
+  readonly failed: (error: KubernetesError) => void;
+}
+
+/** Resolves when the follower's signal has aborted. */
+export async function follow(api: KubernetesApi, resource: Resource, follower: Follower): Promise<void> {
+  const { signal } = follower;
+  let pauseMs = PAUSE_MS_MIN;
+  while (!signal.aborted) {
+    const beganMs = monotonicMs();
+    try {
+      await listAndStream(api, resource, follower);
+    } catch (error) {
+      if (!(error instanceof KubernetesError)) throw error;
+      if (!signal.aborted) follower.failed(error);
+    }
+    pauseMs = monotonicMs() - beganMs > PAUSE_MS_MAX ? PAUSE_MS_MIN : Math.min(pauseMs * 2, PAUSE_MS_MAX);
+    // An abort ends the pause, and then the loop.
+    await sleep(pauseMs / 2 + (Math.random() * pauseMs) / 2, undefined, { ref: false, signal }).catch(() => {});
+  }
+}
+
+async function listAndStream(api: KubernetesApi, resource: Resource, follower: Follower): Promise<void> {
+  const { signal } = follower;
+  const { metadata, items } = await api.list(resource);
+  let version = metadata.resourceVersion;
+  follower.listed(items);
+  for (let streams = 0; streams < STREAMS_MAX && !signal.aborted; streams++) {
+    const beganMs = monotonicMs();
+    const options = { version, seconds: STREAM_SECONDS, msMax: STREAM_MS_MAX, signal };
+    const hasEnded = await api.watch(resource, options, ({ type, object }) => {
+      version = object.metadata.resourceVersion;
+      if (type !== 'BOOKMARK') follower.changed(object, type === 'DELETED');
+    });
+    if (!hasEnded || monotonicMs() - beganMs < PAUSE_MS_MAX) return;
+  }
+}

@@ -1,0 +1,329 @@
+/**
+ * Judges a cluster from its topology and its members' statistics. This is the one place that does: `henge status`,
+ * `top`, `doctor`, `/v1/cluster` and the dashboard show what is found here. status/health.ts judges a single node.
+ *
+ * A *problem* needs an operator. A *warning* is a consequence of a problem, or passes by itself, or can wait. The steps
+ * of a planned change are neither: they show in a member's `condition`.
+ *
+ * Nodes of older releases report less. Their links and copies are taken as sound, and their items are estimated.
+ */
+import { type AliveRecord, hasSlot } from '../cluster/index.js';
+import { count } from '../formats/wording.js';
+import {
+  type CutSlots,
+  cutSlotsCounter,
+  type Observation,
+  type Observations,
+  type Redundancy,
+  type RedundancySource,
+  redundancyOf,
+} from '../ring/index.js';
+import { FAILING_CALLS, FAILING_KINDS } from './failing-calls.js';
+import { type ShareFinding, type ShareStats, shareFindings } from './protected-share.js';
+import type { RegionWarning } from './region-warnings.js';
+import type { Holdings } from './reports.js';
+
+/** A node that has just started may not have been dialled again yet, or been taken back by the coordinator. */
+const DIALLED_WITHIN_MS = 5_000;
+const TAKEN_BACK_WITHIN_MS = 15_000;
+/** A partition of a large cluster cuts thousands of links. So many get a finding and a count of their own. */
+const LINKS_NAMED_MAX = 8;
+
+interface Member {
+  readonly name: string;
+  readonly number: number;
+  readonly address: string;
+  readonly state: string;
+  readonly isJoining?: boolean;
+  readonly isResting?: boolean;
+}
+
+export interface AssessedTopology extends RedundancySource {
+  readonly epoch: number;
+  readonly members: readonly Member[];
+}
+
+/** The parts of a node's STATS that count here. */
+export interface MemberStats extends Partial<Holdings>, ShareStats {
+  readonly epoch?: number;
+  readonly uptimeMs?: number;
+  readonly reasons?: readonly string[];
+  readonly warnings?: readonly string[];
+  readonly unreachable?: readonly string[];
+  readonly items?: number;
+  readonly slots?: number;
+  readonly copySlots?: number;
+  readonly joiningSlots?: number;
+  readonly possibleLossSlots?: number;
+  readonly hiddenSlots?: number;
+}
+
+/** By member name: its statistics, or why it gave none. */
+export type Answers = ReadonlyMap<string, MemberStats | string>;
+
+export interface ClusterFinding {
+  readonly level: 'problem' | 'warning';
+  /** Stable, for scripts. */
+  readonly code:
+    | 'no-answer'
+    | 'not-serving'
+    | 'cut-link'
+    | 'calls-failing'
+    | 'items-hidden'
+    | 'under-replicated'
+    | 'node-warning'
+    | ShareFinding['code']
+    | RegionWarning['code'];
+  readonly nodes: readonly string[];
+  readonly text: string;
+  /** The error behind it. */
+  readonly cause?: string;
+  /** What to do. */
+  readonly remedy?: string;
+}
+
+export interface MemberAssessment {
+  readonly name: string;
+  /** Its state for people: that of the topology, or `joining`, `starting`, `stopping`, `unreachable`, `not serving`. */
+  readonly condition: string;
+  readonly hasProblem: boolean;
+  /** Items of the slots that it leads. */
+  readonly ledItems: number;
+}
+
+export interface CutLink extends CutSlots {
+  /** The first cannot reach the second. */
+  readonly nodes: readonly [string, string];
+  readonly isBothWays: boolean;
+}
+
+export interface Assessment extends Redundancy {
+  /** Each item once, however many copies it has. */
+  readonly distinctItems: number;
+  /** At most LINKS_NAMED_MAX of them. */
+  readonly cutLinks: readonly CutLink[];
+  /** Slots that any cut link affects. */
+  readonly cutSlots: number;
+  readonly members: readonly MemberAssessment[];
+  /** Problems first. */
+  readonly findings: readonly ClusterFinding[];
+}
+
+/** A member with its answer. */
+interface Node extends Member {
+  readonly stats: MemberStats | undefined;
+  readonly whySilent: string | undefined;
+}
+
+export function assess(
+  topology: AssessedTopology,
+  answers: Answers,
+  ofRegions: readonly RegionWarning[] = [],
+): Assessment {
+  const nodes = topology.members.map((member): Node => {
+    const answer = answers.get(member.name);
+    const isSilent = typeof answer !== 'object';
+    return { ...member, stats: isSilent ? undefined : answer, whySilent: isSilent ? answer : undefined };
+  });
+  const observed = observe(nodes, topology.epoch);
+  const redundancy = redundancyOf(topology, observed);
+  const links = cutLinksOf(topology, observed);
+  const findings = [
+    ...nodes.flatMap((node) => nodeFindings(node, observed.get(node.number)?.isSilent === true)),
+    ...linkFindings(links, topology.rf),
+    ...failingFindings(nodes, redundancy, topology.rf),
+    ...nodes.flatMap(hiddenFindings),
+    ...copyFindings(nodes, redundancy, topology.rf),
+    ...shareFindings(topology, new Map(nodes.flatMap(({ name, stats }) => (stats ? [[name, stats]] : [])))),
+    ...ofRegions.map(({ code, text, remedy }): ClusterFinding => ({ level: 'warning', code, nodes: [], text, remedy })),
+  ].sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
+  const members = nodes.map((node) => ({
+    name: node.name,
+    condition: conditionOf(node),
+    hasProblem: findings.some(({ level, nodes: named }) => level === 'problem' && named.includes(node.name)),
+    ledItems: ledItemsOf(node, nodes),
+  }));
+  const distinctItems = members.reduce((sum, { ledItems }) => sum + ledItems, 0);
+  return { ...redundancy, distinctItems, cutLinks: links.named, cutSlots: links.slots, members, findings };
+}
+
+/** What the members' alive records tell of them. Metrics use this, because a scrape asks no other node. */
+export function observeRecords(topology: AssessedTopology, alive: ReadonlyMap<string, AliveRecord>): Observations {
+  const present = topology.members.filter(({ name, state }) => state !== 'away' && alive.has(name));
+  return new Map(
+    present.map(({ name, number }): [number, Observation] => {
+      const { unreachable = [], syncedEpoch, possibleLossSlots } = alive.get(name) as AliveRecord;
+      const isInSync = syncedEpoch === topology.epoch && possibleLossSlots === 0;
+      const cut = present.filter((other) => unreachable.includes(other.name)).map((other) => other.number);
+      return [number, { unreachable: cut, isComplete: isInSync ? () => true : undefined }];
+    }),
+  );
+}
+
+function observe(nodes: readonly Node[], epoch: number): Observations {
+  const present = nodes.filter(({ state }) => state !== 'away');
+  const witnesses = present.filter(({ stats }) => stats?.unreachable !== undefined && !isNew(stats, DIALLED_WITHIN_MS));
+  const misses = ({ stats }: Node, { name }: Node): boolean => stats?.unreachable?.includes(name) === true;
+  // The caller may be behind the cut link too. A member is alive if some nodes have lost it and others have not.
+  const lives = (node: Node): boolean =>
+    node.stats !== undefined ||
+    (node.state !== 'away' && new Set(witnesses.map((witness) => misses(witness, node))).size === 2);
+  const targets = present.filter((node) => lives(node) && !isNew(node.stats, DIALLED_WITHIN_MS));
+  return new Map(
+    nodes.map((node): [number, Observation] => {
+      const cut = witnesses.includes(node) ? targets.filter((target) => misses(node, target)) : [];
+      const unreachable = cut.map(({ number }) => number);
+      return [node.number, { isSilent: !lives(node), unreachable, isComplete: completenessOf(node.stats, epoch) }];
+    }),
+  );
+}
+
+const isNew = (stats: MemberStats | undefined, ms: number): boolean => (stats?.uptimeMs ?? ms) < ms;
+
+function completenessOf(stats: MemberStats | undefined, epoch: number): Observation['isComplete'] {
+  if (stats?.incomplete === undefined || stats.epoch !== epoch) return undefined;
+  const bits = Buffer.from(stats.incomplete, 'base64');
+  return (slot) => bits.length === 0 || !hasSlot(bits, slot);
+}
+
+interface Links {
+  readonly named: readonly CutLink[];
+  readonly unnamed: number;
+  readonly slots: number;
+}
+
+export function cutLinksOf(topology: AssessedTopology, observed: Observations): Links {
+  const misses = (from: number, to: number): boolean => observed.get(from)?.unreachable?.includes(to) === true;
+  const pairs = topology.members.flatMap((from, at) =>
+    topology.members
+      .filter((to, other) => misses(from.number, to.number) && (at < other || !misses(to.number, from.number)))
+      .map((to) => [from, to] as const),
+  );
+  if (pairs.length === 0) return { named: [], unnamed: 0, slots: 0 };
+  const countSlots = cutSlotsCounter(topology);
+  const named = pairs.slice(0, LINKS_NAMED_MAX).map(([one, other]): CutLink => {
+    const ends = [one.number, other.number];
+    const slots = countSlots((from, to) => ends.includes(from) && ends.includes(to) && misses(from, to));
+    return { nodes: [one.name, other.name], isBothWays: misses(other.number, one.number), ...slots };
+  });
+  return { named, unnamed: pairs.length - named.length, slots: countSlots(misses).slots };
+}
+
+function linkFindings({ named, unnamed, slots: slotsInAll }: Links, rf: number): ClusterFinding[] {
+  // Without replicas, stopping a node would lose its items.
+  const otherwise = rf > 1 ? ', or stop one of the two, whose slots then fail over' : '';
+  const remedy = `Mend the network between them${otherwise}.`;
+  const findings = named.map(({ nodes, isBothWays, slots, noQuorumSlots }): ClusterFinding => {
+    const [from, to] = nodes;
+    const link = isBothWays ? `${from} and ${to} cannot reach each other` : `${from} cannot reach ${to}`;
+    const failing = noQuorumSlots === slots ? 'there' : `in ${count(noQuorumSlots)} of them`;
+    const quorum = noQuorumSlots === 0 ? '' : `, and quorum writes fail ${failing}`;
+    const effect = slots === 0 ? 'requests cannot be forwarded' : `${count(slots)} slots miss a copy${quorum}`;
+    return { level: 'problem', code: 'cut-link', nodes, text: `${link}: ${effect}`, remedy };
+  });
+  const text = `${count(unnamed)} more links are cut; all cut links together affect ${count(slotsInAll)} slots`;
+  return unnamed === 0 ? findings : [...findings, { level: 'problem', code: 'cut-link', nodes: [], text }];
+}
+
+/** Whether a reason not to serve is a step of a planned change. Every release begins these texts with the same word. */
+function isPlanned(reason: string, { stats, state, isJoining, isResting }: Node): boolean {
+  if (/^(joining|returning|draining):/.test(reason)) return true;
+  // A node's health follows the topology half a second late.
+  if (reason.startsWith('not a member yet:')) return isJoining === true;
+  if (reason.startsWith('away:') && (state !== 'away' || isResting === true)) return true;
+  return /^(away:|starting)/.test(reason) && isNew(stats, TAKEN_BACK_WITHIN_MS);
+}
+
+const faultsOf = (node: Node): string[] => (node.stats?.reasons ?? []).filter((reason) => !isPlanned(reason, node));
+
+function conditionOf(node: Node): string {
+  const { stats, state, isJoining } = node;
+  if (stats === undefined) return state === 'away' ? state : 'unreachable';
+  if (faultsOf(node).length > 0) return state === 'away' ? state : 'not serving';
+  const says = (word: string): boolean => stats.reasons?.some((reason) => reason.startsWith(word)) === true;
+  if (says('draining:') && state !== 'drain') return 'stopping';
+  if (says('starting')) return 'starting';
+  return isJoining === true && state === 'in' ? 'joining' : state;
+}
+
+function nodeFindings(node: Node, isSilent: boolean): ClusterFinding[] {
+  const { name, address, state, stats, whySilent } = node;
+  const nodes = [name];
+  if (stats === undefined) {
+    const text = `${name} does not answer at ${address}`;
+    // If it lives, the finding of its cut link is the problem.
+    if (!isSilent) return [{ level: 'warning', code: 'no-answer', nodes, text }];
+    const remedy =
+      state === 'away'
+        ? `Start it again, open the firewall to it, or give it up with henge remove ${name}.`
+        : 'Is it running, and does --advertise give an address that this machine and the other nodes reach?';
+    return [{ level: 'problem', code: 'no-answer', nodes, text, ...(whySilent && { cause: whySilent }), remedy }];
+  }
+  const { warnings = [], possibleLossSlots = 0 } = stats;
+  const others = warnings.filter((warning) => FAILING_KINDS.every((kind) => FAILING_CALLS[kind].text !== warning));
+  const loss =
+    possibleLossSlots > 0 ? [`${name} may lack acknowledged writes in ${count(possibleLossSlots)} slots`] : [];
+  return [
+    ...faultsOf(node).map(
+      (reason): ClusterFinding => ({
+        level: 'problem',
+        code: 'not-serving',
+        nodes,
+        text: `${name} does not serve: ${reason}`,
+      }),
+    ),
+    ...[...others.map((warning) => `${name}: ${warning}`), ...loss].map(
+      (text): ClusterFinding => ({ level: 'warning', code: 'node-warning', nodes, text }),
+    ),
+  ];
+}
+
+function failingFindings(nodes: readonly Node[], { copiesMin }: Redundancy, rf: number): ClusterFinding[] {
+  // A node's warning outlasts its cause by some seconds. A rolling restart need not wait for that.
+  const kinds = FAILING_KINDS.filter((kind) => kind !== 'too-few-copies' || copiesMin < rf);
+  return kinds.flatMap((kind): ClusterFinding[] => {
+    const { text, remedy } = FAILING_CALLS[kind];
+    const names = nodes.filter(({ stats }) => stats?.warnings?.includes(text)).map(({ name }) => name);
+    if (names.length === 0) return [];
+    return [{ level: 'problem', code: 'calls-failing', nodes: names, text: `${names.join(', ')}: ${text}`, remedy }];
+  });
+}
+
+function hiddenFindings({ name, stats: { hiddenSlots = 0 } = {} }: Node): ClusterFinding[] {
+  if (hiddenSlots === 0) return [];
+  const text = `${name} may have missed writes, and hides older items of ${count(hiddenSlots)} slots`;
+  const remedy = 'Start the nodes that are down. If one is gone for good, give it up with henge remove.';
+  return [{ level: 'problem', code: 'items-hidden', nodes: [name], text, remedy }];
+}
+
+function copyFindings(
+  nodes: readonly Node[],
+  { copiesMin, underReplicatedSlots }: Redundancy,
+  rf: number,
+): ClusterFinding[] {
+  if (underReplicatedSlots === 0) return [];
+  const namesOf = (isMeant: (node: Node) => boolean): string[] => nodes.filter(isMeant).map(({ name }) => name);
+  const returning = namesOf(({ state }) => state === 'returning');
+  const lagging = namesOf(({ state, isJoining, stats }) => state === 'in' && !isJoining && Boolean(stats?.incomplete));
+  const causes = [
+    ...(returning.length > 0 ? [`${returning.join(', ')} must catch up`] : []),
+    ...(lagging.length > 0 ? [`replicas on ${lagging.join(', ')} are not in sync`] : []),
+  ];
+  const least = copiesMin === 0 ? 'some without a complete copy' : `with as few as ${copiesMin} of ${rf} copies`;
+  const text = [`${count(underReplicatedSlots)} slots are under-replicated, ${least}`, ...causes].join('; ');
+  const remedy = 'Start another node: until then a node that dies takes items with it.';
+  const finding = { level: 'warning', code: 'under-replicated', nodes: [...returning, ...lagging], text } as const;
+  return [nodes.length < rf ? { ...finding, remedy } : finding];
+}
+
+function ledItemsOf({ name, state, stats }: Node, nodes: readonly Node[]): number {
+  // Until the failover, the nodes that are next in line stand for a silent leader.
+  if (stats === undefined) {
+    const backed = nodes.flatMap((other) => other.stats?.backedItems ?? []);
+    return backed.reduce((sum, [leader, items]) => sum + (leader === name ? items : 0), 0);
+  }
+  // A member that is cut off from the registry may not know that others lead its slots.
+  if (state === 'away') return 0;
+  const { items = 0, slots = 0, copySlots = 0, joiningSlots = 0 } = stats;
+  return stats.ledItems ?? (slots === 0 ? 0 : Math.round((items * slots) / (slots + copySlots - joiningSlots)));
+}

@@ -1,0 +1,155 @@
+/**
+ * Whether this node serves, and if not, why. This is the one place that decides it: `/readyz`, `henge status`, the
+ * dashboard, the metrics and the log show what is found here.
+ *
+ * To add a finding: give NodeFacts the fact it depends on, and REASONS or WARNINGS a line. A *reason* means that the
+ * node does not serve; a *warning* means that it does, but that somebody should look.
+ */
+import { CLOCK_OFF_MS, type TopologyMember } from '../cluster/index.js';
+import { FAILING_CALLS, type FailingKind } from './failing-calls.js';
+import type { CertificateState } from './reports.js';
+
+/** What the findings are made from, at one moment. */
+export interface NodeFacts {
+  readonly isDraining: boolean;
+  /** At least one worker runs. */
+  readonly isAnswering: boolean;
+  /** The store refuses writes, since the lease may have ended elsewhere (`--on-partition fence`). */
+  readonly isFenced: boolean;
+  /** The registry shows this node as alive. */
+  readonly hasLease: boolean;
+  /** This node as the topology lists it; undefined while it is not a member. */
+  readonly self: TopologyMember | undefined;
+  /** The node has stepped aside because it is cut off from most members. */
+  readonly isCutOff?: boolean;
+  /** Names of the members. */
+  readonly members?: readonly string[];
+  /** Some member of the cluster has a lease. */
+  readonly hasLivingMembers: boolean;
+  /** Why the cluster has no room for this node, which is not a member. */
+  readonly whyNoRoom?: string | undefined;
+  readonly isCoordinator: boolean;
+  readonly slotsLed: number;
+  /** This machine's clock is too far off for the node to lead slots. */
+  readonly isClockOff: boolean;
+  /** By how much other machines' clocks are ahead of this one's. */
+  readonly peerClocksAheadMs: readonly number[];
+  /** Why members cannot be reached from here. */
+  readonly brokenLinks: readonly string[];
+  /** Why the registry refuses writes, although it responds. */
+  readonly whyRegistryUnwritable?: string | undefined;
+  /** The kinds of calls that the node keeps refusing. */
+  readonly failing?: readonly FailingKind[];
+  /** Undefined without TLS. */
+  readonly certificate?: CertificateState | undefined;
+}
+
+export interface Finding {
+  /** Stable: for scripts, alerts and the log. */
+  readonly code: string;
+  /** For an operator: what is wrong, and what follows from it. */
+  readonly text: string;
+}
+
+export interface HealthReport {
+  /** Why the node does not serve; empty when it does. */
+  readonly reasons: readonly Finding[];
+  readonly warnings: readonly Finding[];
+  /** The node coordinates the cluster. */
+  readonly isCoordinator: boolean;
+}
+
+export const HEALTHY: HealthReport = { reasons: [], warnings: [], isCoordinator: false };
+export const notServing = (code: string, text: string): HealthReport => ({ ...HEALTHY, reasons: [{ code, text }] });
+
+/** What a worker reports when its primary process is gone. */
+export const ORPHANED = notServing(
+  'orphaned',
+  'the primary process is gone: its workers serve on for ten minutes at most; start the node again',
+);
+
+/** By its code: what a finding says, and whether it holds. */
+type Rules = Readonly<
+  Record<string, readonly [text: string | ((facts: NodeFacts) => string), holds: (facts: NodeFacts) => boolean]>
+>;
+
+/** The member is in this state, and other nodes lead all its slots. */
+const isPassedOver = ({ self, slotsLed }: NodeFacts, state: TopologyMember['state']): boolean =>
+  self?.state === state && slotsLed === 0;
+
+/** In the order in which an operator should read them. Texts follow `not serving: ` in the log. */
+const REASONS: Rules = {
+  draining: ['draining: the node is about to stop', ({ isDraining }) => isDraining],
+  'no-worker': ['no worker answers: requests to this node hang or are refused', ({ isAnswering }) => !isAnswering],
+  'cut-off': [
+    'cut off from most other nodes, which lead its slots until connections to and from its data port work again',
+    ({ isCutOff }) => isCutOff === true,
+  ],
+  fenced: [
+    'writes are refused: the node has lost its lease, and the cluster runs with --on-partition fence',
+    ({ isFenced, isCutOff }) => isFenced && !isCutOff,
+  ],
+  'certificate-invalid': [
+    ({ certificate }) => `${certificate?.whyInvalid}: clients and other nodes refuse new connections`,
+    ({ certificate }) => certificate?.whyInvalid !== undefined,
+  ],
+  'cluster-full': [
+    ({ whyNoRoom }) => `the cluster has no room for this node: ${whyNoRoom}`,
+    ({ whyNoRoom }) => whyNoRoom !== undefined,
+  ],
+  'not-a-member': [
+    'not a member yet: the node waits for the coordinator to admit it',
+    ({ self, hasLivingMembers, whyNoRoom }) => self === undefined && hasLivingMembers && whyNoRoom === undefined,
+  ],
+  'no-member-lives': [
+    ({ members = [] }) =>
+      'no member of the cluster lives to admit this node: start one again, or give up their items with ' +
+      `henge remove ${members.join(' ')}; new nodes take over by themselves after --rejoin-window at the latest`,
+    ({ self, hasLivingMembers }) => self === undefined && !hasLivingMembers,
+  ],
+  joining: [
+    'joining: the node leads no slots until their data has arrived (see: henge rebalance status)',
+    ({ self, slotsLed }) => self?.isJoining === true && slotsLed === 0,
+  ],
+  away: [
+    'away: the coordinator has given all slots of this node to others, and has not taken it back yet',
+    (facts) => isPassedOver(facts, 'away'),
+  ],
+  returning: [
+    'returning: the node leads no slots until it has caught up with the writes that it missed',
+    (facts) => isPassedOver(facts, 'returning') && !facts.isClockOff,
+  ],
+  'clock-off': [
+    "the clock of this machine is far from the other nodes' clocks: they lead until it is right",
+    (facts) => isPassedOver(facts, 'returning') && facts.isClockOff,
+  ],
+};
+
+const WARNINGS: Rules = {
+  'no-lease': [
+    'no lease: the registry does not answer or has dropped this node; other nodes may take over its slots',
+    ({ hasLease, isFenced }) => !hasLease && !isFenced,
+  ],
+  'registry-unwritable': [
+    ({ whyRegistryUnwritable: why }) => `the registry refuses writes, so failover and restarts cannot work: ${why}`,
+    ({ whyRegistryUnwritable }) => whyRegistryUnwritable !== undefined,
+  ],
+  'certificate-not-renewed': [
+    ({ certificate }) => `the TLS files cannot be used; replace them before a restart: ${certificate?.whyNotRenewed}`,
+    ({ certificate }) => certificate?.whyNotRenewed !== undefined,
+  ],
+  'clocks-differ': [
+    'the clocks of this machine and of another node are far apart: set them right (see: henge status)',
+    ({ peerClocksAheadMs }) => peerClocksAheadMs.some((aheadMs) => Math.abs(aheadMs) > CLOCK_OFF_MS),
+  ],
+  'broken-link': [({ brokenLinks }) => brokenLinks.join('; '), ({ brokenLinks }) => brokenLinks.length > 0],
+};
+
+export function examine(facts: NodeFacts): HealthReport {
+  const found = (rules: Rules): readonly Finding[] =>
+    Object.entries(rules)
+      .filter(([, [, holds]]) => holds(facts))
+      .map(([code, [text]]) => ({ code, text: typeof text === 'string' ? text : text(facts) }));
+  const failing = (facts.failing ?? []).map((code) => ({ code, text: FAILING_CALLS[code].text }));
+  return { reasons: found(REASONS), warnings: [...failing, ...found(WARNINGS)], isCoordinator: facts.isCoordinator };
+}

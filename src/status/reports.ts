@@ -1,0 +1,70 @@
+/** The figures that the parts of a node report to each other, to the command line and to the dashboard. */
+
+import type { NodeLoad } from '../cluster/index.js';
+
+export interface ItemCounts {
+  /** Items of the slots that the node leads. */
+  readonly ledItems: number;
+  /** By their leader's name: items of the slots in which the node is next in line. */
+  readonly backedItems: readonly (readonly [leader: string, items: number])[];
+}
+
+export interface Holdings extends ItemCounts {
+  /** Slots of which the node's copy is not in sync, as bits in base64; empty if there are none. */
+  readonly incomplete: string;
+}
+
+export interface Rated {
+  readonly requestsPerSecond: number;
+}
+
+export interface Traffic {
+  readonly clients: readonly ClientTraffic[];
+  readonly keys: readonly KeyTraffic[];
+  readonly slots: readonly SlotTraffic[];
+}
+
+/** A worker's requests since its last report, and the slots of a uniform sample of them. */
+export interface SlotSample {
+  readonly requests: number;
+  readonly seconds: number;
+  readonly slots: readonly number[];
+}
+
+export interface LoadFigures {
+  readonly load: NodeLoad;
+  /** Slots for which this node has asked for another leader. */
+  readonly swapsAsked: number;
+}
+
+export interface Validity {
+  readonly subject: string;
+  readonly fromMs: number;
+  /** When the node's own certificate expires. */
+  readonly untilMs: number;
+  /** When the first authority in the chain expires; undefined if the files have no issuer of the certificate. */
+  readonly authorityUntilMs: number | undefined;
+}
+
+export interface CertificateState extends Validity {
+  /** Why peers refuse the certificate in use. */
+  readonly whyInvalid: string | undefined;
+  /** Why the files, which have changed, are not in use. */
+  readonly whyNotRenewed: string | undefined;
+}
+
+export interface ClientTraffic extends Rated {
+  /** As the client calls itself; clients of the same name, user and address are one. */
+  readonly name: string;
+  readonly user?: string | undefined;
+  readonly address: string;
+}
+
+export interface SlotTraffic extends Rated {
+  readonly slot: number;
+}
+
+interface KeyTraffic extends SlotTraffic {
+  /** The key's first bytes as Latin-1, which keeps every byte. */
+  readonly key: string;
+}

@@ -1,0 +1,137 @@
+import { expect, it } from 'vitest';
+import { publishTable, SLOTS } from '../../../src/ring/index.js';
+import { type AssessedTopology, assess, type MemberStats } from '../../../src/status/assessment.js';
+import { examine, type NodeFacts } from '../../../src/status/health.js';
+
+const ALL = Buffer.alloc(SLOTS / 8, 0xff).toString('base64');
+const SOUND: MemberStats = { epoch: 1, uptimeMs: 60_000, unreachable: [], incomplete: '', ledItems: 100 };
+
+type Told = MemberStats & { readonly state?: string; readonly isJoining?: boolean; readonly isSilent?: boolean };
+
+function assessed(told: Readonly<Record<string, Told>>, rf = 2) {
+  const members = Object.entries(told).map(([name, { state = 'in', isJoining = false }], at) => {
+    return { name, number: at + 1, address: `${name}:7411`, zone: '', weight: 1, state, isJoining };
+  });
+  const base = members.filter(({ isJoining }) => !isJoining);
+  const change = base.length < members.length && { nextTable: publishTable(members) };
+  const topology: AssessedTopology = { epoch: 1, rf, members, table: publishTable(base), ...change };
+  const answers = Object.entries(told).map(
+    ([name, one]) => [name, one.isSilent ? 'refused' : { ...SOUND, ...one }] as const,
+  );
+  const assessment = assess(topology, new Map<string, MemberStats | string>(answers));
+  const problems = assessment.findings.filter(({ level }) => level === 'problem').map(({ code }) => code);
+  return { ...assessment, problems };
+}
+
+it('a sound cluster has no finding', () => {
+  expect(assessed({ a: {}, b: {}, c: {} })).toMatchObject({ findings: [], copiesMin: 2, distinctItems: 300 });
+});
+
+it('a link that is cut both ways is one problem, and affects the slots of both directions', () => {
+  const [there, back] = [{ unreachable: ['b'] }, { unreachable: ['a'] }];
+  const slots = assessed({ a: there, b: {}, c: {} }).cutSlots + assessed({ a: {}, b: back, c: {} }).cutSlots;
+  expect(slots / SLOTS).toBeCloseTo(1 / 3, 1);
+  expect(assessed({ a: there, b: back, c: {} })).toMatchObject({
+    problems: ['cut-link'],
+    cutLinks: [{ nodes: ['a', 'b'], isBothWays: true, slots, noQuorumSlots: slots }],
+    copiesMin: 1,
+    underReplicatedSlots: slots,
+  });
+});
+
+it('with three copies a cut link leaves a quorum, and with one nobody is told to stop a node', () => {
+  const told = { a: { unreachable: ['b'] }, b: {}, c: {} };
+  expect(assessed(told, 3)).toMatchObject({ copiesMin: 2, cutLinks: [{ noQuorumSlots: 0 }] });
+  expect(assessed(told, 1).findings).toMatchObject([{ remedy: 'Mend the network between them.' }]);
+});
+
+it('a cut link to a joining node affects the slots that it gets', () => {
+  const { cutSlots, copiesMin } = assessed({ a: { unreachable: ['c'] }, b: {}, c: { isJoining: true } });
+  expect([cutSlots > 0, copiesMin]).toEqual([true, 2]);
+});
+
+it('a partition names only some of its links', () => {
+  const [left, right] = [[...'abcd'], [...'efgh']];
+  const told = [...left.map((name) => [name, { unreachable: right }]), ...right.map((name) => [name, {}])];
+  expect(assessed(Object.fromEntries(told)).findings[8]?.text).toMatch(/^8 more links are cut/);
+});
+
+it('a node that has just restarted is no cut link', () => {
+  expect(assessed({ a: { unreachable: ['b'] }, b: { uptimeMs: 900 }, c: {} }).findings).toEqual([]);
+});
+
+it('a dead member is one problem before its failover, and its items and replicas still count', () => {
+  const witness: Told = { unreachable: ['c'], backedItems: [['c', 50]], incomplete: '' };
+  const found = assessed({ a: witness, b: witness, c: { isSilent: true } });
+  expect(found).toMatchObject({ problems: ['no-answer'], copiesMin: 1, distinctItems: 300 });
+});
+
+it('a member that is silent only behind a cut link keeps its other copies', () => {
+  const found = assessed({ a: { unreachable: ['b'] }, b: { isSilent: true }, c: {} });
+  expect(found).toMatchObject({ problems: ['cut-link'], underReplicatedSlots: found.cutSlots });
+});
+
+it('replicas that are not in sync do not count', () => {
+  const { underReplicatedSlots, findings } = assessed({ a: {}, b: {}, c: { incomplete: ALL } });
+  expect(underReplicatedSlots / SLOTS).toBeCloseTo(1 / 3, 1);
+  expect(findings).toMatchObject([
+    { level: 'warning', text: expect.stringContaining('replicas on c are not in sync') },
+  ]);
+});
+
+it('stand-ins count when they are filled', () => {
+  const c = { state: 'away', isSilent: true };
+  expect(assessed({ a: { incomplete: ALL }, b: { incomplete: ALL }, c }).copiesMin).toBe(1);
+  expect(assessed({ a: {}, b: {}, c })).toMatchObject({ copiesMin: 2, problems: ['no-answer'] });
+});
+
+it('the items of an older release are estimated without its empty stand-in copies', () => {
+  const members = [{ name: 'a', number: 1, address: '', zone: '', weight: 1, state: 'in' }];
+  const stats = { items: 6_000, slots: 8_192, copySlots: 8_192, joiningSlots: 5_461 };
+  const topology = { epoch: 1, rf: 2, members, table: publishTable(members) };
+  expect(assess(topology, new Map([['a', stats]])).distinctItems).toBe(4_500);
+});
+
+const FACTS: NodeFacts = {
+  isDraining: false,
+  isAnswering: true,
+  isFenced: false,
+  hasLease: true,
+  self: undefined,
+  hasLivingMembers: true,
+  isCoordinator: false,
+  slotsLed: 0,
+  isClockOff: false,
+  peerClocksAheadMs: [],
+  brokenLinks: [],
+};
+
+it.each([
+  ['joining', { state: 'in', isJoining: true }, {}, []],
+  ['joining', { state: 'in', isJoining: true }, { self: undefined }, []],
+  ['returning', { state: 'returning' }, {}, []],
+  ['stopping', { state: 'in' }, { isDraining: true }, []],
+  ['away', { state: 'away', uptimeMs: 800 }, {}, []],
+  ['away', { state: 'away' }, {}, ['not-serving']],
+  ['not serving', { state: 'returning' }, { isClockOff: true }, ['not-serving']],
+  ['not serving', { state: 'in', isJoining: true }, { isFenced: true }, ['not-serving']],
+] as const)('a member is shown as %s if it is %o with %o', (condition, member, facts, problems) => {
+  const self = { name: 'c', number: 3, address: '', zone: '', weight: 1, ...member };
+  const reasons = examine({ ...FACTS, self, ...facts }).reasons.map(({ text }) => text);
+  expect(reasons).not.toEqual([]);
+  expect(assessed({ a: {}, b: {}, c: { ...member, reasons } })).toMatchObject({
+    problems,
+    members: [{}, {}, { condition }],
+  });
+});
+
+it('calls that keep failing are one problem, and a lack of copies is none once they are back', () => {
+  const warningsOf = (...failing: NonNullable<NodeFacts['failing']>) => ({
+    warnings: examine({ ...FACTS, failing }).warnings.map(({ text }) => text),
+  });
+  const [short, few] = [warningsOf('out-of-memory'), warningsOf('too-few-copies')];
+  const problem = { level: 'problem', code: 'calls-failing', nodes: ['a', 'b'] };
+  expect(assessed({ a: short, b: short, c: {} }).findings).toMatchObject([problem]);
+  expect(assessed({ a: few, b: few }, 3).findings).toMatchObject([problem]);
+  expect(assessed({ a: few, b: few }).findings).toEqual([]);
+});
