@@ -70,7 +70,10 @@ const daemonInLayers = DAEMON_LAYERS.flatMap((folders, layer) =>
     comment: `src/daemon/${folder} may import only the folders of lower DAEMON_LAYERS, types included.`,
     severity: 'error',
     from: { path: `^src/daemon/${folder}/` },
-    to: { path: '^src/daemon/', pathNot: `^src/daemon/(${[folder, ...DAEMON_LAYERS.slice(0, layer).flat()].join('|')})/` },
+    to: {
+      path: '^src/daemon/',
+      pathNot: `^src/daemon/(${[folder, ...DAEMON_LAYERS.slice(0, layer).flat()].join('|')})/`,
+    },
   })),
 );
 
@@ -107,8 +110,8 @@ module.exports = {
       comment: "An adapter uses what an app can: the client's public API and Node's own modules, and no package.",
       severity: 'error',
       from: { path: '^src/adapters/' },
-      // LinkedMap is a plain data structure, which knows nothing of the client.
-      to: { pathNot: '^src/(adapters/|index\\.ts$|client/base/linked-map\\.ts$)', dependencyTypesNot: ['core'] },
+      // LinkedMap, backoff and reasonOf are pure, and know nothing of the client.
+      to: { pathNot: '^src/(adapters/|index\\.ts$|(client/base/linked-map|protocol/(backoff|failure))\\.ts$)', dependencyTypesNot: ['core'] },
     },
     {
       name: 'no-circles',

@@ -5,6 +5,7 @@
  */
 
 import type { ConnectOptions, Henge, HengeError } from '../client/index.js';
+import { reasonOf } from '../protocol/failure.js';
 import { readText } from '../system/text-files.js';
 import { type ClusterOptions, Failure, UsageError } from './command.js';
 
@@ -85,19 +86,17 @@ const withStatus = ({ message }: HengeError): string => `${sentence(message)} he
 function explained(error: HengeError, { seeds: nodes, deadline }: ClusterOptions): Error {
   if (error.code === 'UNREACHABLE') {
     // If the host name has no address, neither the deadline nor the node is the cause.
-    const why = /getaddrinfo .*/.exec(reasonOf(error))?.[0];
+    const why = /getaddrinfo .*/.exec(reasonOf(error.cause ?? error))?.[0];
     if (why !== undefined) return new Failure(`No node answered at ${nodes}: ${why} (--seeds sets the address)`);
     return new Failure(`No node answered at ${nodes} within ${deadline} ms; is it running? (--seeds sets the address)`);
   }
   if (error.code === 'PROTOCOL')
-    return new Failure(`The server at ${nodes} cannot be used: ${asTyped(reasonOf(error))}.`);
+    return new Failure(`The server at ${nodes} cannot be used: ${asTyped(reasonOf(error.cause ?? error))}.`);
   if (error.code === 'INVALID_ARGUMENT' || error.code === 'INVALID_KEY') return new UsageError(sentence(error.message));
   return new Failure(
     `${sentence(error.message)}${error.maybeApplied ? ' The change may have been applied nevertheless.' : ''}`,
   );
 }
-
-const reasonOf = ({ cause, message }: HengeError): string => (cause instanceof Error ? cause.message : message);
 
 /** The client's options as they are typed here: `--tls-cert` for `tls.cert`. */
 const asTyped = (message: string): string =>

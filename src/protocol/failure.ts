@@ -1,5 +1,5 @@
 /**
- * The reason of a failed connection, in words. Node tries every address of a name, and reports their failures as an
+ * The reason of a failure, in words. Node tries every address of a name, and reports their failures as an
  * AggregateError that has no message of its own. Lookups and other runtimes may give only a code.
  */
 
@@ -14,4 +14,10 @@ export function reasonOf(error: unknown, depth = 0): string {
   const reasons = new Set(depth < DEPTH_MAX ? inner.map((one) => reasonOf(one, depth + 1)) : []);
   const text = [message?.trim(), [...reasons].join(', ')].filter(Boolean).join(': ');
   return text || reasonOf(code || name);
+}
+
+/** Like reasonOf, but of the cause of UNREACHABLE: it names the address, whether or not the call has waited. */
+export function rootReasonOf(error: unknown): string {
+  const { code, cause } = Object(error) as NodeJS.ErrnoException;
+  return code === 'UNREACHABLE' && cause !== undefined ? rootReasonOf(cause) : reasonOf(error);
 }

@@ -1,5 +1,6 @@
 /** The wire: everything that both ends of a connection must agree on. */
 
+export { backoffMs, withJitter } from './backoff.js';
 export { FAILOVER_MS_MIN, failoverMsOf } from './failover.js';
 export * from './failure.js';
 export * from './frames.js';

@@ -4,7 +4,7 @@
  */
 import { type Henge, HengeError } from '../client/index.js';
 import { followersOf, type RegionLink, type RegionsRecord } from '../cluster/index.js';
-import { NoteKind } from '../protocol/index.js';
+import { NoteKind, reasonOf } from '../protocol/index.js';
 import { Bounces } from './bounces.js';
 import { entriesIn, entryOf, gapEntry } from './entries.js';
 import { Following } from './following.js';
@@ -15,7 +15,7 @@ import type { Origin } from './origin.js';
 import type { Journals } from './replay.js';
 import { type LinkReport, type RelayReport, readReport } from './report.js';
 import { backlogOf, firstKept, readStandings, type Standing } from './retention.js';
-import { Bell, Loops, messageOf, nowMs, sleep, Troubles } from './surroundings.js';
+import { Bell, Loops, nowMs, sleep, Troubles } from './surroundings.js';
 import { Vault } from './vault.js';
 import { allEnded } from './walks.js';
 
@@ -113,7 +113,7 @@ export class Relay {
     try {
       return new Following(parts, link, this.env.connect(link), freshAtMs);
     } catch (error) {
-      return messageOf(error);
+      return reasonOf(error);
     }
   }
 

@@ -1,5 +1,6 @@
 /** Time and chance for the relay's loops. */
 import { clearTimeout, performance, setTimeout } from '../client/base/timers.js';
+import { reasonOf } from '../protocol/index.js';
 
 export const nowMs = (): number => performance.now();
 
@@ -13,8 +14,6 @@ export const freshId = (random: () => number): string =>
     .join('');
 
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => void setTimeout(resolve, ms));
-
-export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 /** Lets one loop sleep until there is work. A ring while the loop works is not lost. */
 export class Bell {
@@ -69,7 +68,7 @@ export class Troubles {
   readonly #byLoop = new Map<string, { readonly sinceMs: number; readonly message: string }>();
 
   note(loop: string, error: unknown): void {
-    this.#byLoop.set(loop, { sinceMs: this.#byLoop.get(loop)?.sinceMs ?? nowMs(), message: messageOf(error) });
+    this.#byLoop.set(loop, { sinceMs: this.#byLoop.get(loop)?.sinceMs ?? nowMs(), message: reasonOf(error) });
   }
 
   end(loop: string): void {

@@ -10,6 +10,7 @@
  * that it does not know. Next.js loads this file in its edge runtime too, so it imports only types.
  */
 import type { HengeErrorCode } from '../../index.js';
+import { rootReasonOf } from '../../protocol/failure.js';
 
 export type WarningCode = `HENGE_${string}`;
 
@@ -74,7 +75,7 @@ export class Warnings {
   #badSettings(error: unknown): void {
     if (this.#hasBadSettings) return;
     this.#hasBadSettings = true;
-    this.once('HENGE_BAD_SETTINGS', `calls of the cache fail; check the settings: ${reasonOf(error)}`);
+    this.once('HENGE_BAD_SETTINGS', `calls of the cache fail; check the settings: ${rootReasonOf(error)}`);
   }
 
   #outage(error: unknown): void {
@@ -83,7 +84,7 @@ export class Warnings {
     this.#failedAt = now;
     this.#hasRecovered = false;
     if (!isNew) return;
-    const text = `the cache is unavailable; check that it runs, and its address: ${reasonOf(error)}`;
+    const text = `the cache is unavailable; check that it runs, and its address: ${rootReasonOf(error)}`;
     this.#tell('HENGE_OUTAGE', text, OUTAGE_GAP_MS);
   }
 
@@ -100,10 +101,4 @@ export class Warnings {
 function emitWarning(text: string, code: WarningCode): void {
   // Next's bundler warns of Node's APIs in code for the edge runtime, even if that never runs.
   (Reflect.get(globalThis, 'process') as NodeJS.Process).emitWarning(text, { code });
-}
-
-/** The cause of UNREACHABLE names the address, and is the same whether or not the call has waited. */
-function reasonOf(error: unknown): string {
-  const { code, cause, message = String(error) } = Object(error) as Partial<Error> & { code?: unknown };
-  return code === 'UNREACHABLE' && cause !== undefined ? reasonOf(cause) : message;
 }

@@ -4,9 +4,10 @@
  */
 
 import { HengeError, type HengeErrorCode } from '../../index.js';
+import { reasonOf } from '../../protocol/failure.js';
 import { sleep } from '../base/real-time.js';
 import type { Journal } from './journal.js';
-import { type Log, reasonOf } from './log.js';
+import type { Log } from './log.js';
 import { ROOT_TAG, TAGS_MAX } from './tags.js';
 
 const RETRY_MS = 500;

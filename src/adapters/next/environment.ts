@@ -1,7 +1,8 @@
 /** Reads the settings from environment variables. */
 import { readFileSync } from 'node:fs';
 import { Henge, type Keyspace } from '../../index.js';
-import { type Log, reasonOf } from './log.js';
+import { reasonOf } from '../../protocol/failure.js';
+import type { Log } from './log.js';
 
 /** A render blocks the event loop, and an entry may have many megabytes: the client's default is too short. */
 const DEADLINE_MS = 2_000;

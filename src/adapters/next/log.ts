@@ -30,5 +30,3 @@ export class Log {
     this.tell(message);
   }
 }
-
-export const reasonOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

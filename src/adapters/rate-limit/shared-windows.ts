@@ -7,6 +7,7 @@
  */
 
 import { HengeError, type Keyspace } from '../../index.js';
+import { backoffMs } from '../../protocol/backoff.js';
 import { LOCAL } from '../base/local.js';
 import { sleep } from '../base/real-time.js';
 import { finiteTtl } from '../base/settings.js';
@@ -94,7 +95,7 @@ export class SharedWindows {
       const life = keepTtl ? { keepTtl } : { ttl, protect: this.#protect };
       const condition = entry === undefined ? { ifAbsent: true as const } : { ifVersion: entry.version };
       if ((await keys.set(key, value, { ...life, ...condition, ...LOCAL })) !== undefined) return records;
-      if (attempt > 0) await sleep(Math.random() * Math.min(2 ** attempt, PAUSE_MS_MAX));
+      if (attempt > 0) await sleep(Math.random() * backoffMs(attempt, { firstMs: 1, msMax: PAUSE_MS_MAX }));
     }
     throw new HengeError('BUSY', `other processes changed the key's hits ${ATTEMPTS_MAX} times in a row`);
   }

@@ -5,6 +5,7 @@
 import { isIP } from 'node:net';
 import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
 import { Command, Redis } from 'ioredis';
+import { reasonOf } from '../../protocol/failure.js';
 import { Failure } from '../command.js';
 import { type Access, type Address, textOf } from './address.js';
 
@@ -126,7 +127,8 @@ export class Connection {
   explain(error: unknown): Failure {
     if (error instanceof Failure) return error;
     const [source, reply] = [`The source at ${textOf(this.address)}`, replyOf(error)];
-    if (reply === '') return new Broken(`${source} cannot be read: ${reasonOf(this.#cause ?? (error as Error))}.`);
+    if (reply === '')
+      return new Broken(`${source} cannot be read: ${explainDriverError(this.#cause ?? (error as Error))}.`);
     if (PASSING.test(reply)) return new Broken(`${source} is not ready: ${reply}`);
     if (reply.startsWith('NOAUTH')) {
       return new Refused(`${source} wants a password: put it into the variable HENGE_SOURCE_PASSWORD.`, reply);
@@ -153,14 +155,14 @@ export class Connection {
   }
 }
 
-function reasonOf(error: Error & { code?: string; reason?: string }): string {
+function explainDriverError(error: Error & { code?: string; reason?: string }): string {
   if (error.message.startsWith('Socket timeout')) return 'it did not answer within --source-timeout';
   if (/Unknown RESP type|Please report this/.test(error.message)) return 'it does not answer as a Redis does';
   if (/^Connection is closed|^Stream isn't writeable/.test(error.message)) return 'it closed the connection';
   if (error.code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
     return `its certificate does not match its name (--source-tls-name sets that): ${error.reason}`;
   }
-  return (error.reason ?? (error.message || String(error.code))).replace(/[.:\s]+$/, '');
+  return (error.reason ?? reasonOf(error)).replace(/[.:\s]+$/, '');
 }
 
 /** A cluster names its nodes by IP address, and their certificates often have only the host name of the URL. */

@@ -9,7 +9,7 @@
  * overloaded cluster add a tenth to its load instead of multiplying it.
  */
 
-import { Status } from '../../protocol/index.js';
+import { backoffMs, Status, withJitter } from '../../protocol/index.js';
 
 /** Retries are at most a tenth of all requests, and hedges at most a tenth of the reads. */
 const BUDGET_RATIO = 0.1;
@@ -87,7 +87,7 @@ const NOT_READY_DELAY_MS_MIN = 5;
 const NOT_READY_DELAY_MS_MAX = 50;
 /** A hand-over takes a round trip between two nodes, and two while writes are in flight. */
 const HANDED_DELAY_MS_MAX = 4;
-const SEALED_DELAY_MS = 2;
+const SEALED_BACKOFF = { firstMs: 2, msMax: 128 };
 /** A slot that is still not ready after this many tries, some 50 ms, is not being handed over. */
 const SEALED_ATTEMPTS_MAX = 6;
 /**
@@ -133,7 +133,7 @@ function delayAfter(kind: MishapKind, attempts: number, random: () => number): n
     case 'short':
       return Math.ceil(NOT_READY_DELAY_MS_MIN + random() * (NOT_READY_DELAY_MS_MAX - NOT_READY_DELAY_MS_MIN));
     case 'sealed':
-      return Math.ceil(1 + random() * SEALED_DELAY_MS * 2 ** Math.min(attempts, SEALED_ATTEMPTS_MAX));
+      return Math.ceil(1 + random() * backoffMs(attempts, SEALED_BACKOFF));
     case 'handed':
       return attempts === 0 ? 0 : Math.ceil(random() * HANDED_DELAY_MS_MAX);
     case 'notInSync':
@@ -141,7 +141,7 @@ function delayAfter(kind: MishapKind, attempts: number, random: () => number): n
     default:
       if (attempts === 0 && kind !== 'busy') return 0;
       // A random delay up to a bound that doubles, so that clients that failed together do not return together.
-      return Math.ceil(random() * Math.min(RETRY_DELAY_MS_MAX, RETRY_DELAY_MS * 2 ** attempts));
+      return Math.ceil(random() * backoffMs(attempts, { firstMs: RETRY_DELAY_MS, msMax: RETRY_DELAY_MS_MAX }));
   }
 }
 
@@ -158,7 +158,6 @@ const REFUSED_MS_MAX = 15_000;
  */
 export function reconnectDelayMs(attempts: number, random: () => number, isRefused = false): number {
   if (attempts === 0 && !isRefused) return 0;
-  const [first, last] = isRefused ? [REFUSED_MS, REFUSED_MS_MAX] : [RECONNECT_MS, RECONNECT_MS_MAX];
-  const bound = Math.min(last, first * 2 ** Math.min(attempts, 16));
-  return Math.ceil(bound / 2 + (random() * bound) / 2);
+  const [firstMs, msMax] = isRefused ? [REFUSED_MS, REFUSED_MS_MAX] : [RECONNECT_MS, RECONNECT_MS_MAX];
+  return Math.ceil(withJitter(backoffMs(attempts, { firstMs, msMax }), random));
 }

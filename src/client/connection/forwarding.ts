@@ -11,6 +11,7 @@
  * `'never'` there are none.
  */
 
+import { backoffMs } from '../../protocol/index.js';
 import { steadyTimeout } from '../base/clock.js';
 import type { HengeError } from '../base/errors.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
@@ -213,7 +214,7 @@ export class Forwarding {
   }
 
   #pauseMs(): number {
-    return this.#jittered(Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** this.#trials));
+    return this.#jittered(backoffMs(this.#trials, { firstMs: PAUSE_MS_MIN, msMax: PAUSE_MS_MAX }));
   }
 
   #jittered(msMax: number): number {

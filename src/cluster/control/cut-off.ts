@@ -11,6 +11,8 @@
  * The node comes back like any other, when the coordinator's probe reaches it. It waits longer after each time, because
  * the coordinator may reach it although most others do not.
  */
+
+import { backoffMs } from '../../protocol/index.js';
 import { type AliveRecord, type EpochRecord, participantsOf } from '../records.js';
 import type { ControlEnv } from './env.js';
 import type { Member } from './member.js';
@@ -79,7 +81,7 @@ export class CutOff {
   readonly #confirmation = new Silence();
   #calmLooks = 0;
   /** When the node last stepped aside, and for how long at least. */
-  #last: { readonly atMs: number; readonly forMs: number } | undefined;
+  #last: { readonly atMs: number; readonly forMs: number; readonly repeats: number } | undefined;
   #isAside = false;
 
   constructor(
@@ -103,7 +105,8 @@ export class CutOff {
   #stepAside(nowMs: number): void {
     const last = this.#last;
     const isAgain = last !== undefined && nowMs - last.atMs < 2 * ASIDE_MS_MAX;
-    this.#last = { atMs: nowMs, forMs: isAgain ? Math.min(2 * last.forMs, ASIDE_MS_MAX) : ASIDE_FIRST_MS };
+    const repeats = isAgain ? last.repeats + 1 : 0;
+    this.#last = { atMs: nowMs, repeats, forMs: backoffMs(repeats, { firstMs: ASIDE_FIRST_MS, msMax: ASIDE_MS_MAX }) };
     this.isOut = true;
     this.env.log('cut-off', {});
     this.#setAside(true);

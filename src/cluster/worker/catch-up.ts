@@ -18,7 +18,7 @@
  */
 
 import assert from 'node:assert';
-import { Feature } from '../../protocol/index.js';
+import { backoffMs, Feature } from '../../protocol/index.js';
 import { RowRole } from '../../ring/index.js';
 import { type PeerBits, type Portion, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import { askFreeBytes, Census, type Shortfall } from './census.js';
@@ -79,7 +79,7 @@ export interface CatchUpParts {
 }
 
 export class CatchUp {
-  readonly #again = new Map<number, { atMs: number; pauseMs: number }>();
+  readonly #again = new Map<number, { atMs: number; repeats: number }>();
   readonly #legs = new Map<number, Leg>();
   /** The slots whose items in use were sent to each peer in this epoch. */
   readonly #hotSent = new Map<number, SlotBits>();
@@ -170,11 +170,12 @@ export class CatchUp {
   /** A peer was not declared in sync in some slot. Declares it again, unless items are still to be sent. */
   declareAgain(survey: Survey, number: number): void {
     const nowMs = this.env.monoMs();
-    const again = this.#again.get(number) ?? { atMs: 0, pauseMs: DECLARE_AGAIN_FIRST_MS };
+    const again = this.#again.get(number) ?? { atMs: 0, repeats: 0 };
     if (nowMs < again.atMs) return;
     const isSeries = nowMs - again.atMs < DECLARE_AGAIN_MS_MAX;
-    const pauseMs = isSeries ? Math.min(again.pauseMs * 2, DECLARE_AGAIN_MS_MAX) : DECLARE_AGAIN_FIRST_MS;
-    this.#again.set(number, { atMs: nowMs + pauseMs, pauseMs });
+    const repeats = isSeries ? again.repeats + 1 : 0;
+    const pauseMs = backoffMs(repeats, { firstMs: DECLARE_AGAIN_FIRST_MS, msMax: DECLARE_AGAIN_MS_MAX });
+    this.#again.set(number, { atMs: nowMs + pauseMs, repeats });
     const slots = bothBits(survey.sets.led, survey.layout.copiesOf(number));
     this.#declare(survey.layout, number, bothBits(slots, this.env.native.peerBits(number).synced));
   }

@@ -7,7 +7,7 @@
  * member's release can forward. A connection outlives the link: closing it would leave the writes under way in doubt.
  * A node that has left the list has no links. It dials every member, because its clients stay until it ends.
  */
-import { Feature, Role } from '../../protocol/index.js';
+import { backoffMs, Feature, Role } from '../../protocol/index.js';
 import { mayBeAsked, type TopologyMember } from '../records.js';
 import type { WorkerEnv } from './env.js';
 import type { Peers } from './peers.js';
@@ -142,6 +142,7 @@ export class Forwarding {
   }
 
   #backOff(target: Target): void {
-    target.dialAtMs = this.env.monoMs() + Math.min(REDIAL_FIRST_MS * 2 ** target.failures, REDIAL_MS_MAX);
+    target.dialAtMs =
+      this.env.monoMs() + backoffMs(target.failures, { firstMs: REDIAL_FIRST_MS, msMax: REDIAL_MS_MAX });
   }
 }

@@ -7,7 +7,7 @@
  * node that comes back is not dialled by everybody in the same instant. When a member goes away its link is closed:
  * what it misses from then on is noted, and nothing is queued for it.
  */
-import { Role, Status } from '../../protocol/index.js';
+import { backoffMs, Role, Status } from '../../protocol/index.js';
 import type { LinkAnswer, StreamOrder } from '../../store/index.js';
 import { mayBeAsked, type TopologyMember } from '../records.js';
 import type { WorkerEnv } from './env.js';
@@ -245,7 +245,7 @@ export class Peers {
   }
 
   #backOff(peer: Peer): void {
-    const pauseMs = Math.min(REDIAL_FIRST_MS * 2 ** peer.failures, REDIAL_MS_MAX);
+    const pauseMs = backoffMs(peer.failures, { firstMs: REDIAL_FIRST_MS, msMax: REDIAL_MS_MAX });
     if (peer.failures++ === 0) peer.failedAtMs = this.env.monoMs();
     peer.dialAtMs = this.env.monoMs() + pauseMs * (0.5 + this.env.random() / 2);
   }

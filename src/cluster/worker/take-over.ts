@@ -30,6 +30,7 @@
  * has brought them there.
  */
 import assert from 'node:assert';
+import { backoffMs } from '../../protocol/index.js';
 import { type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import { mayBeAsked, type TopologyMember } from '../records.js';
 import type { WorkerEnv } from './env.js';
@@ -71,7 +72,7 @@ interface Ask {
   isUnderWay: boolean;
   isAnswered: boolean;
   askAtMs: number;
-  pauseMs: number;
+  failures: number;
 }
 
 /** What the take-over of one slot waits for. */
@@ -208,7 +209,7 @@ export class TakeOvers {
         isUnderWay: false,
         isAnswered: false,
         askAtMs: 0,
-        pauseMs: RETRY_FIRST_MS,
+        failures: 0,
       };
       asks.push(ask);
     }
@@ -275,10 +276,10 @@ export class TakeOvers {
   }
 
   #askLater(ask: Ask): void {
-    ask.askAtMs = this.env.monoMs() + ask.pauseMs;
+    const pauseMs = backoffMs(ask.failures++, { firstMs: RETRY_FIRST_MS, msMax: RETRY_MS_MAX });
+    ask.askAtMs = this.env.monoMs() + pauseMs;
     // A timer may fire a little before the clock says so. The next try would then wait for a tick.
-    this.env.later(ask.pauseMs + 1, () => this.#goOn());
-    ask.pauseMs = Math.min(ask.pauseMs * 2, RETRY_MS_MAX);
+    this.env.later(pauseMs + 1, () => this.#goOn());
   }
 
   /** Leaves slots to another node, which was given them before this node began to take them over. */

@@ -1,6 +1,7 @@
 /** Secrets by which the nodes of a cluster know each other; membership/cluster-secret.ts says which ones count. */
 import { createHash, randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
+import { reasonOf } from '../../protocol/index.js';
 import { utf16Of } from '../../system/text-files.js';
 import { ConfigError } from '../config/config.js';
 
@@ -34,7 +35,7 @@ export async function secretsInFile(file: string, warn?: (message: string) => vo
   try {
     content = await readFile(file);
   } catch (cause) {
-    throw new ConfigError(`--secret-file cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`);
+    throw new ConfigError(`--secret-file cannot be read: ${reasonOf(cause)}`);
   }
   if (utf16Of(content) !== undefined) {
     warn?.(`--secret-file ${file} looks like UTF-16 and is not decoded; give every node an exact copy of this file`);

@@ -2,6 +2,7 @@
 import { createRequire } from 'node:module';
 import type Yaml from 'yaml';
 import { withoutComments } from '../../formats/json-comments.js';
+import { reasonOf } from '../../protocol/index.js';
 import { readText } from '../../system/text-files.js';
 import { ConfigError } from './error.js';
 
@@ -26,7 +27,7 @@ export function readConfigFile(path: string): readonly FileEntry[] {
     typed = yaml.parse(text) ?? {};
     verbatim = yaml.parse(text, { schema: 'failsafe', logLevel: 'error' });
   } catch (cause) {
-    throw new ConfigError(`file ${path} cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`);
+    throw new ConfigError(`file ${path} cannot be read: ${reasonOf(cause)}`);
   }
   if (typeof typed !== 'object' || typed === null || Array.isArray(typed)) {
     throw new ConfigError(`file ${path} must hold options by name, for instance "memory: 512mb"`);

@@ -6,6 +6,7 @@
  * when the parent ends.
  */
 import { readFile } from 'node:fs/promises';
+import { reasonOf } from '../../protocol/index.js';
 import { optimizeLater } from '../../system/compiler.js';
 import { secretsInFile } from '../auth/secret.js';
 import { ConfigError, type ConfigInput, loadConfig } from '../config/config.js';
@@ -24,7 +25,7 @@ export async function runNode(input: ConfigInput): Promise<void> {
   const warn = (message: string): void => log.warn({ event: 'setting' }, message);
   for (const warning of warnings) warn(warning);
   const die = (error: unknown): void => {
-    log.fatal({ event: 'fatal', err: error }, `the node ends: ${error instanceof Error ? error.message : error}`);
+    log.fatal({ event: 'fatal', err: error }, `the node ends: ${reasonOf(error)}`);
     process.exit(1);
   };
   process.on('uncaughtException', die);

@@ -21,6 +21,7 @@ import {
   type StopCommand,
   type TopologyView,
 } from '../../cluster/index.js';
+import { backoffMs, reasonOf } from '../../protocol/index.js';
 import type { HealthReport } from '../../status/health.js';
 import { History } from '../../status/history.js';
 import type { Traffic } from '../../status/reports.js';
@@ -290,7 +291,7 @@ export class Supervisor {
   async #operate(worker: Worker, { id, command, by }: OperateMessage): Promise<void> {
     const outcome = await this.#answer(command, by).then(
       (status): OperatorOutcome => ({ status }),
-      (error: unknown): OperatorOutcome => ({ refusal: error instanceof Error ? error.message : String(error) }),
+      (error: unknown): OperatorOutcome => ({ refusal: reasonOf(error) }),
     );
     if (worker.isConnected()) worker.send({ kind: 'operated', id, outcome } satisfies ToWorker);
   }
@@ -312,7 +313,8 @@ export class Supervisor {
 
     const hasSettled = performance.now() - place.startedAtMs > SETTLED_MS;
     place.failures = hasSettled ? 0 : place.failures + 1;
-    const delayMs = place.failures <= 1 ? 0 : Math.min(BACKOFF_FIRST_MS * 2 ** (place.failures - 2), BACKOFF_MS_MAX);
+    const delayMs =
+      place.failures <= 1 ? 0 : backoffMs(place.failures - 2, { firstMs: BACKOFF_FIRST_MS, msMax: BACKOFF_MS_MAX });
     this.restarts++;
     this.parts.log.error({ event: 'worker-died', workerPid: pid, how, delayMs }, 'worker died, starting another');
     place.restart = setTimeout(() => this.#fork(place), delayMs);

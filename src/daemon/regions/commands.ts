@@ -11,6 +11,7 @@ import {
   type RegionLink,
   RegionsRecord,
 } from '../../cluster/index.js';
+import { reasonOf } from '../../protocol/index.js';
 import { freshId, grant, type Joined, join, RegionRefusal } from '../../regions/index.js';
 import { type RegionAnswer, type Removal, SharingState } from '../../status/region-responses.js';
 import { ConfigError } from '../config/config.js';
@@ -135,7 +136,7 @@ async function add(parts: RegionsParts, command: Command<'region-add'>): Promise
       throw error;
     });
   } catch (error) {
-    throw new ConfigError(`${name} at ${url} cannot be followed: ${reasonOf(error)}`);
+    throw new ConfigError(`${name} at ${url} cannot be followed: ${explainLinkError(error)}`);
   } finally {
     await origin.close();
   }
@@ -149,13 +150,13 @@ async function add(parts: RegionsParts, command: Command<'region-add'>): Promise
   return { name };
 }
 
-function reasonOf(error: unknown): string {
+function explainLinkError(error: unknown): string {
   const { message, cause } = error as Error;
   if (message.includes('unknown command for operators')) return 'its nodes are too old for regions: upgrade them';
   const isWrapped = error instanceof HengeError && error.code === 'UNREACHABLE' && cause instanceof Error;
   const refusal = /refused the hello: (.*)/s.exec(message)?.[1];
   // The client's advice names its own options.
-  return (refusal ?? (isWrapped ? `no node answered (${cause.message})` : message))
+  return (refusal ?? (isWrapped ? `no node answered (${reasonOf(cause)})` : message))
     .replace('(tls.ca)', '(--link-ca)')
     .replace("the client's option tls, or --tls-ca", 'henges:// and --link-ca');
 }

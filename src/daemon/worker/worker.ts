@@ -12,7 +12,7 @@ import cluster from 'node:cluster';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { DROP_DELAY_MS, type NodeRole, SlotSets, type TopologyMember, WorkerCore } from '../../cluster/index.js';
-import { Role } from '../../protocol/index.js';
+import { Role, reasonOf } from '../../protocol/index.js';
 import { ORPHANED } from '../../status/health.js';
 import { loadAddon, type NativeCertificates, type NativeWorker, SIBLING } from '../../store/index.js';
 import { Beat, monotonicMs } from '../../system/clock.js';
@@ -240,7 +240,7 @@ class NodeWorker {
 /** Ends the worker after an unexpected error. Another one takes its place and uses the same memory. */
 function fail(error: unknown): void {
   log.fatal({ event: 'worker-failed', err: error }, 'worker ends');
-  tell({ kind: 'failed', message: error instanceof Error ? error.message : String(error) });
+  tell({ kind: 'failed', message: reasonOf(error) });
   // Gives the message time to leave the process.
   setTimeout(() => process.exit(1), 50);
 }

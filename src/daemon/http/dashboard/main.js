@@ -3,7 +3,6 @@
  * behind the # of its address, it shows that node alone.
  */
 
-import { summaryOf } from '../../../status/history.js';
 import {
   bytes,
   copiesText,
@@ -20,6 +19,7 @@ import {
   versionText,
   whatChanges,
 } from '../../../formats/wording.js';
+import { summaryOf } from '../../../status/history.js';
 import { drawCurves } from './curves.js';
 import { growth, only, percentile, rate } from './figures.js';
 import { assignLooks, nodeColor, swatch } from './looks.js';

@@ -11,6 +11,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
+import { backoffMs, withJitter } from '../../../protocol/index.js';
 import { monotonicMs } from '../../../system/clock.js';
 import { KnownRecords, type RegistryListener } from '../known.js';
 import { EtcdError, type EtcdStream } from './gateway.js';
@@ -58,7 +59,7 @@ export class EtcdWatch {
   }
 
   async #run(): Promise<void> {
-    let pauseMs = PAUSE_MS_MIN;
+    let failures = 0;
     while (!this.#closing.signal.aborted) {
       const beganMs = monotonicMs();
       try {
@@ -68,8 +69,9 @@ export class EtcdWatch {
         if (!(error instanceof EtcdError)) throw error;
       }
       const wasFollowed = monotonicMs() - beganMs > FOLLOWED_MS_MIN;
-      pauseMs = wasFollowed ? PAUSE_MS_MIN : Math.min(pauseMs * 2, PAUSE_MS_MAX);
-      await this.#pause(pauseMs / 2 + (Math.random() * pauseMs) / 2);
+      failures = wasFollowed ? 0 : failures + 1;
+      const pauseMs = backoffMs(failures, { firstMs: PAUSE_MS_MIN, msMax: PAUSE_MS_MAX });
+      await this.#pause(withJitter(pauseMs, Math.random));
     }
   }
 

@@ -6,6 +6,7 @@
  * end (an expired version, a restart, silence) everything is listed again, so the reason does not matter.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { backoffMs, withJitter } from '../../../protocol/index.js';
 import { monotonicMs } from '../../../system/clock.js';
 import { type ApiObject, type KubernetesApi, KubernetesError, type Resource } from './api.js';
 
@@ -29,7 +30,7 @@ export interface Follower {
 /** Resolves when the follower's signal has aborted. */
 export async function follow(api: KubernetesApi, resource: Resource, follower: Follower): Promise<void> {
   const { signal } = follower;
-  let pauseMs = PAUSE_MS_MIN;
+  let failures = 0;
   while (!signal.aborted) {
     const beganMs = monotonicMs();
     try {
@@ -38,9 +39,10 @@ export async function follow(api: KubernetesApi, resource: Resource, follower: F
       if (!(error instanceof KubernetesError)) throw error;
       if (!signal.aborted) follower.failed(error);
     }
-    pauseMs = monotonicMs() - beganMs > PAUSE_MS_MAX ? PAUSE_MS_MIN : Math.min(pauseMs * 2, PAUSE_MS_MAX);
+    failures = monotonicMs() - beganMs > PAUSE_MS_MAX ? 0 : failures + 1;
+    const pauseMs = backoffMs(failures, { firstMs: PAUSE_MS_MIN, msMax: PAUSE_MS_MAX });
     // An abort ends the pause, and then the loop.
-    await sleep(pauseMs / 2 + (Math.random() * pauseMs) / 2, undefined, { ref: false, signal }).catch(() => {});
+    await sleep(withJitter(pauseMs, Math.random), undefined, { ref: false, signal }).catch(() => {});
   }
 }
 
