@@ -13,7 +13,7 @@ import type { Config } from '../config/config.js';
 import type { Ports } from '../config/ports.js';
 import { DRAIN_MS_MAX } from '../ipc/messages.js';
 import type { Logger } from '../log/log.js';
-import type { Footprint } from './pid-file.js';
+import type { PidRecord } from './pid-file.js';
 
 const POLL_MS = 50;
 /** A killed process ends at once, unless the kernel has to write its memory to a disk. */
@@ -25,16 +25,16 @@ type OrphanOptions = Pick<Config, 'farewell'> & { readonly log: Logger };
 
 export class Orphans {
   private constructor(
-    private readonly footprint: Footprint,
+    private readonly record: PidRecord,
     private living: readonly ProcessMark[],
     private readonly options: OrphanOptions,
   ) {}
 
   /** Undefined when no worker of an earlier daemon runs, or when the earlier daemon itself still runs. */
-  static find(footprint: Footprint | undefined, options: OrphanOptions): Orphans | undefined {
-    if (footprint === undefined || footprint.bootId !== bootId() || isRunning(footprint.primary)) return undefined;
-    const living = footprint.workers.filter(isRunning);
-    return living.length === 0 ? undefined : new Orphans(footprint, living, options);
+  static find(record: PidRecord | undefined, options: OrphanOptions): Orphans | undefined {
+    if (record === undefined || record.bootId !== bootId() || isRunning(record.primary)) return undefined;
+    const living = record.workers.filter(isRunning);
+    return living.length === 0 ? undefined : new Orphans(record, living, options);
   }
 
   get count(): number {
@@ -42,17 +42,17 @@ export class Orphans {
   }
 
   get ports(): Ports {
-    return this.footprint;
+    return this.record;
   }
 
   /** Takes over the orphans' memory. Undefined: it does not fit this daemon's settings, and the orphans were ended. */
   async adoptMemory(config: Config, cluster: string): Promise<NativeArena | undefined> {
-    const { memory, maxValue, arena, incarnation, primary, workers } = this.footprint;
+    const { memory, maxValue, arena, incarnation, primary, workers } = this.record;
     const misfits = [
       memory !== config.memory && 'has another --memory',
       maxValue !== config.maxValue && 'has another --max-value',
       arena !== config.arena && 'has another --arena',
-      this.footprint.cluster !== cluster && 'belongs to another cluster',
+      this.record.cluster !== cluster && 'belongs to another cluster',
     ].filter((misfit) => misfit !== false);
     const path = misfits.length === 0 ? (arena ?? this.#descriptorOf()) : undefined;
     const adopted = path === undefined ? undefined : this.#open(path);
@@ -112,7 +112,7 @@ export class Orphans {
 
   async #end(why: string): Promise<void> {
     const pids = this.living.map(({ pid }) => pid);
-    const { arena } = this.footprint;
+    const { arena } = this.record;
     const fate = arena === undefined ? 'its items are discarded' : `its items are in ${arena}`;
     this.options.log.warn(
       { event: 'orphans-killed', workers: pids, why },

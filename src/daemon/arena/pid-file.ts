@@ -1,5 +1,5 @@
 /**
- * The footprint is a small file that tells the next daemon of this node which processes serve, on which port, and with
+ * The pid file tells the next daemon of this node which processes serve, on which port, and with
  * which memory. It is next to the registry's records, or in the user's folder for temporary files if the registry is
  * not a folder. Its reader checks it against /proc. A node without a writable temporary folder runs without it.
  */
@@ -13,7 +13,7 @@ import { bootId, ProcessMark, processMark } from '../../system/processes.js';
 import { type Config, ConfigError } from '../config/config.js';
 import { parseRegistryLocation } from '../config/registry-location.js';
 
-const Footprint = z.object({
+const PidRecord = z.object({
   cluster: z.string(),
   incarnation: z.string(),
   bootId: z.string(),
@@ -29,12 +29,12 @@ const Footprint = z.object({
   primary: ProcessMark,
   workers: z.array(ProcessMark),
 });
-export type Footprint = Readonly<z.infer<typeof Footprint>>;
+export type PidRecord = Readonly<z.infer<typeof PidRecord>>;
 
-export function footprintOf(
+export function pidRecordOf(
   { memory, maxValue, rf, arena }: Config,
-  node: Pick<Footprint, 'cluster' | 'incarnation' | 'port' | 'redisPort'> & { readonly workers: readonly number[] },
-): Footprint {
+  node: Pick<PidRecord, 'cluster' | 'incarnation' | 'port' | 'redisPort'> & { readonly workers: readonly number[] },
+): PidRecord {
   const primary = processMark(process.pid);
   if (primary === undefined) throw new Error('/proc does not show this process');
   const workers = node.workers.flatMap((pid) => processMark(pid) ?? []);
@@ -53,21 +53,21 @@ export class PidFile {
   }
 
   /** Undefined when there is none, or none that this release can read. */
-  read(): Footprint | undefined {
+  read(): PidRecord | undefined {
     if (this.#obstacle) return undefined;
     try {
-      return Footprint.safeParse(JSON.parse(readFileSync(this.path, 'utf8'))).data;
+      return PidRecord.safeParse(JSON.parse(readFileSync(this.path, 'utf8'))).data;
     } catch {
       // Missing, or cut off by a crash of the machine, which no process outlived.
       return undefined;
     }
   }
 
-  write(footprint: Footprint): void {
+  write(record: PidRecord): void {
     if (this.#obstacle) throw this.#obstacle;
     // The registry's folder may have been removed.
     makeFolder(dirname(this.path));
-    replaceFile(this.path, `${JSON.stringify(footprint, undefined, 2)}\n`);
+    replaceFile(this.path, `${JSON.stringify(record, undefined, 2)}\n`);
   }
 
   remove(): void {

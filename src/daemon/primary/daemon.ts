@@ -27,7 +27,7 @@ import type { NodeFacts } from '../../status/health.js';
 import { ifLinked } from '../../status/region-warnings.js';
 import type { RegionsStatus } from '../../status/regions.js';
 import { until } from '../../system/until.js';
-import { footprintOf } from '../arena/pid-file.js';
+import { pidRecordOf } from '../arena/pid-file.js';
 import { ownCredentials } from '../auth/authenticator.js';
 import { Certificates } from '../auth/certificates.js';
 import type { Config } from '../config/config.js';
@@ -100,8 +100,8 @@ export class Daemon implements NodeState {
       prober: this.#prober,
       adopt: (view) => this.#adopt(view),
       misplaced: (why) => this.#onMisplaced(why),
-      // The registry's folder, which has the footprint, may have been deleted together with the lease.
-      leased: () => this.#leaveFootprint(),
+      // The registry's folder, which has the pid file, may have been deleted together with the lease.
+      leased: () => this.#writePidFile(),
     });
     this.#plane = new ControlPlane(
       env,
@@ -146,7 +146,7 @@ export class Daemon implements NodeState {
         previousSecrets,
         certificateFiles: certificates?.files,
       },
-      onWorkers: () => this.#leaveFootprint(),
+      onWorkers: () => this.#writePidFile(),
       onReport: (report) => this.#plane.onReport(report),
       onTopology: (view) => this.#plane.onPeerView(view),
       operate: async (command, by) => {
@@ -290,7 +290,7 @@ export class Daemon implements NodeState {
     this.#plane.load((await retry(() => Promise.all(prefixes.map((prefix) => registry.list(prefix))))).flat());
     await orphans?.drain(arena, config.workers);
     this.#ports = await this.#supervisor.start();
-    this.#leaveFootprint();
+    this.#writePidFile();
     const addresses = announce(withPorts(config, this.#ports), log);
     const own = {
       seed: addresses.data,
@@ -360,7 +360,7 @@ export class Daemon implements NodeState {
   }
 
   async #drain(): Promise<void> {
-    const { arena, footprint, registry, face } = this.parts;
+    const { arena, pidFile, registry, face } = this.parts;
     this.#leaving.close();
     this.#balancer.close();
     face.certificates?.close();
@@ -376,24 +376,24 @@ export class Daemon implements NodeState {
     await new Promise<void>((resolve) => this.#plane.loneWrites.record(arena.loneWriteEpoch(), resolve));
     // Killed workers have been reaped by now, so the memory is in order.
     arena.close(true);
-    footprint.remove();
+    pidFile.remove();
     // The lease ends last, so that a node that still answers is not taken for dead.
     await new Promise<void>((resolve) => this.#plane.close(resolve));
     registry.close();
     this.parts.log.info({ event: 'stopped' }, 'stopped');
   }
 
-  /** Writes the footprint for the next daemon, in case this process dies and its workers live on. */
-  #leaveFootprint(): void {
+  /** Writes the pid file for the next daemon, in case this process dies and its workers live on. */
+  #writePidFile(): void {
     if (this.#ports.port === 0 || this.#draining !== undefined) return;
-    const { config, arena, footprint, membership } = this.parts;
+    const { config, arena, pidFile, membership } = this.parts;
     const { incarnation } = arena;
     const { cluster } = membership.topology.value;
     try {
-      footprint.write(footprintOf(config, { cluster, incarnation, ...this.#ports, workers: this.#supervisor.pids }));
+      pidFile.write(pidRecordOf(config, { cluster, incarnation, ...this.#ports, workers: this.#supervisor.pids }));
     } catch (error) {
       // The disk may be full. The file matters only if this process dies alone.
-      this.parts.log.warn({ event: 'footprint-failed', err: error }, `${footprint.path} cannot be written`);
+      this.parts.log.warn({ event: 'footprint-failed', err: error }, `${pidFile.path} cannot be written`);
     }
   }
 

@@ -36,7 +36,7 @@ export interface DaemonParts {
   readonly config: Config;
   readonly log: Logger;
   readonly registry: Registry;
-  readonly footprint: PidFile;
+  readonly pidFile: PidFile;
   /** Holds the node's name during the start. */
   readonly lease: Lease;
   readonly arena: NativeArena;
@@ -54,8 +54,8 @@ export async function openParts(
   face: Face,
 ): Promise<DaemonParts> {
   const { health, certificates } = face;
-  const footprint = new PidFile(config);
-  const found = Orphans.find(footprint.read(), { farewell: config.farewell, log });
+  const pidFile = new PidFile(config);
+  const found = Orphans.find(pidFile.read(), { farewell: config.farewell, log });
   await refuseAddressInUse(config, found?.ports);
   health.starting('reading the registry');
   const registry = await openRegistry(config.registry, certificates, log);
@@ -85,5 +85,5 @@ export async function openParts(
   const membership = { ...joined, topology };
   // Clusters of `henge dev` and of older releases begin at 1.
   const isFounding = isFirst && [1, firstEpochOf(topology.value.cluster)].includes(topology.value.current.epoch);
-  return { config, log, face, registry, footprint, lease, arena, orphans, membership, isFounding };
+  return { config, log, face, registry, pidFile, lease, arena, orphans, membership, isFounding };
 }
