@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Orphans } from '../../src/daemon/arena/orphans.js';
-import { type Footprint, PidFile } from '../../src/daemon/arena/pid-file.js';
+import { PidFile, type PidRecord } from '../../src/daemon/arena/pid-file.js';
 import { loadConfig } from '../../src/daemon/config/config.js';
 import { createLog } from '../../src/daemon/log/log.js';
 import { loadAddon } from '../../src/store/index.js';
@@ -58,7 +58,7 @@ test('a process is identified by its start time, and counts as gone if it is a z
 });
 
 describe('workers whose daemon was killed alone', () => {
-  let footprint: Footprint;
+  let footprint: PidRecord;
   let path: string;
   let daemon: ChildProcess;
   let worker: ChildProcess;
@@ -141,7 +141,7 @@ test('a footprint is read as it was written, and ignored if it is truncated', ()
   const file = new PidFile({ name: 'a', registry: `dir:${folder.path}` });
   expect(file.read()).toBeUndefined();
   const mark = processMark(process.pid) as ProcessMark;
-  const footprint: Footprint = {
+  const footprint: PidRecord = {
     cluster: '',
     incarnation: 'x',
     bootId: bootId(),

@@ -3,7 +3,7 @@ import { homedir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, afterEach, describe, expect, test, vi } from 'vitest';
-import { type Footprint, PidFile } from '../../../src/daemon/arena/pid-file.js';
+import { PidFile, type PidRecord } from '../../../src/daemon/arena/pid-file.js';
 import { Certificates } from '../../../src/daemon/auth/certificates.js';
 import { secretsInFile } from '../../../src/daemon/auth/secret.js';
 import { readUsers, userWith, writeUsers } from '../../../src/daemon/auth/users-file.js';
@@ -158,12 +158,12 @@ describe('in a container', () => {
     expect(processorQuota(join(folder.path, name), membership)).toBe(processors);
   });
 
-  test('a temporary folder that cannot be written costs only the footprint', () => {
+  test('a temporary folder that cannot be written costs only the pid file', () => {
     // Root ignores permissions, but cannot make a folder in a file either.
     vi.stubEnv('XDG_RUNTIME_DIR', file('', 'not-a-folder'));
     const footprint = new PidFile({ name: 'a', registry: 'etcd:http://127.0.0.1:2379' });
     expect(footprint.read()).toBeUndefined();
-    expect(() => footprint.write({} as Footprint)).toThrow(/ENOTDIR/);
+    expect(() => footprint.write({} as PidRecord)).toThrow(/ENOTDIR/);
     expect(() => footprint.remove()).not.toThrow();
   });
 });
