@@ -112,7 +112,7 @@ uint64_t missesOfLearner(const std::vector<uint32_t>& trace, uint32_t capacity, 
     }
     places[id] = place;
     if (!store->relearnDue(residents.size())) continue;
-    std::vector<Learner::GrowingBuffer> waiting;
+    std::vector<Learner::Waiting> waiting;
     waiting.reserve(residents.size() + ghosts.size());
     for (const Resident& resident : residents) waiting.push_back({resident.heat, 1});
     for (uint32_t at = 0; at < ghosts.size(); ++at) {
@@ -228,7 +228,7 @@ TEST("scores change when the traffic changes") {
 TEST("living items that are never used lower the scores of their class") {
   auto hopeful = learner();
   auto sober = learner();
-  const Learner::GrowingBuffer waiting = {sober->fresh(), ITEMS};
+  const Learner::Waiting waiting = {sober->fresh(), ITEMS};
   live(*hopeful, 400, 20, true);
   live(*sober, 400, 20, true);
   pass(*sober, 500);
@@ -384,7 +384,7 @@ TEST("the learner survives garbage in its tables, and forgets it") {
       cut.add(score, SIZE);
       cut.decide();
       cut.drops(score, SIZE);
-      const Learner::GrowingBuffer waiting = {heat, static_cast<float>(random.word())};
+      const Learner::Waiting waiting = {heat, static_cast<float>(random.word())};
       store->relearn(&waiting, 1, ITEMS);
     }
     store->kept(store->touched(heat, random.word(), random.word()));
