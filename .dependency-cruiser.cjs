@@ -9,7 +9,7 @@ const LAYERS = [
   ['store'],
   ['cluster'],
   ['client'],
-  ['regions', 'formats', 'system'],
+  ['regions', 'next-journal', 'formats', 'system'],
   ['status'],
   ['daemon'],
   ['bench'],
@@ -40,12 +40,9 @@ const FACES = {
   daemon: 'index\\.ts',
 };
 
-/** Adapters stand on the client. The relay writes the journals of Next.js apps with the adapter's own code. */
-const ADAPTERS_USED = { daemon: ['adapters/next'] };
-
 const downwardOnly = LAYERS.flatMap((folders, layer) =>
   folders.map((folder) => {
-    const below = [...LAYERS.slice(0, layer).flat(), ...(ADAPTERS_USED[folder] ?? [])];
+    const below = LAYERS.slice(0, layer).flat();
     return {
       name: `${folder}-imports-downward-only`,
       comment: `src/${folder} may import ${below.length > 0 ? below.join(', ') : 'no other folder'}.`,
@@ -110,8 +107,8 @@ module.exports = {
       comment: "An adapter uses what an app can: the client's public API and Node's own modules, and no package.",
       severity: 'error',
       from: { path: '^src/adapters/' },
-      // LinkedMap, backoff and reasonOf are pure, and know nothing of the client.
-      to: { pathNot: '^src/(adapters/|index\\.ts$|(client/base/linked-map|protocol/(backoff|failure))\\.ts$)', dependencyTypesNot: ['core'] },
+      // The four single files know nothing of the client.
+      to: { pathNot: '^src/(adapters/|next-journal/|index\\.ts$|(client/base/(linked-map|real-time)|protocol/(backoff|failure))\\.ts$)', dependencyTypesNot: ['core'] },
     },
     {
       name: 'no-circles',

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "../migrations/undeclared_local.h"
 #include "../store/bytes.h"
 #include "../store/databases.h"
-#include "../store/rate_limits.h"
 #include "../store/reserved.h"
 #include "rights.h"
 
@@ -18,6 +18,7 @@ namespace Kind = protocol::NoteKind;
 
 // A note is a key itself. A longer key crosses as a clear of its beginning.
 constexpr size_t KEY_BYTES_MAX = 60'000;
+constexpr char LOCAL_PREFIX = 2;
 constexpr size_t MOMENT_BYTES = 28;
 
 std::string_view withoutDatabase(std::string_view key) {
@@ -38,7 +39,11 @@ bool SharedKeys::share(std::string_view list, bool isLinked) {
   std::vector<std::string> items;
   if (!readPrefixes(list, &items) || std::count(items.begin(), items.end(), "") > 0) return false;
   prefixes_.clear();
-  for (const std::string& item : items) prefixes_.push_back({item.substr(1), item[0] != 0});
+  localPrefixes_.clear();
+  for (const std::string& item : items) {
+    if (item[0] == LOCAL_PREFIX) localPrefixes_.push_back(item.substr(1));
+    else prefixes_.push_back({item.substr(1), item[0] != 0});
+  }
   isLinked_ = isLinked;
   return true;
 }
@@ -71,6 +76,7 @@ bool SharedKeys::isShared(const Operation& operation) const {
   const bool isCreate = opcode == Opcode::INCREMENT || opcode == Opcode::APPEND;
   if (!mayChange || (operation.flags & (isCreate ? Flag::LOCAL_CREATE : Flag::LOCAL)) != 0) return false;
   const std::string_view key = withoutDatabase(operation.key);
+  if (isDeclaredLocal(key)) return false;
   if (const size_t at = key.find(reserved::MARK); at != key.npos)
     return beginsWith(key.substr(at), reserved::TAG) && invalidatesTag(operation) && overlaps(key.substr(0, at));
   const bool isSet = opcode == Opcode::SET && !operation.isInvalidation;
@@ -78,8 +84,19 @@ bool SharedKeys::isShared(const Operation& operation) const {
                      [&](const Prefix& prefix) { return (prefix.hasSets || !isSet) && beginsWith(key, prefix.text); });
 }
 
+bool SharedKeys::isDeclaredLocal(std::string_view key) const {
+  return std::any_of(localPrefixes_.begin(), localPrefixes_.end(),
+                     [key](const std::string& prefix) { return beginsWith(key, prefix); });
+}
+
+// Henge's adapters use only database 0.
+bool SharedKeys::mayBeLocal(std::string_view key) const {
+  return isDeclaredLocal(withoutDatabase(key)) || (!hasDatabasePrefix(key) && undeclared::mayBeLocal(key));
+}
+
 bool SharedKeys::overlaps(std::string_view prefix) const {
   prefix = withoutDatabase(prefix);
+  if (isDeclaredLocal(prefix)) return false;
   return std::any_of(prefixes_.begin(), prefixes_.end(), [prefix](const Prefix& shared) {
     return beginsWith(prefix, shared.text) || beginsWith(shared.text, prefix);
   });
@@ -105,12 +122,12 @@ void SharedKeys::appendEntry(uint8_t kind, std::string_view key, std::string* en
   entries->append(head, sizeof head).append(key);
 }
 
-bool SharedKeys::isHidden(std::string_view key) const {
+bool SharedKeys::isHidden(std::string_view key, uint8_t encoding, std::string_view value) const {
   key = withoutDatabase(key);
   const uint64_t nowMs = store_.chunkMs();
   const auto covers = [&](const Limit& one) { return nowMs >= one.hiddenAtMs && beginsWith(key, one.prefix); };
   return std::any_of(limits_.begin(), limits_.end(), covers) && !reserved::isReserved(key) &&
-         !reserved::mayBeSession(key) && !reserved::isOfRateLimit(key);
+         !isDeclaredLocal(key) && !undeclared::mayBeLocal(key, encoding, value);
 }
 
 void SharedKeys::tick() {

@@ -13,12 +13,15 @@
 
 namespace henge {
 
-class SharedKeys {
+class SharedKeys final : public LocalKeys {
  public:
-  explicit SharedKeys(Store& store) : store_(store) {}
+  explicit SharedKeys(Store& store) : store_(store) { store.clears().setLocalKeys(this); }
+  ~SharedKeys() { store_.clears().setLocalKeys(nullptr); }
+  SharedKeys(const SharedKeys&) = delete;
+  SharedKeys& operator=(const SharedKeys&) = delete;
 
-  // `list` has for each prefix that other regions follow: u16 length, u8 its sets cross, the prefix. `isLinked`: this
-  // cluster follows another one or is followed. False: the list is not valid.
+  // `list` has for each prefix: u16 length, u8 kind, the prefix. Kind 0: other regions follow it; 1: its sets too; 2:
+  // it stays local. `isLinked`: this cluster follows another one or is followed. False: the list is not valid.
   bool share(std::string_view list, bool isLinked);
   // `list` has for each prefix with a limit on the lag: u16 length, u32 milliseconds until its keys are misses, the
   // prefix.
@@ -35,10 +38,11 @@ class SharedKeys {
   static void appendEntry(const Operation& operation, std::string* entries);
   static void appendEntry(uint8_t kind, std::string_view key, std::string* entries);
 
-  // HOT: one comparison for a read while no region lags.
-  bool hides(std::string_view key) const {
-    return __builtin_expect(store_.chunkMs() >= firstHiddenAtMs_, 0) && isHidden(key);
+  // HOT: one comparison for a read while no region lags. `value` is empty if it was not read.
+  bool hides(std::string_view key, uint8_t encoding = 0, std::string_view value = {}) const {
+    return __builtin_expect(store_.chunkMs() >= firstHiddenAtMs_, 0) && isHidden(key, encoding, value);
   }
+  bool mayBeLocal(std::string_view key) const override;
   // Tells watchers of prefixes that have become misses, so that near caches drop their keys.
   void tick();
 
@@ -54,10 +58,12 @@ class SharedKeys {
   };
 
   bool isShared(const Operation& operation) const;
-  bool isHidden(std::string_view key) const;
+  bool isDeclaredLocal(std::string_view key) const;
+  bool isHidden(std::string_view key, uint8_t encoding, std::string_view value) const;
 
   Store& store_;
   std::vector<Prefix> prefixes_;
+  std::vector<std::string> localPrefixes_;
   bool isLinked_ = false;
   std::vector<Limit> limits_;
   uint64_t firstHiddenAtMs_ = UINT64_MAX;

@@ -29,7 +29,9 @@ Answer Worker::execute(const Operation& operation, char* out) {
   switch (operation.opcode) {
     case protocol::Opcode::GET: {
       const Answer answer = reads_.get(operation, out);
-      if (answer.status == protocol::Status::OK && shared_.hides(operation.key)) return hidden(operation, answer);
+      const bool isHit = answer.status == protocol::Status::OK;
+      if (isHit && shared_.hides(operation.key, answer.encoding, {out, answer.valueBytes}))
+        return hidden(operation, answer);
       if (answer.status != protocol::Status::NOT_FOUND || !wantsLease(operation)) return answer;
       const Answer leased = writes_.leaseMissing(operation, answer);
       // EXISTS: the key was written between the two locks.

@@ -8,7 +8,6 @@
 
 #include "databases.h"
 #include "pool.h"
-#include "rate_limits.h"
 #include "reserved.h"
 
 namespace henge {
@@ -20,10 +19,10 @@ namespace {
 constexpr uint64_t PRIME = (1ULL << 61) - 1;
 
 // Every clear spares locks, which would get a second holder, and what other regions have yet to hear.
-bool isSpared(const ClearMark& mark, std::string_view key, uint8_t heeded) {
+bool isSpared(const ClearMark& mark, std::string_view key, uint8_t heeded, const LocalKeys* local) {
   const int spares = mark.spares & heeded;
   return ((spares & Spares::DATABASES) != 0 && databaseOf(key) != 0) ||
-         ((spares & Spares::SESSIONS) != 0 && (reserved::mayBeSession(key) || reserved::isOfRateLimit(key))) ||
+         ((spares & Spares::LOCAL) != 0 && (local == nullptr || local->mayBeLocal(key))) ||
          (!mark.isLocal && (reserved::isOfLock(key) || reserved::isOfLinks(key)));
 }
 
@@ -68,7 +67,7 @@ const ClearMark* ClearMarks::find(std::string_view key, const Version& version, 
     wanted.prefixBytes = at->prefixBytes;
     at = std::lower_bound(at, last, wanted, isScopeBefore);
     for (; at != last && at->prefixBytes == wanted.prefixBytes && at->prefixHash == wanted.prefixHash; at++) {
-      if (!isSpared(*at, key, heeded) && (found == nullptr || isOlder(*found, *at))) found = &*at;
+      if (!isSpared(*at, key, heeded, localKeys_) && (found == nullptr || isOlder(*found, *at))) found = &*at;
     }
     at = std::partition_point(at, last, [&](const ClearMark& mark) { return mark.prefixBytes == wanted.prefixBytes; });
   }

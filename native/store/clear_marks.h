@@ -24,6 +24,15 @@ struct ClearScope {
   bool isLocal = false;  // other regions do not hear of it
 };
 
+// Says which keys a clear from another region spares.
+class LocalKeys {
+ public:
+  virtual bool mayBeLocal(std::string_view key) const = 0;
+
+ protected:
+  ~LocalKeys() = default;
+};
+
 struct SweepPosition {
   uint64_t segments = 0;  // swept so far, in all rounds
   uint64_t cursor = 0;    // within the next one (visit.h)
@@ -35,6 +44,8 @@ class ClearMarks {
 
   ClearMarks(View& view, const Locker& locker);
 
+  // Until this is called, as in a migration, marks from other regions cover nothing.
+  void setLocalKeys(const LocalKeys* keys) { localKeys_ = keys; }
   ClearMark markOf(const ClearScope& scope, uint32_t epoch, uint64_t time) const;
 
   // --- lookups; a returned mark is valid until the next call ---
@@ -100,6 +111,7 @@ class ClearMarks {
   ClearState& state_;
   const uint32_t place_;
   const uint32_t lockWord_;
+  const LocalKeys* localKeys_ = nullptr;
   Copy copy_;
   uint32_t lastFound_ = 0;  // where entryOf() looks first
   std::string key_;

@@ -317,8 +317,8 @@ struct alignas(CACHE_LINE) Counters {
 // Keys that a clear leaves alone, one bit each.
 namespace Spares {
 constexpr uint8_t DATABASES = 1;  // of the Redis databases from 1 on
-constexpr uint8_t SESSIONS = 2;
-constexpr uint8_t ALL = DATABASES | SESSIONS;
+constexpr uint8_t LOCAL = 2;      // those that stay in their region (LocalKeys)
+constexpr uint8_t ALL = DATABASES | LOCAL;
 }  // namespace Spares
 
 // Items whose keys have this prefix are deleted, up to this epoch and time.

@@ -13,23 +13,12 @@ constexpr std::string_view TAG{"\0henge:tag:", 11};
 constexpr std::string_view LINKS{"\0henge:region:", 14};
 constexpr std::string_view NOTES{"\0henge:region:note{", 19};
 
-// Locks and sessions are recognised by this many bytes at the beginning of their keys.
+// Locks and local keys are recognised by this many bytes at the beginning of their keys.
 constexpr size_t HEAD_BYTES = 1'024 + LOCK.size();
 
 inline bool isReserved(std::string_view key) { return key.find(MARK) != key.npos; }
 inline bool isOfLock(std::string_view key) { return key.substr(0, HEAD_BYTES).find(LOCK) != key.npos; }
 inline bool isOfLinks(std::string_view key) { return key.substr(0, LINKS.size()) == LINKS; }
 inline bool isNote(std::string_view key) { return key.substr(0, NOTES.size()) == NOTES; }
-
-// Whether the key is in a namespace `session` or `session/NAME`, at any depth, like those of the session adapter.
-inline bool mayBeSession(std::string_view key) {
-  constexpr std::string_view NAME = "session";
-  key = key.substr(0, HEAD_BYTES);
-  for (size_t at = key.find(NAME); at != key.npos; at = key.find(NAME, at + 1)) {
-    const std::string_view next = key.substr(at + NAME.size(), 1);
-    if ((at == 0 || key[at - 1] == ':') && (next == ":" || next == "/")) return true;
-  }
-  return false;
-}
 
 }  // namespace henge::reserved

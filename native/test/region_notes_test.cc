@@ -195,16 +195,26 @@ TEST("a watcher of notes costs other writes no event") {
 TEST("beyond the limit on the lag shared keys are misses, at every level, until the limit is renewed") {
   Followed cluster(2);
   const auto limit = [&] { CHECK(cluster.node(1).worker().shared().limit(listed(bytesOf(uint32_t{1'000}) + "s:"))); };
-  for (const char* key : {"s:a", "s:session:1", "other"}) cluster.ask(set(1, key, "v"));
+  for (const char* key : {"s:a", "s:rate-limit/a:=1", "other"}) cluster.ask(set(1, key, "v"));
   limit();
   cluster.node(1).wait(999);
   onlyOf(cluster.ask(get(1, "s:a")), Status::OK, 1);
   cluster.node(1).wait(1);
   for (const uint8_t level : {ONE, QUORUM, NEAREST})
     CHECK(onlyOf(cluster.ask(get(1, "s:a", level)), Status::NOT_FOUND, 1).empty());
-  for (const char* key : {"s:session:1", "other"}) onlyOf(cluster.ask(get(1, key)), Status::OK, 1);
+  for (const char* key : {"s:rate-limit/a:=1", "other"}) onlyOf(cluster.ask(get(1, key)), Status::OK, 1);
   limit();
   CHECK(onlyOf(cluster.ask(get(1, "s:a")), Status::OK, 1) == "v");
+}
+
+TEST("the limit on the lag spares a session, and no other value in a namespace of that name") {
+  Followed cluster(1);
+  henge::SharedKeys& shared = cluster.node(1).worker().shared();
+  CHECK(shared.limit(listed(bytesOf(uint32_t{0}) + "s:")));
+  namespace Encoding = henge::protocol::Encoding;
+  CHECK(!shared.hides("s:session:1", Encoding::UTF8, R"({"cookie":{}})"));
+  CHECK(shared.hides("s:7:session:list", Encoding::UTF8, R"({"ids":[]})"));
+  CHECK(shared.hides("s:7:session:list", Encoding::MSGPACK, "\x90"));
 }
 
 TEST("a limit that has passed holds while the store's clock is set back") {

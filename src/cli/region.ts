@@ -28,6 +28,7 @@ import { contentOf, withCluster } from './session.js';
 interface AddOptions extends ClusterOptions {
   readonly prefix?: string[];
   readonly localSets?: string[];
+  readonly except?: string[];
   readonly delay?: number;
   readonly maxLag?: number;
   readonly passwordFile?: string;
@@ -57,6 +58,7 @@ export function define(command: Command): void {
       'like --prefix, but a plain set does not cross; for apps that fill by set',
       repeated,
     )
+    .option('--except <prefix>', 'keys within a prefix that stay in this region; may be repeated', repeated)
     .addOption(valueOption('--delay <duration>', 'replay each invalidation once more after this time', parseDuration))
     .addOption(valueOption('--max-lag <duration>', 'with more lag, the shared keys are misses', parseDuration))
     .option('--password-file <file>', "the link's password (default: HENGE_LINK_PASSWORD, or in the URL)")
@@ -96,12 +98,14 @@ function addRegion(name: string, url: string, options: AddOptions): Promise<void
     ...whereIs(url, options),
     tls,
     prefixes,
+    localPrefixes: exceptionsOf(options, prefixes),
     delayMs,
     lagMsMax,
   });
   if (!parsed.success) throw new UsageError(`This link cannot be made: ${parsed.error.issues[0]?.message}.`);
   return withCluster(options, async (cluster) => {
     const find = async () => (await statusOf(cluster)).follows.find((one) => one.name === name);
+    if (options.except !== undefined) await requireExceptions(cluster);
     const before = await find().catch(() => undefined);
     await tellCluster(cluster, parsed.data, COMMAND_MS);
     await until(async () => (await find())?.state === 'following', POLL_MS, FIRST_REPORT_MS);
@@ -112,6 +116,9 @@ function addRegion(name: string, url: string, options: AddOptions): Promise<void
     const lines = [
       `${where} follows ${name} for ${prefixesText(prefixes)}`,
       dropped?.length && `It no longer follows ${prefixesText(dropped)}`,
+      ...(before?.localPrefixes ?? [])
+        .filter((old) => !options.except?.includes(old))
+        .map((old) => `This link no longer keeps ${old}* in this region`),
       withComma && `'${withComma.prefix}' is one prefix. For several, repeat the option.`,
       !followers.some((one) => one.name === name) && `For the other direction, run henge region add in ${name}.`,
     ];
@@ -132,6 +139,25 @@ function prefixesOf({ prefix = [], localSets = [] }: AddOptions): SharedPrefix[]
   const starred = all.find((one) => one.endsWith('*'));
   if (starred !== undefined) throw new UsageError(`A prefix is no pattern: write '${starred.replace(/\*+$/, '')}'.`);
   return all.map((one) => ({ prefix: one, hasLocalSets: localSets.includes(one) }));
+}
+
+function exceptionsOf({ except }: AddOptions, shared: readonly SharedPrefix[]): string[] | undefined {
+  for (const one of except ?? []) {
+    if (one.endsWith('*')) throw new UsageError(`A prefix is no pattern: write '${one.replace(/\*+$/, '')}'.`);
+    const isWithin = shared.some(({ prefix }) => one.startsWith(prefix));
+    if (!isWithin || shared.some(({ prefix }) => prefix.startsWith(one)))
+      throw new UsageError(`--except '${one}' must be a part of a shared prefix, as shop:cart: is of shop:.`);
+  }
+  return except;
+}
+
+/** An older node would ignore --except, and delete the keys. */
+async function requireExceptions(cluster: Henge): Promise<void> {
+  const { members } = await cluster.topology();
+  for (const { name } of members.filter(({ state }) => state !== 'away')) {
+    const { version } = await cluster.stats(name);
+    if (/^0\.[12]\./.test(String(version))) throw new UsageError(`Node ${name} is too old for --except: upgrade it.`);
+  }
 }
 
 /** The URL without its password, and the password. */

@@ -73,6 +73,10 @@ export const RegionCommand = z.discriminatedUnion('kind', [
     password: Text,
     tls: z.object({ ca: Text, cert: Text, key: Text, servername: Text }),
     prefixes: z.array(SharedPrefix).min(1).max(PREFIXES_MAX, `a link has at most ${PREFIXES_MAX} prefixes`),
+    localPrefixes: z
+      .array(SharedPrefix.shape.prefix)
+      .max(PREFIXES_MAX, `a link has at most ${PREFIXES_MAX} local prefixes`)
+      .optional(),
     delayMs: z.int().min(0).max(DELAY_MS_MAX, 'the delay is at most 10m'),
     lagMsMax: z
       .int()

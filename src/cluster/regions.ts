@@ -41,6 +41,8 @@ export const RegionLink = z.object({
   seals: z.array(z.object({ fingerprint: z.string(), box: z.string() })).readonly(),
   tls: z.object({ ca: z.string().optional(), cert: z.string().optional(), servername: z.string().optional() }),
   prefixes: z.array(SharedPrefix).readonly(),
+  /** Keys that stay in this region although they lie within a shared prefix, of this link or another. */
+  localPrefixes: z.array(z.string()).readonly().exactOptional(),
   /** Each invalidation is replayed once more after this time. 0: never. */
   delayMs: z.int().min(0),
   /** With more lag the shared keys are misses. 0: no limit. */
@@ -77,6 +79,7 @@ export type RegionsRecord = Readonly<z.infer<typeof RegionsRecord>>;
 export const Sharing = z.object({
   /** The prefixes that other regions follow. */
   prefixes: z.array(SharedPrefix).readonly(),
+  localPrefixes: z.array(z.string()).readonly().exactOptional(),
   /** This cluster follows another one, or is followed. */
   isLinked: z.boolean(),
   counter: z.int(),
@@ -88,13 +91,23 @@ export const followersOf = ({ followers }: RegionsRecord): readonly Follower[] =
 
 export const isLinked = (record: RegionsRecord): boolean => record.links.length + followersOf(record).length > 0;
 
+export const localPrefixesOf = ({ links }: RegionsRecord): readonly string[] => [
+  ...new Set(links.flatMap(({ localPrefixes = [] }) => localPrefixes)),
+];
+
 export function sharingOf(record: RegionsRecord): Sharing {
   const all = record.followers.flatMap(({ prefixes }) => prefixes);
   const prefixes = [...new Set(all.map(({ prefix }) => prefix))].map((prefix) => ({
     prefix,
     hasLocalSets: all.every((one) => one.prefix !== prefix || one.hasLocalSets),
   }));
-  return { prefixes, isLinked: isLinked(record), counter: record.counter };
+  const localPrefixes = localPrefixesOf(record);
+  return {
+    prefixes,
+    ...(localPrefixes.length > 0 && { localPrefixes }),
+    isLinked: isLinked(record),
+    counter: record.counter,
+  };
 }
 
 /** The follower needs the log from `kept` on, and has replayed it up to `replayed`. */

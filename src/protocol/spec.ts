@@ -138,8 +138,8 @@ export const Opcode = {
   TASKS: 0x4c,
   /**
    * A round of a clear: native/replication/clearing.h. Extras: u32 epoch, u32 known epoch (as in CLEAR_MARKS), u64
-   * time, u8 round, u8 what is spared (1: the Redis databases from 1 on, 2: sessions). Key: the prefix. Answer's value:
-   * u64 time of the asked node's mark. NOT_READY, STALE.
+   * time, u8 round, u8 what is spared (1: the Redis databases from 1 on, 2: local keys). Key: the prefix. Answer's
+   * value: u64 time of the asked node's mark. NOT_READY, STALE.
    */
   CLEAR_ROUND: 0x4d,
   /**
@@ -173,7 +173,7 @@ export const RequestFlag = {
   LOCAL: 0x80,
   /** The same for INCREMENT and APPEND. */
   LOCAL_CREATE: 0x40,
-  /** A CLEAR from another region: it spares sessions and the Redis databases, unless its prefix is in one. */
+  /** A CLEAR from another region: it spares local keys, and the Redis databases, unless its prefix is in one. */
   REPLAYED: 0x40,
 } as const;
 

@@ -35,6 +35,8 @@ const Cursor = Place.extend({ counts: LinkCounts, owesClear: z.boolean() });
 export interface FollowingParts {
   readonly vault: Vault;
   readonly journals?: Journals | undefined;
+  /** Those of all links. */
+  readonly localPrefixes: () => readonly string[];
   /** This cluster's id. */
   readonly id: string;
   readonly bounces: Bounces;
@@ -168,7 +170,7 @@ export class Following {
   }
 
   async #replay(entries: Buffer): Promise<Plan> {
-    const plan = new Plan(this.link.prefixes, entriesIn(entries));
+    const plan = new Plan(this.link.prefixes, entriesIn(entries), this.parts.localPrefixes());
     await replay(this.parts.vault, plan, this.parts.journals);
     for (const key of plan.sets) this.parts.bounces.replayed(key);
     const { replayed, gaps } = this.#counts;
@@ -193,7 +195,11 @@ export class Following {
     const due = this.#delayed.due(nowMs());
     const last = due.at(-1);
     if (last === undefined) return;
-    const plan = new Plan(this.link.prefixes, entriesIn(Buffer.concat(due.map(({ entries }) => entries))));
+    const plan = new Plan(
+      this.link.prefixes,
+      entriesIn(Buffer.concat(due.map(({ entries }) => entries))),
+      this.parts.localPrefixes(),
+    );
     await replay(this.parts.vault, plan, this.parts.journals);
     this.#delayed.drop(due.length);
     if (!this.#delayed.hasGap) this.#done = last.after;

@@ -7,8 +7,6 @@ import type { Entry } from './entries.js';
 const TAG_MARK = Buffer.from(reservedKey('', 'tag:'));
 const STALE_BYTES = 8;
 const NOTHING = Buffer.alloc(0);
-const SESSION = Buffer.from('session');
-const RATE_LIMIT = Buffer.from('rate-limit/');
 
 interface Tags {
   readonly scope: string;
@@ -19,21 +17,13 @@ interface Tags {
 const beginsWith = (key: Buffer, prefix: Buffer): boolean =>
   key.length >= prefix.length && key.compare(prefix, 0, prefix.length, 0, prefix.length) === 0;
 
-/** The keys that a replayed clear spares (native/store/reserved.h), apart from reserved ones. */
-export const mayBeSession = (key: Buffer): boolean =>
-  key.includes(SESSION) && /(^|:)session[:/]/.test(key.toString('latin1')) && !isReserved(key);
-
-/** As in native/store/rate_limits.h. The limiters of older clients do not write locally. */
-const isOfRateLimit = (key: Buffer): boolean =>
-  key.includes(RATE_LIMIT) && /(^|:)rate-limit\/[^:]*:[=#]/.test(key.toString('latin1'));
-
 /** Each map is by the text of its values, so that nothing is done twice. */
 export class Plan {
   readonly keys = new Map<string, Buffer>();
   readonly tags = new Map<string, Tags>();
   readonly clears = new Map<string, Buffer>();
-  /** Cleared prefixes whose spared keys may be no sessions after all. */
-  readonly mayHaveSessions = new Map<string, Buffer>();
+  /** The cleared prefixes of apps' keys in database 0. */
+  readonly appClears = new Map<string, Buffer>();
   /** The keys that the origin has set. */
   readonly sets: Buffer[] = [];
   /** The reason of the last gap. */
@@ -42,12 +32,19 @@ export class Plan {
   count = 0;
   /** The longest first, since its option counts. */
   readonly #shared: readonly { readonly bytes: Buffer; readonly hasLocalSets: boolean }[];
+  readonly #local: readonly Buffer[];
 
-  constructor(prefixes: readonly SharedPrefix[], entries: readonly Entry[]) {
+  constructor(prefixes: readonly SharedPrefix[], entries: readonly Entry[], localPrefixes: readonly string[] = []) {
+    this.#local = localPrefixes.map((prefix) => Buffer.from(prefix));
     this.#shared = prefixes
       .map(({ prefix, hasLocalSets }) => ({ bytes: Buffer.from(prefix), hasLocalSets }))
       .sort((a, b) => b.bytes.length - a.bytes.length);
     for (const entry of entries) if (this.#add(entry)) this.count++;
+  }
+
+  /** Whether a link has declared that the key stays in this region. */
+  isLocal(key: Buffer): boolean {
+    return this.#local.some((prefix) => beginsWith(withoutDatabase(key), prefix));
   }
 
   #add({ kind, bytes }: Entry): boolean {
@@ -63,7 +60,7 @@ export class Plan {
     const rest = withoutDatabase(key);
     const shared = this.#shared.find(({ bytes }) => beginsWith(rest, bytes));
     if (shared === undefined || (isSet && shared.hasLocalSets) || key.length === 0 || isReserved(key)) return false;
-    if (isOfRateLimit(key)) return false;
+    if (this.isLocal(key)) return false;
     this.keys.set(key.toString('latin1'), key);
     if (isSet) this.sets.push(key);
     return true;
@@ -74,6 +71,7 @@ export class Plan {
     const markAt = bytes.indexOf(TAG_MARK, STALE_BYTES);
     if (markAt < 0) return false;
     const scope = bytes.subarray(STALE_BYTES, markAt);
+    if (this.isLocal(scope)) return false;
     if (!this.#shared.some((one) => beginsWith(scope, one.bytes) || beginsWith(one.bytes, scope))) return false;
     const staleMs = Number(bytes.readBigUInt64LE());
     const name = `${staleMs} ${scope.toString()}`;
@@ -84,7 +82,7 @@ export class Plan {
   }
 
   #addClear(cleared: Buffer): boolean {
-    if (isReserved(cleared)) return false;
+    if (isReserved(cleared) || this.isLocal(cleared)) return false;
     const rest = withoutDatabase(cleared);
     const database = cleared.subarray(0, cleared.length - rest.length);
     const met = this.#shared.filter(({ bytes }) => beginsWith(rest, bytes) || beginsWith(bytes, rest));
@@ -92,7 +90,7 @@ export class Plan {
       const prefix = bytes.length > rest.length ? Buffer.concat([database, bytes]) : cleared;
       this.clears.set(prefix.toString('latin1'), prefix);
       if (database.length > 0) continue;
-      this.mayHaveSessions.set(prefix.toString('latin1'), prefix);
+      this.appClears.set(prefix.toString('latin1'), prefix);
       this.#addOuterMarkers(prefix, rest.length);
     }
     return met.length > 0;

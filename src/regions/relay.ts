@@ -3,7 +3,7 @@
  * time. All its state is in the cluster, so another node can go on at any moment, also while this one still runs.
  */
 import { type Henge, HengeError } from '../client/index.js';
-import { followersOf, type RegionLink, type RegionsRecord } from '../cluster/index.js';
+import { followersOf, localPrefixesOf, type RegionLink, type RegionsRecord } from '../cluster/index.js';
 import { NoteKind, reasonOf } from '../protocol/index.js';
 import { Bounces } from './bounces.js';
 import { entriesIn, entryOf, gapEntry } from './entries.js';
@@ -111,7 +111,12 @@ export class Relay {
     const { wallMs, onGap, journals } = this.env;
     const parts = { vault: this.#vault, id: this.record.id, bounces: this.#bounces, wallMs, onGap, journals };
     try {
-      return new Following(parts, link, this.env.connect(link), freshAtMs);
+      return new Following(
+        { ...parts, localPrefixes: () => localPrefixesOf(this.record) },
+        link,
+        this.env.connect(link),
+        freshAtMs,
+      );
     } catch (error) {
       return reasonOf(error);
     }

@@ -3,10 +3,11 @@
  * passed on. Their order does not matter, and running one twice costs only a load.
  */
 import { ackFlags } from '../client/calls/options.js';
-import { Henge, HengeError } from '../client/index.js';
+import { Henge } from '../client/index.js';
 import { clearWithChunks } from '../client/scan/clear.js';
 import { RequestFlag } from '../protocol/index.js';
-import { mayBeSession, type Plan } from './plan.js';
+import type { Plan } from './plan.js';
+import { isLocal, mayBeLocal } from './undeclared-local.js';
 import { DEADLINE_MS, type Vault } from './vault.js';
 import { allEnded, walkAll } from './walks.js';
 
@@ -44,9 +45,10 @@ export async function replay(vault: Vault, plan: Plan, journals = NO_JOURNALS): 
   );
   const clearAll = (): Promise<void> =>
     inGroups([...plan.clears.values()], CLEARS_MAX, (some) => allEnded(some.map((one) => clear(vault, one))));
-  await (plan.gap === undefined ? clearAll() : journals.clear([...plan.mayHaveSessions.values()], clearAll));
-  for (const prefix of plan.mayHaveSessions.values()) {
-    await walkAll(vault.cache, prefix, (keys) => allEnded(keys.filter(mayBeSession).map((key) => remove(vault, key))));
+  await (plan.gap === undefined ? clearAll() : journals.clear([...plan.appClears.values()], clearAll));
+  const wasSpared = (key: Buffer): boolean => mayBeLocal(key) && !plan.isLocal(key);
+  for (const prefix of plan.appClears.values()) {
+    await walkAll(vault.cache, prefix, (keys) => allEnded(keys.filter(wasSpared).map((key) => remove(vault, key))));
   }
   // Members came back meanwhile, and may take over from a leader that alone has the changes.
   if (ack === 'one' && vault.ack === 'quorum') await replay(vault, plan, journals);
@@ -59,19 +61,7 @@ async function inGroups<T>(items: readonly T[], size: number, run: (group: T[]) 
 /** A missing key is deleted too, which ends the loads that are under way. */
 function remove({ cache, ack }: Vault, key: Buffer): Promise<unknown> {
   const run = (): Promise<unknown> => cache.delete(key, { ack, local: true, deadlineMs: DEADLINE_MS });
-  return mayBeSession(key) ? isSession(cache, key).then((isSpared) => isSpared || run()) : run();
-}
-
-/** The session adapter stores JSON as text: an object, or null after a logout. */
-async function isSession(cache: Henge, key: Buffer): Promise<boolean> {
-  try {
-    const entry = await cache.getEntry(key, { deadlineMs: DEADLINE_MS });
-    return typeof entry?.value === 'string' && entry.tags === undefined && /^(\{|null$)/.test(entry.value);
-  } catch (error) {
-    // A value that this client cannot read is not a session.
-    if (error instanceof HengeError && !error.retryable && error.code !== 'CLOSED') return false;
-    throw error;
-  }
+  return mayBeLocal(key) ? isLocal(cache, key).then((isSpared) => isSpared || run()) : run();
 }
 
 function invalidate(cache: Henge, job: TagJob): Promise<void> {

@@ -10,6 +10,8 @@ export interface FollowedStatus {
   readonly delayMs: number;
   /** 0: no limit. */
   readonly lagMsMax: number;
+  /** Missing if the link declares none. */
+  readonly localPrefixes?: readonly string[];
   /** `starting`: the relay has not caught up with it yet. `behind`: its lag is above five seconds. */
   readonly state: 'starting' | 'following' | 'behind';
   /** All invalidations that it acknowledged this long ago have arrived. While starting: the time since the start. */
@@ -91,7 +93,7 @@ export function statusOf(
   const report = latest?.report;
   const ageMs = latest === undefined ? 0 : nowMs - latest.atMs;
   const overdueMs = Math.max(0, ageMs - REPORT_AGE_MS);
-  const follows = record.links.map(({ id, name, url, prefixes, delayMs, lagMsMax }): FollowedStatus => {
+  const follows = record.links.map(({ id, name, url, prefixes, localPrefixes, delayMs, lagMsMax }): FollowedStatus => {
     const { knownAtMs = nowMs, freshAtMs } = links.get(id) ?? {};
     const reported = report?.links.find((one) => one.id === id);
     const { backlogBytes = 0, replayed = 0, gaps = 0, lastGap = null, error = null } = reported ?? {};
@@ -108,6 +110,7 @@ export function statusOf(
       prefixes,
       delayMs,
       lagMsMax,
+      ...(localPrefixes && { localPrefixes }),
       state,
       lagMs,
       backlogBytes,

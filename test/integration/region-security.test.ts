@@ -60,6 +60,7 @@ describe('henge region add refuses', () => {
     [['eu', 'henge://127.0.0.1:1'], 'Say which keys'],
     [['eu', 'henge://127.0.0.1:1', '--prefix=shop:*'], "write 'shop:'"],
     [['eu', 'henge://127.0.0.1:1', '--prefix=session:'], 'Sessions'],
+    [['eu', 'henge://127.0.0.1:1', '--prefix=shop:', '--except=cart:'], 'part of a shared prefix'],
     [['eu', 'henge://link@127.0.0.1:1', '--prefix=a'], 'HENGE_LINK_PASSWORD'],
     [['eu', 'redis://:hunter2@127.0.0.1:1', '--prefix=a'], 'begins with henge://'],
     [['henge://127.0.0.1:1', 'eu', '--prefix=a'], 'the name first'],

@@ -9,7 +9,7 @@ let [eu, us] = [] as unknown as [TestRegion, TestRegion];
 beforeAll(async () => {
   const redis = '--redis=127.0.0.1:0';
   [eu, us] = await Promise.all([TestRegion.start('abc', redis), TestRegion.start('xy', redis, '--workers=1')]);
-  const prefixes = ['--prefix=shop:', '--local-sets=filled:'];
+  const prefixes = ['--prefix=shop:', '--local-sets=filled:', '--except=shop:cart:'];
   await Promise.all([eu.follow('us', us.url, ...prefixes), us.follow('eu', eu.url, ...prefixes)]);
   return async () => void (await Promise.all([eu, us].map((region) => region[Symbol.asyncDispose]())));
 }, 120_000);
@@ -174,6 +174,30 @@ describe('a clear', () => {
     expect(await us.cache.getMany([...ended, 'shop:late'])).toEqual([undefined, undefined, undefined, undefined]);
     expect(await us.cache.lockHolder('shop:job')).toMatchObject({ token: lock.token });
     await lock.release();
+  });
+});
+
+describe('keys that stay local', () => {
+  const ends = [(key: string) => eu.cache.set(key, 1), (key: string) => eu.cache.delete(key), () => eu.cache.clear()];
+
+  test('are not those that only have the word session in them', async () => {
+    const key = 'shop:user:7:session:list';
+    for (const end of ends) {
+      await us.cache.set(key, '{"ids":[1]}', { local: true, ttl: '1h' });
+      await end(key).then(settle);
+      expect(await us.cache.has(key)).toBe(false);
+    }
+  });
+
+  test('are those that the link declares, also in a Redis database', async () => {
+    for (const end of ends) expect(await crosses('shop:cart:session:7', () => end('shop:cart:session:7'))).toBe(false);
+    const [here, there] = [eu.cluster.node('a'), us.cluster.node('x')].map(
+      ({ redisUrl }) => new Redis(redisUrl, { db: 3 }),
+    ) as [Redis, Redis];
+    for (const redis of [here, there]) onTestFinished(() => redis.disconnect());
+    await there.mset('shop:cart:7', 'tea', 'shop:session:7', 'old');
+    await here.flushdb().then(settle);
+    expect(await there.mget('shop:cart:7', 'shop:session:7')).toEqual(['tea', null]);
   });
 });
 

@@ -60,7 +60,9 @@ void Transaction::fetch(Key* key, bool wantsValue) {
   if (status_ != Status::OK) return;
   key->seen = copy.seen;
   Digits digits;
-  const bool isShown = copy.seen.exists && !(isCounted_ && worker_.shared().hides(key->operation.key));
+  const std::string_view whole = wantsValue ? std::string_view(copy.value) : std::string_view();
+  const bool isShown =
+      copy.seen.exists && !(isCounted_ && worker_.shared().hides(key->operation.key, copy.encoding, whole));
   const Visible visible = isShown ? visibleOf(copy.encoding, copy.value, nowMs(), &digits) : Visible();
   Held& held = key->held;
   if (!key->isKnown && visible.type != Type::NONE)

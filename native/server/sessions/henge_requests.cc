@@ -18,7 +18,8 @@ constexpr size_t ROLE_AT = 6;  // offset of the role in HELLO's extras
 
 ClearScope scopeOf(const Operation& clear) {
   ClearScope scope{clear.key, 0, (clear.flags & protocol::RequestFlag::LOCAL) != 0};
-  if ((clear.flags & protocol::RequestFlag::REPLAYED) != 0 && !hasDatabasePrefix(clear.key)) scope.spares = Spares::ALL;
+  if ((clear.flags & protocol::RequestFlag::REPLAYED) != 0)
+    scope.spares = hasDatabasePrefix(clear.key) ? Spares::LOCAL : Spares::ALL;
   return scope;
 }
 

@@ -5,6 +5,7 @@
  * warned if it fails because of bad settings or an outage (warnings.ts).
  */
 
+import { afterPoll } from '../../client/base/real-time.js';
 import {
   type ClientOrUrl,
   type ClientSource,
@@ -13,7 +14,6 @@ import {
   HengeError,
   type Keyspace,
 } from '../../index.js';
-import { afterPoll } from './real-time.js';
 import { Warnings } from './warnings.js';
 
 export type { ClientOrUrl, ClientSource };

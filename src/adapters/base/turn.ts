@@ -3,7 +3,7 @@
  * system call for each. Calls that wait for the end of the event loop's turn share one; an idle process waits for
  * nothing.
  */
-import { afterPoll } from './real-time.js';
+import { afterPoll } from '../../client/base/real-time.js';
 
 let end: Promise<void> | undefined;
 

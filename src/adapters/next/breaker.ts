@@ -3,12 +3,12 @@
  * cluster, so that none waits for a deadline. The bypass ends only after every invalidation has been delivered.
  */
 
+import { sleep } from '../../client/base/real-time.js';
 import { HengeError, type HengeErrorCode } from '../../index.js';
+import type { Journal } from '../../next-journal/journal.js';
+import { ROOT_TAG, TAGS_MAX } from '../../next-journal/tags.js';
 import { reasonOf } from '../../protocol/failure.js';
-import { sleep } from '../base/real-time.js';
-import type { Journal } from './journal.js';
 import type { Log } from './log.js';
-import { ROOT_TAG, TAGS_MAX } from './tags.js';
 
 const RETRY_MS = 500;
 /** Beyond this many tags, the whole app is invalidated instead. */

@@ -2,9 +2,9 @@
 import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { hashOf } from '../../next-journal/tags.js';
 import type { CacheControl, ReadContext, RequestHeaders, ResponseEntry } from './contract.js';
 import { contentOf, fingerprintOf } from './fingerprint.js';
-import { hashOf } from './tags.js';
 
 /** The form of the id that Next draws for a build. */
 const RANDOM_ID = /^(?=.*[a-z])(?=.*[A-Z])[\w-]{21}$/;

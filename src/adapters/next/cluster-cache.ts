@@ -1,12 +1,12 @@
 /** The app's entries in the cluster. A failure rejects, and the breaker in front of these methods judges it. */
 import { type Keyspace, type Stamp, timeOfStamp, type Version } from '../../index.js';
+import type { Journal } from '../../next-journal/journal.js';
+import { now } from '../../next-journal/ledger.js';
+import { tagsOf } from '../../next-journal/tags.js';
 import { LOCAL } from '../base/local.js';
-import type { Journal } from './journal.js';
 import { Leases, WAIT_MS } from './leases.js';
 import type { Load } from './loads.js';
 import type { Copy } from './local.js';
-import { now } from './stamps.js';
-import { tagsOf } from './tags.js';
 
 /** Next's "never" is 136 years. The pages of old builds should end much sooner. */
 export const LIFETIME_MS_MAX = 30 * 86_400_000;

@@ -1,9 +1,10 @@
 /** Next's `cacheHandlers`: results of `use cache` functions. */
+
+import { now } from '../../next-journal/ledger.js';
 import type { Build } from './build.js';
 import type { FunctionEntry } from './contract.js';
 import type { Loads } from './loads.js';
 import { staleFunction } from './stale.js';
-import { now } from './stamps.js';
 import { keyOf, lifetimeMsOf, type Store } from './store.js';
 
 type Stored = Omit<FunctionEntry, 'value'> & { readonly bytes: Uint8Array };

@@ -1,6 +1,8 @@
 /** Makes the handlers, once for each process. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { join, resolve } from 'node:path';
+import { now } from '../../next-journal/ledger.js';
+import { hashOf } from '../../next-journal/tags.js';
 import { Build, noteTimeOfBuild } from './build.js';
 import type { Durations, ResponseEntry, ServerContext } from './contract.js';
 import { connect, placeOfApp } from './environment.js';
@@ -10,9 +12,7 @@ import { Log } from './log.js';
 import { ResponseCache } from './responses.js';
 import { Retries } from './retries.js';
 import { emptyShellOf } from './shells.js';
-import { now } from './stamps.js';
 import { lifetimeMsOf, Store } from './store.js';
-import { hashOf } from './tags.js';
 import { warnOfNewNext } from './version.js';
 
 export interface Handlers {

@@ -6,10 +6,10 @@ import { randomUUID } from 'node:crypto';
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { sleep } from '../base/real-time.js';
+import { sleep } from '../../client/base/real-time.js';
+import type { History, Journal } from '../../next-journal/journal.js';
+import { Ledger, type Row } from '../../next-journal/ledger.js';
 import { contentOf } from './fingerprint.js';
-import type { History, Journal } from './journal.js';
-import { Ledger, type Row } from './ledger.js';
 
 /** A process that is killed loses the invalidations of this long. */
 const SAVE_MS = 250;

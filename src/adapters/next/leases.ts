@@ -6,9 +6,9 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import { sleep, uptimeMs } from '../../client/base/real-time.js';
 import type { Keyspace } from '../../index.js';
 import { LOCAL } from '../base/local.js';
-import { sleep, uptimeMs } from '../base/real-time.js';
 
 export const WAIT_MS = 3_000;
 const LIFE_MS = 60_000;

@@ -1,13 +1,14 @@
 /** Next's `cacheHandler` for one request: pages, route handlers, fetches and images. */
+
+import { now } from '../../next-journal/ledger.js';
+import { pageTagOf, pathTagOf, tagsOf } from '../../next-journal/tags.js';
 import { type Build, routeOf } from './build.js';
 import type { ReadContext, RequestHeaders, ResponseEntry, WriteContext } from './contract.js';
 import type { Loads } from './loads.js';
 import type { Copy } from './local.js';
 import type { Retries } from './retries.js';
 import { staleFetch, stalePage } from './stale.js';
-import { now } from './stamps.js';
 import { keyOf, lifetimeMsOf, type Store } from './store.js';
-import { pageTagOf, pathTagOf, tagsOf } from './tags.js';
 
 const TAGS_HEADER = 'x-next-cache-tags';
 /** `res.revalidate` with `unstable_onlyGenerated`. */

@@ -1,6 +1,7 @@
 /** Makes Next take an entry for stale. It tells that by age alone, and by the tags that this process invalidated. */
+
+import { now } from '../../next-journal/ledger.js';
 import type { FunctionEntry, ReadContext, ResponseEntry } from './contract.js';
-import { now } from './stamps.js';
 
 /** The lifetime that Next sends for a page that has none. */
 const YEAR_SECONDS = 31_536_000;

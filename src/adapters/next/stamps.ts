@@ -5,13 +5,12 @@
  * handlers only before and after a load. So a read that may lead to a load takes a stamp, and a write looks up the one
  * that held when its load began.
  */
+
 import type { Stamp } from '../../index.js';
+import { now } from '../../next-journal/ledger.js';
 
 /** A load that outlasts this many changes of the stamp is not stored. */
 const STAMPS_MAX = 4_096;
-
-/** The time as Next measures it. Date.now() would count as dynamic data in a prerender. */
-export const now = (): number => performance.timeOrigin + performance.now();
 
 interface Seen {
   readonly stamp: Stamp;

@@ -3,15 +3,15 @@
  * process uses its local copies and the build's, unless it knows that they were invalidated. No method rejects.
  */
 import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';
+import { Journal } from '../../next-journal/journal.js';
+import { Ledger, now, rowOf, type Verdict, worstOf } from '../../next-journal/ledger.js';
+import { ANY_TAG, hashOf, tagOf, tagsOf } from '../../next-journal/tags.js';
 import { Breaker } from './breaker.js';
 import { ClusterCache, type Found, LIFETIME_MS_MAX, type Reading } from './cluster-cache.js';
 import { HistoryFile } from './history.js';
-import { Journal } from './journal.js';
-import { Ledger, rowOf, type Verdict, worstOf } from './ledger.js';
 import { type Copy, LocalCache } from './local.js';
 import type { Log } from './log.js';
-import { now, Stamps } from './stamps.js';
-import { ANY_TAG, hashOf, tagOf, tagsOf } from './tags.js';
+import { Stamps } from './stamps.js';
 
 /** Next's keys contain the arguments of functions, and may be longer than Henge allows. */
 export const keyOf = (kind: string, cacheKey: string): string => `${kind}:${hashOf(cacheKey)}`;

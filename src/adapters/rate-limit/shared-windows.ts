@@ -6,10 +6,10 @@
  * remaining time to live tells the time. Most writes keep the expiry, since each new one loses a round trip of time.
  */
 
+import { sleep } from '../../client/base/real-time.js';
 import { HengeError, type Keyspace } from '../../index.js';
 import { backoffMs } from '../../protocol/backoff.js';
 import { LOCAL } from '../base/local.js';
-import { sleep } from '../base/real-time.js';
 import { finiteTtl } from '../base/settings.js';
 import { keyOf, type Scope } from './scope.js';
 import { addHit, EMPTY, endOf, type Rule, type SlidingWindow, type ThrottlerRecord } from './window.js';

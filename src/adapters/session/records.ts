@@ -9,10 +9,10 @@
  */
 
 import { LinkedMap } from '../../client/base/linked-map.js';
+import { uptimeMs } from '../../client/base/real-time.js';
 import { type AckLevel, HengeError, type Keyspace, type SetOptions, type Version } from '../../index.js';
 import { failoverMsOf } from '../base/connection.js';
 import { LOCAL } from '../base/local.js';
-import { uptimeMs } from '../base/real-time.js';
 import { finiteTtl } from '../base/settings.js';
 import type { Warnings } from '../base/warnings.js';
 import { type Cookie, catchUp, hasData, type SessionData } from './cookies.js';

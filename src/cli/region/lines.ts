@@ -48,11 +48,13 @@ export function regionTables({ follows, followers }: RegionsStatus): string[] {
   return [...(follows.length > 0 ? [...followed, ''] : []), ...(followers.length > 0 ? [...following, ''] : [])];
 }
 
-function detailsOf({ name, url, delayMs, lagMsMax, isMissing, lastGap, error }: FollowedStatus): string[] {
+function detailsOf(link: FollowedStatus): string[] {
+  const { name, url, localPrefixes = [], delayMs, lagMsMax, isMissing, lastGap, error } = link;
   const delay = delayMs > 0 ? `, replayed again after ${duration(delayMs)}` : '';
   const limit = lagMsMax > 0 ? `, with a lag of at most ${duration(lagMsMax)}` : '';
   return [
     `${name} is at ${url}${delay}${limit}.`,
+    ...localPrefixes.map((prefix) => `${prefix}* stays in this region.`),
     ...(error === null ? [] : [`${name} cannot be followed now: ${error}`]),
     ...(isMissing ? [`The keys shared with ${name} are misses until it has caught up.`] : []),
     ...(lastGap === null

@@ -22,7 +22,8 @@ export class SharedPrefixes {
     const items = sharing.prefixes.map(({ prefix, hasLocalSets }) =>
       Buffer.from(`${hasLocalSets ? '\0' : '\x01'}${prefix}`),
     );
-    this.env.native.share(byteList(items), sharing.isLinked);
+    const local = (sharing.localPrefixes ?? []).map((prefix) => Buffer.from(`\x02${prefix}`));
+    this.env.native.share(byteList([...items, ...local]), sharing.isLinked);
   }
 
   /**

@@ -104,7 +104,7 @@ function checkReleases({ plane }: RegionsParts, whose: string): void {
 }
 
 async function add(parts: RegionsParts, command: Command<'region-add'>): Promise<{ name: string }> {
-  const { name, url, prefixes, delayMs, lagMsMax, password } = command;
+  const { name, url, prefixes, localPrefixes, delayMs, lagMsMax, password } = command;
   const { key, ...tls } = command.tls;
   checkReleases(parts, "this cluster's");
   if (locationOf(url).password !== undefined) throw new ConfigError('the URL of a link must not have its password');
@@ -141,8 +141,9 @@ async function add(parts: RegionsParts, command: Command<'region-add'>): Promise
     await origin.close();
   }
   // A link keeps its place in the log. If the name now stands for another cluster, the relay finds a new term: a gap.
-  const place = before === undefined ? { id: freshId(random), ...joined } : { ...before, origin: joined.origin };
-  const link: RegionLink = { ...place, name, url, seals, tls, prefixes, delayMs, lagMsMax, counter: counter + 1 };
+  const { id, term, start } = before ?? { id: freshId(random), ...joined };
+  const options = { url, seals, tls, prefixes, ...(localPrefixes && { localPrefixes }), delayMs, lagMsMax };
+  const link: RegionLink = { id, origin: joined.origin, term, start, name, ...options, counter: counter + 1 };
   await changeRegions(parts, (found) => {
     const others = found.links.filter((one) => one.name !== name);
     return { ...found, links: [...others, link].sort((a, b) => (a.name < b.name ? -1 : 1)) };

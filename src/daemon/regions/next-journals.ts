@@ -4,9 +4,10 @@
  * An app judges the pages of its build and its local copies by its journal. Without a row for a replayed tag it would
  * distrust them all, or, if an invalidation of its own ran at the same time, trust those that the tag has ended.
  */
-import { JOURNAL_KEY, Journal } from '../../adapters/next/journal.js';
-import { ANY_TAG, ROOT_TAG } from '../../adapters/next/tags.js';
+
 import type { Henge } from '../../client/index.js';
+import { JOURNAL_KEY, Journal } from '../../next-journal/journal.js';
+import { ANY_TAG, ROOT_TAG } from '../../next-journal/tags.js';
 import { type Journals, walkAll } from '../../regions/index.js';
 
 const KEY_END = Buffer.from(`:${JOURNAL_KEY}`);

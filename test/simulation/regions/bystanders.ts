@@ -44,7 +44,7 @@ export class Bystanders {
     for (const { unshared, session, lock } of this.#others.map(keysOf)) {
       this.#app.start(async (cache) => {
         const options = { ack: 'quorum', local: true } as const;
-        await Promise.all([cache.set(unshared, 1, options), cache.set(session, '{}', options)]);
+        await Promise.all([cache.set(unshared, 1, options), cache.set(session, '{"cookie":{}}', options)]);
         await cache.lock(lock, { ttl: TTL_MS });
         this.#kept.push(unshared, session, lockKeyOf(lock));
       });

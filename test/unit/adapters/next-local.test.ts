@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Ledger, rowOf } from '../../../src/adapters/next/ledger.js';
 import { LocalCache } from '../../../src/adapters/next/local.js';
+import { Ledger, rowOf } from '../../../src/next-journal/ledger.js';
 
 const copyOf = (value: unknown) => ({ value, tags: [], since: 0, seenAt: 0, expiresAt: Infinity });
 

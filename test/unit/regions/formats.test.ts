@@ -56,6 +56,11 @@ describe('a plan', () => {
     });
   });
 
+  test('leaves out local keys, whatever the origin has declared', () => {
+    const entries = [NoteKind.CHANGE, NoteKind.CLEAR].map((kind) => ({ kind, bytes: Buffer.from('app:shop:cart:7') }));
+    expect([[], ['app:shop:cart:']].map((local) => new Plan(SHARED, entries, local).count)).toEqual([2, 0]);
+  });
+
   test('the longest prefix says whether a set crosses', () => {
     const keys = ['app:shop:a', 'app:shop:filled:a', 'app:shop:a'];
     expect([...planOf(NoteKind.SET, ...keys).keys.keys()]).toEqual(['app:shop:a']);

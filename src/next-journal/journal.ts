@@ -11,11 +11,9 @@
  * Each region has its own journal. The relay adds the invalidations that come from other regions.
  */
 
-import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';
-import { LOCAL } from '../base/local.js';
-import { sleep } from '../base/real-time.js';
-import { Ledger, type Row, rowOf, timeOfRow, type Verdict } from './ledger.js';
-import { now } from './stamps.js';
+import { sleep } from '../client/base/real-time.js';
+import { type Keyspace, type Stamp, timeOfStamp } from '../client/index.js';
+import { Ledger, now, type Row, rowOf, timeOfRow, type Verdict } from './ledger.js';
 import { ANY_TAG } from './tags.js';
 
 /** Relays find an app's namespace by this name. */
@@ -190,11 +188,11 @@ export class Journal {
   }
 
   async #append(lines: readonly (Row | Span)[]): Promise<void> {
-    const options = { ttl: TTL_MS, deadlineMs: APPEND_MS, ...LOCAL };
+    const options = { ttl: TTL_MS, deadlineMs: APPEND_MS, local: true };
     try {
       if ((await this.#keys.append(JOURNAL_KEY, textOf(lines), options)) <= BYTES_MAX) return;
       const entry = await this.#keys.getEntry<string>(JOURNAL_KEY);
-      if (entry === undefined || !(await this.#keys.delete(JOURNAL_KEY, { ifVersion: entry.version, ...LOCAL })))
+      if (entry === undefined || !(await this.#keys.delete(JOURNAL_KEY, { ifVersion: entry.version, local: true })))
         return;
       this.#take(entry.value);
       const ledger = new Ledger();

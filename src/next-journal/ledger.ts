@@ -88,3 +88,6 @@ function merged(one: Row, other: Row): Row {
   const endedAt = Math.max(one[1], other[1], isOver ? early[2] : 0);
   return [one[0], endedAt, late[2], isOver ? late[3] : Math.min(early[3], late[3])];
 }
+
+/** The time as Next measures it. Date.now() would count as dynamic data in a prerender. */
+export const now = (): number => performance.timeOrigin + performance.now();

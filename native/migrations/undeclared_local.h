@@ -1,0 +1,47 @@
+// Compatibility with links that declare no local prefixes, as those of 0.2.0 cannot: recognises the items of Henge's
+// session store and rate limiters by their format. Only commands/shared_keys.cc asks. The relay, which can decompress
+// values, has the last word on sessions (src/regions/undeclared-local.ts).
+#pragma once
+
+#include <string_view>
+
+#include "../store/reserved.h"
+#include "../store/spec.h"
+
+namespace henge::undeclared {
+
+// Where a namespace that begins with `name` starts, at `from` or later.
+inline size_t findNamespace(std::string_view key, std::string_view name, size_t from = 0) {
+  key = key.substr(0, reserved::HEAD_BYTES);
+  size_t at = key.find(name, from);
+  while (at != key.npos && at > 0 && key[at - 1] != ':') at = key.find(name, at + 1);
+  return at;
+}
+
+// `rate-limit/SCOPE:=KEY` or `rate-limit/SCOPE:#HASH`, in any namespace.
+inline bool isRateLimit(std::string_view key) {
+  constexpr std::string_view NAME = "rate-limit/";
+  for (size_t at = findNamespace(key, NAME); at != key.npos; at = findNamespace(key, NAME, at + 1)) {
+    const size_t end = key.find(':', at);
+    if (end < key.size() - 1 && (key[end + 1] == '=' || key[end + 1] == '#')) return true;
+  }
+  return false;
+}
+
+inline bool mayBeLocal(std::string_view key) {
+  return findNamespace(key, "session:") != key.npos || findNamespace(key, "session/") != key.npos || isRateLimit(key);
+}
+
+// An empty `value` was not read. Text that cannot be looked into counts as a session.
+inline bool mayBeLocal(std::string_view key, uint8_t encoding, std::string_view value) {
+  namespace Encoding = protocol::Encoding;
+  if (!mayBeLocal(key)) return false;
+  const int kind = encoding & Encoding::KIND_MASK;
+  if (isRateLimit(key) || kind == Encoding::CHUNKED) return true;
+  if (kind != Encoding::UTF8) return false;
+  if (encoding != Encoding::UTF8 || value.empty() || value == "null") return true;
+  const bool isOfStore = findNamespace(key, "session:") == 0 || findNamespace(key, "session/") != key.npos;
+  return value.front() == '{' && (isOfStore || value.find("\"cookie\":") != value.npos);
+}
+
+}  // namespace henge::undeclared
