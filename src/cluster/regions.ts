@@ -68,6 +68,8 @@ export type Follower = Readonly<z.infer<typeof Follower>>;
 
 /** Permanent. Older releases never read or write this record. */
 export const RegionsRecord = z.object({
+  /** The local prefixes of a link that is being made. */
+  pendingLocalPrefixes: z.array(z.string()).readonly().exactOptional(),
   id: Id,
   links: z.array(RegionLink).readonly(),
   followers: z.array(Follower).readonly(),
@@ -91,8 +93,8 @@ export const followersOf = ({ followers }: RegionsRecord): readonly Follower[] =
 
 export const isLinked = (record: RegionsRecord): boolean => record.links.length + followersOf(record).length > 0;
 
-export const localPrefixesOf = ({ links }: RegionsRecord): readonly string[] => [
-  ...new Set(links.flatMap(({ localPrefixes = [] }) => localPrefixes)),
+export const localPrefixesOf = ({ links, pendingLocalPrefixes = [] }: RegionsRecord): readonly string[] => [
+  ...new Set(links.flatMap(({ localPrefixes = [] }) => localPrefixes).concat(pendingLocalPrefixes)),
 ];
 
 export function sharingOf(record: RegionsRecord): Sharing {

@@ -47,6 +47,7 @@ import { Balancer } from '../membership/leader-balancer.js';
 import { changeMember, whereaboutsOf } from '../membership/member-record.js';
 import { operate } from '../membership/operator-commands.js';
 import { type Prober, probeMember } from '../membership/probe.js';
+import { NODE_REGIONS_ENV } from '../regions/node-env.js';
 import { Regions } from '../regions/regions.js';
 import { boundedRetry } from '../registry/retry.js';
 import type { Metrics, NodeFigures } from '../telemetry/metrics.js';
@@ -125,6 +126,7 @@ export class Daemon implements NodeState {
     const measures = { ownLoad: () => this.#supervisor.load, loads: () => readLoads(this) };
     this.#balancer = new Balancer({ plane: this.#plane, registry, log, ...measures });
     this.#regions = new Regions({
+      env: NODE_REGIONS_ENV,
       ...{ config, registry, log, plane: this.#plane, secrets: [secret, ...previousSecrets] },
       client: () => this.client(),
       limitLag: (lagLimits) => this.#supervisor.tell({ lagLimits }),

@@ -1,5 +1,4 @@
 /** Runs the commands that change links between regions: those of this cluster's operator, and a follower's wish. */
-import { randomInt } from 'node:crypto';
 import { locationOf } from '../../client/connection/seeds.js';
 import { type Henge, HengeError } from '../../client/index.js';
 import {
@@ -12,7 +11,8 @@ import {
   RegionsRecord,
 } from '../../cluster/index.js';
 import { reasonOf } from '../../protocol/index.js';
-import { freshId, grant, type Joined, join, RegionRefusal } from '../../regions/index.js';
+import { freshId, grant, type Joined, join, RegionRefusal, readReport, Vault } from '../../regions/index.js';
+import { sleep } from '../../regions/surroundings.js';
 import { type RegionAnswer, type Removal, SharingState } from '../../status/region-responses.js';
 import { ConfigError } from '../config/config.js';
 import type { Asker } from '../ipc/messages.js';
@@ -23,11 +23,16 @@ import { seal, unseal } from './seal.js';
 
 /** How long the origin's nodes get to begin noting changes. */
 const JOIN_MS = 8_000;
+const POLL_MS = 50;
 const ASK_MS = 2_000;
 
 type Command<Kind> = Extract<RegionCommand, { kind: Kind }>;
 
-const random = (): number => randomInt(2 ** 32) / 2 ** 32;
+/** The relay's last report; undefined if there is none, or the node is starting. */
+export async function fetchReport(parts: RegionsParts): ReturnType<typeof readReport> {
+  const cache = await parts.client();
+  return cache && readReport(new Vault(cache));
+}
 
 /** @throws ConfigError when the command cannot be done */
 export async function runCommand(
@@ -45,7 +50,7 @@ export async function runCommand(
 
 /** Changes the record, as GrantParts describes it. */
 export async function changeRegions(
-  { registry, plane }: RegionsParts,
+  { env, registry, plane }: RegionsParts,
   change: (found: RegionsRecord) => RegionsRecord | undefined,
 ): Promise<RegionsRecord> {
   let result: RegionsRecord | undefined;
@@ -54,9 +59,9 @@ export async function changeRegions(
     // The registry may have lost the record a moment ago.
     const known = plane.records.regions;
     const newest = stored === undefined || (known !== undefined && known.counter > stored.counter) ? known : stored;
-    const before = newest ?? { id: freshId(random), links: [], followers: [], counter: 0 };
+    const before = newest ?? { id: freshId(env.random), links: [], followers: [], counter: 0 };
     const after = change(before) ?? (newest === undefined ? before : undefined);
-    result = after === undefined ? before : { ...after, counter: counterAfter(before.counter) };
+    result = after === undefined ? before : { ...after, counter: counterAfter(before.counter, env.wallMs()) };
     return after && result;
   });
   if (written !== undefined) plane.onRecord(written);
@@ -76,7 +81,7 @@ function follow(parts: RegionsParts, { wish }: Command<'follow'>): Promise<Follo
     change: changeRegions.bind(undefined, parts),
     whyNotEverywhere: (counter: number) => whyNotEverywhere(parts, counter),
     cache: () => clientOf(parts),
-    random,
+    random: parts.env.random,
   };
   return grant(grantParts, wish).catch((error: unknown) => {
     throw error instanceof RegionRefusal ? new ConfigError(error.message) : error;
@@ -84,14 +89,15 @@ function follow(parts: RegionsParts, { wish }: Command<'follow'>): Promise<Follo
 }
 
 /** A member that is away reads the record before it serves again. */
-async function whyNotEverywhere(parts: RegionsParts, counter: number): Promise<string | undefined> {
+async function whyNotEverywhere(parts: RegionsParts, counter: number, hasLog = true): Promise<string | undefined> {
   const cache = await clientOf(parts);
   const ask = async (name: string): Promise<string | undefined> => {
     const state = SharingState.safeParse(
       await cache.operate(name, { kind: 'sharing' }, ASK_MS).catch(() => undefined),
     ).data;
     if (state === undefined) return `its node ${name} does not answer`;
-    if (!state.canProtect) return `its node ${name} has --max-protected 0, and the log needs protected memory`;
+    if (hasLog && !state.canProtect)
+      return `its node ${name} has --max-protected 0, and the log needs protected memory`;
     return state.counter < counter ? `its node ${name} has not heard of the link from the registry` : undefined;
   };
   const present = parts.plane.view.members.filter(({ state, address }) => state !== 'away' && address !== '');
@@ -120,8 +126,11 @@ async function add(parts: RegionsParts, command: Command<'region-add'>): Promise
     throw new ConfigError(`this cluster follows ${REGIONS_MAX} regions already`);
   }
   // Until the record has changed, the relay relies on the old prefixes. The URL may lead to any region that it follows.
-  const counter = counterAfter(Math.max(record.counter, ...record.links.map((link) => link.counter)));
-  const origin = connectOrigin({ url, tls }, { password, key });
+  const counter = counterAfter(
+    Math.max(record.counter, ...record.links.map((link) => link.counter)),
+    parts.env.wallMs(),
+  );
+  const origin = connectOrigin({ url, tls }, { password, key }, parts.env.newClient);
   let joined: Joined;
   try {
     const { id } = await origin.follow({ id: record.id, counter: 0, prefixes: [], isWaiting: false });
@@ -141,14 +150,27 @@ async function add(parts: RegionsParts, command: Command<'region-add'>): Promise
     await origin.close();
   }
   // A link keeps its place in the log. If the name now stands for another cluster, the relay finds a new term: a gap.
-  const { id, term, start } = before ?? { id: freshId(random), ...joined };
+  const { id, term, start } = before ?? { id: freshId(parts.env.random), ...joined };
   const options = { url, seals, tls, prefixes, ...(localPrefixes && { localPrefixes }), delayMs, lagMsMax };
   const link: RegionLink = { id, origin: joined.origin, term, start, name, ...options, counter: counter + 1 };
-  await changeRegions(parts, (found) => {
+  if (localPrefixes !== undefined) await announceLocal(parts, localPrefixes);
+  await changeRegions(parts, ({ pendingLocalPrefixes: _, ...found }) => {
     const others = found.links.filter((one) => one.name !== name);
     return { ...found, links: [...others, link].sort((a, b) => (a.name < b.name ? -1 : 1)) };
   });
   return { name };
+}
+
+/** All nodes must know the local keys before the relay replays a clear for the link. @throws ConfigError */
+async function announceLocal(parts: RegionsParts, pendingLocalPrefixes: readonly string[]): Promise<void> {
+  const { counter } = await changeRegions(parts, (found) => ({ ...found, pendingLocalPrefixes }));
+  for (const endAtMs = performance.now() + JOIN_MS; ; await sleep(POLL_MS)) {
+    const why = await whyNotEverywhere(parts, counter, false);
+    if (why === undefined) return;
+    if (performance.now() < endAtMs) continue;
+    await changeRegions(parts, ({ pendingLocalPrefixes: _, ...found }) => found);
+    throw new ConfigError(`this cluster cannot keep keys local yet: ${why}`);
+  }
 }
 
 function explainLinkError(error: unknown): string {
@@ -173,8 +195,13 @@ async function remove(parts: RegionsParts, name: string): Promise<Removal> {
   }
   await changeRegions(parts, (found) => ({ ...found, links: found.links.filter(({ id }) => id !== link.id) }));
   const tell = async (): Promise<boolean> => {
-    const origin = connectOrigin(link, unseal(link.seals, parts.secrets));
-    const wish = { id: record.id, counter: counterAfter(link.counter), prefixes: [], isWaiting: false };
+    const origin = connectOrigin(link, unseal(link.seals, parts.secrets), parts.env.newClient);
+    const wish = {
+      id: record.id,
+      counter: counterAfter(link.counter, parts.env.wallMs()),
+      prefixes: [],
+      isWaiting: false,
+    };
     await origin.follow(wish).finally(() => origin.close());
     return true;
   };

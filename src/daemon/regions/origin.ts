@@ -1,6 +1,6 @@
 /** Connects to the cluster of another region, as a client. */
 import { locationOf } from '../../client/connection/seeds.js';
-import { Henge } from '../../client/index.js';
+import { type ConnectOptions, Henge } from '../../client/index.js';
 import { FollowGrant, type FollowWish, type RegionLink } from '../../cluster/index.js';
 import type { Origin } from '../../regions/index.js';
 import type { Sealed } from './seal.js';
@@ -9,10 +9,16 @@ import type { Sealed } from './seal.js';
 const SUSPECT_AFTER_MS = 1_500;
 const WISH_MS = 4_000;
 
+export type NewClient = (url: string, options: ConnectOptions) => Henge;
+
 /** @throws HengeError INVALID_ARGUMENT */
-export function connectOrigin({ url, tls }: Pick<RegionLink, 'url' | 'tls'>, { password, key }: Sealed): Origin {
+export function connectOrigin(
+  { url, tls }: Pick<RegionLink, 'url' | 'tls'>,
+  { password, key }: Sealed,
+  newClient: NewClient = (seeds, options) => new Henge(seeds, options),
+): Origin {
   const { isSecure } = locationOf(url);
-  const cache = new Henge(url, {
+  const cache = newClient(url, {
     password,
     tls: isSecure && { ...tls, key },
     name: 'relay of another region',

@@ -4,33 +4,29 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { Worker } from 'node:worker_threads';
 import { canRelay, isLinked, type RegionCommand, type RegionsRecord, relayAmong } from '../../cluster/index.js';
 import { FAILOVER_MS_MIN } from '../../protocol/index.js';
 import type { RegionAnswer } from '../../status/region-responses.js';
 import { regionWarnings } from '../../status/region-warnings.js';
 import { type Knowledge, NO_REGIONS, type RegionsStatus, statusOf } from '../../status/regions.js';
-import { Beat, monotonicMs } from '../../system/clock.js';
 import type { Asker } from '../ipc/messages.js';
 import type { OwnSide } from '../ipc/own-client.js';
 import { Episodes } from './episodes.js';
-import type { RegionsParts } from './parts.js';
-import type { RelayBoot, RelayGap, RelayNews } from './relay-thread.js';
+import type { RegionsParts, RelayHandle, RelayNews } from './parts.js';
 import { resealed } from './seal.js';
 
 const LOOK_MS = 250;
 /** After the last link is removed, the relay deletes notes and the log for this long. */
 const TIDY_MS = 5_000;
 const RESTART_MS = 1_000;
-const HEAP_MB_MAX = 1_024;
 /** The log may have this part of what the cluster can protect. */
 const LOG_PART = 4;
 
 export class Regions {
   readonly #episodes: Episodes;
   #own: OwnSide | undefined;
-  #beat: Beat | undefined;
-  #thread: { readonly worker: Worker; news: RelayNews } | undefined;
+  #beat: { close(): void } | undefined;
+  #thread: { readonly handle: RelayHandle; news: RelayNews } | undefined;
   #startAtMs = 0;
   #linkedAtMs = Number.NEGATIVE_INFINITY;
   #awaitedAtMs = 0;
@@ -40,7 +36,11 @@ export class Regions {
   #isReading = false;
   #resealedCounter: number | undefined;
 
-  constructor(private readonly parts: RegionsParts) {
+  /** Most nodes never need the client, which the commands load. */
+  constructor(
+    private readonly parts: RegionsParts,
+    private readonly loadCommands = () => import('./commands.js'),
+  ) {
     this.#episodes = new Episodes(parts.log);
   }
 
@@ -71,8 +71,7 @@ export class Regions {
     if (command.kind === 'regions') return this.status;
     if (command.kind === 'sharing')
       return { counter: this.parts.workersCounter(), canProtect: this.#protectedBytes > 0 };
-    // Most nodes never need the client, which these load.
-    return (await import('./commands.js')).runCommand(this.parts, command, by);
+    return (await this.loadCommands()).runCommand(this.parts, command, by);
   }
 
   /** Called whenever the record or the topology may have changed. */
@@ -90,7 +89,7 @@ export class Regions {
     else void this.#stopRelay();
     if (!isNeeded) this.#beat?.close();
     if (this.#beat === undefined) this.#awaitedAtMs = nowMs;
-    this.#beat = isNeeded ? (this.#beat ?? new Beat(LOOK_MS, () => this.#tick())) : undefined;
+    this.#beat = isNeeded ? (this.#beat ?? this.parts.env.every(LOOK_MS, () => this.#tick())) : undefined;
     this.#reseal(record);
   }
 
@@ -113,7 +112,7 @@ export class Regions {
 
   #tick(): void {
     this.look();
-    this.#episodes.note(regionWarnings(this.status, Date.now()), performance.now());
+    this.#episodes.note(regionWarnings(this.status, this.parts.env.wallMs()), performance.now());
     if (this.#isReading) return;
     this.#isReading = true;
     // Without a report the lag grows, which is what the operator has to see.
@@ -125,8 +124,7 @@ export class Regions {
   }
 
   async #readReport(): Promise<void> {
-    const [cache, { readReport, Vault }] = await Promise.all([this.parts.client(), import('../../regions/index.js')]);
-    const latest = cache && (await readReport(new Vault(cache)));
+    const latest = await (await this.loadCommands()).fetchReport(this.parts);
     if (latest === undefined) return;
     this.#latest = latest;
     const links = new Map(this.#links);
@@ -142,7 +140,7 @@ export class Regions {
 
   /** Workers get a deadline, so keys also become misses if this process stands still or dies. */
   #tellLimits({ links }: RegionsRecord): void {
-    const offsetMs = monotonicMs() - performance.now();
+    const offsetMs = this.parts.env.monoMs() - performance.now();
     const limits = links.flatMap(({ id, prefixes, lagMsMax }) => {
       const freshAtMs = this.#links.get(id)?.freshAtMs;
       const missingAtMs = freshAtMs === undefined ? 0 : freshAtMs + lagMsMax + offsetMs;
@@ -153,7 +151,7 @@ export class Regions {
   }
 
   #runRelay(own: OwnSide, record: RegionsRecord): void {
-    const { plane, config, secrets, log } = this.parts;
+    const { env, plane, config, secrets, log } = this.parts;
     const { members, rf } = plane.view;
     const share = (this.#protectedBytes * members.length) / Math.min(rf, members.length);
     const news = {
@@ -162,38 +160,36 @@ export class Regions {
       oldMember: this.#oldMember,
     };
     if (this.#thread !== undefined) {
-      if (!isDeepStrictEqual(news, this.#thread.news)) this.#thread.worker.postMessage(news);
+      if (!isDeepStrictEqual(news, this.#thread.news)) this.#thread.handle.tell(news);
       this.#thread.news = news;
       return;
     }
     if (performance.now() < this.#startAtMs) return;
-    const worker = new Worker(new URL('./relay-thread.js', import.meta.url), {
-      workerData: { own, secrets, news } satisfies RelayBoot,
-      resourceLimits: { maxOldGenerationSizeMb: HEAP_MB_MAX },
-    });
-    worker.unref();
-    this.#thread = { worker, news };
-    log.info({ event: 'relay-started' }, 'this node runs the relay for other regions');
-    worker.on('message', (gap: RelayGap) => {
-      const cleared = gap.prefixes.map((prefix) => `'${prefix}'`).join(', ');
-      const text = `cleared ${cleared}, since invalidations of ${gap.region} may be missing: ${gap.reason}`;
-      log.warn({ event: 'region-gap', ...gap }, text);
-    });
-    worker.on('error', (error) =>
-      log.error({ event: 'relay-failed', err: error }, 'the relay failed, and starts again'),
+    const handle = env.startRelay(
+      { own, secrets, news },
+      {
+        gap: (gap) => {
+          const cleared = gap.prefixes.map((prefix) => `'${prefix}'`).join(', ');
+          const text = `cleared ${cleared}, since invalidations of ${gap.region} may be missing: ${gap.reason}`;
+          log.warn({ event: 'region-gap', ...gap }, text);
+        },
+        failed: (err) => log.error({ event: 'relay-failed', err }, 'the relay failed, and starts again'),
+        exited: () => {
+          if (this.#thread?.handle !== handle) return;
+          this.#thread = undefined;
+          this.#startAtMs = performance.now() + RESTART_MS;
+        },
+      },
     );
-    worker.on('exit', () => {
-      if (this.#thread?.worker !== worker) return;
-      this.#thread = undefined;
-      this.#startAtMs = performance.now() + RESTART_MS;
-    });
+    this.#thread = { handle, news };
+    log.info({ event: 'relay-started' }, 'this node runs the relay for other regions');
   }
 
   /** The relay may end at any moment. */
   async #stopRelay(): Promise<void> {
-    const worker = this.#thread?.worker;
+    const handle = this.#thread?.handle;
     this.#thread = undefined;
-    await worker?.terminate();
+    await handle?.stop();
   }
 
   #reseal(record: RegionsRecord): void {
@@ -205,7 +201,7 @@ export class Regions {
       return links.some(({ seals }, at) => seals !== found.links[at]?.seals) ? { ...found, links } : undefined;
     };
     const run = async (): Promise<unknown> =>
-      change(record) && (await import('./commands.js')).changeRegions(this.parts, change);
+      change(record) && (await this.loadCommands()).changeRegions(this.parts, change);
     run().catch((error: unknown) => {
       log.warn(
         { event: 'reseal-failed', err: error },

@@ -1,31 +1,13 @@
 /** The thread that runs the relay (regions/relay.ts), so that a busy log does not delay the control plane. */
+
 import { randomInt } from 'node:crypto';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import type { RegionsRecord } from '../../cluster/index.js';
 import { Relay } from '../../regions/index.js';
-import type { Secrets } from '../auth/secret.js';
-import { connectTo, type OwnSide } from '../ipc/own-client.js';
+import { connectTo } from '../ipc/own-client.js';
 import { nextJournalsOf } from './next-journals.js';
 import { connectOrigin } from './origin.js';
+import type { RelayBoot, RelayGap, RelayNews } from './parts.js';
 import { unseal } from './seal.js';
-
-export interface RelayNews {
-  readonly record: RegionsRecord;
-  readonly logBytesMax: number;
-  readonly oldMember: string | undefined;
-}
-
-export interface RelayBoot {
-  readonly own: OwnSide;
-  readonly secrets: Secrets;
-  readonly news: RelayNews;
-}
-
-export interface RelayGap {
-  readonly region: string;
-  readonly prefixes: readonly string[];
-  readonly reason: string;
-}
 
 const port = parentPort as MessagePort;
 const { own, secrets, ...boot } = workerData as RelayBoot;

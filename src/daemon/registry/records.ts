@@ -2,6 +2,8 @@
 import { type RecordKey, type Registry, type RegistryRecord, TopologyRecord } from '../../cluster/index.js';
 import { ConfigError } from '../config/config.js';
 
+export type RecordStore = Pick<Registry, 'get' | 'put' | 'location'>;
+
 /** Attempts at compare-and-set. Each failure means that another process succeeded. */
 const PUT_ATTEMPTS_MAX = 20;
 /** @throws ConfigError when this version cannot read the registry's topology */
@@ -21,14 +23,14 @@ export async function readTopology(
  * The number of a record's next version. It is the time, because the registry may just have lost later versions than
  * the one it has, and other nodes put back the version with the highest number (cluster/control/restorer.ts).
  */
-export const counterAfter = (counter = 0): number => Math.max(counter + 1, Date.now());
+export const counterAfter = (counter = 0, wallMs = Date.now()): number => Math.max(counter + 1, wallMs);
 
 /**
  * Changes a record by compare-and-set: `change` gets its value, and returns the next one, or undefined to leave it as
  * it is. Resolves to the version that was written, if any.
  */
 export async function changeRecord(
-  registry: Registry,
+  registry: RecordStore,
   key: RecordKey,
   change: (found: unknown) => unknown,
 ): Promise<RegistryRecord | undefined> {

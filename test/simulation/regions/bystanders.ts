@@ -1,7 +1,7 @@
 /**
  * Keys that other regions must leave alone, although they change keys of the same names: a key outside the shared
- * prefixes, and a session and a lock within them. Each region also fills a shared key, lets one expire, and writes one
- * with `local: true`, none of which may cross (checkReplays).
+ * prefixes, and a session, a lock and a declared key within them. Each region also fills a shared key, lets one expire,
+ * and writes one with `local: true`, none of which may cross (checkReplays).
  */
 import type { Henge } from '../../../src/client/index.js';
 import { lockKeyOf } from '../../../src/client/locks/store.js';
@@ -14,10 +14,14 @@ import { type Federation, hasLostOnlyCopy, type Region } from './region.js';
 const TTL_MS = 86_400_000;
 const PAUSE_MS = 700;
 
+/** The links of all other regions declare this key local. */
+export const declaredKeyOf = ({ name }: Pick<Region, 'name'>): string => `shop:of:${name}:cart`;
+
 /** The keys that one region changes, and all others keep. */
 const keysOf = ({ name }: Region) => ({
   unshared: `own:${name}`,
   session: `shop:of:${name}:session:s`,
+  declared: declaredKeyOf({ name }),
   lock: `shop:of:${name}:job`,
 });
 
@@ -41,12 +45,13 @@ export class Bystanders {
   }
 
   loadAll(): void {
-    for (const { unshared, session, lock } of this.#others.map(keysOf)) {
+    for (const { unshared, session, declared, lock } of this.#others.map(keysOf)) {
       this.#app.start(async (cache) => {
         const options = { ack: 'quorum', local: true } as const;
         await Promise.all([cache.set(unshared, 1, options), cache.set(session, '{"cookie":{}}', options)]);
+        await cache.set(declared, 1, options);
         await cache.lock(lock, { ttl: TTL_MS });
-        this.#kept.push(unshared, session, lockKeyOf(lock));
+        this.#kept.push(unshared, session, declared, lockKeyOf(lock));
       });
     }
   }
@@ -74,10 +79,10 @@ export class Bystanders {
   }
 
   #disturb(cache: Henge): Promise<unknown> {
-    const { unshared, session } = keysOf(this.region);
+    const { unshared, session, declared } = keysOf(this.region);
     const { name } = this.region;
     return Promise.all([
-      cache.delete(unshared),
+      cache.deleteMany([unshared, declared]),
       this.random.chance(0.7) ? cache.delete(session) : cache.namespace('shop').namespace('of').namespace(name).clear(),
       cache.getOrSet('shop:b:filled', () => 1, { ttl: 100 }),
       cache.set('shop:b:local', 1, { local: true }),

@@ -1,32 +1,32 @@
-/**
- * The part of a primary process that serves links, in place of daemon/regions/regions.ts and commands.ts. By its own
- * node's knowledge it runs the relay, grants wishes, and tells the workers when keys become misses. It stands still and
- * dies with the control plane.
- */
+/** Runs the daemon's own Regions for a simulated node. It stands still and dies with the control plane. */
 import type { Henge } from '../../../src/client/index.js';
-import {
-  type ControlPlane,
-  type FollowGrant,
-  type FollowWish,
-  isLinked,
-  relayAmong,
-} from '../../../src/cluster/index.js';
-import { grant, readReport, Vault } from '../../../src/regions/index.js';
+import type { ControlPlane, RegionCommand } from '../../../src/cluster/index.js';
+import type { OwnSide } from '../../../src/daemon/ipc/own-client.js';
+import { silentLog } from '../../../src/daemon/log/log.js';
+import * as commands from '../../../src/daemon/regions/commands.js';
+import type {
+  RegionsEnv,
+  RegionsParts,
+  RelayBoot,
+  RelayEvents,
+  RelayHandle,
+} from '../../../src/daemon/regions/parts.js';
+import { Regions } from '../../../src/daemon/regions/regions.js';
+import { connectWithCommands, newClientIn } from './clients.js';
 import { Process } from './process.js';
-import { changeRecord } from './record.js';
 import type { Desk } from './region.js';
+import { registryOf } from './registry.js';
 import { type Place, RelayThread } from './relay-thread.js';
 
-/** As in the daemon. */
-const LOOK_MS = 250;
+const LOG = silentLog();
+const CRASH_CHECK_MS = 20;
 
 export class Primary implements Desk {
   readonly #process: Process;
+  readonly #regions: Regions;
+  readonly #open = new Set<(answer: unknown) => void>();
   #thread: RelayThread | undefined;
   #cache: Henge | undefined;
-  /** By the link's id. */
-  readonly #freshAtMs = new Map<string, number>();
-  #isReading = false;
   #isPaused = false;
 
   constructor(
@@ -34,11 +34,28 @@ export class Primary implements Desk {
     readonly plane: ControlPlane,
   ) {
     const { region, node, random } = place;
+    const { mutations, options } = region.world;
     this.#process = new Process(region.world, node.name, random);
     region.desks.set(node, this);
     node.lagLimits = [];
-    this.#tellLimits();
-    this.#process.soon(() => void setInterval(() => this.#tick(), LOOK_MS));
+    const parts: RegionsParts = {
+      env: this.#env,
+      config: { name: node.name, memory: options.memoryBytes, regionLog: region.logBytesMax },
+      plane,
+      registry: registryOf(node, this.#process, plane),
+      log: LOG,
+      secrets: [''],
+      client: async () => (this.#cache ??= this.#connect()),
+      limitLag: (limits) => mutations.has('lagUnlimited') || node.limitLag(limits),
+      workersCounter: () => {
+        const counters = node.workers.filter(({ isDead }) => !isDead).map(({ core }) => core.shared.counter);
+        return counters.length === 0 ? 0 : Math.min(...counters);
+      },
+    };
+    this.#regions = new Regions(parts, async () => commands);
+    this.#regions.look();
+    // The simulated thread finds its node by itself.
+    this.#process.soon(() => this.#regions.begin({} as OwnSide));
   }
 
   get hasRelay(): boolean {
@@ -46,21 +63,7 @@ export class Primary implements Desk {
   }
 
   look(): void {
-    const { federation, region, node } = this.place;
-    const { records, view, alive } = this.plane;
-    this.#tellLimits();
-    const isItsTurn = !federation.areRelaysOff && relayAmong(view.members, alive) === node.name;
-    if (records.regions === undefined || !isLinked(records.regions) || !isItsTurn) {
-      this.#stopRelay();
-      return;
-    }
-    if (this.#thread === undefined) {
-      region.world.note(`${node.name} starts the relay`);
-      const isSecond = [...region.desks.values()].some(({ hasRelay }) => hasRelay);
-      region.world.sometimes(isSecond, 'two relays ran at once');
-    }
-    this.#thread ??= new RelayThread(this.place, records.regions);
-    this.#thread.adopt(records.regions);
+    this.#process.soon(() => this.#regions.look());
   }
 
   pause(): void {
@@ -83,76 +86,54 @@ export class Primary implements Desk {
     region.desks.delete(node);
     this.#process.kill();
     this.#stopRelay();
+    for (const done of this.#open) done(new Error(`${node.name} has died`));
   }
 
-  grant(wish: FollowWish, done: (answer: FollowGrant | Error) => void): void {
-    const { region, node, random } = this.place;
-    this.#process.enter(() => {
-      const parts = {
-        known: this.plane.records.regions,
-        change: changeRecord.bind(undefined, { process: this.#process, node, plane: this.plane }),
-        whyNotEverywhere: async (counter: number) =>
-          region.world.mutations.has('linkBeginsEarly') ? undefined : this.#whyNotEverywhere(counter),
-        cache: async () => this.#client,
-        random: () => random.next(),
-      };
-      grant(parts, wish).then(done, done);
-    });
+  operate(command: RegionCommand, done: (answer: unknown) => void): void {
+    this.#open.add(done);
+    const end = (answer: unknown) => this.#open.delete(done) && done(answer);
+    this.#process.enter(() => void this.#regions.operate(command, { address: '' }).then(end, end));
   }
 
-  get #client(): Henge {
-    this.#cache ??= this.#process.connect({ seeds: [this.place.node.address] });
-    return this.#cache;
+  get #env(): RegionsEnv {
+    const { federation, node, random } = this.place;
+    return {
+      monoMs: () => node.monoMs,
+      wallMs: () => Math.floor(node.wallMs),
+      random: () => random.next(),
+      every: (periodMs, run) => setInterval(run, periodMs),
+      startRelay: (boot, events) => this.#startRelay(boot, events),
+      newClient: newClientIn(this.#process, federation),
+    };
+  }
+
+  #connect(): Henge {
+    const { region, node } = this.place;
+    const cache = connectWithCommands(this.#process, region, { seeds: [node.address] });
+    if (region.world.mutations.has('linkBeginsEarly'))
+      cache.operate = async () => ({ counter: Number.MAX_SAFE_INTEGER, canProtect: true });
+    return cache;
+  }
+
+  /** While relays are off, each one crashes before it has done anything. */
+  #startRelay({ news }: RelayBoot, { exited }: RelayEvents): RelayHandle {
+    const { federation, region, node } = this.place;
+    region.world.note(`${node.name} starts the relay`);
+    const isSecond = [...region.desks.values()].some(({ hasRelay }) => hasRelay);
+    region.world.sometimes(isSecond, 'two relays ran at once');
+    const thread = new RelayThread(this.place, news);
+    this.#thread = thread;
+    const crashes = setInterval(() => federation.areRelaysOff && stop().then(exited), CRASH_CHECK_MS);
+    const stop = async (): Promise<void> => {
+      clearInterval(crashes);
+      this.#stopRelay();
+    };
+    return { tell: (latest) => thread.adopt(latest), stop };
   }
 
   #stopRelay(): void {
     if (this.#thread !== undefined) this.place.region.world.note(`${this.place.node.name} ends the relay`);
     this.#thread?.kill();
     this.#thread = undefined;
-  }
-
-  #whyNotEverywhere(counter: number): string | undefined {
-    const { region, node: self } = this.place;
-    const { nodes, network } = region.world;
-    const hasHeard = (name: string): boolean => {
-      const node = nodes.find((one) => one.name === name);
-      if (node === undefined || !region.desks.has(node)) return false;
-      if (network.direction(self.name, name).isCut || network.direction(name, self.name).isCut) return false;
-      const workers = node.workers.filter(({ isDead }) => !isDead);
-      return workers.length > 0 && workers.every(({ core }) => core.shared.counter >= counter);
-    };
-    const late = this.plane.view.members.find(({ name, state }) => state !== 'away' && !hasHeard(name));
-    return late && `${late.name} has not heard of the link`;
-  }
-
-  /** Without a limit the report is only shown, so no time is spent on reading it. */
-  #tick(): void {
-    this.look();
-    if (this.#isReading || this.place.node.lagLimits?.length === 0) return;
-    this.#isReading = true;
-    void this.#readReport().finally(() => {
-      this.#isReading = false;
-    });
-  }
-
-  async #readReport(): Promise<void> {
-    // Without a report the lag grows.
-    const { report, atMs = 0 } = (await readReport(new Vault(this.#client)).catch(() => undefined)) ?? {};
-    for (const { id, lagMs } of report?.links ?? []) {
-      if (lagMs !== null) this.#freshAtMs.set(id, Math.max(this.#freshAtMs.get(id) ?? 0, atMs - lagMs));
-    }
-    this.#tellLimits();
-  }
-
-  #tellLimits(): void {
-    const { node, region } = this.place;
-    const offsetMs = node.monoMs - region.world.schedule.nowMs;
-    const limited = this.plane.records.regions?.links.filter(({ lagMsMax }) => lagMsMax > 0) ?? [];
-    const limits = limited.flatMap(({ id, prefixes, lagMsMax }) => {
-      const freshAtMs = this.#freshAtMs.get(id);
-      const missingAtMs = freshAtMs === undefined ? 0 : freshAtMs + lagMsMax + offsetMs;
-      return prefixes.map(({ prefix }) => ({ prefix, missingAtMs }));
-    });
-    if (limits.length > 0 && !region.world.mutations.has('lagUnlimited')) node.limitLag(limits);
   }
 }

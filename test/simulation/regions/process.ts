@@ -20,7 +20,7 @@ export class Process extends Application {
 
   constructor(
     private readonly world: World,
-    private readonly host: string,
+    readonly host: string,
     private readonly random: Random,
   ) {
     super(world.schedule);

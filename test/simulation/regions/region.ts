@@ -1,5 +1,5 @@
 /** One cluster among several, what its primary processes share, and what the run has seen of its links. */
-import type { ControlPlane, FollowGrant, FollowWish, RegionLink } from '../../../src/cluster/index.js';
+import type { ControlPlane, RegionCommand, RegionLink } from '../../../src/cluster/index.js';
 import type { Gap, KeyInRegion, LinkHistory } from '../check/regions.js';
 import type { SimNode } from '../world/node.js';
 import type { Relaying } from '../world/parts.js';
@@ -9,8 +9,8 @@ import type { World } from '../world/world.js';
 export interface Desk extends Relaying {
   readonly hasRelay: boolean;
   readonly plane: ControlPlane;
-  /** Runs a follower's wish. `done` is not called if the process dies first. */
-  grant(wish: FollowWish, done: (answer: FollowGrant | Error) => void): void;
+  /** `done` gets the response or an error, also if the process dies first. */
+  operate(command: RegionCommand, done: (answer: unknown) => void): void;
 }
 
 export interface Region {

@@ -1,15 +1,17 @@
 /** The thread of a primary process that runs the real relay. The ledger gets its reports, gaps and deletes. */
 import { isReserved } from '../../../src/client/base/reserved.js';
-import type { RegionLink, RegionsRecord } from '../../../src/cluster/index.js';
+import type { RegionLink } from '../../../src/cluster/index.js';
+import { connectOrigin } from '../../../src/daemon/regions/origin.js';
+import type { RelayNews } from '../../../src/daemon/regions/parts.js';
 import { Opcode } from '../../../src/protocol/index.js';
 import { type Origin, Relay, type RelayReport } from '../../../src/regions/index.js';
 import { REPORT_KEY } from '../../../src/regions/keys.js';
 import type { SimNode } from '../world/node.js';
 import type { Random } from '../world/random.js';
+import { newClientIn } from './clients.js';
 import { mutatedOrigin, mutatedReplay } from './mutations.js';
-import { connectOrigin } from './origin.js';
 import { Process, type Tap } from './process.js';
-import { type Federation, historyOf, originOf, type Region } from './region.js';
+import { type Federation, historyOf, type Region } from './region.js';
 
 /** The time that a thread takes to start. */
 const START_MS = 30;
@@ -23,31 +25,24 @@ export interface Place {
 
 export class RelayThread extends Process {
   #relay: Relay | undefined;
-  /** The record that the relay has, and the one that was sent to it last. */
-  #record: RegionsRecord;
-  #sent: RegionsRecord;
 
   constructor(
     private readonly place: Place,
-    record: RegionsRecord,
+    private news: RelayNews,
   ) {
     super(place.region.world, place.node.name, place.random);
-    this.#record = record;
-    this.#sent = record;
     this.soon(() => this.#begin(), START_MS);
   }
 
-  adopt(record: RegionsRecord): void {
-    if (record.counter === this.#sent.counter) return;
-    this.#sent = record;
+  adopt(news: RelayNews): void {
     this.soon(() => {
-      this.#record = this.#sent;
-      this.#relay?.adopt(this.#record);
+      this.news = news;
+      this.#relay?.adopt(news.record);
     });
   }
 
   #begin(): void {
-    const { region, node, random } = this.place;
+    const { node, random } = this.place;
     const cache = this.connect({ seeds: [node.address] }, this.#tap);
     const set = cache.set.bind(cache);
     cache.set = ((key, value, options) => {
@@ -58,18 +53,18 @@ export class RelayThread extends Process {
     const env = {
       cache,
       connect: (link: RegionLink) => this.#connectTo(link),
-      logBytesMax: () => region.logBytesMax,
-      oldMember: () => undefined,
+      logBytesMax: () => this.news.logBytesMax,
+      oldMember: () => this.news.oldMember,
       onGap: (link: RegionLink, reason: string) => this.#hadGap(link, reason),
       random: () => random.next(),
       wallMs: () => node.wallMs,
     };
-    this.#relay = new Relay(env, this.#record);
+    this.#relay = new Relay(env, this.news.record);
   }
 
   #connectTo(link: RegionLink): Origin {
-    const { federation, region, node } = this.place;
-    return mutatedOrigin(connectOrigin(this, node.name, originOf(federation, link)), link, region.world.mutations);
+    const { federation, region } = this.place;
+    return mutatedOrigin(connectOrigin(link, {}, newClientIn(this, federation)), link, region.world.mutations);
   }
 
   readonly #tap: Tap = (draft, issue) => {
@@ -86,7 +81,7 @@ export class RelayThread extends Process {
     const atMs = this.schedule.nowMs;
     region.logBytes = logBytes;
     const lags = links.map(({ id, lagMs, error: trouble }) => {
-      const { name, counter } = this.#record.links.find((link) => link.id === id) as RegionLink;
+      const { name, counter } = this.news.record.links.find((link) => link.id === id) as RegionLink;
       if (lagMs !== null)
         historyOf(federation, name, region.name).claims.push({ atMs, freshAtMs: atMs - lagMs, counter });
       return `${name} ${lagMs} ${trouble ?? ''}`;
