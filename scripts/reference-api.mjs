@@ -115,6 +115,7 @@ function* render(parts, isClient) {
 function* sectionOf(one, isClient) {
   yield `### ${nameOf(one)}`;
   if (one.name === 'default') yield 'The default export.';
+  if (one.name === 'HengeErrorCode') return yield 'A union of the [error codes](errors.md).';
   if (one.signatures) return yield* callableOf(one);
   if (one.kindOf(ReflectionKind.TypeAlias)) return yield* [block([aliasOf(one)]), demand(one, textOf(one))];
   yield demand(one, textOf(one));

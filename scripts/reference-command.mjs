@@ -1,11 +1,7 @@
 /** The command's part of references.mjs: one page, from the definitions that `henge --help` prints too. */
-import { join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Command } from 'commander';
-import { rolldown } from 'rolldown';
-import { code, table } from './reference-markdown.mjs';
+import { code, prose, table } from './reference-markdown.mjs';
 
-const SOURCE = fileURLToPath(new URL('../src/cli/subcommands.ts', import.meta.url));
 /** Many commands share the options for reaching a cluster. Those of this command, from this one on, are listed once. */
 const SHARED = { command: 'get', from: '--seeds' };
 
@@ -14,37 +10,32 @@ const INTRODUCTION = `# The command \`henge\`
 \`henge help COMMAND\` prints the same as this page, and \`henge --version\` the version. The exit status is 0 for
 success, 1 for a failure, and 2 for wrong usage.`;
 
-/** @param {string} scratch an empty folder */
-export async function commandPage(scratch) {
-  const commands = await defineAll(scratch);
+export async function commandPage({ subcommands, config }) {
+  const commands = await defineAll(subcommands.COMMANDS);
+  const nodeFlags = config.OPTIONS.map(({ name }) => config.flagOf(name));
+  const serve = commands.find((command) => command.name() === 'serve');
+  for (const option of serve.options) if (nodeFlags.includes(option.long)) option.hideHelp();
   const plain = commands.find((command) => command.name() === SHARED.command);
   const shared = plain.options.slice(plain.options.findIndex(({ long }) => long === SHARED.from));
   const sharedRows = shared.map((option) => optionRow(plain, option));
-  const overview = commands.map((one) => [`[${code(one.name())}](#henge-${one.name()})`, one.description()]);
+  const overview = commands.map((one, at) => [
+    one.helpGroup() === commands[at - 1]?.helpGroup() ? '' : one.helpGroup(),
+    `[${code(one.name())}](#henge-${one.name()})`,
+    one.description(),
+  ]);
   return [
     INTRODUCTION,
-    table(['command', 'what it does'], overview),
+    table(['task', 'command', 'what it does'], overview),
     '## Connection options',
     table(['option', 'meaning'], sharedRows),
     ...commands.flatMap((command) => sectionOf(command, '##', sharedRows)),
   ].join('\n\n');
 }
 
-async function defineAll(scratch) {
-  const bundle = await rolldown({
-    input: SOURCE,
-    platform: 'node',
-    transform: { target: 'node20' },
-    // The `main` of some packages is a UMD file, whose imports a bundler cannot follow.
-    resolve: { mainFields: ['module', 'main'] },
-    logLevel: 'silent',
-  });
-  const dir = join(scratch, 'command');
-  await bundle.write({ dir, format: 'esm', entryFileNames: '[name].mjs', chunkFileNames: '[name]-[hash].mjs' });
-  const { COMMANDS } = await import(pathToFileURL(join(dir, 'subcommands.mjs')).href);
+async function defineAll(subcommands) {
   const program = new Command('henge');
-  for (const [name, [description, load]] of Object.entries(COMMANDS)) {
-    (await load()).define(program.command(name).description(description));
+  for (const { name, task, description, load } of subcommands) {
+    (await load()).define(program.command(name).description(description).helpGroup(task));
   }
   return program.commands;
 }
@@ -66,6 +57,7 @@ function sectionOf(command, marks, sharedRows) {
     `${code(help.commandUsage(command))}\n\n${summary}.`,
     ...(rows.length > 0 ? [table(['argument or option', 'meaning'], rows)] : []),
     ...(connects ? ['It also takes the [connection options](#connection-options).'] : []),
+    ...(command.name() === 'serve' ? ['It also takes the [options of a node](configuration.md).'] : []),
     ...(notes === '' ? [] : [`\`\`\`text\n${notes}\n\`\`\``]),
     ...command.commands.flatMap((child) => sectionOf(child, `${marks}#`, sharedRows)),
   ];
@@ -88,9 +80,4 @@ function optionRow(command, option) {
 
 function pathOf(command) {
   return command.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name();
-}
-
-/** Help is plain text, so nothing in it may count as Markdown. */
-function prose(text) {
-  return text.replace(/[<*\\]|\](?=\()/g, '\\$&');
 }

@@ -1,6 +1,7 @@
 /**
  * `npm run docs`: generates pages of docs/reference/ from the source. The API's pages come from the types and doc
- * comments of the package's entry points, and the command's page from its `--help`.
+ * comments of the package's entry points, and the command's page from its `--help`. Options, error codes and
+ * metrics come from the tables that define them.
  *
  *   node scripts/references.mjs           writes the pages
  *   node scripts/references.mjs --check   changes nothing, and fails if a page is stale
@@ -18,10 +19,21 @@ if (!installNpmPackages()) process.exit(1);
 // These need packages, which a fresh clone has only from here on.
 const { apiPages } = await import('./reference-api.mjs');
 const { commandPage } = await import('./reference-command.mjs');
+const { errorsPage } = await import('./reference-errors.mjs');
+const { metricsPage } = await import('./reference-metrics.mjs');
+const { optionsPage } = await import('./reference-options.mjs');
+const { importSources } = await import('./reference-source.mjs');
 
 const scratch = await mkdtemp(join(tmpdir(), 'henge-references-'));
 try {
-  const texts = { 'cli.md': await commandPage(scratch), ...(await apiPages(scratch)) };
+  const sources = await importSources(scratch);
+  const texts = {
+    'cli.md': await commandPage(sources),
+    'configuration.md': optionsPage(sources.config),
+    'errors.md': await errorsPage(sources.errors),
+    'metrics.md': metricsPage(sources.metrics),
+    ...(await apiPages(scratch)),
+  };
   const pages = new Map(Object.entries(texts).map(([name, text]) => [name, `${NOTE}\n\n${text.trim()}\n`]));
   await (process.argv.includes('--check') ? check(pages) : write(pages));
 } finally {

@@ -7,19 +7,20 @@ import { versionText } from '../formats/wording.js';
 import { surviveClosedTerminal } from '../system/closed-terminal.js';
 import { COMMIT, VERSION } from '../system/version.js';
 import { UsageError } from './command.js';
-import { COMMANDS } from './subcommands.js';
+import { COMMANDS, HELP_TASK } from './subcommands.js';
 
-const NAMES = Object.keys(COMMANDS);
+const NAMES = COMMANDS.map(({ name }) => name);
 
 /** Adds all subcommands, and defines the one that the command line uses, or all for the completion script. */
 async function addCommands(program: Command, [first, second]: readonly string[]): Promise<void> {
   const used = first === 'help' ? second : first;
-  for (const [name, [description, load]] of Object.entries(COMMANDS)) {
-    const command = program.command(name).description(description);
+  for (const { name, task, description, load } of COMMANDS) {
+    const command = program.command(name).description(description).helpGroup(`${task}:`);
     if (name !== used && used !== 'completion') continue;
     (await load()).define(command);
     leadToHelp(command, `henge ${name}`);
   }
+  program.commandsGroup(`${HELP_TASK}:`).helpCommand(true);
 }
 
 /** `henge -s HOST:PORT status` means `henge status -s HOST:PORT`. */

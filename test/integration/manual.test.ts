@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
 import { Henge } from '../../src/client/index.js';
+import { describeMetrics } from '../../src/daemon/telemetry/metrics.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 
 const read = (page: string): string => readFileSync(join(ROOT, page), 'utf8');
@@ -83,9 +84,9 @@ test('every metric of a node is listed, and is a number', async () => {
   await using node = await TestDaemon.start(folder.path);
   const page = await (await fetch(`${node.http}/metrics`)).text();
   expect(matchesOf(page, /^(henge_.*) nan$/gim)).toEqual([]);
-  const names = matchesOf(page, /^# TYPE (henge_\w+)/gm);
-  expect(names).toContain('henge_up');
-  expect(names.filter((name) => !read('docs/reference/metrics.md').includes(`\`${name}\``))).toEqual([]);
+  const listed = describeMetrics().node.map(({ name, type }) => `${name} ${type}`);
+  expect(listed).toContain('henge_up gauge');
+  expect(matchesOf(page, /^# TYPE (henge_.*)/gm).sort()).toEqual(listed.sort());
 });
 
 test('the example of the README and the recipe for a lock work on a single default node', async () => {

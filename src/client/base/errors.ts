@@ -37,9 +37,10 @@ const IS_RETRYABLE = {
 /**
  * - `INVALID_ARGUMENT`: the call can never work: a wrong option, `set(key, undefined)`, a value that cannot be stored.
  * - `INVALID_KEY`: an empty key or channel name, or one longer than 65,535 bytes.
- * - `VALUE_TOO_LARGE`: the value is larger than the cluster accepts, or too large when decompressed.
- * - `NOT_A_NUMBER`, `OVERFLOW`: the value to increment is not an integer, or the result would leave the signed 64-bit
- *   range.
+ * - `VALUE_TOO_LARGE`: the value exceeds the limit of the cluster or of `largeValues`, or is too large when
+ * decompressed.
+ * - `NOT_A_NUMBER`: the value to increment is not an integer.
+ * - `OVERFLOW`: the result of an increment would leave the signed 64-bit range.
  * - `NOT_TEXT`: the value to append to is neither a string nor bytes, or is compressed or large; the value of
  *   getStream is neither a string nor bytes.
  * - `WRONG_TYPE`: the key holds a Redis hash, which only Redis clients can read.
@@ -47,18 +48,18 @@ const IS_RETRYABLE = {
  *   true.
  * - `CORRUPT_VALUE`: the stored value cannot be decoded.
  * - `VALUE_LOST`: a large value was replaced, deleted or evicted while its stream was being read.
- * - `DEADLINE`: no answer within `deadlineMs`.
+ * - `DEADLINE`: no response within `deadlineMs`.
  * - `ABORTED`: the caller's signal fired; `cause` is its reason.
  * - `CLOSED`: the client was closed.
  * - `UNREACHABLE`: no node could be reached in time, or not the one that the call needs.
- * - `CONNECTION_LOST`: the connection broke before the answer came: the client's, or that of a node which forwards.
+ * - `CONNECTION_LOST`: the connection broke before the response came: the client's, or that of a node which forwards.
  * - `QUEUE_FULL`: this client has too many requests in flight or too many unsent bytes.
  * - `BUSY`: the node is overloaded, and retries were used up.
  * - `MOVED`: the key's leader was still unknown at the deadline.
- * - `OUT_OF_MEMORY`: the node found no memory for the write.
+ * - `OUT_OF_MEMORY`: the node found no memory for the write, or lost chunks of a large value before all were written.
  * - `PROTECTED_FULL`: the write would take the node beyond its limit of protected bytes, and did not run.
- * - `UNSUPPORTED`: the node's release lacks an option of the call, which was not sent; or a watch cannot begin,
- *   because a seed forwards to some node.
+ * - `UNSUPPORTED`: the node's release lacks an option of the call, which was not sent; no node within reach has
+ *   channels; or a watch cannot begin, because a seed of an older release forwards to some node.
  * - `NOT_READY`: at the deadline the key's leader was still taking over, fenced, or gone, and no replicas could answer.
  *   A write did not run.
  * - `NOT_ENOUGH_REPLICAS`: too few copies acknowledged the write by the deadline; or, if `maybeApplied` is false, too

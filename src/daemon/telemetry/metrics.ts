@@ -295,7 +295,9 @@ function targetOf({ topology, name }: NodeFigures): number {
 
 const progress = (done: number, total: number) => [['done', done] as const, ['left', total - done] as const];
 
-const HISTOGRAMS: readonly (readonly [name: string, help: string, read: (figures: NodeFigures) => Labelled[]])[] = [
+type HistogramRow = readonly [name: string, help: string, read: (figures: NodeFigures) => Labelled[], label?: string];
+
+const HISTOGRAMS: readonly HistogramRow[] = [
   [
     'henge_command_duration_seconds',
     'From the bytes of a request that were read to the bytes of its answer that were written, by command',
@@ -304,6 +306,7 @@ const HISTOGRAMS: readonly (readonly [name: string, help: string, read: (figures
         labels: { command },
         durations: durationsOf(figures, command),
       })),
+    'command',
   ],
   [
     'henge_javascript_wait_seconds',
@@ -316,6 +319,29 @@ const HISTOGRAMS: readonly (readonly [name: string, help: string, read: (figures
     (figures) => [{ labels: {}, durations: durationsOf(figures, 'lock') }],
   ],
 ];
+
+const BUILD_INFO = {
+  name: 'henge_build_info',
+  help: 'Always 1; the labels say what runs',
+  labelNames: ['version', 'node', 'node_version', 'commit'],
+};
+
+const isCounter = (name: string): boolean => name.endsWith('_total');
+
+/** Lists the metrics for docs/reference/metrics.md. */
+export function describeMetrics() {
+  const describe = ([name, help, , label]: MetricRow | HistogramRow) => ({
+    name,
+    help,
+    labelNames: label === undefined ? [] : [label],
+    type: isCounter(name) ? 'counter' : 'gauge',
+  });
+  const histograms = HISTOGRAMS.map((row) => ({ ...describe(row), type: 'histogram' }));
+  return {
+    node: [{ ...BUILD_INFO, type: 'gauge' }, ...METRICS.map(describe), ...histograms],
+    relay: RELAY_METRICS.map(describe),
+  };
+}
 
 export class Metrics {
   readonly #registry = new Registry();
@@ -338,12 +364,8 @@ export class Metrics {
       this.#registry.removeSingleMetric(name);
       const gauge: Gauge = new Gauge({ name, help, registers, collect: () => gauge.set(this.#lag[statistic]) });
     }
-    new Gauge({
-      name: 'henge_build_info',
-      help: 'Always 1; the labels say what runs',
-      labelNames: ['version', 'node', 'node_version', 'commit'],
-      registers,
-    }).set({ version: VERSION, node: this.#figures.name, node_version: process.version, commit: COMMIT }, 1);
+    const build = { version: VERSION, node: this.#figures.name, node_version: process.version, commit: COMMIT };
+    new Gauge({ ...BUILD_INFO, registers }).set(build, 1);
 
     this.#register(METRICS, this.#registry);
     for (const [name, help, read] of HISTOGRAMS) {
@@ -354,7 +376,7 @@ export class Metrics {
   #register(rows: readonly MetricRow[], registry: Registry): Registry {
     const figures = (): NodeFigures => this.#figures;
     for (const [name, help, reading, label] of rows) {
-      const Metric = name.endsWith('_total') ? Counter : Gauge;
+      const Metric = isCounter(name) ? Counter : Gauge;
       new Metric({
         name,
         help,

@@ -62,11 +62,9 @@ const OPEN_LABELS = ['le', 'version', 'node_version', 'commit'];
 export async function commandSurface(words: readonly string[] = []): Promise<string[]> {
   const { stdout } = await henge([...words, '--help']);
   const path = ['command henge', ...words].join(' ');
-  const entriesOf = (title: string): string[] => {
-    const section = stdout.split('\n\n').find((text) => text.startsWith(`${title}:\n`)) ?? '';
-    return section.split(/\n {2}(?=\S)/).slice(1);
-  };
-  const lines = [...entriesOf('Arguments'), ...entriesOf('Options')].flatMap((entry) => {
+  const entriesOf = (title: RegExp): string[] =>
+    stdout.split('\n\n').flatMap((section) => (title.test(section) ? section.split(/\n {2}(?=\S)/).slice(1) : []));
+  const lines = entriesOf(/^(Arguments|Options):\n/).flatMap((entry) => {
     const [usage = '', ...rest] = entry.split(/\s{2,}/);
     const help = rest.join(' ');
     const flags = usage.match(/(?<=^|, )-[\w-]+/g) ?? [];
@@ -75,7 +73,8 @@ export async function commandSurface(words: readonly string[] = []): Promise<str
     return [...flags, ...variables, ...choices.map((choice) => [...flags.slice(-1), choice].join(' '))];
   });
   const found = [path, ...lines.map((line) => `${path} ${line}`)];
-  for (const entry of entriesOf('Commands')) {
+  // The top level groups its commands by task.
+  for (const entry of entriesOf(words.length === 0 ? /^(?!Options).+:\n/ : /^Commands:\n/)) {
     const [name = ''] = entry.split(' ');
     if (name !== 'help') found.push(...(await commandSurface([...words, name])));
   }
