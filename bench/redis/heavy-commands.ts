@@ -1,7 +1,7 @@
 /**
- * The heaviest commands that the limits of docs/integrations/redis.md allow, one of each kind, for nodes with the
- * default `--max-value` and 512 MiB. All keys with the tag {t} have one leader, so one entry runs them and the others
- * forward.
+ * The heaviest commands that the limits of docs/reference/redis-compatibility.md allow, one of each kind, for nodes
+ * with the default `--max-value` and 512 MiB. All keys with the tag {t} have one leader, so one entry runs them and the
+ * others forward.
  */
 import { connect } from 'node:net';
 

@@ -1,6 +1,7 @@
 /**
  * Sends the same seeded requests to an app with the cache of Next.js and to one with Henge, and compares all that a
- * visitor or the origin sees. The sequences leave out only the differences that docs/integrations/next.md lists.
+ * visitor or the origin sees. The sequences leave out only the differences that docs/reference/adapter-compatibility.md
+ * lists.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -210,8 +210,9 @@ export class Keyspace<V = unknown> {
   }
 
   /**
-   * The stored value. If the key is missing, calls the loader and stores its result (but not undefined). Concurrent
-   * calls for one key in this process share one read, one run of the loader, and its result.
+   * The stored value. If the key is missing, calls the loader and stores its result (but not undefined). One loader
+   * runs per key in the whole cluster, and other processes wait for its result. Callers in one process get the same
+   * loaded object.
    * @see GetOrSetOptions for stale values and for a failing cache
    */
   getOrSet<T extends V | undefined>(

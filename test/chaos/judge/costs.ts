@@ -1,5 +1,5 @@
 /**
- * The harm that a fault may do to callers, as docs/client/client.md says ("When a node is lost"). Any other harm is a
+ * The harm that a fault may do to callers, as docs/concepts/guarantees.md says. Any other harm is a
  * broken promise.
  *
  * - A write in flight when its node fell silent or died may fail, and says `maybeApplied`.
@@ -82,7 +82,7 @@ export interface Circumstances {
 const NOTICE_MS = 2_000;
 /** A returned node holds all its copies again after this time. If it falls earlier, both falls count as one fault. */
 const HEAL_MS = 15_000;
-/** How long after the cut an isolated node may still acknowledge writes at `one` (docs/client/client.md). */
+/** How long after the cut an isolated node may still acknowledge writes at `one` (docs/concepts/guarantees.md). */
 const ISOLATED_MS = 5_000;
 
 export class Costs {
@@ -140,7 +140,7 @@ export class Costs {
     }
     // Chunks that get no protection may be evicted before the last one is written (docs/client/large-values.md).
     if (code === 'OUT_OF_MEMORY') return kind === 'large' && this.has('crowding', failure);
-    // A publisher keeps to a silent node for some seconds (docs/client/channels.md).
+    // A publisher keeps to a silent node for some seconds (docs/reference/client-behaviour.md).
     return kind === 'channels' && maybeApplied && this.has('silence', failure);
   }
 

@@ -27,8 +27,8 @@ export interface Finding {
 }
 
 /**
- * The promises that are judged, by their names in verdicts. docs/client/client.md and docs/operating/runbooks.md make
- * them.
+ * The promises that are judged, by their names in verdicts. docs/concepts/guarantees.md and docs/operating/runbooks.md
+ * make them.
  */
 export const PROMISES = {
   lost: 'an acknowledged write is gone',

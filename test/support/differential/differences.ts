@@ -1,6 +1,6 @@
 /**
  * Where Henge's reply differs from that of Redis on purpose. Random programs avoid exactly these cases, and
- * docs/integrations/redis.md names each of them.
+ * docs/reference/redis-compatibility.md names each of them.
  */
 
 interface Difference {
