@@ -15,7 +15,30 @@ const filesBelow = (folder: string): string[] =>
     .filter(({ name }) => !/^(\.|node_modules$|dist)/.test(name))
     .flatMap((entry) => (entry.isDirectory() ? filesBelow(join(folder, entry.name)) : [join(folder, entry.name)]));
 const isPage = (path: string) => path.endsWith('.md');
-const DOCS = filesBelow('docs').filter(isPage);
+/** The pages and anchors that the messages, alerts and deployment files of releases up to 0.2.0 print. */
+const FORWARDED: Record<string, string[]> = {
+  'docs/benchmarks.md': [],
+  'docs/configuration.md': [],
+  'docs/deployment.md': [],
+  'docs/install.md': [],
+  'docs/kubernetes.md': [],
+  'docs/monitoring.md': ['alerts', 'cut-links', 'health-checks', 'under-replicated-slots'],
+  'docs/operations.md': [
+    'a-machine-died',
+    'alerts',
+    'clocks-are-off',
+    'does-it-serve',
+    'nodes-that-join-and-leave',
+    'signals-and-restarts',
+    'the-registry-was-lost',
+    'when-nodes-fall',
+  ],
+  'docs/performance.md': [],
+  'docs/rebalancing.md': ['adding-and-draining-nodes'],
+  'docs/regions.md': ['warnings-and-alerts'],
+  'docs/runbooks.md': ['a-machine-died', 'clock-skew', 'failover', 'shutdown-and-restart', 'the-registry-was-lost'],
+};
+const DOCS = filesBelow('docs').filter((path) => isPage(path) && !(path in FORWARDED));
 const PAGES = [...readdirSync(ROOT), ...['docs', 'examples', 'deploy'].flatMap(filesBelow)].filter(isPage);
 const proseOf = (page: string) => read(page).replace(/^ *```.*?^ *```/gms, '');
 
@@ -36,6 +59,8 @@ function anchorsOf(page: string): string[] {
 function exists(page: string, link: string): boolean {
   const [file, anchor] = link.split('#');
   const target = file ? join(dirname(page), file) : page;
+  // Today's pages and code must name the real page.
+  if (target in FORWARDED) return false;
   return existsSync(join(ROOT, target)) && (anchor === undefined || anchorsOf(target).includes(anchor));
 }
 
@@ -54,6 +79,11 @@ test('every page that the code names exists', () => {
   );
   expect(named.length).toBeGreaterThan(20);
   expect(named.filter(({ link }) => !exists('README.md', link))).toEqual([]);
+});
+
+test.for(Object.entries(FORWARDED))('released links to %s lead on to the manual', ([page, anchors]) => {
+  expect(anchorsOf(page).slice(1)).toEqual(anchors);
+  for (const section of read(page).split(/^## /m)) expect(section).toMatch(/\]\(\w+\/[\w-]+\.md/);
 });
 
 test('the README lists every page', () => {
