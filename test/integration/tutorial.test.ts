@@ -1,4 +1,7 @@
-/** Follows docs/start/tutorial.md as a reader does, in three terminals. Only the ports differ from the page. */
+/**
+ * Follows docs/start/tutorial.md as a reader does, in three terminals. The ports differ from the page, and TypeScript
+ * comes from the clone, so that the test needs no network.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -15,7 +18,7 @@ const PATIENCE = { timeout: 60_000, interval: 100 };
 /** The terminal for commands that end by themselves. The others run one program each, until Ctrl-C. */
 const SHELL = '1';
 /** A block of code with the output that follows it, or a link that the reader opens. */
-const STEP = /^```(sh|js)\n(.*?)^```\n(?:\n```text\n(.*?)^```)?|<(http:\S+)>/gms;
+const STEP = /^```(sh|ts|jsonc)\n(.*?)^```\n(?:\n```text\n(.*?)^```)?|<(http:\S+)>/gms;
 
 /** A bash in a process group of its own. */
 class Terminal implements AsyncDisposable {
@@ -73,6 +76,7 @@ test('the tutorial works word by word, and prints what it shows', { timeout: TIM
   const page = readFileSync(join(ROOT, 'docs/start/tutorial.md'), 'utf8')
     .replace(/:(741\d)/g, (_, port) => `:${data + Number(port) - 7411}`)
     .replace(/:(748\d)/g, (_, port) => `:${http + Number(port) - 7480}`)
+    .replace('typescript @types/node', '../henge/node_modules/{typescript,@types/node}')
     .replace('npx henge dev', `$& --base-port ${data} --base-http-port ${http}`);
   using folder = scratch();
   symlinkSync(ROOT, join(folder.path, 'henge'));
@@ -102,7 +106,7 @@ test('the tutorial works word by word, and prints what it shows', { timeout: TIM
     if (shown !== undefined) outputs++;
     if (link !== undefined) {
       expect(await (await fetch(link)).text()).toMatch(/<title>.*Henge/);
-    } else if (language === 'js') {
+    } else if (language !== 'sh') {
       writeFileSync(join(project, code.slice('// '.length, code.indexOf('\n'))), code);
     } else if (isInterrupt) {
       expect(squeezed(await (programs.get(terminal) as Terminal).interrupt()), code).toMatch(wanted);
