@@ -2,8 +2,8 @@
  * Two groups of tests, one after the other: unit tests, and then integration tests, which start daemons of their own.
  * Each runs about as many files at once as there are cores.
  *
- * scripts/test.mjs names a tier in HENGE_TIER, and chooses the tests by the tag `slow`. Files without a test of the
- * tier are left out here, since loading a file costs half a second.
+ * scripts/test.mjs names a tier in HENGE_TIER, and chooses the tests by their tags. Files without a test of the tier
+ * are left out here, since loading a file costs half a second.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -22,14 +22,17 @@ function filesIn(...folders: string[]): string[] {
     const tier = process.env.HENGE_TIER;
     if (tier === undefined) return true;
     const text = readFileSync(join(import.meta.dirname, path), 'utf8');
-    return tier === 'slow' ? SOME_SLOW.test(text) : !SLOW_FILE.test(text);
+    return tier === 'slow' ? SOME_SLOW.test(text) : !SLOW_FILE.test(text) || text.includes("'smoke'");
   };
   const below = (folder: string) =>
     readdirSync(join(import.meta.dirname, folder), { recursive: true }).map((path) => `${folder}/${path}`);
   return folders.flatMap(below).filter((path) => path.endsWith('.test.ts') && isInTier(path));
 }
 
-const tags = [{ name: 'slow', description: 'old releases, other runtimes and versions, long runs: npm run test:slow' }];
+const tags = [
+  { name: 'slow', description: 'matrices, rare faults, old releases and long runs: npm run test:slow' },
+  { name: 'smoke', description: "a feature's main path in a slow file: npm test runs it, and the slow tier does not" },
+];
 
 export default defineConfig({
   test: {
@@ -55,6 +58,8 @@ export default defineConfig({
           tags,
           testTimeout: 60_000,
           hookTimeout: 60_000,
+          // A poll waits for a state. The default of one second would also assert how soon it comes.
+          expect: { poll: { timeout: 30_000 } },
           maxWorkers: DAEMON_WORKERS,
           sequence: { groupOrder: 1 },
         },

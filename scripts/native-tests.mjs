@@ -2,9 +2,10 @@
  * Builds and runs the native tests, native/test/NAME_test.cc, each in a process of its own. All run under
  * AddressSanitizer and UBSan, and those that start threads also under ThreadSanitizer. A compiler's warning fails them.
  *
- *   node scripts/native.mjs test [--sanitizer address|thread] [--except] [NAME...]
+ *   node scripts/native.mjs test [--sanitizer address|thread|none] [--except] [NAME...]
  *
- * By default both sanitizers run all tests. With --except, the names are those that do not run.
+ * By default both sanitizers run all tests. With --except, the names are those that do not run. `none` links the
+ * tests with the addon's own objects, so only the tests are compiled.
  *
  * With HENGE_RESULTS=FILE the totals are also written there.
  */
@@ -17,6 +18,7 @@ import {
   compileAll,
   inTurn,
   link,
+  releaseFor,
   run,
   sourcesOf,
   USAGE,
@@ -40,6 +42,8 @@ const SANITIZED = variantOf(
   ],
   ['-pthread', '-fsanitize=address,undefined'],
 );
+
+const PLAIN = { ...releaseFor(process.arch), link: ['-pthread'] };
 
 /** ThreadSanitizer cannot be combined with AddressSanitizer. A race makes a program exit with 66. */
 const THREADED = variantOf(
@@ -71,8 +75,8 @@ export async function testNative(words) {
   await writeCompileCommands();
 
   const sum = sumOf([
-    ...(sanitizer === 'thread' ? [] : await runTests(chosen, SANITIZED)),
-    ...(sanitizer === 'address' ? [] : await runThreadedTests(threaded)),
+    ...(sanitizer === 'thread' ? [] : await runTests(chosen, sanitizer === 'none' ? PLAIN : SANITIZED)),
+    ...([undefined, 'thread'].includes(sanitizer) ? await runThreadedTests(threaded) : []),
   ]);
   if (process.env.HENGE_RESULTS) await writeFile(process.env.HENGE_RESULTS, JSON.stringify(sum));
   console.log(describeTotals(sum));
@@ -84,7 +88,9 @@ function readArguments(args) {
     const options = { sanitizer: { type: 'string' }, except: { type: 'boolean', default: false } };
     const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
     const { sanitizer, except } = values;
-    if (![undefined, 'address', 'thread'].includes(sanitizer)) throw new Error(`There is no sanitizer '${sanitizer}'`);
+    if (![undefined, 'address', 'thread', 'none'].includes(sanitizer)) {
+      throw new Error(`There is no sanitizer '${sanitizer}'`);
+    }
     return { names: positionals, sanitizer, except };
   } catch (error) {
     throw new BuildError(`${error.message}\n${USAGE}`);

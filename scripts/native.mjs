@@ -83,7 +83,7 @@ const CLANG_FLAGS = ['-Wno-sign-conversion'];
 const QUOTED_INCLUDE = /^[ \t]*#[ \t]*include[ \t]*"([^"]+)"/gm;
 
 export const USAGE =
-  'Usage: node scripts/native.mjs build [--strict] | test [--sanitizer address|thread] [--except] [NAME...]';
+  'Usage: node scripts/native.mjs build [--strict] | test [--sanitizer address|thread|none] [--except] [NAME...]';
 
 export class BuildError extends Error {}
 

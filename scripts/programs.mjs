@@ -17,8 +17,9 @@ import {
   TEST_PACKAGES,
 } from './setup.mjs';
 
-const ONLY_FOR = { main: [installKubernetes, installDjango], slow: [installRuntimes, installKernelHeaders] };
+const FOR_ALL = [installNodes, installRedis, installValkey, installKubernetes];
+const ONLY_FOR = { main: [installDjango], slow: [installRuntimes, installKernelHeaders] };
 
 installDebianPackages(TEST_PACKAGES);
-for (const install of [installNodes, installRedis, installValkey, ...ONLY_FOR[process.argv[2]]]) install();
-process.exitCode = (await installFrameworks()) ? 0 : 1;
+for (const install of [...FOR_ALL, ...ONLY_FOR[process.argv[2]]]) install();
+if (process.argv[2] === 'slow' && !(await installFrameworks())) process.exitCode = 1;

@@ -4,8 +4,9 @@
  */
 import { writeFileSync } from 'node:fs';
 
+const isSlow = ({ tags }) => tags.includes('slow') && !tags.includes('smoke');
 /** Vitest also counts the tests of other tiers as skipped. */
-const isInTier = (test) => test.tags.includes('slow') === (process.env.HENGE_TIER === 'slow');
+const isInTier = (test) => isSlow(test) === (process.env.HENGE_TIER === 'slow');
 
 export default class SkipReporter {
   /** The printed reasons, by the id of the test file. */

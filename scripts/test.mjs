@@ -3,6 +3,8 @@
  *
  *   node scripts/test.mjs unit|main|slow [WORD...]   the words go to vitest, and then nothing else runs
  *
+ * It prints failures in full, and a line for each part. HENGE_VERBOSE=1 also prints what passed, with times.
+ *
  * The last line is `N skipped, N passed, N failed`, after the reasons to skip. The exit status is 0 only if some test
  * passed and none failed. With HENGE_RESULTS=FILE the totals are also written there as JSON (totals.mjs). Uses plain
  * Node, since it runs before any package is installed.
@@ -20,8 +22,14 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
 const BUILD = [['scripts/build.mjs'], ['scripts/client.mjs']];
 const NATIVE = ['scripts/native.mjs', 'test', '--sanitizer'];
-/** Fuzzers, kills at random instructions, and the largest inputs: two thirds of the native tests' time. */
-const LONG_NATIVE = ['budget', 'death', 'fuzz', 'fuzz_peers', 'kill', 'long_task'];
+/** The store and replication, which compile as two programs. The daemons' tests cover the layers above them. */
+const CORE_NATIVE = [
+  ...['arena', 'assertions', 'handover', 'key_order', 'lease'],
+  ...['replication', 'replication_repair', 'replication_roles', 'store', 'walk'],
+];
+/** The tiers divide the tests by this one expression, so each test is in exactly one of them. */
+const SLOW = '(slow && !smoke)';
+const IS_VERBOSE = Boolean(process.env.HENGE_VERBOSE);
 
 /**
  * `setUp` has lists of scripts that run side by side: downloads wait while the compiler works. The client is built here
@@ -30,26 +38,27 @@ const LONG_NATIVE = ['budget', 'death', 'fuzz', 'fuzz_peers', 'kill', 'long_task
  * `background` needs much processor time but has no deadlines, so it runs beside vitest at a low priority.
  */
 const TIERS = {
-  unit: { setUp: [[['scripts/build.mjs']]], vitest: ['--project=unit', '--tagsFilter=!slow'], background: {} },
+  unit: { setUp: [[['scripts/build.mjs']]], vitest: ['--project=unit', `--tagsFilter=!${SLOW}`], background: {} },
   main: {
     setUp: [BUILD, [['scripts/programs.mjs', 'main']]],
-    vitest: ['--tagsFilter=!slow'],
+    vitest: [`--tagsFilter=!${SLOW}`],
     background: {
-      'native tests': [...NATIVE, 'address', '--except', ...LONG_NATIVE],
-      // The slow tier has the seeds 1 to 400.
-      'simulated runs': ['scripts/simulate.mjs', '--start', '401', '--seeds', '40'],
-      'simulated regions': ['scripts/simulate.mjs', '--regions', '--start', '57', '--seeds', '14'],
+      'native tests': [...NATIVE, 'none', ...CORE_NATIVE],
+      // These seeds follow those of the slow tier.
+      'simulated runs': ['scripts/simulate.mjs', '--start', '431', '--seeds', '10'],
+      'simulated regions': ['scripts/simulate.mjs', '--regions', '--start', '69', '--seeds', '2'],
       'simulated restarts': ['scripts/simulate.mjs', '--restarts', '--seeds', '24'],
     },
   },
   slow: {
     setUp: [[...BUILD, ['scripts/releases.mjs']], [['scripts/programs.mjs', 'slow']]],
-    vitest: ['--tagsFilter=slow'],
+    vitest: [`--tagsFilter=${SLOW}`],
     background: {
-      'long native tests': [...NATIVE, 'address', ...LONG_NATIVE],
+      'AddressSanitizer and UBSan': [...NATIVE, 'address'],
       ThreadSanitizer: [...NATIVE, 'thread'],
       'simulated runs': ['scripts/simulate.mjs'],
-      'simulated regions': ['scripts/simulate.mjs', '--regions', '--seeds', '56'],
+      'more simulated runs': ['scripts/simulate.mjs', '--start', '401', '--seeds', '30'],
+      'simulated regions': ['scripts/simulate.mjs', '--regions', '--seeds', '68'],
       // Every sequence of three nodes with every set of lost arenas, and some of four.
       'simulated restarts': ['scripts/simulate.mjs', '--restarts', '--start', '841', '--seeds', '200'],
     },
@@ -61,9 +70,6 @@ const FAILED_WHOLE = { passed: 0, failed: 1 };
 
 /** Almost the lowest priority, which is 19: native tests give processes that they kill 5 less than themselves. */
 const BACKGROUND_NICE = 14;
-
-/** Enough for the line that sums a run up, however long the run. */
-const OUTPUT_KEPT_CHARACTERS = 4_096;
 
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
 const [tierName, ...words] = process.argv.slice(2);
@@ -96,9 +102,12 @@ async function runInTurn(scripts) {
 async function testInBackground(scripts) {
   const parts = [];
   for (const [name, script] of Object.entries(scripts)) {
-    const { status, output } = await run(script, { isInBackground: true, env: { HENGE_RESULTS: join(reports, name) } });
+    const env = { HENGE_RESULTS: join(reports, name) };
+    const { status, output, transcript } = await run(script, { isInBackground: true, env });
     const { skipped } = await readReport(name, {});
-    parts.push({ ...countsIn(output, status), skipped, name, endedAfter: elapsed() });
+    const counts = countsIn(output, status);
+    if (counts.failed > 0 && !IS_VERBOSE) console.log(`\n${name} failed: node ${script.join(' ')}\n${transcript}`);
+    parts.push({ ...counts, skipped, name, endedAfter: elapsed() });
   }
   return parts;
 }
@@ -110,7 +119,8 @@ function countsIn(output, status) {
 }
 
 async function testTypeScript(selection) {
-  const reporters = ['default', 'json', './scripts/skip-reporter.mjs'].map((name) => `--reporter=${name}`);
+  const shown = IS_VERBOSE ? 'default' : './scripts/short-reporter.mjs';
+  const reporters = [shown, 'json', './scripts/skip-reporter.mjs'].map((name) => `--reporter=${name}`);
   const options = [...selection, ...reporters, `--outputFile.json=${join(reports, 'vitest.json')}`];
   const env = { HENGE_TIER: tierName, HENGE_SKIPPED: join(reports, 'skipped.json') };
   const { status } = await run(['node_modules/vitest/vitest.mjs', 'run', ...words, ...options], { env });
@@ -145,19 +155,26 @@ function elapsed() {
   return `${Math.floor(seconds / 60)} min ${String(seconds % 60).padStart(2, '0')} s`;
 }
 
-/** Runs a script with this Node; its output is shown as it comes, and its end kept. */
+/**
+ * Runs a script with this Node. Resolves to its status, its standard `output`, and a `transcript` for failures. A
+ * script in the foreground is shown as it runs.
+ */
 function run(script, { isInBackground = false, env = {} } = {}) {
   return new Promise((resolve, reject) => {
-    const options = { cwd: ROOT, stdio: ['ignore', 'pipe', 'inherit'], detached: isInBackground };
+    const stdio = ['ignore', 'pipe', isInBackground ? 'pipe' : 'inherit'];
+    const options = { cwd: ROOT, stdio, detached: isInBackground };
     const child = spawn(process.execPath, script, { ...options, env: { ...process.env, ...env } });
     if (isInBackground) leaveProcessorToOthers(child);
-    let output = '';
-    child.stdout.on('data', (bytes) => {
-      process.stdout.write(bytes);
-      output = (output + bytes).slice(-OUTPUT_KEPT_CHARACTERS);
-    });
+    let [output, transcript] = ['', ''];
+    for (const stream of ['stdout', 'stderr']) {
+      child[stream]?.setEncoding('utf8').on('data', (text) => {
+        if (IS_VERBOSE || !isInBackground) process[stream].write(text);
+        if (stream === 'stdout') output += text;
+        transcript += text;
+      });
+    }
     child.on('error', reject);
-    child.on('close', (status) => resolve({ status, output }));
+    child.on('close', (status) => resolve({ status, output, transcript }));
   });
 }
 

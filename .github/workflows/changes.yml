@@ -18,7 +18,7 @@ jobs:
   test:
     name: ${{ matrix.command }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     container:
       image: node:20-bookworm
       # Tests make network namespaces and mounts, and kill daemons whose workers an init process must reap.

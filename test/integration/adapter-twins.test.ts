@@ -2,6 +2,7 @@
  * The same seeded requests go to two copies of an app: one with the framework's own store, and one with Henge. What may
  * differ is listed in docs/integrations/integrations.md. HENGE_SEED=N runs other sequences.
  */
+// @module-tag slow
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';

@@ -1,4 +1,5 @@
 /** What the stores for limiters and caching libraries tell an app whose settings or versions are wrong. */
+// @module-tag slow
 import { execFile } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -1,4 +1,5 @@
 /** A node keeps the items of an arena file that has an older layout, or was made for other sizes. */
+// @module-tag slow
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
@@ -21,7 +22,7 @@ function incarnationsOf(cluster: MixedCluster, name: string): number {
   return new Set(opened.map(({ incarnation }) => incarnation)).size;
 }
 
-describe.runIf(FIRST_RELEASE)('a stopped cluster of the release ddd0d02', { tags: ['slow'] }, () => {
+describe.runIf(FIRST_RELEASE)('a stopped cluster of the release ddd0d02', () => {
   test('starts with all its items, and without the keys that were deleted while a node was away', SLOW, async () => {
     const release = FIRST_RELEASE ?? TODAY;
     await using cluster = await MixedCluster.start(release, 'ab');
@@ -42,7 +43,10 @@ describe.runIf(FIRST_RELEASE)('a stopped cluster of the release ddd0d02', { tags
   });
 });
 
-test('a cluster with one copy keeps the items that fit through a rolling restart', SLOW, async () => {
+test('a cluster with one copy keeps the items that fit through a rolling restart', {
+  ...SLOW,
+  tags: ['smoke'],
+}, async () => {
   await using cluster = await MixedCluster.start(TODAY, 'ab', { config: { rf: 1 }, hasUsers: false });
   await using client = await cluster.connect(TODAY);
   await client.setMany(KEYS.map((key, index) => [key, index < 5 ? randomBytes(300_000) : { key }]));

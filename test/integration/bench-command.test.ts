@@ -1,4 +1,5 @@
 /** `henge bench` from the built command, against a node that holds an app's keys. */
+// @module-tag slow
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';

@@ -1,4 +1,5 @@
 /** The peers' drivers do the work that they are timed for, on real servers that run under Henge's conditions. */
+// @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CleanUps } from '../../bench/clean-ups.js';

@@ -1,4 +1,5 @@
 /** The HTML report of a benchmark, opened from a file in a real browser. */
+// @module-tag slow
 import { writeFileSync } from 'node:fs';
 import type { Browser, BrowserContextOptions } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -20,6 +20,7 @@ import { TestDaemon } from '../support/daemon.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** The first run compiles the harness. */
+// @module-tag slow
 const RUN_MS_MAX = 120_000;
 
 let folder = '';

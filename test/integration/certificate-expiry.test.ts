@@ -1,4 +1,5 @@
 /** Certificates outside their dates, authorities of other programs, and what an operator sees of TLS errors. */
+// @module-tag slow
 import { execFileSync, spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
 /** `--max-value` and `--lease-ttl` change by a rolling restart, and while all nodes are stopped. */
+// @module-tag slow
 import { expect, test } from 'vitest';
 import { henge } from '../support/command.js';
 import { PLAIN_RELEASES, TODAY } from '../support/releases/builds.js';
@@ -57,7 +58,7 @@ test('a stopped cluster starts with higher ones', SLOW, async () => {
 
 test.for(PLAIN_RELEASES)(
   'a cluster that fences takes a longer lease only after $name is gone',
-  { ...SLOW, tags: ['slow'] },
+  SLOW,
   async (release) => {
     await using cluster = await MixedCluster.start(release, 'a', { config: { onPartition: 'fence' }, hasUsers: false });
     const words = [`--config=${cluster.path('henge.json')}`, '--listen=127.0.0.1:0', '--http=127.0.0.1:0'];

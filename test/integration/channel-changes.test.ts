@@ -1,4 +1,5 @@
 /** Channels while nodes come and go: planned changes lose nothing, and all others are reported. */
+// @module-tag slow
 import { expect, test } from 'vitest';
 import { Henge } from '../../src/index.js';
 import { GAP, message, publishing, take, untilEnd } from '../support/channels.js';
@@ -18,7 +19,7 @@ async function clientAt(cluster: TestCluster, zone: string): Promise<Henge> {
   return client;
 }
 
-test('a join, a drain and a rolling restart lose no message', { tags: ['slow'], timeout: 180_000 }, async () => {
+test('a join, a drain and a rolling restart lose no message', { timeout: 180_000 }, async () => {
   await using cluster = await TestCluster.startIn(ZONES, 'abc');
   await cluster.isInSync();
   await using a = await clientAt(cluster, 'a');
@@ -74,7 +75,7 @@ test.for(['killed', 'frozen'])('a node that is %s gives a gap, and its clients g
   }
 });
 
-test('messages that a node without a majority has refused are sent again, in order', { tags: ['slow'] }, async () => {
+test('messages that a node without a majority has refused are sent again, in order', async () => {
   // Each worker holds messages for its own 2 s, so a retry at a second one would still wait at the deadline.
   await using cluster = await TestCluster.startIn(ZONES, 'abc', '--workers=1');
   await using client = await Henge.connect({ seeds: cluster.node('a').address, forward: 'always', ...PATIENT });

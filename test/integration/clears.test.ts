@@ -1,4 +1,5 @@
 /** Cleared keys stay deleted, whichever nodes were away meanwhile (docs/internals/replication.md, rules 44 to 46). */
+// @module-tag slow
 import { Redis } from 'ioredis';
 import { describe, expect, test, vi } from 'vitest';
 import type { Henge, Keyspace } from '../../src/client/index.js';
@@ -126,7 +127,10 @@ test('no clear fails, leaves a key or takes a later one while nodes restart and 
   expect(rounds).toBeGreaterThan(1);
 });
 
-test('a clear comes after the writes that were sent before it, on both ports', SLOW, async () => {
+test('a clear comes after the writes that were sent before it, on both ports', {
+  ...SLOW,
+  tags: ['smoke'],
+}, async () => {
   await using cluster = await MixedCluster.start(TODAY, 'abc', { config: { redis: '127.0.0.1:0' } });
   await using client = await cluster.connect(TODAY);
   const redis = new Redis(cluster.redisUrl('a'));
@@ -143,7 +147,7 @@ test('a clear comes after the writes that were sent before it, on both ports', S
   }
 });
 
-describe.for(RECENT_RELEASES)('beside nodes of $name', { tags: ['slow'] }, (release) => {
+describe.for(RECENT_RELEASES)('beside nodes of $name', (release) => {
   test('a clear reaches old nodes that are present, and one that returns', SLOW, async () => {
     await using cluster = await MixedCluster.start(TODAY, 'ab', { hasUsers: false });
     await cluster.startNode(release, 'c');
@@ -162,7 +166,7 @@ describe.for(RECENT_RELEASES)('beside nodes of $name', { tags: ['slow'] }, (rele
 
 test.for(LATER_RELEASES)(
   'the clear marks of $name survive an upgrade, and reach a node that missed the clear',
-  { ...SLOW, tags: ['slow'] },
+  SLOW,
   async (release) => {
     // With one copy, only the marks can tell node c of the clear.
     await using cluster = await MixedCluster.start(release, 'abc', { hasUsers: false, config: { rf: 1 } });

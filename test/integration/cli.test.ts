@@ -206,7 +206,7 @@ describe('the cluster', () => {
     expect(JSON.parse((await henge('status', '--json')).stdout)).toMatchObject({ epoch: 1, nodes: [{ name: 'a' }] });
   });
 
-  it('takes load, and has no more keys than before', async () => {
+  it('takes load, and has no more keys than before', { tags: ['slow'] }, async () => {
     const words = ['bench', '--duration', '500ms', '--warmup', '100ms', '--keys', '1000', '--json'];
     const before = (await henge('scan', 'henge-bench:', '--json')).stdout;
     for (const more of [[], ['--rate', '1000'], ['--skew', '1', '--read-ratio', '0.5', '--value-bytes', '2k']]) {
@@ -256,7 +256,7 @@ it('options may also come before the command', async () => {
 });
 
 describe('a command that cannot be carried out', () => {
-  it('ends with status 2 when its arguments are wrong', async () => {
+  it('ends with status 2 when its arguments are wrong', { tags: ['slow'] }, async () => {
     const wrong = [
       ['get'],
       ['get', 'a', 'b'],
@@ -306,11 +306,11 @@ describe('a command that cannot be carried out', () => {
     );
   });
 
-  it('tells a node that waits to be admitted from one that does not run', async () => {
+  it('tells a node that waits to be admitted from one that does not run', { tags: ['slow'] }, async () => {
     using folder = scratch();
-    const member = await TestDaemon.start(folder.path);
+    const member = await TestDaemon.start(folder.path, '--workers=1');
     await member[Symbol.asyncDispose]();
-    await using waiting = await TestDaemon.start(folder.path, '--name=b');
+    await using waiting = await TestDaemon.start(folder.path, '--workers=1', '--name=b');
     const ask = commandFor(waiting.address);
     expect((await ask('status')).stderr).toBe(
       'henge: No answer from a. Start a member, or let new nodes take over without the items: henge remove a\n',
@@ -357,7 +357,7 @@ describe('a cluster on this machine', () => {
 });
 
 describe('help and completion', () => {
-  it('show an example of every command', async () => {
+  it('show an example of every command', { tags: ['slow'] }, async () => {
     const overview = (await henge('--help')).stdout;
     const names = [...overview.matchAll(/^ {2}([a-z]+) {2}/gm)].map(([, name]) => name as string);
     expect(names).toEqual(
@@ -384,7 +384,7 @@ describe('help and completion', () => {
     }
   });
 
-  it('gives scripts that their shells accept, with every command in them', async () => {
+  it('gives scripts that their shells accept, with every command in them', { tags: ['slow'] }, async () => {
     for (const shell of ['bash', 'zsh', 'fish']) {
       const { status, stdout } = await henge('completion', shell);
       expect(status).toBe(0);

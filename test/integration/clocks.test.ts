@@ -1,4 +1,5 @@
 /** Nodes whose machines have wrong clocks. The processes are real, and libfaketime sets their clocks. */
+// @module-tag slow
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { Henge } from '../../src/client/index.js';

@@ -1,6 +1,7 @@
 /**
  * The promises of a cluster of real nodes when nodes stall, die together, or lose their registry while clients write.
  */
+// @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { Etcd } from '../../bench/targets/etcd.js';

@@ -1,4 +1,5 @@
 /** What a node shows to people who start it, to probes, and over HTTP. */
+// @module-tag slow
 
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -79,7 +80,7 @@ describe('a node is not started', () => {
   });
 
   test('if its name or port is in use, or it has another --rf than the cluster', async () => {
-    await using daemon = await TestDaemon.start(folder.path);
+    await using daemon = await TestDaemon.start(folder.path, '--workers=1');
     const free = ['--listen=127.0.0.1:0', '--http=127.0.0.1:0', '--memory=32mb', '--workers=1', registry];
     const attempt = async (...words: readonly string[]) => {
       const { status, stdout, stderr } = await henge(['serve', ...free, ...words]);
@@ -94,8 +95,8 @@ describe('a node is not started', () => {
   });
 
   test('twice at once with one new name: one joins, and the other ends with an error and changes nothing', async () => {
-    await using _founder = await TestDaemon.start(folder.path);
-    const starts = [0, 1].map(() => TestDaemon.start(folder.path, '--name=twin'));
+    await using _founder = await TestDaemon.start(folder.path, '--workers=1');
+    const starts = [0, 1].map(() => TestDaemon.start(folder.path, '--workers=1', '--name=twin'));
     const twins = await Promise.allSettled(starts);
     const [winner, ...others] = twins.flatMap((twin) => (twin.status === 'fulfilled' ? [twin.value] : []));
     await using _winner = winner;

@@ -1,4 +1,5 @@
 /** A node from its operator's view: what a kill, a restart and a signal cost. Processes and memory are real. */
+// @module-tag slow
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -57,6 +58,7 @@ async function missing(client: Henge, numbers: readonly number[]): Promise<numbe
 }
 
 test('a worker killed under load is replaced, and nothing it acknowledged is lost', {
+  tags: ['smoke'],
   timeout: TIMEOUT_MS,
 }, async () => {
   using folder = scratch();
@@ -104,7 +106,10 @@ test('a dead worker has no connections and no watchers', { timeout: TIMEOUT_MS }
   expect(await daemon.metric('henge_watchers')).toBe(0);
 });
 
-test('SIGTERM and a restart on the same arena file keep every item', { timeout: TIMEOUT_MS }, async () => {
+test('SIGTERM and a restart on the same arena file keep every item', {
+  tags: ['smoke'],
+  timeout: TIMEOUT_MS,
+}, async () => {
   using folder = scratch();
   const arena = `--arena=${folder.path}/arena`;
   {

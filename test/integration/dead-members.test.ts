@@ -2,6 +2,7 @@
  * Machines that never return. The cluster goes on without them, whatever it was doing: by itself after the grace, or at
  * once when an operator removes them. Nodes that wait to join do not stop existing members from returning.
  */
+// @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { Henge } from '../../src/client/index.js';
@@ -87,6 +88,7 @@ describe('a member that dies for good', () => {
   });
 
   test('can be removed by an operator, and joins like a new node when it is back', {
+    tags: ['smoke'],
     timeout: TIMEOUT_MS,
   }, async () => {
     // The node kept its memory, but items that were deleted meanwhile must not come back with it.

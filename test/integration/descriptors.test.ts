@@ -1,4 +1,5 @@
 /** A node whose clients want more file descriptors than it has. */
+// @module-tag slow
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, type NetConnectOpts, type Socket } from 'node:net';

@@ -2,6 +2,7 @@
  * The command for macOS and Windows. No container runs here: the arguments of the compose file run in one network
  * namespace, and a proxy publishes the file's ports in another, which stands for the developer's machine.
  */
+// @module-tag slow
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';

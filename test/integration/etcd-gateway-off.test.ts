@@ -1,4 +1,5 @@
 /** A `--registry` at which something answers that is not etcd's JSON gateway. */
+// @module-tag slow
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
 /** What etcd does in production: elections, long leases, a full database, and the errors of its versions. */
+// @module-tag slow
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';

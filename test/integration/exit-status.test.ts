@@ -1,4 +1,5 @@
 /** `henge status` and `henge doctor` do not exit with 0 while a kind of call keeps failing, or no node answers. */
+// @module-tag slow
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { Henge } from '../../src/index.js';

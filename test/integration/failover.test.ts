@@ -138,7 +138,10 @@ test('workers go on when only their primary process is killed, and the next one 
   expect(await load.missing()).toEqual([]);
 });
 
-test('a node whose primary process is killed alone stays in its epoch', { timeout: TIMEOUT_MS }, async () => {
+test('a node whose primary process is killed alone stays in its epoch', {
+  tags: ['slow'],
+  timeout: TIMEOUT_MS,
+}, async () => {
   await using cluster = await TestCluster.start('abc', '--rf=2', '--workers=1');
   await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 5_000 });
   const load = new Load(client);

@@ -1,4 +1,5 @@
 /** The packaged client in real test runners, whose fake timers are installed before it is loaded. */
+// @module-tag slow
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 /** Values that several processes miss at the same moment, or that change while they are loaded. The nodes are real. */
+// @module-tag slow
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -70,7 +71,10 @@ describe('many callers in several processes that miss a key', () => {
     expect(stampede.loading).toHaveLength(1);
   });
 
-  it('are served by a second load when the process that loads is killed', { timeout: TIMEOUT_MS }, async () => {
+  it('are served by a second load when the process that loads is killed', {
+    tags: ['smoke'],
+    timeout: TIMEOUT_MS,
+  }, async () => {
     using stampede = await Stampede.begin('unlucky');
     await until(() => stampede.loading.length > 0);
     stampede.loading[0]?.kill('SIGKILL');

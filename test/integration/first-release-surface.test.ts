@@ -1,4 +1,5 @@
 /** Flags, JSON fields and metrics of the release ddd0d02 keep their meaning. */
+// @module-tag slow
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { hengeDriver, perform } from '../../src/bench/load/index.js';
 import { jobOf } from '../../src/cli/bench/job.js';

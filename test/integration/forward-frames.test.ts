@@ -1,4 +1,5 @@
 /** FORWARD as docs/internals/protocol.md describes it, sent frame by frame to real nodes. */
+// @module-tag slow
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { Credentials } from '../../src/client/connection/credentials.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';

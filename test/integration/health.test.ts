@@ -1,4 +1,5 @@
 /** What a node reports while it starts, hangs and returns, and how other nodes react. The daemons are real. */
+// @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { Henge } from '../../src/client/index.js';
@@ -65,6 +66,7 @@ test('a node that was paused as a whole returns by itself, with the same workers
 });
 
 test('henge status succeeds only when every node serves, and names the reason of one that does not', {
+  tags: ['smoke'],
   timeout: TIMEOUT_MS,
 }, async () => {
   await using cluster = await TestCluster.start('ab', '--workers=1');

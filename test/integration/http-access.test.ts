@@ -1,4 +1,5 @@
 /** Access over HTTP: users and their roles, TLS, and attacks by web pages. */
+// @module-tag slow
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type IncomingMessage, request as plainRequest } from 'node:http';
@@ -32,7 +33,9 @@ const signIn = (user: string, password = `${user}'s`, scheme = 'Basic') => ({
   authorization: `${scheme} ${Buffer.from(`${user}:${password}`).toString('base64')}`,
 });
 
-test('users may do over HTTP what their roles and prefixes allow, and the log names them', async () => {
+test('users may do over HTTP what their roles and prefixes allow, and the log names them', {
+  tags: ['smoke'],
+}, async () => {
   using folder = scratch();
   const file = `${folder.path}/users.json`;
   const user = (name: string, roles: ('read' | 'write' | 'admin')[], prefixes = ['']) => ({
@@ -103,7 +106,12 @@ test('the HTTP port also speaks TLS if there are certificates, and loads new one
   using folder = scratch();
   const authority = new TestAuthority(folder.path);
   const files = authority.issue('a');
-  await using node = await TestDaemon.start(folder.path, ...authority.wordsFor(files), '--tls-client-auth');
+  await using node = await TestDaemon.start(
+    folder.path,
+    '--workers=1',
+    ...authority.wordsFor(files),
+    '--tls-client-auth',
+  );
   const secure = `${node.http.replace('http:', 'https:')}/metrics`;
   const ca = readFileSync(authority.file);
   const client = { ca, ...pemOf(authority.issue('client', { purpose: 'client' })) };
@@ -154,7 +162,7 @@ test('a client needs a certificate and a password if the node asks for both', as
   writeUsers(file, { app: userWith("app's", { roles: ['read'], prefixes: [''] }) });
   const authority = new TestAuthority(folder.path);
   const words = [...authority.wordsFor(authority.issue('a')), '--tls-client-auth', `--users=${file}`];
-  await using node = await TestDaemon.start(folder.path, ...words);
+  await using node = await TestDaemon.start(folder.path, '--workers=1', ...words);
   const secure = `${node.http.replace('http:', 'https:')}/metrics`;
   const asked = { ca: readFileSync(authority.file), headers: signIn('app') };
   expect((await ask(secure, asked)).status).toBe(403);
@@ -181,7 +189,13 @@ test.skipIf(!mayPartition)('other machines must use https, and are told so', asy
   using network = new TestNetwork();
   const authority = new TestAuthority(folder.path);
   const words = authority.wordsFor(authority.issue('a', { hosts: [network.nearAddress] }));
-  await using node = await TestDaemon.start(folder.path, ...words, '--tls-client-auth', '--http=0.0.0.0:0');
+  await using node = await TestDaemon.start(
+    folder.path,
+    '--workers=1',
+    ...words,
+    '--tls-client-auth',
+    '--http=0.0.0.0:0',
+  );
   const port = node.http.split(':').at(-1);
   const refused = await ask(`http://${network.nearAddress}:${port}/metrics`);
   expect([refused.status, refused.text]).toEqual([403, expect.stringContaining('use https://')]);
@@ -190,7 +204,7 @@ test.skipIf(!mayPartition)('other machines must use https, and are told so', asy
 
 test('a page whose host name is rebound to this machine reads nothing', async () => {
   using folder = scratch();
-  await using node = await TestDaemon.start(folder.path, '--advertise-http=127.0.0.1:7480');
+  await using node = await TestDaemon.start(folder.path, '--workers=1', '--advertise-http=127.0.0.1:7480');
   const asked = async (host: string) => (await ask(`${node.http}/v1/topology`, { headers: { host } })).status;
   expect(await asked('evil.example:7480')).toBe(421);
   for (const host of ['127.0.0.1:7480', 'localhost:7480', '[::1]:7480', 'cache:7480']) {

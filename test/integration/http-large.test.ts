@@ -1,4 +1,5 @@
 /** Large values over `/v1/cache`: whole for every reader, however slow, and never on the thread that has the lease. */
+// @module-tag slow
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -126,7 +127,7 @@ test('a small object with a large JSON, and a text with invalid bytes, come as c
   }
 });
 
-test('an object that is too large for the heap fails alone', { tags: ['slow'] }, async () => {
+test('an object that is too large for the heap fails alone', async () => {
   await cache.set('huge', { text: `–${'\u0001'.repeat(60 * MIB)}` });
   expect((await ask('huge')).resume().statusCode).toBe(503);
   await cache.set('large', { text: 'a'.repeat(MIB) });

@@ -1,4 +1,5 @@
 /** What the HTTP port refuses, so that no client can hold up the node. */
+// @module-tag slow
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
@@ -21,7 +22,7 @@ async function send(node: TestDaemon, bytes: string): Promise<Socket> {
 
 test('a connection with pipelined requests is closed after the first one', async () => {
   using folder = scratch();
-  await using node = await TestDaemon.start(folder.path);
+  await using node = await TestDaemon.start(folder.path, '--workers=1');
   const socket = await send(node, 'GET /livez HTTP/1.1\r\nhost: a\r\n\r\n'.repeat(100));
   const answers = (await text(socket)).split('HTTP/1.1 200').length - 1;
   expect(answers).toBeLessThanOrEqual(1);
@@ -29,7 +30,7 @@ test('a connection with pipelined requests is closed after the first one', async
 
 test('a request that its client aborts is not logged as an error', async () => {
   using folder = scratch();
-  await using node = await TestDaemon.start(folder.path);
+  await using node = await TestDaemon.start(folder.path, '--workers=1');
   const socket = await send(node, 'PUT /v1/cache/key HTTP/1.1\r\nhost: a\r\ncontent-length: 9\r\n\r\nbegun');
   socket.destroy();
   await once(socket, 'close');
@@ -42,7 +43,7 @@ test('a request that its client aborts is not logged as an error', async () => {
 test('a node that stops does not wait for connections without a request', async () => {
   using folder = scratch();
   const authority = new TestAuthority(folder.path);
-  await using node = await TestDaemon.start(folder.path, ...authority.wordsFor(authority.issue('a')));
+  await using node = await TestDaemon.start(folder.path, '--workers=1', ...authority.wordsFor(authority.issue('a')));
   const beginningOfHandshake = '\x16\x03\x01';
   await Promise.all(['', beginningOfHandshake, 'GET /liv'].map((bytes) => send(node, bytes)));
   expect((await fetch(`${node.http}/livez`)).status).toBe(200);
@@ -54,7 +55,7 @@ test('a node that stops does not wait for connections without a request', async 
 
 test('a full port closes idle connections before one with a request', async () => {
   using folder = scratch();
-  await using node = await TestDaemon.start(folder.path);
+  await using node = await TestDaemon.start(folder.path, '--workers=1');
   const headers = 'host: a\r\nconnection: close\r\nexpect: 100-continue\r\ncontent-length: 5';
   const upload = await send(node, `PUT /v1/cache/key HTTP/1.1\r\n${headers}\r\n\r\n`);
   await once(upload, 'readable');

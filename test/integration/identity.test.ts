@@ -1,4 +1,5 @@
 /** A client stays with its cluster when addresses are reused, and moves to a new one only when the old one is gone. */
+// @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { type ConnectOptions, Henge } from '../../src/index.js';
@@ -128,7 +129,7 @@ test('seeds that lead to two clusters give a client of one of them', async () =>
 
 test.for(RELEASES)(
   'nodes of $name and of today are one cluster, whichever is the seed',
-  { tags: ['slow'] },
+
   async (release) => {
     await using cluster = await FixedCluster.start(release, 'ab');
     await using before = await observed(cluster.seeds);

@@ -1,4 +1,5 @@
 /** `henge import --follow` from real servers, while the source, the network and Henge change. */
+// @module-tag slow
 import { Cluster } from 'ioredis';
 import { describe, expect, test } from 'vitest';
 import { Churn, differences, fill } from '../../bench/import/churn.js';
@@ -37,7 +38,9 @@ describe.skipIf(program === undefined)('henge import --follow', { timeout: 180_0
     },
   );
 
-  test('keys that an app writes or deletes during the copy stay as the app left them', async () => {
+  test('keys that an app writes or deletes during the copy stay as the app left them', {
+    tags: ['smoke'],
+  }, async () => {
     const { redis, henge } = stage;
     const keys = Array.from({ length: KEYS }, (_, at) => `key:${at}`);
     await redis.mset(keys.flatMap((key) => [key, 'old']));
@@ -118,7 +121,7 @@ describe.skipIf(program === undefined)('henge import --follow', { timeout: 180_0
     expect(await running.ended).toMatchObject({ status: 1, stderr: expect.stringContaining('lost its master') });
   });
 
-  test('it follows a Redis Cluster through resharding and a failover', { tags: ['slow'] }, async () => {
+  test('it follows a Redis Cluster through resharding and a failover', async () => {
     const settings = { 'cluster-node-timeout': 3_000 };
     const options = { server: program?.server ?? '', cli: program?.cli ?? '', replicas: 1, settings };
     const source = await RedisCluster.start(stage.ofTest as unknown as Context, 3, options);
@@ -160,7 +163,7 @@ describe.skipIf(program === undefined)('henge import --follow', { timeout: 180_0
 describe.skipIf(program === undefined)('henge import --follow into a cluster that loses a node', () => {
   const stage = new ImportStage(program, 'abc', '--rf=2', '--lease-ttl=3s');
 
-  test(`it ends equal, without conflicts (HENGE_SEED=${SEED})`, { timeout: 180_000, tags: ['slow'] }, async () => {
+  test(`it ends equal, without conflicts (HENGE_SEED=${SEED})`, { timeout: 180_000 }, async () => {
     await fill(stage.redis, KEYS);
     const churn = new Churn(stage.redis, KEYS, SEED);
     stage.ofTest.defer(() => churn.stop());

@@ -1,4 +1,5 @@
 /** `henge import` without --follow, from a real Redis. */
+// @module-tag slow
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -19,7 +20,7 @@ describe.skipIf(program === undefined)('henge import', { timeout: 120_000 }, () 
   const stage = new ImportStage(program, 'a', '--rf=1', '--max-value=64kb');
   const client = () => Henge.connect({ seeds: stage.cluster.seeds, deadlineMs: 30_000 });
 
-  test('strings and hashes of all databases arrive with their bytes and lifetimes', async () => {
+  test('strings and hashes of all databases arrive with their bytes and lifetimes', { tags: ['smoke'] }, async () => {
     const pairs = [0, 1, 15].map((number) => stage.database(number));
     const binary = Buffer.from([0xff, 0xfe, 0, 13, 10]);
     // This one begins like the keys of database 1 in the store.

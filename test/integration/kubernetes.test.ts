@@ -1,4 +1,5 @@
 /** The Helm chart and the manifests in deploy/, read by helm, kubectl and the API server of Kubernetes. */
+// @module-tag slow
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -19,7 +20,7 @@ const ETCD = 'etcd:http://etcd:2379';
 /** Each call of helm takes a second or two on a busy machine. */
 const LONG = { timeout: 180_000 };
 
-describe.skipIf(!hasKubernetes)('the Helm chart', () => {
+describe.skipIf(!hasKubernetes)('the Helm chart', { tags: ['smoke'] }, () => {
   it('has nothing that helm warns of', () => {
     const values = set('settings.registry=kubernetes', 'identity=own', 'arena.enabled=true');
     expect(helm('lint', '--strict', CHART, ...values, ...WITH_MONITOR, ...WITH_REDIS)).toContain(
@@ -315,7 +316,7 @@ describe.skipIf(!hasKubernetes)('the API server of Kubernetes', () => {
 
   it.for(RELEASES.filter(({ name }) => name === '1d6234fb'))(
     'upgrades a release of the chart of $name, which goes on trusting loopback, and rolls it back',
-    { ...LONG, tags: ['slow'] },
+    LONG,
     (release) => {
       const namespace = new Namespace(kubernetes, 'trusting');
       namespace.helm('install', 'cache', join(dirname(release.main), '../..', CHART), ...set('replica=5'));
@@ -329,7 +330,7 @@ describe.skipIf(!hasKubernetes)('the API server of Kubernetes', () => {
 
   describe.for(RELEASES.filter(({ name }) => name === '3d0c1fd8'))(
     'with a release of the chart of $name',
-    { tags: ['slow'] },
+
     (release) => {
       const released = () => join(dirname(release.main), '../..', CHART);
 

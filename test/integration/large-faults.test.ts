@@ -1,4 +1,5 @@
 /** Large values on real nodes that are full, small, old, shared by users, or killed. */
+// @module-tag slow
 import { expect, test } from 'vitest';
 import { decodeHead } from '../../src/client/large/head.js';
 import { chunkKeyOf } from '../../src/client/large/keys.js';
@@ -110,7 +111,7 @@ test('concurrent writers leave the chunks of one value, and readers get whole va
 
 test.for(RELEASES.filter(({ name }) => name === '82fccb06'))(
   'large values work with a node of $name, with prefixes, and through a kill',
-  { timeout: 120_000, tags: ['slow'] },
+  { timeout: 120_000 },
   async (release) => {
     const config = { maxValue: '16kb', rf: 2 };
     await using cluster = await MixedCluster.start(release, 'a', { config, hasUsers: true });

@@ -1,4 +1,5 @@
 /** Fencing tokens when a cluster is bootstrapped again, and what its higher epochs mean to a running cluster. */
+// @module-tag slow
 import { expect, test, vi } from 'vitest';
 import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';

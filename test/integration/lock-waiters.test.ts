@@ -1,4 +1,5 @@
 /** A client that waits for thousands of locks: what that costs, and that they still pass on at once and in order. */
+// @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ConnectOptions, Henge } from '../../src/client/index.js';
@@ -101,7 +102,7 @@ test.each(['released', 'expired'])('a lock that is %s passes a dead sleeper', as
 
 describe.each(RELEASES.filter(({ name }) => name === '1d6234fb'))(
   'beside clients of $name',
-  { tags: ['slow'] },
+
   (build) => {
     test('each kind wakes the other, in their order', async () => {
       await passesOnInOrder(await connect(build), [await connect(), await connect(build), await connect()]);

@@ -1,4 +1,5 @@
 /** Locks on real nodes: a single default one, one with users, and three of which some die. */
+// @module-tag slow
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -88,7 +89,7 @@ describe('on a single default node', () => {
     expect(issue.mock.calls.length / 100).toBeLessThan(20 + (performance.now() - beganAt) / 100);
   });
 
-  test('a waiter that gives up or dies lets those behind it through', async () => {
+  test('a waiter that gives up or dies lets those behind it through', { tags: ['smoke'] }, async () => {
     const [holder, other] = await pair();
     const lock = await holder.lock('dead');
     await expect(other.lock('dead', { wait: 50 })).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' });
@@ -145,7 +146,7 @@ describe('on a single default node', () => {
     expect(await lock.release()).toBe(true);
   });
 
-  test('the command shows the holder, passes signals and statuses on, and releases', async () => {
+  test('the command shows the holder, passes signals and statuses on, and releases', { tags: ['smoke'] }, async () => {
     const henge = commandFor(node.address);
     const { child, output, closed } = startCommand('shown');
     await once(child.stdout, 'data');

@@ -1,4 +1,5 @@
 /** Real nodes in a control group with little memory, below the group of this process. */
+// @module-tag slow
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
 /** The build of the native part and the check of its layers, on small trees. A shell script stands in for g++. */
+// @module-tag slow
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';

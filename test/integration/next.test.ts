@@ -21,6 +21,7 @@ if (!hasChromium && process.env.CI === 'true') throw new Error('CI needs chromiu
 if (!hasChromium) console.warn('skipped: a server action in a browser, which is not installed (chromium)');
 
 /** A path for each kind of entry that has tags. A name at its end is the tag, and the name of the data. */
+// @module-tag slow
 const KINDS = ['/isr', '/route', '/data/fetch', '/data/unstable', '/data/cached', '/data/remote'];
 const releaseIn = (name: string) => join(ROOT, 'dist-releases', name);
 const WITH_ADAPTER = RELEASES.filter(({ name }) => existsSync(join(releaseIn(name), 'dist-client/next.cjs')));
@@ -299,7 +300,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
 
   it.for(WITH_ADAPTER)(
     'shares entries and invalidations with the adapter of $name',
-    { tags: ['slow'] },
+
     async ({ name: commit }) => {
       const copy = await app.copy('released');
       await copy.install(releaseIn(commit));
@@ -390,7 +391,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     await using instance = await Instance.start(app, { ORIGIN: origin.url, HENGE_SEEDS: address });
     for (const kind of KINDS) await instance.text(fresh(kind).path);
     expect(instance.notices).toEqual([expect.stringContaining('the cache is unavailable')]);
-    await using _node = await TestDaemon.start(folder.path, `--listen=${address}`);
+    await using _node = await TestDaemon.start(folder.path, '--workers=1', `--listen=${address}`);
     const { name, path } = fresh('/isr');
     const first = await cached(path, 0, [instance]);
     await invalidate(instance, { tag: name });

@@ -1,4 +1,5 @@
 /** Watches and near caches of clients that reach a cluster of real nodes through one address only. */
+// @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { Henge } from '../../src/index.js';
@@ -98,7 +99,7 @@ test('the near cache stops serving while a target is frozen, although the entry 
   await expectEvents(client, told, 'thawed');
 });
 
-test('a watch goes on after a join, a graceful stop of an entry and a kill', { ...LONG, tags: ['slow'] }, async () => {
+test('a watch goes on after a join, a graceful stop of an entry and a kill', LONG, async () => {
   let entry = 'c';
   using balancer = await proxyTo(() => [cluster.node(entry).address]);
   await using client = behind(balancer.address);

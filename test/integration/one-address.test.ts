@@ -1,4 +1,5 @@
 /** Clients and commands that reach a cluster of real nodes through one address only. */
+// @module-tag slow
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -70,29 +71,33 @@ describe('with TLS and users', () => {
     expect(forwarded).toHaveLength(2);
   });
 
-  test.for(['auto', 'always'] as const)('all kinds of calls work behind a load balancer with %s', async (forward) => {
-    using balancer = await proxyTo(cluster.seeds);
-    await using client = behind(balancer.address, await freeAddress(), { ...app, forward, largeValues: true });
-    await client.clear();
-    await client.setMany(
-      KEYS.map((key) => [key, key]),
-      { ack: 'all', tags: ['tag'] },
-    );
-    for (const read of ['primary', 'nearest', 'quorum'] as const) {
-      expect(await client.getMany(KEYS, { read })).toEqual(KEYS);
-    }
-    expect(await keysOf(client)).toEqual([...KEYS].sort());
-    await client.invalidateTags('tag');
-    expect(await client.getMany(KEYS)).toEqual(KEYS.map(() => undefined));
+  test.for(['auto', 'always'] as const)(
+    'all kinds of calls work behind a load balancer with %s',
+    { tags: ['smoke'] },
+    async (forward) => {
+      using balancer = await proxyTo(cluster.seeds);
+      await using client = behind(balancer.address, await freeAddress(), { ...app, forward, largeValues: true });
+      await client.clear();
+      await client.setMany(
+        KEYS.map((key) => [key, key]),
+        { ack: 'all', tags: ['tag'] },
+      );
+      for (const read of ['primary', 'nearest', 'quorum'] as const) {
+        expect(await client.getMany(KEYS, { read })).toEqual(KEYS);
+      }
+      expect(await keysOf(client)).toEqual([...KEYS].sort());
+      await client.invalidateTags('tag');
+      expect(await client.getMany(KEYS)).toEqual(KEYS.map(() => undefined));
 
-    const large = randomBytes(5 * 2 ** 20);
-    await client.set('large', large);
-    expect((await client.get<Buffer>('large'))?.equals(large)).toBe(true);
-    for (const name of 'abc') expect(await client.stats(name)).toMatchObject({ name });
-    expect(await client.health()).toEqual({ ok: true, problems: [] });
-    expect(await client.clear()).toBeGreaterThan(KEYS.length);
-    expect(await keysOf(client)).toEqual([]);
-  });
+      const large = randomBytes(5 * 2 ** 20);
+      await client.set('large', large);
+      expect((await client.get<Buffer>('large'))?.equals(large)).toBe(true);
+      for (const name of 'abc') expect(await client.stats(name)).toMatchObject({ name });
+      expect(await client.health()).toEqual({ ok: true, problems: [] });
+      expect(await client.clear()).toBeGreaterThan(KEYS.length);
+      expect(await keysOf(client)).toEqual([]);
+    },
+  );
 
   test("a user's rights hold for forwarded keys, and for watches", async () => {
     const seed = cluster.node('a').address;

@@ -1,4 +1,5 @@
 /** Memory and workers left behind when only the primary process of a daemon died. Processes and memory are real. */
+// @module-tag slow
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';

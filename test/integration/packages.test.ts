@@ -1,4 +1,5 @@
 /** The packages as people install them: packed, unpacked into an empty folder, and used there. */
+// @module-tag slow
 import { execFile, spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { copyFile, mkdir, readdir, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';

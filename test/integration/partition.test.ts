@@ -2,6 +2,7 @@
  * The network cuts a node off from the others and from etcd, while clients of the others write. The nodes are real, in
  * two network namespaces.
  */
+// @module-tag slow
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
@@ -132,7 +133,6 @@ describe.skipIf(!mayPartition || !isEtcdInstalled)('a node on the wrong side of 
   });
 
   test('steps aside while its data port is blocked, and then comes back', {
-    tags: ['slow'],
     timeout: TIMEOUT_MS,
   }, async () => {
     using folder = scratch();

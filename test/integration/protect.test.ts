@@ -1,4 +1,5 @@
 /** Items that are protected from eviction, on real nodes. native/test/protect_test.cc has the store's rules. */
+// @module-tag slow
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { Henge, type HengeError } from '../../src/index.js';
@@ -23,7 +24,9 @@ async function flood(client: Henge): Promise<void> {
   }
 }
 
-test('every call that protects keeps its item through a restart and a flood of other writes', async () => {
+test('every call that protects keeps its item through a restart and a flood of other writes', {
+  tags: ['smoke'],
+}, async () => {
   using folder = scratch();
   const flags = [...SMALL, `--arena=${join(folder.path, 'arena')}`];
   let protectedBytes: number | undefined;
@@ -107,7 +110,7 @@ test('locks outlive a full share, of which plan, status and the metrics warn', {
   }
 });
 
-test('status fails while items that exceed the rest of the share keep being refused', { tags: ['slow'] }, async () => {
+test('status fails while items that exceed the rest of the share keep being refused', async () => {
   await using cluster = await MixedCluster.start(TODAY, 'a', { config: { maxProtected: '2kb' }, hasUsers: false });
   await using client = await cluster.connect(TODAY);
   await vi.waitFor(
@@ -123,7 +126,7 @@ test('status fails while items that exceed the rest of the share keep being refu
 
 test.for(RELEASES.filter(({ name }) => name === '82fccb06'))(
   'a node of $name gets copies of protected items, and a write that it would have to protect fails',
-  { timeout: 120_000, tags: ['slow'] },
+  { timeout: 120_000 },
   async (release) => {
     await using cluster = await MixedCluster.start(release, 'a', { config: CONFIG });
     await cluster.startNode(TODAY, 'b');

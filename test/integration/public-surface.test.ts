@@ -2,6 +2,7 @@
  * Nothing disappears from the public surface. The files in test/surface/ list it, one name a line. Additions pass;
  * `ADD_SURFACE=1 npx vitest run public-surface` writes them into the files, and never removes a line.
  */
+// @module-tag slow
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

@@ -1,4 +1,5 @@
 /** How operators control a change of members, and how nodes drain when they stop. */
+// @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, test } from 'vitest';
 import { Henge } from '../../src/client/index.js';

@@ -1,4 +1,5 @@
 /** Nodes join and leave while clients read and write, and the clients do not notice it. */
+// @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { Henge } from '../../src/client/index.js';
@@ -34,6 +35,7 @@ async function missing(client: Henge): Promise<number> {
 }
 
 test('two nodes join and one leaves under load: no request fails, nothing is lost', {
+  tags: ['smoke'],
   timeout: TIMEOUT_MS,
 }, async () => {
   await using cluster = await TestCluster.start('ab', '--rf=2', '--workers=1');

@@ -1,4 +1,5 @@
 /** The scenarios `redis-*` of `npm run chaos` in short: ioredis with its default options, while the cluster changes. */
+// @module-tag slow
 import { expect, test } from 'vitest';
 import { wholeAgain } from '../../bench/targets/copies.js';
 import { Henge } from '../../src/index.js';

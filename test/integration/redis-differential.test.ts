@@ -2,6 +2,7 @@
  * Seeded random commands get the same replies from Redis and from a cluster of three nodes.
  * `HENGE_SEED=N` runs that seed instead of the fixed ones, and `HENGE_SEED=N-M` a range.
  */
+// @module-tag slow
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CleanUps } from '../../bench/clean-ups.js';
 import { findProgram, INSTALL, type Program, startServers } from '../../bench/compare/contenders/index.js';

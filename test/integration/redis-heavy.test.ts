@@ -1,4 +1,5 @@
 /** The heaviest Redis commands against real nodes. native/test/budget_test.cc counts their work and memory. */
+// @module-tag slow
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { HEAVY_COMMANDS, sendToEnd } from '../../bench/redis/heavy-commands.js';
 import { TestCluster } from '../support/cluster.js';

@@ -1,4 +1,5 @@
 /** The Redis port as an operator sees it: its address, users, TLS, limits and metrics. */
+// @module-tag slow
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -75,7 +76,7 @@ describe('with users', () => {
     folder[Symbol.dispose]();
   });
 
-  test('commands run only after the right password', async () => {
+  test('commands run only after the right password', { tags: ['smoke'] }, async () => {
     using redis = open(cluster.node('a').redisUrl);
     await expect(redis.set('key', 'value')).rejects.toThrow(/^NOAUTH/);
     for (const login of [['app', 'wrong'], ['nobody', 'pässword'], ['.node', ''], ['wrong']]) {
@@ -98,7 +99,7 @@ describe('with users', () => {
     expect(answers).toMatch(/^-WRONGPASS [^\r]*\r\n-NOAUTH [^\r]*\r\n%\d+\r\n.*\r\n_\r\n\+OK\r\n$/s);
   });
 
-  test('roles and prefixes hold for the keys of every node', async () => {
+  test('roles and prefixes hold for the keys of every node', { tags: ['smoke'] }, async () => {
     using app = await as('app', 'pässword');
     using reader = await as('reader', 'reading');
     using shop = await as('shop', 'shopping');

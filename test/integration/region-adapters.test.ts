@@ -1,4 +1,5 @@
 /** The adapters and the commands in two regions that share all keys. */
+// @module-tag slow
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { BentoCache, bentostore } from 'bentocache';

@@ -1,4 +1,5 @@
 /** A link between two real clusters while it is cut, while nodes fail, and after a gap. */
+// @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -8,7 +9,7 @@ import type { FollowedStatus } from '../../src/status/regions.js';
 import { PATIENT, TestRegion } from '../support/regions.js';
 import { Strait } from '../support/strait.js';
 
-const SLOW = { timeout: 180_000, tags: ['slow'] };
+const SLOW = { timeout: 180_000 };
 const keysOf = (name: string, count: number): string[] =>
   Array.from({ length: count }, (_, at) => `shop:${name}:${at}`);
 const linkOf = async (region: TestRegion) => (await region.status()).follows[0] as FollowedStatus;

@@ -1,4 +1,5 @@
 /** The user, TLS and password of a link between regions, and what `henge region` refuses. */
+// @module-tag slow
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 /** Links between regions as operators see them: in status, doctor, metrics, the log and the dashboard. */
+// @module-tag slow
 import { beforeAll, expect, test } from 'vitest';
 import { complaintsOf, hasChromium, launchChromium, overflowOf } from '../support/browser.js';
 import type { TestDaemon } from '../support/daemon.js';

@@ -13,6 +13,7 @@ import { Gate } from '../support/gate.js';
 import { follow, sleep } from '../support/registry.js';
 
 /** Leases for three purposes: a test waits for the end, observes the renewal, or needs a lease that does not end. */
+// @module-tag slow
 const SHORT_MS = 2_000;
 const MEDIUM_MS = 6_000;
 const LONG_MS = 20_000;
@@ -296,7 +297,7 @@ describe.skipIf(!isEtcdInstalled)('a registry in an etcd of three members', () =
     writeFileSync(`${folder.path}/secret`, SECRET);
     const words = authority.wordsFor(authority.issue('a'));
     const registry = [`--secret-file=${folder.path}/secret`, `--registry=etcd:${etcd.secureUrl}`];
-    await using _ = await TestDaemon.start(folder.path, ...registry, ...words);
+    await using _ = await TestDaemon.start(folder.path, '--workers=1', ...registry, ...words);
   });
 
   test('accepts a user, who signs in again when the users have changed', async () => {

@@ -1,4 +1,5 @@
 /** Registry records have a format version, and a node leaves a record of a newer one alone. */
+// @module-tag slow
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';

@@ -1,4 +1,5 @@
 /** A registry loses all records while nodes run, and one node restarts at that moment. The processes are real. */
+// @module-tag slow
 import { rm } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';

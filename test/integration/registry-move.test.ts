@@ -1,4 +1,5 @@
 /** `henge registry move` with real daemons. Its interruptions are in test/unit/daemon/move.test.ts. */
+// @module-tag slow
 import { cpSync, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { MAIN } from '../../bench/paths.js';
@@ -48,7 +49,7 @@ test.runIf(isEtcdInstalled)('a cluster moves from its folder to etcd and back wi
 
 test.runIf(hasKubernetes)(
   'a cluster moves to Kubernetes and out of it with all items',
-  { timeout: 240_000, tags: ['slow'] },
+  { timeout: 240_000 },
   async () => {
     await using kubernetes = await TestKubernetes.start();
     await using nodes = new RestartableNodes();
@@ -78,7 +79,10 @@ test.runIf(hasKubernetes)(
   },
 );
 
-test('a node that starts with another registry sets its arena aside, and a later move finds it', LONG, async () => {
+test('a node that starts with another registry sets its arena aside, and a later move finds it', {
+  ...LONG,
+  tags: ['smoke'],
+}, async () => {
   await using nodes = new RestartableNodes();
   const [old, next] = [`dir:${nodes.path('old')}`, `dir:${nodes.path('next')}`];
   await nodes.start('a', `--registry=${old}`);
@@ -123,7 +127,7 @@ test('a node that runs without a lease blocks the move, and ends if it is overru
 
 test.for(['ddd0d02', '82fccb06', '3d0c1fd8', '1d6234fb'])(
   'a cluster of release %s moves, and that release no longer starts in the old registry',
-  { ...LONG, tags: ['slow'] },
+  LONG,
   async (name, { skip }) => {
     const { FIRST_RELEASE, RELEASES } = await import('../support/releases/builds.js');
     const main = [FIRST_RELEASE, ...RELEASES].find((build) => build?.name === name)?.main;
@@ -149,7 +153,7 @@ test.for(['ddd0d02', '82fccb06', '3d0c1fd8', '1d6234fb'])(
   },
 );
 
-test('an arena that is newer than a restored registry is set aside', { ...LONG, tags: ['slow'] }, async () => {
+test('an arena that is newer than a restored registry is set aside', LONG, async () => {
   await using nodes = new RestartableNodes();
   const [current, backup] = [nodes.path('current'), nodes.path('backup')];
   await nodes.start('a', `--registry=dir:${current}`, '--rf=1');

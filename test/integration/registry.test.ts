@@ -209,7 +209,7 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
     });
   });
 
-  describe('leases and', () => {
+  describe('leases and', { tags: ['slow'] }, () => {
     test('lets one process hold a record until it releases it', async () => {
       const mine = await registry.openLease(LONG_MS);
       const theirs = await other.openLease(LONG_MS);
@@ -304,7 +304,7 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
     });
   });
 
-  describe('loses a process and', () => {
+  describe('loses a process and', { tags: ['slow'] }, () => {
     test('releases the records of a killed process', async () => {
       const { told } = follow(registry, 'alive/');
       await using holder = await Holder.start({ location, key: 'alive/a', value: {}, ttlMs: fatalTtlMs });

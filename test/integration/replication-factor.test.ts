@@ -122,7 +122,7 @@ describe('a cluster that began with one copy', { timeout: TIMEOUT_MS }, () => {
   });
 });
 
-describe('a member that dies during a change', { timeout: TIMEOUT_MS }, () => {
+describe('a member that dies during a change', { tags: ['slow'], timeout: TIMEOUT_MS }, () => {
   const CHANGES = {
     'a join': (cluster: TestCluster) => cluster.startNode('e'),
     'a step of the factor': (_: TestCluster, henge: Command) => henge('rf', '3', '--wait=1ms'),

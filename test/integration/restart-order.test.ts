@@ -1,4 +1,5 @@
 /** Nodes with arenas stop one after another while writes go on, and start again. The simulator tries all orders. */
+// @module-tag slow
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

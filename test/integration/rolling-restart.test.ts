@@ -1,4 +1,5 @@
 /** Nodes stop as planned and return, one after the other, like in an upgrade. Clients do not notice it. */
+// @module-tag slow
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -61,6 +62,7 @@ test.each(['one', 'quorum'] as const)(
 );
 
 test('a node that starts with an old copy of its arena has everything that was acknowledged since', {
+  tags: ['smoke'],
   timeout: TIMEOUT_MS,
 }, async () => {
   using folder = scratch();

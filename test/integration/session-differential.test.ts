@@ -4,6 +4,7 @@
  *
  * The apps' clock stands still between two waits. A wait moves it, and takes the same time off the node's keys.
  */
+// @module-tag slow
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';

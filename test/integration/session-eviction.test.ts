@@ -1,4 +1,5 @@
 /** Sessions on full nodes: beside other items, under a flood of anonymous sessions, and without any protected room. */
+// @module-tag slow
 import { describe, expect, it, vi } from 'vitest';
 import { HengeSessionStore, type SessionStoreOptions } from '../../src/adapters/session/index.js';
 import { Henge } from '../../src/index.js';

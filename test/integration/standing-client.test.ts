@@ -1,4 +1,5 @@
 /** A client whose thread is blocked while a node leaves: none of its calls fails when it goes on. */
+// @module-tag slow
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';

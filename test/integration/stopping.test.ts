@@ -1,4 +1,5 @@
 /** How a node ends: its exit status is what service managers and operators judge it by. */
+// @module-tag slow
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';

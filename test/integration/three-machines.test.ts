@@ -1,4 +1,5 @@
 /** Runs commands of docs/operating/deployment.md exactly as they are printed there, on machines of their own. */
+// @module-tag slow
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,4 +1,5 @@
 /** TLS on the data port: real nodes, real clients, and connections that must be refused. */
+// @module-tag slow
 import { once } from 'node:events';
 import { copyFileSync, readFileSync } from 'node:fs';
 import { connect as connectPlain } from 'node:net';
@@ -137,18 +138,18 @@ test("a client that does not speak TLS, or does not trust the node's certificate
   expect(none).toMatchObject({ status: 2, stderr: 'henge: package.json is not a PEM file.\n' });
 
   using others = scratch();
-  await using plain = await TestDaemon.start(others.path);
+  await using plain = await TestDaemon.start(others.path, '--workers=1');
   await expect(connectTo(plain.address, { ca })).rejects.toMatchObject({
     code: 'PROTOCOL',
     message: /does not speak TLS/,
   });
 
   using third = scratch();
-  await using expired = await TestDaemon.start(third.path, ...authority.wordsFor(old));
+  await using expired = await TestDaemon.start(third.path, '--workers=1', ...authority.wordsFor(old));
   await expect(connectTo(expired.address, { ca })).rejects.toMatchObject({ message: /certificate has expired/ });
 
   using fourth = scratch();
-  await using misnamed = await TestDaemon.start(fourth.path, ...authority.wordsFor(elsewhere));
+  await using misnamed = await TestDaemon.start(fourth.path, '--workers=1', ...authority.wordsFor(elsewhere));
   await expect(connectTo(misnamed.address, { ca })).rejects.toMatchObject({ message: /does not match certificate/ });
   await using client = await connectTo(misnamed.address, { ca, servername: 'henge' });
   expect(await client.set('key', 1)).toBeUndefined();
@@ -258,7 +259,7 @@ test('new certificates are loaded without closing connections, and broken ones a
   expect(downs).toEqual([]);
 });
 
-test('nodes accept each other by their certificates, and fail over', async () => {
+test('nodes accept each other by their certificates, and fail over', { tags: ['smoke'] }, async () => {
   using folder = scratch();
   const authority = new TestAuthority(folder.path);
   const places = Object.fromEntries(

@@ -1,4 +1,5 @@
 /** The cluster changes while its data is uneven: keys crowd into few slots, and values have very different sizes. */
+// @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { Henge } from '../../src/client/index.js';

@@ -1,4 +1,5 @@
 /** Users: who is accepted, and what each user may do, tested with every opcode on real nodes. */
+// @module-tag slow
 import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { expect, test } from 'vitest';
@@ -27,7 +28,9 @@ const user = (password: string, { roles = ['read', 'write'], prefixes = [''] }: 
 const as = (seeds: string | string[], name: string, password = `${name}'s`, more = {}): Promise<Henge> =>
   Henge.connect({ seeds, user: name, password, connectDeadlineMs: 2_000, deadlineMs: 5_000, ...more });
 
-test('only users with their password are served, and each does what its roles and prefixes allow', async () => {
+test('only users with their password are served, and each does what its roles and prefixes allow', {
+  tags: ['smoke'],
+}, async () => {
   using folder = scratch();
   const file = `${folder.path}/users.json`;
   writeUsers(file, {

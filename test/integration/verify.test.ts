@@ -2,6 +2,7 @@
  * `henge verify` on real nodes that are killed meanwhile: it finds every promised write, and notices those that are
  * lost.
  */
+// @module-tag slow
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -49,7 +50,10 @@ async function hasKeys(seeds: readonly string[], least: number): Promise<void> {
   }
 }
 
-test('a cluster without faults passes, and has no more keys than before', { timeout: TIMEOUT_MS }, async () => {
+test('a cluster without faults passes, and has no more keys than before', {
+  tags: ['smoke'],
+  timeout: TIMEOUT_MS,
+}, async () => {
   await using cluster = await TestCluster.start('abc', '--rf=2', '--workers=1');
   const henge = commandFor(cluster.seeds.join(','));
   const outcome = await henge('verify', '--json', '--keys=200', '--rate=500', '--duration=2s', '--allow=slow');
