@@ -1,6 +1,6 @@
 /**
  * The same seeded requests go to two copies of an app: one with the framework's own store, and one with Henge. What may
- * differ is listed in docs/integrations/integrations.md. HENGE_SEED=N runs other sequences.
+ * differ is listed in docs/reference/adapter-compatibility.md. HENGE_SEED=N runs other sequences.
  */
 // @module-tag slow
 import { execFile, spawn } from 'node:child_process';
