@@ -22,7 +22,7 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
 const BUILD = [['scripts/build.mjs'], ['scripts/client.mjs']];
 const NATIVE = ['scripts/native.mjs', 'test', '--sanitizer'];
-/** The store and replication, which compile as two programs. The daemons' tests cover the layers above them. */
+/** The store and replication, which compile as one program. The daemons' tests cover the layers above them. */
 const CORE_NATIVE = [
   ...['arena', 'assertions', 'handover', 'key_order', 'lease'],
   ...['replication', 'replication_repair', 'replication_roles', 'store', 'walk'],

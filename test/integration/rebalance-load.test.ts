@@ -110,7 +110,7 @@ describe('a cluster with one busy node', { timeout: TIMEOUT_MS }, () => {
     expect(await cluster.node('a').metric('henge_load_target_ratio')).toBeCloseTo(1 / 3);
   });
 
-  test('swaps nothing in a dry run, or if that is misspelt', { tags: ['slow'] }, async () => {
+  test('swaps nothing in a dry run, or if that is misspelt', async () => {
     const [plan, answer] = await Promise.all([
       jsonOf<SwapPlan>(henge, 'rebalance', 'load', '--dry-run'),
       post(cluster.node('c'), 'load?dry-run'),
