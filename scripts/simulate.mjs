@@ -1,7 +1,7 @@
 /**
  * Runs the simulator on many seeds, after building the addon and the simulator itself (into dist-simulation/).
- * test/simulation/main.ts lists the options, CONTRIBUTING.md explains them. The seeds run in plain Node processes,
- * which take two thirds of the time that vitest would.
+ * test/simulation/main.ts lists the options, docs/internals/simulator.md explains them. The seeds run in plain Node
+ * processes, which take two thirds of the time that vitest would.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, symlinkSync } from 'node:fs';
