@@ -1,6 +1,7 @@
 /** The client against a cluster of real nodes. fake.test.ts checks what every method promises, against one node. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { takeTimeFrom } from '../../src/client/base/timers.js';
 import { Henge, type Key } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
@@ -65,6 +66,11 @@ describe('three nodes', () => {
   });
 
   it('finishes open calls that take several requests when it is closed', async () => {
+    // close() waits for one second of the client's clock, which a busy machine would use up.
+    const startMs = performance.now();
+    const now = (): number => startMs + (performance.now() - startMs) / 100;
+    takeTimeFrom({ setTimeout, setInterval, clearTimeout, performance: { now } });
+    onTestFinished(() => takeTimeFrom());
     const closing = await Henge.connect({ seeds: cluster.seeds });
     const pairs = Array.from({ length: 10_000 }, (_, i) => [`closing:${i}`, i] as const);
     await closing.set('taken', 'value');
@@ -133,7 +139,9 @@ describe('three nodes', () => {
   });
 });
 
-it('workers killed ten times fail only their calls in flight, and lose no acknowledged write', async () => {
+it('workers killed ten times fail only their calls in flight, and lose no acknowledged write', {
+  tags: ['slow'],
+}, async () => {
   using folder = scratch();
   await using daemon = await TestDaemon.start(folder.path, '--workers=2');
   await using client = await Henge.connect({ seeds: daemon.address, deadlineMs: 10_000 });

@@ -1,4 +1,5 @@
 /** The dashboard as people see it, with a real cluster and a real browser. */
+// @module-tag slow
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -13,8 +14,6 @@ import { slotOf } from '../../src/ring/index.js';
 import { complaintsOf, hasChromium, launchChromium, overflowOf, pixelsOf, valuesAt } from '../support/browser.js';
 import { TestCluster } from '../support/cluster.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
-
-const PATIENT = { timeout: 20_000 };
 
 describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
   const folder = scratch();
@@ -41,7 +40,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     folder[Symbol.dispose]();
   });
 
-  it('shows the cluster, its items and its node, without requests to other servers', async () => {
+  it('shows the cluster, its items and its node, without requests to other servers', { tags: ['smoke'] }, async () => {
     await page.getByText('epoch 1 · 1 node · one copy of each item · a coordinates').waitFor();
     await expect.poll(() => page.locator('#items').textContent()).toBe('1,234');
     const row = page.locator('#nodes tr');
@@ -51,13 +50,17 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
   });
 
   it('draws the current traffic, with values under the pointer', async () => {
-    await client.getMany(Array.from({ length: 1_000 }, (_, i) => `key-${i * 2}`));
-    await expect.poll(() => page.locator('#ratio').textContent(), { timeout: 20_000 }).toMatch(/^6[12]\.\d %$/);
+    // The page shows the traffic between its last two samples, so the traffic goes on until it is seen.
+    const ratio = async () => {
+      await client.getMany(Array.from({ length: 1_000 }, (_, i) => `key-${i * 2}`));
+      return page.locator('#ratio').textContent();
+    };
+    await expect.poll(ratio).toMatch(/^6[12]\.\d %$/);
     const latest = async () => {
       await client.get('key-0');
       return (await valuesAt(page.locator('#throughput'), 1)).join(' ');
     };
-    await expect.poll(latest, PATIENT).toMatch(/^\d\d:\d\d:\d\d operations(?!0 )[\d.,]+ \/s$/);
+    await expect.poll(latest).toMatch(/^\d\d:\d\d:\d\d operations(?!0 )[\d.,]+ \/s$/);
     expect(await page.locator('#times').textContent()).toMatch(/^[\d.]+ [µm]s, [\d.]+ [µm]s$/);
   });
 
@@ -125,7 +128,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
 
   it('fits a narrow window', async () => {
     await page.setViewportSize({ width: 340, height: 700 });
-    await expect.poll(() => overflowOf(page), PATIENT).toBe(0);
+    await expect.poll(() => overflowOf(page)).toBe(0);
     await page.setViewportSize({ width: 1_280, height: 720 });
     expect(complaints).toEqual([]);
   });
@@ -152,7 +155,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
 
     await order('pause');
     await using _second = await TestDaemon.start(folder.path, '--name=b', '--workers=1');
-    await expect.poll(() => moves.textContent(), PATIENT).toMatch(/^a → b0 of [\d,]+ slots$/);
+    await expect.poll(() => moves.textContent()).toMatch(/^a → b0 of [\d,]+ slots$/);
     const waiting = await pixelsOf(picture);
     const { groups } = (await (await fetch(`${first.http}/v1/slots`)).json()) as SlotMap;
     const moving = groups.find(({ to }) => to === 'b')?.ranges ?? [];
@@ -161,16 +164,16 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     const [column, row] = [(slot + 2) % 512, (slot + 2) >> 9];
     await picture.hover({ position: { x: ((column + 0.5) * width) / 512, y: ((row + 0.5) * height) / 32 } });
     const values = () => page.locator('#map .tip > div').allTextContents();
-    await expect.poll(values, PATIENT).toEqual(['leadera', 'moves tob']);
+    await expect.poll(values).toEqual(['leadera', 'moves tob']);
 
     await order('rate?bytes-per-second=50000');
     await order('resume');
-    await expect.poll(() => moves.textContent(), PATIENT).toMatch(/^a → b[1-9][\d,]* of/);
+    await expect.poll(() => moves.textContent()).toMatch(/^a → b[1-9][\d,]* of/);
     await order('rate?bytes-per-second=0');
-    await expect.poll(() => moves.textContent(), PATIENT).toBe('');
+    await expect.poll(() => moves.textContent()).toBe('');
     const moved = moving.reduce((sum, [from, to]) => sum + to - from + 1, 0);
-    expect(await leaders.textContent()).toContain(`b ${moved.toLocaleString('en-US')}`);
-    expect(await client.stats('b')).toMatchObject({ slots: moved });
+    await expect.poll(() => leaders.textContent()).toContain(`b ${moved.toLocaleString('en-US')}`);
+    await expect.poll(() => client.stats('b')).toMatchObject({ slots: moved });
     expect(new Set([before, waiting, await pixelsOf(picture)]).size).toBe(3);
     expect(complaints).toEqual([]);
   });
@@ -184,10 +187,13 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
       await Promise.all(Array.from({ length: 200 }, (_, index) => client.get(`{hot}:${index}`)));
       return page.locator('#warnings').textContent();
     };
-    await expect.poll(warnings, PATIENT).toContain(`slot ${slotOf('hot')} alone is the limit: it has 100.0 %`);
+    await expect.poll(warnings).toContain(`slot ${slotOf('hot')} alone is the limit: it has 100.0 %`);
     const column = (await page.locator('table:has(#nodes) th').allTextContents()).indexOf('load');
-    const shares = await page.locator(`#nodes td:nth-child(${column + 1})`).allTextContents();
-    expect(shares.sort()).toEqual(['0.0 %', '100.0 %']);
+    const shares = async () => {
+      await warnings();
+      return (await page.locator(`#nodes td:nth-child(${column + 1})`).allTextContents()).sort();
+    };
+    await expect.poll(shares).toEqual(['0.0 %', '100.0 %']);
   });
 
   it('drains a node, and says why if that is impossible', async () => {
@@ -196,7 +202,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
       await page.getByRole('link', { name, exact: true }).click();
       await page.getByText(`Drain ${name}`).click();
     };
-    await using second = await TestDaemon.start(folder.path, '--name=b');
+    await using second = await TestDaemon.start(folder.path, '--workers=1', '--name=b');
     await drain('b');
     expect(await second.ended).toBe(0);
     await page.getByText('1 node ·').waitFor();
@@ -209,7 +215,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     daemon.signal('SIGSTOP');
     await page.getByText('this node does not answer').waitFor();
     daemon.signal('SIGCONT');
-    await expect.poll(() => page.locator('#trouble').textContent(), { timeout: 20_000 }).toBe('');
+    await expect.poll(() => page.locator('#trouble').textContent()).toBe('');
   });
 
   it('obeys neither users who are no admins nor pages of other servers', async () => {
@@ -217,7 +223,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     const file = `${folder.path}/users.json`;
     const user = (password: string, role: 'read' | 'admin') => userWith(password, { roles: [role], prefixes: [''] });
     writeUsers(file, { reader: user('r', 'read'), boss: user('b', 'admin') });
-    await using daemon = await TestDaemon.start(folder.path, `--users=${file}`);
+    await using daemon = await TestDaemon.start(folder.path, '--workers=1', `--users=${file}`);
     const openAs = async (username: string, password: string) => {
       const context = await browser.newContext({ httpCredentials: { username, password } });
       const page = await context.newPage();

@@ -16,10 +16,14 @@ import { mayPartition } from '../support/network.js';
 
 const PATIENCE = { timeout: 40_000, interval: 250 };
 const SLOW = { timeout: 180_000, tags: ['slow'] };
+/** No lease lapses on a busy machine. The others notice a killed node without it. */
+const LONG_LEASE = '--lease-ttl=1m';
 const ITEMS = 6_000;
 
 type View = Awaited<ReturnType<typeof readCluster>> & { readonly happened: readonly Happening[] };
 const viewOf = async ({ http }: TestDaemon) => (await (await fetch(`${http}/v1/cluster`)).json()) as View;
+const order = ({ http }: TestDaemon, what: string) =>
+  fetch(`${http}/v1/rebalance/${what}`, { method: 'POST', headers: { 'x-henge-operator': '1' } });
 
 /** Half of the items are in one slot, and as many keys of another slot are deleted. */
 async function fill(cluster: TestCluster): Promise<void> {
@@ -35,7 +39,7 @@ async function fill(cluster: TestCluster): Promise<void> {
 
 describe.skipIf(!hasChromium('the views of a cluster that changes'))('a cluster that changes', () => {
   test('shows planned changes as no trouble, and counts each item once through a loss and a return', SLOW, async () => {
-    await using cluster = await TestCluster.start('abc', '--workers=1', '--dead-timeout=10m');
+    await using cluster = await TestCluster.start('abc', '--workers=1', '--dead-timeout=10m', LONG_LEASE);
     const a = cluster.node('a');
     const henge = commandFor(a.address);
     await fill(cluster);
@@ -63,15 +67,18 @@ describe.skipIf(!hasChromium('the views of a cluster that changes'))('a cluster 
       expect(await calmDuring(henge(...words))).toMatchObject({ status: 0 });
     await isWhole(2);
 
+    // The join must not end before it is paused, however late a process starts.
+    await henge('rebalance', 'pause');
     await henge('rebalance', 'rate', '20k');
     const d = await calmDuring(cluster.startNode('d'));
+    await order(a, 'resume');
     await calmUntil(({ rebalance }) => rebalance.slotsDone > 0);
-    await henge('rebalance', 'pause');
+    await order(a, 'pause');
     await isWhole(2);
     await page.goto(`${d.http}/`);
     await page.locator('#nodes').getByText('joining', { exact: true }).waitFor();
-    expect(await textOf('#summary')).toContain('2 copies of each item');
-    expect(await page.locator('.trouble').allTextContents()).toEqual(['', '']);
+    await expect.poll(() => textOf('#summary'), PATIENCE).toContain('2 copies of each item');
+    await expect.poll(() => page.locator('.trouble').allTextContents(), PATIENCE).toEqual(['', '']);
     const [status, top, doctor] = await Promise.all([henge('status'), henge('top', '-n', '1'), henge('doctor')]);
     expect(status).toMatchObject({ status: 0, stdout: expect.stringMatching(/^d .* joining /m) });
     expect(top.stdout).toMatch(/^d +joining .*d joins\n.* of [\d,]+ slots/ms);
@@ -90,11 +97,11 @@ describe.skipIf(!hasChromium('the views of a cluster that changes'))('a cluster 
     await cluster.topology('a', ({ away }) => String(away) === 'c');
     await expect.poll(() => textOf('#summary'), PATIENCE).toContain('as few as 1 of 2 copies');
     await expect.poll(() => textOf('#items'), PATIENCE).toBe('6,000');
-    expect(await textOf('#trouble')).toContain('c does not answer');
+    await expect.poll(() => textOf('#trouble'), PATIENCE).toContain('c does not answer');
     expect(await henge('doctor')).toMatchObject({ status: 1, stderr: 'henge: There is a problem.\n' });
 
     await cluster.startNode('c');
-    await expect.poll(async () => (await viewOf(a)).nodes[2]?.state, PATIENCE).not.toBe('away');
+    await expect.poll(async () => (await viewOf(a)).nodes[2]?.condition, PATIENCE).not.toMatch(/away|unreachable/);
     await calmUntil(({ copiesMin }) => copiesMin === 2);
     await isWhole(2);
   });
@@ -136,7 +143,7 @@ test.skipIf(!mayPartition || !hasNft)('every view names a cut link, until it is 
   const { cutLinks, cutSlots, underReplicatedSlots } = JSON.parse(await get(hosts.a, '/v1/cluster')) as AssessedCluster;
   expect(cutLinks).toEqual([{ nodes: ['a', 'b'], isBothWays: false, slots: cutSlots, noQuorumSlots: cutSlots }]);
   expect(underReplicatedSlots).toBe(cutSlots);
-  expect(await get(hosts.a, '/metrics')).toContain('henge_peer_unreachable{peer="b"} 1\n');
+  await expect.poll(() => get(hosts.a, '/metrics'), SELDOM).toContain('henge_peer_unreachable{peer="b"} 1\n');
   await expect.poll(() => get(hosts.c, '/metrics'), SELDOM).toContain(`henge_cut_slots ${cutSlots}\n`);
 
   await cut(`ip saddr ${hosts.a} drop`);
