@@ -1,3 +1,4 @@
+// @module-tag slow
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -20,7 +21,6 @@ import { TestDaemon } from '../support/daemon.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** The first run compiles the harness. */
-// @module-tag slow
 const RUN_MS_MAX = 120_000;
 
 let folder = '';

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { chromium } from 'playwright-core';
@@ -21,7 +22,6 @@ if (!hasChromium && process.env.CI === 'true') throw new Error('CI needs chromiu
 if (!hasChromium) console.warn('skipped: a server action in a browser, which is not installed (chromium)');
 
 /** A path for each kind of entry that has tags. A name at its end is the tag, and the name of the data. */
-// @module-tag slow
 const KINDS = ['/isr', '/route', '/data/fetch', '/data/unstable', '/data/cached', '/data/remote'];
 const releaseIn = (name: string) => join(ROOT, 'dist-releases', name);
 const WITH_ADAPTER = RELEASES.filter(({ name }) => existsSync(join(releaseIn(name), 'dist-client/next.cjs')));

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,7 +14,6 @@ import { Gate } from '../support/gate.js';
 import { follow, sleep } from '../support/registry.js';
 
 /** Leases for three purposes: a test waits for the end, observes the renewal, or needs a lease that does not end. */
-// @module-tag slow
 const SHORT_MS = 2_000;
 const MEDIUM_MS = 6_000;
 const LONG_MS = 20_000;
