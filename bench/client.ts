@@ -8,24 +8,27 @@
  * workers are killed (load/kill.ts).
  */
 
+import type { LoadResult } from '../src/bench/load/index.js';
 import { formatNumber, median } from '../src/bench/report/index.js';
 import { serveScript } from './load/child.js';
-import type { ClosedResult } from './load/closed.js';
-import type { DriverName } from './load/driver.js';
 import { killFigures } from './load/kill.js';
-import { runRound } from './load/round.js';
+import { fillServers, runRound } from './measure/client.js';
+import type { Connection } from './measure/load-process.js';
 import { type Context, type Measurement, roundsOf, type Suite } from './suite.js';
 import { CORES, installed, start, type TargetName } from './targets/targets.js';
 import { packageVersion } from './versions.js';
 
-const KEYS = 100_000;
+const TRAFFIC = { kind: 'strings', keys: 100_000 } as const;
+
+/** The clients as the figures name them. */
+type DriverName = Exclude<Connection['client'], 'glide'> | 'valkey-glide';
 
 interface Side {
   readonly driver: DriverName;
   readonly port: number;
 }
 
-type Results = ReadonlyMap<DriverName, readonly ClosedResult[]>;
+type Results = ReadonlyMap<DriverName, readonly LoadResult[]>;
 
 /** The other clients, each with its server and its npm package. */
 const PEERS: readonly { readonly driver: DriverName; readonly target: TargetName; readonly package: string }[] = [
@@ -61,19 +64,10 @@ async function startSides(context: Context): Promise<Side[]> {
   for (const name of names) {
     const { port } = await start(context, name, { core: CORES.server });
     const drivers = name === 'henge' ? ['henge' as const] : clientsOf(context, name);
+    const own = drivers.map((driver) => ({ driver, port }));
     // Fills each server once: all its clients use the same values.
-    for (const [index, driver] of drivers.entries()) {
-      if (index === 0)
-        await runRound({
-          driver,
-          seeds: [`127.0.0.1:${port}`],
-          isFilling: true,
-          ...shape(64),
-          warmUpMs: 0,
-          durationMs: 1,
-        });
-      sides.push({ driver, port });
-    }
+    if (own[0] !== undefined) await fillServers(connectionOf(own[0]), [TRAFFIC]);
+    sides.push(...own);
   }
   return sides;
 }
@@ -90,20 +84,21 @@ function clientsOf(context: Context, target: TargetName): DriverName[] {
   });
 }
 
-function shape(inFlight: number) {
-  return { inFlight, keys: KEYS, seed: 1 };
+function connectionOf({ driver, port }: Side): Connection {
+  return { client: driver === 'valkey-glide' ? 'glide' : driver, seeds: [`127.0.0.1:${port}`] };
 }
+
+const p50UsOf = ({ latencyMs }: LoadResult): number => latencyMs.p50 * 1_000;
 
 async function measure(context: Context, sides: readonly Side[], inFlight: number): Promise<Results> {
   const [rounds, durationMs] = context.isQuick ? [3, 500] : [9, 4000];
   const results = await roundsOf(sides, rounds, async ({ driver, port }, round) => {
-    const job = { ...shape(inFlight), driver, seeds: [`127.0.0.1:${port}`], seed: round + 1, isFilling: false };
-    const result = await runRound({ ...job, warmUpMs: durationMs / 4, durationMs });
-    const speed = `${formatNumber(Math.round(result.operationsPerSecond))} ops/s`;
-    const cost = `${formatNumber(result.cpuMicrosecondsPerOperation)} us of CPU an operation`;
-    context.note(
-      `${inFlight} in flight, round ${round + 1}, ${driver}: ${speed}, ${cost}, p50 ${formatNumber(result.p50)} us`,
-    );
+    const load = { traffic: { ...TRAFFIC, seed: round + 1 }, inFlight, warmupMs: durationMs / 4, durationMs };
+    const result = await runRound(connectionOf({ driver, port }), load);
+    const speed = `${formatNumber(Math.round(result.perSecond))} ops/s`;
+    const cost = `${formatNumber(result.cpuUsPerCall)} us of CPU an operation`;
+    const p50 = `p50 ${formatNumber(p50UsOf(result))} us`;
+    context.note(`${inFlight} in flight, round ${round + 1}, ${driver}: ${speed}, ${cost}, ${p50}`);
     if (result.misses > 0) context.note(`${driver} missed ${result.misses} keys that had been set`);
     return result;
   });
@@ -133,12 +128,12 @@ function present(results: Results, server?: TargetName): DriverName[] {
 }
 
 function speeds(results: Results, driver: DriverName): number[] {
-  return (results.get(driver) ?? []).map(({ operationsPerSecond }) => operationsPerSecond);
+  return (results.get(driver) ?? []).map(({ perSecond }) => perSecond);
 }
 
 /** CPU time that the client's process spends on an operation, with 64 in flight. */
 function cpu(results: Results): Measurement[] {
-  const costs = (driver: DriverName) => (results.get(driver) ?? []).map((result) => result.cpuMicrosecondsPerOperation);
+  const costs = (driver: DriverName) => (results.get(driver) ?? []).map((result) => result.cpuUsPerCall);
   return present(results).map((driver) => ({
     id: driver === 'ioredis-auto' ? 'client.cpu' : `client.cpu.${driver}`,
     unit: 'us/op',
@@ -148,7 +143,7 @@ function cpu(results: Results): Measurement[] {
 }
 
 function depth1(results: Results): Measurement[] {
-  const p50 = (driver: DriverName) => (results.get(driver) ?? []).map((result) => result.p50);
+  const p50 = (driver: DriverName) => (results.get(driver) ?? []).map(p50UsOf);
   return [
     { id: 'client.depth1', unit: 'us', values: p50('henge'), against: { name: 'bare echo', values: p50('echo') } },
   ];

@@ -12,7 +12,7 @@ import { inLanes } from '../src/bench/load/index.js';
 import { formatNumber } from '../src/bench/report/index.js';
 import { whereIs } from '../src/cli/report.js';
 import { Henge } from '../src/index.js';
-import { keyOf } from './load/closed.js';
+import { keyOf } from './load/items.js';
 import { fill } from './load/native.js';
 import { nativeRounds } from './load/native-rounds.js';
 import { type Context, type Measurement, measureCases, type Suite, versus } from './suite.js';

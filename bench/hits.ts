@@ -12,13 +12,11 @@
  * same regions all missed more often, most of all when the popular items change.
  */
 
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { formatNumber } from '../src/bench/report/index.js';
-import { replay } from './load/native.js';
+import { measureHits } from './measure/hits.js';
+import { installedPrograms, type Programs } from './measure/programs.js';
 import type { Context, Measurement, Suite } from './suite.js';
-import { installed, start, type TargetName } from './targets/targets.js';
+import type { TargetName } from './targets/targets.js';
 import { lruMisses } from './traces/lru.js';
 import { readTraces, syntheticTraces, type Trace } from './traces/trace.js';
 
@@ -50,26 +48,22 @@ export const hitsSuite: Suite = {
   summary:
     'misses on traces at equal bytes, against exact LRU, redis-server and memcached (--traces DIR for real ones)',
   async run(context) {
-    const names = await installed(context, ['henge', 'redis-server', 'memcached']);
+    const programs = installedPrograms(context);
     const requestsMax = context.isQuick ? 100_000 : REQUESTS_MAX;
     const synthetic = syntheticTraces(Math.min(requestsMax, SYNTHETIC_REQUESTS));
     const real = context.tracesFolder === undefined ? [] : await readTraces(context.tracesFolder, requestsMax);
     if (real.length === 0) context.note('no real traces (--traces DIR): hits.misses is skipped, synthetic traces only');
     return [
-      ...figures('hits.misses', await measureAll(context, names, real)),
-      ...figures('hits.synthetic', await measureAll(context, names, synthetic)),
+      ...figures('hits.misses', await measureAll(context, programs, real)),
+      ...figures('hits.synthetic', await measureAll(context, programs, synthetic)),
     ];
   },
 };
 
-async function measureAll(context: Context, names: readonly TargetName[], traces: readonly Trace[]): Promise<Misses[]> {
-  const folder = await mkdtemp(join(tmpdir(), 'henge-trace-'));
-  context.defer(() => rm(folder, { recursive: true, force: true }));
+async function measureAll(context: Context, programs: Programs, traces: readonly Trace[]): Promise<Misses[]> {
   const results: Misses[] = [];
   for (const trace of traces) {
-    const file = join(folder, trace.name);
-    await writeFile(file, requestsOf(trace));
-    for (const cell of cellsOf(context, trace)) results.push(await measureCell(context, names, cell, file));
+    for (const cell of cellsOf(context, trace)) results.push(await measureCell(context, programs, cell));
   }
   return results;
 }
@@ -83,34 +77,17 @@ function cellsOf(context: Context, trace: Trace): Cell[] {
     .filter(({ capacityBytes }) => capacityBytes >= HENGE_BYTES_MIN);
 }
 
-async function measureCell(
-  context: Context,
-  names: readonly TargetName[],
-  { trace, capacityBytes }: Cell,
-  file: string,
-): Promise<Misses> {
+async function measureCell(context: Context, programs: Programs, { trace, capacityBytes }: Cell): Promise<Misses> {
   const misses = new Map<TargetName | 'lru', number>([['lru', lruMisses(trace, capacityBytes, OVERHEAD_BYTES)]]);
-  for (const name of names) {
+  for (const [name, program] of programs) {
     if (name !== 'henge' && capacityBytes < PEER_BYTES_MIN) continue;
-    const target = await start(context, name, { memoryBytes: capacityBytes });
-    const result = await replay(target, file);
-    await target.stop();
+    const result = await measureHits(context, program, { ...trace, memoryBytes: capacityBytes });
     misses.set(name, result.misses);
     if (result.refused > 0) context.note(`${name} refused ${result.refused} sets: ${result.refusal}`);
   }
   const told = [...misses].map(([name, count]) => `${name} ${(count / trace.items.length).toFixed(4)}`);
   context.note(`${trace.name} at ${formatNumber(capacityBytes / MIB)} MiB, miss ratios: ${told.join(', ')}`);
   return misses;
-}
-
-/** The trace in the format of bench/native/replay.h: item and size, 4 bytes each. */
-function requestsOf({ items, valueBytes }: Trace): Uint8Array {
-  const words = new Uint32Array(items.length * 2);
-  for (const [index, item] of items.entries()) {
-    words[2 * index] = item;
-    words[2 * index + 1] = valueBytes[item] ?? 1;
-  }
-  return new Uint8Array(words.buffer);
 }
 
 /** Geometric mean of the cells' miss ratios, with the misses of all cells together, and the worst cell against LRU. */

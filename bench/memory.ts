@@ -1,48 +1,41 @@
-/**
- * Memory per item: how much each server grows by a million items with 20-byte keys and 100-byte values. The size comes
- * from /proc (proportional set size of the process and its children), so headers, index, allocator overhead and
- * half-empty pages all count. Henge reserves its memory when it starts, so what its metrics call free does not count.
- */
+/** Memory per item for a million items with 20-byte keys, 100-byte values and no TTL. */
 import { formatNumber } from '../src/bench/report/index.js';
+import { type Program, placeOf, startServers } from './compare/contenders/index.js';
 import { fill, load } from './load/native.js';
+import { bytesPerItem } from './measure/memory.js';
+import { installedPrograms } from './measure/programs.js';
 import type { Context, Measurement, Suite } from './suite.js';
-import { installed, start, type TargetName } from './targets/targets.js';
+import type { TargetName } from './targets/targets.js';
 
 const ITEMS = 1_000_000;
 const ITEMS_QUICK = 200_000;
+const SHAPE = { nodes: 1, copies: 1, memoryBytes: 2 ** 30 };
 
 export const memorySuite: Suite = {
   name: 'memory',
   summary: 'bytes of memory for an item, against redis-server and memcached',
   async run(context) {
-    const names = await installed(context, ['henge', 'redis-server', 'memcached']);
     const bytes = new Map<TargetName, number>();
-    for (const name of names) bytes.set(name, await bytesPerItem(context, name));
+    for (const [name, program] of installedPrograms(context)) bytes.set(name, await measure(context, program));
     return figures(bytes);
   },
 };
 
-async function bytesPerItem(context: Context, name: TargetName): Promise<number> {
+async function measure(context: Context, program: Program): Promise<number> {
   const items = context.isQuick ? ITEMS_QUICK : ITEMS;
-  const target = await start(context, name);
-  // One key and some gets come first, so that memory which a server allocates once for any client does not count.
-  await fill(target, 1);
-  await load(target, { keys: 1, 'set-share': 0, connections: 1, depth: 64, seconds: 1 });
-  const usedBytes = async (): Promise<number> =>
-    target.memoryBytes() - (name === 'henge' ? await freeBytes(target.httpPort) : 0);
-  const before = await usedBytes();
-  await fill(target, items);
-  const bytes = ((await usedBytes()) - before) / items;
-  context.note(`${name}: ${formatNumber(bytes)} bytes per item, ${formatNumber(before)} bytes before the first`);
-  await target.stop();
+  const servers = await startServers(context, program, SHAPE);
+  const place = placeOf(servers);
+  const bytes = await bytesPerItem(servers, {
+    async warmUp() {
+      await fill(place, 1);
+      await load(place, { keys: 1, 'set-share': 0, connections: 1, depth: 64, seconds: 1 });
+      return 1;
+    },
+    store: () => fill(place, 1 + items).then(() => items),
+  });
+  context.note(`${program.name}: ${formatNumber(bytes)} bytes per item`);
+  await servers.stop();
   return bytes;
-}
-
-async function freeBytes(httpPort: number): Promise<number> {
-  const metrics = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
-  const [, bytes] = /^henge_memory_bytes\{.*kind="free".*\} (.+)$/m.exec(metrics) ?? [];
-  if (bytes === undefined) throw new Error('the node does not report its free memory');
-  return Number(bytes);
 }
 
 function figures(bytes: ReadonlyMap<TargetName, number>): Measurement[] {

@@ -6,9 +6,8 @@
  * the result as for an HTTP response. A string that is cheap to make but dear to use, such as a rope, shows there.
  */
 
-import type { ValueCase } from './load/value-round.js';
 import { chosen, type Suite } from './suite.js';
-import { compareValues } from './values.js';
+import { compareValues, type ValueCase } from './values.js';
 
 /** Unreported cases at the start. V8's young generation grows for a second, and reads are slower meanwhile. */
 const WARM_UPS = 3;

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { formatNumber } from '../src/bench/report/index.js';
 import { fill } from './load/native.js';
 import { nativeRounds } from './load/native-rounds.js';
-import { runRound } from './load/round.js';
+import { runRound } from './measure/client.js';
 import { MAIN } from './paths.js';
 import { type Context, type Measurement, roundsOf, type Suite, versus } from './suite.js';
 import type { Target } from './targets/process.js';
@@ -58,12 +58,13 @@ export const tlsSuite: Suite = {
 async function clientFigure(context: Context, sides: readonly Side[]): Promise<Measurement> {
   const id = 'tls.inflight64';
   const [rounds, durationMs] = context.isQuick ? [3, 1_500] : [9, 4_000];
-  const shape = { inFlight: IN_FLIGHT, keys: KEYS, seed: 1, warmUpMs: durationMs / 4, durationMs, isFilling: true };
+  const traffic = { kind: 'strings', keys: KEYS } as const;
+  const load = { traffic, inFlight: IN_FLIGHT, warmupMs: durationMs / 4, durationMs, isFilling: true };
   const speeds = await roundsOf(sides, rounds, async ({ name, target, tls }, round) => {
     const seeds = [`${target.host}:${target.port}`];
-    const { operationsPerSecond } = await runRound({ ...shape, driver: 'henge', seeds, ca: tls?.ca });
-    context.note(`${id} round ${round + 1} ${name}: ${formatNumber(Math.round(operationsPerSecond))} ops/s`);
-    return operationsPerSecond;
+    const { perSecond } = await runRound({ client: 'henge', seeds, ca: tls?.ca }, load);
+    context.note(`${id} round ${round + 1} ${name}: ${formatNumber(Math.round(perSecond))} ops/s`);
+    return perSecond;
   });
   return versus(speeds, PLAIN)(id, 'ops/s', Number);
 }

@@ -7,13 +7,21 @@
  * process that runs all cases in turn. The suite uses the `node` and the `redis-server` in PATH.
  */
 
+import type { LoadResult } from '../src/bench/load/index.js';
 import { median } from '../src/bench/report/index.js';
-import type { DriverName } from './load/driver.js';
-import { runValueRound, type ValueCase } from './load/value-round.js';
+import type { ClientName } from './compare/contenders/index.js';
+import type { ValueTraffic } from './load/traffic.js';
+import { ClientProcess, fillServers } from './measure/client.js';
+import type { Connection } from './measure/load-process.js';
 import { alternate, type Context, chosen, type Measurement, type Suite } from './suite.js';
 import { versionOf } from './targets/process.js';
 import { CORES, installed, start } from './targets/targets.js';
 import { packageVersion } from './versions.js';
+
+export interface ValueCase extends Omit<ValueTraffic, 'kind'> {
+  readonly name: string;
+  readonly inFlight: number;
+}
 
 /** Keys far outnumber the calls in flight, so that few reads of one key can share a request. */
 const CASES: readonly ValueCase[] = [
@@ -29,7 +37,7 @@ const CASES: readonly ValueCase[] = [
 const PEERS = ['ioredis', 'ioredis-auto', 'node-redis'] as const;
 
 interface Side {
-  readonly driver: DriverName;
+  readonly driver: ClientName;
   readonly seed: string;
   /** Calls a second, by round and case. */
   readonly speeds: number[][];
@@ -44,35 +52,47 @@ export const valuesSuite: Suite = {
 interface Comparison {
   readonly suite: string;
   readonly cases: readonly ValueCase[];
-  readonly peers: readonly DriverName[];
+  readonly peers: readonly ClientName[];
 }
 
 /** Calls a second in each case, against the fastest of the peers. */
 export async function compareValues(context: Context, { suite, cases, peers }: Comparison): Promise<Measurement[]> {
   const sides = await startSides(context, cases, peers);
-  const [rounds, warmUpMs, durationMs] = context.isQuick ? [2, 200, 300] : [5, 500, 1_500];
+  const [rounds, warmupMs, durationMs] = context.isQuick ? [2, 200, 300] : [5, 500, 1_500];
   await alternate(sides, rounds, async ({ driver, seed, speeds }, round) => {
-    const results = await runValueRound({ driver, seed, cases, timing: { warmUpMs, durationMs } });
+    // One process runs all cases, so the client's code sees values of several shapes, as it does in an app.
+    await using client = new ClientProcess(connectionOf(driver, seed));
+    const results: LoadResult[] = [];
+    for (const test of cases) {
+      await client.open(trafficOf(test));
+      results.push(await client.run({ inFlight: test.inFlight, warmupMs, durationMs, isStrict: true }));
+    }
     if (results.some(({ misses }) => misses > 0)) throw new Error(`${driver} missed keys that had been set`);
-    speeds.push(results.map(({ operationsPerSecond }) => operationsPerSecond));
-    const costs = results.map((result, at) => `${cases[at]?.name} ${result.cpuMicrosecondsPerOperation.toFixed(1)}`);
+    speeds.push(results.map(({ perSecond }) => perSecond));
+    const costs = results.map((result, at) => `${cases[at]?.name} ${result.cpuUsPerCall.toFixed(1)}`);
     context.note(`round ${round + 1}, ${driver}, us of CPU an operation: ${costs.join(', ')}`);
   });
   return cases.map(({ name }, at) => compare(`${suite}.${name}`, sides, at));
+}
+
+const trafficOf = (test: ValueCase): ValueTraffic => ({ kind: 'values', ...test });
+
+function connectionOf(client: ClientName, seed: string): Connection {
+  return { client, seeds: [seed], options: { deadlineMs: 10_000 } };
 }
 
 /** Starts and fills the servers. Henge's side is the first. */
 async function startSides(
   context: Context,
   cases: readonly ValueCase[],
-  peers: readonly DriverName[],
+  peers: readonly ClientName[],
 ): Promise<Side[]> {
   const sides: Side[] = [];
   const distinct = cases.filter(({ value }, at) => cases.findIndex((other) => other.value === value) === at);
   for (const name of await installed(context, ['henge', 'redis-server'])) {
     const seed = `127.0.0.1:${(await start(context, name, { core: CORES.server })).port}`;
     const drivers = name === 'henge' ? ([name] as const) : peers;
-    await runValueRound({ driver: name === 'henge' ? name : 'node-redis', seed, cases: distinct });
+    await fillServers(connectionOf(name === 'henge' ? name : 'node-redis', seed), distinct.map(trafficOf));
     sides.push(...drivers.map((driver) => ({ driver, seed, speeds: [] })));
   }
   context.note(`Node ${process.version}, redis-server ${versionOf('redis-server') ?? 'missing'}`);

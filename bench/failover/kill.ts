@@ -9,13 +9,13 @@
 import type { Audit } from '../../src/bench/ledger/index.js';
 import type { Phase } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
+import { killNode, type Victim } from '../measure/membership.js';
 import type { Context, Measurement } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import { startEtcd } from '../targets/etcd.js';
 import { figure, LOAD, ratePerSecond, sleep, sum, tell, tellOfEpochs, WARM_UP_MS } from './load.js';
 
 type RegistryKind = 'directory' | 'etcd';
-type Victim = 'ordinary' | 'coordinator';
 type Ack = 'one' | 'quorum';
 
 /** Longer than the slowest failover that still meets its goal. */
@@ -60,9 +60,8 @@ async function killOne(context: Context, { registry, role, ack }: Round): Promis
   const load = await PacedProcess.start(context, cluster.seeds, { ...LOAD, ack });
   await sleep(WARM_UP_MS);
   tell(context, `kill, ${registry}, ${ack}: before`, await load.mark());
-  const victim = nameOf(cluster, role);
   const killedAtMs = performance.now();
-  await cluster.node(victim).kill();
+  const victim = killNode(cluster, role);
   await sleep(WATCHED_MS);
   const phase = await load.mark();
   tell(context, `kill, ${registry}, ${ack}: ${victim} (${role}) is dead`, phase);
@@ -74,11 +73,4 @@ async function killOne(context: Context, { registry, role, ack }: Round): Promis
   const group = phase.groups[load.leaders.indexOf(victim)];
   if (group === undefined) throw new Error(`${victim} led no key`);
   return { phase, verdict, resumedMs: group.gapMs, slowestMs: group.slowestMs };
-}
-
-function nameOf({ nodes }: BenchCluster, role: Victim): string {
-  const coordinator = nodes.find(({ log }) => log.some(({ event }) => event === 'coordinator'));
-  const node = role === 'coordinator' ? coordinator : nodes.findLast((one) => one !== coordinator);
-  if (node === undefined) throw new Error('no node coordinates');
-  return node.name;
 }

@@ -1,14 +1,14 @@
 /** The client that a paced load uses: Henge's, or that of ioredis for Redis Cluster behind the same interface. */
-import { once } from 'node:events';
-import type { Cluster } from 'ioredis';
+
 import { type ConnectOptions, Henge } from '../../src/index.js';
+import { openDriver } from '../compare/contenders/drivers.js';
 
 export type CallersName = 'henge' | 'redis-cluster';
 
 export interface Callers {
-  get(key: string, options?: { readonly deadlineMs?: number }): Promise<unknown>;
+  get(key: string, options?: { readonly deadlineMs?: number | undefined }): Promise<unknown>;
   set(key: string, value: string, options?: object): Promise<unknown>;
-  increment(key: string, by: number, options?: object): Promise<unknown>;
+  increment(key: string, by: 1, options?: object): Promise<unknown>;
   on(event: 'degraded', listener: (count: number) => void): unknown;
   close(): Promise<void>;
 }
@@ -18,36 +18,18 @@ export function connectCallers(
   seeds: readonly string[],
   options: ConnectOptions = {},
 ): Promise<Callers> {
-  return name === 'henge' ? Henge.connect({ ...options, seeds }) : RedisCallers.connect(seeds);
+  return name === 'henge' ? Henge.connect({ ...options, seeds }) : connectRedis(seeds);
 }
 
 /** ioredis with its defaults. It follows slots that moved, and knows neither acknowledgement levels nor deadlines. */
-class RedisCallers implements Callers {
-  private constructor(private readonly cluster: Cluster) {}
-
-  static async connect(seeds: readonly string[]): Promise<RedisCallers> {
-    const ioredis = await import('ioredis');
-    const cluster = new ioredis.Cluster([...seeds]);
-    await once(cluster, 'ready');
-    return new RedisCallers(cluster);
-  }
-
-  async get(key: string): Promise<string | undefined> {
-    return (await this.cluster.get(key)) ?? undefined;
-  }
-
-  set(key: string, value: string): Promise<unknown> {
-    return this.cluster.set(key, value);
-  }
-
-  increment(key: string, by: number): Promise<unknown> {
-    return this.cluster.incrby(key, by);
-  }
-
-  /** No events: in this Redis Cluster no replica answers for a master. */
-  on(): void {}
-
-  async close(): Promise<void> {
-    await this.cluster.quit();
-  }
+async function connectRedis(seeds: readonly string[]): Promise<Callers> {
+  const driver = await openDriver({ client: 'ioredis', seeds, isCluster: true }, 'text');
+  return {
+    get: driver.get,
+    set: (key, value) => driver.set(key, value, 0),
+    increment: (key) => driver.increment(key, 0),
+    // In this Redis Cluster no replica answers for a master, so there are no events.
+    on: () => undefined,
+    close: driver.close,
+  };
 }

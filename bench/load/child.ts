@@ -3,14 +3,19 @@ import { type ChildProcess, execFile, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { loadCommand } from '../compare/contenders/conditions.js';
 import { compiledScript } from '../paths.js';
 import type { Context } from '../suite.js';
 import { freePort, launch, pinned, type Target } from '../targets/process.js';
 import { CORES } from '../targets/targets.js';
 
+/** A core's number, or the cores that `compare` keeps for its load. */
+export type Core = number | 'load';
+
 /** Starts a script that talks by messages: on this core, or on all. It ends with the suite at the latest. */
-export function forkScript(context: Context, name: string, job: unknown, core?: number): ChildProcess {
-  const [execPath, ...execArgv] = pinned(core, [process.execPath, ...process.execArgv]);
+export function forkScript(context: Context, name: string, job: unknown, core?: Core): ChildProcess {
+  const node: [string, ...string[]] = [process.execPath, ...process.execArgv];
+  const [execPath, ...execArgv] = core === 'load' ? loadCommand(node) : pinned(core, node);
   const child = fork(compiledScript(name), [JSON.stringify(job)], { execPath, execArgv });
   context.defer(() => void child.kill('SIGKILL'));
   return child;

@@ -8,9 +8,10 @@ import type { Audit } from '../../src/bench/ledger/index.js';
 import { whereIs } from '../../src/cli/report.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import type { Context } from '../suite.js';
+import type { Spans } from './call-log.js';
 import { type CallersName, connectCallers } from './callers.js';
-import { answerOf, forkScript, whenMain } from './child.js';
-import { keyNames, PacedLoad, type PacedOptions, type Phase } from './paced.js';
+import { answerOf, type Core, forkScript, whenMain } from './child.js';
+import { keyNames, type LoadTimeline, PacedLoad, type PacedOptions, type Phase } from './paced.js';
 
 interface Order {
   readonly callers: CallersName;
@@ -19,16 +20,22 @@ interface Order {
   readonly options: ConnectOptions;
 }
 
-type Answer = { readonly kind: 'begun'; readonly leaders: readonly string[] } | Marked | Judged;
+type Answer = { readonly kind: 'begun'; readonly leaders: readonly string[]; readonly at: number } | Marked | Judged;
 type Marked = { readonly kind: 'marked'; readonly phase: Phase };
-type Judged = { readonly kind: 'judged'; readonly phase: Phase; readonly verdict: Audit };
-type Wish = 'mark' | 'stop';
+type Judged = {
+  readonly kind: 'judged';
+  readonly phase: Phase;
+  readonly verdict: Audit;
+  readonly timeline: LoadTimeline | undefined;
+};
+type Wish = { readonly kind: 'mark' } | { readonly kind: 'stop'; readonly spans: Spans | undefined };
 
 export class PacedProcess {
   private constructor(
     private readonly child: ChildProcess,
     /** Names of the nodes, in the order of the groups of a phase. */
     readonly leaders: readonly string[],
+    private readonly beganAt: number,
   ) {}
 
   /** Fills the keys and starts the load. Its process ends with the suite at the latest. */
@@ -38,25 +45,30 @@ export class PacedProcess {
     load: PacedOptions,
     callers: CallersName = 'henge',
     options: ConnectOptions = {},
-    core?: number,
+    core?: Core,
   ): Promise<PacedProcess> {
     const order: Order = { callers, seeds, load, options };
     const child = forkScript(context, 'load/paced-process', order, core);
     const begun = await answerOf<Answer>(child);
     if (begun.kind !== 'begun') throw new Error('the load answered before it was asked');
-    return new PacedProcess(child, begun.leaders);
+    return new PacedProcess(child, begun.leaders, begun.at);
+  }
+
+  /** The clock of the timeline. */
+  get elapsedMs(): number {
+    return Date.now() - this.beganAt;
   }
 
   /** Ends the current phase and begins the next one. */
   async mark(): Promise<Phase> {
-    const answer = await this.#ask('mark');
+    const answer = await this.#ask({ kind: 'mark' });
     if (answer.kind !== 'marked') throw new Error(`the load answered ${answer.kind}`);
     return answer.phase;
   }
 
-  /** Ends the load and reads all keys. */
-  async stop(): Promise<{ readonly phase: Phase; readonly verdict: Audit }> {
-    const answer = await this.#ask('stop');
+  /** Ends the load and reads all keys. A timeline gives the p99 of the two spans. */
+  async stop(spans?: Spans): Promise<Judged> {
+    const answer = await this.#ask({ kind: 'stop', spans });
     if (answer.kind !== 'judged') throw new Error(`the load answered ${answer.kind}`);
     return answer;
   }
@@ -77,16 +89,18 @@ async function serve({ callers, seeds, load, options }: Order): Promise<void> {
   const groups = new Map(places.map(({ key, node }) => [key, leaders.indexOf(node)]));
   const paced = new PacedLoad(client, load, (name) => groups.get(name) ?? 0);
   await paced.fill();
-  paced.start();
+  await paced.start();
   const tell = (answer: Answer) => process.send?.(answer);
   process.on('message', async (wish: Wish) => {
-    if (wish === 'mark') return tell({ kind: 'marked', phase: paced.mark() });
+    if (wish.kind === 'mark') return tell({ kind: 'marked', phase: paced.mark() });
     await paced.stop();
-    tell({ kind: 'judged', phase: paced.mark(), verdict: await paced.judge() });
+    const phase = paced.mark();
+    const timeline = wish.spans && (await paced.timeline(wish.spans));
+    tell({ kind: 'judged', phase, timeline, verdict: await paced.judge() });
     await client.close();
     process.disconnect();
   });
-  tell({ kind: 'begun', leaders });
+  tell({ kind: 'begun', leaders, at: Date.now() });
 }
 
 await whenMain(import.meta.url, serve);

@@ -7,18 +7,24 @@
  * the longest time without one.
  */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type Audit, Ledger, type State } from '../../src/bench/ledger/index.js';
-import { generate, inLanes, Latencies, type Outcome } from '../../src/bench/load/index.js';
+import { generate, inLanes, Latencies, type Outcome, type Run, type Sample } from '../../src/bench/load/index.js';
 import type { AckLevel } from '../../src/index.js';
 import { slotOf } from '../../src/ring/index.js';
+import { CallLog, type CallSummary, type Spans } from './call-log.js';
 import type { Callers } from './callers.js';
-import { VALUE_BYTES } from './driver.js';
+import { VALUE_BYTES } from './items.js';
 
 /** Requests are issued in batches, one every PORTION_MS. */
 const PORTION_MS = 2;
 /** Bounds the requests in flight. More of them would mean that answers are missing because of a bug. */
 const OPEN_MAX = 100_000;
-const FILL_AT_ONCE = 512;
+const FILL_AT_ONCE = 128;
+const SAMPLE_MS = 250;
+/** How long each read of the audit may wait for the cluster to recover. */
+const RECOVERY_MS_MAX = 30_000;
+const RETRY_MS = 100;
 const ERRORS_MAX = 20;
 
 export interface PacedOptions {
@@ -26,8 +32,14 @@ export interface PacedOptions {
   readonly writeShare: number;
   readonly ack: AckLevel;
   readonly keys: number;
-  /** The deadline of writes. Reads have the client's default deadline. */
-  readonly writeDeadlineMs: number;
+  /** The deadline of writes, in place of the client's default that reads have. */
+  readonly writeDeadlineMs?: number;
+  /** 100 by default. */
+  readonly valueBytes?: number;
+  /** Writes take the keys in turn, not at random, so that no later write hides the loss of an earlier one. */
+  readonly writesInTurn?: boolean;
+  /** Logs every call after a warm-up, and starts each at its own time instead of in batches. */
+  readonly timeline?: { readonly warmUpMs: number };
   /** One key in COUNTER_EVERY is a counter, whose writes are increments. */
   readonly hasCounters?: boolean;
   /** A bitmap in base64 of the slots to use: slot s is bit s & 7 of byte s >> 3. All slots by default. */
@@ -64,6 +76,10 @@ export interface Phase {
   readonly notIssued: number;
   /** Keys with an acknowledged write, each once. Empty unless `tellsWrittenKeys`. */
   readonly writtenKeys: readonly number[];
+}
+
+export interface LoadTimeline extends CallSummary {
+  readonly samples: readonly Sample[];
 }
 
 export interface GroupWrites {
@@ -105,7 +121,10 @@ export class PacedLoad {
   #recorder: Recorder;
   #open = 0;
   readonly #stop = new AbortController();
-  #running: Promise<unknown> = Promise.resolve();
+  #running: Promise<Run> | undefined;
+  #log: CallLog | undefined;
+  #calls = 0;
+  #writes = 0;
 
   /** @param groupOf returns the index of a key's group */
   constructor(client: Callers, options: PacedOptions, groupOf: (name: string) => number) {
@@ -125,18 +144,21 @@ export class PacedLoad {
   /** Writes every key once, so that reads find values. */
   async fill(): Promise<void> {
     await inLanes(this.#names.keys(), FILL_AT_ONCE, (key) => this.#write(key));
-    this.mark();
+    const { failedWrites, errors } = this.mark();
+    if (failedWrites > 0) throw new Error(`${failedWrites} writes of the fill failed: ${Object.keys(errors)[0]}`);
   }
 
-  start(): void {
-    this.#running = generate({
-      operation: () => this.#issue(),
-      rate: this.#options.ratePerSecond,
-      batchMs: PORTION_MS,
-      inFlight: Number.POSITIVE_INFINITY,
-      durationMs: Number.POSITIVE_INFINITY,
-      signal: this.#stop.signal,
-    });
+  /** Resolves when the load runs, which for a timeline is after its warm-up. */
+  async start(): Promise<void> {
+    const { ratePerSecond: rate, timeline } = this.#options;
+    const pace = timeline === undefined ? { batchMs: PORTION_MS } : { intervalMs: SAMPLE_MS };
+    const operation = (dueAtMs: number) => this.#issue(dueAtMs);
+    const load = { ...pace, operation, rate, inFlight: Number.POSITIVE_INFINITY };
+    if (timeline !== undefined) {
+      await generate({ ...load, durationMs: timeline.warmUpMs });
+      this.#log = new CallLog();
+    }
+    this.#running = generate({ ...load, durationMs: Number.POSITIVE_INFINITY, signal: this.#stop.signal });
   }
 
   /** Ends a phase and begins the next one. A request counts in the phase in which it ends. */
@@ -152,13 +174,22 @@ export class PacedLoad {
     await this.#running;
   }
 
+  /** Resolves after the load has stopped; to undefined without the option `timeline`. */
+  async timeline(spans: Spans): Promise<LoadTimeline | undefined> {
+    const run = await this.#running;
+    return run && this.#log && { samples: run.tally.samples, ...this.#log.summary(spans) };
+  }
+
   /** Reads every key and compares it with the acknowledged writes. */
   judge(): Promise<Audit> {
     return this.#ledger.audit(async (key) => {
-      const found = await this.#client.get(this.#names[key] ?? '', {
-        deadlineMs: this.#options.writeDeadlineMs,
-      });
-      return stateOf(found);
+      for (const untilMs = performance.now() + RECOVERY_MS_MAX; ; await sleep(RETRY_MS)) {
+        try {
+          return stateOf(await this.#client.get(this.#names[key] ?? '', { deadlineMs: this.#options.writeDeadlineMs }));
+        } catch (error) {
+          if (performance.now() > untilMs) throw error;
+        }
+      }
     });
   }
 
@@ -170,54 +201,63 @@ export class PacedLoad {
     return new Recorder(this.#groupCount, this.#options.tellsWrittenKeys === true);
   }
 
-  /** The recorder keeps the results by phase, so the generator's own tally is not read. */
-  async #issue(): Promise<Outcome> {
+  async #issue(dueAtMs: number): Promise<Outcome> {
+    const { keys, writeShare, writesInTurn } = this.#options;
+    const isWriteDue = this.#writes < ++this.#calls * writeShare;
+    if (isWriteDue) this.#writes++;
+    const key = isWriteDue && writesInTurn ? this.#writes % keys : Math.floor(Math.random() * keys);
+    const isWrite = isWriteDue && this.#isWriting[key] === 0;
+    const end = this.#log?.begin(dueAtMs, isWrite);
     if (this.#open >= OPEN_MAX) {
       this.#recorder.notIssued++;
       return { failure: 'NOT_ISSUED' };
     }
-    const key = Math.floor(Math.random() * this.#options.keys);
-    const isWrite = Math.random() < this.#options.writeShare && this.#isWriting[key] === 0;
-    await (isWrite ? this.#write(key) : this.#read(key));
+    this.#open++;
+    const isDone = await (isWrite ? this.#write(key) : this.#read(key));
+    this.#open--;
+    end?.(isDone);
+    if (!isDone) return { failure: 'FAILED' };
     return isWrite ? 'written' : 'hit';
   }
 
-  async #write(key: number): Promise<void> {
+  /** Resolves to whether it succeeded, as does #read. */
+  async #write(key: number): Promise<boolean> {
     const begunAtMs = performance.now();
     this.#isWriting[key] = 1;
-    this.#open++;
-    const { ack, writeDeadlineMs } = this.#options;
+    const { ack, writeDeadlineMs, valueBytes = VALUE_BYTES } = this.#options;
+    const valueFor = (number: number) => `${number}`.padEnd(valueBytes);
     const name = this.#names[key] ?? '';
     const options = { ack, deadlineMs: writeDeadlineMs };
     try {
       if (this.#isCounter(key)) await this.#ledger.write(key, 'add', () => this.#client.increment(name, 1, options));
       else await this.#ledger.write(key, 'set', (number) => this.#client.set(name, valueFor(number), options));
       this.#recorder.wrote(key, this.#groups[key] ?? 0, performance.now() - begunAtMs);
+      return true;
     } catch (error) {
       this.#recorder.failedWrites++;
       this.#recorder.met('write', error);
+      return false;
+    } finally {
+      this.#isWriting[key] = 0;
     }
-    this.#isWriting[key] = 0;
-    this.#open--;
   }
 
-  async #read(key: number): Promise<void> {
+  async #read(key: number): Promise<boolean> {
     const begunAtMs = performance.now();
     const judge = this.#ledger.beginRead(key);
-    this.#open++;
     try {
       const found = await this.#client.get(this.#names[key] ?? '');
       if (found === undefined) this.#recorder.misses++;
       this.#recorder.read(performance.now() - begunAtMs, judge(stateOf(found)) !== 'right');
+      return true;
     } catch (error) {
       this.#recorder.failedReads++;
       this.#recorder.met('read', error);
+      return false;
     }
-    this.#open--;
   }
 }
 
-const valueFor = (number: number): string => `${number}`.padEnd(VALUE_BYTES);
 const stateOf = (found: unknown): State => (found === undefined ? undefined : Number(found));
 
 interface GroupTimes {

@@ -4,8 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Henge } from '../../src/index.js';
-import { keyOf } from '../load/closed.js';
-import { VALUE_BYTES } from '../load/driver.js';
+import { keyOf, VALUE_BYTES } from '../load/items.js';
 import type { Context } from '../suite.js';
 import { BenchCluster, type ClusterOptions } from '../targets/cluster.js';
 import { type LogLine, logged } from '../targets/daemon.js';

@@ -18,7 +18,7 @@ import { columns } from '../../src/bench/report/wording.js';
 import { failed, figure, ratePerSecond, sleep, sum, tell } from '../failover/load.js';
 import type { PacedOptions, Phase } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
-import { runRound } from '../load/round.js';
+import { runRound } from '../measure/client.js';
 import type { Context, Measurement } from '../suite.js';
 import type { BenchCluster } from '../targets/cluster.js';
 import { begun, ended, filledCluster } from './change.js';
@@ -89,16 +89,15 @@ export async function contractFigures(context: Context): Promise<Measurement[]> 
 /** The wanted rate, or a lower one that the machine can bear. */
 async function affordableRate(context: Context, traffic: Traffic, { capacityMs }: Times): Promise<number> {
   const { cluster, client } = await filledCluster(context, { nodes: 3, rf: RF }, 0);
-  const load = { inFlight: IN_FLIGHT, keys: LOAD_KEYS, setShare: traffic.writeShare, ack: 'one' } as const;
-  const seeds = [...cluster.seeds];
-  const times = { isFilling: true, warmUpMs: capacityMs / 2, durationMs: capacityMs, seed: 1 };
-  const { operationsPerSecond } = await runRound({ driver: 'henge', seeds, ...load, ...times });
+  const calls = { kind: 'strings', keys: LOAD_KEYS, setShare: traffic.writeShare } as const;
+  const loop = { inFlight: IN_FLIGHT, isFilling: true, warmupMs: capacityMs / 2, durationMs: capacityMs };
+  const { perSecond } = await runRound({ client: 'henge', seeds: cluster.seeds }, { traffic: calls, ...loop });
   await client.close();
   await cluster.stop();
-  const most = Math.floor(operationsPerSecond * LOAD_SHARE_MAX);
+  const most = Math.floor(perSecond * LOAD_SHARE_MAX);
   const rate = Math.min(traffic.ratePerSecond, most);
   const which = rate < traffic.ratePerSecond ? `${LOAD_SHARE_MAX * 100} % of that` : 'as wanted';
-  const capacity = formatNumber(Math.round(operationsPerSecond));
+  const capacity = formatNumber(Math.round(perSecond));
   context.note(`${traffic.name}: three nodes do ${capacity} requests/s; offered: ${formatNumber(rate)}, ${which}`);
   return rate;
 }

@@ -1,22 +1,22 @@
 /**
- * How fast items reach a joining node: the time from the publishing of the change to its end, with doubled writes,
- * catch-up and hand-over of every slot. In the same rounds Redis Cluster's own tool moves the same items to an empty
- * master with as many copies; that command is timed until the master's replica has them too. Both are timed without
- * callers, and again under the same load of reads and writes, whose p99 is reported too.
+ * How fast items reach a joining node: the time from the publishing of the change until all copies are in sync, with
+ * the hand-over of every slot. In the same rounds Redis Cluster's own tool moves the same items to an empty master with
+ * as many copies; that command is timed until the master's replica has them too. Both are timed without callers, and
+ * again under the same load of reads and writes, whose p99 is reported too.
  *
  * The result counts the copies that the new servers have at the end.
  */
 
 import { formatNumber } from '../../src/bench/report/index.js';
 import { sleep, tell, WARM_UP_MS } from '../failover/load.js';
-import { keyOf } from '../load/closed.js';
-import { VALUE_BYTES } from '../load/driver.js';
+import { keyOf, VALUE_BYTES } from '../load/items.js';
 import type { PacedOptions } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
+import { type Cluster, measureJoin } from '../measure/membership.js';
 import type { Context, Measurement } from '../suite.js';
 import { isInstalled, versionOf } from '../targets/process.js';
 import { RedisCluster } from '../targets/redis-cluster.js';
-import { begun, ended, filledCluster } from './change.js';
+import { filledCluster } from './change.js';
 
 const MASTERS = 3;
 const LOAD: PacedOptions = {
@@ -54,8 +54,8 @@ export async function speedFigures(context: Context): Promise<Measurement[]> {
   const theirs = new Map<Kind, Move[]>(KINDS.map((kind) => [kind, []]));
   for (let round = 0; round < rounds; round++) {
     for (const [kind, moves] of ours) {
-      moves.push(await join(context, kind, keys));
-      if (hasRedis) theirs.get(kind)?.push(await spread(context, kind, keys));
+      moves.push(await join(context, kind, await filledHenge(context, kind, keys)));
+      if (hasRedis) theirs.get(kind)?.push(await join(context, kind, await filledRedis(context, kind, keys)));
     }
   }
   return [...ours].flatMap(([kind, moves]) => figuresOf(kind, moves, theirs.get(kind) ?? []));
@@ -72,40 +72,31 @@ function figuresOf({ name, load }: Kind, ours: readonly Move[], theirs: readonly
   return load === undefined ? [speed] : [speed, measurement(`${name}.p99`, 'ms', ({ p99Ms }) => p99Ms)];
 }
 
-async function join(context: Context, { name, rf, load }: Kind, keys: number): Promise<Move> {
-  const { cluster, client } = await filledCluster(context, { nodes: MASTERS, rf }, keys);
-  const paced = load && (await PacedProcess.start(context, cluster.seeds, load));
+async function join(context: Context, { name, rf, load }: Kind, cluster: Cluster): Promise<Move> {
+  const callers = cluster instanceof RedisCluster ? 'redis-cluster' : 'henge';
+  const paced = load && (await PacedProcess.start(context, cluster.seeds, load, callers));
   if (paced !== undefined) await sleep(context.isQuick ? 1_000 : WARM_UP_MS);
-  const sinceMs = performance.now();
-  const { name: joining } = await cluster.join('d');
-  const begunAtMs = await begun(cluster, sinceMs);
-  await paced?.mark();
-  const seconds = ((await ended(cluster, begunAtMs, 'abcd')) - begunAtMs) / 1_000;
+  const onMove = () => paced?.mark();
+  const { copiesMoved, seconds } = await measureJoin(cluster, { rf, onMove, redisMethod: 'rebalance' });
   const phase = await paced?.mark();
-  if (phase !== undefined) tell(context, `${name}: while it joins`, phase);
-  const { items } = (await client.stats(joining)) as { readonly items: number };
+  if (phase !== undefined) tell(context, `${name}, ${callers}: during the join`, phase);
   await paced?.stop();
-  await client.close();
   await cluster.stop();
-  context.note(`${name}: ${formatNumber(items)} copies in ${seconds.toFixed(2)} s`);
-  return { perSecond: items / seconds, p99Ms: phase?.callMs.p99 ?? Number.NaN };
+  context.note(`${name}, ${callers}: ${formatNumber(copiesMoved)} copies in ${seconds.toFixed(2)} s`);
+  return { perSecond: copiesMoved / seconds, p99Ms: phase?.callMs.p99 ?? Number.NaN };
 }
 
-async function spread(context: Context, { rf, load }: Kind, keys: number): Promise<Move> {
+async function filledHenge(context: Context, { rf }: Kind, keys: number): Promise<Cluster> {
+  const { cluster, client } = await filledCluster(context, { nodes: MASTERS, rf }, keys);
+  await client.close();
+  return cluster;
+}
+
+async function filledRedis(context: Context, { rf }: Kind, keys: number): Promise<Cluster> {
   const cluster = await RedisCluster.start(context, MASTERS, { replicas: rf - 1 });
   await cluster.fill(
     Array.from({ length: keys }, (_, index) => keyOf(index)),
     'v'.repeat(VALUE_BYTES),
   );
-  await cluster.add();
-  const paced = load && (await PacedProcess.start(context, cluster.seeds, load, 'redis-cluster'));
-  if (paced !== undefined) await sleep(context.isQuick ? 1_000 : WARM_UP_MS);
-  await paced?.mark();
-  const { copiesMoved, seconds } = await cluster.rebalance();
-  const phase = await paced?.mark();
-  if (phase !== undefined) tell(context, 'redis-cli rebalance: meanwhile', phase);
-  await paced?.stop();
-  await cluster.stop();
-  context.note(`redis-cli rebalance: ${formatNumber(copiesMoved)} copies in ${seconds.toFixed(2)} s`);
-  return { perSecond: copiesMoved / seconds, p99Ms: phase?.callMs.p99 ?? Number.NaN };
+  return cluster;
 }

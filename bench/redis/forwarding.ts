@@ -8,7 +8,7 @@ import { formatNumber } from '../../src/bench/report/index.js';
 import { Henge } from '../../src/index.js';
 import { SLOTS } from '../../src/ring/index.js';
 import { HENGE, type Program, startServers } from '../compare/contenders/index.js';
-import { runRound } from '../load/round.js';
+import { runRound } from '../measure/client.js';
 import { alternate, type Case, type Context, type Measurement } from '../suite.js';
 import type { BenchCluster } from '../targets/cluster.js';
 import { total } from '../targets/copies.js';
@@ -69,13 +69,13 @@ async function moveSlotsFrom(entry: Node, cluster: BenchCluster): Promise<void> 
 async function matchClients(context: Context, entry: Node, leader: Node): Promise<Measurement> {
   const id = 'redis.forwarded.client';
   const [rounds, durationMs] = context.isQuick ? [3, 600] : [9, 3_000];
-  const load = { inFlight: IN_FLIGHT, keys: KEYS / 10, seed: 1, warmUpMs: durationMs / 2, durationMs };
+  const traffic = { kind: 'strings', keys: KEYS / 10, leader: leader.name } as const;
+  const load = { traffic, inFlight: IN_FLIGHT, warmupMs: durationMs / 2, durationMs, isFilling: true };
   const rates = { always: [] as number[], never: [] as number[] };
   await alternate(['always', 'never'] as const, rounds, async (forward, round) => {
-    const route = { seeds: [entry.address], leader: leader.name, forward };
-    const { operationsPerSecond } = await runRound({ ...load, ...route, driver: 'henge', isFilling: true });
-    rates[forward].push(operationsPerSecond);
-    context.note(`${id} round ${round + 1} forward ${forward}: ${formatNumber(Math.round(operationsPerSecond))} /s`);
+    const { perSecond } = await runRound({ client: 'henge', seeds: [entry.address], options: { forward } }, load);
+    rates[forward].push(perSecond);
+    context.note(`${id} round ${round + 1} forward ${forward}: ${formatNumber(Math.round(perSecond))} /s`);
   });
   return { id, unit: 'ops/s', values: rates.always, against: { name: 'direct', values: rates.never } };
 }

@@ -12,7 +12,7 @@ import { whereIs } from '../../src/cli/report.js';
 import { Henge } from '../../src/index.js';
 import { ITEM_RECORD_BYTES } from '../../src/protocol/index.js';
 import { figure, sleep, sum, WARM_UP_MS } from '../failover/load.js';
-import { VALUE_BYTES } from '../load/driver.js';
+import { VALUE_BYTES } from '../load/items.js';
 import { keyName, type PacedOptions } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
 import { sentSince } from '../rebalance/restart.js';

@@ -2,10 +2,11 @@
  * The cost of copies: CPU time of the client and of the leader, and the time of a write. The load is a closed loop of
  * writes with 100-byte values.
  */
+
+import type { LoadResult } from '../../src/bench/load/index.js';
 import { formatNumber } from '../../src/bench/report/index.js';
 import type { AckLevel } from '../../src/index.js';
-import type { ClosedResult } from '../load/closed.js';
-import { type Round, runRound } from '../load/round.js';
+import { type Round, runRound } from '../measure/client.js';
 import { type Context, type Measurement, roundsOf, versus } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import { CORES } from '../targets/targets.js';
@@ -18,10 +19,10 @@ const LEADER = 'a';
 interface Side {
   readonly name: string;
   readonly cluster: BenchCluster;
-  readonly load: Pick<Round, 'inFlight' | 'ack' | 'leader'>;
+  readonly load: Plan['load'];
 }
 
-interface Result extends ClosedResult {
+interface Result extends LoadResult {
   /** CPU time of the node LEADER per write, in microseconds. */
   readonly leaderMicroseconds: number;
 }
@@ -35,8 +36,8 @@ export async function clientCpuFigures(context: Context): Promise<Measurement[]>
   ]);
   const figure = versus(await compare(context, sides), 'RF 1');
   return [
-    figure('replication.cpu', 'us/write', (result) => result.cpuMicrosecondsPerOperation),
-    figure('replication.speed', 'writes/s', (result) => result.operationsPerSecond),
+    figure('replication.cpu', 'us/write', (result) => result.cpuUsPerCall),
+    figure('replication.speed', 'writes/s', (result) => result.perSecond),
   ];
 }
 
@@ -58,8 +59,8 @@ export async function latencyFigures(context: Context): Promise<Measurement[]> {
   const ones: Side = { ...side, name: 'one', load: { inFlight: 1, ack: 'one' } };
   const figure = versus(await compare(context, [{ ...side, name: 'quorum' }, ones]), 'one');
   return [
-    figure('replication.quorum.p50', 'us', ({ p50 }) => p50),
-    figure('replication.quorum.p99', 'us', ({ p99 }) => p99),
+    figure('replication.quorum.p50', 'us', ({ latencyMs }) => latencyMs.p50 * 1_000),
+    figure('replication.quorum.p99', 'us', ({ latencyMs }) => latencyMs.p99 * 1_000),
   ];
 }
 
@@ -75,7 +76,7 @@ async function startSides(context: Context, plans: readonly Plan[]): Promise<Sid
   for (const { name, nodes, rf, load } of plans) {
     const cluster = await BenchCluster.start(context, { nodes, rf, core: CORES.server });
     const side = { name, cluster, load };
-    await measure(side, { isFilling: true, warmUpMs: 0, durationMs: 1, seed: 1 });
+    await measure(side, { isFilling: true, warmupMs: 0, durationMs: 1, seed: 1 });
     sides.push(side);
   }
   return sides;
@@ -85,12 +86,12 @@ async function startSides(context: Context, plans: readonly Plan[]): Promise<Sid
 async function compare(context: Context, sides: readonly Side[]): Promise<Result[][]> {
   const [rounds, seconds] = context.isQuick ? [3, 2] : [9, 5];
   const results = await roundsOf(sides, rounds, async (side, round) => {
-    const times = { warmUpMs: seconds * 250, durationMs: seconds * 1_000, seed: round + 1 };
+    const times = { warmupMs: seconds * 250, durationMs: seconds * 1_000, seed: round + 1 };
     const result = await measure(side, { isFilling: false, ...times });
     context.note(
-      `${side.name} round ${round + 1}: ${formatNumber(Math.round(result.operationsPerSecond))} writes/s, ` +
-        `client ${result.cpuMicrosecondsPerOperation.toFixed(2)} us, node ${LEADER} ` +
-        `${result.leaderMicroseconds.toFixed(2)} us, p50 ${result.p50} us`,
+      `${side.name} round ${round + 1}: ${formatNumber(Math.round(result.perSecond))} writes/s, ` +
+        `client ${result.cpuUsPerCall.toFixed(2)} us, node ${LEADER} ` +
+        `${result.leaderMicroseconds.toFixed(2)} us, p50 ${result.latencyMs.p50} ms`,
     );
     return result;
   });
@@ -98,13 +99,14 @@ async function compare(context: Context, sides: readonly Side[]): Promise<Result
   return results;
 }
 
-type Times = Pick<Round, 'isFilling' | 'warmUpMs' | 'durationMs' | 'seed'>;
+type Times = Pick<Round, 'isFilling' | 'warmupMs' | 'durationMs'> & { readonly seed: number };
 
-async function measure({ cluster, load }: Side, times: Times): Promise<Result> {
+async function measure({ cluster, load }: Side, { seed, ...times }: Times): Promise<Result> {
   const leader = cluster.node(LEADER);
-  const seeds = [...cluster.seeds];
+  const connection = { client: 'henge', seeds: cluster.seeds, options: { ack: load.ack } } as const;
+  const traffic = { kind: 'strings', keys: KEYS, setShare: 1, leader: load.leader, seed } as const;
   const cpuBefore = leader.cpuSeconds();
-  const result = await runRound({ driver: 'henge', seeds, setShare: 1, keys: KEYS, ...load, ...times });
+  const result = await runRound(connection, { traffic, inFlight: load.inFlight, ...times });
   const cpuSeconds = leader.cpuSeconds() - cpuBefore;
-  return { ...result, leaderMicroseconds: (cpuSeconds * 1e6) / result.operationsAll };
+  return { ...result, leaderMicroseconds: (cpuSeconds * 1e6) / (result.warmupCalls + result.calls) };
 }

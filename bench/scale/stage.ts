@@ -14,10 +14,10 @@ import type { Node } from '../targets/node.js';
 import type { KeySet } from './keys.js';
 import { countMissing, fill } from './sweep.js';
 
-const RF = 2;
+export const RF = 2;
 const LOAD: PacedOptions = { ratePerSecond: 5_000, writeShare: 0.2, ack: 'one', keys: 20_000, writeDeadlineMs: 30_000 };
 /** A step that takes longer is stuck. */
-const STEP_MS_MAX = 600_000;
+export const STEP_MS_MAX = 600_000;
 const PROGRESS_MS = 10_000;
 const POLL_MS = 20;
 /** A record's header, its place in the index, and the ends of regions, with room to spare. */

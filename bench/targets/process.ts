@@ -25,8 +25,6 @@ export interface Target {
   readonly pid: number;
   /** CPU time of the process and its living children, in seconds. */
   cpuSeconds(): number;
-  /** Memory of the process and its children in bytes. Shared pages count once (proportional set size). */
-  memoryBytes(): number;
   /** Ids of the living child processes. */
   children(): number[];
   stop(): Promise<void>;
@@ -76,7 +74,6 @@ export async function launch({ name, command, words, port, readyUrl, core }: Lau
     port,
     pid,
     cpuSeconds: () => cpuSecondsOf(pid),
-    memoryBytes: () => sum([pid, ...descendants(pid)].map(memoryBytesOf)),
     children: () => descendants(pid),
     stop: async () => {
       const workers = descendants(pid);

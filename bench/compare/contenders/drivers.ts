@@ -4,14 +4,20 @@
  * under load are changed in its favour. Each client is imported only by the process that uses it.
  */
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { type Driver, hengeDriver } from '../../../src/bench/load/index.js';
+import type { ConnectOptions } from '../../../src/index.js';
 import type { ClientName } from './clients.js';
 
 export interface Access {
   readonly client: ClientName;
   /** Each is HOST:PORT. */
   readonly seeds: readonly string[];
-  readonly isCluster: boolean;
+  readonly isCluster?: boolean;
+  /** Options of Henge's client. */
+  readonly options?: Pick<ConnectOptions, 'ack' | 'forward' | 'deadlineMs'>;
+  /** Path of the certificate authority, for Henge nodes that speak TLS. */
+  readonly ca?: string | undefined;
 }
 
 /** An application knows the type of its values: it parses JSON, and uses text and bytes as they come. */
@@ -37,7 +43,8 @@ const IN_FLIGHT_MAX = 65_536;
 export async function openDriver(access: Access, format: ValueFormat = 'json'): Promise<Driver> {
   if (access.client !== 'henge') return driverOf(await STORES[access.client](access, format === 'bytes'), format);
   const { Henge } = await import('../../../src/index.js');
-  return hengeDriver(await Henge.connect({ seeds: [...access.seeds] }));
+  const tls = access.ca !== undefined && { ca: readFileSync(access.ca) };
+  return hengeDriver(await Henge.connect({ ...access.options, tls, seeds: [...access.seeds] }));
 }
 
 const STORES: Readonly<Record<Exclude<ClientName, 'henge'>, (access: Access, isBinary: boolean) => Promise<Store>>> = {

@@ -16,4 +16,5 @@ export {
   type Shape,
   startScript,
   startServers,
+  type Tuning,
 } from './servers.js';

@@ -7,7 +7,7 @@ import { Henge } from '../../../src/index.js';
 import type { Context } from '../../suite.js';
 import { BenchCluster } from '../../targets/cluster.js';
 import { wholeAgain } from '../../targets/copies.js';
-import { descendants, freePort, launch, memoryBytesOf, type Target } from '../../targets/process.js';
+import { descendants, freePort, launch, type Target } from '../../targets/process.js';
 import { RedisCluster } from '../../targets/redis-cluster.js';
 import { CLIENTS, type ClientName, clientsOf } from './clients.js';
 import { serverPrefix } from './conditions.js';
@@ -34,8 +34,6 @@ export interface Servers {
   /** All living processes, workers included. */
   pids(): number[];
   cpuSeconds(): number;
-  /** Proportional set size of all processes. */
-  memoryBytes(): number;
   stop(): Promise<void>;
 }
 
@@ -74,7 +72,6 @@ export async function startServers(
     shape,
     pids,
     cpuSeconds: () => sumOf(cpuSecondsOfThreads),
-    memoryBytes: () => sumOf(memoryBytesOf),
   };
 }
 

@@ -1,20 +1,11 @@
-/** How much memory servers really use, whatever their own accounting says, and how large the values for them are. */
-import { readFileSync } from 'node:fs';
+/** Estimates the size of a workload's items, to choose the sizes of runs. */
 import type { Workload } from '../../../src/bench/workload/index.js';
 import { planOf } from '../../../src/bench/workload/index.js';
-import type { Servers } from '../contenders/index.js';
 
 export const MIB = 1024 * 1024;
 /** A key and a server's header, roughly. It only sizes the runs. */
 export const OVERHEAD_BYTES = 60;
 const SIZES_MAX = 1_000;
-
-/** Memory of all processes, without the pages of files: their share depends on the machine's other processes. */
-export function residentBytes(servers: Servers): number {
-  const rollups = servers.pids().map((pid) => readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8'));
-  const lines = [...rollups.join('').matchAll(/^(?:Pss_Anon|Pss_Shmem|SwapPss):\s+(\d+) kB$/gm)];
-  return lines.reduce((sum, [, kib]) => sum + Number(kib), 0) * 1024;
-}
 
 /** The sizes of a workload's first values as a peer stores them; for a trace with sizes, those of all its keys. */
 export function valueSizes(workload: Workload): Uint32Array {

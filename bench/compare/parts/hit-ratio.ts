@@ -3,15 +3,12 @@
  * a get, and a set after a miss. Servers interpret their memory limits differently, so a point's memory is what the
  * server really used, and the verdict compares the curves at one such size.
  */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { Case, Series } from '../../../src/bench/report/index.js';
 import { planOf, type Workload } from '../../../src/bench/workload/index.js';
-import { replay } from '../../load/native.js';
-import { contenderOf, type Program, placeOf, startServers } from '../contenders/index.js';
-import { type CompareContext, type Part, type PartResult, within } from '../part.js';
-import { MIB, meanOf, OVERHEAD_BYTES, residentBytes, valueSizes } from './footprint.js';
+import { measureHits, type Requests } from '../../measure/hits.js';
+import { contenderOf, type Program } from '../contenders/index.js';
+import type { CompareContext, Part, PartResult } from '../part.js';
+import { MIB, meanOf, OVERHEAD_BYTES, valueSizes } from './footprint.js';
 
 /** The size of all distinct items unless a trace fixes it, and the memory limits as shares of that. */
 const SIZES = {
@@ -45,22 +42,20 @@ export const hitRatioPart: Part = {
       const range = `${LIMIT_MIB.min} to ${LIMIT_MIB.max} MiB`;
       return { notes: [`The hit ratio was not measured: ${data} do not suit caches of ${range}.`] };
     }
-    const files = await writeHalves(context, requests);
     const curves: Measured[][] = [];
     for (const [index, program] of context.programs.entries()) {
       const points: Measured[] = [];
       for (const mib of limits) {
         context.progress(`hit ratio: ${program.name} with ${mib} MiB`, index / context.programs.length);
-        points.push(await within(context, (scope) => measure(scope, program, mib, files)));
+        points.push(await measure(context, program, { ...requests, memoryBytes: mib * MIB }));
       }
       curves.push(points.sort((a, b) => a.mib - b.mib));
     }
-    return resultOf(context.programs, workload, curves, `${requests.length / 2} reads of ${data}`);
+    return resultOf(context.programs, workload, curves, `${requests.items.length} reads of ${data}`);
   },
 };
 
-/** The requests in the format of bench/native/replay.h. */
-function traceOf(workload: Workload, size: Size): { requests: Uint32Array; keys: number; dataBytes: number } {
+function traceOf(workload: Workload, size: Size): { requests: Requests; keys: number; dataBytes: number } {
   const sizes = valueSizes(workload);
   const itemBytes = meanOf(sizes) + OVERHEAD_BYTES;
   const { distribution } = workload;
@@ -68,25 +63,9 @@ function traceOf(workload: Workload, size: Size): { requests: Uint32Array; keys:
   const keys = isTrace ? workload.keys : Math.ceil(size.dataBytes / itemBytes);
   const wanted = isTrace ? distribution.items.length : Math.max(REQUESTS_MIN, keys * size.requestsPerKey);
   const plan = planOf({ ...workload, mix: { get: 1 } }, { seed: 1, prefix: ':', keys });
-  const requests = new Uint32Array(2 * Math.min(wanted, size.requestsMax));
-  for (let at = 0; at < requests.length; at += 2) {
-    const item = Number(plan.next().key.slice(1));
-    requests[at] = item;
-    requests[at + 1] = sizes[item % sizes.length] || 1;
-  }
-  return { requests, keys, dataBytes: keys * itemBytes };
-}
-
-type Halves = readonly [warmUp: string, measured: string];
-
-async function writeHalves(context: CompareContext, requests: Uint32Array): Promise<Halves> {
-  const folder = await mkdtemp(join(tmpdir(), 'henge-trace-'));
-  context.defer(() => rm(folder, { recursive: true, force: true }));
-  const files = [join(folder, 'warm-up'), join(folder, 'measured')] as const;
-  const middle = 2 * Math.floor(requests.length / 4);
-  await writeFile(files[0], requests.subarray(0, middle));
-  await writeFile(files[1], requests.subarray(middle));
-  return files;
+  const length = Math.min(wanted, size.requestsMax);
+  const items = Uint32Array.from({ length }, () => Number(plan.next().key.slice(1)));
+  return { requests: { items, valueBytes: sizes }, keys, dataBytes: keys * itemBytes };
 }
 
 export interface Point {
@@ -101,16 +80,14 @@ interface Measured extends Point {
   readonly refused: number;
 }
 
-async function measure(context: CompareContext, program: Program, limitMib: number, files: Halves): Promise<Measured> {
-  const servers = await startServers(context, program, { nodes: 1, copies: 1, memoryBytes: limitMib * MIB }, TUNING);
-  const place = placeOf(servers);
-  const emptyMib = residentBytes(servers) / MIB;
-  await replay(place, files[0]);
-  const { hits, requests, refused } = await replay(place, files[1]);
-  const fullMib = residentBytes(servers) / MIB;
-  // Henge's store is one mapping of exactly its limit. The heaps of its processes hold no items.
-  const mib = program.product === 'henge' ? limitMib : fullMib - emptyMib;
-  return { mib, hitPercent: (100 * hits) / requests, besideMib: fullMib - mib, refused };
+async function measure(
+  context: CompareContext,
+  program: Program,
+  replay: Requests & { readonly memoryBytes: number },
+): Promise<Measured> {
+  const order = { ...replay, warmUpShare: 0.5, tuning: TUNING };
+  const { hits, requests, refused, cacheBytes, besideBytes } = await measureHits(context, program, order);
+  return { mib: cacheBytes / MIB, hitPercent: (100 * hits) / requests, besideMib: besideBytes / MIB, refused };
 }
 
 /** The hit ratios of all curves in the middle of the sizes that they share. Undefined if they share none. */

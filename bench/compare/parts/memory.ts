@@ -1,14 +1,11 @@
-/**
- * Memory per item: how much a server grows when its usual client stores a workload's own values, with a TTL. Headers,
- * index and half-empty pages all count. Henge reserves its memory at the start and does not grow, so its figure comes
- * from its store's accounts.
- */
+/** Memory per item when each server's usual client stores a workload's own values, with a TTL. */
 import { type Driver, fill } from '../../../src/bench/load/index.js';
 import type { Case } from '../../../src/bench/report/index.js';
 import { type Operation, planOf, type Workload } from '../../../src/bench/workload/index.js';
+import { bytesPerItem } from '../../measure/memory.js';
 import { accessOf, contenderOf, openDriver, type Program, type Shape, startServers } from '../contenders/index.js';
 import { type CompareContext, type Part, within } from '../part.js';
-import { MIB, meanOf, OVERHEAD_BYTES, residentBytes, valueSizes } from './footprint.js';
+import { MIB, meanOf, OVERHEAD_BYTES, valueSizes } from './footprint.js';
 
 /** A run stores this many bytes or items, whichever is less. */
 const SIZES = {
@@ -38,7 +35,7 @@ export const memoryPart: Part = {
       const rounds: Record<string, number[]> = {};
       for (const program of programs) {
         context.progress(`memory per item: ${workload.name}, ${program.name}`, index / workloads.length);
-        const bytes = await within(context, (scope) => bytesPerItem(scope, { program, shape, workload, items }));
+        const bytes = await within(context, (scope) => measure(scope, { program, shape, workload, items }));
         rounds[contenderOf({ program, shape }).id] = [bytes];
       }
       cases.push({
@@ -70,24 +67,14 @@ interface Order {
   readonly items: number;
 }
 
-async function bytesPerItem(context: CompareContext, { program, shape, workload, items }: Order): Promise<number> {
+async function measure(context: CompareContext, { program, shape, workload, items }: Order): Promise<number> {
   const servers = await startServers(context, program, shape);
   const driver = await openDriver(accessOf(servers), FORMATS[workload.values.kind]);
   context.defer(() => driver.close());
-  const warmUpItems = await store(driver, workload, 'w', Math.ceil(items * WARM_UP_SHARE));
-  const before = residentBytes(servers);
-  await store(driver, workload, 'm', items);
-  const http = servers.henge?.nodes[0]?.http;
-  if (http !== undefined) return (await storeBytes(http)) / (warmUpItems + items);
-  return Math.max(0, residentBytes(servers) - before) / items;
-}
-
-/** The records, the unusable ends of their regions, and the whole index, also the part that an empty store has. */
-async function storeBytes(http: string): Promise<number> {
-  const metrics = await (await fetch(`http://${http}/metrics`)).text();
-  const lines = [...metrics.matchAll(/^henge_memory_bytes\{.*kind="(?:items|dead|ends|index)".*\} (.+)$/gm)];
-  if (lines.length === 0) throw new Error('the node does not report its memory');
-  return lines.reduce((sum, [, bytes]) => sum + Number(bytes), 0);
+  return bytesPerItem(servers, {
+    warmUp: () => store(driver, workload, 'w', Math.ceil(items * WARM_UP_SHARE)),
+    store: () => store(driver, workload, 'm', items),
+  });
 }
 
 /** A workload with fewer keys is stored several times, under other prefixes. */

@@ -5,18 +5,16 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatFigure, type Timeline } from '../../../src/bench/report/index.js';
-import { Henge } from '../../../src/index.js';
 import { LEASE_MS } from '../../failover/load.js';
-import { begun, ended } from '../../rebalance/change.js';
-import type { BenchCluster } from '../../targets/cluster.js';
-import { total, wholeAgain } from '../../targets/copies.js';
-import { accessOf, canRun, contenderOf, type Program, type Servers, startServers } from '../contenders/index.js';
+import { PacedProcess } from '../../load/paced-process.js';
+import { type Cluster, killNode, measureJoin } from '../../measure/membership.js';
+import { canRun, contenderOf, type Program, startServers } from '../contenders/index.js';
 import { type CompareContext, type Part, within } from '../part.js';
 import type { RoundLimits } from '../race.js';
 import { contest, type Figure } from './contest.js';
 import { MIB } from './footprint.js';
-import { VALUE_BYTES, Witness, WRITE_EVERY } from './witness.js';
 
+const LOAD = { writeShare: 0.2, valueBytes: 500, ack: 'one', writesInTurn: true, isOrdinary: true } as const;
 const SHAPE = { nodes: 3, copies: 2, memoryBytes: 256 * MIB };
 const TUNING = {
   henge: [`--lease-ttl=${LEASE_MS}ms`],
@@ -42,7 +40,7 @@ function roundsOf({ isTiny, isQuick }: CompareContext): RoundLimits {
 const clientOf = ({ product }: Program) => (product === 'henge' ? 'henge' : 'ioredis');
 
 interface Scene {
-  readonly servers: Servers;
+  readonly cluster: Cluster;
   readonly size: Size;
   /** Labels this moment, and returns it. */
   mark(label: string): number;
@@ -93,7 +91,7 @@ export const joinPart = partOf({
   name: 'join',
   label: 'a node joins',
   seconds: 190,
-  change: (scene) => (scene.servers.henge === undefined ? joinRedis(scene) : joinHenge(scene, scene.servers.henge)),
+  change: join,
   figures: [DURATION, P99],
   notes: () => [
     'A join lasts from the first move of a slot until both copies of every key are in sync. Henge gets a node, and ' +
@@ -123,35 +121,19 @@ export const killPart = partOf({
   ],
 });
 
-async function joinHenge({ mark }: Scene, henge: BenchCluster): Promise<Change> {
-  await using client = await Henge.connect({ seeds: [...henge.seeds], deadlineMs: 30_000 });
-  const sinceMs = performance.now();
+async function join({ cluster, mark }: Scene): Promise<Change> {
   mark('node starts');
-  const moving = begun(henge, sinceMs).then(() => mark('slots move'));
-  const [fromMs, added] = await Promise.all([moving, henge.join('d')]);
-  await ended(henge, sinceMs, 'abcd');
-  const wholeAtMs = await wholeAgain(client, henge.nodes, SHAPE.copies);
-  if (!Number.isFinite(wholeAtMs)) throw new Error('the replicas are not in sync');
-  return { span: [fromMs, mark('done')], work: `${formatFigure(await total(client, [added], 'items'))} copies` };
-}
-
-async function joinRedis({ servers: { redis }, mark }: Scene): Promise<Change> {
-  if (redis === undefined) throw new Error('only a cluster can be joined');
-  mark('node starts');
-  await redis.add();
-  const fromMs = mark('slots move');
-  const { way, copiesMoved, seconds } = await redis.migrate();
+  const onMove = () => mark('slots move');
+  const { mark: fromMs, seconds, copiesMoved, way } = await measureJoin(cluster, { rf: SHAPE.copies, onMove });
   mark('done');
+  const work = `${formatFigure(copiesMoved)} copies${way === undefined ? '' : ` by ${way}`}`;
   // The marks include the questions before and after the move.
-  return { span: [fromMs, fromMs + seconds * 1_000], work: `${formatFigure(copiesMoved)} copies by ${way}` };
+  return { span: [fromMs, fromMs + seconds * 1_000], work };
 }
 
-async function kill({ servers: { henge, redis }, size, mark }: Scene): Promise<Change> {
+async function kill({ cluster, size, mark }: Scene): Promise<Change> {
   const fromMs = mark('kill -9');
-  const coordinator = henge?.nodes.find(({ log }) => log.some(({ event }) => event === 'coordinator'));
-  if (henge !== undefined && coordinator === undefined) throw new Error('no node coordinates');
-  coordinator?.abandon();
-  redis?.kill(1);
+  killNode(cluster, 'coordinator');
   await sleep(size.killMs);
   return { span: [fromMs, fromMs + size.killMs] };
 }
@@ -218,27 +200,32 @@ function programsOf({ programs, isQuick, isTiny }: CompareContext): readonly Pro
 
 async function watch(context: CompareContext, program: Program, change: Event['change']): Promise<Round> {
   const size = sizeOf(context);
-  const servers = await startServers(context, program, SHAPE, TUNING);
-  const witness = await Witness.start(context, { access: accessOf(servers, clientOf(program)), ...size });
+  const { henge, redis, seeds } = await startServers(context, program, SHAPE, TUNING);
+  const cluster = henge ?? redis;
+  if (cluster === undefined) throw new Error(`${program.name} forms no cluster`);
+  const options = { ...LOAD, keys: size.keys, ratePerSecond: size.rate, timeline: { warmUpMs: size.warmUpMs } };
+  const load = await PacedProcess.start(context, seeds, options, henge ? 'henge' : 'redis-cluster', {}, 'load');
   await sleep(size.quietMs);
-  const quiet = [0, witness.elapsedMs] as const;
+  const quiet = [0, load.elapsedMs] as const;
   const marks: { atMs: number; label: string }[] = [];
   const mark = (label: string): number => {
-    const atMs = witness.elapsedMs;
+    const atMs = load.elapsedMs;
     marks.push({ atMs, label });
     return atMs;
   };
-  const changed = await change({ servers, size, mark });
+  const changed = await change({ cluster, size, mark });
   await sleep(size.afterMs);
-  return { marks, ...changed, ...(await witness.stop({ quiet, change: changed.span })) };
+  const { verdict, timeline } = await load.stop({ quiet, change: changed.span });
+  if (timeline === undefined) throw new Error('the load kept no timeline');
+  return { marks, ...changed, ...timeline, lostWrites: verdict.lostWrites };
 }
 
 function settingsOf({ keys, rate }: Size): Record<string, string> {
   return {
     'Join and kill':
       `3 nodes or masters, 2 copies, ${(SHAPE.nodes * SHAPE.memoryBytes) / MIB} MiB in all, ${keys} keys of ` +
-      `${VALUE_BYTES} bytes; ${rate} calls/s in an open loop, ${100 / WRITE_EVERY} % writes at the default level ` +
-      '(the leader alone acknowledges), from a client without priority',
+      `${LOAD.valueBytes} bytes; ${rate} calls/s in an open loop, ${100 * LOAD.writeShare} % writes at the ` +
+      'default level (the leader alone acknowledges), from a client without priority',
     'Failure detection':
       `Henge: a lease of ${LEASE_MS} ms, with a folder as registry. Redis Cluster: cluster-node-timeout ${LEASE_MS}, ` +
       'cluster-require-full-coverage no',

@@ -6,6 +6,7 @@
  */
 import { median } from '../../../src/bench/report/index.js';
 import type { Workload } from '../../../src/bench/workload/index.js';
+import type { Loop } from '../../measure/load-process.js';
 import { alternate } from '../../suite.js';
 import {
   type Conditions,
@@ -19,7 +20,6 @@ import {
 } from '../contenders/index.js';
 import { type CompareContext, shareOf } from '../part.js';
 import { type Measure, race } from '../race.js';
-import type { Loop } from './load-process.js';
 import { equalRate, scheduleOf } from './schedule.js';
 import { type Round, Side } from './side.js';
 
@@ -123,8 +123,8 @@ async function lineUp(context: CompareContext, shape: Shape, load: { source: str
     const servers = await startServers(context, program, shape);
     const opened: Side[] = [];
     for (const client of clientsOf(program.product).slice(0, scheduleOf(context).clientsMax)) {
-      const side = new Side(context, servers, client, load);
-      opened.push(...(await attempt([side], side.open())));
+      const side = new Side(context, servers, client);
+      opened.push(...(await attempt([side], side.open({ kind: 'workload', ...load }))));
     }
     return attempt(opened, opened[0]?.fill());
   };

@@ -1,34 +1,39 @@
 import { expect, test } from 'vitest';
 import { atEqualMemory } from '../../../bench/compare/parts/hit-ratio.js';
-import { Calls, WRITE_EVERY } from '../../../bench/compare/parts/witness.js';
+import { PacedLoad } from '../../../bench/load/paced.js';
 
 const ALWAYS = [0, Number.POSITIVE_INFINITY] as const;
 
-test('a witness counts failed reads, failed writes and lost writes apart', async () => {
-  const stored = new Map<string, unknown>();
-  let state: 'sound' | 'forgetful' | 'down' = 'sound';
-  const answer = async (work: () => unknown) => (state === 'down' ? Promise.reject(new Error('down')) : work());
-  const calls = new Calls(
-    {
-      get: (key) => answer(() => stored.get(key)),
-      set: (key, value) => answer(() => state === 'sound' && stored.set(key, value)),
+test('a paced load counts failed reads, failed writes and lost writes apart', async () => {
+  const stored = new Map<string, string>();
+  const left = { forgotten: 0, failedWrites: 0, failedReads: 0 };
+  const spoiled = new Set<string>();
+  const refuse = () => Promise.reject(new Error('down'));
+  const client = {
+    get: async (key: string) => (left.failedReads-- > 0 ? refuse() : stored.get(key)),
+    async set(key: string, value: string) {
+      if (left.failedWrites-- > 0) return refuse();
+      if (left.forgotten-- > 0) spoiled.add(key);
+      else stored.set(key, value);
     },
-    100,
-  );
-  await calls.fill();
-  const rounds = [
-    ['forgetful', 7],
-    ['down', 3],
-    ['sound', 50],
-  ] as const;
+    increment: refuse,
+    on: () => undefined,
+    close: async () => undefined,
+  };
+  // The writes need 100 s to come back to a key.
+  const options = { keys: 10_000, ratePerSecond: 500, writeShare: 0.2, ack: 'one', writesInTurn: true } as const;
+  const load = new PacedLoad(client, { ...options, timeline: { warmUpMs: 0 } }, () => 0);
+  await load.fill();
+  Object.assign(left, { forgotten: 7, failedWrites: 3, failedReads: 12 });
 
-  for (const [next, writes] of rounds) {
-    state = next;
-    for (let call = 0; call < writes * WRITE_EVERY; call++) await calls.make(performance.now()).catch(() => undefined);
-  }
+  await load.start();
+  await expect.poll(() => spoiled.size, { timeout: 20_000 }).toBe(7);
+  await load.stop();
 
-  const seen = await calls.judge({ quiet: ALWAYS, change: ALWAYS });
-  expect(seen).toMatchObject({ lostWrites: 7, failedWrites: 3, failedReads: 3 * (WRITE_EVERY - 1) });
+  const failures = { failedWrites: 3, failedReads: 12 };
+  expect(await load.timeline({ quiet: ALWAYS, change: ALWAYS })).toMatchObject(failures);
+  expect(load.mark()).toMatchObject(failures);
+  expect(await load.judge()).toMatchObject({ lostWrites: 7 });
 });
 
 test('hit ratios are compared at a size that every server really used', () => {

@@ -1,0 +1,54 @@
+/**
+ * Every call of a paced load, for the timeline of a kill or a join. A call belongs to the moment at which it was due.
+ * A failed one counts with the time that it took, and one that never ends has failed.
+ */
+import { Latencies } from '../../src/bench/load/index.js';
+import type { Timeline } from '../../src/bench/report/index.js';
+
+/** Milliseconds from the end of the warm-up. */
+type Span = readonly [fromMs: number, toMs: number];
+export interface Spans {
+  readonly quiet: Span;
+  readonly change: Span;
+}
+
+export type CallSummary = Pick<Timeline, 'failedReads' | 'failedWrites' | 'quietP99Ms' | 'changeP99Ms'>;
+
+interface Call {
+  readonly dueAtMs: number;
+  readonly isWrite: boolean;
+  /** Undefined until the call ends. */
+  tookMs: number | undefined;
+  isDone: boolean;
+}
+
+export class CallLog {
+  readonly #calls: Call[] = [];
+  readonly #beganAtMs = performance.now();
+
+  /** Returns the function that records the call's end. */
+  begin(dueAtMs: number, isWrite: boolean): (isDone: boolean) => void {
+    const call: Call = { dueAtMs, isWrite, tookMs: undefined, isDone: false };
+    this.#calls.push(call);
+    return (isDone) => {
+      call.isDone = isDone;
+      call.tookMs = performance.now() - dueAtMs;
+    };
+  }
+
+  summary({ quiet, change }: Spans): CallSummary {
+    const failed = this.#calls.filter(({ isDone }) => !isDone);
+    const failedWrites = failed.filter(({ isWrite }) => isWrite).length;
+    const p99s = { quietP99Ms: this.#p99Ms(quiet), changeP99Ms: this.#p99Ms(change) };
+    return { failedReads: failed.length - failedWrites, failedWrites, ...p99s };
+  }
+
+  #p99Ms([fromMs, toMs]: Span): number {
+    const latencies = new Latencies();
+    for (const { dueAtMs, tookMs } of this.#calls) {
+      const atMs = dueAtMs - this.#beganAtMs;
+      if (atMs >= fromMs && atMs < toMs) latencies.record((tookMs ?? performance.now() - dueAtMs) * 1_000);
+    }
+    return latencies.percentile(99) / 1_000;
+  }
+}

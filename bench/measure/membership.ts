@@ -1,0 +1,64 @@
+/**
+ * Kills a node or times a join, in Henge or in Redis Cluster, for `compare` and the suites. The paced load
+ * (load/paced.ts) measures what callers notice meanwhile.
+ */
+import { Henge } from '../../src/index.js';
+import { begun, ended } from '../rebalance/change.js';
+import type { BenchCluster } from '../targets/cluster.js';
+import { total, wholeAgain } from '../targets/copies.js';
+import { RedisCluster } from '../targets/redis-cluster.js';
+
+export type Cluster = BenchCluster | RedisCluster;
+export type Victim = 'ordinary' | 'coordinator';
+
+/** Sends SIGKILL to all processes of a node, and returns its name. Redis Cluster has no roles, and loses a master. */
+export function killNode(cluster: Cluster, role: Victim): string {
+  if (cluster instanceof RedisCluster) {
+    cluster.kill(1);
+    return 'master';
+  }
+  const coordinator = cluster.nodes.find(({ log }) => log.some(({ event }) => event === 'coordinator'));
+  const node = role === 'coordinator' ? coordinator : cluster.nodes.findLast((one) => one !== coordinator);
+  if (node === undefined) throw new Error('no node coordinates');
+  node.abandon();
+  return node.name;
+}
+
+interface Join<Mark> {
+  readonly rf: number;
+  /** Called when the first slot moves. */
+  readonly onMove: () => Mark | Promise<Mark>;
+  /** How Redis Cluster moves its slots; by default in the fastest way that it has. */
+  readonly redisMethod?: 'migrate' | 'rebalance';
+  /** Henge's join fails after this time; a minute by default. */
+  readonly waitMs?: number;
+}
+
+interface Joined<Mark> {
+  /** The result of `onMove`. */
+  readonly mark: Mark;
+  /** From the first move of a slot until all copies of every key are in sync. */
+  readonly seconds: number;
+  /** The items on the new servers. */
+  readonly copiesMoved: number;
+  /** The method of Redis Cluster, in words. */
+  readonly way?: string;
+}
+
+/** Adds a fourth node to Henge, or a fourth master and its replicas to Redis Cluster. */
+export async function measureJoin<Mark>(cluster: Cluster, join: Join<Mark>): Promise<Joined<Mark>> {
+  if (!(cluster instanceof RedisCluster)) return joinHenge(cluster, join);
+  await cluster.add();
+  const mark = await join.onMove();
+  return { mark, ...(await cluster[join.redisMethod ?? 'migrate']()) };
+}
+
+async function joinHenge<Mark>(cluster: BenchCluster, { rf, onMove, waitMs }: Join<Mark>): Promise<Joined<Mark>> {
+  await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 30_000 });
+  const moving = begun(cluster, performance.now());
+  const [begunAtMs, mark, added] = await Promise.all([moving, moving.then(onMove), cluster.join('d')]);
+  await ended(cluster, begunAtMs, 'abcd', waitMs);
+  const seconds = ((await wholeAgain(client, cluster.nodes, rf, waitMs)) - begunAtMs) / 1_000;
+  if (!Number.isFinite(seconds)) throw new Error('the replicas are not in sync');
+  return { mark, seconds, copiesMoved: await total(client, [added], 'items') };
+}
