@@ -45,10 +45,11 @@ async function generatedFiles(file: string, root: string): Promise<Map<string, s
   const readme = await readFile(join(root, 'README.md'), 'utf8');
   const [begin, end] = [readme.indexOf(BEGIN), readme.indexOf(END)];
   if (begin === -1 || end < begin) throw new ReportError('README.md', `the figures need the lines ${BEGIN} and ${END}`);
+  const cases = report.cases.map((one) => ({ ...one, title: one.title.replace(/calls per second$/, 'throughput') }));
   return new Map([
     [RESULT, toJson(report)],
-    ['docs/reference/performance.md', renderPage(report)],
-    ['docs/reference/performance.svg', renderChart(report)],
+    ['docs/reference/performance.md', renderPage({ ...report, cases })],
+    ['docs/reference/performance.svg', renderChart({ ...report, cases })],
     ...CURVE_CHARTS.map(({ kind, file }) => [`docs/reference/${file}`, renderCurves(report, kind)] as const),
     ['README.md', `${readme.slice(0, begin)}${BEGIN}\n\n${renderSummary(report)}\n\n${readme.slice(end)}`],
   ]);

@@ -9,7 +9,7 @@ export const CURVE_CHARTS = [
     file: 'performance-load.svg',
     title: 'Latency under rising load',
     lead:
-      'Each server has its fastest client. A point is one short round at the rate that was reached, so a line\n' +
+      'Each server has its fastest client. A point is one short round at the throughput that was reached, so a line\n' +
       'turns back where its side cannot keep up.',
   },
   { kind: 'hitRatio', file: 'performance-hits.svg', title: 'Hit ratio against memory', lead: 'Higher is better.' },

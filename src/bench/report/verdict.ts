@@ -204,6 +204,13 @@ function slowJoinWarnings(report: Report, isHenge: (id: ContenderId) => boolean)
   ];
 }
 
+/** If an event has cases, they give the median of its rounds, and its timeline is the worst round. */
+function occasionOf({ cases }: Report, event: string): string {
+  return cases.some(({ id }) => id.startsWith(`${event}/`))
+    ? `In its worst round of the ${event}`
+    : `During the ${event}`;
+}
+
 function warningsOf(report: Report): string[] {
   const isHenge = (id: ContenderId) => report.contenders.some((other) => other.id === id && other.isHenge);
   // A suite may measure a peer alone.
@@ -224,7 +231,7 @@ function warningsOf(report: Report): string[] {
       .filter(({ failedReads, failedWrites, lostWrites }) => failedReads + failedWrites + lostWrites > 0)
       .map(
         (timeline) =>
-          `During the ${timeline.event}, ${timelineName(report, timeline)} failed ` +
+          `${occasionOf(report, timeline.event)}, ${timelineName(report, timeline)} failed ` +
           `${counted(timeline.failedReads, 'read')} and ${counted(timeline.failedWrites, 'write')}, ` +
           `and lost ${counted(timeline.lostWrites, 'acknowledged write')}.`,
       ),

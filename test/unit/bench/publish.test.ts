@@ -62,6 +62,23 @@ test('curves are drawn, even with a point that a logarithmic axis has no place f
   expect(read('docs/reference/performance-load.svg')).toMatch(/<polyline [^>]*points="\d+,\d+ \d+,\d+"\/>\n<circle/);
 });
 
+test('the worst round of a kill is told apart from the median', async () => {
+  const failed = { id: 'kill/failedWrites', title: 'failed writes', unit: '', better: 'lower' } as const;
+  const kill = rateCase({ henge: [17, 6, 20, 13], redis: around(1000) }, failed);
+  await published({ ...REPORT, cases: [kill], timelines: [timeline({ failedWrites: 20 })] });
+  expect(read('docs/reference/performance.md')).toMatch(/worst round of the kill.*20 writes.*failed writes \| 15 /s);
+});
+
+test('calls that a rising load never sent are a table, and other failures stay notes', async () => {
+  const stored = await readReport(join(ROOT, RESULT));
+  const noteOf = (code: string) => `In "shop, 1 copy", Henge failed 1,200 of 9,000 calls of the rising load (${code}).`;
+  await published({ ...stored, notes: [noteOf('NOT_STARTED'), noteOf('DEADLINE')] });
+  const page = read('docs/reference/performance.md');
+  expect(page).toContain('| shop, 1 copy | Henge | 1,200 | 9,000 |');
+  expect(page).toContain(noteOf('DEADLINE'));
+  expect(page).not.toContain('STARTED');
+});
+
 test('the page names a core by its number, and a build by its version alone', async () => {
   const henge = contender('henge', { server: 'Henge 0.1.0 (88f6375b)', settings: { 'Cores of the servers': '0' } });
   const contenders = [henge, ...REPORT.contenders.slice(1)];
