@@ -9,7 +9,7 @@ let [eu, us] = [] as unknown as [TestRegion, TestRegion];
 beforeAll(async () => {
   const redis = '--redis=127.0.0.1:0';
   [eu, us] = await Promise.all([TestRegion.start('abc', redis), TestRegion.start('xy', redis, '--workers=1')]);
-  const prefixes = ['--prefix=shop:', '--local-sets=filled:', '--except=shop:cart:'];
+  const prefixes = ['--prefix=shop:', '--local-sets=filled:', '--except=shop:own:'];
   await Promise.all([eu.follow('us', us.url, ...prefixes), us.follow('eu', eu.url, ...prefixes)]);
   return async () => void (await Promise.all([eu, us].map((region) => region[Symbol.asyncDispose]())));
 }, 120_000);
@@ -190,14 +190,14 @@ describe('keys that stay local', () => {
   });
 
   test('are those that the link declares, also in a Redis database', async () => {
-    for (const end of ends) expect(await crosses('shop:cart:session:7', () => end('shop:cart:session:7'))).toBe(false);
+    for (const end of ends) expect(await crosses('shop:own:session:7', () => end('shop:own:session:7'))).toBe(false);
     const [here, there] = [eu.cluster.node('a'), us.cluster.node('x')].map(
       ({ redisUrl }) => new Redis(redisUrl, { db: 3 }),
     ) as [Redis, Redis];
     for (const redis of [here, there]) onTestFinished(() => redis.disconnect());
-    await there.mset('shop:cart:7', 'tea', 'shop:session:7', 'old');
+    await there.mset('shop:own:7', 'tea', 'shop:session:7', 'old');
     await here.flushdb().then(settle);
-    expect(await there.mget('shop:cart:7', 'shop:session:7')).toEqual(['tea', null]);
+    expect(await there.mget('shop:own:7', 'shop:session:7')).toEqual(['tea', null]);
   });
 });
 
