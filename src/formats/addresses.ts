@@ -33,7 +33,7 @@ export function networkOf(address: string): string {
 }
 
 /** The eight groups of an IPv6 address that has no IPv4 part. */
-export function groupsOf(address: string): readonly string[] {
+function groupsOf(address: string): readonly string[] {
   const [before = [], after = []] = address.split('::').map((part) => part.split(':').filter((group) => group !== ''));
   const left = address.includes('::') ? Array<string>(8 - before.length - after.length).fill('0') : [];
   return [...before, ...left, ...after];

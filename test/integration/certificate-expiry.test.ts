@@ -70,7 +70,8 @@ test.skipIf(!hasOpenssl).each(['rsa:2048', 'ed25519', 'ec -pkeyopt ec_paramgen_c
     using folder = scratch();
     const openssl = (words: string): string =>
       execFileSync('openssl', words.split(' '), { cwd: folder.path, encoding: 'utf8', stdio: 'pipe' });
-    openssl(`req -x509 -newkey ${key} -nodes -keyout ca.key -out ca.crt -subj /C=DE/O=Example/CN=Root`);
+    const subject = '/DC=org/C=DE/O=Müller+OU=東京/emailAddress=a@example.org/CN=Root';
+    openssl(`req -x509 -newkey ${key} -nodes -keyout ca.key -out ca.crt -utf8 -multivalue-rdn -subj ${subject}`);
     expect(await henge(['cert', 'a', `--dir=${folder.path}`])).toMatchObject({ status: 0 });
     expect(openssl('verify -CAfile ca.crt -purpose sslserver a.crt')).toBe('a.crt: OK\n');
   },

@@ -1,8 +1,7 @@
 /** Issues keys and certificates as PEM, for `henge cert` and `henge init`. It reads and writes no files. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { Failure } from '../command.js';
-import { issuerOf } from './issuer.js';
-import { canSign, certify, freshKey, type Issuer, type Wish } from './x509.js';
+import { canSign, certify, freshKey, type Issuer, issuerOf, type Wish } from './x509.js';
 
 export const DAYS_DEFAULT = '825';
 export const AUTHORITY_DAYS = 3_650;

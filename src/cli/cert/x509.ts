@@ -1,10 +1,19 @@
 /**
- * Makes X.509 certificates (RFC 5280) for P-256 keys, with node:crypto alone: a certificate is a dozen fields in DER,
- * each a tag, a length and its content. The authority may have another kind of key. It revokes none.
+ * Makes X.509 certificates (RFC 5280) for P-256 keys. @peculiar/asn1-x509 encodes them, and node:crypto signs, so the
+ * authority may have another kind of key. It revokes none.
  */
-import { createHash, createPublicKey, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
+import {
+  createHash,
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  sign,
+  X509Certificate,
+} from 'node:crypto';
 import { isIP } from 'node:net';
-import { groupsOf } from '../../formats/addresses.js';
+import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
+import * as x509 from '@peculiar/asn1-x509';
 
 /** The name and key of a certificate, or of its issuer. */
 export interface Identity {
@@ -15,8 +24,8 @@ export interface Identity {
 }
 
 export interface Issuer extends Identity {
-  /** As in the authority's own certificate, which another program may have made (issuer.ts). */
-  readonly encoded?: { readonly name: Buffer; readonly keyIdentifier: Buffer | undefined };
+  /** As in the authority's own certificate, which another program may have made. */
+  readonly encoded?: { readonly name: x509.Name; readonly keyIdentifier: ArrayBuffer | undefined };
 }
 
 export type Purpose = 'authority' | 'node' | 'client';
@@ -29,114 +38,89 @@ export interface Wish extends Identity {
   readonly until: Date;
 }
 
-const OID = {
-  ecdsaWithSha256: '2a8648ce3d040302',
-  sha256WithRsa: '2a864886f70d01010b',
-  ed25519: '2b6570',
-  ed448: '2b6571',
-  commonName: '550403',
-  organizationalUnit: '55040b',
-  subjectKeyIdentifier: '551d0e',
-  keyUsage: '551d0f',
-  subjectAltName: '551d11',
-  basicConstraints: '551d13',
-  authorityKeyIdentifier: '551d23',
-  extendedKeyUsage: '551d25',
-  serverAuth: '2b06010505070301',
-  clientAuth: '2b06010505070302',
-} as const;
-
-const Tag = {
-  BOOLEAN: 0x01,
-  INTEGER: 0x02,
-  BITS: 0x03,
-  BYTES: 0x04,
-  NULL: 0x05,
-  OID: 0x06,
-  UTF8: 0x0c,
-  SHORT_TIME: 0x17,
-  TIME: 0x18,
-} as const;
-const SEQUENCE = 0x30;
-const SET = 0x31;
-/** Tags of fields that have a number instead of a type: with fields inside, or with plain bytes. */
-const inside = (number: number): number => 0xa0 + number;
-const plain = (number: number): number => 0x80 + number;
-const TRUE = Buffer.from([0xff]);
-/** Key usages as bits, from the left. The first byte is the number of unused bits in the last one. */
-const SIGNS_CERTIFICATES = Buffer.from([1, 0b0000_0110]);
-const SIGNS_HANDSHAKES = Buffer.from([7, 0b1000_0000]);
-
-export const freshKey = (): KeyObject => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
+const ATTRIBUTES = { commonName: '2.5.4.3', organizationalUnit: '2.5.4.11' };
 
 /** By the type of the issuer's key: the signature's algorithm, and its hash unless the algorithm has its own. */
-const SIGNATURES: Readonly<Record<string, readonly [algorithm: keyof typeof OID, hash: string | null]>> = {
-  ec: ['ecdsaWithSha256', 'sha256'],
-  rsa: ['sha256WithRsa', 'sha256'],
-  ed25519: ['ed25519', null],
-  ed448: ['ed448', null],
+const SIGNATURES: Readonly<
+  Record<string, readonly [algorithm: Partial<x509.AlgorithmIdentifier>, hash: string | null]>
+> = {
+  ec: [{ algorithm: '1.2.840.10045.4.3.2' }, 'sha256'],
+  // RFC 4055, section 5: RSA has NULL for parameters.
+  rsa: [{ algorithm: '1.2.840.113549.1.1.11', parameters: null }, 'sha256'],
+  ed25519: [{ algorithm: '1.3.101.112' }, null],
+  ed448: [{ algorithm: '1.3.101.113' }, null],
 };
+
+export const freshKey = (): KeyObject => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
 
 export const canSign = (key: KeyObject): boolean => String(key.asymmetricKeyType) in SIGNATURES;
 
 /** The certificate as PEM, signed by `issuer`; an authority signs its own. */
 export function certify(wish: Wish, issuer: Issuer): string {
-  const [name, hash] = SIGNATURES[String(issuer.key.asymmetricKeyType)] ?? [];
-  if (name === undefined) throw new RangeError(`a key of type ${issuer.key.asymmetricKeyType} cannot sign`);
-  // RFC 4055, section 5: RSA has NULL for parameters.
-  const algorithm = der(SEQUENCE, oid(name), ...(name === 'sha256WithRsa' ? [der(Tag.NULL)] : []));
-  const content = der(
-    SEQUENCE,
-    der(inside(0), der(Tag.INTEGER, Buffer.from([2]))),
-    der(Tag.INTEGER, serialNumber()),
-    algorithm,
-    issuer.encoded?.name ?? nameOf(issuer),
-    der(SEQUENCE, time(wish.from), time(wish.until)),
-    nameOf(wish),
-    publicKeyOf(wish),
-    der(inside(3), der(SEQUENCE, ...extensionsOf(wish, issuer))),
-  );
-  const signature = sign(hash, content, issuer.key);
-  const certificate = der(SEQUENCE, content, algorithm, der(Tag.BITS, Buffer.from([0]), signature));
-  const lines = certificate.toString('base64').match(/.{1,64}/g) ?? [];
-  return ['-----BEGIN CERTIFICATE-----', ...lines, '-----END CERTIFICATE-----', ''].join('\n');
+  const [algorithm, hash] = SIGNATURES[String(issuer.key.asymmetricKeyType)] ?? [];
+  if (algorithm === undefined) throw new RangeError(`a key of type ${issuer.key.asymmetricKeyType} cannot sign`);
+  const signatureAlgorithm = new x509.AlgorithmIdentifier(algorithm);
+  const tbsCertificate = new x509.TBSCertificate({
+    version: x509.Version.v3,
+    serialNumber: new Uint8Array(serialNumber()).buffer,
+    signature: signatureAlgorithm,
+    issuer: issuer.encoded?.name ?? nameOf(issuer),
+    validity: new x509.Validity({ notBefore: wish.from, notAfter: wish.until }),
+    subject: nameOf(wish),
+    subjectPublicKeyInfo: AsnConvert.parse(publicKeyOf(wish), x509.SubjectPublicKeyInfo),
+    extensions: new x509.Extensions(extensionsOf(wish, issuer)),
+  });
+  const signatureValue = new Uint8Array(sign(hash, derOf(tbsCertificate), issuer.key)).buffer;
+  return new X509Certificate(
+    derOf(new x509.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue })),
+  ).toString();
 }
 
-function extensionsOf(wish: Wish, issuer: Issuer): Buffer[] {
-  const issuerKey = issuer.encoded?.keyIdentifier ?? keyIdentifierOf(issuer);
+/** A new certificate must repeat its authority's name and key identifier (RFC 5280, 4.1.2.4 and 4.2.1.1). */
+export function issuerOf(certificate: X509Certificate, key: KeyObject): Issuer {
+  const { subject, extensions } = AsnConvert.parse(certificate.raw, x509.Certificate).tbsCertificate;
+  const found = extensions?.find(({ extnID }) => extnID === x509.id_ce_subjectKeyIdentifier);
+  const keyIdentifier = found && AsnConvert.parse(found.extnValue.buffer, x509.SubjectKeyIdentifier).buffer;
+  return { name: certificate.subject, key, encoded: { name: subject, keyIdentifier } };
+}
+
+function extensionsOf(wish: Wish, issuer: Issuer): x509.Extension[] {
+  const keyIdentifier = new x509.KeyIdentifier(issuer.encoded?.keyIdentifier ?? keyIdentifierOf(issuer));
   const isAuthority = wish.purpose === 'authority';
-  const signs = der(Tag.BITS, isAuthority ? SIGNS_CERTIFICATES : SIGNS_HANDSHAKES);
+  const { keyCertSign, cRLSign, digitalSignature } = x509.KeyUsageFlags;
   const common = [
-    extension('basicConstraints', true, der(SEQUENCE, ...(isAuthority ? [der(Tag.BOOLEAN, TRUE)] : []))),
-    extension('keyUsage', true, signs),
-    extension('subjectKeyIdentifier', false, der(Tag.BYTES, keyIdentifierOf(wish))),
-    extension('authorityKeyIdentifier', false, der(SEQUENCE, der(plain(0), issuerKey))),
+    extension(x509.id_ce_basicConstraints, true, new x509.BasicConstraints({ cA: isAuthority })),
+    extension(x509.id_ce_keyUsage, true, new x509.KeyUsage(isAuthority ? keyCertSign | cRLSign : digitalSignature)),
+    extension(x509.id_ce_subjectKeyIdentifier, false, new x509.SubjectKeyIdentifier(keyIdentifierOf(wish))),
+    extension(x509.id_ce_authorityKeyIdentifier, false, new x509.AuthorityKeyIdentifier({ keyIdentifier })),
   ];
   if (isAuthority) return common;
-  const uses = wish.purpose === 'node' ? [oid('serverAuth'), oid('clientAuth')] : [oid('clientAuth')];
-  const names = wish.hosts.map(hostOf);
+  const uses = [...(wish.purpose === 'node' ? [x509.id_kp_serverAuth] : []), x509.id_kp_clientAuth];
+  const names = new x509.SubjectAlternativeName(wish.hosts.map(hostOf));
   return [
     ...common,
-    extension('extendedKeyUsage', false, der(SEQUENCE, ...uses)),
-    ...(names.length > 0 ? [extension('subjectAltName', false, der(SEQUENCE, ...names))] : []),
+    extension(x509.id_ce_extKeyUsage, false, new x509.ExtendedKeyUsage(uses)),
+    ...(names.length > 0 ? [extension(x509.id_ce_subjectAltName, false, names)] : []),
   ];
 }
 
-const extension = (name: keyof typeof OID, isCritical: boolean, value: Buffer): Buffer =>
-  der(SEQUENCE, oid(name), ...(isCritical ? [der(Tag.BOOLEAN, TRUE)] : []), der(Tag.BYTES, value));
+const derOf = (value: object): Buffer => Buffer.from(AsnConvert.serialize(value));
 
-const hostOf = (host: string): Buffer =>
-  isIP(host) === 0 ? der(plain(2), Buffer.from(host)) : der(plain(7), addressBytes(host));
+const extension = (extnID: string, critical: boolean, value: object): x509.Extension =>
+  new x509.Extension({ extnID, critical, extnValue: new OctetString(AsnConvert.serialize(value)) });
 
-function addressBytes(address: string): Buffer {
-  if (isIP(address) === 4) return Buffer.from(address.split('.').map(Number));
-  // The URL parser writes an IPv6 address without an IPv4 part.
-  const groups = groupsOf(new URL(`http://[${address}]`).hostname.slice(1, -1));
-  return Buffer.from(groups.map((group) => group.padStart(4, '0')).join(''), 'hex');
+function hostOf(host: string): x509.GeneralName {
+  if (isIP(host) === 0) return new x509.GeneralName({ dNSName: host });
+  // The package misreads an IPv6 address with an IPv4 part. The URL parser writes it without one.
+  return new x509.GeneralName({
+    iPAddress: isIP(host) === 4 ? host : new URL(`http://[${host}]`).hostname.slice(1, -1),
+  });
 }
 
-const nameOf = ({ name, attribute = 'commonName' }: Identity): Buffer =>
-  der(SEQUENCE, der(SET, der(SEQUENCE, oid(attribute), der(Tag.UTF8, Buffer.from(name)))));
+function nameOf({ name, attribute = 'commonName' }: Identity): x509.Name {
+  const part = { type: ATTRIBUTES[attribute], value: new x509.AttributeValue({ utf8String: name }) };
+  return new x509.Name([new x509.RelativeDistinguishedName([new x509.AttributeTypeAndValue(part)])]);
+}
 
 const publicKeyOf = ({ key }: Identity): Buffer => createPublicKey(key).export({ type: 'spki', format: 'der' });
 
@@ -148,21 +132,4 @@ function serialNumber(): Buffer {
   const bytes = randomBytes(16);
   bytes.writeUInt8((bytes.readUInt8(0) & 0x3f) | 0x40, 0);
   return bytes;
-}
-
-/** The year has two digits until 2049, and four later. */
-function time(date: Date): Buffer {
-  const digits = `${date.toISOString().replace(/[-:T]/g, '').slice(0, 14)}Z`;
-  return date.getUTCFullYear() < 2050
-    ? der(Tag.SHORT_TIME, Buffer.from(digits.slice(2)))
-    : der(Tag.TIME, Buffer.from(digits));
-}
-
-const oid = (name: keyof typeof OID): Buffer => der(Tag.OID, Buffer.from(OID[name], 'hex'));
-
-function der(tag: number, ...parts: readonly Buffer[]): Buffer {
-  const content = Buffer.concat(parts);
-  const { length } = content;
-  const size = length < 0x80 ? [length] : length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff];
-  return Buffer.concat([Buffer.from([tag, ...size]), content]);
 }
