@@ -6,6 +6,7 @@ import { columns } from '../src/bench/report/wording.js';
 import { abuseSuite } from './abuse.js';
 import { channelsSuite } from './channels.js';
 import { clientSuite } from './client.js';
+import { codecSuite } from './codec.js';
 import { UsageError } from './command-line.js';
 import { PEERS, type Peer } from './compare/contenders/index.js';
 import { evictionSuite } from './eviction.js';
@@ -54,6 +55,7 @@ const TOPICS: Readonly<Record<string, readonly SuiteGroup[]>> = {
   'The client': [
     merged('client', "strings, objects and large text, against the peers' clients", clientSuite, valuesSuite),
     alone(textSuite),
+    alone(codecSuite),
     merged('features', 'what each feature costs and saves', ...FEATURES),
   ],
   'One node': [

@@ -1,5 +1,8 @@
 /** `/v1/cache` as HTTP clients expect it: conditional requests, no partial writes, and many callers at once. */
+
+import { unpack } from 'msgpackr/unpack';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Henge } from '../../src/index.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 
 const folder = scratch();
@@ -16,6 +19,21 @@ async function ask(method: string, key: string, headers: Record<string, string> 
   const response = await fetch(`${node.http}/v1/cache/${key}`, { method, headers, body: body ?? null });
   return { status: response.status, etag: response.headers.get('etag') ?? '', text: await response.text() };
 }
+
+test.each([1, 30_000])('an object of %i rows comes as MessagePack if the caller prefers that', async (length) => {
+  await using cache = await Henge.connect({ seeds: node.address, largeValues: true, deadlineMs: 20_000 });
+  const rows = Array.from({ length }, (_, id) => ({ id, name: `row ${id}`, constructor: 'a key like others' }));
+  const common = { rows, at: new Date(1_700_000_000_123), bytes: Buffer.from([0, 255]) };
+  await cache.set('object', { ...common, set: new Set([undefined]), large: 2n ** 70n, missing: undefined });
+  const get = (accept: string) => fetch(`${node.http}/v1/cache/object`, { headers: { accept } });
+  const [packed, json] = await Promise.all([get('application/msgpack'), get('application/msgpack;q=0.5, */*')]);
+  expect(Object.fromEntries(packed.headers)).toMatchObject({ 'content-type': 'application/msgpack', vary: 'accept' });
+  const bytes = Buffer.from(await packed.arrayBuffer());
+  // A plain map of five entries, and no record of msgpackr.
+  expect(bytes[0]).toBe(0x85);
+  expect(unpack(bytes)).toEqual({ ...common, set: [null], large: String(2n ** 70n) });
+  expect(await json.json()).toMatchObject({ rows });
+});
 
 test('If-None-Match: * creates a key once, however many try', async () => {
   const puts = await Promise.all([...'abcdefghijkl'].map((body) => ask('PUT', 'once', { 'if-none-match': '*' }, body)));

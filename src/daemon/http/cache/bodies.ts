@@ -4,7 +4,7 @@
  *   text, bytes   streamed from the stored bytes. Compressed ones are inflated once for their length, then per reader
  *   large value   its chunks are first copied to a snapshot, so that a slow reader outlasts a write to the key. Without
  *                 room for that, each reader fetches them as it goes
- *   object        rendered as JSON (renderer.ts), which stays in memory until its last reader is done
+ *   object        JSON or MessagePack (renderer.ts), which stays in memory until its last reader is done
  */
 import { isDeflate } from '../../../client/codec/compression.js';
 import { decompressed } from '../../../client/large/read-stream.js';
@@ -12,7 +12,7 @@ import { Budget, Reservation } from '../budget.js';
 import { HttpError } from '../respond.js';
 import type { Item, Parts } from './item.js';
 import { isCompressed, type Rendered, verbatimType } from './render.js';
-import { type Body, Renderer } from './renderer.js';
+import { type Body, Renderer, type WantedItem } from './renderer.js';
 
 const MIB = 2 ** 20;
 /** The largest value that is served, stored or inflated. Clients inflate no more either. */
@@ -44,8 +44,8 @@ export class Bodies {
   readonly #renderer = new Renderer();
 
   /** Reserves the reader's memory in `room`. If that is not free, returns the bytes to wait for. */
-  open(key: Buffer, item: Item, rendered: Rendered | undefined, room: Reservation): BodyUse | number {
-    const id = `${item.version} ${key.toString('latin1')}`;
+  open(key: Buffer, item: WantedItem, rendered: Rendered | undefined, room: Reservation): BodyUse | number {
+    const id = `${item.version} ${item.format} ${key.toString('latin1')}`;
     const known = this.#shared.get(id);
     const heldBytes = known ? 0 : (item.bytes?.length ?? 0) + (rendered?.body.length ?? 0);
     const bytes = heldBytes + (rendered ? 0 : windowBytesOf(item));
@@ -69,7 +69,7 @@ export class Bodies {
     return { ...shared, close };
   }
 
-  #prepare(item: Item, rendered: Rendered | undefined, held: Reservation): Shared {
+  #prepare(item: WantedItem, rendered: Rendered | undefined, held: Reservation): Shared {
     if (rendered !== undefined) {
       const body = Promise.resolve({ type: rendered.type, length: rendered.body.length, parts: () => [rendered.body] });
       return { body, readers: 0, isInTheWay: () => false, close: () => held.release() };
@@ -90,7 +90,7 @@ export class Bodies {
   }
 
   /** Only rendering tells the size. A result without room is dropped, and made again when its room is reserved. */
-  async #render(item: Item, room: Reservation, signal: AbortSignal): Promise<Body> {
+  async #render(item: WantedItem, room: Reservation, signal: AbortSignal): Promise<Body> {
     const renderWithin = async (bytes: number): Promise<Body> => {
       await room.resize(Math.min(bytes, JSON_WEIGHT_MAX), signal);
       return this.#renderer.render(item, signal);

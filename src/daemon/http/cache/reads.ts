@@ -12,7 +12,7 @@ import { HttpError, respond, writeHead } from '../respond.js';
 import { Bodies, type BodyUse, VALUE_BYTES_MAX } from './bodies.js';
 import type { Item } from './item.js';
 import { etagOf, failedOf, MISSING, NOT_MET, type Preconditions } from './preconditions.js';
-import { renderAtOnce } from './render.js';
+import { formatFor, renderAtOnce } from './render.js';
 import { SMALL_BYTES_MAX, Transfer } from './transfer.js';
 
 /** Eight of the largest values that are stored in one piece, or a hundred streams of chunks. */
@@ -68,19 +68,21 @@ export class Reads {
     }
     const failed = failedOf(preconditions, item.version);
     if (failed === 'ifMatch') throw NOT_MET;
+    const format = formatFor(response.req.headers.accept);
+    response.setHeader('vary', 'accept');
     const etag = etagOf(item.version);
     if (failed === 'ifNoneMatch') {
       response.writeHead(304, { etag }).end();
       return 'done';
     }
-    const rendered = item.bytes && renderAtOnce(item.encoding, item.bytes);
+    const rendered = item.bytes && renderAtOnce(item.encoding, item.bytes, format);
     if (rendered !== undefined && rendered.body.length <= SMALL_BYTES_MAX) {
       respond(response.setHeader('etag', etag), { status: 200, type: rendered.type, body: rendered.body });
       return 'done';
     }
     const { signal, room } = transfer();
     signal.throwIfAborted();
-    const use = this.#bodies.open(key, item, rendered, room);
+    const use = this.#bodies.open(key, { ...item, format }, rendered, room);
     return typeof use === 'number' ? use : { ...use, etag };
   }
 

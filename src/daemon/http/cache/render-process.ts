@@ -1,11 +1,11 @@
 /** The entry of the process that renders large objects (renderer.ts). It ends with its IPC channel. */
 import { writeFileSync } from 'node:fs';
 import { HengeError, type HengeErrorCode } from '../../../client/base/errors.js';
-import { render } from './render.js';
+import { type ObjectFormat, render } from './render.js';
 
 /** Values travel in parts both ways, so that no message keeps the HTTP thread busy. */
 type Part = { readonly kind: 'part'; readonly bytes: Uint8Array };
-export type ToRenderer = Part | { readonly kind: 'end'; readonly encoding: number };
+export type ToRenderer = Part | { readonly kind: 'end'; readonly encoding: number; readonly format: ObjectFormat };
 export type FromRenderer =
   | Part
   | { readonly kind: 'end'; readonly type: string }
@@ -26,12 +26,12 @@ try {
 const parts: Uint8Array[] = [];
 process.on('message', (message: ToRenderer) => {
   if (message.kind === 'part') parts.push(message.bytes);
-  else void reply(message.encoding);
+  else void reply(message.encoding, message.format);
 });
 
-async function reply(encoding: number): Promise<void> {
+async function reply(encoding: number, format: ObjectFormat): Promise<void> {
   try {
-    const { type, body } = render(encoding, Buffer.concat(parts.splice(0)));
+    const { type, body } = render(encoding, Buffer.concat(parts.splice(0)), { format });
     for (let at = 0; at < body.length; at += PART_BYTES) {
       await send({ kind: 'part', bytes: body.subarray(at, at + PART_BYTES) });
     }

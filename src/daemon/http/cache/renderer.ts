@@ -1,5 +1,5 @@
 /**
- * Renders large objects as JSON in a child process, one at a time. That work cannot pause, and may take seconds and
+ * Renders large objects in a child process, one at a time. That work cannot pause, and may take seconds and
  * many times the value's size. A thread would not do: if one large allocation exceeds a thread's heap, V8 aborts the
  * whole process.
  */
@@ -9,6 +9,7 @@ import { HengeError } from '../../../client/index.js';
 import { Budget } from '../budget.js';
 import { HttpError } from '../respond.js';
 import type { Item, Parts } from './item.js';
+import type { ObjectFormat } from './render.js';
 import type { FromRenderer, ToRenderer } from './render-process.js';
 
 const HEAP_MB_MAX = 512;
@@ -23,13 +24,16 @@ export interface Body {
   readonly parts: () => Parts;
 }
 
+/** An item with the format that its reader wants for objects. */
+export type WantedItem = Item & { readonly format: ObjectFormat };
+
 export class Renderer {
   readonly #turns = new Budget(1);
   #child: ChildProcess | undefined;
   #idle: NodeJS.Timeout | undefined;
 
   /** @throws HengeError, HttpError 503, or the signal's reason */
-  async render(item: Item, signal: AbortSignal): Promise<Body> {
+  async render(item: WantedItem, signal: AbortSignal): Promise<Body> {
     await this.#turns.take(1, signal);
     clearTimeout(this.#idle);
     try {
@@ -65,12 +69,12 @@ export class Renderer {
   }
 }
 
-async function renderIn(child: ChildProcess, item: Item, signal: AbortSignal): Promise<Body> {
+async function renderIn(child: ChildProcess, item: WantedItem, signal: AbortSignal): Promise<Body> {
   const messages = on(child, 'message', { close: ['exit'], signal }) as AsyncIterable<[FromRenderer]>;
   // If the process has ended or could not start, `messages` tells.
   const send = (message: ToRenderer) => child.connected && new Promise((resolve) => child.send(message, resolve));
   for await (const bytes of item.parts()) await send({ kind: 'part', bytes });
-  await send({ kind: 'end', encoding: item.encoding });
+  await send({ kind: 'end', encoding: item.encoding, format: item.format });
   const parts: Uint8Array[] = [];
   let length = 0;
   for await (const [message] of messages) {
@@ -80,5 +84,10 @@ async function renderIn(child: ChildProcess, item: Item, signal: AbortSignal): P
     length += message.bytes.length;
   }
   const end = child.signalCode ?? `status ${child.exitCode}`;
-  throw new HttpError(503, `the conversion to JSON ended with ${end}; it may take ${HEAP_MB_MAX} MiB at most`, 'BUSY');
+  const format = item.format === 'json' ? 'JSON' : 'MessagePack';
+  throw new HttpError(
+    503,
+    `the conversion to ${format} ended with ${end}; it may take ${HEAP_MB_MAX} MiB at most`,
+    'BUSY',
+  );
 }
