@@ -7,12 +7,13 @@
  * than ES modules: `henge get` needs an eighth less processor time. `npm run check` checks the types.
  */
 import { spawn } from 'node:child_process';
-import { chmod, readFile, readlink, rm, symlink, writeFile } from 'node:fs/promises';
+import { chmod, readlink, rm, symlink, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { stampCommit } from './commit.mjs';
 import { buildPages } from './pages.mjs';
+import { describeBundled } from './sbom.mjs';
 import { installNpmPackages } from './setup.mjs';
 import { filesIn, makeIfStale } from './stamp.mjs';
 
@@ -48,9 +49,13 @@ function buildNative() {
 
 async function buildTypeScript() {
   const files = (await filesIn(SOURCE)).map((file) => join(SOURCE, file));
-  const configuration = ['package.json', 'package-lock.json', 'scripts/build.mjs', 'scripts/pages.mjs'].map((name) =>
-    join(ROOT, name),
-  );
+  const configuration = [
+    'package.json',
+    'package-lock.json',
+    'scripts/build.mjs',
+    'scripts/pages.mjs',
+    'scripts/sbom.mjs',
+  ].map((name) => join(ROOT, name));
   return makeIfStale(TARGET, [...configuration, ...files], async () => {
     console.log('bundling src/ ...');
     // Loaded here, because most builds have nothing to do.
@@ -72,7 +77,10 @@ async function buildTypeScript() {
     const packages = await Promise.all(LATE_PACKAGES.map((name) => bundlePackage(rolldown, name)));
     await chmod(COMMAND, 0o755);
     const ofPages = await buildPages(rolldown, SOURCE, TARGET);
-    await writeLicenses([...[...output, ...packages.flat()].flatMap(({ moduleIds = [] }) => moduleIds), ...ofPages]);
+    await describeBundled(TARGET, [
+      ...[...output, ...packages.flat()].flatMap(({ moduleIds = [] }) => moduleIds),
+      ...ofPages,
+    ]);
     return true;
   });
 }
@@ -99,18 +107,6 @@ function placesOfSources() {
       return code.replaceAll(/PLACE_OF_SOURCE\(["'](.+?)["']\)/g, place);
     },
   };
-}
-
-/** The licenses of the packages whose code the bundles contain. */
-async function writeLicenses(modules) {
-  const folders = modules.flatMap((path) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
-  const texts = [...new Set(folders)].sort().map(async (folder) => {
-    const { name, version, license } = JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'));
-    const file = (await filesIn(folder)).find((path) => /^licen[cs]e/i.test(path));
-    const text = file === undefined ? '' : await readFile(join(folder, file), 'utf8');
-    return `${name} ${version}: ${license}\n\n${text.trim()}\n`;
-  });
-  await writeFile(join(TARGET, 'LICENSES'), (await Promise.all(texts)).join(`\n${'-'.repeat(80)}\n\n`));
 }
 
 async function linkCommand() {
