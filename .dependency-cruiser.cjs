@@ -108,7 +108,11 @@ module.exports = {
       severity: 'error',
       from: { path: '^src/adapters/' },
       // The four single files know nothing of the client.
-      to: { pathNot: '^src/(adapters/|next-journal/|index\\.ts$|(client/base/(linked-map|real-time)|protocol/(backoff|failure))\\.ts$)', dependencyTypesNot: ['core'] },
+      to: {
+        pathNot:
+          '^src/(adapters/|next-journal/|index\\.ts$|(client/base/(linked-map|real-time)|protocol/(backoff|failure))\\.ts$)',
+        dependencyTypesNot: ['core'],
+      },
     },
     {
       name: 'no-circles',
