@@ -12,6 +12,7 @@ import {
   X509Certificate,
 } from 'node:crypto';
 import { isIP } from 'node:net';
+import { domainToASCII } from 'node:url';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
 
@@ -110,10 +111,11 @@ const extension = (extnID: string, critical: boolean, value: object): x509.Exten
   new x509.Extension({ extnID, critical, extnValue: new OctetString(AsnConvert.serialize(value)) });
 
 function hostOf(host: string): x509.GeneralName {
-  if (isIP(host) === 0) return new x509.GeneralName({ dNSName: host });
+  // A certificate has only ASCII names, and no zone of an address.
+  if (isIP(host) === 0) return new x509.GeneralName({ dNSName: (/[^ -~]/.test(host) && domainToASCII(host)) || host });
   // The package misreads an IPv6 address with an IPv4 part. The URL parser writes it without one.
   return new x509.GeneralName({
-    iPAddress: isIP(host) === 4 ? host : new URL(`http://[${host}]`).hostname.slice(1, -1),
+    iPAddress: isIP(host) === 4 ? host : new URL(`http://[${host.replace(/%.*/, '')}]`).hostname.slice(1, -1),
   });
 }
 

@@ -25,6 +25,11 @@ test('a certificate names its owner and issuer, and when it expires', () => {
   expect(made({ until: new Date('2051-01-02T03:04:05Z') }).validTo).toBe('Jan  2 03:04:05 2051 GMT');
 });
 
+test('names are written in Punycode, and addresses without their zone', () => {
+  const { subjectAltName } = made({ hosts: ['bücher.test', 'fe80::1%eth0'] });
+  expect(subjectAltName).toBe('DNS:xn--bcher-kva.test, IP Address:FE80:0:0:0:0:0:0:1');
+});
+
 test('only an authority can sign others, and its own certificate signs itself', () => {
   const own = made({ ...authority, purpose: 'authority' });
   expect(own.ca).toBe(true);
