@@ -24,14 +24,19 @@ test.each([1, 30_000])('an object of %i rows comes as MessagePack if the caller 
   await using cache = await Henge.connect({ seeds: node.address, largeValues: true, deadlineMs: 20_000 });
   const rows = Array.from({ length }, (_, id) => ({ id, name: `row ${id}`, constructor: 'a key like others' }));
   const common = { rows, at: new Date(1_700_000_000_123), bytes: Buffer.from([0, 255]) };
-  await cache.set('object', { ...common, set: new Set([undefined]), large: 2n ** 70n, missing: undefined });
+  await cache.set('object', {
+    ...common,
+    set: new Set([undefined, new Map([[null, 1]])]),
+    large: 2n ** 70n,
+    missing: undefined,
+  });
   const get = (accept: string) => fetch(`${node.http}/v1/cache/object`, { headers: { accept } });
   const [packed, json] = await Promise.all([get('application/msgpack'), get('application/msgpack;q=0.5, */*')]);
   expect(Object.fromEntries(packed.headers)).toMatchObject({ 'content-type': 'application/msgpack', vary: 'accept' });
   const bytes = Buffer.from(await packed.arrayBuffer());
   // A plain map of five entries, and no record of msgpackr.
   expect(bytes[0]).toBe(0x85);
-  expect(unpack(bytes)).toEqual({ ...common, set: [null], large: String(2n ** 70n) });
+  expect(unpack(bytes)).toEqual({ ...common, set: [null, { null: 1 }], large: String(2n ** 70n) });
   expect(await json.json()).toMatchObject({ rows });
 });
 

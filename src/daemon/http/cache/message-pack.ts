@@ -18,7 +18,8 @@ export function toMessagePack(value: unknown, lengthMax = LENGTH_MAX): Buffer {
     if (length > lengthMax) throw new RangeError(`the MessagePack has more than ${lengthMax} bytes`);
     if (typeof part !== 'object' || part === null || part instanceof Uint8Array) return part;
     if (part instanceof Date) return Number.isNaN(part.getTime()) ? null : part;
-    if (part instanceof Map) return new Map(Array.from(part, ([key, item]) => [standard(key), standard(item)]));
+    // Keys are text, as in JSON: many decoders refuse others.
+    if (part instanceof Map) return new Map(Array.from(part, ([key, item]) => [standard(String(key)), standard(item)]));
     if (Symbol.iterator in part) return Array.from(part as Iterable<unknown>, standard);
     // As a Map, its keys cannot be taken for `constructor` or `toJSON`.
     return standard(new Map(Object.entries(part).filter(([, item]) => item !== undefined)));
