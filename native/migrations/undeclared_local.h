@@ -32,16 +32,30 @@ inline bool mayBeLocal(std::string_view key) {
   return findNamespace(key, "session:") != key.npos || findNamespace(key, "session/") != key.npos || isRateLimit(key);
 }
 
-// An empty `value` was not read. Text that cannot be looked into counts as a session.
+// Whether the outermost object has an object `cookie`, as JSON.stringify writes it.
+inline bool hasCookie(std::string_view json) {
+  constexpr std::string_view COOKIE = R"("cookie":{)";
+  int depth = 0;
+  bool isInString = false;
+  for (size_t at = 0; at < json.size(); at++) {
+    if (!isInString && depth == 1 && json.substr(at, COOKIE.size()) == COOKIE) return true;
+    if (json[at] == '\\') at++;
+    else if (json[at] == '"') isInString = !isInString;
+    else if (!isInString) depth += static_cast<int>(json[at] == '{') - static_cast<int>(json[at] == '}');
+  }
+  return false;
+}
+
+// An empty `value` was not read. Text that is unread or compressed counts as a session.
 inline bool mayBeLocal(std::string_view key, uint8_t encoding, std::string_view value) {
   namespace Encoding = protocol::Encoding;
   if (!mayBeLocal(key)) return false;
   const int kind = encoding & Encoding::KIND_MASK;
-  if (isRateLimit(key) || kind == Encoding::CHUNKED) return true;
+  const bool isOfStore = findNamespace(key, "session:") == 0 || findNamespace(key, "session/") != key.npos;
+  if (isRateLimit(key) || (isOfStore && kind == Encoding::CHUNKED)) return true;
   if (kind != Encoding::UTF8) return false;
   if (encoding != Encoding::UTF8 || value.empty() || value == "null") return true;
-  const bool isOfStore = findNamespace(key, "session:") == 0 || findNamespace(key, "session/") != key.npos;
-  return value.front() == '{' && (isOfStore || value.find("\"cookie\":") != value.npos);
+  return value.front() == '{' && (isOfStore || hasCookie(value));
 }
 
 }  // namespace henge::undeclared

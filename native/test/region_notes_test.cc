@@ -212,8 +212,9 @@ TEST("the limit on the lag spares a session, and no other value in a namespace o
   henge::SharedKeys& shared = cluster.node(1).worker().shared();
   CHECK(shared.limit(listed(bytesOf(uint32_t{0}) + "s:")));
   namespace Encoding = henge::protocol::Encoding;
-  CHECK(!shared.hides("s:session:1", Encoding::UTF8, R"({"cookie":{}})"));
-  CHECK(shared.hides("s:7:session:list", Encoding::UTF8, R"({"ids":[]})"));
+  CHECK(!shared.hides("s:session:1", Encoding::UTF8, R"({"a":"\"{","cookie":{}})"));
+  CHECK(shared.hides("s:7:session:list", Encoding::UTF8, R"({"all":[{"cookie":{}}]})"));
+  CHECK(shared.hides("s:7:session:list", Encoding::CHUNKED, "head"));
   CHECK(shared.hides("s:7:session:list", Encoding::MSGPACK, "\x90"));
 }
 

@@ -29,5 +29,14 @@ export async function isLocal(cache: Henge, key: Buffer): Promise<boolean> {
   if (typeof entry?.value !== 'string' || entry.tags !== undefined) return false;
   // Apps have keys such as `user:7:session:list` too. The session of every framework has a cookie.
   const isOfStore = /^session:|(^|:)session\//.test(key.toString('latin1'));
-  return entry.value === 'null' || (entry.value.startsWith('{') && (isOfStore || entry.value.includes('"cookie":')));
+  return entry.value === 'null' || (entry.value.startsWith('{') && (isOfStore || hasCookie(entry.value)));
+}
+
+function hasCookie(json: string): boolean {
+  try {
+    return JSON.parse(json).cookie instanceof Object;
+  } catch {
+    // Other text is no session.
+    return false;
+  }
 }

@@ -183,7 +183,7 @@ describe('keys that stay local', () => {
   test('are not those that only have the word session in them', async () => {
     const key = 'shop:user:7:session:list';
     for (const end of ends) {
-      await us.cache.set(key, '{"ids":[1]}', { local: true, ttl: '1h' });
+      await us.cache.set(key, '{"sessions":[{"cookie":{}}]}', { local: true, ttl: '1h' });
       await end(key).then(settle);
       expect(await us.cache.has(key)).toBe(false);
     }
