@@ -46,13 +46,14 @@ inline bool hasCookie(std::string_view json) {
   return false;
 }
 
-// An empty `value` was not read. Text that is unread or compressed counts as a session.
+// An empty `value` was not read. A value that cannot be looked into counts as a session: if it were hidden, the relay
+// would read a miss and delete it.
 inline bool mayBeLocal(std::string_view key, uint8_t encoding, std::string_view value) {
   namespace Encoding = protocol::Encoding;
   if (!mayBeLocal(key)) return false;
   const int kind = encoding & Encoding::KIND_MASK;
   const bool isOfStore = findNamespace(key, "session:") == 0 || findNamespace(key, "session/") != key.npos;
-  if (isRateLimit(key) || (isOfStore && kind == Encoding::CHUNKED)) return true;
+  if (isRateLimit(key) || kind == Encoding::CHUNKED) return true;
   if (kind != Encoding::UTF8) return false;
   if (encoding != Encoding::UTF8 || value.empty() || value == "null") return true;
   return value.front() == '{' && (isOfStore || hasCookie(value));

@@ -214,7 +214,7 @@ TEST("the limit on the lag spares a session, and no other value in a namespace o
   namespace Encoding = henge::protocol::Encoding;
   CHECK(!shared.hides("s:session:1", Encoding::UTF8, R"({"a":"\"{","cookie":{}})"));
   CHECK(shared.hides("s:7:session:list", Encoding::UTF8, R"({"all":[{"cookie":{}}]})"));
-  CHECK(shared.hides("s:7:session:list", Encoding::CHUNKED, "head"));
+  CHECK(!shared.hides("s:session:1", Encoding::CHUNKED, "head"));
   CHECK(shared.hides("s:7:session:list", Encoding::MSGPACK, "\x90"));
 }
 

@@ -111,6 +111,21 @@ describeBuilds([TODAY, ...RELEASES.filter(({ name }) => name !== '82fccb06')], '
   }, 60_000);
 });
 
+test('a chunked session in an inner namespace survives a gap beyond the limit on the lag', async () => {
+  await using client = await Henge.connect({ seeds: us.url, deadlineMs: 20_000, largeValues: true });
+  const store = new sessions.HengeSessionStore(client.namespace('inner'));
+  await store.set('large', { cookie: {}, user: 'ada', cart: 'tea '.repeat(300_000) });
+  const gaps = (await us.status()).follows[0]?.gaps ?? 0;
+  await us.cache.set('plain', 1, { local: true });
+  strait.cut();
+  await eu.overflowLog('');
+  await expect.poll(() => us.cache.get('plain'), PATIENT).toBeUndefined();
+  strait.mend();
+  await us.hasGaps(gaps + 1);
+  await expect.poll(async () => (await us.status()).follows[0]?.isMissing, PATIENT).toBe(false);
+  expect(await store.get('large')).toMatchObject({ user: 'ada' });
+});
+
 test.each(FRAMEWORKS)('a login of %s survives a clear, and its id does not cross', async (_, start) => {
   await using site = await start(new sessions.HengeSessionStore(us.cache));
   const ada = new Visitor();
