@@ -5,16 +5,18 @@ import fc from 'fast-check';
 import ts from 'typescript';
 import { expect, test } from 'vitest';
 import { ROOT } from '../../bench/paths.js';
-import { csvRequests, type Request } from '../../src/bench/workload/trace-csv.js';
+import { rowsOf } from '../../src/bench/workload/csv.js';
+import { csvRequests } from '../../src/bench/workload/trace-csv.js';
 import { RELEASES } from '../support/releases/builds.js';
 
-function parserOf(commit: string): (text: string) => Iterable<Request> {
-  const source = execFileSync('git', ['show', `${commit}:src/bench/workload/trace-csv.ts`], { cwd: ROOT }).toString();
-  const exported = { csvRequests };
+/** Loads a file of src/bench/workload/ that imports nothing. */
+function moduleOf<Exports>(commit: string, file: string): Exports {
+  const source = execFileSync('git', ['show', `${commit}:src/bench/workload/${file}`], { cwd: ROOT }).toString();
+  const exported = {};
   new Function('exports', ts.transpile(source, { module: ts.ModuleKind.CommonJS, target: ts.ScriptTarget.ES2022 }))(
     exported,
   );
-  return exported.csvRequests;
+  return exported as Exports;
 }
 
 /** A header, or none, and what its columns hold. */
@@ -48,7 +50,7 @@ const traces = fc.record({
 });
 
 test.for(RELEASES.filter(({ name }) => name === '3d0c1fd8'))('a trace for $name has the same requests', ({ name }) => {
-  const released = parserOf(name);
+  const released = moduleOf<{ csvRequests: typeof csvRequests }>(name, 'trace-csv.ts').csvRequests;
   const property = fc.property(traces, ({ layout: [header, kinds], delimiter, quote, sizes, keys, ...trace }) => {
     const sizeOf = (key: number) => sizes[key % sizes.length] ?? 0;
     const rows = (trace.isSorted ? keys.toSorted((a, b) => sizeOf(a) - sizeOf(b)) : keys).map((key, at) => {
@@ -70,4 +72,16 @@ test.for(RELEASES.filter(({ name }) => name === '3d0c1fd8'))('a trace for $name 
     expect([...csvRequests(text)]).toEqual(expected);
   });
   fc.assert(property, { seed: Number(process.env.HENGE_SEED ?? 37), numRuns: 2_000 });
+});
+
+test.for(RELEASES.filter(({ name }) => name === '1d6234fb'))('stray quotes are read as in $name', ({ name }) => {
+  const released = moduleOf<{ rowsOf: typeof rowsOf }>(name, 'csv.ts');
+  const pieces = fc.array(fc.constantFrom('a', 'b c', '"', '"', '""', '"d"', ' ', '\t', '\n', '|', '|'), {
+    size: '+1',
+  });
+  const property = fc.property(pieces, fc.constantFrom(',', ';', '\t', '|', ' '), (parts, delimiter) => {
+    const text = parts.join('').replaceAll('|', delimiter);
+    expect([...rowsOf(text, delimiter)]).toEqual([...released.rowsOf(text, delimiter)]);
+  });
+  fc.assert(property, { seed: Number(process.env.HENGE_SEED ?? 37), numRuns: 5_000 });
 });

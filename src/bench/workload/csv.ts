@@ -1,10 +1,10 @@
 /**
  * Splits CSV into rows with csv-parse. It knows nothing of what the columns mean.
  *
- * The text is parsed in pieces, because callers try several delimiters on its first rows. A line that breaks the rules
- * for quotes is parsed alone, so that it cannot swallow the lines after it.
+ * The text is parsed in pieces, because callers try several delimiters on its first rows. A row that breaks the rules
+ * for quotes is read alone, so that it cannot swallow the lines after it.
  */
-import { type Options, parse } from 'csv-parse/sync';
+import { CsvError as ParseError, parse } from 'csv-parse/sync';
 
 export interface Row {
   readonly line: number;
@@ -33,13 +33,11 @@ export function* rowsOf(text: string, delimiter: string): Generator<Row> {
   const endOfLine = (from: number): number => text.indexOf('\n', from) + 1 || text.length;
   for (let [at, line, length] = [0, 1, 0]; at < text.length; ) {
     const end = endOfLine(at + length);
-    const { records, error } = parsePiece(text.slice(at, end), delimiter, { trim: true });
-    const isCut = error === 'CSV_QUOTE_NOT_CLOSED' && end < text.length;
-    const isBroken = records.length === 0 && !isCut;
-    length = isBroken ? 0 : Math.min(2 * (end - at), isCut && records.length === 0 ? text.length : PIECE_MAX);
-    for (const raw of isBroken ? [looseFieldsOf(text.slice(at, endOfLine(at)), delimiter)] : records) {
+    const records = parsePiece(text.slice(at, end), delimiter);
+    length = records.length === 0 ? 0 : Math.min(2 * (end - at), PIECE_MAX);
+    const rows = records.length === 0 ? [looseRowAt(text, at, delimiter)] : records.map((raw) => ({ raw }) as RawRow);
+    for (const { raw, hasOpenQuote = false } of rows) {
       NOTE.lastIndex = at;
-      const hasOpenQuote = isBroken && raw.some((field) => /^ *"[^"]*$/.test(field));
       const fields = raw.map((field) => field.trim());
       if (fields.some((field) => field !== '')) yield { line, fields, isNote: NOTE.test(text), hasOpenQuote };
       for (const next = line + raw.join('').split('\n').length; line < next; line++) at = endOfLine(at);
@@ -47,41 +45,46 @@ export function* rowsOf(text: string, delimiter: string): Generator<Row> {
   }
 }
 
-/** A quote within a field, or one that is not closed, is read as it stands. */
-function looseFieldsOf(line: string, delimiter: string): string[] {
-  const tried = (text: string, options: Options) =>
-    parsePiece(text, delimiter, { relax_quotes: true, ...options }).records[0];
-  // Decoded text has no carriage return, so one can stand in for the quote that a cut line leaves open.
-  const closed = () => tried(line.replace(/"(?=[^"]*$)/, '\r'), {})?.map((field) => field.replace('\r', '"'));
-  return tried(line, { trim: true }) ?? tried(line, {}) ?? closed() ?? tried(line, { quote: false }) ?? [];
+interface RawRow extends Pick<Row, 'hasOpenQuote'> {
+  readonly raw: readonly string[];
 }
 
-/** The records up to the first error, and its code. */
-function parsePiece(piece: string, delimiter: string, options: Options): { records: string[][]; error?: unknown } {
+/**
+ * Reads a row that csv-parse refuses. Fields that are not quoted as a whole stay as they are. Its option `relax_quotes`
+ * would change them, and with that the keys of a trace.
+ */
+function looseRowAt(text: string, at: number, delimiter: string): RawRow {
+  const padding = delimiter === ' ' ? ' *' : '';
+  const field = new RegExp(`${padding}(?: *"((?:[^"]|"")*)" *|([^${delimiter}\\n]*))([${delimiter}\\n]|$)`, 'y');
+  field.lastIndex = at;
+  const row = { raw: [] as string[], hasOpenQuote: false };
+  for (let end = delimiter; end === delimiter; ) {
+    const [, quoted, plain = '', after = ''] = field.exec(text) ?? [];
+    row.raw.push(quoted?.replaceAll('""', '"') ?? plain);
+    row.hasOpenQuote ||= /^ *"[^"]*$/.test(plain);
+    end = after;
+  }
+  return row;
+}
+
+/** The records up to the first one that breaks RFC 4180, or that the end of the piece cuts. */
+function parsePiece(piece: string, delimiter: string): string[][] {
   // Most traces have no quotes, and splitting them is ten times as fast as parsing.
   if (!piece.includes('"')) {
     const split = (line: string) => (delimiter === ' ' ? line.replace(/^ +/, '').split(/ +/) : line.split(delimiter));
-    return { records: piece.replace(/\n$/, '').split('\n').map(split) };
+    return piece.replace(/\n$/, '').split('\n').map(split);
   }
+  // csv-parse cannot take several spaces for one delimiter.
+  if (delimiter === ' ') return [];
   const records: string[][] = [];
-  const keep = (fields: string[]) => fields.flatMap((field, at) => field ?? (at === fields.length - 1 ? '' : []));
-  // Trimming would take spaces that are delimiters. Here an empty field counts only if it has quotes, or is the last.
-  const bySpaces: Options = { trim: false, cast: (field, { quoting }) => (quoting ? field : field || undefined) };
+  const keep = (fields: string[]) => void records.push(fields);
   try {
-    parse(piece, {
-      delimiter,
-      record_delimiter: '\n',
-      relax_column_count: true,
-      on_record: (fields: string[]) => void records.push(delimiter === ' ' ? keep(fields) : fields),
-      ...options,
-      ...(delimiter === ' ' && bySpaces),
-    });
-    return { records };
+    parse(piece, { delimiter, record_delimiter: '\n', relax_column_count: true, on_record: keep });
   } catch (error) {
-    return { records, error: (error as { code?: string }).code };
+    if (!(error instanceof ParseError)) throw error;
   }
+  return records;
 }
-
 /** The rows up to the `count`th that is not a note. */
 export function firstRows(text: string, delimiter: string, count: number): Row[] {
   const rows: Row[] = [];
