@@ -2,9 +2,10 @@
  * MessagePack's first bytes (https://github.com/msgpack/msgpack/blob/master/spec.md), and the extensions of the library
  * msgpackr, by which released clients read values. docs/internals/protocol.md, section 7, has the layouts.
  *
- * The client has its own codec because a cache mostly reads, and it reads rows faster than msgpackr, which writes
- * records faster (`npm run bench -- codec`). It writes `strict` values too: their checks need this walk over the value
- * anyway, so the package would add code and remove none.
+ * The client has its own codec because a cache mostly reads. It reads lists of rows four times as fast as msgpackr
+ * reads plain maps. Against msgpackr's records it reads small values faster, and writes all of them more slowly
+ * (`npm run bench -- codec`). It writes `strict` values too: their checks need this walk over the value anyway, so the
+ * package would add code and remove none.
  */
 
 export const Token = {
