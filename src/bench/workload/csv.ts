@@ -1,8 +1,8 @@
 /**
  * Splits CSV into rows with csv-parse. It knows nothing of what the columns mean.
  *
- * The text is parsed in pieces, because callers try several delimiters on its first rows. A row that breaks the rules
- * for quotes is read alone, so that it cannot swallow the lines after it.
+ * The text is parsed in pieces, because callers try several delimiters on its first rows. If csv-parse refuses a row,
+ * the rest of that piece is read field by field. So a stray quote swallows no lines, and costs one error a piece.
  */
 import { CsvError as ParseError, parse } from 'csv-parse/sync';
 
@@ -34,9 +34,10 @@ export function* rowsOf(text: string, delimiter: string): Generator<Row> {
   for (let [at, line, length] = [0, 1, 0]; at < text.length; ) {
     const end = endOfLine(at + length);
     const records = parsePiece(text.slice(at, end), delimiter);
-    length = records.length === 0 ? 0 : Math.min(2 * (end - at), PIECE_MAX);
-    const rows = records.length === 0 ? [looseRowAt(text, at, delimiter)] : records.map((raw) => ({ raw }) as RawRow);
-    for (const { raw, hasOpenQuote = false } of rows) {
+    length = Math.min(2 * (end - at), PIECE_MAX);
+    for (let index = 0; at < end; index++) {
+      const parsed = records[index];
+      const { raw, hasOpenQuote } = parsed ? { raw: parsed, hasOpenQuote: false } : looseRowAt(text, at, delimiter);
       NOTE.lastIndex = at;
       const fields = raw.map((field) => field.trim());
       if (fields.some((field) => field !== '')) yield { line, fields, isNote: NOTE.test(text), hasOpenQuote };
@@ -45,15 +46,11 @@ export function* rowsOf(text: string, delimiter: string): Generator<Row> {
   }
 }
 
-interface RawRow extends Pick<Row, 'hasOpenQuote'> {
-  readonly raw: readonly string[];
-}
-
 /**
- * Reads a row that csv-parse refuses. Fields that are not quoted as a whole stay as they are. Its option `relax_quotes`
- * would change them, and with that the keys of a trace.
+ * Reads a row field by field. A field that is not quoted as a whole stays as it is: csv-parse's `relax_quotes` would
+ * change it, and with it the keys of a trace.
  */
-function looseRowAt(text: string, at: number, delimiter: string): RawRow {
+function looseRowAt(text: string, at: number, delimiter: string): { raw: string[]; hasOpenQuote: boolean } {
   const padding = delimiter === ' ' ? ' *' : '';
   const field = new RegExp(`${padding}(?: *"((?:[^"]|"")*)" *|([^${delimiter}\\n]*))([${delimiter}\\n]|$)`, 'y');
   field.lastIndex = at;
@@ -85,6 +82,7 @@ function parsePiece(piece: string, delimiter: string): string[][] {
   }
   return records;
 }
+
 /** The rows up to the `count`th that is not a note. */
 export function firstRows(text: string, delimiter: string, count: number): Row[] {
   const rows: Row[] = [];
