@@ -13,10 +13,14 @@ class Window {
   static constexpr size_t BYTES_MAX = 1024 * 1024;
 
   size_t requestsMax() const { return std::clamp<size_t>(ANSWERS_BYTES / (answerBytes_ + 1), 4, 1024); }
+  // How many of them may travel together, and get one answer.
+  size_t sharersMax() const { return std::clamp<size_t>(SHARED_ANSWER_BYTES / (answerBytes_ + 1), 1, 32); }
   void noteAnswer(size_t bytes) { answerBytes_ = std::max(bytes, answerBytes_ - answerBytes_ / 16); }
 
  private:
   static constexpr size_t ANSWERS_BYTES = 8 * 1024 * 1024;
+  // Other clients' answers wait behind a shared one, so it should be small.
+  static constexpr size_t SHARED_ANSWER_BYTES = 64 * 1024;
 
   size_t answerBytes_ = 64 * 1024;  // the largest of the recent answers
 };

@@ -104,6 +104,72 @@ TEST("a command whose slot has no leader for five seconds gets an error that inv
   CHECK(mesh.writes() == 0);
 }
 
+// ---- batches of several slots ----
+
+// Slots share batches once a client's answers are known to be small.
+RedisClient withSmallAnswers(Mesh& mesh, uint16_t entry = 1) {
+  RedisClient client(mesh, entry);
+  for (int i = 0; i < 100; i++) client.ask("STRLEN " + mesh.key(1));
+  return client;
+}
+
+// The number of frames in which node 1 sends a pipeline with a GET for each of 16 slots to node 2.
+size_t framesOfPipeline(Mesh& mesh, RedisClient& client) {
+  size_t frames = 0;
+  Wire& way = mesh.way(1, 2);
+  way.holdsRequests = true;
+  for (uint32_t slot = 0; slot < 16; slot++) client.socket().input += commandsOf("GET " + mesh.key(slot));
+  mesh.carry();
+  const std::string& bytes = mesh.host(1).sockets[way.here].output;
+  for (size_t at = 0; at < bytes.size(); frames++) at += sizeof(uint32_t) + load<uint32_t>(bytes.data() + at);
+  way.holdsRequests = false;
+  mesh.carry();
+  CHECK(client.replies().size() == 16);
+  return frames;
+}
+
+TEST("a pipeline travels in one frame while its answers are small, and each command is counted") {
+  Mesh mesh({2, 1, WriteLevel::ONE, "2"});
+  RedisClient client = withSmallAnswers(mesh);
+  const uint64_t before[] = {mesh.host(1).engine.counts().forwarded, mesh.total(&Counters::requests)};
+  CHECK(framesOfPipeline(mesh, client) == 1);
+  CHECK(mesh.host(1).engine.counts().forwarded == before[0] + 16 && mesh.total(&Counters::requests) == before[1] + 16);
+  client.call({"SET", "large", std::string(100'000, 'v')});
+  client.ask("GET large");
+  CHECK(framesOfPipeline(mesh, client) == 16);
+}
+
+TEST("a refusal within a shared batch delays no other slot, and every command runs once and in order") {
+  for (const uint16_t entry : {uint16_t{1}, uint16_t{2}}) {
+    Changing mesh;
+    RedisClient client = withSmallAnswers(mesh, entry);
+    mesh.seal(onlySlot(0));
+    std::string script = "STRLEN " + mesh.key(3);
+    for (const uint32_t slot : {1u, 0u, 2u, 0u, 1u, 2u}) script += "; INCR " + mesh.key(slot);
+    CHECK_TEXT(client.ask(script), ":0; :1");
+    CHECK_TEXT(RedisClient(mesh).ask("MGET " + mesh.key(1) + " " + mesh.key(2)), "[2,2]");
+    mesh.give(onlySlot(0));
+    mesh.take(onlySlot(0));
+    mesh.pass(200);
+    CHECK_TEXT(client.heard(), ":1; :1; :2; :2; :2");
+  }
+}
+
+TEST("a lost shared batch leaves its writes in doubt, and repeats the reads that no write of their slot follows") {
+  Mesh mesh({2, 1, WriteLevel::ONE, "2"});
+  RedisClient client = withSmallAnswers(mesh);
+  mesh.way(1, 2).holdsAnswers = true;
+  const std::string k = mesh.key(1);
+  client.ask(joined({"GET ", mesh.key(0), "; GET ", k, "; INCR ", mesh.key(2), "; INCR ", k, "; GET ", k}));
+  mesh.cut(mesh.way(1, 2));
+  mesh.redial();
+  mesh.pass(200);
+  const Texts replies = client.replies();
+  CHECK(replies.size() == 5 && replies[0] == "(nil)" && beginsWith(replies[1], "-ERR No node") && replies[4] == "1");
+  CHECK(contains(replies[2], "may have been applied") && contains(replies[3], "may have been applied"));
+  CHECK(mesh.writes() == 2 && mesh.host(1).engine.counts().forwardsInDoubt == 2);
+}
+
 // ---- lost connections ----
 
 TEST("a lost connection repeats reads, and never a write, whether that has run or not") {

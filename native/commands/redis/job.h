@@ -31,6 +31,15 @@ struct Task {
   std::string commands;
 };
 
+// Tasks of one client for one node. Those of a slot are next to each other, and in their order.
+struct Batch {
+  uint16_t node = 0;
+  uint64_t ticket = 0;  // names it to its sender
+  uint32_t tasks = 0;
+  uint32_t writes = 0;  // among the tasks
+  std::string bytes = {};
+};
+
 // Whether a task with this status may be sent again.
 inline bool isPassing(protocol::Status status) {
   using protocol::Status;

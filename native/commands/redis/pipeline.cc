@@ -15,6 +15,10 @@ using protocol::Status;
 constexpr uint64_t PAUSE_MS_MAX = 50;
 // The work of looking at a task in the queue.
 constexpr uint64_t ERRAND_NS = 4;
+// A batch of this size takes no further slot. Sharing saves little beside the copying of larger ones.
+constexpr size_t SHARED_BYTES_MAX = 16 * 1024;
+// Room for a pipeline of sixteen short commands, which saves growing the batch five times.
+constexpr size_t SHARED_BYTES_RESERVED = 1'000;
 constexpr std::string_view LOST = "ERR The connection to the key's leader was lost; the command may have been applied";
 constexpr std::string_view UNCONFIRMED = "ERR Too few replicas confirmed the write; the command may have been applied";
 
@@ -36,6 +40,12 @@ void Pipeline::add(Plan plan, uint8_t version) {
   hasBarrier_ = place.isBarrier = !place.job->plan(budget_) || place.job->isBarrier();
   if (place.isBarrier) weigh(place);
   else if (!step(number)) gathering_.push_back(number);
+}
+
+void Pipeline::addTask(Task&& task, uint8_t version) {
+  const uint64_t number = nextNumber();
+  places_.emplace_back().version = version;
+  addErrand(std::move(task), number, 0);
 }
 
 void Pipeline::addPublished(uint8_t version) {
@@ -91,7 +101,7 @@ void Pipeline::hearCount(uint64_t ticket, uint64_t count) {
   noteResult(place);
 }
 
-void Pipeline::addErrand(Task task, uint64_t place, size_t index) {
+void Pipeline::addErrand(Task&& task, uint64_t place, size_t index) {
   bytes_ += task.commands.size();
   places_[place - firstPlace_].openTasks++;
   Errand& errand = errands_.emplace_back();
@@ -158,91 +168,131 @@ bool Pipeline::pump(Carrier& carrier, uint64_t nowMs) {
   std::bitset<protocol::SLOTS> isTaken;
   const uint64_t heardBefore = heardBytes_;
   budget_.spend(errands_.size() * ERRAND_NS);
-  for (uint64_t number = firstErrand_; number < firstErrand_ + errands_.size(); number++) {
-    Errand& errand = errandAt(number);
-    if (errand.state == Errand::State::DONE) continue;
-    if (errand.task.node == 0 && isTaken.test(errand.task.slot)) continue;
-    if (errand.task.node == 0) isTaken.set(errand.task.slot);
-    if (errand.state == Errand::State::SENT) continue;
-    if (errand.dueMs == 0) errand.dueMs = nowMs + errand.task.delayMs;
-    if (errand.dueMs <= nowMs) {
+  std::vector<OpenBatch> open;  // at most one for each node
+  uint64_t number = firstErrand_;
+  for (auto errand = errands_.begin(); errand != errands_.end(); ++errand, number++) {
+    if (errand->state == Errand::State::DONE) continue;
+    if (errand->task.node == 0 && isTaken.test(errand->task.slot)) continue;
+    if (errand->task.node == 0) isTaken.set(errand->task.slot);
+    if (errand->state == Errand::State::SENT) continue;
+    if (errand->dueMs == 0) errand->dueMs = nowMs + errand->task.delayMs;
+    if (errand->dueMs <= nowMs) {
       // The first command always goes on, since its reply makes room.
-      if (errand.place != firstPlace_ && resultBytes_ >= Window::BYTES_MAX) break;
+      if (errand->place != firstPlace_ && resultBytes_ >= Window::BYTES_MAX) break;
       if (underWay_ >= window_.requestsMax() || heardBytes_ - heardBefore >= Window::BYTES_MAX) break;
-      if (budget_.isLow()) return true;
-      hasEnded = send(carrier, number, nowMs) || hasEnded;
+      hasEnded = hasEnded || budget_.isLow();
+      if (budget_.isLow()) break;
+      hasEnded = dispatch(carrier, number, &open, nowMs) || hasEnded;
     }
-    if (errand.state == Errand::State::WAITING) dueMs_ = std::min(dueMs_, errand.dueMs);
+    if (errand->state == Errand::State::WAITING) dueMs_ = std::min(dueMs_, errand->dueMs);
   }
+  for (OpenBatch& batch : open) hasEnded = send(carrier, &batch, nowMs) || hasEnded;
   return hasEnded;
 }
 
-// Sends a task together with the later ones of its slot. True: it has ended already.
-bool Pipeline::send(Carrier& carrier, uint64_t first, uint64_t nowMs) {
-  Errand& head = errandAt(first);
+// Sends a task and the later ones of its slot, or adds them to their node's open batch. True: a batch has ended.
+bool Pipeline::dispatch(Carrier& carrier, uint64_t first, std::vector<OpenBatch>* open, uint64_t nowMs) {
+  const Errand& head = errandAt(first);
   const Task& task = head.task;
   const uint16_t node = task.node != 0 ? task.node : routes_.leaderOf(task.slot);
-  std::string batch;
-  Errand* last = nullptr;
+  const bool mayShare = task.node == 0 && head.deadlineMs == 0 && task.commands.size() < SHARED_BYTES_MAX;
+  const bool mayBeJoined = mayShare && &head != &errands_.back();
+  bool hasEnded = false;
+  auto batch = std::find_if(open->begin(), open->end(), [node](const Batch& one) { return one.node == node; });
+  if (batch == open->end()) batch = open->insert(batch, {{node}});
+  if (!mayShare) hasEnded = send(carrier, &*batch, nowMs);
+  if (mayBeJoined && batch->tasks == 0) batch->bytes.reserve(SHARED_BYTES_RESERVED);
+  addSlot(&*batch, first, nowMs);
+  const bool hasRoom = batch->slots < window_.sharersMax() && batch->bytes.size() < SHARED_BYTES_MAX;
+  return (!(mayBeJoined && hasRoom) && send(carrier, &*batch, nowMs)) || hasEnded;
+}
+
+// Adds a task together with the later ones of its slot.
+void Pipeline::addSlot(OpenBatch* batch, uint64_t first, uint64_t nowMs) {
   auto errand = errands_.begin() + static_cast<ptrdiff_t>(first - firstErrand_);
+  const Task& task = errand->task;
+  std::string& bytes = batch->bytes;
+  const size_t bytesBefore = bytes.size();
   for (uint64_t number = first; errand != errands_.end(); ++errand, number++) {
     if (errand->task.slot != task.slot || errand->task.node != task.node) continue;
     if (errand->state == Errand::State::DONE) continue;
     assert((task.node != 0 || errand->state != Errand::State::SENT) && "rule 42: a slot has one batch under way");
-    if (last != nullptr && batch.size() + errand->task.commands.size() > Window::BYTES_MAX) break;
-    char slot[sizeof task.slot];
-    store(slot, task.slot);
-    batch.reserve(sizeof slot + sizeof(uint32_t) + task.commands.size());
-    appendWord(&batch.append(slot, sizeof slot), errand->task.commands);
+    const std::string& commands = errand->task.commands;
+    if (number != first && bytes.size() + commands.size() > Window::BYTES_MAX) break;
+    char head[sizeof task.slot + sizeof(uint32_t)];
+    store(store(head, task.slot), static_cast<uint32_t>(commands.size()));
+    if (bytes.capacity() < sizeof head + commands.size()) bytes.reserve(bytes.size() + sizeof head + commands.size());
+    bytes.append(head, sizeof head).append(commands);
     errand->state = Errand::State::SENT;
-    errand->sentTo = node;
+    errand->sentTo = batch->node;
     errand->nextInBatch = 0;
     if (errand->deadlineMs == 0) errand->deadlineMs = nowMs + routes_.failoverMs();
-    if (last != nullptr) last->nextInBatch = number;
-    last = &*errand;
+    (batch->last == nullptr ? batch->ticket : batch->last->nextInBatch) = number;
+    batch->last = &*errand;
+    batch->tasks++;
+    if (errand->task.isWrite) batch->writes++;
   }
+  batch->slots++;
   underWay_++;
   budget_.spend((firstErrand_ + errands_.size() - first) * ERRAND_NS);
-  const size_t batchBytes = batch.size();
+  budget_.spendRequest(bytes.size() - bytesBefore);
+}
+
+// Sends a batch unless it is empty, and leaves it empty. True: it has ended already, so pump() must look at its tasks
+// again.
+bool Pipeline::send(Carrier& carrier, OpenBatch* batch, uint64_t nowMs) {
+  if (batch->tasks == 0) return false;
+  OpenBatch full = std::exchange(*batch, {{batch->node}});
   std::string outcomes;
-  const Carrier::Sent sent = node == 0 ? Carrier::Sent::NO : carrier.carry(node, first, &batch, &outcomes);
-  budget_.spendRequest(batchBytes);
+  const Carrier::Sent sent = full.node == 0 ? Carrier::Sent::NO : carrier.carry(&full, &outcomes);
   if (sent == Carrier::Sent::UNDER_WAY) return false;
-  hear(first, sent == Carrier::Sent::DONE ? Status::OK : Status::NOT_READY, outcomes, &outcomes, nowMs);
-  return head.state == Errand::State::DONE;
+  hear(full.ticket, sent == Carrier::Sent::DONE ? Status::OK : Status::NOT_READY, outcomes, &outcomes, nowMs);
+  return true;
 }
 
 void Pipeline::hear(uint64_t ticket, Status status, std::string_view outcomes, std::string* spare, uint64_t nowMs) {
-  assert(underWay_ > 0 && errandAt(ticket).state == Errand::State::SENT && "rule 41: a batch ends once");
-  underWay_--;
   heardBytes_ += outcomes.size();
-  window_.noteAnswer(outcomes.size());
-  uint64_t lastWrite = 0;
-  for (uint64_t number = ticket; number != 0; number = errandAt(number).nextInBatch) {
-    if (errandAt(number).task.isWrite) lastWrite = number;
-  }
   if (status == Status::OK && outcomes.empty()) status = Status::IN_DOUBT;
+  for (uint64_t number = ticket; number != 0;) number = hearSlot(number, &status, &outcomes, spare, nowMs);
+}
+
+// Takes the end of one slot's tasks in a batch. Returns the first errand of the next slot; 0: there is none.
+uint64_t Pipeline::hearSlot(uint64_t first, Status* status, std::string_view* outcomes, std::string* spare,
+                            uint64_t nowMs) {
+  const Errand& head = errandAt(first);
+  assert(underWay_ > 0 && head.state == Errand::State::SENT && "rule 41: a batch ends once");
+  underWay_--;
+  uint64_t lastWrite = 0;
+  uint64_t next = first;
+  for (const Errand* errand = &head; errand->task.slot == head.task.slot; errand = &errandAt(next)) {
+    if (errand->task.isWrite) lastWrite = next;
+    next = errand->nextInBatch;
+    if (next == 0) break;
+  }
   // A node that cannot be reached may have handed the slot over, and cannot say so.
-  const Errand& head = errandAt(ticket);
-  if (status != Status::OK && head.task.node == 0 && head.sentTo != 0) routes_.turn(head.task.slot, head.sentTo);
-  for (uint64_t number = ticket; number != 0; number = errandAt(number).nextInBatch) {
+  if (*status != Status::OK && head.task.node == 0 && head.sentTo != 0) routes_.turn(head.task.slot, head.sentTo);
+  const size_t bytesBefore = outcomes->size();
+  for (uint64_t number = first; number != next;) {
     Errand& errand = errandAt(number);
     errand.state = Errand::State::WAITING;
-    if (status == Status::OK && !outcomes.empty()) {
-      const auto its = static_cast<Status>(outcomes.front());
+    if (*status == Status::OK && !outcomes->empty()) {
+      const auto its = static_cast<Status>(outcomes->front());
       std::string_view results;
-      outcomes.remove_prefix(1);
-      if (takeWord(&outcomes, &results)) takeOutcome(errand, its, takeBytes(results, spare), nowMs);
-      else status = Status::IN_DOUBT;
-      if (isPassing(its)) outcomes = {};
+      outcomes->remove_prefix(1);
+      if (takeWord(outcomes, &results)) takeOutcome(errand, its, takeBytes(results, spare), nowMs);
+      else *status = Status::IN_DOUBT;
+      if (isPassing(its)) *outcomes = {};
     }
     // A read is not repeated behind a later write of its client, which it might then see.
-    if (status == Status::IN_DOUBT && number <= lastWrite)
+    if (*status == Status::IN_DOUBT && number <= lastWrite)
       end(errand, false, errorOf(errand.task.isWrite ? LOST : Error::NO_LEADER));
-    else if (status != Status::OK) repeat(errand, nowMs);
-    const bool mayHaveWritten = status == Status::IN_DOUBT && errand.task.isWrite;
+    else if (*status != Status::OK) repeat(errand, nowMs);
+    const bool mayHaveWritten = *status == Status::IN_DOUBT && errand.task.isWrite;
     assert((!mayHaveWritten || errand.state == Errand::State::DONE) && "rule 18: a write in doubt is not repeated");
+    number = errand.nextInBatch;
   }
+  if (bytesBefore > 0) window_.noteAnswer(bytesBefore - outcomes->size());
+  return next;
 }
 
 void Pipeline::takeOutcome(Errand& errand, Status status, std::string results, uint64_t nowMs) {

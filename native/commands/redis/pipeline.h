@@ -5,6 +5,9 @@
 // ends a batch at its first refusal. Otherwise `SET k 1`, refused by a sealed slot and repeated, would overwrite a
 // `SET k 2` that came after it.
 //
+// Small tasks of different slots share a batch at their first try. Repeated ones travel by slot, so a slot that keeps
+// refusing holds up no other.
+//
 //   a task ...                               is ...
 //   was refused, or could not be sent        repeated after 1 to 50 ms, for five seconds
 //   only reads, and was lost under way       repeated likewise
@@ -25,8 +28,9 @@ namespace henge::redis {
 class Carrier {
  public:
   enum class Sent : uint8_t { NO, UNDER_WAY, DONE };
-  // DONE: *outcomes has them. UNDER_WAY: Pipeline::hear() gets them later, with this ticket. It may take *batch.
-  virtual Sent carry(uint16_t node, uint64_t ticket, std::string* batch, std::string* outcomes) = 0;
+  // DONE: *outcomes has them. UNDER_WAY: Pipeline::hear() gets them later, with the batch's ticket. It may take the
+  // batch's bytes.
+  virtual Sent carry(Batch* batch, std::string* outcomes) = 0;
   // Runs a PUBLISH or SPUBLISH (words.h). DONE: *result has its result. UNDER_WAY: Pipeline::hearCount() gets it later.
   // NO: it must wait until the connection is resumed.
   virtual Sent publish(uint64_t ticket, std::string_view command, std::string* result) = 0;
@@ -53,6 +57,8 @@ class Pipeline {
   size_t bytes() const { return bytes_ + places_.size() * sizeof(Place) + errands_.size() * sizeof(Errand); }
   // `version` is that of RESP in which the reply is to be.
   void add(Plan plan, uint8_t version);
+  // The same for a plan that is one task.
+  void addTask(Task&& task, uint8_t version);
   // Adds a PUBLISH that is under way, with nextNumber() as its ticket.
   void addPublished(uint8_t version);
   // Takes the first command's result, if it has one.
@@ -101,16 +107,25 @@ class Pipeline {
     uint64_t dueMs = 0;
     uint64_t deadlineMs = 0;  // 0: it was not tried yet
   };
+  // A batch that is being filled. Its ticket is the number of its first errand.
+  struct OpenBatch : Batch {
+    Errand* last = nullptr;
+    size_t slots = 0;
+  };
 
   Errand& errandAt(uint64_t number) { return errands_[number - firstErrand_]; }
-  void addErrand(Task task, uint64_t place, size_t index);
+  void addErrand(Task&& task, uint64_t place, size_t index);
   bool step(uint64_t place);
   bool stepJobs();
   bool publish(Carrier& carrier);
   void noteResult(const Place& place);
   void weigh(Place& place);
   void forgetEnded();
-  bool send(Carrier& carrier, uint64_t first, uint64_t nowMs);
+  bool dispatch(Carrier& carrier, uint64_t first, std::vector<OpenBatch>* open, uint64_t nowMs);
+  void addSlot(OpenBatch* batch, uint64_t first, uint64_t nowMs);
+  bool send(Carrier& carrier, OpenBatch* batch, uint64_t nowMs);
+  uint64_t hearSlot(uint64_t first, protocol::Status* status, std::string_view* outcomes, std::string* spare,
+                    uint64_t nowMs);
   void takeOutcome(Errand& errand, protocol::Status status, std::string results, uint64_t nowMs);
   void repeat(Errand& errand, uint64_t nowMs);
   void end(Errand& errand, bool hasRun, std::string results);
@@ -125,7 +140,7 @@ class Pipeline {
   std::deque<Errand> errands_;
   uint64_t firstErrand_ = 1;
   std::vector<uint64_t> gathering_;  // places of jobs that are no barriers, and whose tasks have ended
-  size_t underWay_ = 0;     // batches
+  size_t underWay_ = 0;     // slots that have a batch, and batches for named nodes
   size_t bytes_ = 0;        // of tasks, jobs and results
   size_t resultBytes_ = 0;  // of results alone
   uint64_t heardBytes_ = 0;

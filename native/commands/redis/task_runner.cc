@@ -20,10 +20,22 @@ constexpr size_t SHORT_WORDS_MAX = 16 * 1024;
 // Long tasks of one connection, above which further ones are BUSY. Only another node's connection has several.
 constexpr size_t LONG_TASKS_MAX = 1024;
 constexpr size_t LONG_TASKS_BYTES_MAX = 32 * 1024 * 1024;
+// Reading ahead stops after so many bytes: it scans values that the turn may not come to.
+constexpr size_t AHEAD_BYTES_MAX = 16 * 1024;
+// The words of SET KEY VALUE NX EX SECONDS.
+constexpr size_t OPERATION_WORDS_MAX = 6;
 constexpr size_t OUTCOME_HEAD_BYTES = 1 + sizeof(uint32_t);
 constexpr std::string_view INVALID_TASK = "ERR the key's leader cannot read the command: is it of another release?";
 
 bool hasManyWords(std::string_view commands) { return takeCount(&commands) > SHORT_WORDS_MAX; }
+
+// False: *tasks does not begin with a whole task.
+bool takeTask(std::string_view* tasks, uint16_t* slot, std::string_view* commands) {
+  if (tasks->size() < sizeof *slot) return false;
+  *slot = load<uint16_t>(tasks->data());
+  tasks->remove_prefix(sizeof *slot);
+  return takeWord(tasks, commands);
+}
 
 bool isFull(const LongTasks& tasks) {
   return !tasks.empty() &&
@@ -36,14 +48,20 @@ bool TaskRunner::run(const Batch& batch, std::string* outcomes) {
   outcomes->clear();
   beginBatch(batch.level, batch.origin, outcomes);
   std::string_view rest = batch.tasks;
+  size_t prepared = 0;
+  size_t next = 0;  // of the prepared operations
   for (bool goesOn = true; goesOn && !rest.empty();) {
+    if (next == prepared) {
+      prepared = prepare(rest);
+      next = 0;
+    }
+    Operation* const operation = next < prepared ? &operations_[next++] : nullptr;
     beginOutcome();
-    const uint16_t slot = rest.size() < sizeof slot ? UINT16_MAX : load<uint16_t>(rest.data());
-    rest.remove_prefix(std::min(sizeof slot, rest.size()));
+    uint16_t slot = 0;
     std::string_view commands;
-    const bool isValid = slot < worker_.view().slotCount() && takeWord(&rest, &commands);
+    const bool isValid = takeTask(&rest, &slot, &commands) && slot < worker_.view().slotCount();
     const size_t writesBefore = writes_;
-    const std::optional<Status> ended = isValid ? runTask(slot, commands) : refuse(INVALID_TASK);
+    const std::optional<Status> ended = isValid ? runTask(slot, commands, operation) : refuse(INVALID_TASK);
     if (!ended && asker_.requestId > 0) {
       outcomes->resize(asker_.requestId);
       break;
@@ -131,31 +149,70 @@ bool TaskRunner::endBatch(const Origin& origin) {
 // Too many outcomes wait for replicas.
 bool TaskRunner::isCrowded() const { return level_ != WriteLevel::ONE && waitingBytes_ >= PendingTable::BYTES_MAX; }
 
-// None: the task is too much for this turn, and has changed nothing.
-std::optional<Status> TaskRunner::runTask(uint16_t slot, std::string_view commands) {
+// Prepares the operations at the beginning of `tasks`, up to the first other task. Returns their number.
+size_t TaskRunner::prepare(std::string_view tasks) {
+  const size_t bytes = tasks.size();
+  size_t count = 0;
+  uint16_t slot = 0;
+  std::string_view commands;
+  while (count < operations_.size() && bytes - tasks.size() < AHEAD_BYTES_MAX && takeTask(&tasks, &slot, &commands) &&
+         readOperation(commands, &operations_[count]))
+    count++;
+  if (count > 0) worker_.prepare(operations_.data(), count);
+  return count;
+}
+
+// False: the commands are not one operation.
+bool TaskRunner::readOperation(std::string_view commands, Operation* operation) {
+  std::string_view head = commands;
+  if (takeCount(&head) > OPERATION_WORDS_MAX || !takeWords(&commands, &words_) || !commands.empty()) return false;
+  *operation = {};
+  if (!asOperation(words_, operation)) return false;
+  operation->key = words_[1];
+  if (operation->opcode != protocol::Opcode::GET) operation->flags |= level_;
+  return !operation->key.empty() && operation->key.size() <= protocol::Limit::KEY_BYTES_MAX;
+}
+
+// `operation` is the prepared one, if the task is one. None: the task is too much for this turn, and has changed
+// nothing.
+std::optional<Status> TaskRunner::runTask(uint16_t slot, std::string_view commands, Operation* operation) {
   if (isCrowded()) return Status::BUSY;
   worker_.counters().requests++;
+  if (operation != nullptr) {
+    budget_.spendRequest(0);
+    keySample_.add(operation, 1);
+    const std::optional<Status> status = runDirectly(operation);
+    return status ? status : runTransaction(slot, commands);
+  }
   if (hasManyWords(commands)) return std::nullopt;
   std::string_view rest = commands;
   if (!takeWords(&rest, &words_)) return refuse(INVALID_TASK);
   budget_.spendRequest(0);
-  Status status = Status::VERSION_MISMATCH;
   if (words_[0] == ".scan") {
     asker_.timed = Timed::SCAN;
-    status = scanStep(worker_, words_, Results(outcomes_));
-  } else if (words_[0] == ".clear") {
+    const Status status = scanStep(worker_, words_, Results(outcomes_));
+    budget_.spendStep();
+    return status;
+  }
+  if (words_[0] == ".clear") {
     asker_.timed = Timed::CLEAR;
-    const std::optional<Status> cleared = clearStep(executor_, words_, level_, asker_, Results(outcomes_));
-    if (!cleared) writes_++;
-    status = cleared.value_or(Status::OK);
-  } else if (words_.size() > 1) {
+    const std::optional<Status> status = clearStep(executor_, words_, level_, asker_, Results(outcomes_));
+    if (!status) writes_++;
+    budget_.spendStep();
+    return status.value_or(Status::OK);
+  }
+  if (words_.size() > 1) {
     Operation sampled;
     sampled.key = words_[1];
     sampled.slot = slot;
     keySample_.add(&sampled, 1);
-    if (rest.empty()) status = runDirectly().value_or(status);
   }
-  if (asker_.timed == Timed::SCAN || asker_.timed == Timed::CLEAR) budget_.spendStep();
+  return runTransaction(slot, commands);
+}
+
+// None: as for runTask().
+std::optional<Status> TaskRunner::runTransaction(uint16_t slot, std::string_view commands) {
+  Status status = Status::VERSION_MISMATCH;
   for (uint32_t tries = 0; status == Status::VERSION_MISMATCH; tries++) {
     if (tries == TRIES_MAX) return Status::BUSY;
     outcomes_->resize(resultsAt_);
@@ -170,22 +227,16 @@ std::optional<Status> TaskRunner::runTask(uint16_t slot, std::string_view comman
 }
 
 // None: the command needs a transaction.
-std::optional<Status> TaskRunner::runDirectly() {
-  Operation operation;
-  operation.key = words_[1];
-  if (operation.key.empty() || operation.key.size() > protocol::Limit::KEY_BYTES_MAX) return std::nullopt;
-  if (!asOperation(words_, &operation)) return std::nullopt;
-  if (operation.opcode != protocol::Opcode::GET) operation.flags |= level_;
+std::optional<Status> TaskRunner::runDirectly(Operation* operation) {
   if (value_ == nullptr) value_.reset(new char[worker_.view().valueBytesMax]);
-  worker_.prepare(&operation, 1);
-  asker_.timed = timedOf(operation.opcode);
+  asker_.timed = timedOf(operation->opcode);
   Answer met;
-  if (!executor_.run(&operation, asker_, value_.get(), &met)) writes_++;
-  budget_.spendBytes(operation.key.size() + operation.value.size());
+  if (!executor_.run(operation, asker_, value_.get(), &met)) writes_++;
+  budget_.spendBytes(operation->key.size() + operation->value.size());
   if (isPassing(met.status)) return met.status;
   Digits digits;
   const std::optional<Part> result =
-      resultOf(operation, met, {value_.get(), met.valueBytes}, worker_.store().chunkMs(), &digits);
+      resultOf(*operation, met, {value_.get(), met.valueBytes}, worker_.store().chunkMs(), &digits);
   if (!result) return std::nullopt;
   Results(outcomes_, &budget_).add(*result);
   return Status::OK;

@@ -7,6 +7,8 @@
 //   NOT_ENOUGH_REPLICAS      it ran here, but too few replicas confirmed it
 //   MOVED, NOT_READY, BUSY   it did not run, and may be sent again; the batch ends here
 //
+// Tasks that are one operation each (direct.h) are read ahead, so that the store prefetches their keys together.
+//
 // A task that spends the turn's budget is given up, which costs no more than that turn. If it was the first of its
 // batch, it becomes a long task (long_task.h) and is the only one of the batch to run. Otherwise the batch ends before
 // it.
@@ -59,8 +61,11 @@ class TaskRunner final : private Askers {
   void endOutcome(protocol::Status status, size_t writesBefore);
   bool endBatch(const Origin& origin);
   void endLongTask(LongTask& task, protocol::Status status);
-  std::optional<protocol::Status> runTask(uint16_t slot, std::string_view commands);
-  std::optional<protocol::Status> runDirectly();
+  size_t prepare(std::string_view tasks);
+  bool readOperation(std::string_view commands, Operation* operation);
+  std::optional<protocol::Status> runTask(uint16_t slot, std::string_view commands, Operation* operation);
+  std::optional<protocol::Status> runDirectly(Operation* operation);
+  std::optional<protocol::Status> runTransaction(uint16_t slot, std::string_view commands);
   bool runCommands(Attempt& attempt, Words& words);
   bool beginCommand(Attempt& attempt, Words& words);
   protocol::Status commit(Attempt& attempt);
@@ -85,6 +90,7 @@ class TaskRunner final : private Askers {
   size_t resultsAt_ = 0;
   size_t writes_ = 0;  // that wait for replicas
   Words words_;
+  std::array<Operation, 16> operations_;  // of the next tasks; the store prepares so many at once
 };
 
 }  // namespace henge::redis

@@ -39,7 +39,7 @@ uint32_t Forwarder::begin(Way& way, const Awaited& awaited, uint64_t nowMs) {
   if (++way.lastId == 0) way.lastId = 1;
   way.awaited.emplace(way.lastId, awaited);
   way.bytes += awaited.bytes;
-  sent_++;
+  sent_ += awaited.requests;
   return way.lastId;
 }
 
@@ -52,6 +52,8 @@ Status Forwarder::relay(Connection& client, const Relayed& request, uint64_t now
   Awaited awaited{client.number, clientsId, nowMs + request.deadlineMs, bytes, request.slot, false, request.isWrite};
   awaited.flags = request.flags;
   awaited.hasDeadline = request.deadlineMs != 0;
+  awaited.requests = 1;
+  awaited.writes = request.isWrite ? 1 : 0;
   submit(*way, client, awaited, request.frame, nowMs);
   client.forwarding.requests++;
   client.forwarding.bytes += bytes;
@@ -59,11 +61,13 @@ Status Forwarder::relay(Connection& client, const Relayed& request, uint64_t now
   return Status::OK;
 }
 
-bool Forwarder::sendTasks(int32_t client, uint64_t ticket, uint16_t node, uint8_t level, std::string_view batch,
-                          uint64_t nowMs) {
-  Way* way = find(&Way::node, node);
-  if (way == nullptr || isFull(way->bytes, batch.size())) return false;
-  submit(*way, *connections_.find(client), {client, ticket, nowMs, batch.size(), 0, true, true, level}, batch, nowMs);
+bool Forwarder::sendTasks(int32_t client, const redis::Batch& batch, uint8_t level, uint64_t nowMs) {
+  Way* way = find(&Way::node, batch.node);
+  if (way == nullptr || isFull(way->bytes, batch.bytes.size())) return false;
+  Awaited awaited{client, batch.ticket, nowMs, batch.bytes.size(), 0, true, true, level};
+  awaited.requests = batch.tasks;
+  awaited.writes = batch.writes;
+  submit(*way, *connections_.find(client), awaited, batch.bytes, nowMs);
   return true;
 }
 
@@ -169,7 +173,7 @@ void Forwarder::close(int32_t connection, Status ofWrites) {
   std::sort(open.begin(), open.end(), [&](const auto& a, const auto& b) { return ageOf(a.first) > ageOf(b.first); });
   for (const auto& [id, awaited] : open) {
     const Status status = awaited.isWrite ? ofWrites : Status::NOT_READY;
-    if (status == Status::IN_DOUBT) inDoubt_++;
+    if (status == Status::IN_DOUBT) inDoubt_ += awaited.writes;
     fail(awaited, status);
   }
   while (!way.lanes.isEmpty()) {
@@ -218,7 +222,6 @@ void Forwarder::sendProbe(Way& way, uint64_t nowMs) {
 // A request of the forwarder itself is like a batch of a client that is gone. Returns its id.
 uint32_t Forwarder::sendOwn(Way& way, protocol::Opcode opcode, std::string_view value, uint64_t nowMs) {
   const uint32_t id = begin(way, {-1, 0, nowMs, 0, 0, true, false}, nowMs);
-  sent_--;
   appendRequest(outboxes_.of(way.connection), id, opcode, protocol::Encoding::BYTES, {}, {}, value);
   return id;
 }

@@ -19,6 +19,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "../../commands/redis/job.h"
 #include "../../commands/routes.h"
 #include "../connections/outboxes.h"
 #include "lanes.h"
@@ -72,7 +73,7 @@ class Forwarder {
   // OK: the client gets its answer later. Otherwise the caller answers with this status.
   protocol::Status relay(Connection& client, const Relayed& request, uint64_t nowMs);
   // False: it was not sent.
-  bool sendTasks(int32_t client, uint64_t ticket, uint16_t node, uint8_t level, std::string_view batch, uint64_t nowMs);
+  bool sendTasks(int32_t client, const redis::Batch& batch, uint8_t level, uint64_t nowMs);
 
   // Takes the WATCH of a client that has a target. Returns as relay() does; REFUSED: the list is not valid.
   protocol::Status watch(Connection& client, uint32_t requestId, std::string_view prefixes, uint64_t nowMs);

@@ -23,6 +23,8 @@ struct Awaited {
   bool isWrite = false;
   uint8_t flags = 0;  // of a batch: its write level
   bool hasDeadline = false;
+  uint32_t requests = 0;  // of clients: one, or a batch's tasks
+  uint32_t writes = 0;    // among them
 };
 
 struct Queued {

@@ -136,15 +136,11 @@ size_t RedisRequests::take(RedisState& conversation, std::string_view bytes) {
     if (next.kind != Kind::COMMAND) break;
     commands_[count++].end = at + next.bytes;
   }
-  size_t done = 0;
-  if (operations > 0 && conversation.isIdle()) {
-    worker_.prepare(operations_.data(), operations);
-    while (done < operations && chunk_.hasRoom() && runDirectly(done, client.version)) done++;
-    parts_.keySample.add(operations_.data(), done);
-  }
+  size_t done = operations > 0 && conversation.isIdle() ? runLeading(operations, client.version) : 0;
   for (; done < count && conversation.accepts() && chunk_.hasRoom(); done++) {
     chunk_.budget.spendRequest(commands_[done].end - (done == 0 ? 0 : commands_[done - 1].end));
-    plan(conversation, commands_[done].words);
+    if (done < operations) planOperation(conversation, done);
+    else plan(conversation, commands_[done].words);
   }
   node_.commands += done;
   chunk_.connection->requests += done;
@@ -183,6 +179,19 @@ bool RedisRequests::readOperation(const redis::Client& client, size_t index) {
   return true;
 }
 
+// Runs the batch's operations up to the first one that must be planned. Returns how many have run.
+size_t RedisRequests::runLeading(size_t operations, uint8_t version) {
+  // Prefetching is wasted on other nodes' keys, and looking for those is wasted on a node that gets none.
+  size_t led = wereAllLed_ ? operations : 0;
+  while (led < operations && worker_.store().leads(parts_.routes.slotOfKey(operations_[led].key))) led++;
+  worker_.prepare(operations_.data(), led);
+  size_t done = 0;
+  while (done < led && chunk_.hasRoom() && runDirectly(done, version)) done++;
+  parts_.keySample.add(operations_.data(), done);
+  wereAllLed_ = done == operations;
+  return done;
+}
+
 // False: nothing has changed, and the command must be planned. HOT: no allocation.
 bool RedisRequests::runDirectly(size_t index, uint8_t version) {
   Operation& operation = operations_[index];
@@ -200,6 +209,21 @@ bool RedisRequests::runDirectly(size_t index, uint8_t version) {
   worker_.counters().requests++;
   chunk_.ran[static_cast<size_t>(timedOf(operation.opcode))]++;
   return true;
+}
+
+// readOperation() has checked the command and the client's rights.
+void RedisRequests::planOperation(RedisState& conversation, size_t index) {
+  redis::Words& words = commands_[index].words;
+  words[1] = operations_[index].key;
+  chunk_.budget.spendWords(words.size());
+  redis::Task task;
+  task.slot = parts_.routes.slotOfKey(words[1]);
+  // The pipeline looks for the slot's leader when it has all commands of the chunk.
+  __builtin_prefetch(&worker_.view().slots[task.slot]);
+  __builtin_prefetch(&worker_.view().row(task.slot));
+  task.isWrite = operations_[index].opcode != protocol::Opcode::GET;
+  redis::appendWords(&task.commands, words);
+  conversation.pipeline.addTask(std::move(task), conversation.client.version);
 }
 
 void RedisRequests::plan(RedisState& conversation, const redis::Words& words, std::string* packed) {
@@ -233,12 +257,13 @@ redis::Carrier::Sent RedisRequests::publish(uint64_t ticket, std::string_view co
   return channels_.publish(ticket, published_, result);
 }
 
-redis::Carrier::Sent RedisRequests::carry(uint16_t node, uint64_t ticket, std::string* batch, std::string* outcomes) {
+redis::Carrier::Sent RedisRequests::carry(redis::Batch* batch, std::string* outcomes) {
   const int32_t client = chunk_.connection->number;
   const uint8_t level = node_.settings.level;
-  if (node != parts_.routes.self())
-    return parts_.forwarder.sendTasks(client, ticket, node, level, *batch, chunk_.nowMs) ? Sent::UNDER_WAY : Sent::NO;
-  const redis::TaskRunner::Batch own{*batch, level, {client, ticket}, chunk_.connection->longTasks, batch};
+  if (batch->node != parts_.routes.self())
+    return parts_.forwarder.sendTasks(client, *batch, level, chunk_.nowMs) ? Sent::UNDER_WAY : Sent::NO;
+  std::string* const tasks = &batch->bytes;
+  const redis::TaskRunner::Batch own{*tasks, level, {client, batch->ticket}, chunk_.connection->longTasks, tasks};
   return parts_.runner.run(own, outcomes) ? Sent::DONE : Sent::UNDER_WAY;
 }
 

@@ -68,12 +68,14 @@ class RedisRequests final : private redis::Carrier {
   size_t take(RedisState& conversation, std::string_view bytes);
   resp::Parsed parse(RedisState& conversation, std::string_view bytes, size_t index);
   bool readOperation(const redis::Client& client, size_t index);
+  size_t runLeading(size_t operations, uint8_t version);
   bool runDirectly(size_t index, uint8_t version);
   size_t takePart(RedisState& conversation, const resp::Parsed& part);
+  void planOperation(RedisState& conversation, size_t index);
   void plan(RedisState& conversation, const redis::Words& words, std::string* packed = nullptr);
   bool publishDirectly(RedisState& conversation, const redis::Words& words);
   Sent publish(uint64_t ticket, std::string_view command, std::string* result) override;
-  Sent carry(uint16_t node, uint64_t ticket, std::string* batch, std::string* outcomes) override;
+  Sent carry(redis::Batch* batch, std::string* outcomes) override;
   void setTimer(Connection& connection, uint64_t dueMs);
 
   const Parts parts_;
@@ -84,6 +86,7 @@ class RedisRequests final : private redis::Carrier {
   std::set<std::pair<uint64_t, int32_t>> timers_;
   std::array<Command, Chunk::BATCH> commands_;
   std::array<Operation, Chunk::BATCH> operations_;
+  bool wereAllLed_ = true;  // the operations of the last batch, by this node
   std::string unquoted_;
   redis::Words published_;
 };
