@@ -8,6 +8,7 @@ import { parseCommandLine, refuse, UsageError } from './command-line.js';
 import { putOnPath } from './compare/contenders/index.js';
 import { ALL_PARTS, compare, OPPONENTS, planComparison } from './compare/index.js';
 import { diffFiles } from './diff.js';
+import { mergeFiles } from './merge.js';
 import { problemOf, writeReport } from './outputs.js';
 import { publish } from './publish.js';
 import { runParts, withContext } from './run.js';
@@ -21,10 +22,11 @@ npm run bench -- compare [--quick] [--html FILE] [--json FILE] [--workload PRESE
                          [--only PART,...] [--offline] [--tiny]
 npm run bench -- soak [--minutes N] [--quick] [--html FILE] [--json FILE]
 npm run bench -- diff BASE.json HEAD.json
+npm run bench -- merge BASE.json PARTS.json [--html FILE] [--json FILE]
 npm run bench -- publish [RESULT.json]         generates docs/reference/performance.md and the README's figures
 npm run bench -- SUITE [--quick] [--html FILE] [--json FILE] [--traces DIR] [--kill] [--only PART|CASE] [--offline]
 
-compare runs the same workloads on Henge and its peers, in about 25 minutes, or 6 with --quick.
+compare runs the same workloads on Henge and its peers, in about 28 minutes, or 8 with --quick.
   --workload  ${PRESETS.join(', ')}, or a file (docs/reference/benchmarks.md); all presets by default
   --against   ${OPPONENTS.join(', ')}; all but henge by default, which compares Henge with itself
   --only      ${ALL_PARTS.map(({ name }) => name).join(', ')}; all by default
@@ -65,6 +67,7 @@ const COMMANDS = new Map<string, Command>([
   ['compare', { flags: ['quick', 'html', 'json', 'workload', 'against', 'only', 'offline', 'tiny'], run: runCompare }],
   ['soak', { flags: ['minutes', 'quick', 'html', 'json'], run: soak }],
   ['diff', { flags: [], words: [2], run: ([base = '', head = '']) => print(diffFiles(base, head)) }],
+  ['merge', { flags: ['html', 'json'], words: [2], run: merge }],
   ['publish', { flags: [], words: [0, 1], run: ([result]) => print(publish(result)) }],
   ...SUITE_NAMES.map((name): [string, Command] => [
     name,
@@ -110,6 +113,12 @@ async function runCompare(): Promise<number> {
   });
   await writeReport(report, values);
   return isComplete ? 0 : 1;
+}
+
+async function merge([base = '', parts = '']: readonly string[]): Promise<number> {
+  checkOutputs();
+  await writeReport(await mergeFiles(base, parts), values);
+  return 0;
 }
 
 async function soak(): Promise<number> {

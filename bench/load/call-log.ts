@@ -10,9 +10,13 @@ type Span = readonly [fromMs: number, toMs: number];
 export interface Spans {
   readonly quiet: Span;
   readonly change: Span;
+  /** A span to hold the change against. */
+  readonly control?: Span;
 }
 
-export type CallSummary = Pick<Timeline, 'failedReads' | 'failedWrites' | 'quietP99Ms' | 'changeP99Ms'>;
+export type CallSummary = Pick<Timeline, 'failedReads' | 'failedWrites' | 'quietP99Ms' | 'changeP99Ms'> & {
+  readonly controlP99Ms?: number;
+};
 
 interface Call {
   readonly dueAtMs: number;
@@ -36,11 +40,16 @@ export class CallLog {
     };
   }
 
-  summary({ quiet, change }: Spans): CallSummary {
+  summary({ quiet, change, control }: Spans): CallSummary {
     const failed = this.#calls.filter(({ isDone }) => !isDone);
     const failedWrites = failed.filter(({ isWrite }) => isWrite).length;
     const p99s = { quietP99Ms: this.#p99Ms(quiet), changeP99Ms: this.#p99Ms(change) };
-    return { failedReads: failed.length - failedWrites, failedWrites, ...p99s };
+    return {
+      failedReads: failed.length - failedWrites,
+      failedWrites,
+      ...p99s,
+      ...(control && { controlP99Ms: this.#p99Ms(control) }),
+    };
   }
 
   #p99Ms([fromMs, toMs]: Span): number {

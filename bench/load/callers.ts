@@ -1,9 +1,10 @@
-/** The client that a paced load uses: Henge's, or that of ioredis for Redis Cluster behind the same interface. */
+/** The client that a paced load uses: Henge's, or one for Redis Cluster behind the same interface. */
 
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import { openDriver } from '../compare/contenders/drivers.js';
+import { type AvailableClient, connectAvailable } from './available.js';
 
-export type CallersName = 'henge' | 'redis-cluster';
+export type CallersName = 'henge' | 'redis-cluster' | AvailableClient;
 
 export interface Callers {
   get(key: string, options?: { readonly deadlineMs?: number | undefined }): Promise<unknown>;
@@ -18,7 +19,8 @@ export function connectCallers(
   seeds: readonly string[],
   options: ConnectOptions = {},
 ): Promise<Callers> {
-  return name === 'henge' ? Henge.connect({ ...options, seeds }) : connectRedis(seeds);
+  if (name === 'henge') return Henge.connect({ ...options, seeds });
+  return name === 'redis-cluster' ? connectRedis(seeds) : connectAvailable(name, seeds);
 }
 
 /** ioredis with its defaults. It follows slots that moved, and knows neither acknowledgement levels nor deadlines. */

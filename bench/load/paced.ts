@@ -32,6 +32,8 @@ export interface PacedOptions {
   readonly writeShare: number;
   readonly ack: AckLevel;
   readonly keys: number;
+  /** Begins every key, so that several loads can share a cluster. */
+  readonly prefix?: string;
   /** The deadline of writes, in place of the client's default that reads have. */
   readonly writeDeadlineMs?: number;
   /** 100 by default. */
@@ -97,12 +99,12 @@ export function keyName(key: number): string {
 }
 
 /** Names of the load's keys. */
-export function keyNames({ keys, slots }: PacedOptions): string[] {
-  if (slots === undefined) return Array.from({ length: keys }, (_, key) => keyName(key));
+export function keyNames({ keys, slots, prefix = '' }: PacedOptions): string[] {
+  if (slots === undefined) return Array.from({ length: keys }, (_, key) => prefix + keyName(key));
   const bits = Buffer.from(slots, 'base64');
   const names: string[] = [];
   for (let number = 0; names.length < keys; number++) {
-    const name = keyName(number);
+    const name = prefix + keyName(number);
     const slot = slotOf(Buffer.from(name));
     if ((((bits[slot >> 3] ?? 0) >> (slot & 7)) & 1) === 1) names.push(name);
   }

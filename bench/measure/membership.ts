@@ -3,9 +3,12 @@
  * (load/paced.ts) measures what callers notice meanwhile.
  */
 import { Henge } from '../../src/index.js';
-import { begun, ended } from '../rebalance/change.js';
+import { signal } from '../../src/system/processes.js';
+import { keyOf, VALUE_BYTES } from '../load/items.js';
+import { begun, ended, fillItems } from '../rebalance/change.js';
 import type { BenchCluster } from '../targets/cluster.js';
 import { total, wholeAgain } from '../targets/copies.js';
+import type { Node } from '../targets/node.js';
 import { RedisCluster } from '../targets/redis-cluster.js';
 
 export type Cluster = BenchCluster | RedisCluster;
@@ -17,11 +20,43 @@ export function killNode(cluster: Cluster, role: Victim): string {
     cluster.kill(1);
     return 'master';
   }
+  const node = victimOf(cluster, role);
+  node.abandon();
+  return node.name;
+}
+
+function victimOf(cluster: BenchCluster, role: Victim): Node {
   const coordinator = cluster.nodes.find(({ log }) => log.some(({ event }) => event === 'coordinator'));
   const node = role === 'coordinator' ? coordinator : cluster.nodes.findLast((one) => one !== coordinator);
   if (node === undefined) throw new Error('no node coordinates');
-  node.abandon();
-  return node.name;
+  return node;
+}
+
+/**
+ * Resolves to a function that signals all processes of one machine: Henge's coordinator, or a master of Redis Cluster
+ * and the replica of another.
+ */
+export async function machineOf(cluster: Cluster): Promise<(name: NodeJS.Signals) => void> {
+  if (cluster instanceof RedisCluster) {
+    const servers = await cluster.machine();
+    return (name) => {
+      for (const { pid } of servers) signal(pid, name);
+    };
+  }
+  const node = victimOf(cluster, 'coordinator');
+  return (name) => (name === 'SIGKILL' ? node.abandon() : node.signalAll(name));
+}
+
+/** Stores the same small items in either kind of cluster. */
+export async function fillCluster(cluster: Cluster, items: number): Promise<void> {
+  if (cluster instanceof RedisCluster) {
+    return cluster.fill(
+      Array.from({ length: items }, (_, index) => keyOf(index)),
+      'v'.repeat(VALUE_BYTES),
+    );
+  }
+  await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 30_000 });
+  await fillItems(client, items);
 }
 
 interface Join<Mark> {

@@ -10,20 +10,29 @@ import {
   type Standing,
   verdictOf,
 } from '../../src/bench/report/index.js';
-import { blocks, plain, table } from './markdown.js';
+import { MERGED } from '../merge.js';
+import { blocks, bullets, plain, table } from './markdown.js';
 
 const KILL = 'kill/failedReads';
 /** The rows are chosen before a run, whatever their results. A case of the first workload stands for its kind. */
 const HEADLINES = [
   /^kill\/failedReads$/,
+  /^silence\/failedReads$/,
+  /^silence\/failedWrites$/,
   /\/1x1\/rate$/,
   /\/3x2\/rate$/,
   /\/memory$/,
   /^http\/rate$/,
   /^connections\/rate$/,
   /^forwarding\/get$/,
+  /^spread\/get$/,
   /^join\/duration$/,
+  /^join-large\/duration$/,
 ];
+/** The settings that stand below the table, if the report has them. */
+const CONDITIONS = ['Faults', 'Join', 'Large join, against one peer', 'Redis port, three nodes'];
+
+export const isMerged = ({ notes = [] }: Report): boolean => notes.some((note) => note.startsWith(MERGED));
 
 export function renderSummary(report: Report): string {
   const { headline, losses, wins } = verdictOf(report);
@@ -36,8 +45,9 @@ export function renderSummary(report: Report): string {
   const { cpu, cores } = report.machine;
   return blocks(
     table(['case', 'Henge', 'best peer', 'result'], [...singleKill(report), ...shown.map(rowOf)]),
+    bullets(CONDITIONS.flatMap((name) => (name in report.settings ? [`${name}: ${report.settings[name]}.`] : []))),
     `${headline}\nMeasured by \`${printable(report.command).replaceAll('`', "'")}\` on ${cores} cores of ` +
-      `${plain(cpu)}; [all cases and the method](docs/reference/performance.md).`,
+      `${plain(cpu)}${isMerged(report) ? ', with some parts from a later run' : ''}; [all cases and the method](docs/reference/performance.md).`,
   );
 }
 

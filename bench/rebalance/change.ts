@@ -25,12 +25,17 @@ export async function filledCluster(
   context.defer(() => client.close());
   // Nodes that are founded together already serve before they know each other's addresses.
   while ((await client.topology()).members.some(({ address }) => address === '')) await sleep(POLL_MS);
+  await fillItems(client, keys);
+  return { cluster, client };
+}
+
+/** Stores `keys` items of 100 bytes. */
+export async function fillItems(client: Henge, keys: number): Promise<void> {
   const value = 'v'.repeat(VALUE_BYTES);
   for (let from = 0; from < keys; from += KEYS_AT_ONCE) {
     const count = Math.min(KEYS_AT_ONCE, keys - from);
     await client.setMany(Array.from({ length: count }, (_, index) => [keyOf(from + index), value] as const));
   }
-  return { cluster, client };
 }
 
 /** Waits for a change that begins after `sinceMs`. Resolves to the moment when it is seen. */

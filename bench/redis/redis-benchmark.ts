@@ -23,6 +23,10 @@ export interface Load {
   readonly keys?: number;
   /** The path of redis-benchmark; by default it is found on PATH. */
   readonly generator?: string;
+  /** CONNECTIONS by default. */
+  readonly connections?: number;
+  /** Begins each key of a `set` or a `get`. */
+  readonly prefix?: string;
 }
 
 export interface Round {
@@ -67,13 +71,15 @@ export async function match(
 
 /** redis-benchmark ends with an error if a reply is one. */
 export async function runRound({ address, servers }: Side, load: Load, requests: number): Promise<Round> {
-  const { test, depth, keys, generator = 'redis-benchmark' } = load;
+  const { test, depth, keys, generator = 'redis-benchmark', connections = CONNECTIONS, prefix } = load;
   const [host = '', port = ''] = address.split(':');
-  const shape = ['-t', test, '-c', CONNECTIONS, '-P', depth, '-n', requests, ...(keys ? ['-r', keys] : [])].map(String);
-  const [program, ...words] = loadCommand([generator, '-h', host, '-p', port, ...shape, '--csv']);
+  const shape = ['-c', connections, '-P', depth, '-n', requests, ...(keys ? ['-r', keys] : [])].map(String);
+  const what =
+    prefix === undefined ? ['-t', test] : [test, `${prefix}:__rand_int__`, ...(test === 'set' ? ['xxx'] : [])];
+  const [program, ...words] = loadCommand([generator, '-h', host, '-p', port, ...shape, '--csv', ...what]);
   const cpuBefore = servers.cpuSeconds();
   const { stdout } = await promisify(execFile)(program, words);
-  const perSecond = Number(new RegExp(`^"${test}","([\\d.]+)"`, 'im').exec(stdout)?.[1]);
+  const perSecond = Number(new RegExp(`^"${test}(?: [^"]*)?","([\\d.]+)"`, 'im').exec(stdout)?.[1]);
   if (!(perSecond > 0)) throw new Error(`redis-benchmark reported no rate: ${stdout}`);
   return { perSecond, cpuMicroseconds: ((servers.cpuSeconds() - cpuBefore) * 1e6) / requests };
 }

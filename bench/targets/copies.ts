@@ -4,7 +4,7 @@ import type { Henge } from '../../src/index.js';
 import { SLOTS } from '../../src/ring/index.js';
 import type { Node } from './node.js';
 
-const POLL_MS = 20;
+const POLL_MS = 10;
 const WHOLE_MS_MAX = 60_000;
 
 type Named = Pick<Node, 'name'>;

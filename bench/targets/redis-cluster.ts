@@ -8,6 +8,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { connect as openSocket, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { SLOTS, slotOf } from '../../src/ring/index.js';
@@ -17,7 +18,7 @@ import { freePort, launch, type Target } from './process.js';
 const HOST = '127.0.0.1';
 const CREATE_MS_MAX = 30_000;
 const MIGRATION_MS_MAX = 120_000;
-const POLL_MS = 20;
+const POLL_MS = 10;
 const LAUNCHES_MAX = 3;
 /** SETs that are written to a server at once. */
 const PIPELINE = 1_000;
@@ -87,6 +88,25 @@ export class RedisCluster {
     return this.#servers;
   }
 
+  /** The address of each master, with a hash tag of one of its slots. */
+  async homes(): Promise<{ readonly address: string; readonly tag: string }[]> {
+    return (await this.#ranges()).map((range) => {
+      for (let number = 0; ; number++) {
+        const slot = slotOf(Buffer.from(`${number}`));
+        if (slot >= range.first && slot <= range.last) return { address: addressOf(range), tag: `{${number}}` };
+      }
+    });
+  }
+
+  /** What one machine of the cluster would run: a master, and a replica of another master. */
+  async machine(): Promise<Target[]> {
+    for (const server of this.#servers.filter((one) => !this.#masters.includes(one))) {
+      const info = await this.#ask(server, 'info', 'replication');
+      if (!info.includes(`master_port:${this.#first.port}\r`)) return [this.#first, server];
+    }
+    return [this.#first];
+  }
+
   /** Sets every key to `value` with pipelines to the masters. Must run before a master is added. */
   async fill(keys: readonly string[], value: string): Promise<void> {
     const places: number[] = new Array(SLOTS).fill(0);
@@ -123,19 +143,22 @@ export class RedisCluster {
    */
   async migrate(): Promise<Move> {
     const added = this.#added;
-    const help = await this.#ask(added, 'cluster', 'help');
+    const help = await this.#cli('-p', added.port, 'cluster', 'help');
     const command = ['MIGRATESLOTS', 'MIGRATION'].find((name) => new RegExp(`^${name} `, 'm').test(help));
     if (command === undefined) return this.rebalance();
     const [id, ranges] = [await this.#ask(added, 'cluster', 'myid'), await this.#ranges()];
+    const move = async (range: SlotRange): Promise<void> => {
+      const { first } = range;
+      const last = first + Math.floor((range.last - first) / this.#masters.length);
+      if (command === 'MIGRATION') await this.#ask(added, 'cluster', command, 'import', first, last);
+      else await this.#ask(range, 'cluster', command, 'slotsrange', first, last, 'node', id);
+      const isMoved = (nodes: string) => rangesOf(nodes).some((one) => one.port === added.port && one.last === last);
+      for (const asked of [added, range]) await this.#until(asked, ['cluster', 'nodes'], isMoved, MIGRATION_MS_MAX);
+    };
     return this.#timed(`atomic slot migration (CLUSTER ${command})`, async () => {
-      for (const range of ranges) {
-        const { first } = range;
-        const last = first + Math.floor((range.last - first) / this.#masters.length);
-        if (command === 'MIGRATION') await this.#ask(added, 'cluster', command, 'import', first, last);
-        else await this.#ask(range, 'cluster', command, 'slotsrange', first, last, 'node', id);
-        const isMoved = (nodes: string) => rangesOf(nodes).some((one) => one.port === added.port && one.last === last);
-        for (const asked of [added, range]) await this.#until(asked, ['cluster', 'nodes'], isMoved, MIGRATION_MS_MAX);
-      }
+      // Valkey imports from several masters at once. Redis runs one import at a time, from one master.
+      if (command === 'MIGRATESLOTS') await Promise.all(ranges.map(move));
+      else for (const range of ranges) await move(range);
     });
   }
 
@@ -245,9 +268,16 @@ export class RedisCluster {
     }
   }
 
-  /** @throws Error if the server answers with one */
-  #ask({ port }: Port, ...words: Words): Promise<string> {
-    return this.#cli('-e', '-p', port, ...words);
+  /**
+   * For commands that answer with one string or number. Starting redis-cli for each would add to the time of a move.
+   * @throws Error if the server answers with one
+   */
+  async #ask({ port }: Port, ...words: Words): Promise<string> {
+    const socket = openSocket({ port, host: HOST, noDelay: true });
+    socket.write(`${words.join(' ')}\r\nQUIT\r\n`);
+    const reply = (await text(socket)).slice(0, -OK_BYTES);
+    if (reply.startsWith('-')) throw new Error(`${words.join(' ')} was refused: ${reply.slice(1).trim()}`);
+    return reply.replace(/^(\$\d+\r\n|[+:])/, '').trim();
   }
 
   async #cli(...words: Words): Promise<string> {

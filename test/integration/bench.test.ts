@@ -162,10 +162,11 @@ describe('the compiled harness', () => {
     const { report } = await compare(ALL_PARTS.map(({ name }) => name).filter((name) => !SPEED.includes(name)));
 
     const ids = ['kill/failedReads', 'join/duration', 'join/p99', 'sessions/memory', 'connections/rate', 'http/rate'];
-    if (!missing.includes('redis')) ids.push('forwarding/get');
+    if (!missing.includes('redis')) ids.push('forwarding/get', 'spread/get');
+    ids.push('silence/failedReads', 'join/p99ToControl', 'join-large/duration');
     expect(report.cases.map(({ id }) => id)).toEqual(expect.arrayContaining(ids));
     expect(report.curves.map(({ kind }) => kind)).toEqual(['hitRatio']);
-    expect(report.timelines.map(({ event }) => event)).toEqual(['kill', 'join']);
+    expect(report.timelines.map(({ event }) => event)).toEqual(['kill', 'silence', 'join', 'join-large']);
   });
 
   test('leaves no process and no file after a Ctrl-C', { timeout: RUN_MS_MAX }, async ({ onTestFinished }) => {

@@ -23,7 +23,7 @@ const IDLE = { share: 0.1, pollMs: 30, pollsMax: 100 };
 
 export const connectionsPart: Part = {
   name: 'connections',
-  seconds: ({ isQuick }) => (isQuick ? 25 : 120),
+  seconds: ({ isQuick }) => (isQuick ? 25 : 90),
   async run(context) {
     const size = context.isTiny ? TINY : FULL;
     const lack = context.isTiny ? undefined : lackOfFiles();

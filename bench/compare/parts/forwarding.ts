@@ -26,9 +26,8 @@ export const forwardingPart: Part = {
   name: 'forwarding',
   seconds: ({ isQuick }) => (isQuick ? 15 : 40),
   async run(context) {
-    const redis = findProgram('redis');
-    const generator = redis && join(dirname(redis.server), 'redis-benchmark');
-    if (generator === undefined || !existsSync(generator)) {
+    const generator = findGenerator();
+    if (generator === undefined) {
       return { notes: [`Forwarding was not measured, since it needs redis-benchmark: ${INSTALL.redis}`] };
     }
     const { keys, warmUpRequests, seconds } = context.isTiny ? TINY : FULL;
@@ -60,6 +59,13 @@ export const forwardingPart: Part = {
     return { cases, contenders: sides.map(({ contender }) => contender), settings, notes: [NOTE] };
   },
 };
+
+/** The path of redis-benchmark. */
+export function findGenerator(): string | undefined {
+  const redis = findProgram('redis');
+  const generator = redis && join(dirname(redis.server), 'redis-benchmark');
+  return generator !== undefined && existsSync(generator) ? generator : undefined;
+}
 
 async function start(context: CompareContext, program: Program) {
   const forwarding = program.product === 'henge' ? await startForwarding(context, program) : undefined;

@@ -18,7 +18,7 @@ export interface Schedule {
 }
 
 const FULL: Schedule = {
-  seconds: { single: 75, replicated: 85 },
+  seconds: { single: 60, replicated: 70 },
   keysMax: Number.POSITIVE_INFINITY,
   clientsMax: 3,
   warmupMs: 750,

@@ -6,7 +6,9 @@ import { grouped, html, type Markup } from './markup.js';
 
 const TITLES = new Map([
   ['join', 'A node joins'],
+  ['join-large', 'A node joins 2 million items'],
   ['kill', 'A node is killed'],
+  ['silence', 'A node falls silent'],
 ]);
 
 const LEAD =

@@ -100,6 +100,12 @@ function findingOf(report: Report, measured: Case): Finding | undefined {
   const lead = (a: Summary, b: Summary) => (measured.better === 'higher' ? a.median - b.median : b.median - a.median);
   const standings = listed.toSorted((a, b) => lead(b, a));
   const peers = standings.filter((other) => other !== henge && (isAgainstItself || !other.contender.isHenge));
+  if (report.kind === 'compare' && measured.better === 'neither') {
+    const figures = listed.map(
+      ({ median, contender }) => `${formatFigure(median, measured.unit)} for ${contender.name}`,
+    );
+    return { case: measured, outcome: 'unjudged', henge, standings, result: 'not judged', text: figures.join('; ') };
+  }
   const duel = decisive(peers.map((other) => duelOf(measured, henge, other)));
   const ours = formatFigure(henge.median, measured.unit);
   if (duel === undefined)

@@ -1,0 +1,183 @@
+/** How long a join takes under load, and what an ordinary client sees meanwhile. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { formatFigure, formatNumber } from '../../../src/bench/report/index.js';
+import { VALUE_BYTES } from '../../load/items.js';
+import { PacedProcess } from '../../load/paced-process.js';
+import { type Cluster, fillCluster, measureJoin } from '../../measure/membership.js';
+import { contenderOf, type Program, startServers } from '../contenders/index.js';
+import { type CompareContext, type Part, within } from '../part.js';
+import { contest, type Figure } from './contest.js';
+import { MIB } from './footprint.js';
+import {
+  DETECTION,
+  LOAD,
+  onFreshCluster,
+  P99,
+  programsOf,
+  roundsOf,
+  type Seen,
+  SHAPE,
+  TUNING,
+  timelinesOf,
+  WORST,
+} from './timelines.js';
+
+/** `controlMs` is the least length of the control. */
+const PACES = {
+  full: { rate: 5_000, warmUpMs: 1_500, quietMs: 1_000, controlMs: 1_000, afterMs: 250 },
+  tiny: { rate: 500, warmUpMs: 50, quietMs: 250, controlMs: 100, afterMs: 0 },
+};
+
+interface Size {
+  readonly items: number;
+  /** The items that the load reads and writes. */
+  readonly keys: number;
+  readonly valueBytes: number;
+  readonly memoryBytes: number;
+}
+
+interface Join {
+  readonly name: string;
+  readonly label: string;
+  /** The name of its line among the report's settings. */
+  readonly setting: string;
+  /** The planned time of a full run. */
+  readonly seconds: number;
+  readonly size: Size;
+  /** Henge included. */
+  readonly programsMax?: number;
+}
+
+interface Round extends Seen {
+  readonly seconds: number;
+  readonly controlP99Ms: number;
+  /** The work that was done, in words. */
+  readonly work: string;
+}
+
+const FIGURES: readonly Figure<Round>[] = [
+  { metric: 'duration', words: 'time to move the data', unit: 's', better: 'lower', of: ({ seconds }) => seconds },
+  P99,
+  // These have no verdict: processes that start slowly would flatter their own ratio.
+  { metric: 'controlP99', words: 'p99 of the control', unit: 'ms', better: 'neither', of: (one) => one.controlP99Ms },
+  {
+    metric: 'p99ToControl',
+    words: 'p99 against the control',
+    unit: '×',
+    better: 'neither',
+    of: ({ changeP99Ms, controlP99Ms }) => changeP99Ms / controlP99Ms,
+  },
+];
+
+const NOTES = [
+  'A join lasts from the first move of a slot until both copies of every key are in sync. Henge gets a node, and ' +
+    'Redis Cluster a master and its replica, on the cores of the old servers. Its p99 covers that time.',
+  'The control of a join comes just before it, under the same load: the same processes start, and join nothing. Its ' +
+    'p99 covers the time until they serve, and at least a second.',
+];
+
+export const joinPart = partOf({
+  name: 'join',
+  label: 'a node joins',
+  setting: 'Join',
+  seconds: 190,
+  size: { items: 100_000, keys: 100_000, valueBytes: 500, memoryBytes: SHAPE.memoryBytes },
+});
+
+export const largeJoinPart = partOf({
+  name: 'join-large',
+  label: 'a node joins 2 million items',
+  setting: 'Large join, against one peer',
+  seconds: 160,
+  size: { items: 2_000_000, keys: 20_000, valueBytes: VALUE_BYTES, memoryBytes: 640 * MIB },
+  programsMax: 2,
+});
+
+/** A quick run shortens the load's own fill and audit, and keeps the other items. */
+function sizeIn({ isTiny, isQuick }: CompareContext, size: Size): Size {
+  if (isTiny)
+    return { ...size, keys: 500, items: size.items > size.keys ? 2_000 : 500, memoryBytes: SHAPE.memoryBytes };
+  const keys = isQuick ? Math.min(size.keys, 20_000) : size.keys;
+  return { ...size, keys, items: size.items - size.keys + keys };
+}
+
+const paceOf = ({ isTiny }: CompareContext) => (isTiny ? PACES.tiny : PACES.full);
+
+function partOf({ name, label, setting, seconds, size: fullSize, programsMax }: Join): Part {
+  return {
+    name,
+    seconds: ({ isQuick }) => (isQuick ? 70 : seconds),
+    async run(context) {
+      const size = sizeIn(context, fullSize);
+      const repeats: string[] = [];
+      const entrants = programsOf(context)
+        .slice(0, programsMax)
+        .map((program) => ({
+          // With auto-pipelining, ioredis fails calls while slots move.
+          contender: contenderOf({ program, shape: SHAPE }, program.product === 'henge' ? 'henge' : 'ioredis'),
+          play: () =>
+            onFreshCluster(context, { program, memoryBytes: size.memoryBytes, repeats }, (scope, cluster) =>
+              watch(scope, cluster, program, size),
+            ),
+        }));
+      const order = { workload: name, copies: SHAPE.copies, label, entrants, figures: FIGURES };
+      const { results, cases, contenders } = await contest(context, { ...order, rounds: roundsOf(context) });
+      const works = [...results].map(([{ contender }, [first]]) => `${contender.name} moved ${first?.work}`);
+      const conditions =
+        `3 nodes or masters, 2 copies, ${(SHAPE.nodes * size.memoryBytes) / MIB} MiB in all, ` +
+        `${formatNumber(size.items)} items of ${size.valueBytes} bytes; ${formatNumber(paceOf(context).rate)} calls/s ` +
+        `on ${formatNumber(size.keys)} of them in an open loop, ${100 * LOAD.writeShare} % writes that the leader ` +
+        'alone acknowledges';
+      return {
+        contenders,
+        cases,
+        timelines: timelinesOf(name, results),
+        settings: { [setting]: conditions, ...DETECTION },
+        notes: [...NOTES, ...repeats, `When ${label}: ${works.join('; ')}.`, WORST],
+      };
+    },
+  };
+}
+
+async function watch(context: CompareContext, cluster: Cluster, program: Program, size: Size): Promise<Round> {
+  const { rate, warmUpMs, quietMs, controlMs, afterMs } = paceOf(context);
+  const { items, keys, valueBytes, memoryBytes } = size;
+  const isHenge = program.product === 'henge';
+  await fillCluster(cluster, items - keys);
+  const options = { ...LOAD, keys, valueBytes, ratePerSecond: rate, timeline: { warmUpMs } };
+  const load = await PacedProcess.start(
+    context,
+    cluster.seeds,
+    options,
+    isHenge ? 'henge' : 'redis-cluster',
+    {},
+    'load',
+  );
+  const marks: { atMs: number; label: string }[] = [];
+  const mark = (label: string): number => {
+    const atMs = load.elapsedMs;
+    marks.push({ atMs, label });
+    return atMs;
+  };
+  await sleep(quietMs);
+
+  const controlAtMs = mark('control');
+  const control = await within(context, async (scope) => {
+    const startSpare = () =>
+      startServers(scope, program, { nodes: 1, copies: 1, memoryBytes }, { henge: TUNING.henge });
+    await Promise.all([sleep(controlMs), ...Array.from({ length: isHenge ? 1 : SHAPE.copies }, startSpare)]);
+    return [controlAtMs, load.elapsedMs] as const;
+  });
+
+  mark('node starts');
+  const onMove = () => mark('slots move');
+  const { mark: fromMs, seconds, copiesMoved, way } = await measureJoin(cluster, { rf: SHAPE.copies, onMove });
+  mark('done');
+  await sleep(afterMs);
+  // The marks include the questions before and after the move.
+  const change = [fromMs, fromMs + seconds * 1_000] as const;
+  const { verdict, timeline } = await load.stop({ quiet: [0, controlAtMs], control, change });
+  if (!timeline?.controlP99Ms) throw new Error('the load kept no timeline');
+  const work = `${formatFigure(copiesMoved)} copies${way === undefined ? '' : ` by ${way}`}`;
+  return { marks, seconds, work, ...timeline, controlP99Ms: timeline.controlP99Ms, lostWrites: verdict.lostWrites };
+}

@@ -1,0 +1,63 @@
+/** `npm run bench -- merge BASE.json PARTS.json`: puts parts of `compare` that were measured again into a result. */
+import { type Report, ReportError, readReport } from '../src/bench/report/index.js';
+
+/** Begins the note that says where merged figures come from. */
+export const MERGED = 'Measured in a later run';
+
+/** @throws ReportError if the two runs do not fit together */
+export async function mergeFiles(baseFile: string, laterFile: string): Promise<Report> {
+  const [base, later] = [await readReport(baseFile), await readReport(laterFile)];
+  const flaw = flawOf(base, later);
+  if (flaw !== undefined) throw new ReportError(laterFile, `it cannot be merged into ${baseFile}: ${flaw}`);
+  return merged(base, later);
+}
+
+function flawOf(base: Report, later: Report): string | undefined {
+  if (base.kind !== 'compare' || later.kind !== 'compare') return 'both must be results of compare';
+  if (base.isQuick !== later.isQuick) return 'only one of them is a --quick run';
+  if (base.machine.cpu !== later.machine.cpu || base.machine.cores !== later.machine.cores)
+    return 'the machines differ';
+  if (later.cases.length + later.curves.length === 0) return 'it has no figures';
+  const renamed = later.contenders.find(
+    ({ id, name, isHenge }) => !isHenge && base.contenders.some((old) => old.id === id && old.name !== name),
+  );
+  return renamed && `${renamed.name} had another version there`;
+}
+
+/** The head stays that of `base`. A note gives the command, date and versions of the figures of `later`. */
+function merged(base: Report, later: Report): Report {
+  const events = new Set(later.timelines.map(({ event }) => event));
+  const parts = /--only[ =](\S+)/.exec(later.command)?.[1]?.split(',');
+  const isMadeUp = (note: string) => {
+    const part = /^The part "([^"]+)" failed/.exec(note)?.[1];
+    return part !== undefined && (parts?.includes(part) ?? true);
+  };
+  const wordingOf = (note: string) => note.replace(/[\d,.]+/g, '');
+  const wordings = new Set(later.notes?.map(wordingOf));
+  const kept = (base.notes ?? []).filter(
+    (note) => !isMadeUp(note) && (note.startsWith(MERGED) || !wordings.has(wordingOf(note))),
+  );
+  const versions = Object.entries(later.versions).map((pair) => pair.join(' '));
+  const command = later.command.replace(/ --(json|html)[ =].*?(?= --|$)/g, '');
+  return {
+    ...base,
+    settings: { ...base.settings, ...later.settings },
+    contenders: replaced(base.contenders, later.contenders).map((one) => ({
+      ...one,
+      settings: { ...base.contenders.find(({ id }) => id === one.id)?.settings, ...one.settings },
+    })),
+    cases: replaced(base.cases, later.cases),
+    curves: replaced(base.curves, later.curves),
+    timelines: [...base.timelines.filter(({ event }) => !events.has(event)), ...later.timelines],
+    notes: [
+      ...kept,
+      ...(later.notes ?? []),
+      `${MERGED}: ${command}, on ${later.at.slice(0, 10)}, with ${versions.join(', ')}.`,
+    ],
+  };
+}
+
+/** An entry keeps its place, and new ones come last. */
+function replaced<T extends { readonly id: string }>(old: readonly T[], fresh: readonly T[]): T[] {
+  return [...new Map([...old, ...fresh].map((one) => [one.id, one])).values()];
+}

@@ -1,0 +1,24 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { DEADLINE_MS, persist } from '../../../bench/load/available.js';
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+const silence = () => new Promise<string>(() => undefined);
+
+test('a read is sent again after a failure and after silence, and no more after its answer', async () => {
+  const attempt = vi.fn(async () => 'value');
+  attempt.mockRejectedValueOnce(new Error('closed')).mockImplementationOnce(silence);
+  const answer = persist(attempt, 100);
+  await vi.advanceTimersByTimeAsync(2 * DEADLINE_MS);
+  expect(await answer).toBe('value');
+  expect(attempt).toHaveBeenCalledTimes(3);
+});
+
+test('a silent write is sent once, and fails at the deadline', async () => {
+  const attempt = vi.fn(silence);
+  const answer = persist(attempt).catch((error: Error) => error.message);
+  await vi.advanceTimersByTimeAsync(DEADLINE_MS);
+  expect(await answer).toBe('the deadline has passed');
+  expect(attempt).toHaveBeenCalledTimes(1);
+});
