@@ -21,6 +21,7 @@ const PORTION_MS = 2;
 /** Bounds the requests in flight. More of them would mean that answers are missing because of a bug. */
 const OPEN_MAX = 100_000;
 const FILL_AT_ONCE = 128;
+const FILL_ATTEMPTS_MAX = 5;
 const SAMPLE_MS = 250;
 /** How long each read of the audit may wait for the cluster to recover. */
 const RECOVERY_MS_MAX = 30_000;
@@ -145,9 +146,12 @@ export class PacedLoad {
 
   /** Writes every key once, so that reads find values. */
   async fill(): Promise<void> {
-    await inLanes(this.#names.keys(), FILL_AT_ONCE, (key) => this.#write(key));
-    const { failedWrites, errors } = this.mark();
-    if (failedWrites > 0) throw new Error(`${failedWrites} writes of the fill failed: ${Object.keys(errors)[0]}`);
+    await inLanes(this.#names.keys(), FILL_AT_ONCE, async (key) => {
+      // A client that has only just started may miss a deadline.
+      for (let attempt = 0; attempt < FILL_ATTEMPTS_MAX; attempt++) if (await this.#write(key)) return;
+      throw new Error(`a write of the fill failed: ${Object.keys(this.mark().errors)[0]}`);
+    });
+    this.mark();
   }
 
   /** Resolves when the load runs, which for a timeline is after its warm-up. */

@@ -28,6 +28,8 @@ const PACES = {
   tiny: { rate: 500, warmUpMs: 50, quietMs: 250, controlMs: 100, afterMs: 0 },
 };
 
+const JOIN_MS_MAX = 180_000;
+
 interface Size {
   readonly items: number;
   /** The items that the load reads and writes. */
@@ -144,6 +146,7 @@ async function watch(context: CompareContext, cluster: Cluster, program: Program
   const { items, keys, valueBytes, memoryBytes } = size;
   const isHenge = program.product === 'henge';
   await fillCluster(cluster, items - keys);
+  context.progress(`${program.name}: the load starts`);
   const options = { ...LOAD, keys, valueBytes, ratePerSecond: rate, timeline: { warmUpMs } };
   const load = await PacedProcess.start(
     context,
@@ -169,9 +172,15 @@ async function watch(context: CompareContext, cluster: Cluster, program: Program
     return [controlAtMs, load.elapsedMs] as const;
   });
 
+  context.progress(`${program.name}: a node joins`);
   mark('node starts');
   const onMove = () => mark('slots move');
-  const { mark: fromMs, seconds, copiesMoved, way } = await measureJoin(cluster, { rf: SHAPE.copies, onMove });
+  const {
+    mark: fromMs,
+    seconds,
+    copiesMoved,
+    way,
+  } = await measureJoin(cluster, { rf: SHAPE.copies, onMove, waitMs: JOIN_MS_MAX });
   mark('done');
   await sleep(afterMs);
   // The marks include the questions before and after the move.
