@@ -15,7 +15,7 @@ const REFRESH_MS = 1_000;
 export const AVAILABLE_SETTINGS =
   `Every call has ${DEADLINE_MS} ms. Henge's client has its defaults. Around each peer's client the harness repeats a ` +
   `failed call after ${RETRY_MS} ms, and an unanswered read every ${HEDGE_MS} ms. ioredis: scaleReads to any connected ` +
-  `copy, socketTimeout and slotsRefreshTimeout ${SILENCE_MS}, slotsRefreshInterval ${REFRESH_MS}. node-redis: ` +
+  `copy, slotsRefreshTimeout ${SILENCE_MS}, slotsRefreshInterval ${REFRESH_MS}. node-redis: ` +
   `useReplicas, disableOfflineQueue, topologyRefreshOnReconnectionAttemptStrategy ${HEDGE_MS}. GLIDE: readFrom ` +
   `allNodes, periodicChecks every ${REFRESH_MS / 1_000} s`;
 
@@ -83,7 +83,6 @@ async function openIoredis(addresses: Address[]): Promise<Opened> {
     scaleReads: connected,
     slotsRefreshInterval: REFRESH_MS,
     slotsRefreshTimeout: SILENCE_MS,
-    redisOptions: { socketTimeout: SILENCE_MS },
   });
   await once(redis, 'ready');
   redis.on('error', ignore);
