@@ -26,7 +26,7 @@ npm run bench -- merge BASE.json PARTS.json [--html FILE] [--json FILE]
 npm run bench -- publish [RESULT.json]         generates docs/reference/performance.md and the README's figures
 npm run bench -- SUITE [--quick] [--html FILE] [--json FILE] [--traces DIR] [--kill] [--only PART|CASE] [--offline]
 
-compare runs the same workloads on Henge and its peers, in about 28 minutes, or 8 with --quick.
+compare runs the same workloads on Henge and its peers, in about 32 minutes, or 8 with --quick.
   --workload  ${PRESETS.join(', ')}, or a file (docs/reference/benchmarks.md); all presets by default
   --against   ${OPPONENTS.join(', ')}; all but henge by default, which compares Henge with itself
   --only      ${ALL_PARTS.map(({ name }) => name).join(', ')}; all by default
