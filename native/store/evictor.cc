@@ -56,6 +56,13 @@ bool Evictor::step(uint32_t records, uint64_t nowMs) {
   return false;
 }
 
+// Exact, because a caller that gets false gives up an item.
+bool Evictor::canCompact() {
+  if (!Pool(view_).hasDead(view_.geometry.regionBytes / Learner::FREED_PART)) return false;
+  if (shortlist_.mostDead(view_.geometry.regionBytes / Learner::FREED_PART) == NO_REGION) shortlist_.expire();
+  return true;
+}
+
 bool Evictor::isPinned(const Record& record) const {
   return record.isProtected() || (putBack_ < PUT_BACK_MAX && Retention(view_).isYoung(record));
 }
@@ -75,7 +82,7 @@ std::optional<float> Evictor::scoreOf(uint32_t offset, uint64_t nowMs) {
 
 // The mean score of a sample of the region's records, weighted by their bytes. Pinned records raise it by their
 // share, since they are copied for nothing.
-float Evictor::worthOf(uint32_t region, bool isRandom, uint64_t nowMs) {
+float Evictor::worthOf(uint32_t region, Sample* sample, uint64_t nowMs) {
   float sum = 0;
   float sampledBytes = 0;
   float pinnedBytes = 0;
@@ -91,7 +98,7 @@ float Evictor::worthOf(uint32_t region, bool isRandom, uint64_t nowMs) {
     (score == PINNED ? pinnedBytes : sampledBytes) += bytes;
     if (score == PINNED) continue;
     sum += score * bytes;
-    if (isRandom && score > 0) view_.learner->observe(score);
+    if (sample != nullptr && score > 0) sample->scores[sample->count++] = score;
   }
   if (pinnedBytes > sampledBytes * (Learner::FREED_PART - 1)) return PINNED;
   return sampledBytes > 0 ? sum / sampledBytes * (1 + pinnedBytes / sampledBytes) : 0;
@@ -100,22 +107,24 @@ float Evictor::worthOf(uint32_t region, bool isRandom, uint64_t nowMs) {
 // NO_REGION: none is sealed.
 uint32_t Evictor::cheapestRegion(uint64_t nowMs) {
   Pool pool(view_);
+  shortlist_.refresh();
   // Dead bytes come first: evicting such a region drops few living items, or none.
-  const uint32_t emptiest = pool.mostDead(view_.geometry.regionBytes / Learner::FREED_PART / 2);
+  const uint32_t emptiest = shortlist_.mostDead(view_.geometry.regionBytes / Learner::FREED_PART / 2);
   if (emptiest != NO_REGION) return emptiest;
   uint32_t best = NO_REGION;
   float bestWorth = 0;
+  Sample sample;
   const auto consider = [&](uint32_t region, bool isRandom) {
     if (region == NO_REGION || !pool.isSealed(region)) return;
-    const float worth = worthOf(region, isRandom, nowMs);
+    const float worth = worthOf(region, isRandom ? &sample : nullptr, nowMs);
     // A region of protected items would be the oldest for as long as they live.
     if (worth == PINNED && !isRandom) pool.requeue(region, locker_.place());
     if (best != NO_REGION && worth >= bestWorth) return;
     best = region;
     bestWorth = worth;
   };
-  consider(pool.oldestSealed(LOG_NEW), false);
-  consider(pool.oldestSealed(LOG_KEPT), false);
+  consider(shortlist_.oldestSealed(LOG_NEW), false);
+  consider(shortlist_.oldestSealed(LOG_KEPT), false);
   uint32_t tries = 2 * Learner::VICTIM_RANDOM;
   for (uint32_t drawn = 0; drawn < Learner::VICTIM_RANDOM && tries > 0; tries--) {
     const uint32_t region = random() % view_.regionCount;
@@ -123,6 +132,8 @@ uint32_t Evictor::cheapestRegion(uint64_t nowMs) {
     consider(region, true);
     drawn++;
   }
+  view_.learner->observe(sample.scores, sample.count);
+  if (best == NO_REGION) shortlist_.expire();
   return best;
 }
 
@@ -257,7 +268,7 @@ void Evictor::drop(Index* index, const Entry& entry, const KeyPlace& place, uint
     Heat displaced = 0;
     index->segment().hasGhosts = 1;
     if (view_.ghostsOf(view_.segmentOf(place.slot)).put(place.hash, record.head()->heat, &displaced))
-      view_.learner->lost(displaced);
+      view_.learner->lost(displaced, &losses_);
   }
   index->remove(entry);
 }
@@ -310,6 +321,7 @@ void Evictor::finish() {
   putBack_ = 0;
   victim_ = NO_REGION;
   phase_ = Phase::IDLE;
+  view_.learner->addLosses(&losses_);
   uint64_t items = 0;
   for (uint32_t i = 0; i < view_.geometry.segments; i += 16) items += view_.segments[i].items;
   const uint64_t estimate = items * (view_.geometry.segments < 16 ? 1 : 16);

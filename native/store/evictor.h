@@ -16,18 +16,22 @@
 #include "lock.h"
 #include "log.h"
 #include "retention.h"
+#include "shortlist.h"
 
 namespace henge {
 
 class Evictor {
  public:
   Evictor(View& view, Locker& locker, Log& fresh, Log& kept, uint64_t seed)
-      : view_(view), locker_(locker), new_(fresh), kept_(kept), cut_(0), random_(seed) {}
+      : view_(view), locker_(locker), new_(fresh), kept_(kept), shortlist_(view), cut_(0), random_(seed) {}
 
   // Does some records' worth of work. True: a region was freed.
   bool step(uint32_t records, uint64_t nowMs);
   // Works until a region was freed; false after REGIONS_MAX victims without one.
   bool run(uint64_t nowMs);
+
+  // Dead records are free memory too. True: the next victim has so many that no item is dropped.
+  bool canCompact();
 
   uint32_t random() { return static_cast<uint32_t>(splitmix(&random_)); }
 
@@ -44,9 +48,15 @@ class Evictor {
     KeyPlace place;
   };
 
+  // The scores sampled from the random candidates for one victim.
+  struct Sample {
+    float scores[Learner::VICTIM_RANDOM * CHECKPOINTS];
+    uint32_t count = 0;
+  };
+
   bool chooseVictim(uint64_t nowMs);
   uint32_t cheapestRegion(uint64_t nowMs);
-  float worthOf(uint32_t region, bool isRandom, uint64_t nowMs);
+  float worthOf(uint32_t region, Sample* sample, uint64_t nowMs);
   bool weigh(uint32_t records, uint64_t nowMs);
   bool sort(uint32_t records, uint64_t nowMs);
   uint32_t findNext(uint32_t most, Found* found);
@@ -74,6 +84,8 @@ class Evictor {
   Locker& locker_;
   Log& new_;
   Log& kept_;
+  Shortlist shortlist_;
+  Learner::Losses losses_;
   float threshold_ = 0;  // asked of the learner once for each victim, since that takes a microsecond
   Cut cut_;
   Phase phase_ = Phase::IDLE;

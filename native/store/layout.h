@@ -420,6 +420,7 @@ struct alignas(4096) Header {
   std::atomic<uint32_t> regionsFree;     // a hint; the states are the truth
   std::atomic<uint32_t> freeHint;
   std::atomic<uint64_t> pageCursor;      // region << 32 | bytes taken, of the index region being cut into pages
+  std::atomic<uint32_t> released[10];    // hints: regions that may be free. Zeros in an arena of an older release
   // Raised after each change of a slot's state or flags, so that readers need not look at all slots again and again.
   alignas(CACHE_LINE) std::atomic<uint64_t> slotChanges;
   uint64_t unused[256];  // older releases write here

@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
+#include <utility>
 
 namespace henge {
 
@@ -224,9 +225,18 @@ Heat Learner::touched(Heat heat, uint32_t place, uint32_t random) {
 
 Heat Learner::renewed(Heat heat) const { return static_cast<Heat>(clock() << 5 | classOf(heat)); }
 
-void Learner::lost(Heat heat) {
-  losses[classOf(heat)][bucketOf(ageAt(heat, clock()))].fetch_add(1, RELAXED);
-  lostEvents.fetch_add(1, RELAXED);
+void Learner::lost(Heat heat, Losses* pending) const { pending->counts[classOf(heat)][bucketOf(ageOf(heat))]++; }
+
+void Learner::addLosses(Losses* pending) {
+  uint64_t events = 0;
+  for (uint32_t c = 0; c < CLASSES; ++c) {
+    for (uint32_t age = 0; age < AGES; ++age) {
+      const uint32_t count = std::exchange(pending->counts[c][age], 0);
+      if (count > 0) losses[c][age].fetch_add(count, RELAXED);
+      events += count;
+    }
+  }
+  if (events > 0) lostEvents.fetch_add(events, RELAXED);
 }
 
 Heat Learner::kept(Heat heat) const {
@@ -253,7 +263,11 @@ float Learner::score(Heat heat, uint32_t bytes) const {
   return worth > 0 ? worth / static_cast<float>(std::max(bytes, 1u)) : 0;
 }
 
-void Learner::observe(float score) { seen[seenNext.fetch_add(1, RELAXED) % SCORES_SEEN].store(score, RELAXED); }
+void Learner::observe(const float* scores, uint32_t count) {
+  if (count == 0) return;
+  const uint32_t first = seenNext.fetch_add(count, RELAXED);
+  for (uint32_t i = 0; i < count; ++i) seen[(first + i) % SCORES_SEEN].store(scores[i], RELAXED);
+}
 
 // Scores are not negative, and such floats order as their bits do: no garbage can upset the selection.
 float Learner::threshold() const {

@@ -22,7 +22,8 @@
 // Many processes share one Learner and any of them may be killed at any instruction: every field is a relaxed atomic
 // whose every value is harmless, indices are masked, and nothing is locked. Hits are counted per place (a worker's
 // seat; one writer each, so a plain load and store: 3.4 ns a hit, 22 ns when two workers shared the counts) and summed
-// when values are learned. That makes the table 60 KiB.
+// when values are learned. That makes the table 60 KiB. Every hit reads the first cache line, for the clock. So callers
+// collect bytes, scores and losses privately, and hand them over in batches.
 #pragma once
 
 #include <atomic>
@@ -66,8 +67,14 @@ struct Learner {
   Heat touched(Heat heat, uint32_t place, uint32_t random);
   // The item was overwritten.
   Heat renewed(Heat heat) const;
+  // One worker's losses that the shared counts do not have yet.
+  struct Losses {
+    uint32_t counts[CLASSES][AGES] = {};
+  };
   // A ghost was displaced: nobody asked for it while it was remembered.
-  void lost(Heat heat);
+  void lost(Heat heat, Losses* pending) const;
+  // Moves pending losses to the shared counts. Call it once per victim.
+  void addLosses(Losses* pending);
   // Heat of an item that eviction appends anew: an age near the end of the range is set back, so that it never wraps.
   Heat kept(Heat heat) const;
   // Whether replicas are to hear of a use: the first one in each period of NEWS_TICKS, and those that raise the count.
@@ -84,7 +91,7 @@ struct Learner {
 
   // The threshold is the 20th percentile of the last SCORES_SEEN scores observed; 0 before any. If most scores are
   // alike, it is above them: moving items would cost more than it brings. Costs about 1 µs: ask once per victim.
-  void observe(float score);
+  void observe(const float* scores, uint32_t count);
   float threshold() const;
 
   // An item that waits for its next use, living or a ghost, and how many such items it stands for.
@@ -117,11 +124,12 @@ struct Learner {
   std::atomic<uint32_t> hitsTaken[CLASSES][AGES]; // what of the places' sums is in hitsPast already
   std::atomic<uint32_t> lostTaken[CLASSES][AGES];
   std::atomic<uint64_t> lostEvents;
-  std::atomic<uint32_t> losses[CLASSES][AGES];    // shared by all places: one displaced ghost per evicted item at most
+  std::atomic<uint32_t> losses[CLASSES][AGES];    // shared by all places, which add to it once per victim
   alignas(64) Tally tallies[PLACES_MAX];
 };
 
 static_assert(std::is_standard_layout_v<Learner> && std::is_trivially_destructible_v<Learner>);
+static_assert(sizeof(Learner) == 60'672, "part of the arena's layout");
 static_assert(std::atomic<uint64_t>::is_always_lock_free && std::atomic<float>::is_always_lock_free);
 
 // Which living records of a victim are evicted. None, if an eighth of its bytes or more is dead: the region is freed

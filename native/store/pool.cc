@@ -23,12 +23,26 @@ void Pool::format() {
   view_.header->pageCursor.store(0);
 }
 
+// The regions behind the last one claimed are free while a store fills. In a full one, the few free ones lie anywhere.
+uint32_t Pool::findFree() const {
+  const uint32_t count = view_.regionCount;
+  const uint32_t start = view_.header->freeHint.load(std::memory_order_relaxed) % count;
+  for (uint32_t i = 0; i < count; i++) {
+    const uint32_t region = start + i < count ? start + i : start + i - count;
+    if (kindOf(region) == RegionKind::FREE) return region;
+    if (i != REGIONS_PER_LOOKUP) continue;
+    for (const auto& hint : view_.header->released) {
+      const uint32_t released = hint.load(std::memory_order_relaxed) % count;
+      if (kindOf(released) == RegionKind::FREE) return released;
+    }
+  }
+  return NO_REGION;
+}
+
 uint32_t Pool::claim(uint32_t log, uint32_t place, uint32_t reserve) {
   Header* header = view_.header;
   if (freeHint() <= reserve && countFree() <= reserve) return NO_REGION;
-  const uint32_t start = header->freeHint.load(std::memory_order_relaxed) % view_.regionCount;
-  for (uint32_t i = 0; i < view_.regionCount; i++) {
-    const uint32_t region = start + i < view_.regionCount ? start + i : start + i - view_.regionCount;
+  for (uint32_t region = findFree(); region != NO_REGION; region = findFree()) {
     uint64_t word = view_.regionStates[region].load(std::memory_order_relaxed);
     if (RegionState::kind(word) != RegionKind::FREE) continue;
     if (!view_.regionStates[region].compare_exchange_strong(word, RegionState::make(RegionKind::OPEN, log, place, 0)))
@@ -74,6 +88,14 @@ bool Pool::beginEviction(uint32_t region, uint32_t place) {
 }
 
 void Pool::release(uint32_t region) {
+  // Replaces one outdated hint, unless another one names the region already.
+  std::atomic<uint32_t>* outdated = nullptr;
+  for (auto& hint : view_.header->released) {
+    const uint32_t released = hint.load(std::memory_order_relaxed) % view_.regionCount;
+    if (kindOf(released) != RegionKind::FREE) outdated = &hint;
+    if (released == region) break;
+  }
+  if (outdated != nullptr) outdated->store(region, std::memory_order_relaxed);
   set(region, RegionKind::FREE, 0, NO_OWNER, 0);
   view_.header->regionsFree.fetch_add(1, std::memory_order_relaxed);
   view_.header->freeHint.store(region, std::memory_order_relaxed);
@@ -88,28 +110,11 @@ uint32_t Pool::countFree() const {
   return count;
 }
 
-uint32_t Pool::oldestSealed(uint32_t log) const {
-  uint32_t oldest = NO_REGION;
-  uint64_t oldestSequence = UINT64_MAX;
+bool Pool::hasDead(uint32_t bytesMin) const {
   for (uint32_t i = 0; i < view_.regionCount; i++) {
-    const uint64_t word = view_.regionStates[i].load(std::memory_order_relaxed);
-    if (RegionState::kind(word) != RegionKind::SEALED || RegionState::log(word) != log) continue;
-    if (RegionState::sequence(word) >= oldestSequence) continue;
-    oldest = i;
-    oldestSequence = RegionState::sequence(word);
+    if (__atomic_load_n(&view_.regionDead[i], __ATOMIC_RELAXED) >= bytesMin && isSealed(i)) return true;
   }
-  return oldest;
-}
-
-uint32_t Pool::mostDead(uint32_t bytesMin) const {
-  uint32_t found = NO_REGION;
-  for (uint32_t i = 0; i < view_.regionCount; i++) {
-    const uint32_t bytes = __atomic_load_n(&view_.regionDead[i], __ATOMIC_RELAXED);
-    if (bytes < bytesMin || !isSealed(i)) continue;
-    found = i;
-    bytesMin = bytes + 1;
-  }
-  return found;
+  return false;
 }
 
 // A process that dies before the cursor leads to its new region costs the store that region.

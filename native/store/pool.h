@@ -1,6 +1,6 @@
 // The pool of regions that logs and indexes are made of. The truth about a region is one atomic word (RegionState),
-// taken by compare-and-swap; there are no lists to repair after a death. Looking for a free or the oldest region reads
-// all words: some microseconds, once per region filled.
+// taken by compare-and-swap; there are no lists to repair after a death. Hints lead to free regions; if they fail, all
+// words are read.
 //
 //   FREE --claim--> OPEN (a worker's log) --seal--> SEALED --evict--> EVICTING --release--> FREE
 //     \--newPage--> INDEX (cut into pages and other tables, never given back)
@@ -13,6 +13,8 @@ namespace henge {
 constexpr uint32_t NO_REGION = UINT32_MAX;
 constexpr uint32_t LOG_NEW = 0;
 constexpr uint32_t LOG_KEPT = 1;
+// So many state words take a microsecond or two to read. A store with more regions relies on hints and shortlists.
+constexpr uint32_t REGIONS_PER_LOOKUP = 1024;
 
 class Pool {
  public:
@@ -35,9 +37,8 @@ class Pool {
 
   uint32_t freeHint() const { return view_.header->regionsFree.load(std::memory_order_relaxed); }
   uint32_t countFree() const;
-  uint32_t oldestSealed(uint32_t log) const;
-  // The sealed region with the most dead bytes, of those with at least so many.
-  uint32_t mostDead(uint32_t bytesMin) const;
+  // Whether a sealed region has so many dead bytes.
+  bool hasDead(uint32_t bytesMin) const;
   bool isSealed(uint32_t region) const { return kindOf(region) == RegionKind::SEALED; }
   bool isEvicting(uint32_t region) const { return kindOf(region) == RegionKind::EVICTING; }
 
@@ -49,6 +50,7 @@ class Pool {
   RegionKind kindOf(uint32_t region) const {
     return RegionState::kind(view_.regionStates[region].load(std::memory_order_acquire));
   }
+  uint32_t findFree() const;
   bool openIndexRegion(uint64_t cursor, uint32_t place);
   void set(uint32_t region, RegionKind kind, uint32_t log, uint32_t place, uint64_t sequence) {
     view_.regionStates[region].store(RegionState::make(kind, log, place, sequence), std::memory_order_release);

@@ -50,7 +50,6 @@ void Store::beginChunk() {
   nowMs_ = nowMs(view_);
   view_.places[place_].stampMs.store(nowMs_, std::memory_order_release);
   view_.places[place_].heartbeatMs.store(mono, std::memory_order_relaxed);
-  writer_.report();
 }
 
 // Hot path. Three passes over the batch; each prefetches what the next one reads: segment, bucket, record. If a key is

@@ -17,14 +17,9 @@ constexpr uint32_t HIGH_WATER = RESERVE + 2;
 // the ends of regions that large survivors are copied to, and another worker may take what was freed.
 uint32_t evictionsFor(uint32_t regions) { return 3 * Learner::FREED_PART * regions; }
 constexpr uint32_t STAGE_TRIES_MAX = 4;
-// A worker moves the learner's clock when it has written this part of the regions, at the latest. All workers together
-// then hold back a quarter of a tick.
+// A worker moves the learner's clock when it has written this part of the regions, and not more often, since every
+// hit reads the clock. All workers together hold back a quarter of a tick.
 constexpr uint64_t UNREPORTED_PART = 4096;
-
-// Dead records are free memory too: the evictor takes the region with the most of them, and then drops no item.
-bool canCompact(View& view) {
-  return Pool(view).mostDead(view.geometry.regionBytes / Learner::FREED_PART) != NO_REGION;
-}
 
 }  // namespace
 
@@ -54,12 +49,9 @@ Writer::Writer(View& view, Locker& locker, const uint64_t& nowMs)
       evictor_(view, locker, new_, kept_, view.seed.first ^ place_ ^ view.places[place_].incarnation.load()) {}
 
 void Writer::close() {
+  view_.learner->advance(std::exchange(bytesAdded_, 0), view_.regionArea());
   new_.close();
   kept_.close();
-}
-
-void Writer::report() {
-  if (bytesAdded_ > 0) view_.learner->advance(std::exchange(bytesAdded_, 0), view_.regionArea());
 }
 
 void Writer::tick() {
@@ -147,7 +139,7 @@ bool Writer::overwrite(const Entry& entry, uint32_t staged, bool sharesFragments
 bool Writer::makeRoom(uint32_t bytes, bool mayEvict) {
   for (uint32_t tries = 0; !new_.hasRoom(bytes); tries++) {
     if (new_.turn(RESERVE)) continue;
-    if (!mayEvict && !canCompact(view_)) return false;
+    if (!mayEvict && !evictor_.canCompact()) return false;
     if (tries >= evictionsFor(1 + RESERVE) || !evictor_.run(nowMs_)) return false;
   }
   return true;
@@ -160,7 +152,7 @@ bool Writer::makeRoomForMany(size_t bytes) {
 bool Writer::makeFree(uint32_t regions, bool mayEvict) {
   const Pool pool(view_);
   for (uint32_t tries = 0; pool.countFree() < regions + RESERVE; tries++) {
-    if (!mayEvict && !canCompact(view_)) return false;
+    if (!mayEvict && !evictor_.canCompact()) return false;
     if (tries >= evictionsFor(regions + RESERVE) || !evictor_.run(nowMs_)) return false;
   }
   return true;

@@ -23,8 +23,6 @@ class Writer {
   Writer(View& view, Locker& locker, const uint64_t& nowMs);
   // Gives up the open regions.
   void close();
-  // Moves the learner's clock by the bytes written since the last call.
-  void report();
 
   // --- without a segment's lock: these may evict ---
   bool makeRoom(uint32_t bytes, bool mayEvict = true);

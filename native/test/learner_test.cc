@@ -32,14 +32,24 @@ std::unique_ptr<Learner> learner() {
 
 void pass(Learner& store, uint32_t ticks) { store.advance(ticks * TICK, CAPACITY); }
 
+void lose(Learner& store, Heat heat) {
+  Learner::Losses losses;
+  store.lost(heat, &losses);
+  store.addLosses(&losses);
+}
+
+void observe(Learner& store, float score) { store.observe(&score, 1); }
+
 // One round: inserts `count` items. After `ticks` each is either used, or lost as a displaced ghost.
 void live(Learner& store, uint32_t count, uint32_t ticks, bool isUsed) {
   const Heat heat = store.fresh();
   pass(store, ticks);
+  Learner::Losses losses;
   for (uint32_t i = 0; i < count; ++i) {
     if (isUsed) store.touched(heat, 0, i);
-    else store.lost(heat);
+    else store.lost(heat, &losses);
   }
+  store.addLosses(&losses);
 }
 
 // The current score of an item that was inserted `ticks` ago.
@@ -106,7 +116,7 @@ uint64_t missesOfLearner(const std::vector<uint32_t>& trace, uint32_t capacity, 
         if (store->score(residents[other].heat, 1) < store->score(residents[place].heat, 1)) place = other;
       }
       Heat displaced = 0;
-      if (ghosts.put(residents[place].id, residents[place].heat, &displaced)) store->lost(displaced);
+      if (ghosts.put(residents[place].id, residents[place].heat, &displaced)) lose(*store, displaced);
       places.erase(residents[place].id);
       residents[place] = {id, heat};
     }
@@ -190,7 +200,7 @@ TEST("the first hits after a million evictions without any are learned from at o
   constexpr uint32_t LOADED = 1'000'000;
   auto store = learner();
   for (uint32_t i = 0; i < LOADED; ++i) {
-    store->lost(store->fresh());
+    lose(*store, store->fresh());
     if (store->relearnDue(LOADED)) store->relearn(nullptr, 0, LOADED);
   }
   Heat used = store->touched(store->fresh(), 0, 0);
@@ -283,14 +293,14 @@ TEST("heat keeps its age when an item moves to a store with another clock") {
 TEST("the threshold is the twentieth percentile of the last scores") {
   auto store = learner();
   CHECK(store->threshold() == 0);
-  for (int i = 0; i < 1000; ++i) store->observe(1000);
-  for (uint32_t i = 0; i < Learner::SCORES_SEEN; ++i) store->observe(static_cast<float>((i * 77) % 512));
+  for (int i = 0; i < 1000; ++i) observe(*store, 1000);
+  for (uint32_t i = 0; i < Learner::SCORES_SEEN; ++i) observe(*store, static_cast<float>((i * 77) % 512));
   CHECK(store->threshold() == 102);
 }
 
 TEST("nothing is worth keeping if nearly all scores are alike") {
   auto store = learner();
-  for (uint32_t i = 0; i < Learner::SCORES_SEEN; ++i) store->observe(1 + static_cast<float>(i % 20) / 100);
+  for (uint32_t i = 0; i < Learner::SCORES_SEEN; ++i) observe(*store, 1 + static_cast<float>(i % 20) / 100);
   CHECK(store->threshold() > 1.2f);
 }
 
@@ -388,8 +398,8 @@ TEST("the learner survives garbage in its tables, and forgets it") {
       store->relearn(&waiting, 1, ITEMS);
     }
     store->kept(store->touched(heat, random.word(), random.word()));
-    store->lost(heat);
-    store->observe(score);
+    lose(*store, heat);
+    observe(*store, score);
     store->advance(random.word(), random.word());
   }
   for (int round = 0; round < 1000; ++round) {
@@ -397,7 +407,7 @@ TEST("the learner survives garbage in its tables, and forgets it") {
     store->relearn(nullptr, 0, ITEMS);
   }
   CHECK(scoreAfter(*store, 16) < 1);
-  for (uint32_t i = 0; i < Learner::SCORES_SEEN; ++i) store->observe(1 + static_cast<float>(i));
+  for (uint32_t i = 0; i < Learner::SCORES_SEEN; ++i) observe(*store, 1 + static_cast<float>(i));
   CHECK(store->threshold() == 103);
 }
 
