@@ -23,6 +23,7 @@ import { heavySuite } from './heavy.js';
 import { hitsSuite } from './hits.js';
 import { httpSuite } from './http.js';
 import { importSuite } from './import.js';
+import { largeSuite } from './large.js';
 import { membersSuite } from './members.js';
 import { memorySuite } from './memory.js';
 import { nodeSuite } from './node.js';
@@ -65,6 +66,7 @@ const TOPICS: Readonly<Record<string, readonly SuiteGroup[]>> = {
     merged('http', '/v1/cache, and an Express route with a session and a rate limiter', httpSuite, expressSuite),
     merged('isolation', "an ordinary client's latency beside abuse and heavy commands", abuseSuite, heavySuite),
     alone(memorySuite),
+    alone(largeSuite),
     merged('hits', 'a full memory: misses on traces, and the cost of eviction', hitsSuite, evictionSuite),
   ],
   'The cluster': [

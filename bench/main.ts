@@ -38,6 +38,7 @@ SUITE is a suite of the list, or one of the parts in its brackets.
   --only      one part of a suite, or one case of a part
   --traces    a folder of real traces, for hits
   --kill      for client: kills workers under the load instead
+  --memory    for large: the size of the node; 12gb by default, or 512mb with --quick
 
 The exit status is 0 when the run is complete, whatever its figures; 1 when it failed; 2 for wrong usage.`;
 
@@ -50,6 +51,7 @@ const OPTIONS = {
   minutes: { type: 'string' },
   traces: { type: 'string' },
   kill: { type: 'boolean' },
+  memory: { type: 'string' },
   only: { type: 'string' },
   offline: { type: 'boolean' },
   tiny: { type: 'boolean' },
@@ -71,7 +73,7 @@ const COMMANDS = new Map<string, Command>([
   ['publish', { flags: [], words: [0, 1], run: ([result]) => print(publish(result)) }],
   ...SUITE_NAMES.map((name): [string, Command] => [
     name,
-    { flags: ['quick', 'html', 'json', 'traces', 'kill', 'only', 'offline'], run: () => runSuite(name) },
+    { flags: ['quick', 'html', 'json', 'traces', 'kill', 'memory', 'only', 'offline'], run: () => runSuite(name) },
   ]),
 ]);
 
@@ -82,6 +84,7 @@ const choices = {
   isQuick: Boolean(values.quick || values.tiny),
   tracesFolder: values.traces,
   isKilling: Boolean(values.kill),
+  memory: values.memory,
   only: values.only,
 };
 process.exitCode = await main();

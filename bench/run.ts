@@ -6,7 +6,7 @@ import { within } from './compare/part.js';
 import type { Context, Measurement, Suite } from './suite.js';
 import { hengeVersion } from './versions.js';
 
-export type Choices = Pick<Context, 'isQuick' | 'tracesFolder' | 'isKilling' | 'only'>;
+export type Choices = Pick<Context, 'isQuick' | 'tracesFolder' | 'isKilling' | 'memory' | 'only'>;
 
 const SERVERS_MAX = 256;
 

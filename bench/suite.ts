@@ -28,6 +28,8 @@ export interface Context {
   readonly tracesFolder: string | undefined;
   /** Kill workers under the load, for `client`. */
   readonly isKilling: boolean;
+  /** The size of the node, for `large`. */
+  readonly memory?: string | undefined;
   /** The only case to measure, in suites that have cases; all by default. */
   readonly only: string | undefined;
   /** Prints a line about the progress, or about something that was skipped. */

@@ -32,6 +32,8 @@ export interface ClusterOptions {
   readonly parent?: string;
   /** Each node's --memory; 256 MiB by default. */
   readonly memory?: string;
+  /** How long a node may take to start; 30 s by default. */
+  readonly startMs?: number;
   /** Gives the address at which others reach a node that listens on this one, such as that of a proxy. */
   readonly advertised?: (address: string) => Promise<string>;
 }
@@ -63,7 +65,7 @@ export class BenchCluster {
     const names = Array.from({ length: options.nodes }, (_, index) => String.fromCharCode(97 + index));
     await found(registry, names);
     for (const name of names) await cluster.#add(name);
-    await Promise.all(cluster.nodes.map((node) => node.start()));
+    await Promise.all(cluster.nodes.map((node) => node.launch().ready(options.startMs)));
     return cluster;
   }
 
@@ -82,10 +84,10 @@ export class BenchCluster {
     return node;
   }
 
-  /** Starts a node that will join. Resolves when it answers; it has no slots yet. */
-  async join(name: string): Promise<Node> {
-    const node = await this.#add(name);
-    await node.start();
+  /** Starts a node that will join. Resolves when it answers; it has no slots yet. `words` override others. */
+  async join(name: string, words: readonly string[] = []): Promise<Node> {
+    const node = await this.#add(name, words);
+    await node.launch().ready(this.#options.startMs);
     return node;
   }
 
@@ -110,7 +112,7 @@ export class BenchCluster {
     return join(this.#folder, `${name}.arena`);
   }
 
-  async #add(name: string): Promise<Node> {
+  async #add(name: string, ownWords: readonly string[] = []): Promise<Node> {
     const {
       registry,
       rf,
@@ -136,6 +138,7 @@ export class BenchCluster {
         ...(hasArenas ? [`--arena=${this.#arenaOf(name)}`] : []),
         ...(advertised === undefined ? [] : [`--advertise=${await advertised(address)}`]),
         ...words,
+        ...ownWords,
       ],
     });
     this.nodes.push(node);

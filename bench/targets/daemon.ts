@@ -59,13 +59,13 @@ export class Daemon implements AsyncDisposable {
   }
 
   /** Resolves when the daemon serves. */
-  async ready(): Promise<void> {
-    const untilMs = performance.now() + START_MS_MAX;
+  async ready(waitMs = START_MS_MAX): Promise<void> {
+    const untilMs = performance.now() + waitMs;
     while (this.#whenReady === undefined) {
       if (!this.isRunning) {
         throw new Error(`the daemon ended with ${await this.ended}: ${JSON.stringify(this.log.at(-1))}`);
       }
-      if (performance.now() > untilMs) throw new Error(`the daemon does not serve ${START_MS_MAX} ms after its start`);
+      if (performance.now() > untilMs) throw new Error(`the daemon does not serve ${waitMs} ms after its start`);
       await sleep(POLL_MS);
     }
   }
