@@ -20,7 +20,7 @@ import type { LinkEvents, LinkOptions } from '../connection/link-events.js';
 import { Identity } from './identity.js';
 import { LeavingLinks } from './leaving.js';
 import type { FleetSettings } from './options.js';
-import { askTopology, Refresher } from './refresher.js';
+import { Refresher } from './refresher.js';
 import { parsePushed, type RouteMember, Routes, type Topology } from './router.js';
 import { SeedLinks } from './seed-links.js';
 import { Waiters } from './waiters.js';
@@ -209,7 +209,7 @@ export class ClusterMap {
   async fetchTopology(): Promise<Topology> {
     const link = this.refresher.bestLink ?? [...this.allLinks()][0];
     if (link === undefined) throw this.unreachable();
-    this.#adoptTopology(await askTopology(link));
+    this.#adoptTopology(await this.refresher.askFirst(link));
     if (this.routes === undefined) throw this.unreachable();
     return this.routes.topology;
   }

@@ -9,6 +9,8 @@ import { parseTopology, type Topology } from './router.js';
 
 const DEADLINE_MS = 1_000;
 const PAUSE_MS = 100;
+/** Bounds the time that a caller waits while all nodes are silent. */
+const NODES_ASKED_MAX = 3;
 
 interface Owner {
   readonly routes: object | undefined;
@@ -17,7 +19,7 @@ interface Owner {
   allLinks(): Iterable<NodeLink>;
 }
 
-export async function askTopology(link: NodeLink): Promise<Topology> {
+async function askTopology(link: NodeLink): Promise<Topology> {
   const answer = (await link.pipeline.append(rawDraft(Opcode.TOPOLOGY, DEADLINE_MS))) as ResponseFrame;
   return parseTopology(answer.value.toString());
 }
@@ -35,6 +37,18 @@ export class Refresher {
   get bestLink(): NodeLink | undefined {
     const up = [...this.owner.allLinks()].filter((link) => link.isUp);
     return up.find((link) => !link.isDoubtful) ?? up[0];
+  }
+
+  /** Asks this node, and the next one if it fails: a node that was drained may end at any moment. */
+  async askFirst(link: NodeLink, asked: readonly NodeLink[] = []): Promise<Topology> {
+    try {
+      return await askTopology(link);
+    } catch (error) {
+      const failed = [...asked, link];
+      const next = [...this.owner.allLinks()].find((other) => other.isUp && !failed.includes(other));
+      if (next === undefined || failed.length === NODES_ASKED_MAX || this.owner.isClosed) throw error;
+      return this.askFirst(next, failed);
+    }
   }
 
   /** Never rejects. */

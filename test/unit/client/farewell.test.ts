@@ -24,3 +24,19 @@ it('sends requests that the node did not run to the next leader, writes too', as
   expect(await client.getMany(keys)).toEqual(keys);
   await cluster.stop();
 });
+
+it('gets the topology from another node if the one that it asked ends', async () => {
+  const cluster = await ReferenceCluster.start(3, PORT, { rf: 2 });
+  await using client = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 5_000 });
+  await client.getMany(['a', 'b', 'c'].flatMap((name) => cluster.keysOf([name], 1)));
+  const leaving = cluster.server('a');
+  const asked = leaving.count(Opcode.TOPOLOGY);
+  cluster.freeze('a');
+  const topology = client.topology();
+  await until(() => leaving.count(Opcode.TOPOLOGY) > asked);
+
+  leaving.sayFarewell();
+
+  expect((await topology).members).toHaveLength(3);
+  await cluster.stop();
+});
