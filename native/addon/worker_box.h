@@ -71,10 +71,11 @@ constexpr napi_callback unlocked = method<WorkerBox, whenOpen<Function>>;
 template <napi_value (*Function)(const Call&, WorkerBox&)>
 constexpr napi_callback locked = method<WorkerBox, whenLocked<Function>>;
 
-// The methods of a worker: for connections (worker_connections.cc), slots and peers (worker_slots.cc), and streams
-// (worker_streams.cc).
+// The methods of a worker: for connections (worker_connections.cc), slots and peers (worker_slots.cc), streams
+// (worker_streams.cc), and heartbeats (worker_heartbeats.cc).
 std::vector<Method> connectionMethods();
 std::vector<Method> slotMethods();
 std::vector<Method> streamMethods();
+std::vector<Method> heartbeatMethods();
 
 }  // namespace henge

@@ -56,11 +56,6 @@ napi_value copies(const Call& call, WorkerBox& box) {
 }
 
 template <auto Method>
-napi_value worker(const Call& call, WorkerBox& box) {
-  return invoke(call, box.worker(), Method);
-}
-
-template <auto Method>
 napi_value wholeSlots(const Call& call, WorkerBox& box) {
   return invoke(call, box.worker().wholeSlots(), Method);
 }
@@ -135,12 +130,6 @@ std::vector<Method> slotMethods() {
       {"peerBits", locked<copies<&Copies::catchUp, &CatchUp::peerBits>>},
       {"peerNews", locked<copies<&Copies::peers, &PeerStatus::news>>},
       {"heard", locked<copies<&Copies::peers, &PeerStatus::heard>>},
-      {"clockMs", locked<worker<&Worker::clockMs>>},
-      {"setClockAhead", locked<copies<&Copies::peers, &PeerStatus::setClockAhead>>},
-      {"meet", locked<copies<&Copies::peers, &PeerStatus::meet>>},
-      {"watermarkMs", locked<copies<&Copies::peers, &PeerStatus::watermarkMs>>},
-      {"hasAllBefore", locked<copies<&Copies::peers, &PeerStatus::hasAllBefore>>},
-      {"noteProven", locked<copies<&Copies::peers, &PeerStatus::noteProven>>},
       {"detach", locked<copies<&Copies::slots, &SlotStates::detach>>},
       {"collect", locked<collect>},
       {"recordsIn", locked<recordsIn>},

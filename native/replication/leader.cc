@@ -66,6 +66,11 @@ uint32_t Leader::beginOwn(int32_t connection, size_t bytes, uint32_t handOverEpo
   return id;
 }
 
+void Leader::endOwn(int32_t connection, uint32_t id) {
+  Link* link = linkOf(connection);
+  if (link != nullptr && link->endOwn(id)) weigh(*link);
+}
+
 uint32_t Leader::takeEpochAhead() {
   const uint32_t heard = std::exchange(epochHeard_, 0);
   return heard > copies_.slots.installedEpoch() ? heard : 0;

@@ -64,6 +64,8 @@ class Leader {
   // Notes a request of JavaScript, which the caller sends with the returned id. 0: there is no link, or it has too many
   // under way.
   uint32_t beginOwn(int32_t connection, size_t bytes, uint32_t handOverEpoch);
+  // Ends such a request, whose answer the caller has taken itself.
+  void endOwn(int32_t connection, uint32_t id);
   std::vector<LinkAnswer> takeAnswers() { return std::exchange(answers_, {}); }
   bool hasAnswers() const { return !answers_.empty(); }
   // Takes an answer that came on a link. False: it answers no request under way. HOT: once for each chunk of writes.

@@ -9,6 +9,7 @@ import type { Carried, ConnectionCounts, EngineOptions, Io, WorkerNews, WorkerTr
 import type { NativeDescriptors, NativeRefusals } from './descriptors.js';
 import type { ArenaFinding, ArenaOrigin } from './finding.js';
 import type { NativeForwarding } from './forwarding.js';
+import type { NativeHeartbeats } from './heartbeats.js';
 import type { NativeSharing } from './sharing.js';
 import type { Installation, PeerBits, PeerNews, Reigns, SlotBits } from './slots.js';
 import type { NativeStreams, StreamReport } from './streams.js';
@@ -177,7 +178,7 @@ interface Digest {
  * A connection may end at any time, and takeNews() reports it later. Calls about a connection that has ended are
  * ignored.
  */
-export interface NativeWorker extends NativeChannels, NativeForwarding, NativeSharing, NativeStreams {
+export interface NativeWorker extends NativeHeartbeats, NativeChannels, NativeForwarding, NativeSharing, NativeStreams {
   /**
    * Begins to serve. Returns the system interface in use: epoll if io_uring was chosen and the kernel refuses it.
    * `onNews` is called when takeNews() or takeAnswers() have something.
@@ -272,27 +273,11 @@ export interface NativeWorker extends NativeChannels, NativeForwarding, NativeSh
   countUnsynced(nodeNumber: number, led: SlotBits, held: SlotBits): number;
   peerNews(nodeNumber: number): PeerNews;
   /**
-   * Notes a peer's heartbeat. The watermark counts only if it is of the memory that the peer had at the last meet(). If
-   * the peer turns out to have another memory, the last watermark of the old one stays until the peer leads nothing any
-   * more.
+   * Notes a peer's heartbeat. The watermark counts only if it is of the memory that the peer had at its last answer.
+   * If the peer turns out to have another memory, the last watermark of the old one stays until the peer leads nothing
+   * any more. For tests: heartbeats are noted without JavaScript.
    */
   heard(nodeNumber: number, incarnation: bigint, watermarkMs: number): void;
-  /** The store's clock, which versions and expiry use. It starts at the machine's clock and never goes back. */
-  clockMs(): number;
-  /** Notes how far a peer's store clock is ahead of this one's. It converts the expiry of items from that peer. */
-  setClockAhead(nodeNumber: number, ms: number): void;
-  /** Notes which memory a peer has now. True: it is a new one, and the peer is noted to lack everything. */
-  meet(nodeNumber: number, incarnation: bigint): boolean;
-  /**
-   * The moment before which `nodeNumber` has every write that this node made as leader, in the slots for which that
-   * node may think itself in sync; 0: every node has them. Milliseconds of a version. Each peer is told its own
-   * watermark: a write that it misses must not pass for acknowledged with it because another peer has the write.
-   */
-  watermarkMs(nodeNumber: number): number;
-  /** Whether a node has all that was written here in earlier epochs, in slots for which it may think itself in sync. */
-  hasAllBefore(nodeNumber: number): boolean;
-  /** Notes that `leader` said this of this node, in `epoch`. Clears UNPROVEN when the next epoch begins. */
-  noteProven(leader: number, epoch: number): void;
   /** Marks REPLICA slots that this node leads as DETACHED. Nothing else is touched. */
   detach(nodeNumber: number): void;
   /**

@@ -5,6 +5,7 @@ export * from './connections.js';
 export * from './descriptors.js';
 export * from './finding.js';
 export * from './forwarding.js';
+export type { HeartbeatAnswer, HeartbeatNews } from './heartbeats.js';
 export { checkPlatform, loadAddon } from './load.js';
 export * from './slots.js';
 export * from './streams.js';

@@ -111,6 +111,10 @@ export class CopyWorker {
   readonly native: NativeWorker;
   readonly core: WorkerCore;
   isDead = false;
+  /** JavaScript stands still, and the engine runs on. */
+  isHung = false;
+  /** How often the engine had news for JavaScript. */
+  wakeUps = 0;
   readonly #sockets = new Map<number, Socket>();
   readonly #dispatcher: Dispatcher;
 
@@ -135,7 +139,6 @@ export class CopyWorker {
         loneWriteEpoch: () => arena.loneWriteEpoch(),
       },
       monoMs: () => world.nowMs,
-      wallMs: () => world.wallMs(member.number),
       random: () => world.random(),
       later: (_, run) =>
         world.later(() => {
@@ -163,7 +166,7 @@ export class CopyWorker {
 
   tick(): void {
     this.native.tick();
-    this.core.tick();
+    if (!this.isHung) this.core.tick();
     this.#settle();
   }
 
@@ -221,14 +224,20 @@ export class CopyWorker {
 
   #settle(): void {
     for (let isQuiet = this.isDead; !isQuiet; ) {
-      this.#dispatcher.dispatch();
+      this.#dispatch();
       const carried = this.native.deliver();
       for (const { connection, bytes } of carried) {
         if (bytes.length > 0) this.#sockets.get(connection)?.stream.other?.receive(this.node.spoil(bytes));
         else this.node.world.later(() => this.#close(connection));
       }
-      isQuiet = carried.length === 0 && !this.#dispatcher.dispatch();
+      isQuiet = carried.length === 0 && !this.#dispatch();
     }
+  }
+
+  #dispatch(): boolean {
+    const hadNews = !this.isHung && this.#dispatcher.dispatch();
+    if (hadNews) this.wakeUps++;
+    return hadNews;
   }
 
   /** A minimal handshake, enough for the native code. The real one is in peer-dial.ts. */

@@ -5,7 +5,7 @@
 
 namespace henge {
 
-// Busy clients must keep out neither new clients nor other nodes: a refused heartbeat ends a link.
+// Busy clients must keep out neither new clients nor other nodes.
 bool ControlQueue::hasRoomFor(const Connection& connection) const {
   const bool isFull = frames_.size() >= FRAMES_MAX && connection.node == 0;
   return connection.controlFrames < (isFull ? 1 : FRAMES_OF_ONE_MAX);

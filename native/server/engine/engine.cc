@@ -398,6 +398,7 @@ void Engine::tick() {
   tick_++;
   requestsAtTick_ = worker_.counters().requests;
   session_.tick();
+  for (const int32_t number : session_.heartbeats().tick()) hangUp(number);
   if (connections_.heldBytes() > limits_.heldBytesMax) shedConnections();
   if (tick_ % LOOK_TICKS == 0) dropOverdue();
   if (counts_.unsentBytes == 0) return;

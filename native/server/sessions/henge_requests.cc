@@ -294,6 +294,11 @@ void HengeRequests::runWalk(const Request& request, const Operation& operation) 
 
 void HengeRequests::queueControl(const Request& request, const Operation& operation) {
   Connection& connection = *chunk_.connection;
+  if (operation.opcode == Opcode::HEARTBEAT && connection.node != 0 && heartbeats_.hasBegun()) {
+    if (!heartbeats_.receive(connection, request.id, request.extras, operation.key))
+      refuse(request, "the heartbeat is malformed");
+    return;
+  }
   if (!control_.hasRoomFor(connection)) return answer(request, Status::BUSY);
   if (connection.node == 0 && operation.value.size() > ControlQueue::VALUE_BYTES_MAX) {
     if (operation.opcode != Opcode::OPERATE || operation.value.size() > ControlQueue::COMMAND_BYTES_MAX)

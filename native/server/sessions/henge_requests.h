@@ -3,7 +3,7 @@
 //   bytes ─▶ parser ─▶ Operation ×16 ─▶ Worker::prepare ─▶ Executor ─▶ encoder ─▶ output
 //                  ├─▶ control frames, queued for JavaScript
 //                  ├─▶ requests for other nodes ─▶ Forwarder
-//                  └─▶ frames of other nodes ─▶ Follower, TaskRunner
+//                  └─▶ frames of other nodes ─▶ Follower, TaskRunner, Heartbeats
 //
 // Sixteen operations are parsed before the first one runs, so that the store can prefetch the memory of all of them at
 // once.
@@ -19,6 +19,7 @@
 #include "../connections/watchers.h"
 #include "../forwarding/forwarder.h"
 #include "follower.h"
+#include "heartbeats.h"
 #include "henge_channels.h"
 
 namespace henge {
@@ -36,12 +37,14 @@ class HengeRequests {
     redis::TaskRunner& runner;
     Outboxes& outboxes;
     HengeChannels& channels;
+    Heartbeats& heartbeats;
   };
 
   explicit HengeRequests(const Parts& parts)
       : chunk_(parts.chunk), worker_(parts.executor.worker()), executor_(parts.executor), control_(parts.control),
         watchers_(parts.watchers), keySample_(parts.keySample), routes_(parts.routes), forwarder_(parts.forwarder),
-        runner_(parts.runner), outboxes_(parts.outboxes), channels_(parts.channels), follower_(worker_) {}
+        runner_(parts.runner), outboxes_(parts.outboxes), channels_(parts.channels), heartbeats_(parts.heartbeats),
+        follower_(worker_) {}
 
   Follower& follower() { return follower_; }
   // Runs the complete frames at the beginning of `bytes` while the chunk may go on; returns their length.
@@ -85,6 +88,7 @@ class HengeRequests {
   redis::TaskRunner& runner_;
   Outboxes& outboxes_;
   HengeChannels& channels_;
+  Heartbeats& heartbeats_;
   Follower follower_;
   std::string_view bytes_;  // given to run()
   std::string outcomes_;

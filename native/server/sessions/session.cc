@@ -52,6 +52,7 @@ void Session::disconnect(int32_t number) {
   Connection* connection = connections_.find(number);
   if (connection == nullptr) return;
   leader().linkDown(number);
+  heartbeats_.disconnect(number);
   if (connection->isLink) {
     chunk_.nowMs = chunk_.clock() / NANOSECONDS_PER_MS;
     forwarder_.down(number);
@@ -69,6 +70,7 @@ bool Session::linkUp(int32_t number, uint16_t node, uint32_t features) {
   assert(connection != nullptr);
   if (connection->state != State::GREETING || !connection->backlog.isEmpty()) return false;
   if (!leader().linkUp(number, node, features)) return false;
+  heartbeats_.linkUp(number, node);
   connection->state = State::LINK;
   connection->node = node;
   return true;
@@ -268,6 +270,7 @@ size_t Session::runReplies(std::string_view bytes) {
     const std::string_view frame = bytes.substr(used, reply.frameBytes);
     used += reply.frameBytes;
     const int32_t number = connection.number;
+    if (isPossible && isLink && heartbeats_.hear(number, reply)) continue;
     if (isPossible && (isLink ? leader().hear(number, reply) : forwarder_.hear(number, reply, frame, chunk_.nowMs)))
       continue;
     connection.state = State::BROKEN;

@@ -87,6 +87,7 @@ class Session {
   Leader& leader() { return executor_.leader(); }
   const Leader& leader() const { return executor_.leader(); }
   Follower& follower() { return henge_.follower(); }
+  Heartbeats& heartbeats() { return heartbeats_; }
   const Forwarder& forwarder() const { return forwarder_; }
   RedisRequests& redis() { return redis_; }
   const RedisRequests& redis() const { return redis_; }
@@ -112,8 +113,8 @@ class Session {
 
   std::vector<ControlFrame> takeControl() { return control_.take(); }
   bool hasControl() const { return !control_.isEmpty(); }
-  // Whether JavaScript has control frames or answers of other nodes to take.
-  bool hasNews() const { return hasControl() || leader().hasAnswers(); }
+  // Whether JavaScript has control frames, answers of other nodes or news of heartbeats to take.
+  bool hasNews() const { return hasControl() || leader().hasAnswers() || heartbeats_.hasNews(); }
 
   // Calls send(connection, frames) for every connection that is sent frames besides the answers of its own chunks.
   // `mayGather` is as in Outboxes::take().
@@ -151,8 +152,9 @@ class Session {
                        [this](auto&&... ended) { redis_.hear(ended..., chunk_.spare); }};
   Channels channels_{connections_, outboxes_, worker_, chunk_.budget, chunk_.clock};
   HengeChannels hengeChannels_{chunk_, channels_, outboxes_, worker_.view().valueBytesMax};
-  HengeRequests henge_{
-      {chunk_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_, hengeChannels_}};
+  Heartbeats heartbeats_{executor_, outboxes_, chunk_.clock};
+  HengeRequests henge_{{chunk_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_,
+                        hengeChannels_, heartbeats_}};
   RedisRequests redis_{
       {chunk_, connections_, executor_, routes_, runner_, forwarder_, control_, keySample_, outboxes_, channels_}};
   int32_t lastLarge_ = -1;  // the last connection that got Connection::hasLargeTask

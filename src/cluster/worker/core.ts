@@ -33,7 +33,7 @@ import { TopologyNews } from './topology-news.js';
 const INSTALL_DELAY_MS = 300;
 
 /** Requests that idle nodes send each other all the time. */
-const ROUTINE: ReadonlySet<number> = new Set([Opcode.HEARTBEAT, Opcode.DIGESTS, Opcode.PROBE]);
+const ROUTINE: ReadonlySet<number> = new Set([Opcode.DIGESTS, Opcode.PROBE]);
 
 export class WorkerCore {
   readonly #peers: Peers;
@@ -64,7 +64,10 @@ export class WorkerCore {
     this.feeds = new Feeds(env, this.#peers);
     this.shared = new SharedPrefixes(env);
     this.#clocks = new Clocks(env);
-    this.#heartbeats = new Heartbeats(env, this.#peers, this.#clocks, {
+    this.#heartbeats = new Heartbeats(env, this.#peers, {
+      onHeard: (number) => {
+        if (this.#isRebalancing) this.#peers.heardFrom(number);
+      },
       onEpoch,
       onLacking: (number) => this.#steward.declareAgain(number),
     });
@@ -116,7 +119,7 @@ export class WorkerCore {
   dialed(number: number, connection: number, features: number): void {
     this.#peers.dialed(number, connection, features);
     if (this.#isRebalancing) this.#unmet.add(number);
-    this.#heartbeats.tick();
+    this.#heartbeats.dialed(number, connection);
     this.#forwarding.linked(number);
     this.entry.review();
     this.#ticks.noticeActivity();
@@ -156,9 +159,6 @@ export class WorkerCore {
     if (!ROUTINE.has(opcode)) this.#ticks.noticeActivity();
     if (nodeNumber === 0) return textFrame(Status.REFUSED, id, 'only nodes may send this request');
     switch (opcode) {
-      case Opcode.HEARTBEAT:
-        if (this.#isRebalancing) this.#peers.heardFrom(nodeNumber);
-        return this.#heartbeats.receive(frame) ?? textFrame(Status.REFUSED, id, 'the heartbeat is malformed');
       case Opcode.PULL:
         return this.#pulls.receive(frame);
       case Opcode.DIGESTS:
@@ -179,9 +179,12 @@ export class WorkerCore {
     this.feeds.dial(dial);
   }
 
-  /** Answers to our requests have come. */
+  /** Answers to our requests have come, or heartbeats with news. */
   onAnswers(): void {
+    // Taken first and heard last, so that no answer of a peer's earlier incarnation is taken for one of its next.
+    const news = this.env.native.takeHeartbeatNews();
     this.#peers.takeAnswers();
+    if (news !== undefined) this.#heartbeats.hear(news);
     this.#steward.onAnswers();
     for (const number of this.#unmet) {
       if (this.#heartbeats.incarnationOf(number) === undefined) continue;

@@ -76,8 +76,6 @@ export interface WorkerEnv {
   >;
   /** The monotonic clock of PeerNews.heardAtMs. */
   monoMs(): number;
-  /** The machine's clock, in milliseconds since 1970. */
-  wallMs(): number;
   /** At least 0, below 1. */
   random(): number;
   /** Runs something once, after so many milliseconds. */

@@ -1,7 +1,6 @@
 /** Writes and reads the frames between nodes that JavaScript sends or answers. protocol/spec.ts has their layouts. */
 import { Opcode, requestFrame, responseFrame, Status } from '../../protocol/index.js';
 import { type ControlFrame, type LinkAnswer, type SlotBits, VERSION_MS_MAX } from '../../store/index.js';
-import type { ClockReading } from './clocks.js';
 import type { Load } from './headroom.js';
 
 /** Native code replaces it by the link's next request id. */
@@ -9,22 +8,6 @@ const ID = 0;
 
 /** The answer to a request of this worker. */
 export type Answer = Pick<LinkAnswer, 'status' | 'extras' | 'value' | 'report'>;
-
-/** A heartbeat, or its answer. */
-export interface Heartbeat {
-  readonly epoch: number;
-  /** Incarnation of the sender's memory: 16 hexadecimal digits. */
-  readonly incarnation: string;
-  readonly clocks: ClockReading;
-  /** In an answer: some slot of the sender was not declared in sync, or is detached. */
-  readonly isLacking: boolean;
-  /** Not in an answer: the receiver has applied every write that the sender made in earlier epochs. */
-  readonly hasAllBefore: boolean;
-  /** Not in an answer: the receiver has applied every write that the sender made before this moment. */
-  readonly watermarkMs: number;
-  /** The sender can read withheld slots in an answer. */
-  readonly readsWithheld: boolean;
-}
 
 export interface PullRequest {
   readonly epoch: number;
@@ -43,68 +26,16 @@ export interface PullAnswer {
   readonly coverage: Buffer;
 }
 
-const INCARNATION = /^[0-9a-f]{16}$/;
-export const INCARNATION_BYTES = 16;
-const HEARTBEAT_BYTES = 32;
 const LOAD_BYTES = 16;
 const PULL_BYTES = 16;
 const PULL_ANSWER_BYTES = 8;
 
-export const heartbeatFrame = (beat: Omit<Heartbeat, 'isLacking' | 'readsWithheld'>): Buffer =>
-  requestFrame({ opcode: Opcode.HEARTBEAT, id: ID, extras: beatExtras(beat), key: Buffer.from(beat.incarnation) });
-
-export function heartbeatAnswer(
-  id: number,
-  beat: Omit<Heartbeat, 'hasAllBefore' | 'watermarkMs' | 'readsWithheld'>,
-  withheld?: SlotBits,
-): Buffer {
-  const incarnation = Buffer.from(beat.incarnation);
-  const value = withheld === undefined ? incarnation : Buffer.concat([incarnation, withheld]);
-  return responseFrame({ status: Status.OK, id, extras: beatExtras(beat), value });
-}
-
-function beatExtras(beat: Partial<Heartbeat> & Pick<Heartbeat, 'epoch' | 'clocks'>): Buffer {
-  const { epoch, clocks, isLacking = false, hasAllBefore = false, watermarkMs = 0 } = beat;
-  const extras = Buffer.alloc(HEARTBEAT_BYTES);
-  extras.writeUInt32LE(epoch, 0);
-  extras[4] = Number(isLacking);
-  extras[5] = Number(hasAllBefore);
-  extras[6] = 1;
-  writeMoment(extras, clocks.storeMs, 8);
-  writeMoment(extras, clocks.machineMs, 16);
-  writeMoment(extras, watermarkMs, 24);
-  return extras;
-}
-
-/** A moment is a u64 of milliseconds. It is written and read in halves, which needs no BigInt. */
-function writeMoment(extras: Buffer, ms: number, at: number): void {
-  extras.writeUInt32LE(Math.floor(ms) % 2 ** 32, at);
-  extras.writeUInt32LE(Math.floor(ms / 2 ** 32), at + 4);
-}
-
+/** A moment is a u64 of milliseconds. It is read in halves, which needs no BigInt. */
 const momentAt = (extras: Buffer, at: number): number =>
   extras.readUInt32LE(at) + extras.readUInt32LE(at + 4) * 2 ** 32;
 
 /** Whether a clock can have shown these milliseconds. If not, the sender is broken. */
 const isMoment = (extras: Buffer, at: number): boolean => momentAt(extras, at) <= VERSION_MS_MAX;
-
-/** Reads the extras of a heartbeat or of an answer; undefined if they are malformed. */
-export function readHeartbeat(extras: Buffer, incarnation: string): Heartbeat | undefined {
-  if (extras.length !== HEARTBEAT_BYTES || !INCARNATION.test(incarnation)) return undefined;
-  const storeMs = momentAt(extras, 8);
-  const machineMs = momentAt(extras, 16);
-  const watermarkMs = momentAt(extras, 24);
-  if (Math.max(storeMs, machineMs, watermarkMs) > VERSION_MS_MAX) return undefined;
-  return {
-    epoch: extras.readUInt32LE(0),
-    incarnation,
-    clocks: { storeMs, machineMs },
-    isLacking: extras[4] !== 0,
-    hasAllBefore: extras[5] !== 0,
-    readsWithheld: extras[6] !== 0,
-    watermarkMs,
-  };
-}
 
 type OfOneEpoch = 'SYNCED' | 'INHERITED' | 'HANDOVER' | 'DIGESTS' | 'CENSUS';
 

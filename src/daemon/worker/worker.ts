@@ -91,7 +91,6 @@ class NodeWorker {
       dropDelayMs: DROP_DELAY_MS,
       arena,
       monoMs: monotonicMs,
-      wallMs: () => Date.now(),
       random: () => randomBytes(4).readUInt32LE() / 2 ** 32,
       later: (delayMs, run) => void (delayMs === 0 ? setImmediate(run) : setTimeout(run, delayMs)),
       dial: (member, role) => void this.#dial(member, role),

@@ -111,7 +111,6 @@ export class SimWorker {
         loneWriteEpoch: () => (this.#mutations.has('loneWritesUntold') ? 0 : node.arena.loneWriteEpoch()),
       },
       monoMs: () => node.monoMs,
-      wallMs: () => node.wallMs,
       random: () => node.random.next(),
       later: (delayMs, run) =>
         this.#later(delayMs, () => {

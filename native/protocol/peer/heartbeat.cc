@@ -1,0 +1,75 @@
+#include "heartbeat.h"
+
+#include <algorithm>
+
+#include "../../store/bytes.h"
+#include "requests.h"
+
+namespace henge {
+
+namespace {
+
+constexpr std::string_view DIGITS = "0123456789abcdef";
+// No clock shows a later moment than a version can hold. A node that names one is broken.
+constexpr uint64_t MOMENT_MS_MAX = (uint64_t{1} << 44) - 1;
+
+struct Encoded {
+  explicit Encoded(const Heartbeat& beat) {
+    char* at = store(extras, beat.epoch);
+    for (const bool flag : {beat.isLacking, beat.hasAllBefore, beat.readsWithheld, false})
+      at = store(at, static_cast<uint8_t>(flag));
+    for (const uint64_t ms : {beat.storeMs, beat.machineMs, beat.watermarkMs}) at = store(at, ms);
+    for (size_t i = 0; i < sizeof incarnation; i++) incarnation[i] = DIGITS[beat.incarnation >> (60 - 4 * i) & 15];
+  }
+
+  char extras[Heartbeat::EXTRAS_BYTES];
+  char incarnation[Heartbeat::INCARNATION_BYTES];
+};
+
+}  // namespace
+
+void appendHeartbeat(std::string* to, uint32_t id, const Heartbeat& beat) {
+  const Encoded parts(beat);
+  appendRequest(to, id, protocol::Opcode::HEARTBEAT, protocol::Encoding::BYTES, {parts.extras, sizeof parts.extras},
+                {parts.incarnation, sizeof parts.incarnation}, {});
+}
+
+void appendHeartbeatAnswer(std::string* to, uint32_t id, const Heartbeat& beat) {
+  const Encoded parts(beat);
+  char header[protocol::RESPONSE_HEADER_BYTES];
+  const size_t bytes = sizeof header + sizeof parts.extras + sizeof parts.incarnation + beat.withheld.size();
+  char* at = store(header, static_cast<uint32_t>(bytes - LENGTH_BYTES));
+  at = store(at, static_cast<uint8_t>(protocol::Status::OK));
+  at = store(at, uint16_t{0});
+  at = store(at, static_cast<uint8_t>(sizeof parts.extras));
+  store(at, id);
+  to->append(header, sizeof header).append(parts.extras, sizeof parts.extras);
+  to->append(parts.incarnation, sizeof parts.incarnation).append(beat.withheld);
+}
+
+std::optional<Heartbeat> parseHeartbeat(std::string_view extras, std::string_view key) {
+  if (extras.size() != Heartbeat::EXTRAS_BYTES || key.size() != Heartbeat::INCARNATION_BYTES) return std::nullopt;
+  Heartbeat beat;
+  for (const char digit : key) {
+    const size_t value = DIGITS.find(digit);
+    if (value == std::string_view::npos) return std::nullopt;
+    beat.incarnation = beat.incarnation << 4 | value;
+  }
+  beat.epoch = load<uint32_t>(extras.data());
+  beat.isLacking = extras[4] != 0;
+  beat.hasAllBefore = extras[5] != 0;
+  beat.readsWithheld = extras[6] != 0;
+  beat.storeMs = load<uint64_t>(extras.data() + 8);
+  beat.machineMs = load<uint64_t>(extras.data() + 16);
+  beat.watermarkMs = load<uint64_t>(extras.data() + 24);
+  if (std::max({beat.storeMs, beat.machineMs, beat.watermarkMs}) > MOMENT_MS_MAX) return std::nullopt;
+  return beat;
+}
+
+std::optional<Heartbeat> parseHeartbeatAnswer(const Reply& reply) {
+  std::optional<Heartbeat> beat = parseHeartbeat(reply.extras, reply.value.substr(0, Heartbeat::INCARNATION_BYTES));
+  if (beat) beat->withheld = reply.value.substr(Heartbeat::INCARNATION_BYTES);
+  return beat;
+}
+
+}  // namespace henge

@@ -1,0 +1,36 @@
+// Encodes and parses heartbeats and their answers. src/protocol/spec.ts has the layout.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "../../replication/link.h"
+
+namespace henge {
+
+// A heartbeat, or its answer.
+struct Heartbeat {
+  static constexpr size_t EXTRAS_BYTES = 32;
+  static constexpr size_t INCARNATION_BYTES = 16;
+  static constexpr size_t REQUEST_BYTES = protocol::REQUEST_HEADER_BYTES + EXTRAS_BYTES + INCARNATION_BYTES;
+
+  uint32_t epoch = 0;
+  uint64_t incarnation = 0;   // of the sender's memory
+  uint64_t storeMs = 0;       // the sender's clocks
+  uint64_t machineMs = 0;
+  uint64_t watermarkMs = 0;   // not in an answer: the receiver has applied every write that the sender made before
+  bool hasAllBefore = false;  // not in an answer: the receiver has applied the sender's writes of earlier epochs
+  bool isLacking = false;     // in an answer: some slot of the sender was not declared in sync, or is detached
+  bool readsWithheld = true;  // the sender can read withheld slots in an answer
+  std::string_view withheld;  // in an answer: a set of slots, or nothing
+};
+
+void appendHeartbeat(std::string* to, uint32_t id, const Heartbeat& beat);
+void appendHeartbeatAnswer(std::string* to, uint32_t id, const Heartbeat& beat);
+// No result: it is malformed.
+std::optional<Heartbeat> parseHeartbeat(std::string_view extras, std::string_view key);
+std::optional<Heartbeat> parseHeartbeatAnswer(const Reply& reply);
+
+}  // namespace henge

@@ -1,0 +1,194 @@
+#include "heartbeats.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "../../store/coverage.h"
+#include "../../store/slot_bits.h"
+#include "../connections/limits.h"
+
+namespace henge {
+
+namespace {
+
+constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
+// Half a second, less what a pulse may come early.
+constexpr uint64_t INTERVAL_NS = 490 * NANOSECONDS_PER_MS;
+// A peer that is silent for longer may be lost.
+constexpr uint64_t LATE_NS = 1'000 * NANOSECONDS_PER_MS;
+// More than a stall of a busy machine; a member that is silent for longer is about to be declared away.
+constexpr uint64_t UNANSWERED_MS_MAX = 5'000;
+// Counted in ticks, which do not pass while the whole process stands still.
+constexpr uint32_t PULSELESS_TICKS_MAX = ticks(UNANSWERED_MS_MAX);
+
+}  // namespace
+
+void Heartbeats::linkUp(int32_t connection, uint16_t node) {
+  BeatAnswer& last = outbound_[connection].last;
+  last.connection = connection;
+  last.node = node;
+}
+
+void Heartbeats::disconnect(int32_t connection) {
+  outbound_.erase(connection);
+  inbound_.erase(connection);
+}
+
+// The incarnation changes when the node drops its items, so leaders resync it in full (docs/internals/replication.md,
+// rule 46).
+Heartbeat Heartbeats::own() const {
+  Heartbeat beat;
+  beat.epoch = worker_.copies().slots.installedEpoch();
+  beat.incarnation = incarnation_.value_or(0) ^ worker_.clearing().drops();
+  beat.storeMs = nowMs(worker_.view());
+  beat.machineMs = wallMs(worker_.view());
+  return beat;
+}
+
+Lateness Heartbeats::pulse(bool* hasSent) {
+  ticksSincePulse_ = 0;
+  Lateness late;
+  const uint64_t nowNs = clock_();
+  const Heartbeat beat = own();
+  for (auto& [connection, link] : outbound_) {
+    const uint64_t unansweredNs = nowNs - link.unansweredSinceNs.value_or(nowNs);
+    // An epoch is announced at once, if the peer has not answered in it and no heartbeat is in flight.
+    const bool isEpochNews = !link.unansweredSinceNs && link.last.epoch < beat.epoch;
+    if (unansweredNs > LATE_NS) late.isAnyLate = true;
+    if (unansweredNs > UNANSWERED_MS_MAX * NANOSECONDS_PER_MS) {
+      late.silent.push_back(link.last.node);
+    } else if (nowNs >= link.nextAtNs || isEpochNews) {
+      send(link, beat, nowNs);
+      *hasSent = true;
+    }
+  }
+  return late;
+}
+
+void Heartbeats::send(Outbound& link, Heartbeat beat, uint64_t nowNs) {
+  link.nextAtNs = nowNs + INTERVAL_NS;
+  if (!link.unansweredSinceNs) link.unansweredSinceNs = nowNs;
+  beat.watermarkMs = worker_.copies().peers.watermarkMs(link.last.node);
+  beat.hasAllBefore = worker_.copies().peers.hasAllBefore(link.last.node);
+  // After the watermark was read: this sends the clear marks that go first (docs/internals/replication.md, rule 45).
+  const uint32_t id = leader_.beginOwn(link.last.connection, Heartbeat::REQUEST_BYTES, 0);
+  if (id == 0) return;
+  link.underWay.push_back({id, nowNs});
+  appendHeartbeat(outboxes_.of(link.last.connection), id, beat);
+}
+
+bool Heartbeats::receive(const Connection& connection, uint32_t id, std::string_view extras, std::string_view key) {
+  const std::optional<Heartbeat> beat = parseHeartbeat(extras, key);
+  if (!beat) return false;
+  const uint16_t node = connection.node;
+  PeerStatus& peers = worker_.copies().peers;
+  Heartbeat answer = own();
+  // In a later epoch the sender may lead fewer slots, and its watermark covers only those that it leads.
+  const bool isOfThisEpoch = beat->epoch == answer.epoch;
+  peers.heard(node, beat->incarnation, isOfThisEpoch ? beat->watermarkMs : peers.news(node).watermarkMs);
+  if (isOfThisEpoch && beat->hasAllBefore) peers.noteProven(node, beat->epoch);
+
+  const auto hasAnswered = [node](const auto& one) { return one.second.last.node == node && one.second.hasAnswered; };
+  const bool isMet = std::any_of(outbound_.begin(), outbound_.end(), hasAnswered);
+  // A heartbeat precedes the peer's items, so its clock counts until there is a measurement.
+  if (!isMet) peers.setClockAhead(node, static_cast<int64_t>(beat->storeMs - answer.storeMs));
+
+  Inbound& inbound = inbound_[connection.number];
+  if (!isMet || beat->epoch != inbound.last.epoch || beat->epoch > answer.epoch) inbound.isNews = hasNews_ = true;
+  inbound.last = {node, beat->epoch};
+
+  surveySlots();
+  const std::string withheld = beat->readsWithheld ? withheldFrom(node) : std::string();
+  answer.isLacking = isLacking_;
+  answer.withheld = withheld;
+  appendHeartbeatAnswer(outboxes_.of(connection.number), id, answer);
+  return true;
+}
+
+// SlotStates::slotSets() belongs to JavaScript's thread.
+void Heartbeats::surveySlots() {
+  const View& view = worker_.view();
+  // Read before the slots: a change that is made meanwhile is found by the next call.
+  const uint64_t changes = view.header->slotChanges.load(std::memory_order_acquire);
+  if (std::exchange(surveyedAt_, changes) == changes) return;
+  isLacking_ = false;
+  hidden_.clear();
+  for (uint32_t slot = 0; slot < view.slotCount(); slot++) {
+    const auto state = static_cast<SlotState>(view.slots[slot].state);
+    const bool isDetached = state == SlotState::REPLICA && (view.slots[slot].flags & SlotFlag::DETACHED) != 0;
+    if (state == SlotState::JOINING || isDetached) isLacking_ = true;
+    if (Coverage(view).staleBefore(static_cast<uint16_t>(slot)) == 0) continue;
+    if (hidden_.empty()) hidden_ = noSlots(view);
+    addSlot(&hidden_, slot);
+  }
+}
+
+std::string Heartbeats::withheldFrom(uint16_t node) {
+  if (hidden_.empty()) return {};
+  std::string slots = worker_.copies().catchUp.peerBits(node).synced;
+  for (size_t i = 0; i < slots.size(); i++) slots[i] = static_cast<char>(slots[i] & hidden_[i]);
+  return slots;
+}
+
+bool Heartbeats::hear(int32_t connection, const Reply& reply) {
+  const auto found = outbound_.find(connection);
+  if (found == outbound_.end()) return false;
+  std::vector<Sent>& underWay = found->second.underWay;
+  const auto sent = std::find_if(underWay.begin(), underWay.end(), [&](const Sent& one) { return one.id == reply.id; });
+  if (sent == underWay.end()) return false;
+  const uint64_t sentAtNs = sent->atNs;
+  underWay.erase(sent);
+  leader_.endOwn(connection, reply.id);
+  // A refusal counts as no answer.
+  if (const std::optional<Heartbeat> answer = parseHeartbeatAnswer(reply)) noteAnswer(found->second, *answer, sentAtNs);
+  return true;
+}
+
+void Heartbeats::noteAnswer(Outbound& link, const Heartbeat& answer, uint64_t sentAtNs) {
+  PeerStatus& peers = worker_.copies().peers;
+  BeatAnswer& last = link.last;
+  const Heartbeat ours = own();
+  link.unansweredSinceNs.reset();
+  link.clock.measure(answer, ours, clock_() - sentAtNs);
+  peers.setClockAhead(last.node, link.clock.best().storeAheadMs);
+  if (peers.meet(last.node, answer.incarnation)) last.isEmptied = true;
+
+  const bool isSame = link.hasAnswered && answer.epoch == last.epoch && answer.incarnation == last.incarnation &&
+                      answer.withheld == last.withheld;
+  if (!isSame || last.isEmptied || answer.isLacking || answer.epoch > ours.epoch) link.isNews = hasNews_ = true;
+  link.hasAnswered = true;
+  last.epoch = answer.epoch;
+  last.incarnation = answer.incarnation;
+  last.isLacking = answer.isLacking;
+  last.withheld = answer.withheld;
+}
+
+BeatNews Heartbeats::takeNews() {
+  hasNews_ = false;
+  BeatNews news;
+  for (auto& [connection, inbound] : inbound_) {
+    if (std::exchange(inbound.isNews, false)) news.heard.push_back(inbound.last);
+  }
+  for (auto& [connection, link] : outbound_) {
+    if (std::exchange(link.isNews, false)) news.answers.push_back(link.last);
+    link.last.isEmptied = false;
+  }
+  return news;
+}
+
+std::vector<ClockOffset> Heartbeats::clockOffsets() const {
+  std::vector<ClockOffset> offsets;
+  for (const auto& [connection, link] : outbound_) {
+    if (link.hasAnswered) offsets.push_back({link.last.node, link.clock.best().machineAheadMs});
+  }
+  return offsets;
+}
+
+std::vector<int32_t> Heartbeats::tick() {
+  std::vector<int32_t> abandoned;
+  if (++ticksSincePulse_ <= PULSELESS_TICKS_MAX) return abandoned;
+  for (const auto& [connection, inbound] : inbound_) abandoned.push_back(connection);
+  return abandoned;
+}
+
+}  // namespace henge

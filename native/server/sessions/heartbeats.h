@@ -1,0 +1,138 @@
+// Every half second, and when an epoch begins, each link carries a heartbeat, which is answered. JavaScript hears only
+// of those that bring news (src/cluster/worker/heartbeats.ts).
+//
+// The heartbeat tells the receiver
+// - that the sender lives;
+// - the watermark: "you have every write that I made before W" (docs/internals/replication.md, rule 38);
+// - whether it has all that the sender wrote in earlier epochs (docs/internals/replication.md, rule 36).
+//
+// The answer tells the sender
+// - that the link lives. A connection can be half open for minutes before TCP notices, and quorum writes would wait;
+// - the incarnation of the receiver's arena. A new incarnation needs a full resync (PeerStatus::meet);
+// - whether the receiver waits to be declared in sync;
+// - the withheld slots: the receiver leads them, and would declare the sender in sync if it had no hidden items there
+//   (docs/internals/replication.md, rule 66).
+//
+// Both carry the epoch, and readings of the nodes' clocks (peer_clock.h).
+//
+// A worker whose JavaScript hangs must not pass for healthy. So heartbeats go out only in pulse(), which JavaScript
+// calls at each of its ticks. When the pulses stop, the connections that bring heartbeats are closed, at the time at
+// which their nodes would close them for want of answers.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "../connections/chunk.h"
+#include "../connections/outboxes.h"
+#include "peer_clock.h"
+
+namespace henge {
+
+struct Lateness {
+  bool isAnyLate = false;        // some answer is overdue
+  std::vector<uint16_t> silent;  // nodes whose links are to be hung up
+};
+
+struct HeardBeat {
+  uint16_t node;
+  uint32_t epoch;
+};
+
+// The last answer on a link.
+struct BeatAnswer {
+  int32_t connection = -1;
+  uint16_t node = 0;
+  uint32_t epoch = 0;
+  uint64_t incarnation = 0;
+  bool isLacking = false;
+  bool isEmptied = false;  // since the last news, this worker has found that the node lost its items
+  std::string withheld;
+};
+
+struct BeatNews {
+  std::vector<HeardBeat> heard;
+  std::vector<BeatAnswer> answers;
+};
+
+struct ClockOffset {
+  uint16_t node;
+  int64_t aheadMs;  // of its machine's clock
+};
+
+class Heartbeats {
+ public:
+  Heartbeats(Executor& executor, Outboxes& outboxes, const Clock& clock)
+      : worker_(executor.worker()), leader_(executor.leader()), outboxes_(outboxes), clock_(clock) {}
+
+  // ---- for JavaScript ----
+
+  // From now on heartbeats are sent and answered, in the name of this incarnation of the arena.
+  void begin(uint64_t incarnation) { incarnation_ = incarnation; }
+  // Sends the heartbeats that are due. *hasSent: frames wait in the outboxes.
+  Lateness pulse(bool* hasSent);
+  bool hasNews() const { return hasNews_; }
+  // At most one entry for each connection, however long JavaScript was away.
+  BeatNews takeNews();
+  // Of the nodes that have answered on their present links.
+  std::vector<ClockOffset> clockOffsets() const;
+
+  // ---- for the session ----
+
+  bool hasBegun() const { return incarnation_.has_value(); }
+  void linkUp(int32_t connection, uint16_t node);
+  void disconnect(int32_t connection);
+  // Takes a node's heartbeat, and answers it. False: it is malformed.
+  bool receive(const Connection& connection, uint32_t id, std::string_view extras, std::string_view key);
+  // False: the reply is not for a heartbeat. HOT: once for each chunk of writes.
+  bool hear(int32_t connection, const Reply& reply);
+  // Called every TICK_MS. Returns the connections to close because JavaScript hangs.
+  std::vector<int32_t> tick();
+
+ private:
+  struct Sent {
+    uint32_t id;
+    uint64_t atNs;
+  };
+
+  // A link of this worker.
+  struct Outbound {
+    BeatAnswer last;
+    bool hasAnswered = false;
+    bool isNews = false;
+    uint64_t nextAtNs = 0;
+    std::optional<uint64_t> unansweredSinceNs;
+    std::vector<Sent> underWay;
+    PeerClock clock;
+  };
+
+  // Another node's link to this worker.
+  struct Inbound {
+    HeardBeat last = {};
+    bool isNews = false;
+  };
+
+  Heartbeat own() const;
+  void send(Outbound& link, Heartbeat beat, uint64_t nowNs);
+  void noteAnswer(Outbound& link, const Heartbeat& answer, uint64_t sentAtNs);
+  void surveySlots();
+  std::string withheldFrom(uint16_t node);
+
+  Worker& worker_;
+  Leader& leader_;
+  Outboxes& outboxes_;
+  const Clock& clock_;
+  std::optional<uint64_t> incarnation_;
+  std::map<int32_t, Outbound> outbound_;  // by connection
+  std::map<int32_t, Inbound> inbound_;
+  bool hasNews_ = false;
+  uint32_t ticksSincePulse_ = 0;
+  // All peers ask for the slots' states, which seldom change in between.
+  std::optional<uint64_t> surveyedAt_;  // the header's slotChanges
+  bool isLacking_ = false;
+  std::string hidden_;  // empty: no slot has hidden items
+};
+
+}  // namespace henge

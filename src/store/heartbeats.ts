@@ -1,0 +1,37 @@
+/** The native worker's interface for heartbeats (native/server/sessions/heartbeats.h). */
+import type { SlotBits } from './slots.js';
+
+/** The last answer to a heartbeat on a link. */
+export interface HeartbeatAnswer {
+  readonly connection: number;
+  readonly nodeNumber: number;
+  readonly epoch: number;
+  /** Incarnation of the peer's arena. */
+  readonly incarnation: bigint;
+  /** Some slot of the peer was not declared in sync, or is detached. */
+  readonly isLacking: boolean;
+  /** This worker has found that the peer has a new memory, and has noted that it lacks everything. */
+  readonly isEmptied: boolean;
+  /** Empty if the peer has no hidden items. */
+  readonly withheld: SlotBits;
+}
+
+export interface HeartbeatNews {
+  /** Heartbeats that name another epoch than before or a newer one than this node's, or whose sender is not met yet. */
+  readonly heard: readonly { readonly nodeNumber: number; readonly epoch: number }[];
+  /** Answers that are the first on their links, differ from the one before, are lacking, or name a newer epoch. */
+  readonly answers: readonly HeartbeatAnswer[];
+}
+
+export interface NativeHeartbeats {
+  /** From now on native code answers heartbeats, in the name of this incarnation of the arena. */
+  beginHeartbeats(incarnation: bigint): void;
+  /**
+   * Sends the heartbeats that are due, and shows that JavaScript runs: after five seconds without a pulse, the peers'
+   * links to this worker are closed. Undefined: no answer is late. `silent`: peers whose links are to be hung up.
+   */
+  pulse(): { readonly silent: readonly number[] } | undefined;
+  takeHeartbeatNews(): HeartbeatNews | undefined;
+  /** How far the machines' clocks are ahead of this one's, for the peers that have answered on their present links. */
+  clockOffsets(): { readonly nodeNumber: number; readonly aheadMs: number }[];
+}
