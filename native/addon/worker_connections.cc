@@ -296,10 +296,6 @@ napi_value waiting(const Call& call, WorkerBox& box) {
   return makeValue(call.env(), box.engine().session().waiting());
 }
 
-napi_value busyMs(const Call& call, WorkerBox& box) {
-  return makeValue(call.env(), box.loop() == nullptr ? 0.0 : static_cast<double>(box.loop()->busyNs()) / 1e6);
-}
-
 napi_value takeTraffic(const Call& call, WorkerBox& box) {
   constexpr size_t CLIENTS_MAX = 64;
   // Making the result takes longer than the I/O thread should wait.
@@ -336,6 +332,7 @@ std::vector<Method> connectionMethods() {
       {"login", locked<login>},
       {"answer", locked<tell<&Engine::answer>>},
       {"publish", locked<tell<&Engine::publish>>},
+      {"publishSlots", locked<tell<&Engine::publishSlots>>},
       {"subscribe", locked<tell<&Engine::subscribe>>},
       {"finish", locked<tell<&Engine::finish>>},
       {"hangUp", locked<tell<&Engine::hangUp>>},
@@ -355,7 +352,6 @@ std::vector<Method> connectionMethods() {
       {"waiting", locked<waiting>},
       {"takeNews", locked<takeNews>},
       {"connections", locked<engine<&Engine::counts>>},
-      {"busyMs", locked<busyMs>},
       {"takeTraffic", unlocked<takeTraffic>},
   };
 }

@@ -11,13 +11,9 @@ static napi_value makeValue(napi_env env, const WalkPosition& at) {
   return makeRecord(env, "segment, portion, cursor, records", at.segment, at.portion, at.cursor, at.records);
 }
 
-static napi_value makeValue(napi_env env, const RoundTrip& trip) {
-  return makeRecord(env, "bytes, tookMs", trip.bytes, millisecondsOf(trip.tookNs));
-}
-
 static napi_value makeValue(napi_env env, const StreamReport& report) {
-  return makeRecord(env, "next, isComplete, items, bytes, probeMs, latest", report.next, report.isComplete,
-                    report.items, report.bytes, millisecondsOf(report.probeNs), report.latest);
+  return makeRecord(env, "next, isComplete, items, bytes, probeMs", report.next, report.isComplete, report.items,
+                    report.bytes, millisecondsOf(report.probeNs));
 }
 
 static napi_value makeValue(napi_env env, const LinkResponse& response) {
@@ -73,8 +69,7 @@ napi_value stream(const Call& call, WorkerBox& box) {
                       fields.at("window").integer(1, UINT8_MAX, &order.window) &&
                       fields.at("stepBytes").integer(STEP_BYTES_MIN, BATCH_BYTES_MAX, &order.stepBytes) &&
                       fields.at("batchBytes").integer(order.stepBytes, BATCH_BYTES_MAX, &order.batchBytes) &&
-                      fields.at("isPaced").boolean(&order.isPaced) &&
-                      fields.at("restNsPerKib").integer(0, UINT32_MAX, &order.restNsPerKib);
+                      fields.at("isPaced").boolean(&order.isPaced);
   if (!isRead) return nullptr;
   std::unique_lock<EngineLock> hold(box.lock());
   const uint32_t id = box.engine().streams().begin(connection, std::move(order));

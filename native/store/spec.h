@@ -9,6 +9,7 @@ constexpr uint32_t CLEAR_MARK_BYTES = 24;
 constexpr uint32_t CLEAR_ROUND_BYTES = 18;
 constexpr uint32_t FIRST_PEER_OPCODE = 64;
 constexpr uint32_t GAP_BYTES = 1;
+constexpr uint32_t HANDED_SLOTS_BYTES = 6;
 constexpr uint32_t HELLO_ANSWER_BYTES = 16;
 constexpr uint32_t HELLO_BYTES = 12;
 constexpr uint32_t ITEM_RECORD_BYTES = 44;
@@ -56,6 +57,7 @@ constexpr uint32_t CLEAR_MARKS = 32;
 constexpr uint32_t CHANNELS = 64;
 constexpr uint32_t FORWARD_WATCH = 128;
 constexpr uint32_t SHARED_BELLS = 256;
+constexpr uint32_t HANDED_SLOTS = 512;
 }  // namespace Feature
 
 namespace Hint {

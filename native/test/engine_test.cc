@@ -261,7 +261,7 @@ TEST("a client gets the answers to all requests that ran before it gets the fare
   Server server({}, "1 2");
   const int32_t link = server.link(2);
   const int32_t client = server.client();
-  server.engine.subscribe(client);
+  server.engine.subscribe(client, false);
   server.engine.receive(client, set("key", 1, QUORUM));
   server.engine.settle();
   server.engine.dismissClients();

@@ -1,74 +1,137 @@
-// What the pace of streams promises: a share of the thread's time and a limit of bytes, for all streams together.
+// What the pace of streams promises: full speed unless requests are late, an end in any case, and an operator's limit.
 #include "../server/streams/stream_pace.h"
 
-#include "../server/io/cpu_pressure.h"
+#include <vector>
+
+#include "../server/io/run_delay.h"
 #include "support/check.h"
 
+using henge::RequestWait;
 using henge::StreamPace;
 
 namespace {
 
-constexpr uint64_t MS = 1'000'000;
+constexpr uint64_t US = 1'000;
+constexpr uint64_t MS = 1'000 * US;
 constexpr uint64_t START_NS = 5'000 * MS;
+// Each batch has 10,000 bytes, and costs the sender and the receiver this much.
+constexpr uint64_t WORK_NS = 200 * US;
 
-// The steps of 0.2 ms and 10,000 bytes that fit into a second, if the timer of each rest fires `lateNs` late.
-uint64_t stepsInASecond(StreamPace pace, uint64_t lateNs = 0, bool isCrowded = false) {
-  constexpr uint64_t WORK_NS = MS / 5;
-  uint64_t steps = 0;
-  for (uint64_t nowNs = START_NS; nowNs < START_NS + 1'000 * MS; steps++) {
-    pace.spend(10'000, WORK_NS, nowNs, isCrowded);
-    nowNs += WORK_NS;
-    if (pace.openAtNs() > nowNs) nowNs = pace.openAtNs() + lateNs;
+// An I/O thread whose rounds serve requests, and send a batch if the pace allows it.
+struct Thread {
+  uint64_t requestEveryNs = 0;  // 0: none come
+  uint64_t requestNs = US;      // the cost of each
+  uint64_t delayNs = 0;         // for which it waits for a processor after each batch
+  StreamPace pace;
+  RequestWait::Reading now{START_NS, 0, 0};
+  uint64_t nextRequestNs = START_NS;
+  uint64_t waitedNs = 0;  // by all requests, from their arrival to the end of their round
+
+  void work(uint64_t ns) {
+    now.nowNs += ns;
+    now.awakeNs += ns;
   }
-  return steps;
+
+  // Returns the batches of one second.
+  uint64_t second() {
+    uint64_t batches = 0;
+    for (const uint64_t untilNs = now.nowNs + 1'000 * MS; now.nowNs < untilNs;) {
+      const uint64_t dueNs = std::min(pace.openAtNs(), requestEveryNs == 0 ? untilNs : nextRequestNs);
+      now.nowNs = std::max(now.nowNs, dueNs);
+      std::vector<uint64_t> arrivals;
+      for (; requestEveryNs != 0 && nextRequestNs <= now.nowNs; nextRequestNs += requestEveryNs)
+        arrivals.push_back(nextRequestNs);
+      now.requests += arrivals.size();
+      work(arrivals.size() * requestNs);
+      if (pace.openAtNs() <= now.nowNs) {
+        pace.sent(10'000, WORK_NS, now.nowNs);
+        work(WORK_NS + delayNs);
+        batches++;
+      }
+      for (const uint64_t arrivalNs : arrivals) waitedNs += now.nowNs - arrivalNs;
+      pace.wait().endRound(now);
+    }
+    return batches;
+  }
+};
+
+Thread serving(uint64_t requestEveryNs) {
+  Thread thread;
+  thread.requestEveryNs = requestEveryNs;
+  return thread;
 }
 
-StreamPace paceOf(uint64_t bytesPerSecond, uint32_t share) {
+// A pace whose requests have just waited for 50 ms.
+StreamPace latePace() {
   StreamPace pace;
-  pace.set(false, bytesPerSecond, share);
+  pace.wait().endRound({START_NS - 50 * MS, 0, 0});
+  pace.wait().endRound({START_NS, 50 * MS, 100});
   return pace;
 }
 
 }  // namespace
 
-TEST("streams take their share of the time, also if timers fire late") {
-  CHECK(stepsInASecond(paceOf(0, StreamPace::WHOLE)) == 5'000);
-  CHECK(stepsInASecond(paceOf(0, 250)) / 10 == 125);
-  CHECK((stepsInASecond(paceOf(0, 250), MS) + 5) / 10 == 125);
+TEST("a stream goes at full speed without requests, and beside requests that hardly wait") {
+  CHECK(Thread().second() == 5'000);
+  CHECK(serving(500 * US).second() > 4'950);
 }
 
-TEST("the stricter of limit and share holds") {
-  CHECK(stepsInASecond(paceOf(1'000'000, 250)) / 10 == 10);
-  CHECK(stepsInASecond(paceOf(1'000'000'000, 100)) / 10 == 50);
+TEST("a stream that makes the thread wait for a processor slows down until the mean wait is within the allowance") {
+  Thread thread = serving(1'000 * US);
+  thread.delayNs = 2'000 * US;
+  const uint64_t batches = thread.second();
+  CHECK(batches >= 5'000 / StreamPace::SLOWDOWN && batches < 900 * MS / (WORK_NS + thread.delayNs));
+  CHECK(thread.waitedNs / thread.now.requests < RequestWait::WAIT_NS * 12 / 10);
 }
 
-TEST("a step during which the node stood still is followed by a rest of half a second at most") {
-  StreamPace pace = paceOf(0, 100);
-  pace.spend(10'000, 3'000 * MS, START_NS, false);
-  CHECK(pace.openAtNs() <= START_NS + 500 * MS);
+TEST("the more requests a worker serves, the less a stream gets, but never less than a sixteenth") {
+  uint64_t before = UINT64_MAX;
+  for (const uint64_t everyNs : {100 * US, 30 * US, 10 * US, 2 * US}) {
+    const uint64_t batches = serving(everyNs).second();
+    CHECK(batches < before && batches >= 5'000 / StreamPace::SLOWDOWN);
+    before = batches;
+  }
+  CHECK(before < 5'000 / StreamPace::SLOWDOWN * 12 / 10);
 }
 
-TEST("a new limit ends the rest of the old one, and the same limit does not") {
-  StreamPace pace = paceOf(10, StreamPace::WHOLE);
-  pace.spend(10'000, 0, START_NS, false);
-  pace.set(false, 10, 500);
+TEST("a stall slows streams for a tenth of a second at most, also if no request comes after it") {
+  StreamPace pace = latePace();
+  CHECK(pace.wait().isLate());
+  pace.wait().endRound({START_NS + RequestWait::LATE_NS_MAX, 50 * MS, 100});
+  CHECK(!pace.wait().isLate());
+}
+
+TEST("a receiver asks for no rest unless its requests are late, and then shares one sixteenth among all senders") {
+  CHECK(StreamPace().received(WORK_NS, START_NS) == 0);
+  StreamPace pace = latePace();
+  const uint64_t first = pace.received(WORK_NS, START_NS);
+  CHECK(first > 0 && pace.received(WORK_NS, START_NS) == first + WORK_NS * StreamPace::SLOWDOWN);
+}
+
+TEST("no amount of work is followed by a rest of more than half a second") {
+  StreamPace pace = latePace();
+  pace.sent(10'000, 3'000 * MS, START_NS);
+  CHECK(pace.openAtNs() == START_NS + 500 * MS);
+  for (int i = 0; i < 1'000; i++) CHECK(pace.received(WORK_NS, START_NS) <= 500 * MS);
+}
+
+TEST("an operator's limit holds, and a new one ends the rest of the old one") {
+  Thread thread;
+  thread.pace.set(false, 1'000'000);
+  CHECK(thread.second() / 10 == 10);
+  StreamPace pace;
+  pace.set(false, 10);
+  pace.sent(10'000, 0, START_NS);
+  pace.set(false, 10);
   CHECK(pace.openAtNs() > START_NS + 999'000 * MS);
-  pace.set(false, 1'000'000, 500);
+  pace.set(false, 1'000'000);
   CHECK(pace.openAtNs() <= START_NS);
 }
 
-TEST("a crowded machine leaves streams a sixteenth of the time, but only while clients are served") {
-  CHECK(stepsInASecond(paceOf(0, 250), 0, true) / 10 == 31);
-  CHECK(stepsInASecond(paceOf(0, StreamPace::WHOLE), 0, true) == 5'000);
-}
-
-TEST("the kernel's counts of threads and processors are read, and are 0 if their text is malformed") {
-  CHECK(henge::runnableOf("0.20 0.18 0.12 13/80 11206\n") == 13);
-  CHECK(henge::processorsOf("0\n") == 1);
-  CHECK(henge::processorsOf("0-3,6,8-11\n") == 9);
-  for (const char* text : {"", "/", "x y/z", "3-", "5-2", "99999999999999999999999/1"}) {
-    CHECK(henge::runnableOf(text) == 0 && henge::processorsOf(text) == 0);
-  }
+TEST("the kernel's run delay is read, and is 0 if its text is malformed") {
+  CHECK(henge::runDelayOf("2104558 391022 17\n") == 391'022);
+  for (const char* text : {"", " ", "12", "1 x 3", "1 -5 3", "1 99999999999999999999999 1"})
+    CHECK(henge::runDelayOf(text) == 0);
 }
 
 TEST_MAIN

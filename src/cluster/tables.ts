@@ -37,12 +37,19 @@ const nextOf = ({ next, leaders, nextLeaders = leaders }: EpochRecord): Placemen
 
 /**
  * The topology record for a new epoch. Slot tables of the record before are used again where they still fit. `rf`
- * matters only for preferred leaders, and only if the epoch names no replication factor.
+ * matters only for preferred leaders, and only if the epoch names no replication factor. `draft` is a record that was
+ * made ahead, for the same factor; its tables are used in the same way.
  */
-export function topologyAfter(before: TopologyRecord, epoch: EpochRecord, rf = 1): TopologyRecord {
+export function topologyAfter(
+  before: TopologyRecord,
+  epoch: EpochRecord,
+  rf = 1,
+  draft: TopologyRecord = before,
+): TopologyRecord {
   const tableOf = (placement: Placement): PublishedTable => {
     const { list, leaders } = placement;
-    const known = knownTable(originOf(placement, epoch), before);
+    const origin = originOf(placement, epoch);
+    const known = knownTable(origin, before) ?? knownTable(origin, draft);
     if (known !== undefined) return known;
     const slots = readTable(before.table).length / TABLE_RANKS;
     return publishTable(list, { ...exceptionsIn(list, epoch), leaders, rf: epoch.rf ?? rf, slots });

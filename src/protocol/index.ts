@@ -4,6 +4,7 @@ export { backoffMs, withJitter } from './backoff.js';
 export { FAILOVER_MS_MIN, failoverMsOf } from './failover.js';
 export * from './failure.js';
 export * from './frames.js';
+export * from './handed-slots.js';
 export * from './hello.js';
 export * from './password.js';
 export * from './spec.js';

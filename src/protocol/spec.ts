@@ -31,6 +31,8 @@ export const Feature = {
   FORWARD_WATCH: 0x80,
   /** WATCH of a client's shared bell, which wakes it for any number of locks. */
   SHARED_BELLS: 0x100,
+  /** A client that has sent SUBSCRIBE is told of handed-over slots. */
+  HANDED_SLOTS: 0x200,
 } as const;
 /** First four bytes of a hello's extras: 'HNGE'. A peer that is not Henge is recognised by the first frame. */
 export const PROTOCOL_MAGIC = 0x45474e48;
@@ -76,9 +78,9 @@ export const Opcode = {
   REPLICATE: 0x40,
   /**
    * Some of a node's items, for a copy that lacks them. Extras: u32 epoch. Value: item records
-   * (docs/internals/protocol.md). Answers: OK, even if there was no room for some of them; BUSY; STALE. The OK to an
-   * empty value may have the worker's load as its value: u64 nanoseconds that its I/O thread was busy, u64 requests
-   * served.
+   * (docs/internals/protocol.md). Answers: OK, even if there was no room for some of them; BUSY; STALE. The OK may have
+   * a value: u32 nanoseconds from this batch to the next one of a move. The OK to an empty value may have the worker's
+   * load instead: u64 nanoseconds that its I/O thread was busy, u64 requests served.
    */
   ITEMS: 0x41,
   /**
@@ -225,6 +227,8 @@ export const EventKind = { WRITTEN: 0, DELETED: 1, EXPIRED: 2 } as const;
 export const ListenKind = { CHANNEL: 0, PREFIX: 1 } as const;
 /** Extras of a pushed message: u64 origin, u64 number, u16 length of the channel. */
 export const MESSAGE_BYTES = 18;
+/** Extras of pushed slots: u32 epoch, u16 number of the node that has taken them. */
+export const HANDED_SLOTS_BYTES = 6;
 /** Extras of a pushed gap in messages: u8 zero. */
 export const GAP_BYTES = 1;
 

@@ -100,11 +100,9 @@ export interface EpochRows {
 
 /** @param slot the only slot whose row is wanted; all slots by default */
 export function epochRows(source: RowsSource, slot?: number): EpochRows {
-  const tables = [source.table, ...(source.nextTable === undefined ? [] : [source.nextTable])].map(readTable);
+  const tables = tablesOf(source);
   const struck = struckRoles(source.members);
-  // A row reaches one rank beyond the copies for each member that is struck out.
-  const copies = Math.max(source.rf, source.nextRf ?? 0);
-  const ranks = Math.min(TABLE_RANKS, copies + source.members.filter(({ number }) => struck[number] !== 0).length);
+  const ranks = ranksOf(source, struck);
   const { rowOf, examples } =
     slot === undefined ? differentRows(tables, ranks) : { rowOf: Uint16Array.of(0), examples: [slot] };
   const [table = new Uint16Array(), next] = tables.map((one) => picked(one, examples));
@@ -115,6 +113,34 @@ export function epochRows(source: RowsSource, slot?: number): EpochRows {
   if (next !== undefined)
     addNextRows(made, next, { copies: Math.max(source.nextRf ?? 0, voters), voters, isCancelled, struck });
   return made;
+}
+
+/** Returns a function that finds the row of one slot. It works out each different row once, when it is first needed. */
+export function rowFinder(source: RowsSource): (slot: number) => EpochRows {
+  const tables = tablesOf(source);
+  const ranks = ranksOf(source, struckRoles(source.members));
+  const known = new Map<string, EpochRows>();
+  const bySlot: (EpochRows | undefined)[] = new Array((tables[0] as Uint16Array).length / TABLE_RANKS);
+  const find = (slot: number): EpochRows => {
+    let entries = '';
+    for (const table of tables) {
+      for (let rank = 0; rank < ranks; rank++)
+        entries += String.fromCharCode(table[slot * TABLE_RANKS + rank] as number);
+    }
+    const row = known.get(entries) ?? epochRows(source, slot);
+    known.set(entries, row);
+    bySlot[slot] = row;
+    return row;
+  };
+  return (slot) => bySlot[slot] ?? find(slot);
+}
+
+const tablesOf = ({ table, nextTable }: RowsSource): Uint16Array[] =>
+  [table, ...(nextTable === undefined ? [] : [nextTable])].map(readTable);
+
+/** The ranks of a table that decide a row: the copies, and one more for each member that is struck out. */
+function ranksOf({ rf, nextRf = 0, members }: RowsSource, struck: Uint8Array): number {
+  return Math.min(TABLE_RANKS, Math.max(rf, nextRf) + members.filter(({ number }) => struck[number] !== 0).length);
 }
 
 /** Slots whose first `ranks` entries agree in all tables share a row. Returns each slot's row, and a slot of each. */

@@ -224,8 +224,10 @@ export interface NativeWorker extends NativeHeartbeats, NativeChannels, NativeFo
   /** Sends the answer to a control frame, or a pushed frame. */
   answer(connection: number, frame: Uint8Array): void;
   /** From now on the connection gets the frames of publish(). */
-  subscribe(connection: number): void;
+  subscribe(connection: number, isToldOfSlots: boolean): void;
   publish(frame: Uint8Array): void;
+  /** The same for subscribers that are told of slots, unless they are behind with reading. */
+  publishSlots(frame: Uint8Array): void;
   /** Closes a connection after all its answers were sent. */
   finish(connection: number): void;
   hangUp(connection: number): void;
@@ -254,8 +256,6 @@ export interface NativeWorker extends NativeHeartbeats, NativeChannels, NativeFo
   takeNews(): WorkerNews | undefined;
   connections(): ConnectionCounts;
   takeRefusals(): NativeRefusals;
-  /** For how long the I/O thread has worked or waited for the lock. 0 without a thread, as in the simulator. */
-  busyMs(): number;
   takeTraffic(): WorkerTraffic;
 
   // The methods below take segment locks one after the other, which takes microseconds to some milliseconds.

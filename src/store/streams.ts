@@ -26,8 +26,6 @@ export interface StreamSpeed {
   readonly stepBytes: number;
   /** The size of a batch of large items: at least `stepBytes`, at most 256 KiB. A larger item travels alone. */
   readonly batchBytes: number;
-  /** The time from a batch to the next one, for each KiB of it. */
-  readonly restNsPerKib: number;
   /** Whether paceStreams() holds for this run. */
   readonly isPaced: boolean;
 }
@@ -41,12 +39,6 @@ export interface StreamOrder extends StreamSpeed {
   readonly from: WalkPosition;
 }
 
-export interface RoundTrip {
-  /** The batch's size, but at least 16 KiB: most of a small batch's cost does not depend on its bytes. */
-  readonly bytes: number;
-  readonly tookMs: number;
-}
-
 export interface StreamReport {
   /** The receiver has applied everything before this position. */
   readonly next: WalkPosition;
@@ -57,20 +49,18 @@ export interface StreamReport {
   readonly bytes: number;
   /** The round trip of the probe. */
   readonly probeMs: number;
-  /** Round trips of the last five batches. */
-  readonly latest: readonly RoundTrip[];
 }
 
 export interface NativeStreams {
   /**
    * Begins a run on a link, and returns an id as request() does. The response comes when the run has ended. It has the
-   * value of the response to the run's probe, the status of the first refusal or else OK, and a report.
+   * status of the first refusal or else OK, and a report.
    */
   stream(connection: number, order: StreamOrder): number;
   /** The run sends no further batch. */
   stopStream(connection: number, requestId: number): void;
-  /** Limits all paced runs together. `bytesPerSecond`: 0 is no limit. `share`: thousandths of the I/O thread's time. */
-  paceStreams(isPaused: boolean, bytesPerSecond: number, share: number): void;
+  /** Limits all paced runs together. `bytesPerSecond`: 0 is no limit. */
+  paceStreams(isPaused: boolean, bytesPerSecond: number): void;
   /** For a caller that carries the bytes: when to call deliver() for a stream that rests. Undefined: none does. */
   streamsDueInMs(): number | undefined;
 }

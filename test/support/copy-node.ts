@@ -150,6 +150,8 @@ export class CopyWorker {
       report: (report) => {
         node.report = report;
       },
+      handedOver: () => {},
+      wakeSteward: () => {},
       learned: () => {},
       log: (event, details) => node.events.push({ event, details }),
     });

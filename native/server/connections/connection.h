@@ -108,6 +108,7 @@ struct Connection {
   bool isGreeted = false;
   bool isClient = false;
   bool isSubscribed = false;
+  bool isToldOfSlots = false;
   bool isDismissed = false;
   bool isHeld = false;      // further frames wait until the answers so far have been sent
   bool isDue = false;       // in the engine's list of connections to run

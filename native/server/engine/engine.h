@@ -125,9 +125,11 @@ class Engine final : public Inlet {
   // Answers a Redis client's LOGIN. An empty `refusal`: the password is right.
   void login(int32_t connection, std::string_view refusal, std::shared_ptr<const Rights> rights);
   void answer(int32_t connection, std::string frame);
-  void subscribe(int32_t connection);
+  void subscribe(int32_t connection, bool isToldOfSlots);
   // Sends a frame to all subscribers.
   void publish(std::string frame);
+  // The same for those that asked to be told of handed-over slots.
+  void publishSlots(std::string frame);
   // Closes the connection after all its frames were sent.
   void finish(int32_t connection) { said_.push_back({connection, nullptr}); }
   void hangUp(int32_t connection) { hungUp_.push_back(connection); }

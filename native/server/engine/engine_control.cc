@@ -57,14 +57,26 @@ void Engine::answer(int32_t number, std::string frame) {
   said_.push_back({number, std::make_shared<const std::string>(std::move(frame))});
 }
 
-void Engine::subscribe(int32_t number) {
-  if (Connection* connection = connections_.find(number)) connection->isSubscribed = true;
+void Engine::subscribe(int32_t number, bool isToldOfSlots) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr) return;
+  connection->isSubscribed = true;
+  connection->isToldOfSlots = isToldOfSlots;
 }
 
 void Engine::publish(std::string frame) {
   const auto piece = std::make_shared<const std::string>(std::move(frame));
   for (const Connection& connection : connections_) {
     if (connection.isSubscribed) said_.push_back({connection.number, piece});
+  }
+}
+
+// The frame is only a hint, so a client that is behind with reading does without it.
+void Engine::publishSlots(std::string frame) {
+  const auto piece = std::make_shared<const std::string>(std::move(frame));
+  for (const Connection& connection : connections_) {
+    const bool isMeant = connection.isToldOfSlots && !connection.isDismissed && !connection.forwarding.isOn;
+    if (isMeant && connection.unsent.isEmpty()) said_.push_back({connection.number, piece});
   }
 }
 
@@ -115,7 +127,8 @@ uint64_t Engine::streamsDueInNs() const {
 
 bool Engine::tellsNews() {
   const bool hasOwn = !news_.ended.empty() || !news_.ahead.empty() || session_.channels().sources().hasDials();
-  if (!hasOwn && !session_.hasNews() && !streams_.hasResponses()) return false;
+  const bool hasOfCopies = session_.follower().hasSlotNews() || streams_.hasResponses();
+  if (!hasOwn && !hasOfCopies && !session_.hasNews()) return false;
   if (toldAtNs_ == 0) toldAtNs_ = clock_();
   return true;
 }
@@ -141,6 +154,7 @@ ConnectionCounts Engine::counts() const {
 News Engine::takeNews() {
   if (toldAtNs_ != 0) worker_.counters().durations[static_cast<size_t>(Timed::JAVASCRIPT)].add(clock_() - toldAtNs_);
   toldAtNs_ = 0;
+  session_.follower().clearSlotNews();
   news_.frames = session_.takeControl();
   news_.dials = session_.channels().sources().takeDials();
   return std::exchange(news_, {});

@@ -12,11 +12,12 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <ctime>
 #include <utility>
 
 #include "address.h"
-#include "cpu_pressure.h"
 #include "priority.h"
+#include "run_delay.h"
 
 // Glibc keeps freed memory that lies between used blocks until it is asked to return it. Musl has no such function.
 extern "C" int malloc_trim(size_t keptBytes) noexcept __attribute__((weak));
@@ -141,7 +142,7 @@ Refusals Loop::takeRefusals() { return std::exchange(refusals_, {}); }
 
 uint64_t Loop::busyNs() const {
   timespec used = {};
-  clock_gettime(processorClock_, &used);
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
   const uint64_t waitedNs = engine_.worker().counters().durations[static_cast<size_t>(Timed::LOCK)].nanoseconds;
   return static_cast<uint64_t>(used.tv_sec * 1'000'000'000 + used.tv_nsec) + waitedNs;
 }
@@ -159,10 +160,8 @@ bool Loop::open(Io io) {
   if (sockets_ == nullptr) sockets_ = openEpollSockets(engine_, lock_);
   if (sockets_ == nullptr) return false;
   engine_.useOutlet(*sockets_);
-  pthread_getcpuclockid(pthread_self(), &processorClock_);
-  engine_.session().follower().useBusyClock([this] { return busyNs(); });
-  engine_.streams().useBusyClock([this] { return busyNs(); });
-  engine_.streams().useCrowding([crowding = std::make_shared<CpuPressure>()] { return crowding->isCrowded(); });
+  engine_.streams().useThreadClocks([this] { return busyNs(); },
+                                    [delay = std::make_shared<RunDelay>()] { return delay->totalNs(); });
   if (certificates_ != nullptr) {
     encryption_ = std::make_unique<Encryption>(engine_, *sockets_, [this] { wake(); },
                                                [this](const auto&... failure) { noteFailure(failure...); });

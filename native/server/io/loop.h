@@ -9,7 +9,6 @@
 
 #include <atomic>
 #include <cstdint>
-#include <ctime>
 #include <functional>
 #include <memory>
 #include <string>
@@ -72,8 +71,6 @@ class Loop {
   Refusals takeRefusals();
   // nullptr: the connection does not use TLS.
   const TlsStream* streamOf(int32_t connection) { return encryption_ ? encryption_->streamOf(connection) : nullptr; }
-  // For how long the thread has not been idle: its processor time, and its waits for the lock.
-  uint64_t busyNs() const;
   void wake();
 
  private:
@@ -89,6 +86,8 @@ class Loop {
   };
 
   void listenFor(int descriptor, Speaks speaks);
+  // For how long the thread has not been idle: its processor time, and its waits for the lock.
+  uint64_t busyNs() const;
   bool open(Io io);
   void run();
   void acceptAll(Listener& listener);
@@ -120,7 +119,6 @@ class Loop {
   int arrivals_ = 0;         // connections of this round that met the reserve of descriptors
   uint64_t reserveDueMs_ = 0;
   std::thread thread_;
-  clockid_t processorClock_ = CLOCK_THREAD_CPUTIME_ID;  // of the thread, for all threads to read
   std::atomic<bool> isWoken_{false};
   std::atomic<bool> isEnding_{false};
 

@@ -64,6 +64,7 @@ Follower::Ran Follower::items(const Request& request, std::string_view records, 
     *out += encodeLoad(*out, request.id);
     return Ran::DONE;
   }
+  const uint64_t beganNs = busyNs_();
   auto [doneBytes, floorCursor, worst] = std::exchange(peer.itemsProgress, {});
   Item item;
   uint32_t count = 0;
@@ -77,6 +78,7 @@ Follower::Ran Follower::items(const Request& request, std::string_view records, 
             : worker_.intake().merge(item, sender, epoch);
     if (!merged) {
       peer.itemsProgress = {doneBytes, floorCursor, worst};
+      restNsAfter_(busyNs_() - beganNs);
       return Ran::UNFINISHED;
     }
     floorCursor = 0;
@@ -86,12 +88,20 @@ Follower::Ran Follower::items(const Request& request, std::string_view records, 
     if (!isTaken && worst != Applied::STALE) worst = applied;
   }
   acknowledge(out);
-  *out += worst == Applied::APPLIED ? encodeStatus(*out, request.id, Status::OK)
-                                    : encodeRefusal(*out, request.id, worst);
+  const uint64_t restNs = restNsAfter_(busyNs_() - beganNs);
+  *out += worst == Applied::APPLIED ? encodeRest(*out, request.id, restNs) : encodeRefusal(*out, request.id, worst);
   return Ran::DONE;
 }
 
-// ITEMS without items is a probe, which asks for this worker's load.
+// Senders of every release accept a value in this response. The older ones ignore it.
+size_t Follower::encodeRest(char* out, uint32_t id, uint64_t restNs) const {
+  if (restNs == 0) return encodeStatus(out, id, Status::OK);
+  char value[sizeof(uint32_t)];
+  store(value, static_cast<uint32_t>(restNs));
+  return encodeRecords(out, id, Status::OK, {value, sizeof value});
+}
+
+// ITEMS without items is a probe. Senders of 0.2.0 and before set their pace by the load in its response.
 size_t Follower::encodeLoad(char* out, uint32_t id) const {
   char counts[2 * sizeof(uint64_t)];
   store(store(counts, busyNs_()), worker_.counters().requests);
@@ -160,6 +170,7 @@ Follower::Ran Follower::slots(const Request& request, const Operation& operation
   if (operation.opcode == Opcode::SYNCED) taken = copies.catchUp.acceptSynced(sender, epoch, operation.value);
   if (operation.opcode == Opcode::HANDOVER) taken = copies.handOver.acceptLead(sender, epoch, operation.value);
   if (operation.opcode == Opcode::INHERITED) copies.handOver.noteHeir(sender, epoch, operation.value);
+  hasSlotNews_ = hasSlotNews_ || operation.opcode == Opcode::SYNCED;
   *out += encodeRecords(*out, request.id, Status::OK, taken);
   return Ran::DONE;
 }

@@ -22,8 +22,12 @@ class Follower {
   enum class Ran : uint8_t { DONE, BEHIND, UNFINISHED, BROKEN, OUTDATED };
 
   explicit Follower(Worker& worker) : worker_(worker) {}
-  // `busyNs` tells for how long the thread that runs the frames has been busy. Senders of ITEMS set their pace by it.
-  void useBusyClock(std::function<uint64_t()> busyNs) { busyNs_ = std::move(busyNs); }
+  // `busyNs` tells for how long the thread that runs the frames has been busy. `restNsAfter` takes the time that a
+  // batch of items cost, and returns for how long its sender should rest (streams/stream_pace.h).
+  void usePace(std::function<uint64_t()> busyNs, std::function<uint64_t(uint64_t)> restNsAfter) {
+    busyNs_ = std::move(busyNs);
+    restNsAfter_ = std::move(restNsAfter);
+  }
 
   // Each runs one frame of another node, and writes the answer, if there is one now, at *out.
   // BEHIND: the frame's epoch is not installed here. HOT: replicate() runs once for each write; no allocation.
@@ -42,6 +46,10 @@ class Follower {
   // Writes the acknowledgement that is due, if any: RESPONSE_HEADER_BYTES.
   void acknowledge(char** out);
 
+  // Slots were declared in sync, and JavaScript has not been told.
+  bool hasSlotNews() const { return hasSlotNews_; }
+  void clearSlotNews() { hasSlotNews_ = false; }
+
   // After BEHIND: the epoch that must be installed first.
   uint32_t epochAhead() const { return epochAhead_; }
 
@@ -49,10 +57,13 @@ class Follower {
   Ran await(uint32_t epoch);
   bool mayBeCleared(const Item& item, const Connection& peer);
   size_t encodeRefusal(char* out, uint32_t id, Applied applied) const;
+  size_t encodeRest(char* out, uint32_t id, uint64_t restNs) const;
   size_t encodeLoad(char* out, uint32_t id) const;
 
   Worker& worker_;
   std::function<uint64_t()> busyNs_ = [] { return uint64_t{0}; };
+  std::function<uint64_t(uint64_t)> restNsAfter_ = [](uint64_t) { return uint64_t{0}; };
+  bool hasSlotNews_ = false;
   uint32_t acknowledgedId_ = 0;  // id of the last applied write that was not answered yet; 0: none
   uint32_t epochAhead_ = 0;
   std::string newer_;

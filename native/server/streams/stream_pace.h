@@ -1,10 +1,16 @@
-// Holds paced streams to the speed that JavaScript has chosen for this worker (src/cluster/worker/pace.ts). All of them
-// share one limit of bytes and one share of the I/O thread's time.
+// Sets the speed at which a worker moves items for a rebalance. All its streams share one pace, in both directions.
+//
+// Streams go at full speed unless clients' requests are late (request_wait.h). While they are, each batch is followed by
+// a rest, which leaves the streams a sixteenth of the I/O thread's time. That guarantees that a rebalance ends. A
+// receiver cannot hold batches back, because replicated writes follow them on the link. So it tells each sender in its
+// response how long to rest. An operator's pause and rate limit apply to sending.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+
+#include "request_wait.h"
 
 namespace henge {
 
@@ -19,6 +25,8 @@ class Rest {
   uint64_t untilNs() const { return untilNs_; }
   // For work that began at `nowNs`.
   void add(uint64_t ns, uint64_t nowNs) { untilNs_ = std::max(untilNs_, nowNs - std::min(nowNs, CREDIT_NS)) + ns; }
+  void extend(uint64_t untilNs) { untilNs_ = std::max(untilNs_, untilNs); }
+  void limit(uint64_t untilNs) { untilNs_ = std::min(untilNs_, untilNs); }
 
  private:
   uint64_t untilNs_ = 0;
@@ -26,32 +34,41 @@ class Rest {
 
 class StreamPace {
  public:
-  static constexpr uint32_t WHOLE = 1'000;
-  // The share on a crowded machine (cpu_pressure.h): that of a saturated worker, which guarantees that a change ends.
-  static constexpr uint32_t CROWDED_SHARE = WHOLE / 16;
+  // While requests are late, work and rest together take this many times as long as the work.
+  static constexpr uint64_t SLOWDOWN = 16;
 
-  // `bytesPerSecond`: 0 is no limit. `share`: thousandths of the thread's time.
-  void set(bool isPaused, uint64_t bytesPerSecond, uint32_t share) {
+  // `bytesPerSecond`: 0 is no limit.
+  void set(bool isPaused, uint64_t bytesPerSecond) {
     if (bytesPerSecond != bytesPerSecond_) limit_ = {};
     isPaused_ = isPaused;
     bytesPerSecond_ = bytesPerSecond;
-    share_ = std::clamp(share, 1U, WHOLE);
   }
+  RequestWait& wait() { return wait_; }
+
   // When the next batch may go; UINT64_MAX during a pause.
   uint64_t openAtNs() const { return isPaused_ ? UINT64_MAX : std::max(limit_.untilNs(), work_.untilNs()); }
-  // Whether clients are served here, so that the streams have only a part of the time.
-  bool isShared() const { return share_ < WHOLE; }
   // Counts a step that began at `nowNs`.
-  void spend(size_t bytes, uint64_t workNs, uint64_t nowNs, bool isCrowded) {
+  void sent(size_t bytes, uint64_t workNs, uint64_t nowNs) {
     if (bytesPerSecond_ != 0) limit_.add(bytes * 1'000'000'000 / bytesPerSecond_, nowNs);
-    const uint32_t share = isCrowded ? std::min(share_, CROWDED_SHARE) : share_;
-    if (isShared()) work_.add(std::min(workNs * WHOLE / share, Rest::WORK_NS_MAX), nowNs);
+    spend(workNs, nowNs);
+  }
+  // Counts a batch that was applied until `nowNs`. Returns the time from its arrival until the sender's next one.
+  uint64_t received(uint64_t workNs, uint64_t nowNs) {
+    const uint64_t beganNs = nowNs - std::min(nowNs, workNs);
+    spend(workNs, beganNs);
+    return work_.untilNs() - std::min(work_.untilNs(), beganNs);
   }
 
  private:
+  void spend(uint64_t workNs, uint64_t beganNs) {
+    if (!wait_.isLate()) return;
+    work_.add(workNs * SLOWDOWN, beganNs);
+    work_.limit(beganNs + Rest::WORK_NS_MAX);
+  }
+
   bool isPaused_ = false;
   uint64_t bytesPerSecond_ = 0;
-  uint32_t share_ = WHOLE;
+  RequestWait wait_;
   Rest limit_;
   Rest work_;
 };

@@ -1,6 +1,7 @@
 #include "streams.h"
 
 #include <algorithm>
+#include <numeric>
 
 #include "../../protocol/peer/requests.h"
 #include "../../store/bytes.h"
@@ -24,10 +25,8 @@ constexpr uint32_t COLLECTS_MAX = 1'024;
 constexpr uint64_t ROUND_PARTS = 4;
 // Items are large if a step has fewer of them than of this size. They cost little for their bytes.
 constexpr size_t LARGE_ITEM_BYTES = 256;
-// Smaller batches count as this size: most of their cost does not depend on their bytes.
-constexpr size_t BATCH_BYTES_MIN = 16 * 1024;
-// Round trips in a report.
-constexpr size_t ROUND_TRIPS_KEPT = 5;
+// Measuring the wait of requests costs two system calls a round. It goes on for this long after the last batch.
+constexpr uint64_t MEASURED_NS = 2 * Rest::WORK_NS_MAX;
 // Rest after a step that got nowhere, because another worker holds the segment's lock.
 constexpr uint64_t LOCKED_REST_NS = Rest::CREDIT_NS + NANOSECONDS_PER_MS;
 
@@ -55,6 +54,32 @@ bool isSame(const WalkPosition& a, const WalkPosition& b) {
 // The rest after its last batch belongs to the run, because the next one knows nothing of it.
 uint64_t Streams::Run::endsAtNs() const {
   return std::max(beganAtNs + order.forMs * NANOSECONDS_PER_MS, rest.untilNs());
+}
+
+Streams::Streams(Worker& worker, Session& session, Clock clock, Send send)
+    : worker_(worker), session_(session), clock_(std::move(clock)), send_(std::move(send)) {}
+
+void Streams::useThreadClocks(Clock busyNs, Clock delayedNs) {
+  busyNs_ = std::move(busyNs);
+  delayedNs_ = std::move(delayedNs);
+  session_.follower().usePace(busyNs_, [this](uint64_t workNs) { return received(workNs); });
+}
+
+uint64_t Streams::received(uint64_t workNs) {
+  const uint64_t nowNs = clock_();
+  measuresUntilNs_ = nowNs + MEASURED_NS;
+  return pace_.received(workNs, nowNs);
+}
+
+void Streams::measureWait() {
+  const uint64_t nowNs = clock_();
+  // Replicated writes do not count. No client waits for those of a receiver that has no vote yet.
+  const Durations& replicated = worker_.counters().durations[static_cast<size_t>(Timed::REPLICATE)];
+  const uint64_t others = std::accumulate(std::begin(replicated.microseconds), std::end(replicated.microseconds), 0ULL);
+  pace_.wait().endRound({nowNs, busyNs_() + delayedNs_(), worker_.counters().requests - others});
+  if (nowNs < measuresUntilNs_) return;
+  measuresUntilNs_ = 0;
+  pace_.wait().forget();
 }
 
 uint32_t Streams::begin(int32_t connection, StreamOrder order) {
@@ -95,16 +120,14 @@ bool Streams::hear(Run& run, LinkAnswer& answer) {
   if (answer.requestId == run.answer.requestId) {
     run.isProbed = true;
     run.report.probeNs = clock_() - run.beganAtNs;
-    run.answer.value = std::move(answer.value);
     // A slow probe must not use up the run's time, or the stream would get nowhere.
     run.beganAtNs += run.report.probeNs;
   } else {
     const auto isAnswered = [&](const Batch& batch) { return batch.id == answer.requestId; };
     const auto batch = std::find_if(run.underWay.begin(), run.underWay.end(), isAnswered);
     if (batch == run.underWay.end()) return false;
-    std::vector<RoundTrip>& latest = run.report.latest;
-    if (latest.size() == ROUND_TRIPS_KEPT) latest.erase(latest.begin());
-    latest.push_back({std::max(batch->bytes, BATCH_BYTES_MIN), clock_() - batch->sentAtNs});
+    if (run.order.isPaced && answer.status == OK && answer.value.size() >= sizeof(uint32_t))
+      run.rest.extend(batch->sentAtNs + std::min<uint64_t>(load<uint32_t>(answer.value.data()), Rest::WORK_NS_MAX));
     from = batch->from;
     run.underWayBytes -= batch->bytes;
     run.underWay.erase(batch);
@@ -134,10 +157,13 @@ void Streams::endRuns() {
 }
 
 bool Streams::takeTurn() {
-  if (runs_.empty()) {
-    dueSinceNs_.reset();
-    return false;
-  }
+  if (runs_.empty()) dueSinceNs_.reset();
+  else stepDue();
+  if (measuresUntilNs_ != 0) measureWait();
+  return dueSinceNs_.has_value();
+}
+
+void Streams::stepDue() {
   hearAll();
   endRuns();
   const uint64_t beganNs = clock_();
@@ -156,7 +182,6 @@ bool Streams::takeTurn() {
   }
   endRuns();
   dueSinceNs_ = firstDue(nowNs) == runs_.end() ? std::nullopt : std::optional(nowNs);
-  return dueSinceNs_.has_value();
 }
 
 uint64_t Streams::dueAtNs() const {
@@ -180,7 +205,7 @@ uint64_t Streams::stepAtNs(const Run& run) const {
 void Streams::step(Run& run) {
   const uint64_t nowNs = clock_();
   const uint64_t busyNs = run.order.isPaced ? busyNs_() : 0;
-  const bool isCrowded = run.order.isPaced && pace_.isShared() && isCrowded_();
+  if (run.order.isPaced) measuresUntilNs_ = nowNs + MEASURED_NS;
   const WalkPosition from = run.report.next;
   fill(run.order, &run.report.next);
   run.report.isComplete = seek(run.order, &run.report.next) == 0;
@@ -201,10 +226,9 @@ void Streams::step(Run& run) {
     run.underWayBytes += bytes;
     run.report.items += frame_.items;
     run.report.bytes += bytes;
-    run.rest.add(std::min(std::max(bytes, BATCH_BYTES_MIN) * run.order.restNsPerKib / 1024, Rest::WORK_NS_MAX), nowNs);
     send_(run.answer.connection, frame);
   }
-  if (run.order.isPaced) pace_.spend(bytes, busyNs_() - busyNs, nowNs, isCrowded);
+  if (run.order.isPaced) pace_.sent(bytes, busyNs_() - busyNs, nowNs);
   if (frame.capacity() > UNDER_WAY_BYTES_MAX) std::string().swap(frame);
 }
 

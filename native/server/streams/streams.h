@@ -1,11 +1,10 @@
 // Sends this node's items to other nodes: for moves, catch-up, repair and take-overs. JavaScript decides what is sent
-// and how fast (src/cluster/worker/item-stream.ts). It orders one *run* of a stream at a time, and gets one response:
+// (src/cluster/worker/item-stream.ts). It orders one *run* of a stream at a time, and gets one response:
 //
 //   begin() ─▶ a probe ─▶ batch, batch, ... ─▶ all are answered ─▶ the probe's response, with a report
 //
-// A probe is ITEMS without items. Its id names the run, its round trip is the network's delay, and its response has the
-// receiver's load. A run ends when its time is over, the walk is complete, or a batch is refused. The report says where
-// the next run must begin, so the engine keeps nothing between runs.
+// A probe is ITEMS without items. Its id names the run, and its round trip is the network's delay. A run ends when its
+// time is over, the walk is complete, or a batch is refused. The report says where the next run must begin.
 //
 // A step of the walk writes records straight into a frame, and sends that frame at once. So no batch is older than the
 // clear marks that go ahead of it (docs/internals/replication.md, rules 45 and 46). Requests run between the steps.
@@ -39,7 +38,7 @@ struct WalkPosition {
   uint64_t records = 0;  // items and tombstones before this position
 };
 
-// src/store/streams.ts describes the fields of these three.
+// src/store/streams.ts describes the fields of these two.
 struct StreamOrder {
   uint32_t epoch = 0;
   std::vector<Portion> portions;
@@ -50,12 +49,6 @@ struct StreamOrder {
   uint32_t stepBytes = 0;
   uint32_t batchBytes = 0;
   bool isPaced = false;
-  uint64_t restNsPerKib = 0;
-};
-
-struct RoundTrip {
-  size_t bytes;
-  uint64_t tookNs;
 };
 
 struct StreamReport {
@@ -64,7 +57,6 @@ struct StreamReport {
   uint64_t items = 0;
   uint64_t bytes = 0;
   uint64_t probeNs = 0;
-  std::vector<RoundTrip> latest;
 };
 
 // The response to a request of JavaScript, or to a run.
@@ -78,17 +70,16 @@ class Streams {
   // Writes a frame to a link, behind the frames in its outbox.
   using Send = std::function<void(int32_t connection, std::string_view frame)>;
 
-  Streams(Worker& worker, Session& session, Clock clock, Send send)
-      : worker_(worker), session_(session), clock_(std::move(clock)), send_(std::move(send)) {}
-  // `busyNs` tells for how long the calling thread has been busy. Without it, steps cost no time.
-  void useBusyClock(Clock busyNs) { busyNs_ = std::move(busyNs); }
-  void useCrowding(std::function<bool()> isCrowded) { isCrowded_ = std::move(isCrowded); }
+  Streams(Worker& worker, Session& session, Clock clock, Send send);
+  // `busyNs` tells for how long the calling thread has worked, and `delayedNs` for how long it has waited for a
+  // processor. Without them no request is late.
+  void useThreadClocks(Clock busyNs, Clock delayedNs);
 
   // Returns the id that the run's response will have. 0: there is no link, or too much is under way.
   uint32_t begin(int32_t connection, StreamOrder order);
   // The run sends no further batch.
   void stop(int32_t connection, uint32_t id);
-  void setPace(bool isPaused, uint64_t bytesPerSecond, uint32_t share) { pace_.set(isPaused, bytesPerSecond, share); }
+  void setPace(bool isPaused, uint64_t bytesPerSecond) { pace_.set(isPaused, bytesPerSecond); }
   // All responses that came on links, except those to batches.
   std::vector<LinkResponse> takeResponses();
   bool hasResponses() const { return !responses_.empty(); }
@@ -119,6 +110,9 @@ class Streams {
     uint64_t endsAtNs() const;
   };
 
+  uint64_t received(uint64_t workNs);
+  void measureWait();
+  void stepDue();
   void hearAll();
   bool hear(Run& run, LinkAnswer& answer);
   void endRuns();
@@ -132,7 +126,8 @@ class Streams {
   const Clock clock_;
   const Send send_;
   Clock busyNs_ = [] { return uint64_t{0}; };
-  std::function<bool()> isCrowded_ = [] { return false; };
+  Clock delayedNs_ = [] { return uint64_t{0}; };
+  uint64_t measuresUntilNs_ = 0;  // 0: no items move, so the wait of requests is not measured
   StreamPace pace_;
   std::list<Run> runs_;  // the one that has waited longest for a step comes first
   std::vector<LinkResponse> responses_;

@@ -8,7 +8,7 @@
  * lost one, requests that still wait for the lost node are handed back and sent to the new leader.
  */
 
-import { FAILOVER_MS_MIN, readResponse } from '../../protocol/index.js';
+import { FAILOVER_MS_MIN, HANDED_SLOTS_BYTES, readHandedSlots, readResponse } from '../../protocol/index.js';
 import { NO_NODE, type Slot, slotOf } from '../../ring/index.js';
 import { closedError, HengeError } from '../base/errors.js';
 import { unreachableError } from '../calls/answer.js';
@@ -343,7 +343,8 @@ export class ClusterMap {
 
   #pushed(link: NodeLink, frame: Buffer): void {
     const { extras, value } = readResponse(frame, 0);
-    if (extras.length > 0) this.watches.hear(link, extras, value);
+    if (extras.length === HANDED_SLOTS_BYTES) this.routes?.follow(readHandedSlots({ extras, value }));
+    else if (extras.length > 0) this.watches.hear(link, extras, value);
     else this.#learnPushed(link, value);
   }
 

@@ -8,13 +8,13 @@
  * Writes and ordinary reads go to the leader. A `nearest` read goes to the leader or another member. A read whose
  * leader cannot answer goes to enough other copies to find every write that a quorum acknowledged (copy-read.ts).
  *
- * While the list of members changes, one of two nodes leads a slot. If the client asks the wrong one, that node
- * refuses, and the client asks the other one for this slot from then on.
+ * While the list of members changes, one of two nodes leads a slot. Nodes tell the client of the slots that they have
+ * handed over. If it asks the wrong one all the same, that node refuses, and the client turns to the other one.
  */
 
+import type { HandedSlots } from '../../protocol/index.js';
 import {
   type EpochRows,
-  epochRows,
   leaderFinder,
   NO_NODE,
   type PublishedTable,
@@ -22,6 +22,7 @@ import {
   RowMark,
   RowRole,
   roleOf,
+  rowFinder,
   SLOTS,
 } from '../../ring/index.js';
 import type { Quota } from '../calls/copy-read.js';
@@ -93,8 +94,8 @@ export class Routes {
   readonly #findLeader: (slot: number) => number;
   /** For each node number its member; NO_NODE, or nothing, for unused numbers. */
   readonly #members: Uint16Array;
-  /** The rows of single slots, as node numbers. Most requests need only the leaders. */
-  readonly #rows: (EpochRows | undefined)[] = [];
+  /** Made when a row is first needed. Most requests need only the leaders. */
+  #findRow: ((slot: number) => EpochRows) | undefined;
 
   /** `topology` may be replaced by a newer one of the same epoch: then only addresses differ. */
   constructor(public topology: Topology) {
@@ -115,6 +116,16 @@ export class Routes {
     if (other === undefined) return false;
     if (this.leaderOf(slot) === member) this.#leaders[slot] = other;
     return true;
+  }
+
+  /** Takes a node's word that these slots have another leader. If it is wrong, turn() corrects it. */
+  follow({ epoch, leader, slots }: HandedSlots): void {
+    const member = this.#members[leader] ?? NO_NODE;
+    if (epoch !== this.topology.epoch || !this.isChanging || member === NO_NODE) return;
+    for (let at = 0; at < slots.length; at++) {
+      for (let bits = slots[at] as number; bits !== 0; bits &= bits - 1)
+        this.#leaders[at * 8 + 31 - Math.clz32(bits & -bits)] = member;
+    }
   }
 
   /** The list of members is changing, and slots are being handed over. */
@@ -148,8 +159,8 @@ export class Routes {
 
   /** The members in a slot's row whose entry, a RowRole with its RowMarks, is wanted. */
   #inRow(slot: number, isWanted: (entry: number) => boolean): number[] {
-    this.#rows[slot] ??= epochRows(this.topology, slot);
-    const { rows: numbers, roles } = this.#rows[slot];
+    this.#findRow ??= rowFinder(this.topology);
+    const { rows: numbers, roles } = this.#findRow(slot);
     const found: number[] = [];
     for (let at = 0; at < numbers.length && numbers[at] !== 0; at++) {
       if (isWanted(roles[at] as number)) found.push(this.#members[numbers[at] as number] ?? NO_NODE);

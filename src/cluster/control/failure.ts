@@ -61,6 +61,11 @@ export class Leases {
     this.resetAtMs = nowMs;
   }
 
+  /** Names of the nodes that hold their name, and do not serve yet. */
+  get starting(): ReadonlySet<string> {
+    return this.#starting;
+  }
+
   noteStarting(name: string, isStarting: boolean, nowMs: number): void {
     if (this.#starting.size === 0) this.#startingSinceMs = nowMs;
     if (isStarting) this.#starting.add(name);

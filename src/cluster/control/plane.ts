@@ -81,6 +81,8 @@ export class ControlPlane {
   #rf: number;
   /** A view that a peer sent before the registry's watch reported it. */
   #peerView: TopologyView | undefined;
+  /** The topology record that is likely to follow the present one. */
+  #draft: TopologyRecord | undefined;
   #shownView = '';
   #isChanging = false;
   /** Nothing is left to decide until there is news. */
@@ -262,6 +264,7 @@ export class ControlPlane {
 
   #onTopology({ current }: TopologyRecord): void {
     const { name, number } = this.options;
+    this.#draft = undefined;
     this.#epochSinceMs = this.env.monoMs();
     this.#rf = current.rf ?? this.#rf;
     this.#noteAway(current);
@@ -340,7 +343,21 @@ export class ControlPlane {
       this.#renew(decision.member);
     } else {
       this.#copyFactor();
+      this.#draftJoin();
     }
+  }
+
+  /** Builds the slot table for a newcomer while it starts its workers. Several newcomers would change it too often. */
+  #draftJoin(): void {
+    const before = this.#topology;
+    const { base, next } = before.current;
+    const [name = '', ...others] = this.#leases.starting;
+    const member = this.records.memberRecords.get(name);
+    if (member === undefined || others.length > 0 || next !== undefined) return;
+    if (base.some((one) => one.name === name || one.number === member.number)) return;
+    const { number, zone, weight } = member;
+    const epoch = { ...before.current, next: [...base, { name, number, zone, weight }] };
+    this.#draft = topologyAfter(before, epoch, this.#rf, this.#draft);
   }
 
   /** A node of an older release takes the factor from its flag, and refuses to start unless `config` has the same. */
@@ -426,7 +443,7 @@ export class ControlPlane {
     assert(epoch.epoch > before.current.epoch, 'rule 22: no epoch number is published twice');
     this.env.log('publish', { ...summaryOf(epoch), before: before.current.epoch });
     const absences = absencesAfter(before, epoch, isWhole(before.current, this.#leases.alive));
-    const value = { ...topologyAfter(before, epoch, this.#rf), ...(absences && { absences }) };
+    const value = { ...topologyAfter(before, epoch, this.#rf, this.#draft), ...(absences && { absences }) };
     this.#change('topology', { value, revision });
   }
 

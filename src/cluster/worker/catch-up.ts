@@ -4,7 +4,7 @@
  * Being in sync is proved, not assumed: a copy is JOINING until the slot's leader declares it in sync, which the leader
  * does when it knows of nothing that the copy lacks. Its knowledge is in shared memory (NativeWorker.peerBits): the
  * slots in which a peer missed writes, and since when, and the slots of which the peer must be sent everything. A slot
- * that lacks nothing is declared at once. The others are streamed in *legs* of some segments. A leg notes that its
+ * that lacks nothing is declared at once. The others are streamed in *legs* of up to 64 MiB. A leg notes that its
  * slots are being sent, sends the items, and once all were applied declares the slots that missed nothing meanwhile.
  * The other slots come again in a later leg. So a death at any point costs one leg.
  *
@@ -46,11 +46,10 @@ import {
 } from './slot-bits.js';
 import { SlotSets, type Survey } from './survey.js';
 
-const LEG_SEGMENTS = 128;
-/** Slots with less data than this go in one leg, because every leg costs a walk, a census and a round of hand-overs. */
-const SINGLE_LEG_BYTES_MAX = 1024 * 1024;
-/** Under a rate limit, a single leg must also be this short, so that a slow rebalance hands slots over as it goes. */
-const SINGLE_LEG_SECONDS_MAX = 0.05;
+/** Every leg costs a census and a round of hand-overs. A longer one would gain little, and cost more to repeat. */
+const LEG_BYTES = 64 * 1024 * 1024;
+/** Under a rate limit a leg lasts this long, so that a slow rebalance hands slots over as it goes. */
+const LIMITED_LEG_SECONDS = 0.2;
 const DECLARE_AGAIN_FIRST_MS = 500;
 const DECLARE_AGAIN_MS_MAX = 8_000;
 /** How often a leg is sent again if the receiver has room and still lacks items. A change must end some time. */
@@ -102,6 +101,11 @@ export class CatchUp {
   /** Whether resume() has work. */
   get isDue(): boolean {
     return this.#due.size > 0;
+  }
+
+  /** The next resume() goes on with this peer too. */
+  expect(number: number): void {
+    this.#due.add(number);
   }
 
   /** Gives up all legs, and notes their slots as missed: another epoch has begun, or another worker is the steward. */
@@ -255,13 +259,16 @@ export class CatchUp {
     return room.freeBytes > slots * this.#bytesPerSlot(survey) * ROOM_FACTOR;
   }
 
-  /** The part of `slots` that the next leg sends. */
+  /** The part of `slots` that the next leg sends: whole segments, because a walk reads a segment's whole index. */
   #firstLegOf(survey: Survey, slots: SlotBits): SlotBits {
-    const bytesPerSecond = survey.layout.view.rebalance?.bytesPerSecond ?? this.env.rebalanceBytesPerSecond;
-    const limitBytes = bytesPerSecond === 0 ? Number.POSITIVE_INFINITY : bytesPerSecond * SINGLE_LEG_SECONDS_MAX;
-    if (countSlots(slots) * this.#bytesPerSlot(survey) <= Math.min(SINGLE_LEG_BYTES_MAX, limitBytes)) return slots;
+    const { bytesPerSecond } = this.parts.pace;
+    const legBytes = bytesPerSecond === 0 ? LEG_BYTES : Math.min(LEG_BYTES, bytesPerSecond * LIMITED_LEG_SECONDS);
+    const count = Math.floor(legBytes / this.#bytesPerSlot(survey));
+    if (count >= countSlots(slots)) return slots;
+    let last = firstSlotOf(slots);
+    for (let taken = 1; taken < count; taken++) last = firstSlotOf(slots, last + 1);
     const { slotsPerSegment } = this.env.arena;
-    return slotsBelow(slots, (Math.floor(firstSlotOf(slots) / slotsPerSegment) + LEG_SEGMENTS) * slotsPerSegment);
+    return slotsBelow(slots, (Math.floor(last / slotsPerSegment) + 1) * slotsPerSegment);
   }
 
   /** What must be sent of each slot: all items, or those younger than the peer's holdings or its first missed write. */

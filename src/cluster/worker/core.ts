@@ -110,7 +110,7 @@ export class WorkerCore {
     this.#forwarding.adopt(view.members);
     this.feeds.adopt(view.members);
     this.entry.review();
-    if (isNewEpoch) this.#hurryRebalance();
+    if (isNewEpoch && this.#isRebalancing) this.#ticks.hurry();
     this.#ticks.noticeActivity();
     return true;
   }
@@ -164,8 +164,6 @@ export class WorkerCore {
       case Opcode.DIGESTS:
         return this.#steward.digests.receive(frame);
       case Opcode.CENSUS:
-        // The leader declares the slots in sync next. Native code takes that, and only a tick reports it.
-        if (frame.value.length > 0) this.#hurryRebalance();
         return answerCensus(this.env, frame);
       case Opcode.PROBE:
         return this.#probed(id);
@@ -185,12 +183,12 @@ export class WorkerCore {
     const news = this.env.native.takeHeartbeatNews();
     this.#peers.takeAnswers();
     if (news !== undefined) this.#heartbeats.hear(news);
-    this.#steward.onAnswers();
     for (const number of this.#unmet) {
       if (this.#heartbeats.incarnationOf(number) === undefined) continue;
       this.#unmet.delete(number);
-      this.#hurryRebalance();
+      this.#steward.met(number);
     }
+    this.#steward.onAnswers();
   }
 
   /** A peer's frames wait because they are of an epoch that is not known here yet. */
@@ -218,10 +216,6 @@ export class WorkerCore {
 
   get #isRebalancing(): boolean {
     return this.topology?.next !== undefined;
-  }
-
-  #hurryRebalance(): void {
-    if (this.#isRebalancing) this.#ticks.hurry();
   }
 
   /** Whether the next tick may find work. */

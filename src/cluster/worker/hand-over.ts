@@ -5,7 +5,7 @@
  * A slot is handed over when every copy is in sync, by the old list and by the new one. The new leader then lacks
  * nothing, and neither do the members that leave, in case the change is cancelled. Slots go in batches, one batch at a
  * time for each receiving node. The leader seals the slots, so that writes wait; what is in flight is acknowledged; the
- * leader gives the slots away, which it cannot take back; the receiver confirms. That is a round trip and a half, some
+ * leader gives the slots away, which it cannot take back; the receiver confirms; clients are told. That is a round trip and a half, some
  * milliseconds. A seal that does not drain in time is opened, and tried again later.
  *
  *   seal ─▶ give, as soon as nothing is in flight ─▶ HANDOVER ─▶ the receiver leads the slots that it took
@@ -15,7 +15,7 @@
  * flags hold all of this state, so another steward can go on from there.
  */
 import assert from 'node:assert';
-import { Status } from '../../protocol/index.js';
+import { handedSlotsFrame, Status } from '../../protocol/index.js';
 import { type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
 import type { Layout } from './layout.js';
@@ -24,8 +24,8 @@ import type { Peers } from './peers.js';
 import { bothBits, countSlots, eitherBits, isNoSlot, noSlots, withoutBits } from './slot-bits.js';
 import type { Survey } from './survey.js';
 
-/** Slots of a batch: few enough that their writes in flight drain at once. */
-const BATCH_SLOTS_MAX = 64;
+/** Slots of a batch. Each batch costs the same JavaScript, but a 32nd of the keys takes no writes meanwhile. */
+const BATCH_SLOTS_MAX = 512;
 /** How long slots stay sealed if their writes in flight do not drain. */
 const SEAL_MS_MAX = 15;
 const POLL_MS = 1;
@@ -163,6 +163,8 @@ export class HandOvers {
     if (this.env.arena.epoch() === epoch && !isNoSlot(refused)) native.unseal(refused, true);
     this.#handed += countSlots(taken);
     if (!isNoSlot(taken)) batch.hasSucceeded = true;
+    if (this.env.arena.epoch() === epoch && !isNoSlot(taken))
+      this.env.handedOver(handedSlotsFrame({ epoch, leader: batch.goal, slots: taken }));
     batch.given = withoutBits(batch.given, slots);
     this.#endIfDone(batch);
     this.#poll();

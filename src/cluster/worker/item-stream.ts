@@ -12,7 +12,7 @@ import { Status } from '../../protocol/index.js';
 import type { Portion, WalkPosition } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
 import { FULL_SPEED, type Lane } from './pace.js';
-import { type Answer, readLoad } from './peer-frames.js';
+import type { Answer } from './peer-frames.js';
 import { LINK_LOST, type PeerLink } from './peers.js';
 
 /** Rest after a BUSY answer. The receiver's lock is held, or its memory is short; that may be over by then. */
@@ -61,12 +61,11 @@ export class ItemStream {
   /** Begins a run if one is due. Call it with every tick: the stream is not told when a pause or a rest ends. */
   pump(): void {
     const { link, epoch, portions, isHotOnly = false, lane } = this.options;
-    const nowMs = this.env.monoMs();
-    if (this.#isEnded || this.#run !== 0 || nowMs < this.#busy.untilMs) return;
-    const speed = lane === undefined ? FULL_SPEED : lane.speed(nowMs);
+    if (this.#isEnded || this.#run !== 0 || this.env.monoMs() < this.#busy.untilMs) return;
+    const speed = lane === undefined ? FULL_SPEED : lane.speed();
     if (speed === undefined) return;
     const order = { ...speed, epoch, portions, isHotOnly, from: this.#at };
-    this.#run = link.stream(order, (answer) => this.#onRunEnd(answer, nowMs));
+    this.#run = link.stream(order, (answer) => this.#onRunEnd(answer));
   }
 
   /** Stops without calling `onEnd`. */
@@ -75,16 +74,15 @@ export class ItemStream {
     if (this.#run !== 0) this.env.native.stopStream(this.options.link.connection, this.#run);
   }
 
-  #onRunEnd(answer: Answer, beganAtMs: number): void {
+  #onRunEnd({ status, report }: Answer): void {
     this.#run = 0;
     if (this.#isEnded) return;
-    const { status, report } = answer;
     if (report !== undefined) {
       if (isBefore(this.#at, report.next)) this.#busy.answers = 0;
       this.#at = report.next;
       this.items += report.items;
       this.bytes += report.bytes;
-      this.options.lane?.ran(report, readLoad(answer), beganAtMs);
+      this.options.lane?.ran(report);
     }
     if (status === Status.OK) {
       if (report?.isComplete === true) this.#end('done');

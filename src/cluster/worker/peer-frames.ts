@@ -1,7 +1,6 @@
 /** Writes and reads the frames between nodes that JavaScript sends or answers. protocol/spec.ts has their layouts. */
 import { Opcode, requestFrame, responseFrame, Status } from '../../protocol/index.js';
 import { type ControlFrame, type LinkAnswer, type SlotBits, VERSION_MS_MAX } from '../../store/index.js';
-import type { Load } from './headroom.js';
 
 /** Native code replaces it by the link's next request id. */
 const ID = 0;
@@ -26,7 +25,6 @@ export interface PullAnswer {
   readonly coverage: Buffer;
 }
 
-const LOAD_BYTES = 16;
 const PULL_BYTES = 16;
 const PULL_ANSWER_BYTES = 8;
 
@@ -43,12 +41,6 @@ type OfOneEpoch = 'SYNCED' | 'INHERITED' | 'HANDOVER' | 'DIGESTS' | 'CENSUS';
 export function epochFrame(what: OfOneEpoch, epoch: number, bytes: Uint8Array): Buffer {
   const value = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   return requestFrame({ opcode: Opcode[what], id: ID, extras: u32(epoch), value });
-}
-
-/** Reads the answer to a run's probe. Undefined: the node is of a release that does not report its load. */
-export function readLoad({ value }: Answer): Load | undefined {
-  if (value.length < LOAD_BYTES) return undefined;
-  return { busyMs: Number(value.readBigUInt64LE(0)) / 1e6, requests: Number(value.readBigUInt64LE(8)) };
 }
 
 export function pullFrame({ epoch, sinceMs, slots }: PullRequest): Buffer {

@@ -53,6 +53,8 @@ export class Steward {
   /** Made from the topology when it is first needed. */
   #layout: Layout | undefined;
   #surveyed: Survey | undefined;
+  /** The slots' states at the last onAnswers() of this epoch. */
+  #noticed: SlotSets | undefined;
   /** Members that this worker has had a link to, since they were last away. */
   #onceLinked: ReadonlySet<number> = new Set();
   #reported = '';
@@ -102,6 +104,7 @@ export class Steward {
   enter(view: TopologyView, layout: Layout | undefined, underWay: SlotBits): void {
     const before = this.#layout;
     this.#view = view;
+    this.#noticed = undefined;
     this.#dropped.look(view);
     this.#layout = layout;
     if (before !== undefined && layout?.epoch === before.epoch + 1 && layout.epoch === this.env.arena.epoch())
@@ -113,7 +116,6 @@ export class Steward {
 
   /** Returns whether something has changed, or is left to do. */
   tick(): boolean {
-    this.pace.look(this.env.monoMs());
     this.digests.noticeEvictions();
     this.#dropped.look(this.#view);
     const isNews = this.#noticeRole();
@@ -122,18 +124,36 @@ export class Steward {
     return isNews || this.#surveyed !== before || this.#drops.isDue || this.#isUnsettled;
   }
 
-  /** Peers have answered, which may allow further catch-ups and hand-overs. */
+  /** Peers have answered, or declared slots in sync. That may allow the next step, or a report. */
   onAnswers(): void {
-    const isDue = this.#takeOvers.isCatchUpDue || this.#catchUp.isDue || this.#handOvers.isDue;
+    const areSlotsNews = this.#noticeSlots();
+    if (areSlotsNews && this.#sinceMs === undefined) this.env.wakeSteward();
+    const isDue = areSlotsNews || this.#takeOvers.isCatchUpDue || this.#catchUp.isDue || this.#handOvers.isDue;
     if (!isDue || !this.#isAtWork()) return;
     if (this.#takeOvers.isCatchUpDue) this.#catchUpAll();
     else if (this.#catchUp.isDue) this.#catchUp.resume(this.#survey());
     this.#handOverAndReport();
   }
 
+  /** A peer has answered its first heartbeat, so the next onAnswers() can begin its catch-up. */
+  met(number: number): void {
+    this.#catchUp.expect(number);
+  }
+
   /** A peer was not declared in sync in some slot. */
   declareAgain(number: number): void {
     if (this.#isAtWork()) this.#catchUp.declareAgain(this.#survey(), number);
+  }
+
+  /**
+   * Whether the last slot of a rebalance has been declared in sync here. Other changes of slots are left to the
+   * ticks: a seal that was opened must not be tried again at once, or its slots would never take writes.
+   */
+  #noticeSlots(): boolean {
+    if (this.#view?.next === undefined) return false;
+    const before = this.#noticed;
+    this.#noticed = SlotSets.read(this.env.native, before);
+    return before !== this.#noticed && isNoSlot(this.#noticed.lacking) && !(before && isNoSlot(before.lacking));
   }
 
   /** Returns whether this worker became the steward, or is no longer the steward. */

@@ -3,8 +3,8 @@
  * process up, and this is most of what an idle node costs.
  *
  * A node is idle after two seconds without activity: no request, no change of slots, links or members, and no work that
- * goes on from tick to tick. The next activity brings the next tick forward, and so does a step of a rebalance that
- * only a tick can follow up.
+ * goes on from tick to tick. The next activity brings the next tick forward, and so does an epoch of a rebalance.
+ * Its later steps follow answers and news from the engine (steward.ts).
  */
 import { untilBeat } from '../beat.js';
 import type { WorkerEnv } from './env.js';
@@ -15,8 +15,6 @@ const IDLE_TICK_MS = 500;
 const IDLE_AFTER_MS = 2_000;
 /** Delay of a hurried tick. News that arrives together shares one tick, and requests get their turn before it. */
 const HURRY_MS = 5;
-/** Shortest time from one tick to a hurried one: in a large cluster every peer gives a reason to hurry. */
-const HURRY_GAP_MS_MIN = 20;
 
 export class Ticks {
   #hasBegun = false;
@@ -44,7 +42,7 @@ export class Ticks {
   /** Brings the next tick forward, because a rebalance waits for it. */
   hurry(): void {
     this.noticeActivity();
-    this.#runAt(Math.max(this.env.monoMs() + HURRY_MS, this.#ranAtMs + HURRY_GAP_MS_MIN));
+    this.#runAt(this.env.monoMs() + HURRY_MS);
   }
 
   #plan(): void {

@@ -47,7 +47,13 @@ export interface WorkerBoot {
 /** What has changed since `boot`. */
 export type WorkerNews = Partial<Pick<WorkerBoot, 'config' | 'health' | 'topology' | 'lagLimits'>>;
 
+/** From one worker to the others of its node, during a rebalance. */
+export type SiblingMessage =
+  /** `frame`: in base64, for clients. */
+  { readonly kind: 'handed-over'; readonly frame: string } | { readonly kind: 'wake-steward' };
+
 export type ToWorker =
+  | SiblingMessage
   /** The answer to `awake`. */
   | { readonly kind: 'boot'; readonly boot: WorkerBoot }
   | ({ readonly kind: 'news' } & WorkerNews)
@@ -75,6 +81,7 @@ export type OperatorAnswer = RebalanceStatus | SwapPlan | Traffic | Past | NodeL
 export type OperatorOutcome = { readonly status: OperatorAnswer } | { readonly refusal: string };
 
 export type FromWorker =
+  | SiblingMessage
   /** A worker's first message: it is ready for `boot`. */
   | { readonly kind: 'awake' }
   /** An operator's command came over the data port. */

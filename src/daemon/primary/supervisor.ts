@@ -227,8 +227,8 @@ export class Supervisor {
     return statuses.every((status) => status === 0);
   }
 
-  #tellAll(message: ToWorker): void {
-    for (const { worker } of this.#places) if (worker?.isConnected()) worker.send(message);
+  #tellAll(message: ToWorker, except?: Worker): void {
+    for (const { worker } of this.#places) if (worker !== except && worker?.isConnected()) worker.send(message);
   }
 
   #startFirstTime(place: Place): Promise<Ports> {
@@ -274,6 +274,8 @@ export class Supervisor {
         this.parts.onTopology(message.topology);
       } else if (message.kind === 'operate') {
         void this.#operate(worker, message);
+      } else if (message.kind === 'handed-over' || message.kind === 'wake-steward') {
+        this.#tellAll(message, worker);
       }
     });
     worker.on('error', (error) => {

@@ -289,6 +289,9 @@ export class Control {
   }
 }
 
+export const isToldOfSlots = ({ agreement }: Guest): boolean =>
+  ((agreement?.features ?? 0) & Feature.HANDED_SLOTS) !== 0;
+
 const last = (status: Status, id: number, sentence: string): ControlAnswer => ({
   frame: textFrame(status, id, sentence),
   isLast: true,

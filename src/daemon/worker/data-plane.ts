@@ -16,7 +16,7 @@ import { until } from '../../system/until.js';
 import type { WorkerReport } from '../ipc/messages.js';
 import type { RefusalCounts } from '../log/refused-connections.js';
 import { TrafficMeter } from '../telemetry/traffic.js';
-import type { Control, Guest } from './control.js';
+import { type Control, type Guest, isToldOfSlots } from './control.js';
 import type { OperatorEndpoint } from './operator-endpoint.js';
 import type { RedisPort } from './redis-port.js';
 
@@ -151,7 +151,7 @@ export class DataPlane {
       if (!hasRoom) this.#refuseClient(connection, requestId);
       return;
     }
-    if (opcode === Opcode.SUBSCRIBE) this.parts.native.subscribe(connection);
+    if (opcode === Opcode.SUBSCRIBE) this.parts.native.subscribe(connection, isToldOfSlots(guest));
     this.parts.native.answer(connection, answer);
     if (isLast) this.parts.native.finish(connection);
   }

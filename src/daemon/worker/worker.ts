@@ -99,6 +99,11 @@ class NodeWorker {
         this.#core.feeds.dialed(SIBLING + place, connection < 0 ? undefined : connection);
       },
       report: (report) => tell({ kind: 'cluster', ...report }),
+      handedOver: (frame) => {
+        this.#native.publishSlots(frame);
+        if (config.workers > 1) tell({ kind: 'handed-over', frame: frame.toString('base64') });
+      },
+      wakeSteward: () => tell({ kind: 'wake-steward' }),
       learned: (topology) => {
         this.#native.publish(this.#control.news());
         tell({ kind: 'topology', topology });
@@ -181,6 +186,8 @@ class NodeWorker {
       if (health !== undefined) this.#control.health = health;
       if (config !== undefined) log.level = config.logLevel;
     } else if (message.kind === 'operated') this.#operators.operated(message.id, message.outcome);
+    else if (message.kind === 'handed-over') this.#native.publishSlots(Buffer.from(message.frame, 'base64'));
+    else if (message.kind === 'wake-steward') this.#core.onAnswers();
     else if (message.kind === 'certificates') this.#readCertificates();
     else if (message.kind === 'drain') this.#drain();
   }

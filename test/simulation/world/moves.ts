@@ -8,7 +8,7 @@
 
 import type { TopologyView } from '../../../src/cluster/index.js';
 import { isNoSlot, slotsOf } from '../../../src/cluster/worker/slot-bits.js';
-import { Opcode, readRequest } from '../../../src/protocol/index.js';
+import { Opcode, readHandedSlots, readRequest, readResponse } from '../../../src/protocol/index.js';
 import { type NativeWorker, type SlotBits, SlotFlag, SlotState } from '../../../src/store/index.js';
 import { framesOf, opcodeOf } from '../../support/frames.js';
 import { flagsOf, statesOf } from '../../support/slot-words.js';
@@ -115,6 +115,17 @@ export class Moves {
     for (const frame of framesOf(bytes)) {
       if (opcodeOf(frame) === Opcode.HANDOVER) this.#led(node, native, readRequest(frame, 0).value);
     }
+  }
+
+  /** A node tells clients of slots that it has handed over. It must not serve them any more. */
+  toldOfSlots({ name }: Named, native: NativeWorker, frame: Buffer): void {
+    const handed = readHandedSlots(readResponse(frame, 0));
+    const [states, flags] = [statesOf(native), flagsOf(native)];
+    const isServed = (slot: number): boolean =>
+      states[slot] === SlotState.PRIMARY && ((flags[slot] as number) & SlotFlag.GIVEN) === 0;
+    const served = [...slotsOf(handed.slots)].find(isServed);
+    if (served !== undefined)
+      this.world.violation(`${name} told clients that it gave away slot ${served}, and serves it`);
   }
 
   #led({ name }: Named, native: NativeWorker, slots: SlotBits): void {

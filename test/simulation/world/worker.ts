@@ -7,7 +7,7 @@
 import type { NodeRole, TopologyMember, TopologyView } from '../../../src/cluster/index.js';
 import { Dispatcher, WorkerCore } from '../../../src/cluster/index.js';
 import { slotsWhere } from '../../../src/cluster/worker/slot-bits.js';
-import { Control } from '../../../src/daemon/worker/control.js';
+import { Control, isToldOfSlots } from '../../../src/daemon/worker/control.js';
 import {
   helloAnswerExtras,
   negotiate,
@@ -103,7 +103,7 @@ export class SimWorker {
         slotsPerSegment: node.arena.slotsPerSegment,
         epoch: () => node.arena.epoch(),
         isFenced: () => node.isFenced,
-        // Half of the worlds pretend to serve many requests. Moves then have a limited pace.
+        // Half of the worlds pretend to serve many requests, and so never count as idle.
         requests: () => (node.world.seed % 16 < 8 ? Math.floor(node.monoMs) : 0),
         stats: () => node.arena.stats(),
         evictions: () => node.arena.evictions(),
@@ -120,6 +120,13 @@ export class SimWorker {
       dial: (member, role) => (role === Role.FEED ? this.#feeds.dialNode(member) : this.#dial(member, role)),
       dialSibling: (place) => this.#feeds.dialSibling(place),
       report: (report) => this.#node.reported(this.#mutations.has('unsettled') ? { ...report, handOvers: 0 } : report),
+      handedOver: (frame) => {
+        node.world.moves.toldOfSlots(node, this.native, frame);
+        for (const worker of node.workers) worker.#soon(() => worker.native.publishSlots(frame));
+      },
+      wakeSteward: () => {
+        for (const worker of node.workers) if (worker !== this) worker.#soon(() => worker.core.onAnswers());
+      },
       learned: (learned) => this.#learned(learned),
       log: (event, details) => {
         if (event === 'possible-loss') this.#node.world.damage.noteReport(this.native);
@@ -181,6 +188,16 @@ export class SimWorker {
     if (this.#mutations.has('skipTakeOver') || this.#mutations.has('shrunkList')) this.#leadAtOnce();
     this.#tellClients();
     this.#settle();
+  }
+
+  /** Takes a message that another worker sent through the primary process. */
+  #soon(take: () => void): void {
+    if (this.isDead) return;
+    this.#later(0, () => {
+      this.#enter();
+      take();
+      this.#settle();
+    });
   }
 
   /** Pushes a new epoch to all clients. */
@@ -407,7 +424,7 @@ export class SimWorker {
       const { frame: answer, isWelcome } = this.#control.answer(frame, guest);
       if (isWelcome) this.native.greet(connection, Role.CLIENT, 0, answer);
       else this.native.answer(connection, mutatedTold(answer, guest.name, this.#mutations));
-      if (opcode === Opcode.SUBSCRIBE) this.native.subscribe(connection);
+      if (opcode === Opcode.SUBSCRIBE) this.native.subscribe(connection, isToldOfSlots(guest));
     }
   }
 

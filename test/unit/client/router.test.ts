@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { parsePushed, parseTopology, Routes } from '../../../src/client/routing/router.js';
 import type { TopologyView } from '../../../src/cluster/index.js';
-import { NO_NODE, SLOTS, slotOf } from '../../../src/ring/index.js';
+import { handedSlotsFrame, readHandedSlots, readResponse } from '../../../src/protocol/index.js';
+import { epochRows, NO_NODE, ROW_MAX, SLOTS, slotOf } from '../../../src/ring/index.js';
 import { withTables } from '../../support/tables.js';
 
 const NAMES = ['a', 'b', 'c', 'd', 'e'];
@@ -76,6 +77,37 @@ describe('routes', () => {
     expect(routes.leaderOf(5)).toBe(NO_NODE);
     expect(routes.copiesOf(5)).toEqual([]);
     expect(routes.cheapestCopy(5, () => 0, 0)).toBe(NO_NODE);
+  });
+});
+
+describe('routes during a change of members', () => {
+  const changing = (world: World) => {
+    const before = topology({ count: 5, ...world });
+    return withTables({ ...before, next: before.members.slice(1) });
+  };
+
+  it.each<World>([{ rf: 1 }, { rf: 2, away: ['c'] }, { rf: 3, away: ['b'], returning: ['e'] }])(
+    'have the rows that nodes compute, with %j',
+    (world) => {
+      const view = changing(world);
+      const [routes, { rowOf, rows }] = [new Routes(view), epochRows(view)];
+      const numbersOf = (row: number) => rows.subarray(row * ROW_MAX, (row + 1) * ROW_MAX).filter(Boolean);
+      const found = slots.map((slot) => routes.rowOf(slot).map((member) => member + 1));
+      expect(found.join(' ')).toBe(Array.from(rowOf, numbersOf).join(' '));
+    },
+  );
+
+  it('follow handed-over slots, but not those of another epoch or an unknown node', () => {
+    const routes = new Routes(changing({ rf: 2 }));
+    const before = slots.map((slot) => routes.leaderOf(slot));
+    const tell = (epoch: number, leader: number, bits: Uint8Array) =>
+      routes.follow(readHandedSlots(readResponse(handedSlotsFrame({ epoch, leader, slots: bits }), 0)));
+    const all = new Uint8Array(SLOTS / 8 + 9).fill(0xff);
+    tell(2, 5, all);
+    tell(1, 77, all);
+    tell(1, 0, all);
+    tell(1, 5, Uint8Array.of(0, 0x81));
+    expect(slots.map((slot) => routes.leaderOf(slot))).toEqual(before.with(8, 4).with(15, 4));
   });
 });
 

@@ -26,6 +26,8 @@ class Move {
   readonly batches: Buffer[] = [];
   /** The status with which the test answers a batch in the replica's place. */
   refusal: (batch: Buffer) => Status | undefined = () => undefined;
+  /** The rest that the replica asks for after each batch. */
+  restNs = 0;
   end: StreamEnd | undefined;
   #nowMs = START_MS;
   readonly #link: PeerLink;
@@ -72,7 +74,12 @@ class Move {
       if (value.length > 0) this.batches.push(value);
       const status = value.length > 0 ? this.refusal(value) : undefined;
       const answer = status === undefined ? copy.receive(inbound, frame).get(inbound) : responseFrame({ status, id });
-      this.engine.receive(link, answer ?? NOTHING);
+      const rest = Buffer.from(Uint32Array.of(this.restNs).buffer);
+      const isResting = this.restNs > 0 && value.length > 0;
+      this.engine.receive(
+        link,
+        isResting ? responseFrame({ status: Status.OK, id, value: rest }) : (answer ?? NOTHING),
+      );
     }
     const answers = this.engine.takeAnswers();
     for (const answer of answers) this.#link.answered(answer);
@@ -160,26 +167,32 @@ test('a stream ends when its link is lost', () => {
 
 test('a limit holds over many runs, and a pause stops the run under way', () => {
   const move = new Move(many(500, 900), PACED);
-  move.engine.paceStreams(false, 100_000, 1_000);
+  move.engine.paceStreams(false, 100_000);
   expect(move.run(1_010).bytes / 101_000).toBeCloseTo(1, 1);
   const { bytes } = move;
-  move.engine.paceStreams(true, 100_000, 1_000);
+  move.engine.paceStreams(true, 100_000);
   expect(move.run(500).bytes).toBe(bytes);
-  move.engine.paceStreams(false, 0, 1_000);
+  move.engine.paceStreams(false, 0);
   expect([move.run(10).end, move.stream.items]).toEqual(['done', 500]);
 });
 
 test('a pause does not hold a stream without a pace', () => {
   const move = new Move(many(50, 900), SHORT);
-  move.engine.paceStreams(true, 1, 1);
+  move.engine.paceStreams(true, 1);
   expect(move.run(1).end).toBe('done');
 });
 
-test('the engine rests after each batch, also after the last one of a run, and says until when', () => {
-  // A small batch counts as 16 KiB, so it is followed by 80 ms.
-  const move = new Move(many(50, 900), { ...PACED, restNsPerKib: 5e6 });
-  expect(move.run(1).engine.streamsDueInMs()).toBe(79);
+test('a move rests for as long as its receiver says, also after the last batch of a run', () => {
+  const move = new Move(many(50, 900), { ...PACED, window: 1 });
+  move.restNs = 80e6;
+  expect(move.run(1).engine.streamsDueInMs()).toBe(80);
   expect(move.run(779).batches.length).toBe(10);
+});
+
+test('no receiver holds a move for more than half a second a batch, or a repair at all', () => {
+  const [move, repair] = [new Move(many(50, 900), { ...PACED, window: 1 }), new Move(many(50, 900), SHORT)];
+  move.restNs = repair.restNs = 2 ** 32 - 1;
+  expect([move.run(1).engine.streamsDueInMs(), repair.run(1).end]).toEqual([500, 'done']);
 });
 
 test('the engine refuses an order that it cannot follow, and survives positions beyond its memory', () => {

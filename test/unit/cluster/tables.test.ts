@@ -29,6 +29,14 @@ test('a change of members adds the table of the next list, which replaces the ol
   expect(topologyAfter(changing, epochOf('abc')).table).toBe(changing.table);
 });
 
+test('a table that was made ahead is used only for the same list', () => {
+  const [before, joining] = [founding('abc'), epochOf('abc', { next: listOf('abcd') })];
+  const draft = topologyAfter(before, joining);
+  expect(topologyAfter(before, joining, 1, draft).nextTable).toBe(draft.nextTable);
+  const other = topologyAfter(before, epochOf('abc', { next: listOf('abce') }), 1, draft);
+  expect(other.nextTable).toEqual(founding('abce').table);
+});
+
 test('a member that died for good is in no row of either table', () => {
   const { table, nextTable } = topologyAfter(founding('abcd'), epochOf('abcd', { next: listOf('abce'), gone: ['a'] }));
   for (const one of [table, nextTable]) expect(readTable(one as typeof table)).not.toContain('a'.charCodeAt(0));

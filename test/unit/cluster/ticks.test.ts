@@ -65,11 +65,3 @@ it('is within milliseconds when a rebalance waits for it, and at the usual pace 
   advance(210);
   expect(ranAtMs.map((ms) => ms - hurriedAtMs)).toEqual([5, 105, 205]);
 });
-
-it('is fifty times a second at most, however often it is hurried', () => {
-  for (let times = 0; times < 1_000; times++) {
-    ticks.hurry();
-    advance(1);
-  }
-  expect(ranAtMs).toHaveLength(51);
-});
