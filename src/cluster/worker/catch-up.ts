@@ -251,7 +251,9 @@ export class CatchUp {
       this.#rooms.set(number, room);
       askFreeBytes(this.peers.linkTo(number) as PeerLink, survey.layout.epoch, (freeBytes) => {
         room.freeBytes = freeBytes;
-        this.#due.add(number);
+        if (freeBytes !== undefined) this.#due.add(number);
+        // The receiver has yet to install this epoch. The next tick asks again.
+        else if (this.#rooms.get(number) === room) this.#rooms.delete(number);
       });
     }
     if (room.freeBytes === undefined) return undefined;

@@ -54,15 +54,19 @@ export function answerCensus({ arena, native }: WorkerEnv, { requestId: id, extr
   return responseFrame({ status: Status.OK, id, extras: answer, value: capacity });
 }
 
-/** Asks a node for its free memory. The result is 0 if the node does not say, and may come before this returns. */
-export function askFreeBytes(link: PeerLink, epoch: number, onAnswer: (bytes: number) => void): void {
+/**
+ * Asks a node for its free memory. The result is 0 if the node does not say, and undefined if it is in another epoch.
+ * It may come before this returns.
+ */
+export function askFreeBytes(link: PeerLink, epoch: number, onAnswer: (bytes: number | undefined) => void): void {
   if (!link.has(Feature.CENSUS)) {
     onAnswer(0);
     return;
   }
-  link.send(epochFrame('CENSUS', epoch, Buffer.alloc(0)), (answer) =>
-    onAnswer(hasCapacity(answer) ? Number(answer.value.readBigUInt64LE(0)) : 0),
-  );
+  link.send(epochFrame('CENSUS', epoch, Buffer.alloc(0)), (answer) => {
+    if (answer.status === Status.STALE) onAnswer(undefined);
+    else onAnswer(hasCapacity(answer) ? Number(answer.value.readBigUInt64LE(0)) : 0);
+  });
 }
 
 /** The check of one leg. Create it before the leg's first batch is sent. */
