@@ -7,10 +7,15 @@
  */
 import { setFlagsFromString } from 'node:v8';
 
-/** How much bytecode a function runs before V8 compiles it: twenty times V8's default. */
-const INTERRUPT_BUDGET = 1_320_000;
+/** How much bytecode a function runs before V8 compiles it. */
+const INTERRUPT_BUDGET = { usual: 66_000, late: 1_320_000 };
+
+export const optimizeLater = (): void => setInterruptBudget(INTERRUPT_BUDGET.late);
+
+/** Suspends optimizeLater(), for all threads of the process. */
+export const optimizeAsUsual = (): void => setInterruptBudget(INTERRUPT_BUDGET.usual);
 
 /** Only V8 11, which Node 20 has, knows this flag. Later versions print an error, and optimize in cheaper steps. */
-export function optimizeLater(): void {
-  if (process.versions.v8.startsWith('11.')) setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`);
+function setInterruptBudget(bytes: number): void {
+  if (process.versions.v8.startsWith('11.')) setFlagsFromString(`--interrupt-budget=${bytes}`);
 }

@@ -7,7 +7,7 @@
  * so requests for unknown host names are refused.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import { hostname } from 'node:os';
 import type { TLSSocket } from 'node:tls';
 import { isLoopback } from '../../formats/addresses.js';
@@ -32,20 +32,51 @@ export interface Caller extends Entitled {
   readonly address: string;
 }
 
+type Users = Pick<Authenticator, 'login'>;
+
+/** The last request of a connection that was admitted. */
+interface Admitted {
+  /** The only part of a request that the verdict depends on: `Authorization` with users, and `Host` without. */
+  readonly header: string;
+  readonly caller: Caller;
+}
+
 export class Gate {
   readonly #ownNames: ReadonlySet<string>;
+  #admitted = new WeakMap<Socket, Admitted>();
 
   constructor(
     private readonly config: Config,
-    private readonly users: Authenticator | undefined,
+    private readonly users: Users | undefined,
   ) {
     const { http, advertiseHttp, advertise } = config;
     const told = [http, advertiseHttp, advertise].flatMap((address) => address?.host.toLowerCase() ?? []);
     this.#ownNames = new Set([hostname().toLowerCase(), ...told]);
   }
 
-  /** @throws HttpError */
-  async admit(request: IncomingMessage, response: ServerResponse, refusals: HttpRefusals): Promise<Caller> {
+  /**
+   * Hot path: a request with the same header as the last one of its connection is not checked again.
+   * @throws HttpError
+   */
+  admit(request: IncomingMessage, response: ServerResponse, refusals: HttpRefusals): Caller | Promise<Caller> {
+    const { socket, headers } = request;
+    const header = (this.users === undefined ? headers.host : headers.authorization) ?? '';
+    // A verdict that forget() overtakes goes into the map that was dropped.
+    const admitted = this.#admitted;
+    const last = admitted.get(socket);
+    if (last !== undefined && isSameSecret(header, last.header)) return last.caller;
+    return this.#check(request, response, refusals).then((caller) => {
+      admitted.set(socket, { header, caller });
+      return caller;
+    });
+  }
+
+  /** The users have changed: the next request of every connection is checked. */
+  forget(): void {
+    this.#admitted = new WeakMap();
+  }
+
+  async #check(request: IncomingMessage, response: ServerResponse, refusals: HttpRefusals): Promise<Caller> {
     const socket = request.socket as Partial<TLSSocket>;
     const { tlsClientAuth } = this.config;
     const address = socket.remoteAddress ?? '';
@@ -68,7 +99,7 @@ export class Gate {
     throw new HttpError(403, `this node speaks TLS with ${callers}: use https://`);
   }
 
-  async #signIn(users: Authenticator, request: IncomingMessage, response: ServerResponse): Promise<Caller> {
+  async #signIn(users: Users, request: IncomingMessage, response: ServerResponse): Promise<Caller> {
     const { remoteAddress: address = '' } = request.socket;
     const [, coded = ''] = /^(?:basic|bearer) +(\S+)$/i.exec(request.headers.authorization ?? '') ?? [];
     const [, user, password] = /^([^:]*):(.*)$/s.exec(Buffer.from(coded, 'base64').toString()) ?? [];
@@ -94,6 +125,13 @@ export class Gate {
     if (!host.includes('.') || isIP(host) !== 0 || host.endsWith('.localhost') || this.#ownNames.has(host)) return;
     throw new HttpError(421, `this node is not known as ${host}; if it should be, say --advertise-http ${host}:PORT`);
   }
+}
+
+/** Takes as long wherever the two differ: behind a proxy, several users share a connection. */
+function isSameSecret(given: string, known: string): boolean {
+  let difference = given.length ^ known.length;
+  for (let at = 0; at < given.length; at++) difference |= given.charCodeAt(at) ^ known.charCodeAt(at);
+  return difference === 0;
 }
 
 interface Ends {
@@ -123,7 +161,7 @@ function whyUnproven(socket: TLSSocket): string {
 }
 
 export function hasRight(caller: Caller, role: (typeof USER_ROLES)[number], key?: Buffer): boolean {
-  const isCovered = key === undefined || caller.prefixes.some((prefix) => key.indexOf(prefix) === 0);
+  const isCovered = key === undefined || caller.prefixes.some((prefix) => prefix === '' || key.indexOf(prefix) === 0);
   return caller.roles.includes(role) && isCovered;
 }
 

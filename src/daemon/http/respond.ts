@@ -25,17 +25,19 @@ export class HttpError extends Error {
 }
 
 export function respond(response: ServerResponse, { status, type, body }: Reply): void {
-  writeHead(response, status, type, Buffer.byteLength(body));
+  writeHead(response, { status, type, length: Buffer.byteLength(body) });
   response.end(body);
 }
 
-export function writeHead(response: ServerResponse, status: number, type: string, length: number): void {
-  response.writeHead(status, {
-    'content-type': type,
-    'content-length': length,
-    'cache-control': 'no-store',
-    'x-content-type-options': 'nosniff',
-  });
+/** `first`: names and values of further headers. Node takes one list faster than single headers. */
+export function writeHead(
+  response: ServerResponse,
+  { status, type, length }: Pick<Reply, 'status' | 'type'> & { readonly length: number },
+  first: string[] = [],
+): void {
+  first.push('content-type', type, 'content-length', String(length));
+  first.push('cache-control', 'no-store', 'x-content-type-options', 'nosniff');
+  response.writeHead(status, first);
 }
 
 export function jsonReply(status: number, value: unknown): Reply {

@@ -35,7 +35,9 @@ async function run(boot: HttpBoot, parent: MessagePort): Promise<void> {
   const file = boot.config.users;
   const users =
     file === undefined ? undefined : new (await import('../auth/authenticator.js')).Authenticator(file, '', log);
-  const server = new HttpServer({ ...boot, gate: new Gate(boot.config, users), log, refusals, askNode });
+  const gate = new Gate(boot.config, users);
+  if (users !== undefined) users.onChanged = () => gate.forget();
+  const server = new HttpServer({ ...boot, gate, log, refusals, askNode });
   tell({ kind: 'listening', port: await server.listen() });
 
   parent.on('message', (message: ToHttp) => {

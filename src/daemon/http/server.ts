@@ -2,19 +2,18 @@
  * A node's HTTP server, on a thread of its own (port.ts): connections, their limits, and the routes.
  *
  * It serves `/v1/cache` and the dashboard's files itself, and asks the main thread for all that needs the node's state.
- * It is for people, probes and scripts. Applications use the data port, which is much faster.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { loadAddon } from '../../store/load.js';
 import type { OwnSide } from '../ipc/own-client.js';
 import type { ProblemLog } from '../log/log.js';
 import type { HttpRefusals } from '../log/refused-connections.js';
 import { Budget } from './budget.js';
 import type { CacheRoute } from './cache/route.js';
+import { CONNECTIONS_MAX, Connections } from './connections.js';
 import { readDashboard } from './dashboard.js';
-import type { Caller, Gate, HttpCall } from './gate.js';
+import type { Caller, Gate } from './gate.js';
 import type { HttpBoot, NodeRequest } from './messages.js';
 import { readCommand } from './operator.js';
 import { SingleRequest } from './request.js';
@@ -22,24 +21,16 @@ import { errorReply, HttpError, type Reply, respond } from './respond.js';
 import { type Pems, serveTls } from './tls.js';
 
 const CACHE_PATH = '/v1/cache/';
-/** Enough for probes, scrapes and dashboards. */
-const CONNECTIONS_MAX = 1_000;
-/** File descriptors that stay free for the registry, probes and new workers; a quarter of a low limit. */
-const SPARE_DESCRIPTORS_MAX = 64;
-/** Connections that stay although descriptors are short, so that probes and scrapes get through. */
-const CONNECTIONS_MIN = 8;
-/** How often spare descriptors are counted without a new connection: with none left, Node drops those unseen. */
-const SPARE_LOOK_MS = 2_000;
 const HEADERS_MS_MAX = 10_000;
 /** Enough for a value of 16 MiB over a slow line. */
 const REQUEST_MS_MAX = 60_000;
 const KEEPALIVE_MS = 30_000;
-/** How long a node that stops waits for requests in flight. */
-const CLOSE_MS_MAX = 5_000;
 
 /** Pages that need no user, since probes have no passwords. */
 const PROBES: readonly string[] = ['/livez', '/readyz'];
 const NOBODY: Caller = { roles: [], prefixes: [], address: '' };
+const NO_QUERY = new URLSearchParams();
+const STARTING = new HttpError(503, 'the node is starting');
 
 interface ServerParts extends HttpBoot {
   readonly gate: Gate;
@@ -48,19 +39,11 @@ interface ServerParts extends HttpBoot {
   readonly askNode: (request: NodeRequest) => Promise<Reply>;
 }
 
-interface Connection {
-  readonly socket: Socket;
-  /** Its request is being answered. */
-  isAsking: boolean;
-}
-
 export class HttpServer {
   readonly #server: Server;
-  /** By the client's address. The first one has been without an answer for longest. */
-  readonly #connections = new Map<string, Connection>();
+  readonly #connections: Connections;
   /** Replaces the certificates. Undefined without TLS. */
   readonly renew: ((pems: Pems) => void) | undefined;
-  readonly #spareTimer = setInterval(() => this.#spareDescriptors(), SPARE_LOOK_MS).unref();
   readonly #dashboard = readDashboard();
   /** Requests at the main thread, which stay there if their callers hang up. Probes do not wait for the others. */
   readonly #asking = { probes: new Budget(CONNECTIONS_MAX), others: new Budget(CONNECTIONS_MAX) };
@@ -69,6 +52,7 @@ export class HttpServer {
   #cache: CacheRoute | undefined;
 
   constructor(private readonly parts: ServerParts) {
+    this.#connections = new Connections(parts.refusals);
     const limits = { headersTimeout: HEADERS_MS_MAX, requestTimeout: REQUEST_MS_MAX, keepAliveTimeout: KEEPALIVE_MS };
     const options = { ...limits, IncomingMessage: SingleRequest };
     this.#server = createServer(options, (request, response) => void this.#serve(request, response));
@@ -79,36 +63,9 @@ export class HttpServer {
 
   /** Adds a connection, and closes another one if there are too many. */
   #admit(socket: Socket): void {
-    const address = addressOf(socket);
-    this.#connections.set(address, { socket, isAsking: false });
-    socket.once('close', () => this.#connections.delete(address));
-    if (this.#connections.size > CONNECTIONS_MAX) this.#closeOldest();
-    this.#spareDescriptors();
-  }
-
-  /** Closes the oldest connections while the process is short of file descriptors. */
-  #spareDescriptors(): void {
-    for (;;) {
-      const { limit, free } = loadAddon().descriptors(SPARE_DESCRIPTORS_MAX);
-      if (free >= Math.min(SPARE_DESCRIPTORS_MAX, limit / 4)) return;
-      if (this.#connections.size <= CONNECTIONS_MIN) {
-        if (free === 0) this.parts.refusals.descriptors(0, limit);
-        return;
-      }
-      this.#closeOldest();
-      this.parts.refusals.descriptors(1, limit);
-    }
-  }
-
-  /**
-   * Closes the connection that has been without an answer for longest. A long download looks old, so connections with
-   * a request are passed over, but only in the older half: a new connection needs time to send its request.
-   */
-  #closeOldest(): void {
-    const older = [...this.#connections].slice(0, this.#connections.size / 2);
-    const [address = '', connection] = older.find(([, { isAsking }]) => !isAsking) ?? older[0] ?? [];
-    this.#connections.delete(address);
-    connection?.socket.destroy();
+    this.#connections.add(socket);
+    if (this.#connections.size > CONNECTIONS_MAX) this.#connections.closeOldest();
+    this.#connections.spareDescriptors();
   }
 
   /** Resolves to the port. */
@@ -124,28 +81,17 @@ export class HttpServer {
 
   /** Answers the requests in flight, and closes all connections. */
   async close(): Promise<void> {
-    clearInterval(this.#spareTimer);
-    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    for (const { socket, isAsking } of this.#connections.values()) if (!isAsking) socket.destroy();
-    const killing = setTimeout(() => {
-      for (const { socket } of this.#connections.values()) socket.destroy();
-    }, CLOSE_MS_MAX);
-    await closed;
-    clearTimeout(killing);
+    this.#server.close();
+    await this.#connections.close();
     this.#cache?.close();
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const address = addressOf(request.socket);
-    const connection = this.#connections.get(address);
-    if (connection !== undefined) connection.isAsking = true;
-    response.once('finish', () => {
-      if (connection === undefined || !this.#connections.delete(address)) return;
-      connection.isAsking = false;
-      // Moves it to the end of the map, behind all connections that wait for an answer.
-      this.#connections.set(address, connection);
-      if (!this.#server.listening) connection.socket.destroySoon();
-    });
+    const connection = this.#connections.of(request.socket);
+    if (connection !== undefined) {
+      connection.asking++;
+      response.on('finish', () => this.#connections.answered(connection));
+    }
     try {
       await this.#route(request, response);
     } catch (error) {
@@ -167,9 +113,14 @@ export class HttpServer {
   async #route(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { gate, refusals, pagePaths } = this.parts;
     const target = request.url ?? '/';
-    const path = target.split('?', 1)[0] ?? '/';
-    const query = new URLSearchParams(target.slice(path.length));
+    const queryAt = target.indexOf('?');
+    const path = queryAt < 0 ? target : target.slice(0, queryAt);
+    const query = queryAt < 0 ? NO_QUERY : new URLSearchParams(target.slice(queryAt));
     const caller = PROBES.includes(path) ? NOBODY : await gate.admit(request, response, refusals);
+    const call = { request, response, caller, path, query };
+    if (path.startsWith(CACHE_PATH)) {
+      return await (this.#cache ?? (await this.#loadCache())).serve(call, path.slice(CACHE_PATH.length));
+    }
     const file = this.#dashboard[path];
     if (file !== undefined || pagePaths.includes(path)) {
       if (request.method === 'GET' || request.method === 'HEAD') {
@@ -178,18 +129,15 @@ export class HttpServer {
       response.setHeader('allow', 'GET, HEAD');
       throw new HttpError(405, `${request.method} is not offered at ${target}`);
     }
-    if (this.#own === undefined) throw new HttpError(503, 'the node is starting');
-    const call = { request, response, caller, path, query };
-    if (path.startsWith(CACHE_PATH)) return this.#serveKey(call, this.#own);
+    if (this.#own === undefined) throw STARTING;
     return this.#askNode(response, { kind: 'command', command: await readCommand(call), caller });
   }
 
-  async #serveKey(call: HttpCall, own: OwnSide): Promise<void> {
-    if (this.#cache === undefined) {
-      const { CacheRoute } = await import('./cache/route.js');
-      this.#cache ??= new CacheRoute(own, this.parts.config.maxValue);
-    }
-    return this.#cache.serve(call, call.path.slice(CACHE_PATH.length));
+  async #loadCache(): Promise<CacheRoute> {
+    if (this.#own === undefined) throw STARTING;
+    const { CacheRoute } = await import('./cache/route.js');
+    this.#cache ??= new CacheRoute(this.#own, this.parts.config.maxValue);
+    return this.#cache;
   }
 
   async #askNode(response: ServerResponse, request: NodeRequest): Promise<void> {
@@ -197,6 +145,3 @@ export class HttpServer {
     respond(response, await budget.run(() => this.parts.askNode(request)));
   }
 }
-
-/** Identifies a connection. A TLS socket has the same address as the socket below it. */
-const addressOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;

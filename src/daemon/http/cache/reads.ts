@@ -8,11 +8,11 @@ import type { ServerResponse } from 'node:http';
 import { abortable } from '../../../client/base/abort.js';
 import { HengeError } from '../../../client/index.js';
 import { Budget } from '../budget.js';
-import { HttpError, respond, writeHead } from '../respond.js';
+import { HttpError, writeHead } from '../respond.js';
 import { Bodies, type BodyUse, VALUE_BYTES_MAX } from './bodies.js';
 import type { Item } from './item.js';
 import { etagOf, failedOf, MISSING, NOT_MET, type Preconditions } from './preconditions.js';
-import { formatFor, renderAtOnce } from './render.js';
+import { formatFor, type Rendered, renderAtOnce } from './render.js';
 import { SMALL_BYTES_MAX, Transfer } from './transfer.js';
 
 /** Eight of the largest values that are stored in one piece, or a hundred streams of chunks. */
@@ -42,7 +42,7 @@ export class Reads {
     };
     try {
       for (let tries = 0; tries < TRIES_MAX; tries++) {
-        const next = await this.#begin(read, transfer);
+        const next = this.#begin(read, await read.find(), transfer);
         if (next === 'done') return;
         if (typeof next === 'number') await transfer().room.resize(next, transfer().signal);
         else if (await this.#send(read.response, next, transfer())) return;
@@ -57,10 +57,9 @@ export class Reads {
     this.#bodies.close();
   }
 
-  /** Reads the key, and responds unless the body is large. A number is the bytes to wait for. */
-  async #begin(read: Read, transfer: () => Transfer): Promise<Admitted | number | 'done'> {
+  /** Responds unless the body is large. A number is the bytes to wait for. */
+  #begin(read: Read, item: Item | undefined, transfer: () => Transfer): Admitted | number | 'done' {
     const { response, key, preconditions } = read;
-    const item = await read.find();
     if (item === undefined) throw MISSING;
     if (item.storedBytes > VALUE_BYTES_MAX) {
       const why = `the value has ${item.storedBytes} bytes, and at most ${VALUE_BYTES_MAX} are read at once`;
@@ -69,16 +68,23 @@ export class Reads {
     const failed = failedOf(preconditions, item.version);
     if (failed === 'ifMatch') throw NOT_MET;
     const format = formatFor(response.req.headers.accept);
-    response.setHeader('vary', 'accept');
     const etag = etagOf(item.version);
     if (failed === 'ifNoneMatch') {
-      response.writeHead(304, { etag }).end();
+      response.writeHead(304, { vary: 'accept', etag }).end();
       return 'done';
     }
-    const rendered = item.bytes && renderAtOnce(item.encoding, item.bytes, format);
-    if (rendered !== undefined && rendered.body.length <= SMALL_BYTES_MAX) {
-      respond(response.setHeader('etag', etag), { status: 200, type: rendered.type, body: rendered.body });
-      return 'done';
+    let rendered: Rendered | undefined;
+    try {
+      rendered = item.bytes && renderAtOnce(item.encoding, item.bytes, format);
+      if (rendered !== undefined && rendered.body.length <= SMALL_BYTES_MAX) {
+        const { type, body } = rendered;
+        writeHead(response, { status: 200, type, length: body.length }, ['vary', 'accept', 'etag', etag]);
+        response.end(body);
+        return 'done';
+      }
+    } finally {
+      // Errors and large bodies depend on the format too. A header that is set earlier slows down small responses.
+      if (!response.headersSent) response.setHeader('vary', 'accept');
     }
     const { signal, room } = transfer();
     signal.throwIfAborted();
@@ -91,7 +97,7 @@ export class Reads {
     try {
       const { type, length, parts } = await abortable(use.body, transfer.signal);
       transfer.isInTheWay = () => this.#budget.hasWaiters || use.isInTheWay();
-      writeHead(response.setHeader('etag', use.etag), 200, type, length);
+      writeHead(response.setHeader('etag', use.etag), { status: 200, type, length });
       if (response.req.method !== 'HEAD') await transfer.send(response, parts());
       response.end();
       return true;

@@ -10,18 +10,21 @@
  */
 import { HengeError, type HengeErrorCode } from '../../../client/index.js';
 import { OwnClient, type OwnSide } from '../../ipc/own-client.js';
-import { Budget } from '../budget.js';
 import { checkRight, type HttpCall } from '../gate.js';
 import { HttpError } from '../respond.js';
+import { Calls } from './calls.js';
 import { DEADLINE_MS, findItem } from './item.js';
-import { etagOf, preconditionsOf } from './preconditions.js';
+import { etagOf, type Preconditions, preconditionsOf } from './preconditions.js';
 import { Reads } from './reads.js';
 import { Uploads } from './uploads.js';
+import { WarmUp } from './warm-up.js';
 import { applyWrite } from './writes.js';
 
 const METHODS = 'GET, HEAD, PUT, DELETE';
-/** Calls to the data port at a time. Each may bring `--max-value` bytes before any budget can count them. */
-const CALLS_MAX = 8;
+/** Each call to the data port may bring `--max-value` bytes before any budget can count them. */
+const CALLS_BYTES_MAX = 128 * 2 ** 20;
+/** More calls in one write save next to nothing. */
+const CALLS_MAX = 64;
 
 /** All other errors are 503. */
 const STATUSES: Partial<Record<HengeErrorCode, number>> = {
@@ -36,17 +39,20 @@ const STATUSES: Partial<Record<HengeErrorCode, number>> = {
 
 export class CacheRoute {
   readonly #client: OwnClient;
-  readonly #calls = new Budget(CALLS_MAX);
+  readonly #calls: Calls;
+  readonly #warmUp = new WarmUp();
   readonly #reads = new Reads();
   readonly #uploads: Uploads;
 
   constructor(own: OwnSide, valueBytesMax: number) {
     this.#client = new OwnClient(own, { deadlineMs: DEADLINE_MS, largeValues: true });
+    this.#calls = new Calls(Math.min(CALLS_MAX, Math.floor(CALLS_BYTES_MAX / valueBytesMax)));
     this.#uploads = new Uploads(valueBytesMax);
   }
 
   /** `rawKey`: the rest of the path. @throws HttpError */
   async serve(call: HttpCall, rawKey: string): Promise<void> {
+    this.#warmUp.noteRequest();
     try {
       await this.#serve(call, decodeKey(rawKey));
     } catch (error) {
@@ -59,14 +65,15 @@ export class CacheRoute {
     this.#reads.close();
   }
 
-  async #serve({ request, response, caller, query }: HttpCall, key: Buffer): Promise<void> {
+  #serve(call: HttpCall, key: Buffer): Promise<void> {
+    const { request, response, caller, query } = call;
     const method = request.method === 'HEAD' ? 'GET' : request.method;
     if (method !== 'GET' && method !== 'PUT' && method !== 'DELETE') {
       response.setHeader('allow', METHODS);
       throw new HttpError(405, `${request.method} is not offered here; use ${METHODS}`);
     }
     checkRight(caller, method === 'GET' ? 'read' : 'write', key);
-    if ([...query.keys()].some((name) => name !== 'ttl')) {
+    if (query.size > 0 && [...query.keys()].some((name) => name !== 'ttl')) {
       response.setHeader('warning', '299 henge "parameters other than ttl are ignored, and deprecated"');
     }
     if (method === 'PUT' && request.headers['content-range'] !== undefined) {
@@ -79,10 +86,14 @@ export class CacheRoute {
         return this.#reads.serve({ response, key, preconditions, find });
       });
     }
+    return this.#write(call, key, preconditions);
+  }
+
+  async #write({ request, response, query }: HttpCall, key: Buffer, preconditions: Preconditions): Promise<void> {
     const ttl = query.get('ttl') ?? undefined;
     const write = (body?: Buffer) =>
       this.#calls.run(() => this.#client.use((cache) => applyWrite(cache, { key, preconditions, ttl, body })));
-    const version = await (method === 'PUT' ? this.#uploads.receive(request, write) : write());
+    const version = await (request.method === 'PUT' ? this.#uploads.receive(request, write) : write());
     if (version !== undefined) response.setHeader('etag', etagOf(version));
     response.writeHead(204).end();
   }
@@ -90,6 +101,7 @@ export class CacheRoute {
 
 /** Percent-decodes to bytes: `%FF` is the byte 255, which decodeURIComponent would refuse. */
 export function decodeKey(raw: string): Buffer {
+  if (raw !== '' && !raw.includes('%')) return Buffer.from(raw);
   if (/%(?![0-9a-f]{2})/i.test(raw)) throw new HttpError(400, 'the key has a % that two hex digits do not follow');
   const latin1 = Buffer.from(raw, 'utf8').toString('latin1');
   const bytes = latin1.replace(/%([0-9a-f]{2})/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));

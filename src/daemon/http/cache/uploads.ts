@@ -16,6 +16,9 @@ export class Uploads {
   async receive<T>(request: IncomingMessage, store: (body: Buffer) => Promise<T>): Promise<T> {
     const announced = Number(request.headers['content-length'] ?? this.valueBytesMax);
     this.#checkSize(announced);
+    if (announced <= SMALL_BYTES_MAX && 'content-length' in request.headers && !request.destroyed) {
+      return await store(await smallBodyOf(request));
+    }
     // Destroying the request would destroy the socket, and with it the response to a refused body.
     const source: AsyncIterator<Buffer> = request.iterator({ destroyOnReturn: false });
     const chunks: Buffer[] = [];
@@ -45,4 +48,13 @@ export class Uploads {
     if (bytes <= this.valueBytesMax) return;
     throw new HttpError(413, `a value has at most ${this.valueBytesMax} bytes`, 'VALUE_TOO_LARGE');
   }
+}
+
+/** Hot path: events cost less than an iterator. The parser holds the body to its `Content-Length`. */
+function smallBodyOf(request: IncomingMessage): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    const chunks: Buffer[] = [];
+    request.on('data', (chunk: Buffer) => chunks.push(chunk));
+    request.on('end', () => resolve(Buffer.concat(chunks))).on('error', reject);
+  });
 }
