@@ -25,6 +25,7 @@ const ENTRIES = [
   'cli/main',
   'daemon/worker/worker',
   'daemon/http/server-thread',
+  'daemon/http/processes/server-process',
   'daemon/http/cache/render-process',
   'daemon/regions/relay-thread',
 ];

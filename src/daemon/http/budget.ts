@@ -9,23 +9,64 @@ const STANDSTILL_MS_MAX = 30_000;
 /** Waiting requests must leave some of the server's 1,000 connections to probes and scrapes. */
 const WAITING_MAX = 256;
 
+const MIB = 2 ** 20;
+/** The budgets of `/v1/cache`, for a whole node. */
+const CAPACITIES = {
+  /** Bytes: four of the largest values, or 64 with the default `--max-value`. */
+  uploads: 64 * MIB,
+  /** Bytes: eight of the largest values that are stored in one piece, or a hundred streams of chunks. */
+  responses: 128 * MIB,
+  /** Bytes: the largest value that is served. */
+  snapshots: 64 * MIB,
+  /** Bytes of large objects that were converted. */
+  json: 128 * MIB,
+  /** Conversions of large objects. */
+  conversions: 1,
+};
+
+export type BudgetName = keyof typeof CAPACITIES;
+export type Budgets<T = Allowance> = Readonly<Record<BudgetName, T>>;
+
+export function budgetsOf<T>(make: (name: BudgetName, capacity: number) => T): Budgets<T> {
+  const entries = Object.entries(CAPACITIES).map(([name, capacity]) => [name, make(name as BudgetName, capacity)]);
+  return Object.fromEntries(entries);
+}
+
+/** A budget, which may belong to another process. */
+export interface Allowance {
+  readonly hasWaiters: boolean;
+  /** False also if only the other process can tell. */
+  tryTake(units: number): boolean;
+  /** Does not wait in the queue. */
+  takeIfFree(units: number): Promise<boolean>;
+  take(units: number, signal?: AbortSignal): Promise<void>;
+  release(units: number): void;
+}
+
 interface Waiter {
   readonly units: number;
   readonly admit: () => void;
 }
 
-export class Budget {
+export class Budget implements Allowance {
   #free: number;
   readonly #waiting = new Set<Waiter>();
   /** How often the first request of the queue was admitted. */
   #advances = 0;
 
-  constructor(capacity: number) {
+  constructor(private capacity: number) {
     this.#free = capacity;
   }
 
   get hasWaiters(): boolean {
     return this.#waiting.size > 0;
+  }
+
+  /** Units that are taken beyond a smaller capacity stay taken. */
+  resize(capacity: number): void {
+    const more = capacity - this.capacity;
+    this.capacity = capacity;
+    this.release(more);
   }
 
   /** Holds one unit during the work. @throws like take() */
@@ -42,6 +83,10 @@ export class Budget {
     if (units > this.#free) return false;
     this.#free -= units;
     return true;
+  }
+
+  async takeIfFree(units: number): Promise<boolean> {
+    return this.tryTake(units);
   }
 
   /** @throws HttpError 503 if the queue is full or stands still; the signal's reason */
@@ -73,7 +118,7 @@ export class Budget {
     this.#free += units;
     let isFirst = true;
     for (const waiter of this.#waiting) {
-      if (this.#free === 0) return;
+      if (this.#free <= 0) return;
       if (this.tryTake(waiter.units)) waiter.admit();
       else isFirst = false;
       if (isFirst) this.#advances++;
@@ -85,12 +130,20 @@ export class Budget {
 export class Reservation {
   #units = 0;
 
-  constructor(private readonly budget: Budget) {}
+  constructor(private readonly budget: Allowance) {}
 
-  /** False: there is no room, and nothing has changed. */
+  /** False: there is no room at hand, and nothing has changed. */
   tryResize(units: number): boolean {
     if (units < this.#units) this.budget.release(this.#units - units);
     else if (!this.budget.tryTake(units - this.#units)) return false;
+    this.#units = units;
+    return true;
+  }
+
+  /** Like tryResize(), but also asks the budget's process. */
+  async resizeIfFree(units: number): Promise<boolean> {
+    if (this.tryResize(units)) return true;
+    if (!(await this.budget.takeIfFree(units - this.#units))) return false;
     this.#units = units;
     return true;
   }

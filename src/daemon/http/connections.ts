@@ -27,29 +27,33 @@ export class Connections {
   readonly #all = new Set<Connection>();
   readonly #byAddress = new Map<string, Connection>();
   readonly #bySocket = new WeakMap<Socket, Connection>();
-  readonly #spareTimer = setInterval(() => this.spareDescriptors(), SPARE_LOOK_MS).unref();
+  readonly #spareTimer = setInterval(() => this.#spareDescriptors(), SPARE_LOOK_MS).unref();
   /** Set while the server closes. */
   #onEmpty: (() => void) | undefined;
 
-  constructor(private readonly refusals: HttpRefusals) {}
+  constructor(
+    private readonly refusals: HttpRefusals,
+    private readonly onRemoved: () => void,
+  ) {}
 
   get size(): number {
     return this.#all.size;
   }
 
-  add(socket: Socket): Connection {
+  add(socket: Socket): void {
     const connection = { socket, address: addressOf(socket), asking: 0 };
     this.#all.add(connection);
     this.#byAddress.set(connection.address, connection);
     this.#bySocket.set(socket, connection);
     socket.once('close', () => this.remove(connection));
-    return connection;
+    this.#spareDescriptors();
   }
 
   /** Leaves the socket open. */
   remove(connection: Connection): void {
     if (!this.#all.delete(connection)) return;
     if (this.#byAddress.get(connection.address) === connection) this.#byAddress.delete(connection.address);
+    this.onRemoved();
     if (this.#all.size === 0) this.#onEmpty?.();
   }
 
@@ -71,7 +75,7 @@ export class Connections {
   }
 
   /** Closes the oldest connections while the process is short of file descriptors. */
-  spareDescriptors(): void {
+  #spareDescriptors(): void {
     for (;;) {
       const { limit, free } = loadAddon().descriptors(SPARE_DESCRIPTORS_MAX);
       if (free >= Math.min(SPARE_DESCRIPTORS_MAX, limit / 4)) return;

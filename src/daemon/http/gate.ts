@@ -32,7 +32,7 @@ export interface Caller extends Entitled {
   readonly address: string;
 }
 
-type Users = Pick<Authenticator, 'login'>;
+export type Users = Pick<Authenticator, 'login'>;
 
 /** The last request of a connection that was admitted. */
 interface Admitted {

@@ -29,6 +29,10 @@ export type ToHttp =
 export type FromHttp =
   | { readonly kind: 'listening'; readonly port: number }
   | { readonly kind: 'request'; readonly id: number; readonly request: NodeRequest }
+  | Report;
+
+/** For the log and the metrics. */
+export type Report =
   | { readonly kind: 'log'; readonly level: 'warn' | 'error'; readonly fields: object; readonly text: string }
   | { readonly kind: 'handshake' | 'certificate' | 'dropped'; readonly address: string; readonly reason: string }
   | { readonly kind: 'descriptors'; readonly count: number; readonly limit: number };

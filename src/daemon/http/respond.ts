@@ -18,7 +18,7 @@ export class HttpError extends Error {
   constructor(
     readonly status: number,
     message: string,
-    readonly code?: string,
+    readonly code?: string | undefined,
   ) {
     super(message);
   }

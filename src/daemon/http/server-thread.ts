@@ -5,53 +5,48 @@
  * the first request for `/v1/cache`.
  */
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import type { ProblemLog } from '../log/log.js';
-import type { HttpRefusals } from '../log/refused-connections.js';
-import { Gate } from './gate.js';
+import { Budget } from './budget.js';
+import { CONNECTIONS_MAX } from './connections.js';
 import type { FromHttp, HttpBoot, NodeRequest, ToHttp } from './messages.js';
+import { Pool } from './processes/pool.js';
+import { reportersOf } from './reports.js';
 import type { Reply } from './respond.js';
-import { HttpServer } from './server.js';
+import { PROBES } from './server.js';
 
 async function run(boot: HttpBoot, parent: MessagePort): Promise<void> {
   const tell = (message: FromHttp): void => parent.postMessage(message);
-  const log: ProblemLog = {
-    warn: (fields, text) => tell({ kind: 'log', level: 'warn', fields, text }),
-    error: (fields, text) => tell({ kind: 'log', level: 'error', fields, text }),
-  };
-  const refusals: HttpRefusals = {
-    handshake: (address, reason) => tell({ kind: 'handshake', address, reason }),
-    certificate: (address, reason) => tell({ kind: 'certificate', address, reason }),
-    dropped: (address, reason) => tell({ kind: 'dropped', address, reason }),
-    descriptors: (count, limit) => tell({ kind: 'descriptors', count, limit }),
-  };
+  const { log } = reportersOf(tell);
   const waiting = new Map<number, (reply: Reply) => void>();
   let lastId = 0;
-  const askNode = (request: NodeRequest): Promise<Reply> =>
+  const send = (request: NodeRequest): Promise<Reply> =>
     new Promise((resolve) => {
       waiting.set(++lastId, resolve);
       tell({ kind: 'request', id: lastId, request });
     });
+  // Requests stay at the main thread if their callers hang up. Probes do not wait for the others.
+  const asking = { probes: new Budget(CONNECTIONS_MAX), others: new Budget(CONNECTIONS_MAX) };
+  const askNode = (request: NodeRequest): Promise<Reply> =>
+    asking[request.kind === 'page' && PROBES.includes(request.path) ? 'probes' : 'others'].run(() => send(request));
 
   const file = boot.config.users;
   const users =
     file === undefined ? undefined : new (await import('../auth/authenticator.js')).Authenticator(file, '', log);
-  const gate = new Gate(boot.config, users);
-  if (users !== undefined) users.onChanged = () => gate.forget();
-  const server = new HttpServer({ ...boot, gate, log, refusals, askNode });
-  tell({ kind: 'listening', port: await server.listen() });
+  const pool = new Pool(boot, { users, askNode, report: tell });
+  if (users !== undefined) users.onChanged = () => pool.usersChanged();
+  tell({ kind: 'listening', port: await pool.listen() });
 
   parent.on('message', (message: ToHttp) => {
     switch (message.kind) {
       case 'started':
-        return server.begin(message.own);
+        return pool.begin(message.own);
       case 'certificates':
-        return server.renew?.(message.pems);
+        return pool.renewCertificates(message.pems);
       case 'reply':
         waiting.get(message.id)?.(message.reply);
         return waiting.delete(message.id);
       case 'close':
         // Ends only this thread.
-        return server.close().then(() => process.exit(0));
+        return pool.close().then(() => process.exit(0));
     }
   });
 }

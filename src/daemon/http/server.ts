@@ -1,5 +1,5 @@
 /**
- * A node's HTTP server, on a thread of its own (port.ts): connections, their limits, and the routes.
+ * An HTTP server of a node, in the HTTP thread (port.ts) or a further process (processes/pool.ts): its routes.
  *
  * It serves `/v1/cache` and the dashboard's files itself, and asks the main thread for all that needs the node's state.
  */
@@ -9,69 +9,100 @@ import type { AddressInfo, Socket } from 'node:net';
 import type { OwnSide } from '../ipc/own-client.js';
 import type { ProblemLog } from '../log/log.js';
 import type { HttpRefusals } from '../log/refused-connections.js';
-import { Budget } from './budget.js';
+import type { Budget, Budgets } from './budget.js';
 import type { CacheRoute } from './cache/route.js';
-import { CONNECTIONS_MAX, Connections } from './connections.js';
+import { type Connection, Connections } from './connections.js';
 import { readDashboard } from './dashboard.js';
 import type { Caller, Gate } from './gate.js';
 import type { HttpBoot, NodeRequest } from './messages.js';
 import { readCommand } from './operator.js';
 import { SingleRequest } from './request.js';
 import { errorReply, HttpError, type Reply, respond } from './respond.js';
-import { type Pems, serveTls } from './tls.js';
+import { onFirstByte, TlsLayer } from './tls.js';
 
 const CACHE_PATH = '/v1/cache/';
 const HEADERS_MS_MAX = 10_000;
 /** Enough for a value of 16 MiB over a slow line. */
 const REQUEST_MS_MAX = 60_000;
 const KEEPALIVE_MS = 30_000;
+/** Node keeps an idle connection this much longer than it announces. */
+const KEEPALIVE_GRACE_MS = 1_000;
 
 /** Pages that need no user, since probes have no passwords. */
-const PROBES: readonly string[] = ['/livez', '/readyz'];
+export const PROBES: readonly string[] = ['/livez', '/readyz'];
 const NOBODY: Caller = { roles: [], prefixes: [], address: '' };
 const NO_QUERY = new URLSearchParams();
 const STARTING = new HttpError(503, 'the node is starting');
 
 interface ServerParts extends HttpBoot {
   readonly gate: Gate;
+  readonly calls: Budget;
+  readonly budgets: Budgets;
+  readonly siblings: Siblings;
   readonly log: ProblemLog;
   readonly refusals: HttpRefusals;
   readonly askNode: (request: NodeRequest) => Promise<Reply>;
 }
 
+/** The other servers of the port (processes/pool.ts). */
+export interface Siblings {
+  /** The connections that this server should give to them. */
+  readonly surplus: number;
+  /** The connection has a request for `/v1/cache`. */
+  noteUse(connection: Connection): void;
+  /** The connection has no TLS, and its last request was answered. */
+  offerIdle(connection: Connection): void;
+  /** A connection has ended, or left. */
+  removed?(): void;
+}
+
 export class HttpServer {
+  readonly connections: Connections;
+  /** Undefined without TLS. */
+  readonly tls: TlsLayer | undefined;
   readonly #server: Server;
-  readonly #connections: Connections;
-  /** Replaces the certificates. Undefined without TLS. */
-  readonly renew: ((pems: Pems) => void) | undefined;
+  /** Lets Node read requests from a socket. */
+  readonly #speakHttp: (socket: Socket) => void;
   readonly #dashboard = readDashboard();
-  /** Requests at the main thread, which stay there if their callers hang up. Probes do not wait for the others. */
-  readonly #asking = { probes: new Budget(CONNECTIONS_MAX), others: new Budget(CONNECTIONS_MAX) };
   /** Undefined while the node starts. */
   #own: OwnSide | undefined;
   #cache: CacheRoute | undefined;
 
   constructor(private readonly parts: ServerParts) {
-    this.#connections = new Connections(parts.refusals);
+    this.connections = new Connections(parts.refusals, () => parts.siblings.removed?.());
     const limits = { headersTimeout: HEADERS_MS_MAX, requestTimeout: REQUEST_MS_MAX, keepAliveTimeout: KEEPALIVE_MS };
     const options = { ...limits, IncomingMessage: SingleRequest };
     this.#server = createServer(options, (request, response) => void this.#serve(request, response));
     this.#server.on('upgrade', (_, socket) => socket.destroy());
-    this.renew = parts.pems && serveTls(this.#server, parts.pems, parts.config.tlsClientAuth);
-    this.#server.on('connection', (socket) => this.#admit(socket));
+    const [speakHttp] = this.#server.listeners('connection') as [(socket: Socket) => void];
+    this.#server.removeListener('connection', speakHttp);
+    this.#speakHttp = speakHttp.bind(this.#server);
+    this.tls = parts.pems && new TlsLayer(parts.pems, parts.config.tlsClientAuth, this.#speakHttp);
   }
 
-  /** Adds a connection, and closes another one if there are too many. */
-  #admit(socket: Socket): void {
-    this.#connections.add(socket);
-    if (this.#connections.size > CONNECTIONS_MAX) this.#connections.closeOldest();
-    this.#connections.spareDescriptors();
-  }
-
-  /** Resolves to the port. */
-  async listen(): Promise<number> {
+  /** Resolves to the port. `accept` gets each new connection before anything is read from it. */
+  async listen(accept: (socket: Socket) => void): Promise<number> {
+    this.#server.on('connection', accept);
     await once(this.#server.listen({ ...this.parts.config.http, exclusive: true }), 'listening');
     return (this.#server.address() as AddressInfo).port;
+  }
+
+  /** In place of listen(), for a server that only adopts connections. */
+  async standBy(): Promise<void> {
+    // Node checks the timeouts of headers and requests from this event on.
+    this.#server.emit('listening');
+    await this.#loadCache();
+  }
+
+  /** Serves a new connection, or one that another server has left between two requests. */
+  adopt(socket: Socket, isNew: boolean): void {
+    // As for every socket that Node's HTTP server accepts itself.
+    socket.allowHalfOpen = true;
+    // Node would give an idle connection only the time for a request's headers.
+    if (!isNew) onFirstByte(socket, KEEPALIVE_MS + KEEPALIVE_GRACE_MS, () => this.#speakHttp(socket));
+    else if (this.tls === undefined) this.#speakHttp(socket);
+    else this.tls.accept(socket);
+    this.connections.add(socket);
   }
 
   /** The workers serve: all paths are available from now on. */
@@ -82,21 +113,29 @@ export class HttpServer {
   /** Answers the requests in flight, and closes all connections. */
   async close(): Promise<void> {
     this.#server.close();
-    await this.#connections.close();
+    await this.connections.close();
     this.#cache?.close();
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const connection = this.#connections.of(request.socket);
+    const connection = this.connections.of(request.socket);
     if (connection !== undefined) {
       connection.asking++;
-      response.on('finish', () => this.#connections.answered(connection));
+      response.on('finish', () => this.#onAnswered(connection, request));
+      if (request.url?.startsWith(CACHE_PATH)) this.parts.siblings.noteUse(connection);
     }
     try {
       await this.#route(request, response);
     } catch (error) {
       this.#fail(request, response, error);
     }
+  }
+
+  #onAnswered(connection: Connection, { socket }: IncomingMessage): void {
+    const { siblings } = this.parts;
+    this.connections.answered(connection);
+    // Node is done with the request only after some ticks.
+    if (siblings.surplus > 0 && socket === connection.socket) setImmediate(() => siblings.offerIdle(connection));
   }
 
   #fail({ socket, method, complete }: IncomingMessage, response: ServerResponse, error: unknown): void {
@@ -136,12 +175,12 @@ export class HttpServer {
   async #loadCache(): Promise<CacheRoute> {
     if (this.#own === undefined) throw STARTING;
     const { CacheRoute } = await import('./cache/route.js');
-    this.#cache ??= new CacheRoute(this.#own, this.parts.config.maxValue);
+    const { config, calls, budgets } = this.parts;
+    this.#cache ??= new CacheRoute(this.#own, { valueBytesMax: config.maxValue, calls, budgets });
     return this.#cache;
   }
 
   async #askNode(response: ServerResponse, request: NodeRequest): Promise<void> {
-    const budget = request.caller === NOBODY ? this.#asking.probes : this.#asking.others;
-    respond(response, await budget.run(() => this.parts.askNode(request)));
+    respond(response, await this.parts.askNode(request));
   }
 }

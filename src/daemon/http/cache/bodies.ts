@@ -8,7 +8,7 @@
  */
 import { isDeflate } from '../../../client/codec/compression.js';
 import { decompressed } from '../../../client/large/read-stream.js';
-import { Budget, Reservation } from '../budget.js';
+import { type Budgets, Reservation } from '../budget.js';
 import { HttpError } from '../respond.js';
 import type { Item, Parts } from './item.js';
 import { isCompressed, type Rendered, verbatimType } from './render.js';
@@ -17,7 +17,6 @@ import { type Body, Renderer, type WantedItem } from './renderer.js';
 const MIB = 2 ** 20;
 /** The largest value that is served, stored or inflated. Clients inflate no more either. */
 export const VALUE_BYTES_MAX = 64 * MIB;
-const JSON_BYTES_MAX = 128 * MIB;
 /** A larger JSON counts as this much. So there is one of them at a time, and smaller ones have room beside it. */
 const JSON_WEIGHT_MAX = 96 * MIB;
 /** A first guess of the JSON's bytes for each stored byte. */
@@ -39,9 +38,11 @@ interface Shared extends BodyUse {
 
 export class Bodies {
   readonly #shared = new Map<string, Shared>();
-  readonly #snapshots = new Budget(VALUE_BYTES_MAX);
-  readonly #json = new Budget(JSON_BYTES_MAX);
-  readonly #renderer = new Renderer();
+  readonly #renderer: Renderer;
+
+  constructor(private readonly budgets: Budgets) {
+    this.#renderer = new Renderer(budgets.conversions);
+  }
 
   /** Reserves the reader's memory in `room`. If that is not free, returns the bytes to wait for. */
   open(key: Buffer, item: WantedItem, rendered: Rendered | undefined, room: Reservation): BodyUse | number {
@@ -75,7 +76,7 @@ export class Bodies {
       return { body, readers: 0, isInTheWay: () => false, close: () => held.release() };
     }
     const type = verbatimType(item.encoding, item.bytes);
-    const room = new Reservation(type === undefined ? this.#json : this.#snapshots);
+    const room = new Reservation(type === undefined ? this.budgets.json : this.budgets.snapshots);
     const unwanted = new AbortController();
     const body = type === undefined ? this.#render(item, room, unwanted.signal) : streamOf(item, type, room);
     const release = (): void => {
@@ -86,7 +87,7 @@ export class Bodies {
       unwanted.abort();
       body.then(release, release);
     };
-    return { body, readers: 0, isInTheWay: () => type === undefined && this.#json.hasWaiters, close };
+    return { body, readers: 0, isInTheWay: () => type === undefined && this.budgets.json.hasWaiters, close };
   }
 
   /** Only rendering tells the size. A result without room is dropped, and made again when its room is reserved. */
@@ -95,8 +96,8 @@ export class Bodies {
       await room.resize(Math.min(bytes, JSON_WEIGHT_MAX), signal);
       return this.#renderer.render(item, signal);
     };
-    const first = await renderWithin(JSON_GROWTH * item.storedBytes).then((body) =>
-      room.tryResize(Math.min(body.length, JSON_WEIGHT_MAX)) ? body : body.length,
+    const first = await renderWithin(JSON_GROWTH * item.storedBytes).then(async (body) =>
+      (await room.resizeIfFree(Math.min(body.length, JSON_WEIGHT_MAX))) ? body : body.length,
     );
     return typeof first === 'number' ? renderWithin(first) : first;
   }
@@ -108,7 +109,7 @@ function windowBytesOf({ encoding, windowBytes }: Item): number {
 }
 
 async function streamOf(item: Item, type: string, snapshotRoom: Reservation): Promise<Body> {
-  const hasSnapshot = item.bytes === undefined && snapshotRoom.tryResize(item.storedBytes);
+  const hasSnapshot = item.bytes === undefined && (await snapshotRoom.resizeIfFree(item.storedBytes));
   const stored = hasSnapshot ? await snapshotOf(item.parts()) : item.parts;
   if (!isCompressed(item.encoding)) return { type, length: item.storedBytes, parts: stored };
   const parts = (): Parts => decompressed(isDeflate(item.encoding), stored());

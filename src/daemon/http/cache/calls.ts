@@ -4,25 +4,22 @@
  * The client writes at the end of each tick, and every HTTP request has a tick of its own. Without the wait for the end
  * of the turn, each request would cost a write here, and a wake-up, a read and a write in a worker.
  */
-import { Budget } from '../budget.js';
+import type { Budget } from '../budget.js';
 
 export class Calls {
-  readonly #budget: Budget;
   #endOfTurn: Promise<void> | undefined;
 
-  constructor(callsMax: number) {
-    this.#budget = new Budget(callsMax);
-  }
+  constructor(private readonly budget: Budget) {}
 
   /** Hot path: one immediate for each turn. @throws like Budget.take() */
   async run<T>(call: () => Promise<T>): Promise<T> {
-    if (!this.#budget.tryTake(1)) await this.#budget.take(1);
+    if (!this.budget.tryTake(1)) await this.budget.take(1);
     try {
       this.#endOfTurn ??= this.#awaitTurn();
       await this.#endOfTurn;
       return await call();
     } finally {
-      this.#budget.release(1);
+      this.budget.release(1);
     }
   }
 

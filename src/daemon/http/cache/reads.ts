@@ -7,7 +7,7 @@
 import type { ServerResponse } from 'node:http';
 import { abortable } from '../../../client/base/abort.js';
 import { HengeError } from '../../../client/index.js';
-import { Budget } from '../budget.js';
+import type { Allowance, Budgets } from '../budget.js';
 import { HttpError, writeHead } from '../respond.js';
 import { Bodies, type BodyUse, VALUE_BYTES_MAX } from './bodies.js';
 import type { Item } from './item.js';
@@ -15,8 +15,6 @@ import { etagOf, failedOf, MISSING, NOT_MET, type Preconditions } from './precon
 import { formatFor, type Rendered, renderAtOnce } from './render.js';
 import { SMALL_BYTES_MAX, Transfer } from './transfer.js';
 
-/** Eight of the largest values that are stored in one piece, or a hundred streams of chunks. */
-const RESPONSES_BYTES_MAX = 128 * 2 ** 20;
 /** Each try after the second means that a write has replaced the value meanwhile. */
 const TRIES_MAX = 16;
 
@@ -30,8 +28,13 @@ interface Read {
 type Admitted = BodyUse & { readonly etag: string };
 
 export class Reads {
-  readonly #budget = new Budget(RESPONSES_BYTES_MAX);
-  readonly #bodies = new Bodies();
+  readonly #budget: Allowance;
+  readonly #bodies: Bodies;
+
+  constructor(budgets: Budgets) {
+    this.#budget = budgets.responses;
+    this.#bodies = new Bodies(budgets);
+  }
 
   /** @throws HttpError, HengeError */
   async serve(read: Read): Promise<void> {

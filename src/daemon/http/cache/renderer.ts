@@ -6,7 +6,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { on } from 'node:events';
 import { HengeError } from '../../../client/index.js';
-import { Budget } from '../budget.js';
+import type { Allowance } from '../budget.js';
 import { HttpError } from '../respond.js';
 import type { Item, Parts } from './item.js';
 import type { ObjectFormat } from './render.js';
@@ -28,13 +28,14 @@ export interface Body {
 export type WantedItem = Item & { readonly format: ObjectFormat };
 
 export class Renderer {
-  readonly #turns = new Budget(1);
   #child: ChildProcess | undefined;
   #idle: NodeJS.Timeout | undefined;
 
+  constructor(private readonly turns: Allowance) {}
+
   /** @throws HengeError, HttpError 503, or the signal's reason */
   async render(item: WantedItem, signal: AbortSignal): Promise<Body> {
-    await this.#turns.take(1, signal);
+    await this.turns.take(1, signal);
     clearTimeout(this.#idle);
     try {
       this.#child ??= this.#start();
@@ -47,7 +48,7 @@ export class Renderer {
       throw error;
     } finally {
       this.#idle = setTimeout(() => this.close(), IDLE_MS_MAX).unref();
-      this.#turns.release(1);
+      this.turns.release(1);
     }
   }
 

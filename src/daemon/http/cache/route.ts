@@ -10,6 +10,7 @@
  */
 import { HengeError, type HengeErrorCode } from '../../../client/index.js';
 import { OwnClient, type OwnSide } from '../../ipc/own-client.js';
+import type { Budget, Budgets } from '../budget.js';
 import { checkRight, type HttpCall } from '../gate.js';
 import { HttpError } from '../respond.js';
 import { Calls } from './calls.js';
@@ -21,10 +22,6 @@ import { WarmUp } from './warm-up.js';
 import { applyWrite } from './writes.js';
 
 const METHODS = 'GET, HEAD, PUT, DELETE';
-/** Each call to the data port may bring `--max-value` bytes before any budget can count them. */
-const CALLS_BYTES_MAX = 128 * 2 ** 20;
-/** More calls in one write save next to nothing. */
-const CALLS_MAX = 64;
 
 /** All other errors are 503. */
 const STATUSES: Partial<Record<HengeErrorCode, number>> = {
@@ -37,17 +34,25 @@ const STATUSES: Partial<Record<HengeErrorCode, number>> = {
   OUT_OF_MEMORY: 507,
 };
 
+interface Limits {
+  readonly valueBytesMax: number;
+  /** Calls to the data port at a time. */
+  readonly calls: Budget;
+  readonly budgets: Budgets;
+}
+
 export class CacheRoute {
   readonly #client: OwnClient;
   readonly #calls: Calls;
   readonly #warmUp = new WarmUp();
-  readonly #reads = new Reads();
+  readonly #reads: Reads;
   readonly #uploads: Uploads;
 
-  constructor(own: OwnSide, valueBytesMax: number) {
+  constructor(own: OwnSide, { valueBytesMax, calls, budgets }: Limits) {
     this.#client = new OwnClient(own, { deadlineMs: DEADLINE_MS, largeValues: true });
-    this.#calls = new Calls(Math.min(CALLS_MAX, Math.floor(CALLS_BYTES_MAX / valueBytesMax)));
-    this.#uploads = new Uploads(valueBytesMax);
+    this.#calls = new Calls(calls);
+    this.#reads = new Reads(budgets);
+    this.#uploads = new Uploads(budgets.uploads, valueBytesMax);
   }
 
   /** `rawKey`: the rest of the path. @throws HttpError */

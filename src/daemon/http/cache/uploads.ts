@@ -1,16 +1,14 @@
 /** Receives the bodies of PUT requests within a budget of bytes. A body that must wait stays in its socket. */
 import type { IncomingMessage } from 'node:http';
-import { Budget } from '../budget.js';
+import type { Allowance } from '../budget.js';
 import { HttpError } from '../respond.js';
 import { SMALL_BYTES_MAX, Transfer } from './transfer.js';
 
-/** Four of the largest values, or 64 with the default `--max-value`. */
-const UPLOADS_BYTES_MAX = 64 * 2 ** 20;
-
 export class Uploads {
-  readonly #budget = new Budget(UPLOADS_BYTES_MAX);
-
-  constructor(private readonly valueBytesMax: number) {}
+  constructor(
+    private readonly budget: Allowance,
+    private readonly valueBytesMax: number,
+  ) {}
 
   /** The body counts against the budget until it is stored. @throws HttpError */
   async receive<T>(request: IncomingMessage, store: (body: Buffer) => Promise<T>): Promise<T> {
@@ -30,7 +28,7 @@ export class Uploads {
         if (done) return await store(large?.whole?.subarray(0, bytes) ?? Buffer.concat(chunks));
         this.#checkSize(bytes + value.length);
         if (large === undefined && bytes + value.length > SMALL_BYTES_MAX) {
-          large = { transfer: new Transfer(request.socket, this.#budget) };
+          large = { transfer: new Transfer(request.socket, this.budget) };
           await large.transfer.room.resize(announced, large.transfer.signal);
           large.whole = Buffer.concat(chunks.splice(0), announced);
         }
