@@ -138,17 +138,21 @@ test('all processes share the limit on wrong passwords, the users, the certifica
   const files = authority.issue('a');
   await using node = await start(folder.path, `--users=${file}`, ...authority.wordsFor(files));
   await saturate(node, 2);
-  const secure = () => new TlsAgent({ keepAlive: true, ca: readFileSync(authority.file) });
+  const secure = { keepAlive: true, ca: readFileSync(authority.file) };
   const socketOf = ({ sockets }: Caller) => [...sockets][0] as TLSSocket;
 
-  const agent = secure();
+  const agent = new TlsAgent(secure);
   const first = await callerIn(node, 'primary', agent);
   await once(socketOf(first).destroy(), 'close');
   const further = await callerIn(node, 'further', agent);
   expect(socketOf(further).isSessionReused()).toBe(true);
 
   authority.issue('a');
-  const serial = async () => socketOf(await callerIn(node, 'further', secure())).getPeerCertificate().serialNumber;
+  const serial = async (): Promise<string> => {
+    // A resumed session shows no certificate.
+    const caller = await callerIn(node, 'further', new TlsAgent({ ...secure, maxCachedSessions: 0 }));
+    return socketOf(caller).getPeerCertificate().serialNumber;
+  };
   await expect.poll(serial).toBe(serialOf(files));
 
   const callers = [further, await callerIn(node, 'primary')];
