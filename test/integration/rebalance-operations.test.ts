@@ -1,7 +1,7 @@
 /** How operators control a change of members, and how nodes drain when they stop. */
 // @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { Henge } from '../../src/client/index.js';
 import type { MemberRecord, RebalanceStatus } from '../../src/cluster/index.js';
 import { TestCluster } from '../support/cluster.js';
@@ -97,6 +97,19 @@ describe('a change', { timeout: TIMEOUT_MS }, () => {
     expect(await statusOf(cluster.node('c'))).toMatchObject({ state: 'idle', next: null, slotsTotal: 0 });
     expect(await membersOf()).toBe('abc');
     expect(await missing()).toBe(0);
+  });
+
+  test('shows in the metrics which node leads the slots that were handed over', async () => {
+    await filled('ab', '--rebalance-rate', SLOW);
+    await cluster.startNode('c');
+    await vi.waitFor(async () => expect((await client.stats('c')).slots).toBeGreaterThan(0), 20_000);
+    await tell(cluster.node('a'), 'pause');
+    await vi.waitFor(async () => {
+      for (const name of 'abc') {
+        const metrics = await (await fetch(`${cluster.node(name).http}/metrics`)).text();
+        expect(Number(/^henge_slots\b.* (\d+)$/m.exec(metrics)?.[1])).toBe((await client.stats(name)).slots);
+      }
+    }, 10_000);
   });
 
   test('keeps to the given rate, which may change meanwhile', async () => {

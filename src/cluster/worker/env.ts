@@ -26,6 +26,8 @@ export interface ClusterReport
   readonly loneWriteEpoch?: number;
   /** Slots led here whose older items are hidden (recovery.ts). */
   readonly hiddenSlots: number;
+  /** Slots that this node leads. During a rebalance the topology does not tell. */
+  readonly ledSlots?: number;
   readonly clocks: ClockReport;
   /** Why members that this node needs cannot be reached. */
   readonly brokenLinks: readonly string[];

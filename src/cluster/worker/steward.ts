@@ -249,7 +249,8 @@ export class Steward {
     const { brokenLinks, unreachable, linked } = this.peers;
     const links = { brokenLinks, unreachable, lostPeers };
     const moving = { ...this.#catchUp.moving(survey), droppedItems: this.#dropped.items };
-    this.env.report({ ...standing, handOvers, ...moving, clocks: this.clocks.report(linked), ...links });
+    const ledSlots = countSlots(eitherBits(survey.sets.led, survey.sets.inState(SlotState.TAKING_OVER)));
+    this.env.report({ ...standing, handOvers, ledSlots, ...moving, clocks: this.clocks.report(linked), ...links });
   }
 
   #lostPeers({ members }: TopologyView): readonly string[] {

@@ -145,7 +145,11 @@ const METRICS: readonly MetricRow[] = [
     'peer',
   ],
   ['henge_hand_over_slots', 'Slots that this node still has to hand over or settle', 'handOvers'],
-  ['henge_slots', 'Slots this node leads', 'slotsLed'],
+  [
+    'henge_slots',
+    'Slots this node leads',
+    ({ copies, topology, slotsLed }) => (topology.next === undefined ? slotsLed : (copies.ledSlots ?? slotsLed)),
+  ],
   [
     'henge_load_requests_per_second',
     'Requests that this node ran in the last 15 seconds, per second; without those that it forwarded',
