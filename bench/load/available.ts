@@ -1,4 +1,6 @@
-/** The clients of Redis Cluster, set up to fail as few calls as they can within the deadline that Henge's calls have. */
+/**
+ * The clients of Redis Cluster, set up to fail as few calls as they can within the deadline that Henge's calls have.
+ */
 import { once } from 'node:events';
 import type { Redis } from 'ioredis';
 
@@ -13,8 +15,10 @@ const SILENCE_MS = 500;
 const REFRESH_MS = 1_000;
 
 export const AVAILABLE_SETTINGS =
-  `Every call has ${DEADLINE_MS} ms. Henge's client has its defaults. Around each peer's client the harness repeats a ` +
-  `failed call after ${RETRY_MS} ms, and an unanswered read every ${HEDGE_MS} ms. ioredis: scaleReads to any connected ` +
+  `Every call has ${DEADLINE_MS} ms. Henge's client has its defaults. ` +
+  `Around each peer's client the harness repeats a ` +
+  `failed call after ${RETRY_MS} ms, and an unanswered read every ` +
+  `${HEDGE_MS} ms. ioredis: scaleReads to any connected ` +
   `copy, slotsRefreshTimeout ${SILENCE_MS}, slotsRefreshInterval ${REFRESH_MS}. node-redis: ` +
   `useReplicas, disableOfflineQueue, topologyRefreshOnReconnectionAttemptStrategy ${HEDGE_MS}. GLIDE: readFrom ` +
   `allNodes, periodicChecks every ${REFRESH_MS / 1_000} s`;

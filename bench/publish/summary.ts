@@ -47,7 +47,8 @@ export function renderSummary(report: Report): string {
     table(['case', 'Henge', 'best peer', 'result'], [...singleKill(report), ...shown.map(rowOf)]),
     bullets(CONDITIONS.flatMap((name) => (name in report.settings ? [`${name}: ${report.settings[name]}.`] : []))),
     `${headline}\nMeasured by \`${printable(report.command).replaceAll('`', "'")}\` on ${cores} cores of ` +
-      `${plain(cpu)}${isMerged(report) ? ', with some parts from a later run' : ''}; [all cases and the method](docs/reference/performance.md).`,
+      `${plain(cpu)}${isMerged(report) ? ', with some parts from a later run' : ''}; ` +
+      `[all cases and the method](docs/reference/performance.md).`,
   );
 }
 

@@ -2,8 +2,8 @@
 //
 // Finding them takes a pass over all regions, and a store has up to 65,536. So one pass serves several victims, as many
 // as keep the cost at REGIONS_PER_LOOKUP regions each. The oldest regions stay the oldest, since a region that is
-// sealed later is newer. Dead bytes that arise after the pass are seen by the next one, a thousandth of the memory later.
-// Entries are checked against the pool when they are used, so other workers may take regions or die at any time.
+// sealed later is newer. Dead bytes that arise after the pass are seen by the next one, a thousandth of the memory
+// later. Entries are checked against the pool when they are used, so other workers may take regions or die at any time.
 #pragma once
 
 #include <utility>

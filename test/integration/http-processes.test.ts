@@ -62,7 +62,9 @@ async function start(folder: string, ...words: string[]): Promise<TestDaemon> {
   return node;
 }
 
-/** Keeps the node busy until `servers` processes have each given `count` responses. Resolves to the counts by process. */
+/**
+ * Keeps the node busy until `servers` processes have each given `count` responses. Resolves to the counts by process.
+ */
 async function saturate(node: TestDaemon, servers: number, count = 1): Promise<Map<number, number>> {
   const counts = new Map<number, number>();
   const callers = Array.from({ length: 12 }, () => new Caller(node));

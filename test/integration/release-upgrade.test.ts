@@ -92,8 +92,8 @@ describe.for(RELEASES)('a cluster of $name', (release) => {
       await cluster.settles();
       const drain = () => cluster.command(build, 'drain', leaving);
       let { status, stderr } = await drain();
-      // A released command gives up if one request for the topology fails, as when it meets the node that ends. The drain
-      // goes on, and an operator would give the command again.
+      // A released command gives up if one request for the topology fails, as when it meets the node that ends. The
+      // drain goes on, and an operator would give the command again.
       if (status !== 0 && build !== TODAY) ({ status, stderr } = await drain());
       if (!stderr.includes(`there is no node ${leaving}`) || build === TODAY) expect(status, stderr).toBe(0);
       expect(await cluster.node(leaving).hasEnded()).toBe(0);

@@ -106,6 +106,11 @@ const PLANNED: ReadonlySet<string> = new Set([...HARMLESS, 'members changed', 'l
 const SAFETY_MS = 2_500;
 /** Time for the world to converge after all faults are mended. */
 const LIVENESS_MS = 30_000;
+/**
+ * A member that was counted out may join again with writes that only it has (docs/operating/runbooks.md). Anti-entropy
+ * copies them to its replicas, and needs this long for all slots.
+ */
+const ANTI_ENTROPY_MS = 20_000;
 const DEADLINE_MS = 1_000;
 /** How often the run checks whether the world has converged. */
 const LOOK_MS = 100;
@@ -325,11 +330,14 @@ function makeWorkload(world: World, clients: readonly SimClient[], random: Rando
 
 async function converges(world: World, workload: Work): Promise<boolean> {
   const endMs = world.schedule.nowMs + LIVENESS_MS;
-  while (world.schedule.nowMs < endMs) {
+  for (;;) {
     await runAndLook(world, world.schedule.nowMs + LOOK_MS);
-    if (whyNotSettled(world, workload) === undefined) return true;
+    const why = whyNotSettled(world, workload);
+    if (why === undefined) return true;
+    const mayBeRepaired =
+      why.startsWith('copies of slot') && world.reached.has('a removed member joined with its memory');
+    if (world.schedule.nowMs >= endMs + (mayBeRepaired ? ANTI_ENTROPY_MS : 0)) return false;
   }
-  return false;
 }
 
 export function whyNotSettled(world: World, workload: Pick<Work, 'open'>): string | undefined {

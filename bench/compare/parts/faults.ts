@@ -97,9 +97,12 @@ function partOf(fault: Fault): Part {
       const { results, cases, contenders } = await contest(context, { ...order, rounds: roundsOf(context) });
       const { rate, faultMs } = sizeOf(context);
       const conditions =
-        `one machine of three, 2 copies, failure detection after ${LEASE_MS / 1_000} s. Counts are those of one client ` +
-        `in the next ${faultMs / 1_000} s, at ${formatNumber(rate)} calls/s with ${100 * LOAD.writeShare} % writes and ` +
-        `a deadline of ${DEADLINE_MS / 1_000} s. The peers' clients (ioredis, node-redis, GLIDE) read from replicas and retry`;
+        `one machine of three, 2 copies, failure detection after ` +
+        `${LEASE_MS / 1_000} s. Counts are those of one client ` +
+        `in the next ${faultMs / 1_000} s, at ${formatNumber(rate)} ` +
+        `calls/s with ${100 * LOAD.writeShare} % writes and ` +
+        `a deadline of ${DEADLINE_MS / 1_000} s. The peers' clients ` +
+        `(ioredis, node-redis, GLIDE) read from replicas and retry`;
       return {
         contenders,
         cases,

@@ -127,7 +127,8 @@ function partOf({ name, label, setting, seconds, size: fullSize, programsMax }: 
       const works = [...results].map(([{ contender }, [first]]) => `${contender.name} moved ${first?.work}`);
       const conditions =
         `3 nodes or masters, 2 copies, ${(SHAPE.nodes * size.memoryBytes) / MIB} MiB in all, ` +
-        `${formatNumber(size.items)} items of ${size.valueBytes} bytes; ${formatNumber(paceOf(context).rate)} calls/s ` +
+        `${formatNumber(size.items)} items of ${size.valueBytes} bytes; ` +
+        `${formatNumber(paceOf(context).rate)} calls/s ` +
         `on ${formatNumber(size.keys)} of them in an open loop, ${100 * LOAD.writeShare} % writes that the leader ` +
         'alone acknowledges';
       return {

@@ -1,6 +1,7 @@
 /**
  * What the joins and the faults have in common: Henge beside Redis Cluster with replicas, under a paced load. Both have
- * three nodes or masters, two copies, and the same data, memory, cores and rate of calls. Each round has fresh clusters.
+ * three nodes or masters, two copies, and the same data, memory, cores and rate of calls. Each round has fresh
+ * clusters.
  */
 import type { Timeline } from '../../../src/bench/report/index.js';
 import { LEASE_MS } from '../../failover/load.js';

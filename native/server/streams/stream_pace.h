@@ -1,7 +1,7 @@
 // Sets the speed at which a worker moves items for a rebalance. All its streams share one pace, in both directions.
 //
-// Streams go at full speed unless clients' requests are late (request_wait.h). While they are, each batch is followed by
-// a rest, which leaves the streams a sixteenth of the I/O thread's time. That guarantees that a rebalance ends. A
+// Streams go at full speed unless clients' requests are late (request_wait.h). While they are, each batch is followed
+// by a rest, which leaves the streams a sixteenth of the I/O thread's time. That guarantees that a rebalance ends. A
 // receiver cannot hold batches back, because replicated writes follow them on the link. So it tells each sender in its
 // response how long to rest. An operator's pause and rate limit apply to sending.
 #pragma once

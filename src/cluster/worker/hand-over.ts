@@ -5,8 +5,8 @@
  * A slot is handed over when every copy is in sync, by the old list and by the new one. The new leader then lacks
  * nothing, and neither do the members that leave, in case the change is cancelled. Slots go in batches, one batch at a
  * time for each receiving node. The leader seals the slots, so that writes wait; what is in flight is acknowledged; the
- * leader gives the slots away, which it cannot take back; the receiver confirms; clients are told. That is a round trip and a half, some
- * milliseconds. A seal that does not drain in time is opened, and tried again later.
+ * leader gives the slots away, which it cannot take back; the receiver confirms; clients are told. That is a round trip
+ * and a half, some milliseconds. A seal that does not drain in time is opened, and tried again later.
  *
  *   seal ─▶ give, as soon as nothing is in flight ─▶ HANDOVER ─▶ the receiver leads the slots that it took
  *                                                             └▶ unseal the slots that it refused

@@ -1,5 +1,6 @@
 /**
- * The servers of the HTTP port: the one in the HTTP thread, and up to `--workers` − 1 processes that join it under load.
+ * The servers of the HTTP port: the one in the HTTP thread, and up to `--workers` − 1 processes that join it under
+ * load.
  *
  *   listener ──▶ HTTP thread ──▶ new connections in turn, and idle ones of a busy server ──▶ processes
  *                     ▲───────── pages, checks of passwords, memory for large bodies ◀────────┘

@@ -1,5 +1,6 @@
 /**
- * The entry of a further HTTP process: the same server as in the HTTP thread, for the connections that the thread sends.
+ * The entry of a further HTTP process: the same server as in the HTTP thread, for the connections that the thread
+ * sends.
  *
  * It asks the thread for all that is limited for the node as a whole: memory for large bodies, checks of passwords, and
  * pages. It ends when the thread tells it to, or is gone.
