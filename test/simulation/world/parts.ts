@@ -97,6 +97,7 @@ export interface Machine {
   readonly isFenced: boolean;
   readonly isUp: boolean;
   readonly installOptions: InstallOptions;
+  readonly workers: readonly Sibling[];
   readonly monoMs: number;
   readonly wallMs: number;
   /** The limits that the primary process has sent its workers last. Undefined in a world without regions. */
@@ -107,6 +108,12 @@ export interface Machine {
   reported(report: ClusterReport): void;
   learned(view: TopologyView): void;
   log(event: string, details: Readonly<Record<string, unknown>>): void;
+}
+
+/** A worker, as the others of its node reach it through the primary process. */
+export interface Sibling {
+  publishSlots(frame: Buffer): void;
+  wakeSteward(): void;
 }
 
 /** A connection, as its worker sees it. */

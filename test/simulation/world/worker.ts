@@ -122,10 +122,10 @@ export class SimWorker {
       report: (report) => this.#node.reported(this.#mutations.has('unsettled') ? { ...report, handOvers: 0 } : report),
       handedOver: (frame) => {
         node.world.moves.toldOfSlots(node, this.native, frame);
-        for (const worker of node.workers) worker.#soon(() => worker.native.publishSlots(frame));
+        for (const worker of node.workers) worker.publishSlots(frame);
       },
       wakeSteward: () => {
-        for (const worker of node.workers) if (worker !== this) worker.#soon(() => worker.core.onAnswers());
+        for (const worker of node.workers) if (worker !== this) worker.wakeSteward();
       },
       learned: (learned) => this.#learned(learned),
       log: (event, details) => {
@@ -188,6 +188,14 @@ export class SimWorker {
     if (this.#mutations.has('skipTakeOver') || this.#mutations.has('shrunkList')) this.#leadAtOnce();
     this.#tellClients();
     this.#settle();
+  }
+
+  publishSlots(frame: Buffer): void {
+    this.#soon(() => this.native.publishSlots(frame));
+  }
+
+  wakeSteward(): void {
+    this.#soon(() => this.core.onAnswers());
   }
 
   /** Takes a message that another worker sent through the primary process. */
