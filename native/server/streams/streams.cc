@@ -151,7 +151,7 @@ void Streams::endRuns() {
       ++run;
       continue;
     }
-    responses_.push_back({std::move(run->answer), std::move(run->report)});
+    responses_.push_back({std::move(run->answer), run->report});
     run = runs_.erase(run);
   }
 }
