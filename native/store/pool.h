@@ -13,7 +13,7 @@ namespace henge {
 constexpr uint32_t NO_REGION = UINT32_MAX;
 constexpr uint32_t LOG_NEW = 0;
 constexpr uint32_t LOG_KEPT = 1;
-// So many state words take a microsecond or two to read. A store with more regions relies on hints and shortlists.
+// Regions that one lookup reads, in a microsecond or two. A store with more regions relies on hints and shortlists.
 constexpr uint32_t REGIONS_PER_LOOKUP = 1024;
 
 class Pool {

@@ -76,7 +76,7 @@ class Heartbeats {
   bool hasNews() const { return hasNews_; }
   // At most one entry for each connection, however long JavaScript was away.
   BeatNews takeNews();
-  // Of the nodes that have answered on their present links.
+  // Clock offsets of the nodes that have answered on their present links.
   std::vector<ClockOffset> clockOffsets() const;
 
   // ---- for the session ----

@@ -6,7 +6,7 @@ import { optimizeAsUsual, optimizeLater } from '../../../system/compiler.js';
 
 /** By then all of the path is compiled. */
 const REQUESTS_MAX = 200_000;
-/** So many requests suspend the late optimization for STEP_MS. */
+/** The number of requests after which V8 optimizes at its usual pace for the next STEP_MS. */
 const STEP_REQUESTS = 500;
 const STEP_MS = 2_000;
 
