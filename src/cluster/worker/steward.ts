@@ -153,7 +153,7 @@ export class Steward {
     if (this.#view?.next === undefined) return false;
     const before = this.#noticed;
     this.#noticed = SlotSets.read(this.env.native, before);
-    return before !== this.#noticed && isNoSlot(this.#noticed.lacking) && !(before && isNoSlot(before.lacking));
+    return isNoSlot(this.#noticed.lacking) && !(before && isNoSlot(before.lacking));
   }
 
   /** Returns whether this worker became the steward, or is no longer the steward. */
