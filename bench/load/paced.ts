@@ -41,8 +41,11 @@ export interface PacedOptions {
   readonly valueBytes?: number;
   /** Writes take the keys in turn, not at random, so that no later write hides the loss of an earlier one. */
   readonly writesInTurn?: boolean;
-  /** Logs every call after a warm-up, and starts each at its own time instead of in batches. */
-  readonly timeline?: { readonly warmUpMs: number };
+  /**
+   * Logs every call after a warm-up, and starts each at its own time. That takes a whole core, so loads that share one
+   * need `isBatched`.
+   */
+  readonly timeline?: { readonly warmUpMs: number; readonly isBatched?: boolean };
   /** One key in COUNTER_EVERY is a counter, whose writes are increments. */
   readonly hasCounters?: boolean;
   /** A bitmap in base64 of the slots to use: slot s is bit s & 7 of byte s >> 3. All slots by default. */
@@ -157,7 +160,8 @@ export class PacedLoad {
   /** Resolves when the load runs, which for a timeline is after its warm-up. */
   async start(): Promise<void> {
     const { ratePerSecond: rate, timeline } = this.#options;
-    const pace = timeline === undefined ? { batchMs: PORTION_MS } : { intervalMs: SAMPLE_MS };
+    const batchMs = timeline === undefined || timeline.isBatched ? PORTION_MS : undefined;
+    const pace = { batchMs, intervalMs: timeline && SAMPLE_MS };
     const operation = (dueAtMs: number) => this.#issue(dueAtMs);
     const load = { ...pace, operation, rate, inFlight: Number.POSITIVE_INFINITY };
     if (timeline !== undefined) {

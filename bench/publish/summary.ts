@@ -17,6 +17,7 @@ const KILL = 'kill/failedReads';
 /** The rows are chosen before a run, whatever their results. A case of the first workload stands for its kind. */
 const HEADLINES = [
   /^kill\/failedReads$/,
+  /^kill\/failedWrites$/,
   /^silence\/failedReads$/,
   /^silence\/failedWrites$/,
   /\/1x1\/rate$/,

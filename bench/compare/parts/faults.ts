@@ -121,7 +121,9 @@ async function watch(
   fault: Fault,
 ): Promise<Seen[]> {
   const { keys, rate, warmUpMs, quietMs, faultMs } = sizeOf(context);
-  const options = { ...LOAD, keys, valueBytes: VALUE_BYTES, ratePerSecond: rate, timeline: { warmUpMs } };
+  // A crowded core would stretch Henge's deadlines: its client does not count time in which it stands still.
+  const log = { warmUpMs, isBatched: true };
+  const options = { ...LOAD, keys, valueBytes: VALUE_BYTES, ratePerSecond: rate, timeline: log };
   const loads = await Promise.all(
     clients.map((client, index) =>
       PacedProcess.start(
