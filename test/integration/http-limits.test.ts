@@ -5,6 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
+import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { TestAuthority } from '../support/certificates.js';
 import { scratch, TestDaemon } from '../support/daemon.js';
 
@@ -81,4 +82,35 @@ test('a failed HTTP thread is replaced on the same port', async () => {
   expect(await node.event('http-failed')).toMatchObject({ err: { message: 'planted' } });
   const read = async (): Promise<string> => (await fetch(`${node.http}/v1/cache/key`)).text();
   await expect.poll(read, { timeout: 30_000 }).toBe('value');
+});
+
+test('a caller that sends all of a refused body before it reads gets the refusal', async () => {
+  using folder = scratch();
+  await using node = await TestDaemon.start(folder.path, '--workers=1');
+  const body = Buffer.alloc(16_000_000);
+  const socket = await send(node, `PUT /v1/cache/key HTTP/1.1\r\nhost: a\r\ncontent-length: ${body.length}\r\n\r\n`);
+  expect(await new Promise((resolve) => socket.write(body, resolve))).toBeFalsy();
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 413/);
+});
+
+test('a user who is removed in the middle of a body changes nothing', async () => {
+  using folder = scratch();
+  const file = `${folder.path}/users.json`;
+  const user = userWith('secret', { roles: ['read', 'write', 'admin'], prefixes: [''] });
+  writeUsers(file, { app: user, other: user });
+  await using node = await TestDaemon.start(folder.path, '--workers=1', `--users=${file}`);
+  const authorization = `Basic ${btoa('app:secret')}`;
+  const status = async () => (await fetch(`${node.http}/v1/cache/key`, { headers: { authorization } })).status;
+  expect(await status()).toBe(404);
+  const body = '{"bytesPerSecond":1}';
+  const headers = `authorization: ${authorization}\r\nx-henge-operator: 1\r\ncontent-length: ${body.length}`;
+  const begin = (line: string) => send(node, `${line} HTTP/1.1\r\nhost: a\r\nconnection: close\r\n${headers}\r\n\r\n`);
+  const sockets = await Promise.all(['PUT /v1/cache/key', 'POST /v1/rebalance/rate'].map(begin));
+  expect(await status()).toBe(404);
+  writeUsers(file, { other: user });
+  await expect.poll(status).toBe(401);
+  for (const socket of sockets) {
+    socket.write(body);
+    expect(await text(socket)).toMatch(/^HTTP\/1.1 401/);
+  }
 });

@@ -225,3 +225,15 @@ test('a node that stops answers the requests in a further process, and ends it',
   expect(existsSync(`/proc/${caller.pid}`)).toBe(false);
   expect(node.log.filter(({ level }) => level === 'error')).toEqual([]);
 });
+
+test('a further process that hangs is killed, so its callers do not wait for ever', async () => {
+  using folder = scratch();
+  await using node = await start(folder.path, '--workers=2');
+  await saturate(node, 2);
+  const caller = await callerIn(node, 'further');
+  process.kill(caller.pid, 'SIGSTOP');
+  await expect(caller.ask('/livez', { signal: AbortSignal.timeout(30_000) })).rejects.toMatchObject({
+    code: 'ECONNRESET',
+  });
+  expect((await new Caller(node).ask('/livez')).status).toBe(200);
+});

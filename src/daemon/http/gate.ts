@@ -21,6 +21,8 @@ export interface HttpCall {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly caller: Caller;
+  /** The caller as it is now. A body may take a minute, in which rights can be withdrawn. @throws HttpError */
+  readonly admit: () => Caller | Promise<Caller>;
   readonly path: string;
   readonly query: URLSearchParams;
 }

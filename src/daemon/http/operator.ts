@@ -23,6 +23,7 @@ export async function readCommand(call: HttpCall): Promise<OperatorCommand> {
   checkOperator(call);
   const command = await commandOf(call);
   call.request.resume();
+  checkRight(await call.admit(), 'admin');
   return command;
 }
 

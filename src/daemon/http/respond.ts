@@ -4,6 +4,8 @@ import type { ProblemLog } from '../log/log.js';
 
 export const TEXT_TYPE = 'text/plain; charset=utf-8';
 export const JSON_TYPE = 'application/json; charset=utf-8';
+/** How long a caller may go on sending a body that was refused. */
+const LINGER_MS = 2_000;
 
 /** A whole response. It can be passed to another thread. */
 export interface Reply {
@@ -27,6 +29,18 @@ export class HttpError extends Error {
 export function respond(response: ServerResponse, { status, type, body }: Reply): void {
   writeHead(response, { status, type, length: Buffer.byteLength(body) });
   response.end(body);
+}
+
+/**
+ * Responds before the request's body has arrived, and closes the connection. The rest of the body is discarded first: a
+ * socket that is closed with unread bytes is reset, and the caller may lose the response.
+ */
+export function refuseBody(response: ServerResponse, { status, type, body }: Reply): void {
+  writeHead(response, { status, type, length: Buffer.byteLength(body) }, ['connection', 'close']);
+  response.write(body);
+  const timer = setTimeout(() => response.end(), LINGER_MS);
+  response.once('close', () => clearTimeout(timer));
+  response.req.on('data', () => {}).once('end', () => response.end());
 }
 
 /** `first`: names and values of further headers. Node takes one list faster than single headers. */

@@ -17,7 +17,7 @@ import type { Caller, Gate } from './gate.js';
 import type { HttpBoot, NodeRequest } from './messages.js';
 import { readCommand } from './operator.js';
 import { SingleRequest } from './request.js';
-import { errorReply, HttpError, type Reply, respond } from './respond.js';
+import { errorReply, HttpError, type Reply, refuseBody, respond } from './respond.js';
 import { onFirstByte, TlsLayer } from './tls.js';
 
 const CACHE_PATH = '/v1/cache/';
@@ -145,8 +145,8 @@ export class HttpServer {
     }
     const reply = errorReply(error, method, this.parts.log);
     if (response.headersSent) socket.destroy();
-    // The unread rest of a refused body would be taken for the next request.
-    else respond(complete ? response : response.setHeader('connection', 'close'), reply);
+    else if (complete) respond(response, reply);
+    else refuseBody(response, reply);
   }
 
   async #route(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -155,8 +155,9 @@ export class HttpServer {
     const queryAt = target.indexOf('?');
     const path = queryAt < 0 ? target : target.slice(0, queryAt);
     const query = queryAt < 0 ? NO_QUERY : new URLSearchParams(target.slice(queryAt));
-    const caller = PROBES.includes(path) ? NOBODY : await gate.admit(request, response, refusals);
-    const call = { request, response, caller, path, query };
+    const admit = () => gate.admit(request, response, refusals);
+    const caller = PROBES.includes(path) ? NOBODY : await admit();
+    const call = { request, response, caller, admit, path, query };
     if (path.startsWith(CACHE_PATH)) {
       return await (this.#cache ?? (await this.#loadCache())).serve(call, path.slice(CACHE_PATH.length));
     }

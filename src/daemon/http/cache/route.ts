@@ -94,10 +94,16 @@ export class CacheRoute {
     return this.#write(call, key, preconditions);
   }
 
-  async #write({ request, response, query }: HttpCall, key: Buffer, preconditions: Preconditions): Promise<void> {
+  async #write(
+    { request, response, query, admit }: HttpCall,
+    key: Buffer,
+    preconditions: Preconditions,
+  ): Promise<void> {
     const ttl = query.get('ttl') ?? undefined;
-    const write = (body?: Buffer) =>
-      this.#calls.run(() => this.#client.use((cache) => applyWrite(cache, { key, preconditions, ttl, body })));
+    const write = async (body?: Buffer) => {
+      checkRight(await admit(), 'write', key);
+      return this.#calls.run(() => this.#client.use((cache) => applyWrite(cache, { key, preconditions, ttl, body })));
+    };
     const version = await (request.method === 'PUT' ? this.#uploads.receive(request, write) : write());
     if (version !== undefined) response.setHeader('etag', etagOf(version));
     response.writeHead(204).end();

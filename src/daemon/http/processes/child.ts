@@ -13,6 +13,8 @@ import type { FromProcess, Outcome, ProcessBoot, Question, ToProcess } from './m
 const MOVING_MAX = 16;
 /** The time for a process to end after it has closed its connections. */
 const EXIT_MS_MAX = 1_000;
+/** A process hangs after so many looks without an answer: ten seconds in which the thread itself has run. */
+const MISSED_LOOKS_MAX = 40;
 
 export interface ChildParts {
   readonly budgets: Budgets<Budget>;
@@ -37,7 +39,7 @@ export class Child {
   #evicting = 0;
   /** Set until the process has answered a look. */
   #onLoad: (() => void) | undefined;
-  #isLate = false;
+  #missedLooks = 0;
   #hasEnded = false;
 
   /** @throws Error if the system refuses another process */
@@ -64,7 +66,7 @@ export class Child {
   }
 
   get takesConnections(): boolean {
-    return this.state === 'serving' && this.#isConnected && !this.#isLate && this.#moving.size < MOVING_MAX;
+    return this.state === 'serving' && this.#isConnected && this.#missedLooks === 0 && this.#moving.size < MOVING_MAX;
   }
 
   /** A failure means that the process is gone, which `ended` reports. */
@@ -88,15 +90,18 @@ export class Child {
     this.tell({ kind: 'evict' });
   }
 
-  /** Renews `load`. A process that is late gets no connections until it has answered. */
+  /** Renews `load`. A process that is late gets no connections until it has answered, and one that hangs is killed. */
   async look(look: ToProcess & { readonly kind: 'look' }, waitMs: number): Promise<void> {
-    if (this.#onLoad !== undefined) return;
+    if (this.#onLoad !== undefined) {
+      if (++this.#missedLooks === MISSED_LOOKS_MAX) this.#kill();
+      return;
+    }
     this.tell(look);
     await new Promise<void>((resolve) => {
       this.#onLoad = resolve;
       setTimeout(resolve, waitMs).unref();
     });
-    this.#isLate = this.#onLoad !== undefined;
+    if (this.#onLoad !== undefined) this.#missedLooks++;
   }
 
   /** Answers the requests in flight, and ends the process. */
@@ -133,7 +138,7 @@ export class Child {
         break;
       case 'load':
         this.load = message.load;
-        this.#isLate = false;
+        this.#missedLooks = 0;
         this.#onLoad?.();
         this.#onLoad = undefined;
         break;
