@@ -41,5 +41,14 @@ export { type ClusterSide, Dispatcher } from './worker/dispatcher.js';
 export { DROP_DELAY_MS } from './worker/drops.js';
 export type { ForwardingEntry } from './worker/entry.js';
 export { type ClockReport, type ClusterReport, NO_REPORT, type NodeRole, type WorkerEnv } from './worker/env.js';
-export { bothBits, countSlots, eitherBits, hasSlot, isNoSlot, noSlots, slotsWhere } from './worker/slot-bits.js';
+export {
+  addSlotsByRow,
+  bothBits,
+  countSlots,
+  eitherBits,
+  hasSlot,
+  isNoSlot,
+  noSlots,
+  withoutBits,
+} from './worker/slot-bits.js';
 export { SlotSets } from './worker/survey.js';

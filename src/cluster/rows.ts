@@ -29,10 +29,13 @@ export function leadersIn({ rows, roles }: EpochRows): Uint16Array {
 
 /** Number of slots that a node leads. While the list of members changes, the old list counts. */
 export function countLed(view: TopologyView, number: number): number {
-  const leaderOf = leaderFinder(view);
-  const slots = readTable(view.table).length / TABLE_RANKS;
+  const [leaderOf, table] = [leaderFinder(view), readTable(view.table)];
+  const isAnyStruck = view.members.some(({ state }) => state === 'away' || state === 'returning');
   let count = 0;
-  for (let slot = 0; slot < slots; slot++) if (leaderOf(slot) === number) count++;
+  // HOT when an epoch begins, and not compiled yet then: the usual case makes no call for a slot.
+  for (let at = 0, end = table.length; at < end; at += TABLE_RANKS) {
+    if ((isAnyStruck ? leaderOf(at / TABLE_RANKS) : table[at]) === number) count++;
+  }
   return count;
 }
 

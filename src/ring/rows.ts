@@ -143,19 +143,44 @@ function ranksOf({ rf, nextRf = 0, members }: RowsSource, struck: Uint8Array): n
   return Math.min(TABLE_RANKS, Math.max(rf, nextRf) + members.filter(({ number }) => struck[number] !== 0).length);
 }
 
-/** Slots whose first `ranks` entries agree in all tables share a row. Returns each slot's row, and a slot of each. */
-function differentRows(tables: readonly Uint16Array[], ranks: number): { rowOf: Uint16Array; examples: number[] } {
-  // A table as text has one character an entry, so a slot's entries are a short text, which a map finds quickly.
-  const [text = '', next = ''] = tables.map(({ buffer }) => Buffer.from(buffer).toString('utf16le'));
-  const rowOf = new Uint16Array(text.length / TABLE_RANKS);
-  const known = new Map<string, number>();
+/** Each slot's row, and a slot of each row. Callers share it, and must not write to it. */
+interface DifferentRows {
+  readonly rowOf: Uint16Array;
+  readonly examples: readonly number[];
+}
+
+/** By table and number of ranks. A table serves the epoch of a change, and the epochs before or after it. */
+const rowsOfTables = new WeakMap<Uint16Array, DifferentRows[]>();
+
+/** Slots whose first `ranks` entries agree in all tables share a row. */
+function differentRows(tables: readonly Uint16Array[], ranks: number): DifferentRows {
+  return tables
+    .map((table) => {
+      const known = rowsOfTables.get(table) ?? [];
+      rowsOfTables.set(table, known);
+      known[ranks] ??= rowsOfTable(table, ranks);
+      return known[ranks];
+    })
+    .reduce((rows, { rowOf }) => splitRows(rows.rowOf, rowOf, 1));
+}
+
+function rowsOfTable(table: Uint16Array, ranks: number): DifferentRows {
+  let rows: DifferentRows = { rowOf: new Uint16Array(table.length / TABLE_RANKS), examples: [0] };
+  for (let rank = 0; rank < ranks; rank++) rows = splitRows(rows.rowOf, table.subarray(rank), TABLE_RANKS);
+  return rows;
+}
+
+/** Parts the slots of a row that differ in `column[slot * stride]`. HOT as writeRows(). */
+function splitRows(before: Uint16Array, column: Uint16Array, stride: number): DifferentRows {
+  const rowOf = new Uint16Array(before.length);
+  const known = new Map<number, number>();
   const examples: number[] = [];
-  for (let slot = 0, at = 0; slot < rowOf.length; slot++, at += TABLE_RANKS) {
-    const entries = text.slice(at, at + ranks) + next.slice(at, at + ranks);
-    let row = known.get(entries);
+  for (let slot = 0, slots = rowOf.length; slot < slots; slot++) {
+    const pair = ((before[slot] as number) << 16) | (column[slot * stride] as number);
+    let row = known.get(pair);
     if (row === undefined) {
       row = examples.push(slot) - 1;
-      known.set(entries, row);
+      known.set(pair, row);
     }
     rowOf[slot] = row;
   }

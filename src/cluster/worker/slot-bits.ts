@@ -115,11 +115,11 @@ const isAligned = (bits: SlotBits): boolean => ((bits.byteOffset | bits.length) 
 
 const wordsIn = (bits: SlotBits): Words => new Int32Array(bits.buffer, bits.byteOffset, bits.length / 4);
 
-/** Bit i: the segment's i-th slot. */
+/** Bit i: the segment's i-th slot. A segment has 16 slots, or a smaller power of two. */
 export function segmentMask(bits: SlotBits, segment: number, slotsPerSegment: number): number {
-  let mask = 0;
-  for (let i = 0; i < slotsPerSegment; i++) if (hasSlot(bits, segment * slotsPerSegment + i)) mask |= 1 << i;
-  return mask;
+  const first = segment * slotsPerSegment;
+  const word = (bits[first >> 3] ?? 0) | ((bits[(first >> 3) + 1] ?? 0) << 8);
+  return (word >> (first & 7)) & ((1 << slotsPerSegment) - 1);
 }
 
 /** The earliest moment of these slots; VERSION_MS_MAX if there is no slot. */

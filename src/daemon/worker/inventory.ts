@@ -6,14 +6,14 @@
  */
 
 import {
+  addSlotsByRow,
   bothBits,
   eitherBits,
-  hasSlot,
   isNoSlot,
   noSlots,
   SlotSets,
-  slotsWhere,
   type TopologyView,
+  withoutBits,
 } from '../../cluster/index.js';
 import { epochRows, ROW_MAX, RowMark, RowRole, roleOf } from '../../ring/index.js';
 import type { Holdings, ItemCounts } from '../../status/reports.js';
@@ -37,7 +37,8 @@ const GROUPS = 256;
 interface Places {
   readonly epoch: number;
   readonly standIn: SlotBits;
-  /** For each slot the group of the member that this node would succeed as leader, or OTHER. */
+  readonly rowOf: Uint16Array;
+  /** For each row the group of the member that this node would succeed as leader, or OTHER. */
   readonly backed: Uint8Array;
   /** Slots that this node led when the epoch began. */
   readonly handed: SlotBits;
@@ -106,6 +107,7 @@ export class Inventory {
 function placesOf(topology: TopologyView, self: number): Places {
   const { rowOf, rows, roles } = epochRows(topology);
   const groups = new Map(topology.members.map(({ number }, index) => [number, FIRST_MEMBER + index]));
+  const [standIn, handed] = [noSlots(rowOf.length), noSlots(rowOf.length)];
   const ofRows = Array.from({ length: rows.length / ROW_MAX }, (_, row) => {
     const numbers = rows.subarray(row * ROW_MAX, (row + 1) * ROW_MAX);
     const marks = roles.subarray(row * ROW_MAX, (row + 1) * ROW_MAX);
@@ -113,23 +115,26 @@ function placesOf(topology: TopologyView, self: number): Places {
     const heir = marks.findIndex((mark, at) => at > 0 && (mark & (RowMark.GOAL | RowMark.FORMER)) !== 0);
     const leader = place === 1 ? numbers[0] : place === 0 ? numbers[heir] : undefined;
     const isStandIn = place >= 0 && roleOf(marks[place] as number) === RowRole.STAND_IN;
-    return { isStandIn, isHanded: place === 0, group: groups.get(leader ?? 0) ?? OTHER };
+    const sets = [...(isStandIn ? [standIn] : []), ...(place === 0 ? [handed] : [])];
+    return { sets, group: groups.get(leader ?? 0) ?? OTHER };
   });
-  const ofSlot = (slot: number) => ofRows[rowOf[slot] as number] as (typeof ofRows)[number];
-  return {
-    epoch: topology.epoch,
-    standIn: slotsWhere(rowOf.length, (slot) => ofSlot(slot).isStandIn),
-    handed: slotsWhere(rowOf.length, (slot) => ofSlot(slot).isHanded),
-    backed: Uint8Array.from(rowOf, (_, slot) => ofSlot(slot).group),
-  };
+  addSlotsByRow(
+    rowOf,
+    ofRows.map(({ sets }) => sets),
+  );
+  return { epoch: topology.epoch, standIn, handed, rowOf, backed: Uint8Array.from(ofRows, ({ group }) => group) };
 }
 
-function groupsOf({ backed, handed }: Places, sets: SlotSets): Uint8Array {
+/** HOT while slots move, and not compiled yet then: no call for a slot. */
+function groupsOf({ rowOf, backed, handed }: Places, sets: SlotSets): Uint8Array {
   const led = eitherBits(sets.led, sets.inState(SlotState.TAKING_OVER));
-  const moved = sets.flagged(SlotFlag.GOAL_HEARD);
   // Once a slot is handed over, its former leader is next in line instead of the first replica.
-  return backed.map((group, slot) => {
-    if (hasSlot(led, slot)) return LED;
-    return hasSlot(moved, slot) && !hasSlot(handed, slot) ? OTHER : group;
-  });
+  const passed = withoutBits(sets.flagged(SlotFlag.GOAL_HEARD), handed);
+  const groups = new Uint8Array(rowOf.length).fill(OTHER);
+  for (let slot = 0, slots = rowOf.length; slot < slots; slot++) {
+    const bit = 1 << (slot & 7);
+    if (((led[slot >> 3] as number) & bit) !== 0) groups[slot] = LED;
+    else if (((passed[slot >> 3] as number) & bit) === 0) groups[slot] = backed[rowOf[slot] as number] as number;
+  }
+  return groups;
 }
