@@ -4,6 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include "estimates.h"
+
 namespace henge {
 
 namespace {
@@ -56,10 +58,12 @@ bool Evictor::step(uint32_t records, uint64_t nowMs) {
   return false;
 }
 
-// Exact, because a caller that gets false gives up an item.
+// A caller that gets false gives up an item, so the shortlist alone will not do: it may be older than a mass delete.
 bool Evictor::canCompact() {
-  if (!Pool(view_).hasDead(view_.geometry.regionBytes / Learner::FREED_PART)) return false;
-  if (shortlist_.mostDead(view_.geometry.regionBytes / Learner::FREED_PART) == NO_REGION) shortlist_.expire();
+  const uint32_t bytesMin = view_.geometry.regionBytes / Learner::FREED_PART;
+  if (shortlist_.mostDead(bytesMin) != NO_REGION) return true;
+  if (!findsDead(view_, bytesMin, [this] { return random(); })) return false;
+  shortlist_.expire();
   return true;
 }
 

@@ -1,5 +1,7 @@
 #include "pool.h"
 
+#include "estimates.h"
+
 namespace henge {
 
 namespace {
@@ -41,7 +43,8 @@ uint32_t Pool::findFree() const {
 
 uint32_t Pool::claim(uint32_t log, uint32_t place, uint32_t reserve) {
   Header* header = view_.header;
-  if (freeHint() <= reserve && countFree() <= reserve) return NO_REGION;
+  // A caller without a reserve cannot evict to get a region, so no estimate may refuse it.
+  if (freeHint() <= reserve && (reserve == 0 ? countFree() : estimateFree(view_)) <= reserve) return NO_REGION;
   for (uint32_t region = findFree(); region != NO_REGION; region = findFree()) {
     uint64_t word = view_.regionStates[region].load(std::memory_order_relaxed);
     if (RegionState::kind(word) != RegionKind::FREE) continue;
@@ -102,11 +105,13 @@ void Pool::release(uint32_t region) {
 }
 
 uint32_t Pool::countFree() const {
+  uint32_t before = view_.header->regionsFree.load(std::memory_order_acquire);
   uint32_t count = 0;
   for (uint32_t i = 0; i < view_.regionCount; i++) {
     if (RegionState::kind(view_.regionStates[i].load(std::memory_order_relaxed)) == RegionKind::FREE) count++;
   }
-  view_.header->regionsFree.store(count, std::memory_order_relaxed);
+  // The pass may have missed a claim or release that has changed the hint meanwhile.
+  if (count != before) view_.header->regionsFree.compare_exchange_strong(before, count);
   return count;
 }
 

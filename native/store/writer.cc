@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "estimates.h"
 #include "scrub.h"
 
 namespace henge {
@@ -54,6 +55,7 @@ void Writer::close() {
   kept_.close();
 }
 
+// Reads all regions, ten times a second whatever the load: this corrects the count that estimateFree() relies on.
 void Writer::tick() {
   if (Pool(view_).countFree() < 3 + (view_.regionCount >= 512 ? 6u : 0u)) evictor_.step(256, nowMs_);
 }
@@ -150,8 +152,7 @@ bool Writer::makeRoomForMany(size_t bytes) {
 }
 
 bool Writer::makeFree(uint32_t regions, bool mayEvict) {
-  const Pool pool(view_);
-  for (uint32_t tries = 0; pool.countFree() < regions + RESERVE; tries++) {
+  for (uint32_t tries = 0; estimateFree(view_) < regions + RESERVE; tries++) {
     if (!mayEvict && !evictor_.canCompact()) return false;
     if (tries >= evictionsFor(regions + RESERVE) || !evictor_.run(nowMs_)) return false;
   }

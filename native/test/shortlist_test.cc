@@ -4,6 +4,7 @@
 
 #include <memory>
 
+#include "../store/estimates.h"
 #include "support/world.h"
 
 namespace {
@@ -87,6 +88,75 @@ TEST("every free region of a large pool is claimed once, whatever the hints say"
     for (uint32_t i = 0; i < freed; i++) CHECK(pool.claim(LOG_NEW, 1, 0) != NO_REGION);
     CHECK(pool.claim(LOG_NEW, 1, 0) == NO_REGION);
   }
+}
+
+TEST("a search for dead bytes reads 1,024 regions of any store, and each region has its turn") {
+  for (const uint32_t count : {1'024u, 12'288u, 65'536u}) {
+    constexpr uint32_t SEARCHES = 192;
+    Tables tables(count);
+    for (const uint32_t region : {0u, 777u, count - 1}) {
+      tables.dead[region] = 100;
+      uint32_t reads = 0;
+      for (uint32_t i = 0; i < SEARCHES; i++) reads += findsDead(tables.view, 100, [i] { return i; });
+      CHECK(reads * count == SEARCHES * REGIONS_PER_LOOKUP);
+      tables.dead[region] = 99;
+    }
+  }
+}
+
+// A full store of 8 MiB, whose values are stored in fragments.
+struct FullStore : check::World {
+  static constexpr uint32_t ITEMS = 1'000;
+
+  explicit FullStore(uint32_t regionBytes) {
+    options.geometry.segments = 16;
+    options.geometry.regionBytes = regionBytes;
+    reopen();
+    while (written < ITEMS) insert();
+  }
+  void insert() { CHECK(set(std::to_string(written++), std::string(10'000, 'v')).status == protocol::Status::OK); }
+  Writer& writer() { return worker->store().writer(); }
+  // Asks for a new region as a cold item from another node does.
+  bool admitsArrival() { return writer().makeRoom(options.geometry.regionBytes, false); }
+  // How many of 100 calls count the free regions. A count shows in that it corrects a hint that is too low.
+  template <typename Call>
+  uint32_t recountsOf(Call call) {
+    const Pool pool(memory->view());
+    uint32_t recounts = 0;
+    for (uint32_t i = 0; i < 100; i++) {
+      memory->view().header->regionsFree--;
+      call();
+      const uint32_t hint = pool.freeHint();
+      recounts += hint == pool.countFree();
+    }
+    return recounts;
+  }
+
+  uint32_t written = 0;
+};
+
+TEST("large values and arrivals count the free regions only in a small store, and ticks in any") {
+  for (const auto& [regionBytes, recounts] : {std::pair{16'384u, 100u}, std::pair{4'096u, 0u}}) {
+    FullStore store(regionBytes);
+    CHECK(store.recountsOf([&] { store.insert(); }) == recounts);
+    CHECK(store.recountsOf([&] { store.admitsArrival(); }) == recounts);
+    CHECK(store.recountsOf([&] { store.writer().tick(); }) == 100);
+  }
+}
+
+TEST("a large store takes writes whatever its count of free regions says") {
+  FullStore store(4'096);
+  for (const uint32_t hint : {0u, 50u, UINT32_MAX}) {
+    store.memory->view().header->regionsFree = hint;
+    for (uint32_t i = 0; i < 50; i++) store.insert();
+  }
+}
+
+TEST("a large store has room for an arrival at once after a mass delete") {
+  FullStore store(4'096);
+  CHECK(!store.writer().makeFree(200, false));
+  for (uint32_t i = 0; i < FullStore::ITEMS; i++) store.act(protocol::Opcode::DELETE, std::to_string(i));
+  CHECK(store.writer().makeFree(200, false));
 }
 
 TEST("the clock is written once for many inserts, though each is a chunk of its own") {
