@@ -4,6 +4,9 @@
  * `speed`: half of the requests are sets. One node has room for all items, the other one for a quarter of them, so it
  * evicts with almost every set.
  *
+ * `workers`: two workers against one, on full nodes. Nine of ten requests are sets, mostly of absent keys. With fewer
+ * than three cores the workers compete with the load generator, so the CPU time says more than the throughput.
+ *
  * `failover`: an app reads through two nodes whose memory is full, and one of them is killed. The same reads are made
  * before and after, without setting what is missing, so the figures tell what the replicas had kept.
  */
@@ -14,7 +17,7 @@ import { whereIs } from '../src/cli/report.js';
 import { Henge } from '../src/index.js';
 import { keyOf } from './load/items.js';
 import { fill } from './load/native.js';
-import { nativeRounds } from './load/native-rounds.js';
+import { type NativeSide, nativeRounds } from './load/native-rounds.js';
 import { type Context, type Measurement, measureCases, type Suite, versus } from './suite.js';
 import { BenchCluster } from './targets/cluster.js';
 import { CORES, start } from './targets/targets.js';
@@ -28,6 +31,7 @@ export const evictionSuite: Suite = {
   run: (context) =>
     measureCases(context, [
       { name: 'speed', measure: speedFigures },
+      { name: 'workers', measure: workerFigures },
       { name: 'failover', measure: failoverFigures },
     ]),
 };
@@ -55,6 +59,27 @@ async function speedFigures(context: Context): Promise<Measurement[]> {
     await Promise.all([ample.stop(), full.stop()]);
   }
   return measurements;
+}
+
+/** Above 1 GiB a store has too many regions to read them all for an eviction. A quarter of the keys overfill it. */
+const INSERTS = { memoryBytes: 2_048 * MIB, valueBytes: 1_000, keys: 9_000_000 } as const;
+
+async function workerFigures(context: Context): Promise<Measurement[]> {
+  const { memoryBytes, valueBytes, keys } = INSERTS;
+  const id = 'eviction.workers';
+  const options = { keys, depth: 32, 'value-bytes': valueBytes, 'set-share': 0.9 };
+  const sides: NativeSide[] = [];
+  for (const [name, workers] of Object.entries({ two: 2, one: 1 })) {
+    const target = await start(context, 'henge', { memoryBytes, workers });
+    await fill(target, keys / 4, { 'value-bytes': valueBytes });
+    sides.push({ name, target, options });
+  }
+  const figure = versus(await nativeRounds(context, id, sides), 'one worker');
+  await Promise.all(sides.map(({ target }) => target.stop()));
+  return [
+    figure(id, 'ops/s', ({ perSecond }) => perSecond),
+    { ...figure(`${id}.cpu`, 'us/op', ({ cpuMicroseconds }) => cpuMicroseconds), ratio: 'theirs/ours' },
+  ];
 }
 
 const VICTIM = 'b';

@@ -145,7 +145,12 @@ class Steps {
   async #verify(step: string, expected: readonly number[]): Promise<number[]> {
     const before = this.#evictions;
     const found = await this.#find(expected);
-    const missing = expected.length - found.length;
+    const present = new Set(found);
+    const absent = expected.filter((number) => !present.has(number));
+    const missing = absent.length;
+    // An evicted item stays away, so one that returns was a false miss.
+    const returned = await findItems(this.client, absent);
+    if (returned.length > 0) throw new Error(`${step}: ${returned.length} items were missing, and then found again`);
     const evicted = (await this.#countEvictions()) - before;
     const text = `${step}: ${missing} of ${expected.length} sampled items are missing; ${evicted} items were evicted`;
     if (missing > evicted) throw new Error(text);
