@@ -2,6 +2,7 @@
 #include <cstring>
 
 #include "../replication/item_counts.h"
+#include "../replication/slot_bytes.h"
 #include "../replication/unsynced.h"
 #include "classes.h"
 #include "invoke.h"
@@ -81,6 +82,10 @@ napi_value recordsIn(const Call& call, WorkerBox& box) {
   return invoke(call, box.worker().collector(), &Collector::recordsIn);
 }
 
+napi_value bytesIn(const Call& call, WorkerBox& box) {
+  return invoke<std::string_view>(call, [&](auto slots) { return SlotBytes(box.worker().store()).estimate(slots); });
+}
+
 napi_value itemCounts(const Call& call, WorkerBox& box) {
   return invoke<std::string_view, uint32_t, uint32_t, uint32_t>(
       call, [&](auto... values) { return countItems(box.worker().store(), values...); });
@@ -132,6 +137,7 @@ std::vector<Method> slotMethods() {
       {"heard", locked<copies<&Copies::peers, &PeerStatus::heard>>},
       {"detach", locked<copies<&Copies::slots, &SlotStates::detach>>},
       {"collect", locked<collect>},
+      {"bytesIn", locked<bytesIn>},
       {"recordsIn", locked<recordsIn>},
       {"countItems", locked<itemCounts>},
       {"beginCatchUp", locked<copies<&Copies::catchUp, &CatchUp::begin>>},

@@ -58,11 +58,15 @@ export function duration(ms: number): string {
   return `${Math.floor(whole / 86_400)} d ${Math.floor((whole % 86_400) / 3600)} h`;
 }
 
-/** Progress from 0 to 1. Bytes sent and slots handed over count half each, because one ends long before the other. */
+/** Hand-overs take little time. Their share keeps the progress below 100 % until the last one. */
+const HAND_OVER_SHARE = 0.02;
+
+/** Progress from 0 to 1. It goes by bytes if there are any, because one slot may have most of them. */
 export function fractionDone({ slotsDone, slotsTotal, bytesDone, bytesTotal, isSuspended }: RebalanceStatus): number {
   if (isSuspended) return 0;
   const slots = slotsTotal === 0 ? 1 : slotsDone / slotsTotal;
-  return bytesTotal === 0 ? slots : (slots + bytesDone / bytesTotal) / 2;
+  if (bytesTotal === 0) return slots;
+  return (1 - HAND_OVER_SHARE) * (bytesDone / bytesTotal) + HAND_OVER_SHARE * slots;
 }
 
 /** What changes: `c joins, a leaves`. */
@@ -81,7 +85,7 @@ export function whatChanges(status: RebalanceStatus): string {
   return isCancelled ? `called off, and moved slots go back: ${all}` : all;
 }
 
-/** `62.1 %, 10,174 of 16,384 slots, 12 MiB of 40 MiB, about 8.0 s left` */
+/** `30.6 %, 10,174 of 16,384 slots, 12 MiB of 40 MiB, about 8.0 s left` */
 export function figuresOf(status: RebalanceStatus): string {
   const { slotsDone, slotsTotal, bytesDone, bytesTotal, etaMs, state } = status;
   if (status.isSuspended) return 'waits until all members are back or removed';

@@ -295,6 +295,8 @@ export interface NativeWorker extends NativeHeartbeats, NativeChannels, NativeFo
   ): Collected;
   /** The number of items and tombstones that a segment has of the slots in `mask`. */
   recordsIn(segment: number, mask: number): number;
+  /** Estimates the bytes that a walk over these slots sends (native/replication/slot_bytes.h). */
+  bytesIn(slots: SlotBits): number;
   /** Counts items by their slots' groups, in a sample of the index (native/replication/item_counts.h). */
   countItems(groups: Uint8Array, first: number, end: number, stride: number): Buffer;
   /**

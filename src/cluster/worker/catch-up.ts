@@ -21,6 +21,7 @@ import assert from 'node:assert';
 import { backoffMs, Feature } from '../../protocol/index.js';
 import { RowRole } from '../../ring/index.js';
 import { type PeerBits, type Portion, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
+import { bytesToMove } from './backlog.js';
 import { askFreeBytes, Census, type Shortfall } from './census.js';
 import type { DroppedItems } from './dropped-items.js';
 import type { ClusterReport, WorkerEnv } from './env.js';
@@ -153,16 +154,14 @@ export class CatchUp {
   /** How far this node is with sending items for the change of members under way. */
   moving(survey: Survey): Pick<ClusterReport, 'movedBytes' | 'toMoveBytes'> {
     if (survey.layout.view.next === undefined) return { movedBytes: 0, toMoveBytes: 0 };
-    let copies = 0;
+    let [movedBytes, toMoveBytes] = [this.#movedBytes, 0];
     for (const number of this.peers.linked) {
-      copies += this.env.native.countUnsynced(number, survey.sets.led, survey.layout.slotsOf(number, RowRole.RECEIVER));
+      const leg = this.#legs.get(number);
+      const move = leg?.isMove === true && !leg.isHotOnly ? leg : undefined;
+      movedBytes += move?.stream.bytes ?? 0;
+      toMoveBytes += bytesToMove(this.env, survey, { number, leg: move });
     }
-    let underWayBytes = 0;
-    for (const { isMove, isHotOnly, stream } of this.#legs.values()) {
-      if (isMove && !isHotOnly) underWayBytes += stream.bytes;
-    }
-    const toMoveBytes = copies * this.#bytesPerSlot(survey) - underWayBytes;
-    return { movedBytes: this.#movedBytes + underWayBytes, toMoveBytes: Math.max(0, Math.round(toMoveBytes)) };
+    return { movedBytes, toMoveBytes };
   }
 
   /** Mean size of the slots of which this node has a copy. */

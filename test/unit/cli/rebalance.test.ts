@@ -45,15 +45,17 @@ const MOVING: RebalanceStatus = {
 };
 
 describe('a change', () => {
-  it('has the mean progress of sent data and handed-over slots', () => {
-    expect(fractionDone(MOVING)).toBe(0.5);
+  it('has the progress of its bytes, or of its slots if no bytes move', () => {
+    expect(fractionDone(MOVING)).toBeCloseTo(0.74);
     expect(fractionDone({ ...MOVING, bytesTotal: 0, bytesDone: 0 })).toBe(0.25);
-    expect(fractionDone({ ...MOVING, slotsTotal: 0, slotsDone: 0, bytesDone: 0 })).toBe(0.5);
+    expect(fractionDone({ ...MOVING, slotsDone: 7_999, bytesDone: 4 * MIB })).toBeCloseTo(0.12);
+    expect(fractionDone({ ...MOVING, slotsTotal: 0, slotsDone: 0, bytesDone: 0 })).toBe(0.02);
+    expect(fractionDone({ ...MOVING, bytesDone: MOVING.bytesTotal })).toBeLessThan(1);
   });
 
   it('is one line for a log', () => {
     expect(progressLine(MOVING)).toBe(
-      'c joins, d joins, a leaves: 50.0 %, 2,000 of 8,000 slots, 30.0 MiB of 40.0 MiB, about 8.0 s left',
+      'c joins, d joins, a leaves: 74.0 %, 2,000 of 8,000 slots, 30.0 MiB of 40.0 MiB, about 8.0 s left',
     );
     expect(progressLine(IDLE)).toBe('nothing moves');
     expect(progressLine({ ...IDLE, isPaused: true })).toContain('paused');
@@ -63,7 +65,7 @@ describe('a change', () => {
     const lines = progressLines({ ...MOVING, state: 'paused', etaMs: null, bytesPerSecond: 16 * MIB });
     expect(lines).toEqual([
       'c joins, d joins, a leaves',
-      `${'█'.repeat(20)}${' '.repeat(20)} 50.0 %, 2,000 of 8,000 slots, 30.0 MiB of 40.0 MiB, paused`,
+      `${'█'.repeat(29)}▋${' '.repeat(10)} 74.0 %, 2,000 of 8,000 slots, 30.0 MiB of 40.0 MiB, paused`,
       'each node sends at most 16.0 MiB a second',
     ]);
   });

@@ -1,4 +1,4 @@
-/** Comparisons and drops of slots that are large, or have forgotten more than their version ghosts can hold. */
+/** Comparisons, moves and drops of slots that are large, or have forgotten more than their version ghosts can hold. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { DROP_DELAY_MS } from '../../../src/cluster/index.js';
 import { Opcode, requestFrame, Status } from '../../../src/protocol/index.js';
@@ -96,6 +96,29 @@ describe('the comparison of copies', () => {
     for (let step = steps[0]; step?.next; step = steps.at(-1)) steps.push(native.digestStep(slot, step.next, 0, 0));
     expect(Math.max(...steps.map(({ items }) => items))).toBeLessThan(LARGE / 5);
     expect(steps.reduce((total, { items }) => total + items, 0)).toBe(LARGE);
+  });
+});
+
+describe('the bytes that a rebalance has left', () => {
+  it.each([
+    ['moves', 2],
+    ['stays', 1],
+  ])('are those that it then sends, if a large slot %s', (_, rowLength) => {
+    const probe = cluster('a', 1);
+    probe.changeTo('a', 'b');
+    const tag = keys(100, 'tag').find((key) => probe.rowOf(key).length === rowLength);
+    const copies = cluster('a', 1);
+    for (const key of [...keys(LARGE, `{${tag}}`), ...keys(500, 'plain')]) copies.set(key, 'v');
+    copies.view = { ...copies.view, rebalance: { isPaused: true } };
+    copies.changeTo('a', 'b');
+    copies.advance(2_000);
+    const estimate = copies.node(1).report?.toMoveBytes ?? 0;
+    copies.view = { ...copies.view, rebalance: { isPaused: false } };
+    copies.tell(1);
+    copies.advance(3_000);
+    const { movedBytes = 0, toMoveBytes } = copies.node(1).report ?? {};
+    expect(toMoveBytes).toBe(0);
+    expect(Math.abs(estimate / movedBytes - 1)).toBeLessThan(0.15);
   });
 });
 
