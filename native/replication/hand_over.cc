@@ -166,18 +166,25 @@ void HandOver::noteHeir(uint16_t leader, uint32_t epoch, std::string_view slots)
 
 // The next leader counts if noteHeir() named it. If this node handed the slot to a whole row, every partner of that
 // moment counts too: yieldTo() has marked them as `synced`.
-uint32_t HandOver::heirsOf(uint16_t slot, uint8_t* links) {
+Heirs HandOver::heirsOf(uint16_t slot) {
   const Hold hold(locker_, &view_.segments[view_.segmentOf(slot)]);
+  Heirs heirs;
+  if (peers_.isLedHere(slot)) return heirs;
   const SlotMoment moment = momentOf(view_, slot);
-  const bool isHanded = (moment.flags & SlotFlag::HANDED) != 0;
-  if (peers_.isLedHere(slot) || !(isHanded || (moment.flags & SlotFlag::INHERITED) != 0)) return 0;
   const Row& row = view_.row(slot);
-  uint32_t count = 0;
+  const bool isHanded = (moment.flags & SlotFlag::HANDED) != 0;
+  const bool hasHeir = isHanded || (moment.flags & SlotFlag::INHERITED) != 0;
+  const bool isInSync = moment.state == SlotState::REPLICA;
+  // A leader names itself as the heir before it serves, and so before it declares this node in sync.
+  heirs.isFinal = hasHeir || isInSync;
+  const bool isLedByGoal = (row.entries[0].role & RowMark::GOAL) != 0;
+  if (isInSync && isLedByGoal && moment.leaderEpoch == moment.epoch) heirs.handedInEpoch = moment.epoch;
   eachPeer(row, [&](uint32_t peer, const RowEntry& entry) {
     const bool wasPartner = isHanded && (peers_.slotsOf(slot, peer).synced & peers_.bitOf(slot)) != 0;
-    if (&entry == row.entries || wasPartner) links[count++] = entry.peer;
+    heirs.complete[peer] = hasHeir && (&entry == row.entries || wasPartner);
+    heirs.voters[peer] = roleOf(entry.role) != RowRole::AWAY && isVoterOf(row, entry.role, false);
   });
-  return count;
+  return heirs;
 }
 
 // Records how long the slot was sealed, once it takes writes again here or on the target. The time is unknown if

@@ -13,6 +13,7 @@
 // after the target's first frame, a replica refuses late frames of the source.
 #pragma once
 
+#include <bitset>
 #include <vector>
 
 #include "../store/rings.h"
@@ -26,6 +27,15 @@ struct Arrival {
   uint32_t epoch = 0;
   bool isMerge = false;            // sent by a walk, or found by a quorum read; otherwise a write of the leader
   const Version* base = nullptr;   // set: the write changes only the expiry, of exactly this version
+};
+
+// The nodes that count for writes which still wait at a slot's former leader. The sets are indexed by link.
+struct Heirs {
+  std::bitset<PEERS_MAX> complete;  // they had every write of this node before another node led
+  bool isFinal = false;             // no node will be added to them
+  // If this node has handed the slot over in the slot's current epoch: that epoch, and the nodes that vote since.
+  uint32_t handedInEpoch = 0;
+  std::bitset<PEERS_MAX> voters;
 };
 
 class HandOver {
@@ -51,8 +61,8 @@ class HandOver {
   // Notes that `leader` had every write of this node before it served these slots (docs/internals/replication.md, rule
   // 35).
   void noteHeir(uint16_t leader, uint32_t epoch, std::string_view slots);
-  // Lists the links to nodes that had every write of this node before another node led the slot. Returns their number.
-  uint32_t heirsOf(uint16_t slot, uint8_t* links);
+  // Empty while this node leads the slot.
+  Heirs heirsOf(uint16_t slot);
 
   // The next three need the lock of the slot's segment.
 

@@ -176,17 +176,23 @@ void Leader::hearQuery(Link& link, const UnderWay& request, const Reply& reply) 
 void Leader::sendAgain(Link& link, uint64_t ticket) {
   Pending* pending = pendings_.find(ticket);
   if (pending == nullptr) return;
-  Operation operation;
-  operation.key = pending->key;
-  store_.prepare(&operation, 1);
-  Written written;
-  if (collector_.describe({operation.hash, operation.slot}, link.handle(), &written)) {
+  if (sendItem(link, *pending)) {
     pending->asked.set(static_cast<size_t>(link.handle()));
-    sendTo(link, written, ticket);
   } else if (pending->kind == Pending::Kind::READ) {
     // The item is gone. The replica votes for the answer if that is a miss.
     vote(link.handle(), ticket, pending->isMiss());
   }
+}
+
+// False: the key has neither an item nor a tombstone, or the link has no room.
+bool Leader::sendItem(Link& link, const Pending& pending) {
+  Operation operation;
+  operation.key = pending.key;
+  store_.prepare(&operation, 1);
+  Written written;
+  if (!collector_.describe({operation.hash, operation.slot}, link.handle(), &written)) return false;
+  sendTo(link, written, pending.ticket);
+  return true;
 }
 
 void Leader::mergeNewer(Link& link, uint64_t ticket, std::string_view record) {
@@ -312,16 +318,27 @@ void Leader::vote(int link, uint64_t ticket, bool isFor) {
   else if (pending->outstanding < pending->needed) fail(*pending);
 }
 
-// Each node's acknowledgement counts once, however often the node was sent the write.
 void Leader::voteOnWrite(Pending* pending, size_t link, bool isFor) {
+  // If the replica was asked as a voter too, that frame is behind this one.
+  if (pending->askedAhead.test(link)) {
+    pending->askedAhead.reset(link);
+    pending->acknowledgedAhead.set(link, isFor);
+    return;
+  }
   pending->asked.reset(link);
-  isFor = isFor && (!pending->isLowered || copies_.links.hasVote(pending->slot, static_cast<uint32_t>(link)));
-  if (isFor && !pending->acknowledged.test(link)) {
+  if (isFor) countVote(pending, link);
+  mustAskOthers_ = mustAskOthers_ || !isFor;
+  if (pending->needed == 0) confirm(*pending);
+}
+
+// Each node's acknowledgement counts once, however often the node was sent the write.
+void Leader::countVote(Pending* pending, size_t link) {
+  if (pending->isLowered && !copies_.links.hasVote(pending->slot, static_cast<uint32_t>(link))) {
+    mustAskOthers_ = true;
+  } else if (!pending->acknowledged.test(link)) {
     pending->acknowledged.set(link);
     pending->needed--;
   }
-  if (pending->needed == 0) confirm(*pending);
-  mustAskOthers_ = mustAskOthers_ || !isFor;
 }
 
 void Leader::askOthers(uint64_t nowMs) {
@@ -332,7 +349,7 @@ void Leader::askOthers(uint64_t nowMs) {
   }
 }
 
-// Sends a pending write to replicas that were not asked yet. False: too few are asked even now.
+// Sends a pending write to replicas that were not asked yet. False: it needs another look.
 //
 // Acknowledgements count as long as this node leads without a gap. When another node leads, the next leader counts as
 // one acknowledgement; if this node handed the slot over, every partner does. Later leaders do not count: the one in
@@ -340,13 +357,9 @@ void Leader::askOthers(uint64_t nowMs) {
 bool Leader::askOthersFor(uint64_t ticket) {
   Pending* pending = pendings_.find(ticket);
   const uint32_t leaderEpoch = copies_.slots.leaderEpochOf(pending->slot);
-  uint8_t links[ROW_MAX];
-  if (!copies_.slots.leads(pending->slot)) {
-    const uint32_t count = leaderEpoch <= pending->ledInEpoch + 1 ? copies_.handOver.heirsOf(pending->slot, links) : 0;
-    for (uint32_t i = 0; i < count; i++) vote(links[i], ticket, true);
-    return count > 0;
-  }
-  if (leaderEpoch != pending->leaderEpoch) return true;  // another node led in between: the write waits to its deadline
+  if (!copies_.slots.leads(pending->slot))
+    return leaderEpoch <= pending->ledInEpoch + 1 ? countHeirs(pending) : failIfHopeless(*pending);
+  if (leaderEpoch != pending->leaderEpoch) return failIfHopeless(*pending);  // another node led in between
   // A replica in a newer epoch refuses the write until this node has that epoch too.
   if (copies_.slots.isDeposed(pending->slot)) return false;
   dropVotes(pending);
@@ -355,11 +368,50 @@ bool Leader::askOthersFor(uint64_t ticket) {
     confirm(*pending);
     return true;
   }
+  uint8_t links[ROW_MAX];
   const uint32_t count = copies_.links.votersUp(pending->slot, links);
   for (uint32_t i = 0; i < count; i++) {
     if (!pending->asked.test(links[i]) && !pending->acknowledged.test(links[i])) sendAgain(*links_[links[i]], ticket);
   }
-  return pending->asked.count() >= pending->needed;
+  if (pending->asked.count() >= pending->needed) return true;
+  askAhead(pending);
+  return false;
+}
+
+// Sends a write with too few voters to the replicas that may vote after the slot's hand-over. The hand-over does not
+// wait for a stand-in's catch-up, and afterwards this node can send nothing (docs/internals/replication.md, rule 35).
+void Leader::askAhead(Pending* pending) {
+  const Row row = store_.view().rowCopy(pending->slot);
+  if ((row.entries[0].role & RowMark::FORMER) == 0) return;
+  const auto known = pending->asked | pending->acknowledged | pending->askedAhead | pending->acknowledgedAhead;
+  eachPeer(row, [&](uint32_t peer, const RowEntry& entry) {
+    if (known.test(peer) || links_[peer] == nullptr || roleOf(entry.role) == RowRole::AWAY) return;
+    if (sendItem(*links_[peer], *pending)) pending->askedAhead.set(peer);
+  });
+}
+
+// Decides on a write whose slot has its next leader. False: votes may still come.
+bool Leader::countHeirs(Pending* pending) {
+  const Heirs heirs = copies_.handOver.heirsOf(pending->slot);
+  const auto holders = (pending->acknowledged | pending->acknowledgedAhead) & heirs.voters;
+  // This node's own copy may have no vote any more, so one more replica takes its place.
+  if (heirs.handedInEpoch == pending->ledInEpoch && holders.count() > copies_.links.acksFor(pending->level)) {
+    pending->acknowledged = holders;
+    pending->needed = 0;
+  }
+  for (size_t link = 0; link < PEERS_MAX && pending->needed > 0; link++) {
+    if (heirs.complete.test(link)) countVote(pending, link);
+  }
+  if (pending->needed > 0) return heirs.isFinal && failIfHopeless(*pending);
+  confirm(*pending);
+  return true;
+}
+
+// Fails a write that can be sent to nobody else, unless the frames in flight may still bring enough votes.
+bool Leader::failIfHopeless(const Pending& pending) {
+  if ((pending.asked & ~pending.acknowledged).count() >= pending.needed) return false;
+  fail(pending);
+  return true;
 }
 
 // Takes back the acknowledgements of replicas that have no vote any more, because the slot's row has changed. Otherwise
@@ -404,6 +456,7 @@ void Leader::look(uint64_t nowNs) {
     mustAskOthers_ = true;
     for (const uint64_t ticket : pendings_.tickets()) {
       Pending* pending = pendings_.find(ticket);
+      pending->acknowledgedAhead.reset();
       const bool isLed = copies_.slots.leads(pending->slot);
       if (isLed && copies_.slots.leaderEpochOf(pending->slot) == pending->leaderEpoch) pending->ledInEpoch = epoch_;
       const bool isOfOldEpoch = pending->kind == Pending::Kind::CLEAR && pending->round.epoch != epoch_;

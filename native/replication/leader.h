@@ -7,6 +7,7 @@
 //   `quorum`, `all`: the client's answer waits in the pending table until enough replicas said OK
 //      a replica refused, or its link ended ─▶ other replicas of the row are asked, also those of a newer epoch
 //      another node leads the slot now and has taken everything over ─▶ that node has the write
+//      too few voters are left before a hand-over ─▶ the other replicas are asked, and count after it
 //   quorum read: QUERY asks the replicas for the version that was read; the client's answer waits until enough have it.
 //      a replica has a newer version ─▶ this node takes it, and reads again
 //   clear: all present nodes answer each of its rounds (leader_clears.cc)
@@ -105,6 +106,7 @@ class Leader {
   void hearQuery(Link& link, const UnderWay& request, const Reply& reply);
   void sendMissing(Link& link, std::string_view uses);
   void sendAgain(Link& link, uint64_t ticket);
+  bool sendItem(Link& link, const Pending& pending);
   void mergeNewer(Link& link, uint64_t ticket, std::string_view record);
   void readAgain(uint64_t ticket);
   void sendTo(Link& link, const Written& written, uint64_t ticket);
@@ -112,8 +114,12 @@ class Leader {
   void begin(Link& link, uint64_t ticket, UnderWay::Kind kind, Send send);
   void vote(int link, uint64_t ticket, bool isFor);
   void voteOnWrite(Pending* pending, size_t link, bool isFor);
+  void countVote(Pending* pending, size_t link);
   void askOthers(uint64_t nowMs);
   bool askOthersFor(uint64_t ticket);
+  void askAhead(Pending* pending);
+  bool countHeirs(Pending* pending);
+  bool failIfHopeless(const Pending& pending);
   void dropVotes(Pending* pending);
   void lowerNeed(Pending* pending);
   void confirm(const Pending& pending);

@@ -30,12 +30,15 @@ void changeSlots(View& view, Locker& locker, std::string_view slots, Change chan
 // Whether an acknowledgement of the row's entry with this role counts towards a level. While the list of members
 // changes, the old row counts until the slot is handed over or settled, and the new row from then on
 // (docs/internals/replication.md, rule 28).
-inline bool isVoter(const View& view, uint16_t slot, uint8_t role) {
-  const uint8_t leaders = view.row(slot).entries[0].role;
-  const bool isSettled = (view.slots[slot].flags & SlotFlag::SETTLED) != 0;
+inline bool isVoterOf(const Row& row, uint8_t role, bool isSettled) {
+  const uint8_t leaders = row.entries[0].role;
   if ((leaders & RowMark::HOME) != 0 && !isSettled) return roleOf(role) != RowRole::RECEIVER;
   const bool isChanging = (leaders & (RowMark::HOME | RowMark::FORMER | RowMark::GOAL)) != 0;
   return !isChanging || (role & RowMark::NEXT) != 0;
+}
+
+inline bool isVoter(const View& view, uint16_t slot, uint8_t role) {
+  return isVoterOf(view.row(slot), role, (view.slots[slot].flags & SlotFlag::SETTLED) != 0);
 }
 
 inline bool isGoal(const Row& row, int rank) { return rank > 0 && (row.entries[rank].role & RowMark::GOAL) != 0; }

@@ -176,8 +176,6 @@ TEST("a write that waits during a hand-over needs a majority of the copies that 
   Cluster other(3);
   writeBeforeMove(other, QUORUM, Move::WITHOUT_FORMER_AND_THIRD);
   other.node(1).wait(henge::Leader::ASK_AGAIN_MS);
-  CHECK(other.heard().empty());
-  other.node(1).wait(500);
   onlyOf(other.heard(), Status::NOT_ENOUGH_REPLICAS, 1);
 }
 
@@ -199,6 +197,25 @@ TEST("a node that takes over counts once, so a write at level all still waits fo
   CHECK(cluster.heard().empty());
   cluster.node(1).wait(500);
   onlyOf(cluster.heard(), Status::NOT_ENOUGH_REPLICAS, 1);
+}
+
+TEST("a waiting write fails before its deadline once no further vote can come") {
+  enum class Then { INHERITED, SYNCED, THIRD_LEADS, LEADS_AGAIN };
+  for (const Then then : {Then::INHERITED, Then::SYNCED, Then::THIRD_LEADS, Then::LEADS_AGAIN}) {
+    Synced cluster(3);
+    cluster.say(set(1, "k", "v", ALL, 0, 500));
+    cluster.installAll(2, "2 1 3", false);
+    cluster.carry();
+    wire::Node& former = cluster.node(1);
+    former.wait(henge::Leader::ASK_AGAIN_MS);
+    CHECK(cluster.heard().empty());
+    if (then == Then::INHERITED) former.copies().handOver.noteHeir(2, 2, ALL_SLOTS);
+    else if (then == Then::SYNCED) former.copies().catchUp.acceptSynced(2, 2, ALL_SLOTS);
+    else former.install(3, then == Then::THIRD_LEADS ? "3 2 1" : "1 2 3", false);
+    if (then == Then::LEADS_AGAIN) former.copies().slots.finishTakeOver(3, ALL_SLOTS, 0);
+    former.wait(henge::Leader::ASK_AGAIN_MS);
+    onlyOf(cluster.heard(), Status::NOT_ENOUGH_REPLICAS, 1);
+  }
 }
 
 TEST("acknowledgements of the old row and of the new row are not added up") {

@@ -62,7 +62,7 @@ const IS_RETRYABLE = {
  *   channels; or a watch cannot begin, because a seed of an older release forwards to some node.
  * - `NOT_READY`: at the deadline the key's leader was still taking over, fenced, or gone, and no replicas could answer.
  *   A write did not run.
- * - `NOT_ENOUGH_REPLICAS`: too few copies acknowledged the write by the deadline; or, if `maybeApplied` is false, too
+ * - `NOT_ENOUGH_REPLICAS`: too few copies acknowledged the write in time; or, if `maybeApplied` is false, too
  *   few copies were reachable for the requested level, and nothing was done.
  * - `REFUSED`: the node refused the request; the message says why.
  * - `PROTOCOL`: the server is not a Henge node, or speaks another version of the protocol.
