@@ -109,11 +109,11 @@ describe('the bytes that a rebalance has left', () => {
     const tag = keys(100, 'tag').find((key) => probe.rowOf(key).length === rowLength);
     const copies = cluster('a', 1);
     for (const key of [...keys(LARGE, `{${tag}}`), ...keys(500, 'plain')]) copies.set(key, 'v');
-    copies.view = { ...copies.view, rebalance: { isPaused: true } };
+    copies.view = { ...copies.view, rebalance: { isPaused: true, counter: 1 } };
     copies.changeTo('a', 'b');
     copies.advance(2_000);
     const estimate = copies.node(1).report?.toMoveBytes ?? 0;
-    copies.view = { ...copies.view, rebalance: { isPaused: false } };
+    copies.view = { ...copies.view, rebalance: { isPaused: false, counter: 2 } };
     copies.tell(1);
     copies.advance(3_000);
     const { movedBytes = 0, toMoveBytes } = copies.node(1).report ?? {};
