@@ -82,7 +82,7 @@ export function whatChanges(status: RebalanceStatus): string {
     ...changing.map((name) => `${name} gets another weight or zone`),
     ...(isSwap ? ['hot slots get other leaders'] : []),
   ].join(', ');
-  return isCancelled ? `called off, and moved slots go back: ${all}` : all;
+  return isCancelled ? `called off, and moved slots go back: ${all}` : all || 'copies are rearranged';
 }
 
 /** `30.6 %, 10,174 of 16,384 slots, 12 MiB of 40 MiB, about 8.0 s left` */

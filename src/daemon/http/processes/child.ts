@@ -54,7 +54,10 @@ export class Child {
     });
     this.#process = child;
     this.ended = new Promise<string>((resolve) => {
-      child.on('exit', (status, signal) => resolve(signal ?? `status ${status}`));
+      child.on('exit', (status, signal) => {
+        const why = this.#missedLooks >= MISSED_LOOKS_MAX ? ', because it hung' : '';
+        resolve(`${signal ?? `status ${status}`}${why}`);
+      });
       child.on('error', (error) => child.pid === undefined && resolve(error.message));
     }).finally(() => this.#reclaim());
     child.on('message', (message: FromProcess, socket) => this.#onMessage(message, socket as Socket | undefined));
