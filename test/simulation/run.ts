@@ -187,7 +187,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
     }
     if (faults.names.every((name) => HARMLESS.has(name))) world.violations.push(...checkStops(history));
     const isJudged = ({ key }: Pick<Operation, 'key'>): boolean => !world.damage.excuses(slotOf(key));
-    const mayLoseMore = options.mayLoseMore === true || faults.hasCutOffQuorum;
+    const mayLoseMore = options.mayLoseMore === true || faults.hasStruckQuorum;
     const judged = mayLoseMore ? history.filter(isJudged) : history;
     // Cuts and pauses destroy nothing, so the newest write must win in the end, also in slots that they excuse.
     if (world.keptMemoriesSince(0) && world.keptMembersSince(0))

@@ -107,6 +107,8 @@ const FOUND: readonly number[] = [
   1_880_168_877,
   // A take-over judged a slot that was not being taken over any more.
   605_174_782,
+  // Both nodes of a slot's new row lost their memories during a join, and no possible loss was reported.
+  27_565_438,
 ];
 
 const FOUND_RESTARTS: readonly number[] = [

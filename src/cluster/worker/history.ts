@@ -19,19 +19,21 @@ import { hasSlot, slotsOf } from './slot-bits.js';
 
 /** Node numbers, leader first. */
 interface Voters {
+  readonly epoch: number;
   readonly row: readonly number[];
   /** The row by the new list of members; empty if the list was not changing. */
   readonly comingRow: readonly number[];
 }
 
-const NOBODY: Voters = { row: [], comingRow: [] };
-
 export class History {
   #voters: ReadonlyMap<number, Voters> = new Map();
 
-  /** The nodes that could acknowledge writes to a slot in the epoch before; empty if they are not known. */
-  votersBefore(slot: number): Voters {
-    return this.#voters.get(slot) ?? NOBODY;
+  /**
+   * The nodes that could acknowledge writes to a slot in the epoch before. If they are not known, `row` is empty and the
+   * new row is the present one: this node may have restarted after it handed the slot over.
+   */
+  votersBefore(present: Layout, slot: number): Voters {
+    return this.#voters.get(slot) ?? { epoch: present.epoch, row: [], comingRow: present.comingRow(slot) };
   }
 
   forget(): void {
@@ -46,7 +48,7 @@ export class History {
   advance(before: Layout, takingOver: SlotBits, underWay: SlotBits): void {
     const voters = new Map<number, Voters>();
     for (const slot of slotsOf(takingOver)) {
-      const lastRow = { row: before.votersIn(slot), comingRow: before.comingRow(slot) };
+      const lastRow = { epoch: before.epoch, row: before.votersIn(slot), comingRow: before.comingRow(slot) };
       const known = hasSlot(underWay, slot) ? this.#voters.get(slot) : lastRow;
       if (known !== undefined) voters.set(slot, known);
     }

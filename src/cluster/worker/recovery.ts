@@ -107,6 +107,11 @@ export class Recovery {
     }
   }
 
+  /** Whether a merged copy says that it may lack writes which its node received in `epoch`. */
+  hasForgotten(number: number, slot: number, epoch: number): boolean {
+    return (this.#slots.get(slot)?.copies.get(number)?.keptSince ?? 0) > epoch;
+  }
+
   /** The slots that were begun, and still taken over or in doubt at the last tick. */
   openAmong(slots: SlotBits): SlotBits {
     return filterSlots(slots, (slot) => this.#slots.has(slot));

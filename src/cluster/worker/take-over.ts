@@ -94,10 +94,12 @@ interface Claim {
   partners: number;
   /**
    * Responses still needed from the replica set after the membership change. They count whatever the node's state: if
-   * its acknowledgement counted, it was in sync.
+   * its acknowledgement counted, it was in sync. A node that has lost its memory since counts only once it is in sync.
    */
   comingWanted: number;
   readonly coming: readonly number[];
+  /** The epoch in which those nodes could acknowledge writes. */
+  readonly comingEpoch: number;
 }
 
 /** Slots whose take-over began together. */
@@ -166,8 +168,9 @@ export class TakeOvers {
     const isPeer = (member: TopologyMember): boolean => member.number !== this.env.self.number && mayBeAsked(member);
     const here = new Set(members.filter(isPeer).map(({ number }) => number));
     const listed = new Set(members.map(({ number }) => number));
+    this.merges.recovery.begin(layout, slots);
     for (const slot of slotsOf(slots)) {
-      const { row: rowBefore, comingRow: coming } = history.votersBefore(slot);
+      const { row: rowBefore, comingRow: coming, epoch: comingEpoch } = history.votersBefore(layout, slot);
       const isSelfInSync = hasSlot(detached, slot);
       const present = layout.presentIn(slot);
       const couldAcknowledge = rowBefore.length || Math.max(layout.view.rf, layout.votersIn(slot).length);
@@ -175,7 +178,7 @@ export class TakeOvers {
       const isSelfEnough = isSelfInSync && wanted === 1 && rowBefore.length > 0 && layout.view.next === undefined;
       const asked = new Set([...(isSelfEnough ? [] : present), ...rowBefore, ...coming]);
       const others = [...asked].filter((number) => here.has(number));
-      const ownAnswer = Number(coming.includes(this.env.self.number));
+      const ownAnswer = Number(this.#vouches({ coming, comingEpoch }, slot, this.env.self.number, isSelfInSync));
       const isAsked = (number: number): boolean =>
         number === this.env.self.number || others.includes(number) || !listed.has(number);
       claims.set(slot, {
@@ -188,13 +191,19 @@ export class TakeOvers {
         partners: others.filter((number) => layout.isPartner(slot, number)).length,
         comingWanted: Math.max(0, coming.length - layout.quorum + 1 - ownAnswer),
         coming,
+        comingEpoch,
       });
       const sinceMs = isSelfInSync ? (heldUntilMs[slot] as number) : 0;
       for (const number of others) addSlot(this.#planned(asks, { number, sinceMs, isOfPast: false }).slots, slot);
     }
-    this.merges.recovery.begin(layout, slots);
     const nowMs = this.env.monoMs();
     return { layout, startedAtMs: nowMs, lookedAtMs: nowMs, waitedMs: 0, asks, slots, claims };
+  }
+
+  /** Whether a node's answer counts for the replica set after the membership change. */
+  #vouches(claim: Pick<Claim, 'coming' | 'comingEpoch'>, slot: number, number: number, isInSync: boolean): boolean {
+    if (!claim.coming.includes(number)) return false;
+    return isInSync || !this.merges.recovery.hasForgotten(number, slot, claim.comingEpoch);
   }
 
   #planned(asks: Ask[], { number, sinceMs, isOfPast }: Pick<Ask, 'number' | 'sinceMs' | 'isOfPast'>): Ask {
@@ -256,8 +265,9 @@ export class TakeOvers {
       const claim = run.claims.get(slot) as Claim;
       claim.waiting--;
       if (run.layout.isPartner(slot, ask.number)) claim.partners--;
-      if (hasSlot(answer.slotsInSync, slot) && isAmong(claim.voters, ask.number)) claim.inSync++;
-      if (claim.comingWanted > 0 && claim.coming.includes(ask.number)) claim.comingWanted--;
+      const isInSync = hasSlot(answer.slotsInSync, slot);
+      if (isInSync && isAmong(claim.voters, ask.number)) claim.inSync++;
+      if (claim.comingWanted > 0 && this.#vouches(claim, slot, ask.number, isInSync)) claim.comingWanted--;
       assert(claim.waiting >= 0 && claim.partners >= 0, 'rule 15: only answers of nodes that were asked count');
     }
     this.#yield(run, ask.number, bothBits(bothBits(run.slots, ask.slots), answer.slotsLed));

@@ -57,8 +57,8 @@ export class Faults {
    * More nodes were isolated or silent at once than Henge promises to bear. Under `serve` they may have had enough
    * copies to acknowledge writes among themselves, while the other nodes and stand-ins did the same.
    */
-  get hasCutOffQuorum(): boolean {
-    return this.#losses.hasCutOffQuorum;
+  get hasStruckQuorum(): boolean {
+    return this.#losses.hasStruckQuorum;
   }
 
   get names(): string[] {

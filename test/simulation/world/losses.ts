@@ -14,9 +14,10 @@ export class Losses {
    * count only under `serve`, where such a node goes on after a second without an answer and reports a possible loss.
    */
   readonly cutOff = new Set<symbol>();
-  hasCutOffQuorum = false;
+  hasStruckQuorum = false;
   /** Nodes that were lost and whose copies are not all restored yet. */
   readonly #lost = new Set<SimNode>();
+  readonly #lostInEpoch = new Map<SimNode, number>();
 
   constructor(private readonly world: World) {}
 
@@ -34,9 +35,19 @@ export class Losses {
     // Right after a change is published, nodes are still in the epoch before it, and all copies are where they were.
     const isInEpoch = ({ arena }: SimNode): boolean => arena.epoch() >= view.epoch - Number(view.next !== undefined);
     const mayBe = parts.includes(node) && this.cutOff.size === 0 && this.isAllInPlace(parts) && parts.every(isInEpoch);
-    if (mayBe) this.#lost.add(node);
+    if (mayBe) this.#lose(node);
     this.lookForStill();
     return mayBe;
+  }
+
+  /** A lost receiver is not waited for, though it may have had a vote. The next loss can then be that of a quorum. */
+  #lose(node: SimNode): void {
+    const { epoch } = this.world.view;
+    const isUnrestored = (other: SimNode): boolean =>
+      other !== node && this.#lostInEpoch.get(other) === epoch && other.states().includes(SlotState.JOINING);
+    this.hasStruckQuorum ||= this.#parts().some(isUnrestored);
+    this.#lost.add(node);
+    this.#lostInEpoch.set(node, epoch);
   }
 
   /** Whether a lost node's copies are not restored yet. Until then the nodes that have them must stay reachable. */
@@ -82,7 +93,7 @@ export class Losses {
   noteCut(): () => void {
     const cut = Symbol();
     this.cutOff.add(cut);
-    if (this.#hasStandIns && this.cutOff.size > this.world.factors.least / 2) this.hasCutOffQuorum = true;
+    if (this.#hasStandIns && this.cutOff.size > this.world.factors.least / 2) this.hasStruckQuorum = true;
     return () => this.cutOff.delete(cut);
   }
 
@@ -95,6 +106,6 @@ export class Losses {
       !this.#lost.has(node) && node.workers.some(({ isPaused, isDead }) => isPaused && !isDead);
     const isOneLost = [...this.#lost].some((node) => !this.#isMadeGood(node));
     if (this.#hasStandIns && isOneLost && this.world.nodes.some((node) => !node.hasLeft && isStill(node)))
-      this.hasCutOffQuorum = true;
+      this.hasStruckQuorum = true;
   }
 }

@@ -29,11 +29,11 @@ describe('the former voters of a slot', () => {
     const layout = new Layout(copies.view);
     const history = new History();
     history.advance(layout, slots, slots);
-    expect(history.votersBefore(1).row).toEqual([]);
+    expect(history.votersBefore(layout, 1).row).toEqual([]);
     history.advance(layout, slots, noSlots(SLOTS));
-    expect(history.votersBefore(1).row).toEqual(layout.votersIn(1));
+    expect(history.votersBefore(layout, 1).row).toEqual(layout.votersIn(1));
     history.advance(new Layout({ ...copies.view, epoch: 9 }), slots, slots);
-    expect(history.votersBefore(1).row).toEqual(layout.votersIn(1));
+    expect(history.votersBefore(layout, 1).row).toEqual(layout.votersIn(1));
   });
 });
 
