@@ -177,6 +177,8 @@ export const withScripts = (options: RunOptions): RunOptions => ({
 
 /** Seeds with forwarding have scripts from here on. The earlier ones are known to reach the rare states of main.ts. */
 const FIRST_SCRIPT_SEED = 401;
+/** From there on, one seed of so many also has an import. */
+const IMPORT_SEEDS = 13;
 
 /** One seed of so many is about nodes that miss clears. The number shares no factor with the others. */
 const CLEAR_SEEDS = 13;
@@ -224,7 +226,8 @@ export const withChannels = (options: WorldOf, seed: number): RunOptions => ({
 /** The world of an ordinary seed. */
 export function worldOf(seed: number): RunOptions {
   const hasScripts = seed >= FIRST_SCRIPT_SEED && seed % FORWARDING_SEEDS === 0;
-  const usual = hasScripts ? withScripts(usualWorldOf(seed)) : usualWorldOf(seed);
+  const hasImports = seed >= FIRST_SCRIPT_SEED && seed % IMPORT_SEEDS === 0;
+  const usual = hasScripts ? withScripts(usualWorldOf(seed)) : { ...usualWorldOf(seed), hasImports };
   const turn = seed % CHANNEL_SEEDS;
   if (turn > USUAL_CHANNEL_SEEDS) return usual;
   if (turn > 0 || usual.world !== undefined) return withChannels(usual, seed);
@@ -232,7 +235,7 @@ export function worldOf(seed: number): RunOptions {
   return withChannels(worlds[(seed / CHANNEL_SEEDS) % worlds.length] ?? {}, seed);
 }
 
-/** The world of an ordinary seed, without channels and scripts. */
+/** The world of an ordinary seed, without channels, scripts and imports. */
 export function usualWorldOf(seed: number): RunOptions {
   if (seed % FORWARDING_SEEDS !== 0) return seed % CLEAR_SEEDS === 0 ? clearWorldOf(seed) : { seed };
   const worlds: readonly WorldOf[] = Object.values(FORWARDING_WORLDS);
