@@ -91,6 +91,16 @@ describe.skipIf(!hasLua)('scripts on nodes with two workers', () => {
     expect(await state()).toEqual(before);
   });
 
+  test('a script that keeps exceeding its limit gets less time for a while, and its quick calls still run', async () => {
+    const script = "while KEYS[1] == '{s}slow' do end return 1";
+    const keys = Array.from({ length: 200 }, (_, at) => (at % 2 === 0 ? '{s}slow' : '{s}quick'));
+    const replies = await Promise.all(keys.map((key) => run(script, key)));
+    expect(replies[0]).toMatch(/exceeded its time limit of/);
+    expect(replies).toContainEqual(expect.stringMatching(/exceeded a twentieth of its time limit/));
+    expect(replies.filter((reply) => reply === 1)).toHaveLength(100);
+    await expect.poll(() => run(script, '{s}slow')).toMatch(/exceeded its time limit of/);
+  });
+
   test('no two runs on a key get the same time', async () => {
     const ask = (client: Redis) =>
       Array.from({ length: 1_000 }, () => client.eval("return redis.call('time')", 1, 't'));

@@ -16,6 +16,9 @@ constexpr size_t COMPILED_BYTES_MAX = 8 * 1024 * 1024;
 constexpr uint64_t COMPILE_NS_MIN = 8'000'000;
 constexpr uint64_t SEARCH_NS = 5'000;
 constexpr std::string_view MUCH_MEMORY = "ERR the script exceeded 16 MiB of memory; none of its writes were applied";
+constexpr std::string_view OFTEN_LATE =
+    "ERR the script exceeded a twentieth of its time limit (--script-timeout), which is all it gets while many of its "
+    "runs exceed a limit; none of its writes were applied";
 
 uint64_t idOf(std::string_view sha) { return std::hash<std::string_view>()(sha); }
 size_t bytesOf(const Script& script) { return script.text.size() + script.image.heap.size(); }
@@ -179,11 +182,16 @@ void Scripts::evaluate(Transaction& keys, const Words& words, Results results) {
   const uint64_t incarnation = node_.worker.view().header->constants.incarnation;
   uint64_t seed = splitmix(&node_.random) ^ incarnation ^ keys.nowMs();
   sandbox_.random = splitmix(&seed);
-  const lua::Ending ending = sandbox_.run(script->image, limitNs_, runScript, &run);
-  budget_.spend(sandbox_.tookNs());
+  const uint64_t limitMs = limitNs_ / 1'000'000;
+  const bool isThrottled = script->overruns.isFull(keys.nowMs(), limitMs);
+  const uint64_t limitNs = isThrottled ? limitNs_ / Overruns::LIMIT_DIVISOR : limitNs_;
+  const lua::Ending ending = sandbox_.run(script->image, limitNs, runScript, &run);
+  const bool isLate = ending == lua::Ending::TIME;
+  budget_.spend(std::max(sandbox_.tookNs(), isLate ? limitNs : 0));
+  if (!isThrottled && (isLate || ending == lua::Ending::MEMORY)) script->overruns.add(keys.nowMs(), limitMs);
   if (firstOf(run.result).kind != Part::Kind::ERROR) caller.noteCaught();
   if (ending == lua::Ending::DONE) results.append(run.result);
-  else if (ending == lua::Ending::TIME) keys.fail(lateError_);
+  else if (isLate) keys.fail(isThrottled ? OFTEN_LATE : std::string_view(lateError_));
   else keys.fail(MUCH_MEMORY);  // a cancelled run has its reason already
 }
 

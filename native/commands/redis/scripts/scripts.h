@@ -9,6 +9,7 @@
 
 #include "../../../lua/sandbox.h"
 #include "../call.h"
+#include "overruns.h"
 
 namespace henge::redis {
 
@@ -19,6 +20,7 @@ struct Script {
   bool isReadOnly = false;
   bool namesPublish = false;
   lua::Image image = {};
+  mutable Overruns overruns = {};
 };
 
 class Scripts {
