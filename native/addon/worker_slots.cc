@@ -82,6 +82,10 @@ napi_value recordsIn(const Call& call, WorkerBox& box) {
   return invoke(call, box.worker().collector(), &Collector::recordsIn);
 }
 
+napi_value expiredTombstones(const Call& call, WorkerBox& box) {
+  return invoke(call, box.worker().collector(), &Collector::expiredTombstones);
+}
+
 napi_value bytesIn(const Call& call, WorkerBox& box) {
   return invoke<std::string_view>(call, [&](auto slots) { return SlotBytes(box.worker().store()).estimate(slots); });
 }
@@ -139,6 +143,7 @@ std::vector<Method> slotMethods() {
       {"collect", locked<collect>},
       {"bytesIn", locked<bytesIn>},
       {"recordsIn", locked<recordsIn>},
+      {"expiredTombstones", locked<expiredTombstones>},
       {"countItems", locked<itemCounts>},
       {"beginCatchUp", locked<copies<&Copies::catchUp, &CatchUp::begin>>},
       {"failCatchUp", locked<copies<&Copies::catchUp, &CatchUp::fail>>},

@@ -68,10 +68,23 @@ void ReadCounter::countMiss(const Operation& operation, Cause cause) {
   store_.counters().misses += callersOf(operation);
   const uint64_t id = side_.idOf(operation.hash);
   if (store_.reuse().follows(id)) {
-    const Cause found = cause == Cause::ABSENT ? causeOf(operation, side_.removals().find(id)) : cause;
+    const Cause found = cause == Cause::ABSENT ? findCause(operation) : cause;
     store_.reuse().noteRead(id, 0, &found, now());
   }
   if (const uint32_t weight = misses_.next(&random_)) addMiss(operation, cause, weight);
+}
+
+Cause ReadCounter::findCause(const Operation& operation) {
+  return causeOf(operation, side_.removals().find(side_.idOf(operation.hash)));
+}
+
+void ReadCounter::countEarlierMiss(const Operation& operation, Cause cause) {
+  store_.counters().misses++;
+  const uint64_t id = side_.idOf(operation.hash);
+  const Cause present = Cause::DELETED;
+  if (store_.reuse().follows(id)) store_.reuse().noteRead(id, 0, &present, now());
+  if (const uint32_t weight = misses_.next(&random_))
+    add(operation, outcomeOf(ReadOutcome::MISS, cause), weight, weight);
 }
 
 void ReadCounter::addMiss(const Operation& operation, Cause cause, uint32_t weight) {

@@ -49,6 +49,9 @@ class ReadCounter {
   }
   // ABSENT: the cause is looked up.
   void countMiss(const Operation& operation, Cause cause);
+  // For a miss that is counted after the same task has deleted the key: findCause() goes before the delete.
+  Cause findCause(const Operation& operation);
+  void countEarlierMiss(const Operation& operation, Cause cause);
   // Takes a GET that is a client's report.
   void countReport(const Operation& operation);
   // A report of more callers than their shared request could name. It is counted like that read.

@@ -45,6 +45,8 @@ uint32_t Collector::recordsIn(uint32_t segment, uint32_t mask) {
   return Index(view_, segment, store_.place()).entriesIn(mask);
 }
 
+uint32_t Collector::expiredTombstones() { return store_.side().header().expiredTombstones.load(); }
+
 // Returns the number of the next ghost. Floors are sent only where the whole slot is sent: the receiver drops
 // everything that is not above them.
 uint64_t Collector::collectGone(const Extract& wanted, uint64_t from, Collected* out) {

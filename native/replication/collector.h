@@ -24,6 +24,8 @@ class Collector {
   void collectMore(const Extract& wanted, uint64_t cursor, Collected* out);
   // The number of items and tombstones that a segment has of the slots in `mask` (bit i: its i-th slot).
   uint32_t recordsIn(uint32_t segment, uint32_t mask);
+  // Of all slots. The count wraps around.
+  uint32_t expiredTombstones();
   // Describes the key's item or tombstone as a write to one replica that lacks it, and notes it as in flight on that
   // link. False: there is neither, or the link has no room.
   bool describe(const KeyPlace& place, int link, Written* out);

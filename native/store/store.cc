@@ -158,10 +158,14 @@ Version Store::versionOfGone(const Index& index, const Operation& operation) con
 void Store::expire(Index* index, const Entry& entry, const KeyPlace& place) {
   const Record record(view_, entry.offset());
   view_.rememberVersion(place.hash, place.slot, record.version());
-  if (record.kind() == RecordKind::ITEM) side().noteRemoval(place.hash, {Cause::EXPIRED, record.expiresAt(), 0});
+  if (record.kind() == RecordKind::ITEM) {
+    side().noteRemoval(place.hash, {Cause::EXPIRED, record.expiresAt(), 0});
+    counters().expirations++;
+  } else {
+    side().header().expiredTombstones.fetch_add(1, std::memory_order_relaxed);
+  }
   if (events_.areWatched() && leads(place.slot)) noteEvent(protocol::EventKind::EXPIRED, record);
   index->remove(entry);
-  counters().expirations++;
 }
 
 void Store::noteDelete(uint64_t hash, uint64_t atMs) {

@@ -114,6 +114,16 @@ TEST("an item expires at its time, and not before") {
   CHECK(world.memory->stats().expirations == 2);
 }
 
+TEST("the end of a delete's or a fill lease's tombstone is no expiry of an item") {
+  World world;
+  world.act(Opcode::DELETE, "deleted");
+  world.act(Opcode::GET, "leased", Flag::LEASE);
+  world.advance(2 * 3'600'000);
+  CHECK(world.get("deleted") == "(none)" && world.get("leased") == "(none)");
+  CHECK(world.memory->stats().expirations == 0);
+  CHECK(world.worker->collector().expiredTombstones() == 2);
+}
+
 TEST("an expired item is gone for every operation, and other items keep their time") {
   World world;
   const auto ttlOf = [&](std::string_view key) { return world.act(Opcode::GET, key, Flag::WANT_META).ttlMs; };

@@ -309,6 +309,8 @@ export interface NativeWorker
   ): Collected;
   /** The number of items and tombstones that a segment has of the slots in `mask`. */
   recordsIn(segment: number, mask: number): number;
+  /** Tombstones of deletes and fill leases that have expired on this node, modulo 2^32. */
+  expiredTombstones(): number;
   /** Estimates the bytes that a walk over these slots sends (native/replication/slot_bytes.h). */
   bytesIn(slots: SlotBits): number;
   /** Counts items by their slots' groups, in a sample of the index (native/replication/item_counts.h). */

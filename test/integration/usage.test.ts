@@ -131,8 +131,10 @@ test('a Redis command counts as one read if it returns the value, and else as no
   await using cache = await Henge.connect({ seeds: node.address, deadlineMs: 30_000 });
   const redis = new Redis(node.redisUrl);
   await redis.pipeline().set('k', 1).getex('k', 'EX', 60).getset('k', 2).exists('k').ttl('k').getdel('k').exec();
+  await redis.getdel('k');
+  await redis.getdel('never stored');
   redis.disconnect();
-  expect((await readUsage(cache)).total).toMatchObject({ reads: 3, hits: 3 });
+  expect((await readUsage(cache)).total).toMatchObject({ reads: 5, hits: 3, misses: { deleted: 1, absent: 1 } });
 });
 
 test('answers above the largest frame arrive, also through another node, which applies the rights', async () => {

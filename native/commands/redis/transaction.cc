@@ -62,7 +62,10 @@ void Transaction::reportReads() const {
   ReadCounter& counter = worker_.readCounter();
   for (const Key& key : keys_) {
     for (uint32_t i = 0; i < key.hits; i++) counter.countHit(key.operation, key.memoryBytes, ReadOutcome::HIT);
-    for (uint32_t i = 0; i < key.misses; i++) counter.countMiss(key.operation, key.cause);
+    for (uint32_t i = 0; i < key.misses; i++) {
+      if (key.operation.opcode == Opcode::DELETE) counter.countEarlierMiss(key.operation, key.cause);
+      else counter.countMiss(key.operation, key.cause);
+    }
   }
 }
 
@@ -141,6 +144,7 @@ void Transaction::expire(std::string_view name, uint64_t expiresAt) {
 // An absent key gets a tombstone too, which ends its fill lease (docs/internals/replication.md, rule 12).
 void Transaction::remove(std::string_view name) {
   Key& key = find(name);
+  if (key.misses > 0 && key.cause == Cause::ABSENT) key.cause = worker_.readCounter().findCause(key.operation);
   key.held = Held();
   key.isKnown = key.isLoaded = true;
   key.operation.opcode = Opcode::DELETE;

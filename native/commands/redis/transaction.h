@@ -126,7 +126,7 @@ class Transaction {
     bool isKnown = false;   // `held` is valid, but for its bytes
     bool isLoaded = false;  // with its bytes
     bool isWatched = false;
-    Cause cause = Cause::ABSENT;  // of an item that is there, and not shown
+    Cause cause = Cause::ABSENT;  // of an item that is there and not shown, or of a miss before a delete
     uint32_t memoryBytes = 0;
     uint32_t hits = 0;
     uint32_t misses = 0;

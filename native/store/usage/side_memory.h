@@ -39,6 +39,7 @@ struct alignas(4096) SideHeader {
   RemovalSample removals;
   ReuseState reuse;
   RequestFilters requests;
+  alignas(64) std::atomic<uint32_t> expiredTombstones;  // for the census of a move
   alignas(64) ScriptTexts scripts;
 };
 

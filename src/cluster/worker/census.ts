@@ -46,7 +46,7 @@ export function answerCensus({ arena, native }: WorkerEnv, { requestId: id, extr
   const { expirations, memory, memoryLimit } = arena.stats();
   const answer = Buffer.alloc(ANSWER_BYTES);
   answer.writeUInt32LE(records % U32_VALUES, 0);
-  answer.writeUInt32LE((expirations + native.discardedByClears()) % U32_VALUES, 4);
+  answer.writeUInt32LE((expirations + native.expiredTombstones() + native.discardedByClears()) % U32_VALUES, 4);
   answer[8] = Number(memory.free + memory.dead < memoryLimit * FREE_SHARE_MIN);
   const capacity = Buffer.alloc(CAPACITY_BYTES);
   capacity.writeBigUInt64LE(BigInt(memory.free), 0);
