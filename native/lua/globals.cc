@@ -14,7 +14,7 @@ namespace {
 constexpr int GLOBALS_INDEX = 2;  // in the registry: the table behind the read-only one
 constexpr const char* BASE[] = {"assert",   "error",    "getmetatable", "ipairs", "next",   "pairs",
                                 "rawequal", "rawget",   "rawset",       "select", "type",   "setmetatable",
-                                "tonumber", "tostring", "unpack",       "xpcall", "_VERSION"};
+                                "tonumber", "tostring", "unpack",       "_VERSION"};
 constexpr int64_t UNPACKED_MAX = 8'000;  // Lua's own limit
 constexpr uint64_t MOVE_NS = 20;
 constexpr uint64_t DIGIT_NS = 2;

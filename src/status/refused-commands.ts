@@ -32,6 +32,10 @@ const REASONS: Readonly<Record<string, Explanation>> = {
     text: 'a script exceeded a limit',
     remedy: 'Give the script less work, or raise --script-timeout. The writes of these calls were not applied.',
   },
+  'lua-feature': {
+    text: 'a script needs a part of Lua that Henge lacks, such as cmsgpack, struct or bit',
+    remedy: 'Change the script or its library: docs/integrations/redis-scripts.md lists what is missing.',
+  },
   'cross-slot': {
     text: 'keys in different slots',
     remedy: 'Give the keys one hash tag, as in {user:42}:cart. Most libraries have a prefix or name for that.',

@@ -114,8 +114,28 @@ describe.skipIf(!hasLua)('scripts on nodes with two workers', () => {
     await redis.multi().set('k', 1).eval('while true do end', 1, 'k').exec();
     const { commands } = (await cache.operate('a', { kind: 'refusals' }, 10_000)) as NodeRefusals;
     const counted = commands.map(({ reason, command }) => `${reason} ${command}`);
-    expect(counted).toEqual(expect.arrayContaining(['not-offered eval', 'not-offered sadd', 'script-limit eval']));
+    expect(counted).toEqual(expect.arrayContaining(['lua-feature eval', 'not-offered sadd', 'script-limit eval']));
     expect(counted).not.toContain('script-limit set');
+  });
+
+  test.for<[string, number]>([
+    ['return os.clock()', 1],
+    ['cjson.encode_sparse_array(true)', 1],
+    ["return ('a'):rep(300):find(('a?'):rep(300))", 1],
+    ['pcall(function() return cmsgpack.pack(1) end)', 1],
+    ['xpcall(function() return loadstring end, function() end)', 1],
+    ["pcall(redis.call, 'sadd', 'k', 1)", 1],
+    ["redis.pcall('sadd', 'k', 1) redis.pcall('lpop', 'k') redis.pcall('get')", 2],
+    ["redis.pcall('sadd', 'k', 1) redis.call('lpop', 'k')", 2],
+    ['pcall(error) if redis.acl_check_cmd then return 1 end return typo', 0],
+  ])('%s counts %i refusals', async ([script, count]) => {
+    const total = async () => {
+      const asked = [...'ab'].map((name) => cache.operate(name, { kind: 'refusals' }, 10_000) as Promise<NodeRefusals>);
+      return (await Promise.all(asked)).flatMap(({ commands }) => commands).reduce((sum, one) => sum + one.count, 0);
+    };
+    const before = await total();
+    await run(script, 'k');
+    expect((await total()) - before).toBe(count);
   });
 
   test('a limiter counts exactly on hot keys over a join, and its counts outlive their leader', async () => {

@@ -9,15 +9,13 @@ namespace {
 
 using Reason = RefusalReason;
 
-// Henge's own errors are shorter. A script's may have megabytes.
-constexpr size_t ERROR_BYTES_MAX = 256;
-
 // By the beginning of the error.
 constexpr std::pair<std::string_view, Reason> LIMITS[] = {
     {"CROSSSLOT", Reason::CROSS_SLOT},
     {"ERR a hash has at most", Reason::HASH_FULL},
     {"ERR a sorted set has at most", Reason::SORTED_SET_FULL},
     {"ERR the script exceeded", Reason::SCRIPT_LIMIT},
+    {"ERR Henge does not offer the Lua libraries", Reason::LUA_FEATURE},
     {"ERR SCRIPT EXISTS takes at most", Reason::TOO_LARGE},
     {Error::TOO_LARGE, Reason::TOO_LARGE},
     {Error::LONG_KEY, Reason::TOO_LARGE},
@@ -38,6 +36,11 @@ constexpr std::string_view OF_SCRIPTS = " eval evalsha eval_ro evalsha_ro script
 // Other subcommands are probes, such as CLIENT CAPA and CLIENT MAINT_NOTIFICATIONS, or unknown to Redis too.
 constexpr std::string_view SUBCOMMANDS =
     " client|kill client|pause client|unpause client|reply client|unblock script|kill script|debug ";
+// What scripts have in Redis and lack here. They stay undefined, so that a script can test for them.
+constexpr std::string_view LUA_GLOBALS = " os coroutine load loadstring collectgarbage gcinfo ";
+constexpr std::string_view LUA_FIELDS =
+    " acl_check_cmd breakpoint debug dump new encode_sparse_array encode_max_depth encode_number_precision"
+    " encode_keep_buffer encode_invalid_numbers decode_max_depth decode_invalid_numbers decode_array_with_array_mt ";
 // The commands of Redis that table.cc may lack. Those of a module count together.
 constexpr std::string_view OF_REDIS =
     " eval evalsha eval_ro evalsha_ro script fcall fcall_ro function"
@@ -97,6 +100,12 @@ std::optional<Refusal> classifyMissing(std::string_view word, std::string_view e
   return Refusal{areScriptsOff ? Reason::SCRIPTS_OFF : Reason::NOT_OFFERED, name};
 }
 
+bool lacksLuaFeature(std::string_view error) {
+  return !findIn(LUA_GLOBALS, quotedIn(error, "nonexistent global variable '")).empty() ||
+         !findIn(LUA_FIELDS, quotedIn(error, "attempt to call field '")).empty() ||
+         error.find("pattern too complex") != error.npos;
+}
+
 }  // namespace
 
 std::optional<Refusal> classifyError(std::string_view command, std::string_view error) {
@@ -113,6 +122,7 @@ std::optional<Refusal> classifyError(std::string_view command, std::string_view 
     return classifyMissing(named.empty() ? command : named, error);
   }
   if (beginsWith(error, "ERR unknown command '")) return classifyMissing(quotedIn(error, "'"), {});
+  if (lacksLuaFeature(error)) return Refusal{Reason::LUA_FEATURE, listedName(command)};
   if (!beginsWith(error, "ERR unknown subcommand '")) return std::nullopt;
   const std::string_view name = findIn(SUBCOMMANDS, std::string(listedName(command)) + "|" + quotedIn(error, "'"));
   return name.empty() ? std::nullopt : std::optional(Refusal{Reason::NOT_OFFERED, name});

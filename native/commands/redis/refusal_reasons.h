@@ -19,11 +19,15 @@ enum class RefusalReason : uint8_t {
   HASH_FULL,
   SORTED_SET_FULL,
   TOO_LARGE,
+  LUA_FEATURE,
 };
 // In the same order. They are labels of metrics, and src/status/refused-commands.ts explains them.
 constexpr std::string_view REFUSAL_REASONS[] = {"not-offered", "unknown",   "scripts-off",     "script-limit",
-                                                "cross-slot",  "hash-full", "sorted-set-full", "too-large"};
+                                                "cross-slot",  "hash-full", "sorted-set-full", "too-large",
+                                                "lua-feature"};
 constexpr std::string_view OTHER_COMMAND = "(other)";
+// Henge's own errors are shorter. A script's may have megabytes.
+constexpr size_t ERROR_BYTES_MAX = 256;
 
 struct Refusal {
   RefusalReason reason;

@@ -54,10 +54,39 @@ int callRedis(State* state) {
   return RAISES ? lua::lua_error(state) : 1;
 }
 
+// The error is the only value on the stack.
+void noteCaught(State* state) {
+  if (lua::lua_type(state, 1) == lua::TABLE) lua::pushField(state, 1, "err");
+  if (lua::lua_type(state, -1) == lua::STRING) runOf(state).caller.noteError("eval", lua::textAt(state, -1));
+  lua::lua_settop(state, 1);
+}
+
+int handleError(State* state) {
+  noteCaught(state);
+  lua::lua_pushvalue(state, lua::upvalue(1));
+  lua::lua_insert(state, 1);
+  lua::lua_call(state, 1, 1);
+  return 1;
+}
+
+// Lua's xpcall, with a look at the error before the script's handler gets it.
+int callHandled(State* state) {
+  lua::luaL_checkany(state, 2);
+  lua::lua_settop(state, 2);
+  if (lua::lua_type(state, 2) == lua::FUNCTION) lua::lua_pushcclosure(state, handleError, 1);
+  lua::lua_insert(state, 1);
+  const bool isDone = lua::lua_pcall(state, 0, lua::ALL_RESULTS, 1) == 0;
+  lua::luaL_checkstack(state, 1, "too many results");
+  lua::lua_pushboolean(state, isDone);
+  lua::lua_replace(state, 1);
+  return lua::lua_gettop(state);
+}
+
 // Unlike Lua's own, it gives the error of a command as a string.
 int callProtected(State* state) {
   lua::luaL_checkany(state, 1);
   const bool isDone = lua::lua_pcall(state, lua::lua_gettop(state) - 1, lua::ALL_RESULTS, 0) == 0;
+  if (!isDone) noteCaught(state);
   if (!isDone && lua::lua_type(state, 1) == lua::TABLE) {
     if (lua::isText(lua::pushField(state, 1, "err"))) lua::lua_replace(state, 1);
     lua::lua_settop(state, 1);
@@ -102,7 +131,7 @@ int setResp(State* state) {
 }
 
 int refuseLibrary(State* state) {
-  return giveError(state, "ERR Henge does not offer the Lua libraries bit, cmsgpack and struct: 'eval'");
+  return giveError(state, "ERR Henge does not offer the Lua libraries bit, cmsgpack and struct");
 }
 
 int doNothing(State*) { return 0; }
@@ -153,6 +182,8 @@ int openBinding(State* state) {
   lua::openGlobals(state);
   lua::lua_pushcclosure(state, callProtected, 0);
   lua::setGlobal(state, "pcall");
+  lua::lua_pushcclosure(state, callHandled, 0);
+  lua::setGlobal(state, "xpcall");
   for (const char* name : {"bit", "cmsgpack", "struct"}) {
     lua::lua_createtable(state, 0, 0);
     lua::lua_createtable(state, 0, 1);

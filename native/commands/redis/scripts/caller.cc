@@ -5,6 +5,7 @@
 #include "../databases.h"
 #include "../planner.h"
 #include "../refusal_counts.h"
+#include "../refusal_reasons.h"
 #include "scripts.h"
 
 namespace henge::redis {
@@ -79,17 +80,25 @@ std::string_view Caller::call() {
   result_.clear();
   if (const std::string refusal = refusalOf(command); !refusal.empty()) Results(&result_).error(refusal);
   else run(*command);
-  if (const Part first = firstOf(result_); first.kind == Part::Kind::ERROR) {
-    failedCommand_ = shown(words_[0]);
-    failure_ = first.bytes;
-  }
+  if (const Part first = firstOf(result_); first.kind == Part::Kind::ERROR) noteError(words_[0], first.bytes);
   budget_.spendRequest(packed_.size());
   tookNs_ = budget_.spentNs() - beforeNs;
   return keys_.status() == protocol::Status::OK ? std::string_view(result_) : std::string_view();
 }
 
-void Caller::noteCaught() {
-  if (!failure_.empty()) noteRefusal(node_.worker, failedCommand_, failure_, client_.name, {});
+void Caller::noteError(std::string_view command, std::string_view error) {
+  constexpr size_t REFUSALS_MAX = 16;
+  error = error.substr(0, ERROR_BYTES_MAX);
+  const auto isSame = [error](const auto& known) { return known.second == error; };
+  if (refusals_.size() == REFUSALS_MAX || std::any_of(refusals_.begin(), refusals_.end(), isSame)) return;
+  if (const auto refusal = classifyError(command, error)) refusals_.emplace_back(refusal->command, error);
+}
+
+void Caller::countHidden(const Part& result) {
+  for (const auto& [command, error] : refusals_) {
+    const bool isTold = result.kind == Part::Kind::ERROR && beginsWith(result.bytes, error);
+    if (!isTold) noteRefusal(node_.worker, command, error, client_.name, {});
+  }
 }
 
 // What only scripts are refused; the planner checks the rest.

@@ -25,8 +25,10 @@ class Caller {
   std::string_view call();
   // The work that the last call has counted.
   uint64_t tookNs() const { return tookNs_; }
-  // Counts the last error of a command, for a script that has kept it from the client.
-  void noteCaught();
+  // Keeps an error that the script may hide, if it is a refusal.
+  void noteError(std::string_view command, std::string_view error);
+  // Counts those refusals, except the one in the script's result, which the entry counts.
+  void countHidden(const Part& result);
 
  private:
   std::string refusalOf(const Command* command) const;
@@ -44,8 +46,7 @@ class Caller {
   Words words_;
   Words stored_;  // of the command's task
   std::string result_;
-  std::string failedCommand_;
-  std::string failure_;
+  std::vector<std::pair<std::string_view, std::string>> refusals_;  // a command's name, and its error
   uint64_t tookNs_ = 0;
   uint64_t nowUs_ = 0;
 };

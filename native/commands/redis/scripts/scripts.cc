@@ -189,7 +189,7 @@ void Scripts::evaluate(Transaction& keys, const Words& words, Results results) {
   const bool isLate = ending == lua::Ending::TIME;
   budget_.spend(std::max(sandbox_.tookNs(), isLate ? limitNs : 0));
   if (!isThrottled && (isLate || ending == lua::Ending::MEMORY)) script->overruns.add(keys.nowMs(), limitMs);
-  if (firstOf(run.result).kind != Part::Kind::ERROR) caller.noteCaught();
+  caller.countHidden(firstOf(run.result));
   if (ending == lua::Ending::DONE) results.append(run.result);
   else if (isLate) keys.fail(isThrottled ? OFTEN_LATE : std::string_view(lateError_));
   else keys.fail(MUCH_MEMORY);  // a cancelled run has its reason already
