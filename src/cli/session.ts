@@ -86,9 +86,13 @@ const withStatus = ({ message }: HengeError): string => `${sentence(message)} he
 function explained(error: HengeError, { seeds: nodes, deadline }: ClusterOptions): Error {
   if (error.code === 'UNREACHABLE') {
     // If the host name has no address, neither the deadline nor the node is the cause.
-    const why = /getaddrinfo .*/.exec(reasonOf(error.cause ?? error))?.[0];
+    const reason = reasonOf(error.cause ?? error);
+    const why = /getaddrinfo .*/.exec(reason)?.[0];
     if (why !== undefined) return new Failure(`No node answered at ${nodes}: ${why} (--seeds sets the address)`);
-    return new Failure(`No node answered at ${nodes} within ${deadline} ms; is it running? (--seeds sets the address)`);
+    const question = /refused/i.test(reason)
+      ? 'is it running'
+      : 'is it running, and is this its data port, not a Redis port';
+    return new Failure(`No node answered at ${nodes} within ${deadline} ms; ${question}? (--seeds sets the address)`);
   }
   if (error.code === 'PROTOCOL')
     return new Failure(`The server at ${nodes} cannot be used: ${asTyped(reasonOf(error.cause ?? error))}.`);

@@ -51,7 +51,8 @@ describe.skipIf(program === undefined)('henge import', { timeout: 120_000 }, () 
     await redis.zadd('ids', ...range(1_024).flatMap((at) => [at, `${at}`.padEnd(36, '.')]));
     await redis.call('acl', 'setuser', 'default', right);
     await redis.call('config', 'set', 'maxmemory', 1, 'client-output-buffer-limit', 'normal 100kb 0 0');
-    const { result } = await stage.start([address]).ended;
+    const { result, stderr } = await stage.start([address]).ended;
+    expect(stderr).toContain('less than 1 MiB free');
     expect(result).toMatchObject({ reconnects: 0, copied: { count: 3 }, skipped: { 'no-room': { count: 2 } } });
     expect((await stage.henge.get('long')) === long).toBe(true);
   });
@@ -201,6 +202,10 @@ describe.skipIf(program === undefined)('henge import into small nodes with one c
     await using cache = await Henge.connect({ seeds: stage.cluster.seeds, deadlineMs: 30_000 });
     const session = JSON.stringify({ cookie: { expires: null }, cart: 'x'.repeat(20_000) });
     await Promise.all(range(200).map((at) => stage.redis.set(`sess:${at}`, session, 'EX', 1_000)));
+    const dryRun = async (match: string) =>
+      (await stage.run('--sessions=sess:', '--dry-run', `--match=${match}`)).stderr;
+    expect(await dryRun('sess:*')).toContain('exceed the protected share');
+    expect(await dryRun('sess:?')).not.toContain('protected');
     const { result } = await stage.run('--sessions=sess:');
     const copies = await stage.henge.mget(range(200).map((at) => `session:${at}`));
     const countOf = (text: string) => copies.filter((copy) => copy === text).length;

@@ -203,6 +203,9 @@ describe.skipIf(program === undefined)('henge import', { timeout: 120_000 }, () 
     const plain = await stage.start([`rediss://127.0.0.1:${stage.port}`, '--source-timeout=500ms']).ended;
     expect(other.stderr).toContain('does not answer as a Redis');
     expect(plain.stderr).toContain('does not use TLS');
+    const swapped = await stage.start([`127.0.0.1:${stage.port}`, `--seeds=127.0.0.1:${stage.port}`, '--deadline=1s'])
+      .ended;
+    expect(swapped.stderr).toContain('not a Redis port');
     expect(readdirSync(stage.path('henge'))).toEqual([]);
   });
 
@@ -274,7 +277,7 @@ describe.skipIf(program === undefined)('henge import', { timeout: 120_000 }, () 
       `--source-tls-key=${own.key}`,
     ];
     expect((await stage.start([`redis://127.0.0.1:${tlsPort}`]).ended).stderr).toContain('uses TLS, give rediss://');
-    expect((await run()).stderr).toContain('certificate');
+    expect((await run()).stderr).toContain('--source-tls-ca');
     expect((await run(...trusting, '--source-tls-name=other.example')).stderr).toContain('does not match');
     expect((await run(...trusting)).stderr).toContain('wants a password');
     expect((await run(...trusting, `--source-password-file=${stage.path('password')}`)).status).toBe(0);

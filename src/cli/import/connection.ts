@@ -29,6 +29,7 @@ const PASSING = /^(LOADING|BUSY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN|ERR max number o
 /** How a TLS handshake with a plain server ends. */
 const NO_HANDSHAKE =
   /ETIMEDOUT|ECONNRESET|did not answer|closed the connection|before secure TLS|wrong version|packet length/;
+const UNTRUSTED = /self.signed certificate|unable to verify the first|unable to get local issuer/;
 /** How a plain command to a TLS port ends. */
 const NO_PLAIN_REPLY = /ECONNRESET|EPIPE|reset|closed the connection|not answer as a Redis/;
 
@@ -71,6 +72,7 @@ export class Connection {
     try {
       await connection.#redis.connect().catch((error: Error) => {
         const { message } = connection.explain(error);
+        if (UNTRUSTED.test(message)) throw new Broken(`${message} Give its authority with --source-tls-ca.`);
         const mayBePlain = access.tls !== undefined && NO_HANDSHAKE.test(message);
         throw new Broken(
           mayBePlain ? `${message} If it does not use TLS, give redis:// and no --source-tls-*.` : message,
@@ -86,7 +88,9 @@ export class Connection {
       connection.close();
       const failure = connection.explain(error);
       if (access.tls !== undefined || !NO_PLAIN_REPLY.test(failure.message)) throw failure;
-      throw new Broken(`${failure.message} If this port uses TLS, give rediss:// in place of redis://.`);
+      throw new Broken(
+        `${failure.message} Is this the port of your Redis? If it uses TLS, give rediss:// in place of redis://.`,
+      );
     }
   }
 

@@ -100,11 +100,11 @@ export class Copier {
     const status = item?.value.kind ?? (reading.kind === 'skipped' ? reading.reason : ABSENT);
     if (item === undefined && ledger.isBlank(entry)) return status;
     const name = storedNameOf(key);
+    const isForStore = isText && isOfSessionStore(key);
     try {
       const isChanged = this.#changed.has(key);
       const isFollowed = isChanged && ledger.passOf(entry) === this.#pass;
       const isInitial = this.#pass === 1 && !isChanged;
-      const isForStore = isText && isOfSessionStore(key);
       const wish = { entry, key: wireOf(name), item, reading, isInitial, isFollowed, isForStore };
       const outcome = writer === undefined ? 'written' : await writer.apply(wish);
       if (outcome === 'conflict' || outcome === 'gone') return outcome;
@@ -115,11 +115,15 @@ export class Copier {
       if (item === undefined || !(error instanceof HengeError && error.code === 'VALUE_TOO_LARGE')) throw error;
       return this.#store(key, entry, tooLarge(reading));
     }
-    if (item !== undefined && ledger.passOf(entry) === 0) {
-      const ttlBytes = Number.isFinite(item.expiresAt) ? TTL_BYTES : 0;
-      tally.bytes += ITEM_BYTES + ttlBytes + name.length + item.value.bytes.length;
-    }
+    if (item !== undefined && ledger.passOf(entry) === 0) this.#countBytes(name, item, isForStore);
     return status;
+  }
+
+  #countBytes(name: string, { expiresAt, value }: Item, isSession: boolean): void {
+    const hasTtl = Number.isFinite(expiresAt);
+    const bytes = ITEM_BYTES + (hasTtl ? TTL_BYTES : 0) + name.length + value.bytes.length;
+    this.parts.tally.bytes += bytes;
+    if (isSession && hasTtl) this.parts.tally.sessionBytes += bytes;
   }
 
   #itemOf(reading: Reading, isText: boolean): Item | undefined {

@@ -9,8 +9,15 @@ const REPLY_BYTES_MIN = 32 * 1_024;
 /** Parts of the free memory. The rest is for the allocator's rounding, for requests, and for the apps. */
 const USUAL_PART = 1 / 4;
 const LONE_PART = 2 / 3;
+/** From Redis 7 on, the first call of each command allocates a latency histogram of about 25 KB, which stays. */
+const FREE_BYTES_MIN = 2 ** 20;
+
+export const TIGHT =
+  'The source has less than 1 MiB free below its maxmemory, so even reading can make it evict some keys or refuse ' +
+  'writes. Raise its maxmemory by 1 MiB or more.';
 
 export class Headroom {
+  isTight = false;
   /** Replies that are on their way together. */
   readonly replies = new Budget(REPLY_BYTES_MAX);
   /** The largest reply that may go alone; undefined if the source does not tell its memory. */
@@ -20,6 +27,7 @@ export class Headroom {
   update(infos: readonly (string | undefined)[]): void {
     const known = infos.map(freeBytesOf).filter((bytes) => !Number.isNaN(bytes));
     const partOf = (part: number) => Math.max(REPLY_BYTES_MIN, Math.floor(Math.min(...known) * part));
+    this.isTight = Math.min(...known) < FREE_BYTES_MIN;
     this.replies.bytesMax = Math.min(REPLY_BYTES_MAX, partOf(USUAL_PART));
     this.loneBytesMax = known.length > 0 ? partOf(LONE_PART) : undefined;
   }

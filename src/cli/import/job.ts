@@ -158,9 +158,7 @@ async function copy(access: Access, options: ImportOptions, side: HengeSide, war
   );
   clearInterval(timer);
   await look();
-  if (isDryRun && room !== undefined && run.tally.bytes * room.rf > room.freeBytes) {
-    run.warn('The keys need more memory than Henge has free, so it would evict items.');
-  }
+  if (isDryRun) await warnOfSizes(run, side);
   progress[Symbol.dispose]();
   if (run.passes === 0) throw errors[0];
   const result: Result = {
@@ -179,6 +177,16 @@ async function copy(access: Access, options: ImportOptions, side: HengeSide, war
   printResult(options, result, resultText(result));
   if (options.listConflicts !== undefined) await listConflicts(options.listConflicts, run.tally.keysOf(CONFLICT));
   if (errors.length > 0) throw unfinished(errors[0], isDryRun);
+}
+
+async function warnOfSizes(run: Run, { room, sessions }: HengeSide): Promise<void> {
+  if (room === undefined) return;
+  const { bytes, sessionBytes } = run.tally;
+  if (bytes * room.rf > room.freeBytes)
+    run.warn('The keys need more memory than Henge has free, so it would evict items.');
+  if (sessionBytes > 0 && (await sessions?.lacksRoomFor(sessionBytes * room.rf))) {
+    run.warn('The sessions exceed the protected share, so some could be evicted. Raise --memory or --max-protected.');
+  }
 }
 
 function unfinished(error: unknown, isDryRun: boolean): unknown {

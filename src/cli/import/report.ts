@@ -114,7 +114,7 @@ function adviceLines({ conflicts, skipped, state, isComplete, hasAllConflicts, u
     lines.push(
       '',
       `Sessions written without protection from eviction: ${count(unprotected)}.`,
-      'The protected share is full (raise --memory or --max-protected), or they never expire.',
+      'The protected share is nearly full (raise --memory or --max-protected), or they never expire.',
     );
   }
   return lines;

@@ -13,6 +13,8 @@ type Step = [cursor: Buffer, keys: Buffer[]];
 const GROWTH = 4;
 /** A step's part of what the source may buffer. */
 const STEP_PART = 1 / 4;
+/** A long name makes the steps small for so many names, since others like it may come together. */
+const CAUTIOUS_NAMES = 500;
 
 export class Scan {
   isDone = false;
@@ -20,6 +22,7 @@ export class Scan {
   isRepeating = false;
   #cursor = '0';
   #count = 1;
+  #longest = { bytes: 1, namesLeft: 0 };
   #connection: Connection | undefined;
   #runId: string | undefined;
   /** The source takes the next step while the keys of the last one are copied. */
@@ -38,13 +41,23 @@ export class Scan {
     const [cursor, keys] = await (this.#ahead ?? this.#step(connection));
     const bytes = keys.reduce((sum, key) => sum + key.length + WORD_BYTES, 1);
     const bytesMax = this.replies.bytesMax * STEP_PART;
-    this.#count = Math.min(this.countMax, Math.ceil(this.#count * Math.min(GROWTH, bytesMax / bytes)));
+    const grown = this.#count * Math.min(GROWTH, bytesMax / bytes);
+    this.#count = Math.ceil(Math.min(this.countMax, grown, this.replies.bytesMax / this.#recentBytesMax(keys)));
     this.#cursor = cursor.toString();
     this.isDone = this.#cursor === '0';
     this.#ahead = this.isDone ? undefined : this.#step(connection);
     // The next call gets the error, or takes the step again on a new connection.
     this.#ahead?.catch(() => {});
     return keys.map(nameOf).filter((name) => this.selection.hasName(name));
+  }
+
+  /** Takes the names of a step, and returns the length of the longest recent one. */
+  #recentBytesMax(keys: readonly Buffer[]): number {
+    const bytes = keys.reduce((most, key) => Math.max(most, key.length), 1);
+    this.#longest.namesLeft -= this.#count;
+    if (2 * bytes > this.#longest.bytes || this.#longest.namesLeft <= 0)
+      this.#longest = { bytes, namesLeft: CAUTIOUS_NAMES };
+    return this.#longest.bytes;
   }
 
   #step(connection: Connection): Promise<Step> {

@@ -41,21 +41,32 @@ export class Sessions {
     return version;
   }
 
+  /** Whether the nodes are known to have no room to protect so many bytes. */
+  lacksRoomFor(bytes: number): Promise<boolean> {
+    return this.#freeBytes().then(
+      (all) => bytes > all.reduce((sum, free) => sum + Math.max(0, free), 0),
+      () => false,
+    );
+  }
+
   #hasRoom(bytes: number): Promise<boolean> {
     this.#bytesSince += bytes;
     if (this.#bytesSince > MEASURE_BYTES) [this.#room, this.#bytesSince] = [undefined, 0];
-    // Without figures, the node's own limit decides.
-    this.#room ??= this.#measure().catch(() => true);
+    // One full node must not cost the others' sessions their place. Without figures, the node's own limit decides.
+    this.#room ??= this.#freeBytes().then(
+      (all) => all.some((free) => free >= 0),
+      () => true,
+    );
     return this.#room;
   }
 
-  /** One full node must not cost the others' sessions their place. */
-  async #measure(): Promise<boolean> {
+  /** The bytes that each node can still protect for the import. */
+  async #freeBytes(): Promise<number[]> {
     const members = (await this.cluster.topology()).members.filter(({ state }) => state !== 'away');
     const all = await Promise.all(members.map(({ name }) => this.cluster.stats(name)));
-    return all.some(
+    return all.map(
       ({ protectedBytes, protectedBytesMax, protectedReserveBytes = 0 }) =>
-        Number(protectedBytes) - Number(protectedReserveBytes) <= Number(protectedBytesMax) * SHARE_PART_MAX,
+        Number(protectedBytesMax) * SHARE_PART_MAX - Number(protectedBytes) + Number(protectedReserveBytes),
     );
   }
 }

@@ -7,7 +7,7 @@ import { Failure } from '../command.js';
 import { type Access, type Address, addressOf, textOf } from './address.js';
 import type { Changes } from './changes.js';
 import { Broken, type Connection, Refused } from './connection.js';
-import { Headroom } from './headroom.js';
+import { Headroom, TIGHT } from './headroom.js';
 import { wireOf } from './selection.js';
 import { Server } from './server.js';
 
@@ -63,6 +63,7 @@ export class Source {
   /** Updates `headroom`. @throws Broken */
   async measure(): Promise<void> {
     this.headroom.update(await Promise.all(this.masters.map((server) => server.info('memory'))));
+    if (this.headroom.isTight) this.warn(TIGHT);
   }
 
   /** Hot path. A server that does not have the key's slot redirects. */

@@ -26,6 +26,8 @@ export class Tally {
   purged = 0;
   /** Memory that one copy of the keys takes in Henge, by their sizes when they were first read. */
   bytes = 0;
+  /** The part of it that is sessions of `henge/session` with a lifetime. */
+  sessionBytes = 0;
   /** Any status behind the first ones is a reason why a key is not copied. */
   readonly #statuses: string[] = [ABSENT, CONFLICT, ...COPIED];
   readonly #counts = new Array<number>(STATUSES_MAX).fill(0);
