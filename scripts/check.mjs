@@ -22,7 +22,7 @@ const CHECKS = {
   types: () => npx('tsc', '--noEmit', '-p', 'tsconfig.json'),
   'browser-types': () => npx('tsc', '--noEmit', '-p', 'src/charts/browser'),
   style: () => npx('biome', 'check', '--error-on-warnings', '--colors=off'),
-  layers: () => npx('depcruise', '--config', '.dependency-cruiser.cjs', 'src', 'bench', 'demo', 'test'),
+  layers: checkLayers,
   'native-layers': () => run(process.execPath, 'scripts/native-layers.mjs'),
   dead: () => npx('knip', '--no-progress'),
   header: () => run(process.execPath, 'scripts/protocol-header.mjs', '--check'),
@@ -71,6 +71,13 @@ async function runCheck(name, sum) {
     sum.failed += 1;
     console.log(`FAILED  ${name} (${seconds} s)\n${output.trimEnd()}\n`);
   }
+}
+
+/** Some tests import the built client, which a fresh clone lacks. */
+async function checkLayers() {
+  const built = await run(process.execPath, 'scripts/client.mjs');
+  if (!built.isPassed) return built;
+  return npx('depcruise', '--config', '.dependency-cruiser.cjs', 'src', 'bench', 'demo', 'test');
 }
 
 function checkWorkflows() {
