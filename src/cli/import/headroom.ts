@@ -14,7 +14,7 @@ const FREE_BYTES_MIN = 2 ** 20;
 
 export const TIGHT =
   'The source has less than 1 MiB free below its maxmemory, so even reading can make it evict some keys or refuse ' +
-  'writes. Raise its maxmemory by 1 MiB or more.';
+  'writes. Raise its maxmemory by 2 MiB or more.';
 
 export class Headroom {
   isTight = false;
