@@ -214,6 +214,9 @@ Version Store::stampDraft(const Entry& entry, const KeyPlace& place, Draft* draf
   const Version before = entry.exists() ? Record(view_, entry.offset()).version() : Version();
   draft->isYoung = true;
   draft->version = stamp(segmentOf(place.slot), place.slot, place.hash, before);
+  // Versions stay ahead of a clock that was set back, and isOfDelete() must still know a delete.
+  if (draft->kind == RecordKind::TOMBSTONE && draft->expiresAt >= nowMs_ + DELETE_LIFE_MS_MIN)
+    draft->expiresAt = std::max(draft->expiresAt, (draft->version.time >> 16) + DELETE_LIFE_MS_MIN);
   // A tombstone keeps the heat too: a key that is deleted and then loaded again is used as often as before.
   draft->heat = entry.exists() ? view_.learner->renewed(Record(view_, entry.offset()).head()->heat)
                                : heatOfNew(view_.segmentOf(place.slot), place.hash);

@@ -82,10 +82,12 @@ inline bool isReport(const Operation& operation) {
   return operation.opcode == protocol::Opcode::GET && purposeOf(operation) >= protocol::Purpose::WAS_INVALIDATED;
 }
 
+// From the time of its version.
+constexpr uint64_t DELETE_LIFE_MS_MIN = 1'800'000;
+
 // Whether a tombstone was left by a delete. That of a fill lease lasts some seconds longer than its loader.
 inline bool isOfDelete(const Version& version, uint64_t expiresAt) {
-  constexpr uint64_t LIFE_MS_MIN = 1'800'000;
-  return expiresAt > (version.time >> 16) + LIFE_MS_MIN;
+  return expiresAt >= (version.time >> 16) + DELETE_LIFE_MS_MIN;
 }
 
 // The result of an operation. The value of a GET has been copied to the caller's buffer.

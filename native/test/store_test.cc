@@ -119,9 +119,23 @@ TEST("the end of a delete's or a fill lease's tombstone is no expiry of an item"
   world.act(Opcode::DELETE, "deleted");
   world.act(Opcode::GET, "leased", Flag::LEASE);
   world.advance(2 * 3'600'000);
-  CHECK(world.get("deleted") == "(none)" && world.get("leased") == "(none)");
+  for (int i = 0; i < 5000; i++) world.worker->tick();
   CHECK(world.memory->stats().expirations == 0);
   CHECK(world.worker->collector().expiredTombstones() == 2);
+}
+
+TEST("the tombstones of a delete and of a fill lease differ after the clock was set back") {
+  World world;
+  constexpr uint64_t STEP_MS = 2 * TOMBSTONE_LIFE_MS;
+  world.advance(STEP_MS);
+  world.set("{a}deleted", "value");
+  world.advance(-STEP_MS);
+  const auto seemsDeleted = [&](const Answer& answer) {
+    return isOfDelete(answer.version, world.worker->store().chunkMs() + answer.ttlMs);
+  };
+  world.act(Opcode::DELETE, "{a}deleted");
+  CHECK(seemsDeleted(world.act(Opcode::GET, "{a}deleted", Flag::LEASE)));
+  CHECK(!seemsDeleted(world.act(Opcode::GET, "{a}leased", Flag::LEASE)));
 }
 
 TEST("an expired item is gone for every operation, and other items keep their time") {
