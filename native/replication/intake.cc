@@ -30,8 +30,12 @@ Applied Intake::merge(const Item& item, uint16_t sender, uint32_t epoch) {
 
 Applied Intake::accept(Item item, const Arrival& arrival) {
   if (!copies_.slots.isStorable(item.version)) return Applied::NO_MEMORY;
-  if (arrival.sender != 0 && item.expiresAt != 0)
+  if (arrival.sender != 0 && item.expiresAt != 0) {
+    const bool isDelete = item.kind == protocol::ItemKind::TOMBSTONE && isOfDelete(item.version, item.expiresAt);
     item.expiresAt = copies_.peers.inOwnTime(item.expiresAt, arrival.sender);
+    // The version stays in the sender's time, and isOfDelete() must still know a delete.
+    if (isDelete) item.expiresAt = std::max(item.expiresAt, (item.version.time >> 16) + DELETE_LIFE_MS_MIN);
+  }
   item.isYoung = item.isYoung || !arrival.isMerge;
   // The callers that take many items have prefetched for them.
   const KeyPlace place = item.key.empty() ? KeyPlace{item.hash, view_.localSlot(item.slot)}

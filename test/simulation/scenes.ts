@@ -109,6 +109,8 @@ const FOUND: readonly number[] = [
   605_174_782,
   // Both nodes of a slot's new row lost their memories during a join, and no possible loss was reported.
   27_565_438,
+  // With versions an hour ahead of the clocks, a replica took a delete for an eviction.
+  1_824_896_102,
 ];
 
 const FOUND_RESTARTS: readonly number[] = [
