@@ -178,7 +178,7 @@ export const withScripts = (options: RunOptions): RunOptions => ({
 /** Seeds with forwarding have scripts from here on. The earlier ones are known to reach the rare states of main.ts. */
 const FIRST_SCRIPT_SEED = 401;
 /** From there on, one seed of so many also has an import. */
-const IMPORT_SEEDS = 13;
+const IMPORT_SEEDS = 17;
 
 /** One seed of so many is about nodes that miss clears. The number shares no factor with the others. */
 const CLEAR_SEEDS = 13;
