@@ -34,6 +34,17 @@ void PeerStatus::setClockAhead(uint16_t node, int64_t ms) {
   if (peer != NO_PEER) view_.peers[peer].clockAheadMs.store(ms, std::memory_order_relaxed);
 }
 
+void PeerStatus::boundClockAhead(uint16_t node, int64_t msMin, int64_t msMax) {
+  const uint32_t peer = peers_.find(node);
+  const int64_t knownMs = peer == NO_PEER ? 0 : view_.peers[peer].clockAheadMs.load(std::memory_order_relaxed);
+  setClockAhead(node, std::max(msMin, std::min(knownMs, msMax)));
+}
+
+bool PeerStatus::knows(uint16_t node, uint64_t incarnation) const {
+  const uint32_t peer = peers_.find(node);
+  return peer != NO_PEER && view_.peers[peer].incarnation.load() == incarnation;
+}
+
 // The slots are marked before the new incarnation is stored: if this process dies in between, the next one marks them
 // again. Slots that the peer itself leads are marked too: if this node leads them next, it must not consider the peer
 // in sync.

@@ -18,6 +18,9 @@ class PeerStatus {
   void heard(uint16_t node, uint64_t incarnation, uint64_t watermarkMs);
   // How far another node's clock is ahead of this one's; inOwnTime() subtracts it.
   void setClockAhead(uint16_t node, int64_t ms);
+  // For a heartbeat that may have waited on its way: changes the offset only as far as these bounds demand.
+  void boundClockAhead(uint16_t node, int64_t msMin, int64_t msMax);
+  bool knows(uint16_t node, uint64_t incarnation) const;
   // Converts a moment of another node's clock to this node's clock.
   uint64_t inOwnTime(uint64_t theirMs, uint16_t node) const;
   // Records the incarnation of a node's arena. True: it has changed, so the node was marked for a full resync.

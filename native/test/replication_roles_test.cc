@@ -201,6 +201,18 @@ TEST("an item expires on a copy and on its leader at the same moment, even if th
   }
 }
 
+TEST("a slow heartbeat moves a peer's clock only as far as it proves") {
+  Pair pair;
+  auto& peers = pair.copy.copies().peers;
+  peers.setClockAhead(1, 100);
+  peers.boundClockAhead(1, -900, 200);
+  CHECK(peers.inOwnTime(10'000, 1) == 9'900);
+  peers.boundClockAhead(1, 300, 1'300);
+  CHECK(peers.inOwnTime(10'000, 1) == 9'700);
+  peers.boundClockAhead(1, -900, -500);
+  CHECK(peers.inOwnTime(10'000, 1) == 10'500);
+}
+
 // A third copy that was in sync with the former leader only gets items newer than that leader's watermark.
 TEST("a new leader stamps no version below the former leader's watermark") {
   Pair pair;

@@ -85,13 +85,17 @@ bool Heartbeats::receive(const Connection& connection, uint32_t id, std::string_
   Heartbeat answer = own();
   // In a later epoch the sender may lead fewer slots, and its watermark covers only those that it leads.
   const bool isOfThisEpoch = beat->epoch == answer.epoch;
+  const bool isKnown = peers.knows(node, beat->incarnation);
   peers.heard(node, beat->incarnation, isOfThisEpoch ? beat->watermarkMs : peers.news(node).watermarkMs);
   if (isOfThisEpoch && beat->hasAllBefore) peers.noteProven(node, beat->epoch);
 
   const auto hasAnswered = [node](const auto& one) { return one.second.last.node == node && one.second.hasAnswered; };
   const bool isMet = std::any_of(outbound_.begin(), outbound_.end(), hasAnswered);
-  // A heartbeat precedes the peer's items, so its clock counts until there is a measurement.
-  if (!isMet) peers.setClockAhead(node, static_cast<int64_t>(beat->storeMs - answer.storeMs));
+  // A heartbeat precedes the peer's items, so its clock counts until there is a measurement. One that has waited in a
+  // cut network looks like a slow clock, so it must not undo what an earlier link has measured.
+  const uint64_t aheadMs = beat->storeMs - answer.storeMs;
+  const uint64_t waitedMsMax = isKnown ? UNANSWERED_MS_MAX : 0;
+  if (!isMet) peers.boundClockAhead(node, static_cast<int64_t>(aheadMs), static_cast<int64_t>(aheadMs + waitedMsMax));
 
   Inbound& inbound = inbound_[connection.number];
   if (!isMet || beat->epoch != inbound.last.epoch || beat->epoch > answer.epoch) inbound.isNews = hasNews_ = true;
@@ -150,7 +154,9 @@ void Heartbeats::noteAnswer(Outbound& link, const Heartbeat& answer, uint64_t se
   const Heartbeat ours = own();
   link.unansweredSinceNs.reset();
   link.clock.measure(answer, ours, clock_() - sentAtNs);
-  peers.setClockAhead(last.node, link.clock.best().storeAheadMs);
+  const auto aheadMs = static_cast<uint64_t>(link.clock.best().storeAheadMs);
+  const uint64_t errorMs = link.clock.best().roundTripNs / 2 / NANOSECONDS_PER_MS;
+  peers.boundClockAhead(last.node, static_cast<int64_t>(aheadMs - errorMs), static_cast<int64_t>(aheadMs + errorMs));
   if (peers.meet(last.node, answer.incarnation)) last.isEmptied = true;
 
   const bool isSame = link.hasAnswered && answer.epoch == last.epoch && answer.incarnation == last.incarnation &&
