@@ -75,6 +75,8 @@ export interface Mishap {
   /** How often the request has been sent again already. */
   readonly attempts: number;
   readonly msLeft: number;
+  /** Other requests that wait to be sent again. */
+  readonly waiting?: number;
 }
 
 const RETRY_DELAY_MS = 5;
@@ -102,11 +104,27 @@ export function retryAfter(mishap: Mishap, budget: Budget, random: () => number)
   if (kind === 'lost' && isWrite) return undefined;
   const delayMs = delayAfter(kind, attempts, random);
   if (delayMs + (isPassing(kind) ? NOT_READY_MS_LEFT_MIN : 0) >= msLeft) return undefined;
+  if (isPassing(kind)) return stretched(delayMs, mishap);
   return isFree(kind, attempts) || budget.spend() ? delayMs : undefined;
 }
 
+/** The usual pauses let so many waiting requests make about 20,000 retries a second. */
+const CROWD = 500;
+const USUAL_ATTEMPTS = 4;
+const STRETCH_GROWTH = 1.5;
+const STRETCH_MAX = 20;
+
+/**
+ * In a long outage the retries of thousands of requests would take all of the app's processor time. So their pauses
+ * grow with the time waited, up to half of the time left.
+ */
+function stretched(delayMs: number, { waiting = 0, attempts, msLeft }: Mishap): number {
+  const factor = Math.min(waiting / CROWD, STRETCH_GROWTH ** (attempts - USUAL_ATTEMPTS), STRETCH_MAX);
+  return Math.max(delayMs, Math.floor(Math.min(delayMs * factor, msLeft / 2)));
+}
+
 function isFree(kind: MishapKind, attempts: number): boolean {
-  if (isPassing(kind) || kind === 'notInSync' || kind === 'handed' || kind === 'lost') return true;
+  if (kind === 'notInSync' || kind === 'handed' || kind === 'lost') return true;
   return kind !== 'busy' && attempts === 0;
 }
 

@@ -413,7 +413,8 @@ export class Fleet {
       this.#detours.begin(call, copies);
       return;
     }
-    const delayMs = retryAfter({ kind, isWrite, attempts, msLeft }, this.#budget, this.random);
+    const waiting = this.#held.count;
+    const delayMs = retryAfter({ kind, isWrite, attempts, msLeft, waiting }, this.#budget, this.random);
     if (delayMs !== undefined) this.#again(call, kind, status, delayMs, from);
     else call.fail(from?.error === undefined ? this.#errorFor(call, status) : lostError(call, from.error));
   }
