@@ -13,7 +13,7 @@ type Step = [cursor: Buffer, keys: Buffer[]];
 const GROWTH = 4;
 /** A step's part of what the source may buffer. */
 const STEP_PART = 1 / 4;
-/** A long name makes the steps small for so many names, since others like it may come together. */
+/** After a long name, steps stay small for this many names, in case more long ones follow. */
 const CAUTIOUS_NAMES = 500;
 
 export class Scan {
