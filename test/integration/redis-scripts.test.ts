@@ -91,7 +91,7 @@ describe.skipIf(!hasLua)('scripts on nodes with two workers', () => {
     expect(await state()).toEqual(before);
   });
 
-  test('a script that keeps exceeding its limit gets less time for a while, and its quick calls still run', async () => {
+  test('a script that keeps exceeding its limit gets less time, and its quick calls still run', async () => {
     const script = "while KEYS[1] == '{s}slow' do end return 1";
     const keys = Array.from({ length: 200 }, (_, at) => (at % 2 === 0 ? '{s}slow' : '{s}quick'));
     const replies = await Promise.all(keys.map((key) => run(script, key)));

@@ -29,8 +29,8 @@ export class History {
   #voters: ReadonlyMap<number, Voters> = new Map();
 
   /**
-   * The nodes that could acknowledge writes to a slot in the epoch before. If they are not known, `row` is empty and the
-   * new row is the present one: this node may have restarted after it handed the slot over.
+   * The nodes that could acknowledge writes to a slot in the epoch before. If they are not known, `row` is empty and
+   * the new row is the present one: this node may have restarted after it handed the slot over.
    */
   votersBefore(present: Layout, slot: number): Voters {
     return this.#voters.get(slot) ?? { epoch: present.epoch, row: [], comingRow: present.comingRow(slot) };

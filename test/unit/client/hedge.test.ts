@@ -21,6 +21,9 @@ beforeEach(async () => {
   client = await Henge.connect({ seeds: cluster.seeds, hedge: true });
   // Enough reads to know the usual latency.
   for (let i = 0; i < 300; i++) await client.get(`warm:${i}`);
+  // The hedge of the last read may still be on its way. A request behind it on each connection waits for it.
+  const keys = cluster.servers.flatMap(({ name }) => cluster.keysOf([name], 1));
+  await client.getMany(keys, { read: 'quorum' });
 });
 
 afterEach(async () => {
