@@ -12,8 +12,8 @@ import { setTimeout, turns } from './timers.js';
 export const rejectLater = (error: Error): Promise<never> =>
   new Promise((_, reject) => turns.setImmediate(reject, error));
 
-/** Longest time that counts between two ticks. They are 10 ms apart if the process has time for its timers. */
-const TICK_MS_MAX = 12;
+/** Longest time that counts between two ticks. They are 10 ms apart, and some more in a busy process. */
+const TICK_MS_MAX = 15;
 
 /** Counts at most TICK_MS_MAX between two ticks. If no tick is to follow soon, it runs like the given clock. */
 export class SteadyClock {

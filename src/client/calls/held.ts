@@ -60,7 +60,7 @@ export class HeldCalls {
 
   expire(nowMs: number): void {
     for (const { calls, status } of this.#queues.values()) {
-      for (const call of calls) if (call.deadlineAt <= nowMs) call.fail(this.errorFor(call, status));
+      for (const call of calls) if (call.deadlineAt <= nowMs && !call.isSettled) call.fail(this.errorFor(call, status));
     }
   }
 

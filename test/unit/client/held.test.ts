@@ -1,0 +1,25 @@
+/** Calls that wait in a long outage. */
+import { expect, it, vi } from 'vitest';
+import { SteadyClock } from '../../../src/client/base/clock.js';
+import { HengeError } from '../../../src/client/base/errors.js';
+import { Call, Chunk, rawDraft } from '../../../src/client/calls/call.js';
+import { HeldCalls } from '../../../src/client/calls/held.js';
+import { Opcode, Status } from '../../../src/protocol/index.js';
+
+it('makes one error for an overdue call, however long its queue goes on waiting', () => {
+  const errorFor = vi.fn(() => new HengeError('NOT_READY', 'not ready'));
+  const held = new HeldCalls(vi.fn(), errorFor);
+  const [chunk, reject] = [new Chunk(64), vi.fn()];
+  chunk.bytes.fill(0);
+  held.add(new Call(rawDraft(Opcode.SET, 50), 50, chunk, vi.fn(), reject), Status.NOT_READY, new Promise(() => {}));
+  for (let nowMs = 0; nowMs < 1_000; nowMs += 10) held.expire(nowMs);
+  expect(reject).toHaveBeenCalledOnce();
+  expect(errorFor).toHaveBeenCalledOnce();
+});
+
+it('keeps deadlines in a busy process whose timers are 5 ms late', () => {
+  let nowMs = 0;
+  const clock = new SteadyClock(() => nowMs);
+  for (; nowMs < 1_500; nowMs += 15) clock.tick(true);
+  expect(clock.now()).toBe(1_500);
+});
