@@ -30,6 +30,7 @@ import {
   WORLDS,
   withForwarding,
   withScripts,
+  worldOf,
 } from './worlds.js';
 
 /** Plays the scene and returns the problems found. */
@@ -113,6 +114,14 @@ const FOUND: readonly number[] = [
   1_824_896_102,
 ];
 
+/** These run with the channels, scripts or imports of their seeds. */
+const FOUND_WITH_FEATURES: readonly number[] = [
+  // The registry lost the epoch that gave a member up, and the next one built on the epoch before.
+  92_760_137, 92_760_839,
+  // An isolated leader acknowledged writes after the watchers had moved on to its successors.
+  92_761_260,
+];
+
 const FOUND_RESTARTS: readonly number[] = [
   // A leader sent its hidden items to a complete copy, and got them back after it had dropped them.
   1_065, 1_195,
@@ -173,6 +182,7 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     `found: restarts, seed ${seed}`,
     async () => (await simulateRestarts(seed)).problems,
   ]),
+  ...FOUND_WITH_FEATURES.map((seed): [string, Scene] => [`found: seed ${seed}`, () => problems(worldOf(seed))]),
   ...FOUND.map((seed): [string, Scene] => [`found: seed ${seed}`, () => problems(usualWorldOf(seed))]),
   ...[2, 3].flatMap((rf) =>
     upTo(STOP_SEEDS).map((seed): [string, Scene] => [

@@ -43,7 +43,7 @@ export class RegistryModel {
   readonly #records = new Map<string, Stored>();
   readonly #leases = new Map<number, LeaseState>();
   readonly #watchers = new Set<Watcher>();
-  #changed: (key: string, value: unknown) => void = () => {};
+  #changed: (key: string, value: unknown, replaced: unknown) => void = () => {};
   #revision = 0;
   #changes = 0;
   #lastLease = 0;
@@ -64,11 +64,11 @@ export class RegistryModel {
   }
 
   /** Calls `changed` at every change, for checks. */
-  watchAll(changed: (key: string, value: unknown) => void): void {
+  watchAll(changed: (key: string, value: unknown, replaced: unknown) => void): void {
     const before = this.#changed;
-    this.#changed = (key, value) => {
-      before(key, value);
-      changed(key, value);
+    this.#changed = (...change) => {
+      before(...change);
+      changed(...change);
     };
   }
 
@@ -208,10 +208,11 @@ export class RegistryModel {
   #store(key: string, value: unknown, lease: number | undefined): number {
     const revision = ++this.#revision;
     this.#changes++;
-    const createRevision = this.#records.get(key)?.createRevision ?? revision;
+    const replaced = this.#records.get(key);
+    const createRevision = replaced?.createRevision ?? revision;
     const stored: Stored = { revision, createRevision, value: structuredClone(value), lease };
     this.#records.set(key, stored);
-    this.#changed(key, stored.value);
+    this.#changed(key, stored.value, replaced?.value);
     this.#tellAll(key, stored);
     return revision;
   }

@@ -1,6 +1,7 @@
 /**
  * Applications that watch keys through entries, and one that writes them. Each write has a key of its own. When it is
  * acknowledged, every watcher of the key must soon have its event or a gap, unless it knows that it misses events.
+ * An isolated node may acknowledge a write that the cluster never gets. A watcher that is not told must not find it.
  */
 import { SILENCE_MS_MAX, type Watcher } from '../../../src/client/routing/watches.js';
 import { SimClient } from './client.js';
@@ -92,27 +93,34 @@ export class WatchWorkload {
     const watching = this.#observers.filter(({ texts }) => texts.some((text) => key.startsWith(text)));
     const before = watching.map((observer) => ({ observer, gaps: observer.gaps }));
     this.#open++;
-    const { outcome } = await this.#writer.call((henge) => henge.set(key, 1));
+    const ended = await this.#writer.call((henge) => henge.set(key, 1));
     this.#open--;
-    if (outcome !== 'ok') return;
-    for (const { observer, gaps } of before) if (observer.isWhole) this.#expect(observer, key, gaps);
+    if (ended.outcome !== 'ok') return;
+    const isSplit = this.#isIsolated(`n${Number.parseInt(String(ended.result).slice(-4), 16)}`);
+    for (const { observer, gaps } of before) if (observer.isWhole) this.#expect(observer, key, gaps, isSplit);
   }
 
-  #expect(observer: Observer, key: string, gaps: number): void {
+  #isIsolated(node: string): boolean {
+    const { nodes, network } = this.world;
+    return nodes.every(({ name }) => name === node || network.isCut(name, node));
+  }
+
+  #expect(observer: Observer, key: string, gaps: number, isSplit: boolean): void {
     const { application, name } = observer.client;
     const endMs = application.ranMs + LATE_MS_MAX;
-    const look = (): void => {
-      const hasEvent = observer.keys.has(key);
-      this.world.sometimes(hasEvent, 'a watcher behind a load balancer got an event');
-      const isTold = hasEvent || observer.gaps > gaps;
-      if (!isTold && application.ranMs < endMs) {
-        this.world.schedule.after(LOOK_MS, () => application.enter(look));
+    const isTold = (): boolean => observer.keys.has(key) || observer.gaps > gaps;
+    const look = async (): Promise<void> => {
+      this.world.sometimes(observer.keys.has(key), 'a watcher behind a load balancer got an event');
+      if (!isTold() && application.ranMs < endMs) {
+        this.world.schedule.after(LOOK_MS, () => application.enter(() => void look()));
         return;
       }
-      if (!isTold) this.world.violation(`${name} got neither an event nor a gap for the write of ${key}`);
+      const read = isSplit && !isTold() ? await observer.client.call((henge) => henge.get(key)) : undefined;
+      const isLost = read?.outcome === 'ok' && read.result === undefined;
+      if (!isTold() && !isLost) this.world.violation(`${name} got neither an event nor a gap for the write of ${key}`);
       this.#open--;
     };
     this.#open++;
-    look();
+    void look();
   }
 }

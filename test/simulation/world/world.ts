@@ -111,8 +111,8 @@ export class World implements SimWorld {
       return { name: this.#nameOf(index + 1), number: index + 1, zone: `z${index % options.zones}`, weight: 1 };
     });
     this.#topology = this.#found(base);
-    this.registry.watchAll((key, value) => {
-      if (key === 'topology') this.#topologyChanged(TopologyRecord.parse(value));
+    this.registry.watchAll((key, value, replaced) => {
+      if (key === 'topology') this.#topologyChanged(TopologyRecord.parse(value), replaced);
       else if (key.startsWith('members/')) this.#members.set(key.slice('members/'.length), value as MemberRecord);
       else if (key.startsWith('alive/')) this.#reported();
     });
@@ -302,7 +302,7 @@ export class World implements SimWorld {
   }
 
   /** Checks that an epoch's content never changes, and that epochs grow. */
-  #topologyChanged(topology: TopologyRecord): void {
+  #topologyChanged(topology: TopologyRecord, replaced: unknown): void {
     const { current } = topology;
     const before = this.#topology.current;
     const text = JSON.stringify(current);
@@ -312,7 +312,7 @@ export class World implements SimWorld {
     // A node restored a record that the registry had lost.
     if (known === text) return;
     if (current.epoch <= before.epoch) this.violation(`epoch ${before.epoch} was followed by epoch ${current.epoch}`);
-    this.#checkTables(topology);
+    this.#checkTables(topology, replaced === undefined ? this.#topology : TopologyRecord.parse(replaced));
     if (current.gone.some((name) => !before.gone.includes(name))) this.#givenUpAtMs = this.schedule.nowMs;
     this.#topology = topology;
     this.#viewed = undefined;
@@ -347,10 +347,10 @@ export class World implements SimWorld {
     }
   }
 
-  #checkTables(topology: TopologyRecord): void {
+  /** `replaced` is older than the newest topology if the registry has lost that one. */
+  #checkTables(topology: TopologyRecord, replaced: TopologyRecord): void {
     const { rf = this.options.rf } = topology.current;
-    const isNext = topology.current.epoch === this.#topology.current.epoch + 1;
-    const ofLeaders = isNext && !this.swaps.wereForgotten ? checkLeadersStay(this.#topology, topology, rf) : [];
+    const ofLeaders = this.swaps.wereForgotten ? [] : checkLeadersStay(replaced, topology, rf);
     for (const complaint of [...checkSwap(topology, rf), ...ofLeaders]) this.violation(complaint);
   }
 
