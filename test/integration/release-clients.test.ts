@@ -43,7 +43,8 @@ describe.for(PAIRS)('callers of $caller.name, nodes of $nodes.name', ({ caller, 
     },
   );
 
-  test.runIf(caller === TODAY)('reads that the client would report get their results', async () => {
+  test('reads that the client would report get their results', async ({ skip }) => {
+    skip(caller !== TODAY, 'released clients report no reads');
     await using client = await cluster.connect(caller, { near: true, deadlineMs: 10_000 });
     const down = vi.fn();
     client.on('down', down);

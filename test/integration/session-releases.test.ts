@@ -85,20 +85,18 @@ describe.each(ADAPTERS.filter(({ path }) => existsSync(path)))('beside the store
     expect((Date.parse(session?.cookie.expires ?? '') - Date.now()) / HOUR_MS).toBeCloseTo(3, 1);
   });
 
-  it.runIf(name === '3d0c1fd8')(
-    'sends a cookie again that the released store sent without its attributes',
-    async () => {
-      const options = { cookie: { maxAge: HOUR_MS, sameSite: 'strict' }, settings: { rolling: false } };
-      await using before = await expressApp(released(), options);
-      await using after = await expressApp(today(), options);
-      const ada = new Visitor();
-      await ada.visit(before, '/login/ada');
-      expect((await ada.visit(before, '/add/tea')).headers.get('set-cookie')).toBe(ada.cookie);
+  it('sends a cookie again that the released store sent without its attributes', async ({ skip }) => {
+    skip(name !== '3d0c1fd8', 'only the store of 3d0c1fd8 sent cookies without attributes');
+    const options = { cookie: { maxAge: HOUR_MS, sameSite: 'strict' }, settings: { rolling: false } };
+    await using before = await expressApp(released(), options);
+    await using after = await expressApp(today(), options);
+    const ada = new Visitor();
+    await ada.visit(before, '/login/ada');
+    expect((await ada.visit(before, '/add/tea')).headers.get('set-cookie')).toBe(ada.cookie);
 
-      const [repaired, next] = [await ada.visit(after, '/me'), await ada.visit(after, '/me')];
+    const [repaired, next] = [await ada.visit(after, '/me'), await ada.visit(after, '/me')];
 
-      expect(repaired.headers.get('set-cookie')).toMatch(/; Path=\/; Expires=.*; HttpOnly; SameSite=Strict$/);
-      expect([next.text, next.headers.get('set-cookie')]).toEqual(['ada', null]);
-    },
-  );
+    expect(repaired.headers.get('set-cookie')).toMatch(/; Path=\/; Expires=.*; HttpOnly; SameSite=Strict$/);
+    expect([next.text, next.headers.get('set-cookie')]).toEqual(['ada', null]);
+  });
 });
