@@ -120,6 +120,8 @@ const FOUND_WITH_FEATURES: readonly number[] = [
   92_760_137, 92_760_839,
   // An isolated leader acknowledged writes after the watchers had moved on to its successors.
   92_761_260,
+  // A paused node took a hand-over of an epoch that was over.
+  1_725_405_722,
 ];
 
 const FOUND_RESTARTS: readonly number[] = [

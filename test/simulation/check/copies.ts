@@ -25,7 +25,7 @@ export interface Acknowledged {
 export function checkCopies(world: World, write: Acknowledged): Complaint[] {
   const { layout } = world;
   // The write belongs to another epoch, whose row is not known here.
-  if (Number.parseInt(write.version.slice(0, 8), 16) !== layout.epoch) return [];
+  if (epochOf(write) !== layout.epoch) return [];
   const { rf, nextRf } = layout.view;
   const needed = write.level === 'all' ? Math.min(rf, nextRf ?? rf) : layout.quorum;
   const holders = new Set(world.nodes.filter((node) => node.isUp && holds(node.walk, write)).map(numberOf));
@@ -41,12 +41,14 @@ export function checkCopies(world: World, write: Acknowledged): Complaint[] {
 
 /**
  * A new leader of a slot must have every write that a quorum acknowledged, unless the world struck a quorum. The check
- * reads its memory, because the run may never read the missing key again.
+ * reads its memory, because the run may never read the missing key again. A node that was paused may take a
+ * hand-over of an epoch that is over. It cannot have later epochs' writes, and check/history.ts judges what it answers.
  */
 export function checkLeader(world: World, name: string, writes: readonly Acknowledged[]): Complaint[] {
-  const walk = world.nodes.find((node) => node.name === name)?.walk;
+  const leader = world.nodes.find((node) => node.name === name);
+  const epoch = leader?.arena.epoch() ?? world.layout.epoch;
   return writes
-    .filter((write) => !world.damage.excuses(write.slot) && !holds(walk, write))
+    .filter((write) => epochOf(write) <= epoch && !world.damage.excuses(write.slot) && !holds(leader?.walk, write))
     .map(({ key, version, slot, level }) => {
       return `${name} began to lead slot ${slot} without ${key} ${version}, which was acknowledged at ${level}`;
     });
@@ -62,6 +64,8 @@ export function checkFactor(world: World, writes: readonly Acknowledged[]): Comp
     return `${write.key} ${write.version} is on ${length} nodes when the replication factor becomes ${layout.view.rf}`;
   });
 }
+
+const epochOf = ({ version }: Acknowledged): number => Number.parseInt(version.slice(0, 8), 16);
 
 const numberOf = ({ member }: World['nodes'][number]): number => member.number;
 
