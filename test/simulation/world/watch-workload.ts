@@ -108,16 +108,17 @@ export class WatchWorkload {
   #expect(observer: Observer, key: string, gaps: number, isSplit: boolean): void {
     const { application, name } = observer.client;
     const endMs = application.ranMs + LATE_MS_MAX;
-    const isTold = (): boolean => observer.keys.has(key) || observer.gaps > gaps;
     const look = async (): Promise<void> => {
-      this.world.sometimes(observer.keys.has(key), 'a watcher behind a load balancer got an event');
-      if (!isTold() && application.ranMs < endMs) {
+      const hasEvent = observer.keys.has(key);
+      this.world.sometimes(hasEvent, 'a watcher behind a load balancer got an event');
+      const isTold = hasEvent || observer.gaps > gaps;
+      if (!isTold && application.ranMs < endMs) {
         this.world.schedule.after(LOOK_MS, () => application.enter(() => void look()));
         return;
       }
-      const read = isSplit && !isTold() ? await observer.client.call((henge) => henge.get(key)) : undefined;
+      const read = isSplit && !isTold ? await observer.client.call((henge) => henge.get(key)) : undefined;
       const isLost = read?.outcome === 'ok' && read.result === undefined;
-      if (!isTold() && !isLost) this.world.violation(`${name} got neither an event nor a gap for the write of ${key}`);
+      if (!isTold && !isLost) this.world.violation(`${name} got neither an event nor a gap for the write of ${key}`);
       this.#open--;
     };
     this.#open++;
