@@ -3,10 +3,11 @@
  *
  * The slots are computed from the topology, as every client does; the figures come from each node's STATS.
  */
-import type { Henge, Member, Topology } from '../client/index.js';
+import { Henge, type Member, type Topology } from '../client/index.js';
 import { Routes } from '../client/routing/router.js';
 import type { RebalanceStatus } from '../cluster/index.js';
 import { NO_NODE, SLOTS, slotOf } from '../ring/index.js';
+import { askMembers } from '../status/ask-members.js';
 import { type Assessment, assess, type MemberAssessment, type MemberStats } from '../status/assessment.js';
 import { OPERATIONS } from '../status/history.js';
 import { ifLinked, regionWarnings } from '../status/region-warnings.js';
@@ -78,15 +79,24 @@ export interface AssessedCluster extends ClusterReport, Omit<Assessment, 'member
   readonly regions?: RegionsStatus;
 }
 
+/** Fetches the topology. The function that it resolves to also gives later ones. */
+async function follow(cluster: Henge): Promise<() => Topology> {
+  const fetched = await cluster.topology();
+  return () => Henge.fleetOf(cluster).topology ?? fetched;
+}
+
 export async function readCluster(cluster: Henge): Promise<ClusterReport> {
-  const topology = await cluster.topology();
-  const nodes = await readNodes(cluster, topology);
+  const [topology, nodes] = await askMembers(await follow(cluster), (known) => readNodes(cluster, known));
   return { epoch: topology.epoch, rf: topology.rf, nodes: nodes.map(({ report }) => report) };
 }
 
 /** The report with its assessment, and the progress of a change if there is one, or if moves are paused. */
 export async function assessCluster(cluster: Henge): Promise<AssessedCluster> {
-  const topology = await cluster.topology();
+  const [, assessed] = await askMembers(await follow(cluster), (known) => assessMembers(cluster, known));
+  return assessed;
+}
+
+async function assessMembers(cluster: Henge, topology: Topology): Promise<AssessedCluster> {
   const { epoch, rf, next, rebalance: wish } = topology;
   const isOfInterest = next !== undefined || wish?.isPaused === true;
   const [read, rebalance, regions] = await Promise.all([

@@ -233,8 +233,8 @@ function linkFindings({ named, unnamed, slots: slotsInAll }: Links, rf: number):
 /** Whether a reason not to serve is a step of a planned change. Every release begins these texts with the same word. */
 function isPlanned(reason: string, { stats, state, isJoining, isResting }: Node): boolean {
   if (/^(joining|returning|draining):/.test(reason)) return true;
-  // A node's health follows the topology half a second late.
-  if (reason.startsWith('not a member yet:')) return isJoining === true;
+  // A node's health follows the topology half a second late, and a small join takes less. A drained node says this too.
+  if (reason.startsWith('not a member yet:')) return isJoining === true || state === 'drain' || (stats?.slots ?? 0) > 0;
   if (reason.startsWith('away:') && (state !== 'away' || isResting === true)) return true;
   return /^(away:|starting)/.test(reason) && isNew(stats, TAKEN_BACK_WITHIN_MS);
 }

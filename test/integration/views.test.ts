@@ -1,16 +1,19 @@
 /** What `status`, `top`, `doctor`, `/v1/cluster` and the dashboard say while real clusters change and break. */
 import { spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { MAIN } from '../../bench/paths.js';
-import type { AssessedCluster } from '../../src/cli/report.js';
-import type { readCluster } from '../../src/daemon/http/figures.js';
+import { type AssessedCluster, assessCluster } from '../../src/cli/report.js';
+import { readCluster } from '../../src/daemon/http/figures.js';
+import type { NodeState } from '../../src/daemon/http/node-state.js';
 import type { Happening } from '../../src/daemon/log/timeline.js';
 import { Henge } from '../../src/index.js';
+import { NO_REGIONS } from '../../src/status/regions.js';
 import { hasChromium, launchChromium } from '../support/browser.js';
 import { TestCluster } from '../support/cluster.js';
 import { commandFor } from '../support/command.js';
 import { scratch, type TestDaemon } from '../support/daemon.js';
+import { freeAddress } from '../support/fixed-cluster.js';
 import { TestMachines } from '../support/machines.js';
 import { mayPartition } from '../support/network.js';
 
@@ -22,6 +25,10 @@ const ITEMS = 6_000;
 
 type View = Awaited<ReturnType<typeof readCluster>> & { readonly happened: readonly Happening[] };
 const viewOf = async ({ http }: TestDaemon) => (await (await fetch(`${http}/v1/cluster`)).json()) as View;
+const silentIn = ({ findings }: Pick<View, 'findings'>) =>
+  findings.flatMap(({ code, nodes }) => (code === 'no-answer' ? nodes : []));
+const nodeWith = (client: Henge, topology: object) =>
+  ({ topology, regions: NO_REGIONS, client: async () => client }) as NodeState;
 const order = ({ http }: TestDaemon, what: string) =>
   fetch(`${http}/v1/rebalance/${what}`, { method: 'POST', headers: { 'x-henge-operator': '1' } });
 
@@ -52,7 +59,8 @@ describe.skipIf(!hasChromium('the views of a cluster that changes'))('a cluster 
     const calmUntil = async (isReached: (view: View) => boolean) => {
       for (let isDone = false; !isDone; await sleep(100)) {
         const view = await viewOf(a);
-        expect(view.findings.filter(({ level }) => level === 'problem')).toEqual([]);
+        const problems = view.findings.filter(({ level }) => level === 'problem');
+        expect(problems, String(view.nodes.flatMap((node) => ('error' in node ? node.error : [])))).toEqual([]);
         isDone = isReached(view);
       }
     };
@@ -105,6 +113,60 @@ describe.skipIf(!hasChromium('the views of a cluster that changes'))('a cluster 
     await calmUntil(({ copiesMin }) => copiesMin === 2);
     await isWhole(2);
   });
+});
+
+test('a member that only the daemon or only its client knows of is not called silent', async () => {
+  await using cluster = await TestCluster.start('ab', '--workers=1', LONG_LEASE);
+  await cluster.isInSync();
+  await using client = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 20_000 });
+  const known = await client.topology();
+  const members = [...known.members, { ...known.members[0], name: 'c', number: 3 }];
+  const silentAt = async (epoch: number) => {
+    const node = nodeWith(client, { ...known, epoch, members });
+    return silentIn(await readCluster(node));
+  };
+  expect(await silentAt(known.epoch + 9)).toEqual([]);
+  expect(await silentAt(known.epoch - 1)).toEqual([]);
+
+  // A client without connections learns nothing more.
+  for (const name of 'ab') cluster.node(name).killAll();
+  await expect.poll(() => client.metrics().connections, PATIENCE).toBe(0);
+  vi.spyOn(client, 'stats').mockRejectedValue(new Error('refused'));
+  expect(await silentAt(known.epoch + 9)).toEqual([...'abc']);
+});
+
+test('a member that is drained while it is asked is not called silent', SLOW, async () => {
+  await using cluster = await TestCluster.start('abc', '--workers=1', LONG_LEASE);
+  await cluster.isInSync();
+  await using client = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 20_000 });
+  const node = nodeWith(client, await client.topology());
+  const drain = async () => {
+    await commandFor(cluster.node('a').address)('drain', 'c');
+    await expect.poll(async () => (await client.topology()).members.length, PATIENCE).toBe(2);
+  };
+  let drained: Promise<void> | undefined;
+  const stats = client.stats.bind(client);
+  vi.spyOn(client, 'stats').mockImplementation(async (name) => {
+    drained ??= drain();
+    await drained;
+    return stats(name);
+  });
+  const views = await Promise.all([assessCluster(client), readCluster(node)]);
+  expect(views.map(silentIn)).toEqual([[], []]);
+});
+
+test('the first view of a starting node does not call the others silent', async () => {
+  const http = await freeAddress();
+  await using cluster = await TestCluster.startIn({ b: { words: [`--http=${http}`] } }, 'a', '--workers=1', LONG_LEASE);
+  const firstView = async () => {
+    for (;;) {
+      const response = await fetch(`http://${http}/v1/cluster`).catch(() => sleep(20));
+      const view = await response?.json();
+      if (response?.ok) return view as View;
+    }
+  };
+  const [view] = await Promise.all([firstView(), cluster.startNode('b')]);
+  expect(silentIn(view)).toEqual([]);
 });
 
 const hasNft = spawnSync('nft', ['--version']).status === 0;

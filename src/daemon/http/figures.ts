@@ -1,4 +1,5 @@
 /** Collects what the dashboard shows of all members, over the data port. */
+import type { Henge } from '../../client/index.js';
 import {
   isMeasurable,
   type LoadShares,
@@ -6,9 +7,11 @@ import {
   type NodeLoad,
   type NodeQuestion,
   sharesOf,
+  type TopologyMember,
   type TopologyView,
 } from '../../cluster/index.js';
 import type { MemoryKinds } from '../../ring/index.js';
+import { askMembers } from '../../status/ask-members.js';
 import { assess } from '../../status/assessment.js';
 import { EVERY_MS, type Past, type Summary } from '../../status/history.js';
 import { type ClusterRefusal, type NodeRefusals, sumRefusals } from '../../status/refused-commands.js';
@@ -32,22 +35,36 @@ export function shared<T>(ask: () => Promise<T>): () => Promise<T> {
   };
 }
 
-/** The members, each with its statistics. A silent node has an `error` instead. */
-function readNodes(node: NodeState, { members }: TopologyView) {
-  const nodes = members.map(async (member) => {
+/**
+ * The topology whose members the client can ask. The client learns an epoch a moment before or after the daemon, and a
+ * member that it does not know would seem silent.
+ */
+function topologyFor(node: NodeState, fleet: ReturnType<typeof Henge.fleetOf> | undefined): TopologyView {
+  const known = fleet?.isCutOff === false ? fleet.topology : undefined;
+  return known === undefined || known.epoch === node.topology.epoch ? node.topology : (known as TopologyView);
+}
+
+/** A topology and its members, each with its statistics. A silent node has an `error` instead. */
+async function readNodes(node: NodeState) {
+  const connecting = node.client();
+  const client = await connecting?.catch(() => undefined);
+  const fleet = client && (await import('../../client/index.js')).Henge.fleetOf(client);
+  const read = async (member: TopologyMember) => {
     try {
-      return { ...member, stats: await (await node.client())?.stats(member.name) };
+      return { ...member, stats: await (await connecting)?.stats(member.name) };
     } catch (error) {
       return { ...member, error: (error as Error).message };
     }
-  });
-  return Promise.all(nodes);
+  };
+  return askMembers(
+    () => topologyFor(node, fleet),
+    ({ members }) => Promise.all(members.map(read)),
+  );
 }
 
 /** The members, the progress of a change, the links to other regions, and the assessment of it all. */
 export async function readCluster(node: NodeState) {
-  const { topology } = node;
-  const answered = await readNodes(node, topology);
+  const [topology, answered] = await readNodes(node);
   const answers = answered.flatMap((one) => ('stats' in one && one.stats ? [[one.name, one.stats] as const] : []));
   const regions = ifLinked(node.regions);
   const { members, ...assessment } = assess(topology, new Map(answers), regionWarnings(regions, Date.now()));
@@ -57,7 +74,7 @@ export async function readCluster(node: NodeState) {
 
 /** The bytes by kind of the members that answer. */
 export async function readMemories(node: NodeState): Promise<ReadonlyMap<string, MemoryKinds>> {
-  const nodes = await readNodes(node, node.topology);
+  const [, nodes] = await readNodes(node);
   return new Map(
     nodes.flatMap((one) => ('stats' in one && one.stats ? [[one.name, one.stats.memory as MemoryKinds]] : [])),
   );

@@ -78,6 +78,7 @@ export class Daemon implements NodeState {
   #adopted: TopologyView;
   /** As the workers were last told. */
   #lacking: LackingMembers = { scripts: [], sortedSets: [] };
+  #hasStarted = false;
   #isStopping = false;
   #draining: Promise<void> | undefined;
   #orphansEnded: Promise<void> | undefined;
@@ -137,7 +138,7 @@ export class Daemon implements NodeState {
     this.#regions = new Regions({
       env: NODE_REGIONS_ENV,
       ...{ config, registry, log, plane: this.#plane, secrets: [secret, ...previousSecrets] },
-      client: () => this.client(),
+      client: () => (this.#hasStarted ? this.client() : undefined),
       limitLag: (lagLimits) => this.#supervisor.tell({ lagLimits }),
       workersCounter: () => this.#supervisor.sharingCounter,
     });
@@ -194,6 +195,7 @@ export class Daemon implements NodeState {
     try {
       await daemon.#serve();
     } catch (error) {
+      await daemon.#client?.close();
       // Workers outlive their daemon, and these must not.
       await daemon.#supervisor.drain();
       throw error;
@@ -311,6 +313,7 @@ export class Daemon implements NodeState {
       credentials: ownCredentials(membership.secret),
       isForwarded: config.users !== undefined && membership.previousSecrets.length > 0,
     };
+    this.#client = new OwnClient(own);
     face.http.show(this, own);
     face.health.starting('waiting for the registry to show this node as alive');
     await retry(() => this.#tellWhereabouts());
@@ -319,7 +322,7 @@ export class Daemon implements NodeState {
       this.#gateFeatures();
     });
     await this.#showAlive();
-    this.#client = new OwnClient(own);
+    this.#hasStarted = true;
     this.#regions.begin(own);
     // This may take long, because the orphans' clients may stand still.
     this.#orphansEnded = orphans?.drain(arena);

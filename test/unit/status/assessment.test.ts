@@ -109,6 +109,9 @@ const FACTS: NodeFacts = {
 it.each([
   ['joining', { state: 'in', isJoining: true }, {}, []],
   ['joining', { state: 'in', isJoining: true }, { self: undefined }, []],
+  ['in', { state: 'in', slots: 5_461 }, { self: undefined }, []],
+  ['drain', { state: 'drain', slots: 0 }, { self: undefined }, []],
+  ['not serving', { state: 'in', slots: 0 }, { self: undefined }, ['not-serving']],
   ['returning', { state: 'returning' }, {}, []],
   ['stopping', { state: 'in' }, { isDraining: true }, []],
   ['away', { state: 'away', uptimeMs: 800 }, {}, []],
