@@ -7,7 +7,7 @@ import { type ConnectOptions, Henge } from '../../src/client/index.js';
 import { type Finished, henge } from './command.js';
 import { scratch } from './daemon.js';
 
-const USUAL = ['--listen=127.0.0.1:0', '--http=127.0.0.1:0', '--memory=32mb', '--workers=1'];
+const USUAL = ['--http=127.0.0.1:0', '--memory=32mb', '--workers=1'];
 export const KEYS = Array.from({ length: 200 }, (_, index) => `key-${index}`);
 
 export class RestartableNodes implements AsyncDisposable {
@@ -20,7 +20,10 @@ export class RestartableNodes implements AsyncDisposable {
   clientOptions: ConnectOptions = {};
 
   /** The nodes named in `withArena` have one. */
-  constructor(private readonly withArena = 'abc') {}
+  constructor(
+    private readonly withArena = 'abc',
+    private readonly host = '127.0.0.1',
+  ) {}
 
   path(name: string): string {
     return join(this.#folder.path, name);
@@ -32,7 +35,7 @@ export class RestartableNodes implements AsyncDisposable {
 
   #wordsOf(name: string, words: readonly string[]): readonly string[] {
     const arena = this.withArena.includes(name) ? [`--arena=${this.path(`${name}.arena`)}`] : [];
-    return [`--name=${name}`, ...USUAL, ...arena, ...words];
+    return [`--name=${name}`, `--listen=${this.host}:0`, ...USUAL, ...arena, ...words];
   }
 
   /** Starts a node, and waits until it is ready. */
