@@ -15,7 +15,15 @@ export function changesOf(before: TopologyView, after: TopologyView): readonly M
     known.delete(member.name);
     return former === member.state ? [] : newsOf(member, former, after.epoch);
   });
-  return [...news, ...Array.from(known.keys(), (name) => info('member-left', name, 'has left the cluster'))];
+  const left = before.members.filter(({ name }) => known.has(name));
+  return [...news, ...left.map((member) => departureOf(member, before))];
+}
+
+function departureOf({ name, isJoining }: TopologyMember, { isCancelled, isSuspended }: TopologyView): MemberNews {
+  const isPlanned = !isJoining || (isCancelled && !isSuspended);
+  if (isPlanned) return info('member-left', name, 'has left the cluster');
+  const text = `${name} has left the cluster before its join ended. Check that it runs and can be reached`;
+  return { event: 'member-left', level: 'warn', member: name, text };
 }
 
 const info = (event: MemberNews['event'], member: string, what: string): MemberNews => ({

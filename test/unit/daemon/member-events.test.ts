@@ -35,6 +35,16 @@ test('joining and leaving members are reported', () => {
   ]);
 });
 
+test.each([
+  [{}, 'warn'],
+  [{ isCancelled: true, isSuspended: true }, 'warn'],
+  [{ isCancelled: true }, 'info'],
+] as const)('a member that leaves during its join with %o is logged at %s', (change, level) => {
+  const before = { ...view(1, { isJoining: true }), ...change };
+  const after = { ...view(2, {}), members: before.members.slice(0, 1) };
+  expect(changesOf(before, after)).toMatchObject([{ event: 'member-left', member: 'b', level }]);
+});
+
 test('an epoch that changes no member is not reported', () => {
   expect(told({}, {})).toEqual([]);
   expect(told({ state: 'away' }, { state: 'away' })).toEqual([]);
