@@ -1,6 +1,6 @@
 /**
  * Who may import whom. The folders of src/ are layers: imports go downward only, never sideways, never in a circle, and
- * through a folder's public face. bench/ and test/ stand above all layers and may look inside.
+ * through a folder's public face. rig/, bench/ and test/ stand above all layers and may look inside.
  */
 
 /** From the ground up; folders of one layer do not know each other. */
@@ -125,7 +125,14 @@ module.exports = {
       comment: 'What is shipped does not import tests, benchmarks or scripts.',
       severity: 'error',
       from: { path: '^src/' },
-      to: { path: '^(test|bench|scripts)/' },
+      to: { path: '^(test|rig|bench|scripts)/' },
+    },
+    {
+      name: 'rig-below-its-users',
+      comment: "The demonstration uses the rig, so it imports only src/ and Node's own modules, and no package.",
+      severity: 'error',
+      from: { path: '^rig/' },
+      to: { pathNot: '^(rig|src)/', dependencyTypesNot: ['core'] },
     },
     {
       name: 'client-without-native-code',

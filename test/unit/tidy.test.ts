@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const FOLDERS = ['src', 'native', 'bench', 'demo', 'test', 'scripts'];
+const FOLDERS = ['src', 'native', 'rig', 'bench', 'demo', 'test', 'scripts'];
 const CODE = ['.ts', '.mjs', '.cjs', '.cc', '.h'];
 
 const COLUMNS_MAX = 120;
