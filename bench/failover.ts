@@ -7,12 +7,13 @@
  * Nodes are killed on a machine that goes on running, so their ports refuse connections. For a silent node the lease
  * time comes on top.
  */
+
+import { isInstalled } from '../rig/process.js';
 import { etcdFigures } from './failover/etcd.js';
 import { killFigures } from './failover/kill.js';
 import { primaryFigures } from './failover/primary.js';
 import { twoOfFiveFigures } from './failover/two-of-five.js';
 import { type Case, measureCases, type Suite } from './suite.js';
-import { isInstalled } from './targets/process.js';
 
 const CASES: readonly Case[] = [
   { name: 'kill', measure: (context) => killFigures(context, 'directory', 'ordinary') },

@@ -4,10 +4,11 @@
  * `overallRate`).
  */
 import autocannon, { type Options } from 'autocannon';
+import { freePort } from '../rig/ports.js';
+import { launch } from '../rig/process.js';
 import { formatNumber } from '../src/bench/report/index.js';
 import { compiledScript } from './paths.js';
 import { alternate, type Context, type Measurement, type Suite } from './suite.js';
-import { freePort, launch } from './targets/process.js';
 import { CORES, installed, start } from './targets/targets.js';
 
 export const CONNECTIONS = 20;

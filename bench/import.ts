@@ -5,13 +5,14 @@
  */
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryFolder } from '../rig/folders.js';
+import { freePort } from '../rig/ports.js';
+import { cpuSecondsOf, memoryBytesOf } from '../rig/process.js';
 import { Churn, differences, fill } from './import/churn.js';
 import { type Ended, RunningImport } from './import/running.js';
 import { connectTo, startSource } from './import/source.js';
 import { type Context, type Measurement, measureCases, type Suite } from './suite.js';
 import { BenchCluster } from './targets/cluster.js';
-import { temporaryFolder } from './targets/folders.js';
-import { cpuSecondsOf, freePort, memoryBytesOf } from './targets/process.js';
 
 const SAMPLE_MS = 250;
 

@@ -7,10 +7,10 @@
  * other machines. With few requests in flight the kernel takes most of every server's time, so the ratios are near 1.
  */
 
+import type { Target } from '../rig/process.js';
 import { fill } from './load/native.js';
 import { type NativeRound, nativeRounds } from './load/native-rounds.js';
 import { type Measurement, type Suite, versus } from './suite.js';
-import type { Target } from './targets/process.js';
 import { CORES, installed, start, type TargetName } from './targets/targets.js';
 
 const KEYS = 100_000;

@@ -6,10 +6,11 @@
  * ioredis runs on a Redis Cluster of three masters without replicas, with its default options and with a
  * `commandTimeout`.
  */
+
+import { isInstalled } from '../rig/process.js';
 import { CALLS, HENGE, NODES, PEERS, type Side } from './outage/sides.js';
 import { fill, watch } from './outage/watch.js';
 import { type Context, type Measurement, measureCases, type Suite } from './suite.js';
-import { isInstalled } from './targets/process.js';
 
 const SECONDS = [1, 5, 30];
 const SECONDS_QUICK = [1, 5];

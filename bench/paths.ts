@@ -2,8 +2,6 @@
 import { join } from 'node:path';
 import { ROOT } from '../rig/paths.js';
 
-export { MAIN, ROOT } from '../rig/paths.js';
-
 /** Output folder of the harness's build, ignored by git. */
 export const BUILD = join(ROOT, 'dist-bench');
 

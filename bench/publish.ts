@@ -5,8 +5,8 @@
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { ROOT } from '../rig/paths.js';
 import { type Report, ReportError, readReport, verdictOf } from '../src/bench/report/index.js';
-import { ROOT } from './paths.js';
 import { renderChart } from './publish/chart.js';
 import { CURVE_CHARTS, renderCurves } from './publish/curves.js';
 import { renderPage } from './publish/page.js';

@@ -8,6 +8,7 @@ import { mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { descendants } from '../rig/process.js';
 import { describeMachine, FORMAT, median, type Report, type Timeline } from '../src/bench/report/index.js';
 import { Henge } from '../src/index.js';
 import { cycleOf, LASTING, RF, settled } from './soak/changes.js';
@@ -17,7 +18,6 @@ import { MIX } from './soak/mix.js';
 import type { Context } from './suite.js';
 import { BenchCluster } from './targets/cluster.js';
 import { total } from './targets/copies.js';
-import { descendants } from './targets/process.js';
 import { hengeVersion } from './versions.js';
 
 const MIB = 1024 * 1024;

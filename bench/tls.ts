@@ -8,13 +8,13 @@ import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { MAIN } from '../rig/paths.js';
+import type { Target } from '../rig/process.js';
 import { formatNumber } from '../src/bench/report/index.js';
 import { fill } from './load/native.js';
 import { nativeRounds } from './load/native-rounds.js';
 import { runRound } from './measure/client.js';
-import { MAIN } from './paths.js';
 import { type Context, type Measurement, roundsOf, type Suite, versus } from './suite.js';
-import type { Target } from './targets/process.js';
 import { CORES, installed, start, type TlsFiles } from './targets/targets.js';
 
 const KEYS = 100_000;

@@ -7,6 +7,7 @@
  * process that runs all cases in turn. The suite uses the `node` and the `redis-server` in PATH.
  */
 
+import { versionOf } from '../rig/process.js';
 import type { LoadResult } from '../src/bench/load/index.js';
 import { median } from '../src/bench/report/index.js';
 import type { ClientName } from './compare/contenders/index.js';
@@ -14,7 +15,6 @@ import type { ValueTraffic } from './load/traffic.js';
 import { ClientProcess, fillServers } from './measure/client.js';
 import type { Connection } from './measure/load-process.js';
 import { alternate, type Context, chosen, type Measurement, type Suite } from './suite.js';
-import { versionOf } from './targets/process.js';
 import { CORES, installed, start } from './targets/targets.js';
 import { packageVersion } from './versions.js';
 

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ROOT } from '../bench/paths.js';
+import { ROOT } from '../rig/paths.js';
 import { signal } from '../src/system/processes.js';
 
 interface Manifest {

@@ -11,9 +11,9 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MAIN } from '../bench/paths.js';
-import { Daemon } from '../bench/targets/daemon.js';
-import { descendants } from '../bench/targets/process.js';
+import { Daemon } from '../rig/daemon.js';
+import { MAIN } from '../rig/paths.js';
+import { descendants } from '../rig/process.js';
 import { tellCluster } from '../src/cli/operator.js';
 import { Henge } from '../src/index.js';
 

@@ -5,12 +5,12 @@
  * reads go on. In both cases the cluster must recover by itself, which it proves by failing over once more.
  */
 
+import { logged } from '../../rig/daemon.js';
 import type { Phase } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
 import type { Context, Measurement } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
-import { logged } from '../targets/daemon.js';
-import { startEtcd } from '../targets/etcd.js';
+import { startEtcd } from '../targets/targets.js';
 import { figure, LOAD, ratePerSecond, sleep, tell, WARM_UP_MS } from './load.js';
 
 type OnPartition = 'serve' | 'fence';

@@ -12,7 +12,7 @@ import { PacedProcess } from '../load/paced-process.js';
 import { killNode, type Victim } from '../measure/membership.js';
 import type { Context, Measurement } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
-import { startEtcd } from '../targets/etcd.js';
+import { startEtcd } from '../targets/targets.js';
 import { figure, LOAD, ratePerSecond, sleep, sum, tell, tellOfEpochs, WARM_UP_MS } from './load.js';
 
 type RegistryKind = 'directory' | 'etcd';

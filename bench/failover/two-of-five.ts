@@ -6,6 +6,7 @@
  * the remaining nodes must restore all copies.
  */
 
+import type { LogLine } from '../../rig/daemon.js';
 import { Henge, type Topology } from '../../src/index.js';
 import { buildSlotTable, SLOTS, slotOf } from '../../src/ring/index.js';
 import { keyName } from '../load/paced.js';
@@ -13,7 +14,6 @@ import { PacedProcess } from '../load/paced-process.js';
 import type { Context, Measurement } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import { total, wholeAgain } from '../targets/copies.js';
-import type { LogLine } from '../targets/daemon.js';
 import { figure, LEASE_MS, LOAD, ratePerSecond, sleep, tell, WARM_UP_MS } from './load.js';
 
 const RF = 3;

@@ -3,9 +3,10 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
+import { temporaryFolder } from '../../rig/folders.js';
+import { freePort } from '../../rig/ports.js';
+import { launch, type Target } from '../../rig/process.js';
 import type { Context } from '../suite.js';
-import { temporaryFolder } from '../targets/folders.js';
-import { freePort, launch, type Target } from '../targets/process.js';
 
 type Cleaning = Pick<Context, 'defer'>;
 

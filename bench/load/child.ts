@@ -3,10 +3,11 @@ import { type ChildProcess, execFile, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { freePort } from '../../rig/ports.js';
+import { launch, pinned, type Target } from '../../rig/process.js';
 import { loadCommand } from '../compare/contenders/conditions.js';
 import { compiledScript } from '../paths.js';
 import type { Context } from '../suite.js';
-import { freePort, launch, pinned, type Target } from '../targets/process.js';
 import { CORES } from '../targets/targets.js';
 
 /** A core's number, or the cores that `compare` keeps for its load. */

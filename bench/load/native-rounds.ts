@@ -1,7 +1,8 @@
 /** Alternating rounds of the native load generator on several servers, with 50 connections to each. */
+
+import type { Target } from '../../rig/process.js';
 import { formatNumber } from '../../src/bench/report/index.js';
 import { type Context, roundsOf } from '../suite.js';
-import type { Target } from '../targets/process.js';
 import { load } from './native.js';
 
 const CONNECTIONS = 50;

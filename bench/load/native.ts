@@ -6,8 +6,9 @@ import { execFile } from 'node:child_process';
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { BUILD, ROOT } from '../paths.js';
-import { pinned, type Target } from '../targets/process.js';
+import { ROOT } from '../../rig/paths.js';
+import { pinned, type Target } from '../../rig/process.js';
+import { BUILD } from '../paths.js';
 import { CORES, DIALECTS, type TargetName } from '../targets/targets.js';
 
 const run = promisify(execFile);

@@ -3,11 +3,11 @@
  * its own (load-process.ts), because V8 would otherwise reuse or discard code that it optimized for another.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { withoutHenge } from '../../rig/daemon.js';
 import type { LoadResult } from '../../src/bench/load/index.js';
 import { loadCommand } from '../compare/contenders/index.js';
 import type { Traffic } from '../load/traffic.js';
 import { compiledScript } from '../paths.js';
-import { withoutHenge } from '../targets/daemon.js';
 import type { Connection, Loop, Order, Reply } from './load-process.js';
 
 /** A client that has not connected after this time never will. */

@@ -5,11 +5,11 @@
 import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryFolder } from '../../rig/folders.js';
 import { type Program, placeOf, startServers, type Tuning } from '../compare/contenders/index.js';
 import { within } from '../compare/part.js';
 import { type ReplayResult, replay } from '../load/native.js';
 import type { Context } from '../suite.js';
-import { temporaryFolder } from '../targets/folders.js';
 import { residentBytes } from './memory.js';
 
 export interface Requests {

@@ -2,13 +2,14 @@
  * Kills a node or times a join, in Henge or in Redis Cluster, for `compare` and the suites. The paced load
  * (load/paced.ts) measures what callers notice meanwhile.
  */
+
+import type { Node } from '../../rig/node.js';
 import { Henge } from '../../src/index.js';
 import { signal } from '../../src/system/processes.js';
 import { keyOf, VALUE_BYTES } from '../load/items.js';
 import { begun, ended, fillItems } from '../rebalance/change.js';
 import type { BenchCluster } from '../targets/cluster.js';
 import { total, wholeAgain } from '../targets/copies.js';
-import type { Node } from '../targets/node.js';
 import { RedisCluster } from '../targets/redis-cluster.js';
 
 export type Cluster = BenchCluster | RedisCluster;

@@ -3,11 +3,11 @@
  * and ends when that list has become the base.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { type LogLine, logged } from '../../rig/daemon.js';
 import { Henge } from '../../src/index.js';
 import { keyOf, VALUE_BYTES } from '../load/items.js';
 import type { Context } from '../suite.js';
 import { BenchCluster, type ClusterOptions } from '../targets/cluster.js';
-import { type LogLine, logged } from '../targets/daemon.js';
 
 /** A change that takes longer is stuck. */
 const CHANGE_MS_MAX = 60_000;

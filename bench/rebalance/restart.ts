@@ -6,6 +6,7 @@
  * away.
  */
 
+import type { LogLine } from '../../rig/daemon.js';
 import { formatNumber } from '../../src/bench/report/index.js';
 import { failed, figure, sleep, sum, tell, WARM_UP_MS } from '../failover/load.js';
 import type { PacedOptions, Phase } from '../load/paced.js';
@@ -13,7 +14,6 @@ import { PacedProcess } from '../load/paced-process.js';
 import type { Context, Measurement } from '../suite.js';
 import type { BenchCluster } from '../targets/cluster.js';
 import { total, wholeAgain } from '../targets/copies.js';
-import type { LogLine } from '../targets/daemon.js';
 import { filledCluster } from './change.js';
 
 const RF = 2;

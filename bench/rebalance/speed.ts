@@ -7,6 +7,7 @@
  * The result counts the copies that the new servers have at the end.
  */
 
+import { isInstalled, versionOf } from '../../rig/process.js';
 import { formatNumber } from '../../src/bench/report/index.js';
 import { sleep, tell, WARM_UP_MS } from '../failover/load.js';
 import { keyOf, VALUE_BYTES } from '../load/items.js';
@@ -14,7 +15,6 @@ import type { PacedOptions } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
 import { type Cluster, measureJoin } from '../measure/membership.js';
 import type { Context, Measurement } from '../suite.js';
-import { isInstalled, versionOf } from '../targets/process.js';
 import { RedisCluster } from '../targets/redis-cluster.js';
 import { filledCluster } from './change.js';
 

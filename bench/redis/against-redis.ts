@@ -1,10 +1,11 @@
 /** `redis-benchmark -c 50` on one node and on Redis, under the equal conditions of `compare`. */
 
 import { Redis } from 'ioredis';
+import { freePort } from '../../rig/ports.js';
+import { isInstalled } from '../../rig/process.js';
 import { loadAddon } from '../../src/store/index.js';
 import { findProgram, HENGE, INSTALL, startServers } from '../compare/contenders/index.js';
 import type { Case, Context, Measurement } from '../suite.js';
-import { freePort, isInstalled } from '../targets/process.js';
 import { type Load, match, type Side, TESTS } from './redis-benchmark.js';
 
 const SHAPE = { nodes: 1, copies: 1, memoryBytes: 256 * 2 ** 20 };

@@ -3,7 +3,7 @@
  * the links catch up, and every cached value is compared with the database.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Node } from '../targets/node.js';
+import type { Node } from '../../rig/node.js';
 import { Apps, type AppsShape } from './apps.js';
 import { Ocean } from './ocean.js';
 import { type Pair, type Region, type Scope, startPair, waitFor } from './region.js';

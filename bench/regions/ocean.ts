@@ -12,9 +12,9 @@ import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { ROOT } from '../paths.js';
+import { temporaryFolder } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
 import type { Context } from '../suite.js';
-import { temporaryFolder } from '../targets/folders.js';
 
 export const ONE_WAY_MS = 40;
 

@@ -1,8 +1,9 @@
 /** The cost of links: the time until an invalidation arrives, and the rates of calls with and without sharing. */
+
+import { memoryBytesOf } from '../../rig/process.js';
 import { generate, inLanes, type Outcome } from '../../src/bench/load/index.js';
 import type { Henge } from '../../src/client/index.js';
 import { type Context, type Measurement, roundsOf, versus } from '../suite.js';
-import { memoryBytesOf } from '../targets/process.js';
 import { Ocean, ONE_WAY_MS, obstacleToOcean } from './ocean.js';
 import { type Pair, Region, SHARED, startPair, waitFor } from './region.js';
 

@@ -7,6 +7,7 @@
  * catch-up reach it as usual, and do not count on either side.
  */
 
+import { type LogLine, logged } from '../../rig/daemon.js';
 import { formatNumber } from '../../src/bench/report/index.js';
 import { whereIs } from '../../src/cli/report.js';
 import { Henge } from '../../src/index.js';
@@ -19,7 +20,6 @@ import { sentSince } from '../rebalance/restart.js';
 import type { Context, Measurement } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import { total } from '../targets/copies.js';
-import { type LogLine, logged } from '../targets/daemon.js';
 
 const VICTIM = 'c';
 const VICTIM_NUMBER = 3;

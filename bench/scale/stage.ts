@@ -1,6 +1,7 @@
 /** A filled cluster under a light load, and what the cases of the suite do with it. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Node } from '../../rig/node.js';
 import { formatNumber } from '../../src/bench/report/index.js';
 import { Henge } from '../../src/index.js';
 import { sum } from '../failover/load.js';
@@ -10,7 +11,6 @@ import { ended } from '../rebalance/change.js';
 import type { Context } from '../suite.js';
 import { BenchCluster, type ClusterOptions } from '../targets/cluster.js';
 import { total, wholeAgain } from '../targets/copies.js';
-import type { Node } from '../targets/node.js';
 import type { KeySet } from './keys.js';
 import { countMissing, fill } from './sweep.js';
 

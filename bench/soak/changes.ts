@@ -3,10 +3,10 @@
  * cycles can be compared. The nodes a and b are never restarted: a leak has the whole run to show in them.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Node } from '../../rig/node.js';
 import type { Henge } from '../../src/index.js';
 import type { BenchCluster } from '../targets/cluster.js';
 import { wholeAgain } from '../targets/copies.js';
-import type { Node } from '../targets/node.js';
 
 export const RF = 2;
 export const LASTING = ['a', 'b'];

@@ -3,13 +3,13 @@
  * compares Henge with the client of Redis that was fastest.
  */
 
+import { onCore } from '../../rig/process.js';
 import type { LoadResult } from '../../src/bench/load/index.js';
 import { formatNumber, median } from '../../src/bench/report/index.js';
 import { Henge } from '../../src/index.js';
 import { alternate, type Context, type Measurement } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import { wholeAgain } from '../targets/copies.js';
-import { onCore } from '../targets/process.js';
 import { RedisCluster } from '../targets/redis-cluster.js';
 import { CORES, installed } from '../targets/targets.js';
 import type { ClientName } from './clients.js';

@@ -4,10 +4,11 @@
  */
 
 import { readFileSync } from 'node:fs';
+import { freePort } from '../../rig/ports.js';
+import { launch, type Target } from '../../rig/process.js';
 import { formatNumber } from '../../src/bench/report/index.js';
 import { fill, type LoadResult, load } from '../load/native.js';
 import { alternate, type Context, type Measurement } from '../suite.js';
-import { freePort, launch, type Target } from '../targets/process.js';
 import { CORES, installed, start, type TargetName } from '../targets/targets.js';
 
 export const CONNECTIONS = 10_000;

@@ -2,9 +2,9 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { pinned } from '../../rig/process.js';
 import { inLanes, type LoadResult, type Outcome, runOperation } from '../../src/bench/load/index.js';
 import { compiledScript } from '../paths.js';
-import { pinned } from '../targets/process.js';
 import { CORES } from '../targets/targets.js';
 import { CLIENTS, type Client, type ClientName } from './clients.js';
 

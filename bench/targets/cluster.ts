@@ -6,12 +6,13 @@ import { randomBytes } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { LogLine } from '../../rig/daemon.js';
+import { temporaryFolder } from '../../rig/folders.js';
+import { Node } from '../../rig/node.js';
+import { freePort } from '../../rig/ports.js';
+import { onCore } from '../../rig/process.js';
 import { found } from '../../src/daemon/dev-cluster.js';
 import type { Context } from '../suite.js';
-import type { LogLine } from './daemon.js';
-import { temporaryFolder } from './folders.js';
-import { Node } from './node.js';
-import { freePort, onCore } from './process.js';
 
 export interface ClusterOptions {
   readonly nodes: number;

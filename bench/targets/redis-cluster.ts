@@ -11,9 +11,10 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { freePort } from '../../rig/ports.js';
+import { launch, type Target } from '../../rig/process.js';
 import { SLOTS, slotOf } from '../../src/ring/index.js';
 import type { Context } from '../suite.js';
-import { freePort, launch, type Target } from './process.js';
 
 const HOST = '127.0.0.1';
 const CREATE_MS_MAX = 30_000;

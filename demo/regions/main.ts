@@ -2,7 +2,7 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CleanUps } from '../../bench/clean-ups.js';
-import { temporaryFolder } from '../../bench/targets/folders.js';
+import { temporaryFolder } from '../../rig/folders.js';
 import { config, listens, portShift, runExample, Script, scripts, stopped, stopping } from '../app.js';
 import { freePorts, startCluster } from '../cluster.js';
 import { Ocean } from './ocean.js';

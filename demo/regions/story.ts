@@ -2,8 +2,8 @@
 import { execFile } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { MAIN } from '../../bench/paths.js';
-import { withoutHenge } from '../../bench/targets/daemon.js';
+import { withoutHenge } from '../../rig/daemon.js';
+import { MAIN } from '../../rig/paths.js';
 import { stopping } from '../app.js';
 import type { DemoCluster } from '../cluster.js';
 import { type Ocean, ONE_WAY_MS } from './ocean.js';

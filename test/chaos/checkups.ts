@@ -1,5 +1,5 @@
 /** An operator who runs `henge status` and `henge doctor`. judge/checkup.ts compares their verdicts with the app's. */
-import { henge } from '../support/command.js';
+import { henge } from '../../rig/command.js';
 import { nowMs } from './clock.js';
 import type { Stage } from './stage.js';
 

@@ -5,13 +5,13 @@
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Etcd } from '../../bench/targets/etcd.js';
-import { Node } from '../../bench/targets/node.js';
-import { freePort } from '../../bench/targets/process.js';
+import { type Finished, henge } from '../../rig/command.js';
+import { Etcd } from '../../rig/etcd.js';
+import { scratch } from '../../rig/folders.js';
+import { Node } from '../../rig/node.js';
+import { freePort } from '../../rig/ports.js';
 import { found } from '../../src/daemon/dev-cluster.js';
 import { openRegistry } from '../../src/daemon/registry/index.js';
-import { type Finished, henge } from '../support/command.js';
-import { scratch } from '../support/daemon.js';
 import { behindClock, setClock } from '../support/machine-clock.js';
 import { Network } from './network.js';
 import { RegistryHost } from './registry.js';

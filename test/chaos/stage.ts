@@ -4,10 +4,10 @@
  */
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Node } from '../../bench/targets/node.js';
+import type { Finished } from '../../rig/command.js';
+import type { Node } from '../../rig/node.js';
 import { Henge } from '../../src/index.js';
 import type { Random } from '../simulation/world/random.js';
-import type { Finished } from '../support/command.js';
 import { nowMs } from './clock.js';
 import type { Cluster } from './cluster.js';
 import type { Checkup } from './judge/checkup.js';

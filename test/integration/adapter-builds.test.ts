@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import ts from 'typescript';
 import { beforeAll, expect, it } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const run = promisify(execFile);
 const BUILD_TIMEOUT_MS = 300_000;

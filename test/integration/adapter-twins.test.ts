@@ -11,8 +11,9 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
+import { TestDaemon } from '../support/daemon.js';
 import { seededRandom } from '../support/seeded-random.js';
 
 const { frameworksIn, installFrameworks } = (await import(join(ROOT, 'scripts/frameworks.mjs'))) as {

@@ -5,10 +5,11 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, expect, it } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
-import { freePort } from '../../bench/targets/process.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
+import { freePort } from '../../rig/ports.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const run = promisify(execFile);
 const BUILD_TIMEOUT_MS = 300_000;

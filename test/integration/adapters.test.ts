@@ -9,13 +9,14 @@ import { createCache } from 'cache-manager';
 import Keyv from 'keyv';
 import { createStorage } from 'unstorage';
 import * as vitest from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { type ClientSource, Connection } from '../../src/adapters/base/connection.js';
 import { hengeDriver } from '../../src/adapters/bentocache.js';
 import { KeyvHenge, KeyvHenge6 } from '../../src/adapters/keyv.js';
 import unstorageDriver from '../../src/adapters/unstorage.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import { Henge } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const { afterAll, assert, beforeAll, describe, expect, it, onTestFinished, vi } = vitest;
 

@@ -5,12 +5,13 @@ import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { MAIN } from '../../bench/paths.js';
-import { withoutHenge } from '../../bench/targets/daemon.js';
+import { henge } from '../../rig/command.js';
+import { withoutHenge } from '../../rig/daemon.js';
+import { scratch } from '../../rig/folders.js';
+import { MAIN } from '../../rig/paths.js';
 import { readReport } from '../../src/bench/report/index.js';
 import { Henge } from '../../src/index.js';
-import { henge } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const folder = scratch();
 const passwords = { app: '', shop: '' };

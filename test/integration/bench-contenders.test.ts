@@ -16,8 +16,8 @@ import {
   startServers,
 } from '../../bench/compare/contenders/index.js';
 import type { Context } from '../../bench/suite.js';
-import type { Target } from '../../bench/targets/process.js';
 import type { RedisCluster } from '../../bench/targets/redis-cluster.js';
+import type { Target } from '../../rig/process.js';
 import { slotOf } from '../../src/ring/index.js';
 
 const MIB = 2 ** 20;

@@ -3,11 +3,11 @@
 import { writeFileSync } from 'node:fs';
 import type { Browser, BrowserContextOptions } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { renderHtml } from '../../src/bench/html/index.js';
 import type { Curve, Report } from '../../src/bench/report/index.js';
 import { around, contender, rateCase, reportOf, timeline } from '../support/bench-report.js';
 import { complaintsOf, hasChromium, launchChromium, overflowOf, pixelsOf, valuesAt } from '../support/browser.js';
-import { scratch } from '../support/daemon.js';
 
 const LATENCY = { label: 'latency', unit: 'ms', scale: 'log' } as const;
 

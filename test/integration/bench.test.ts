@@ -14,7 +14,7 @@ import { diffFiles } from '../../bench/diff.js';
 import { fill } from '../../bench/load/native.js';
 import { compiledScript } from '../../bench/paths.js';
 import type { SuiteReport } from '../../bench/suite-report.js';
-import { descendants } from '../../bench/targets/process.js';
+import { descendants } from '../../rig/process.js';
 import { readReport } from '../../src/bench/report/index.js';
 import { TestAuthority } from '../support/certificates.js';
 import { TestDaemon } from '../support/daemon.js';

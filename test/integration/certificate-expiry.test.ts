@@ -4,11 +4,12 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import { TestAuthority } from '../support/certificates.js';
 import { TestCluster } from '../support/cluster.js';
-import { henge } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const PATIENCE = { timeout: 15_000, interval: 100 };
 const endOf = (file: string): number => Date.parse(new X509Certificate(readFileSync(file)).validTo) / 1_000;

@@ -1,7 +1,7 @@
 /** `--max-value` and `--lease-ttl` change by a rolling restart, and while all nodes are stopped. */
 // @module-tag slow
 import { expect, test } from 'vitest';
-import { henge } from '../support/command.js';
+import { henge } from '../../rig/command.js';
 import { PLAIN_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { noise } from '../support/releases/stock.js';

@@ -1,10 +1,10 @@
 /** Channels while nodes come and go: planned changes lose nothing, and all others are reported. */
 // @module-tag slow
 import { expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
 import { Henge } from '../../src/index.js';
 import { GAP, message, publishing, take, untilEnd } from '../support/channels.js';
 import { TestCluster } from '../support/cluster.js';
-import { henge } from '../support/command.js';
 import { clientOutside, proxyTo } from '../support/outside.js';
 import { describeBuilds, EARLY_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';

@@ -1,14 +1,14 @@
 /** Channels on real nodes with two workers each, TLS and users. */
 import { readFileSync } from 'node:fs';
 import { beforeAll, expect, test, vi } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
+import { freeAddress } from '../../rig/ports.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import { TestAuthority } from '../support/certificates.js';
 import { GAP, message, take } from '../support/channels.js';
 import { TestCluster } from '../support/cluster.js';
-import { henge } from '../support/command.js';
-import { scratch } from '../support/daemon.js';
-import { freeAddress } from '../support/fixed-cluster.js';
 import { clientOutside, proxyTo } from '../support/outside.js';
 
 const SOON = { timeout: 30_000, interval: 50 };

@@ -4,10 +4,10 @@ import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
 import type { Verdict } from '../chaos/run.js';
 import { SHORT } from '../chaos/scenarios/index.js';
-import { scratch } from '../support/daemon.js';
 
 /**
  * A scenario takes half a minute, or several minutes on a busy machine. The harness is compiled before the first one.

@@ -5,9 +5,10 @@ import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { MAIN } from '../../bench/paths.js';
-import { type Command, commandFor } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { type Command, commandFor } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
+import { MAIN } from '../../rig/paths.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const folder = scratch();
 let daemon: TestDaemon;

@@ -1,10 +1,11 @@
 /** The client against a cluster of real nodes. fake.test.ts checks what every method promises, against one node. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { takeTimeFrom } from '../../src/client/base/timers.js';
 import { Henge, type Key } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 /** A connection whose hello is not answered for this long is given up. */
 const GREETING_MS = 2_000;

@@ -2,9 +2,10 @@
 // @module-tag slow
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import type { LogLine } from '../../rig/daemon.js';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { type LogLine, scratch } from '../support/daemon.js';
 import { behindClock, hasFaketime, setClock } from '../support/machine-clock.js';
 
 const TIMEOUT_MS = 90_000;

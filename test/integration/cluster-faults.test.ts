@@ -4,11 +4,11 @@
 // @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
-import { Etcd } from '../../bench/targets/etcd.js';
+import type { LogLine } from '../../rig/daemon.js';
+import { Etcd } from '../../rig/etcd.js';
 import { type AckLevel, Henge } from '../../src/client/index.js';
 import { buildSlotTable, type RingMember, slotOf } from '../../src/ring/index.js';
 import { TestCluster } from '../support/cluster.js';
-import type { LogLine } from '../support/daemon.js';
 import { isEtcdInstalled } from '../support/etcd.js';
 import { unequalCopies } from '../support/node-door.js';
 import { SteadyLoad } from '../support/steady-load.js';

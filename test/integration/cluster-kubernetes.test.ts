@@ -5,10 +5,10 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { henge } from '../../rig/command.js';
 import { Henge } from '../../src/client/index.js';
 import type { RecordKey } from '../../src/cluster/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { henge } from '../support/command.js';
 import { chartRules, hasKubernetes, START_MS_MAX, TestKubernetes } from '../support/kubernetes.js';
 import { SteadyLoad } from '../support/steady-load.js';
 

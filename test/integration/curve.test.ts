@@ -1,10 +1,10 @@
 /** The hit ratio curve of real nodes. Reads are uniform, so the true ratio is the share of the items that fit. */
 import { expect, test, vi } from 'vitest';
+import { commandFor } from '../../rig/command.js';
 import { seededRandom } from '../../src/bench/workload/index.js';
 import { Henge } from '../../src/client/index.js';
 import { readUsage } from '../../src/usage/gather.js';
 import { TestCluster } from '../support/cluster.js';
-import { commandFor } from '../support/command.js';
 
 const TIMEOUT_MS = 60_000;
 const NODE = ['--memory=16mb', '--max-value=256kb', '--workers=1'];

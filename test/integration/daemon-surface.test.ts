@@ -7,10 +7,12 @@ import { request } from 'node:http';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import type { LogLine } from '../../rig/daemon.js';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import { openRegistry } from '../../src/daemon/registry/index.js';
-import { henge } from '../support/command.js';
-import { type LogLine, scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 describe('a node is not started', () => {
   const folder = scratch();

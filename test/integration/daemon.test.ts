@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { expect, test, vi } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import {
   frameBytes,
@@ -18,7 +19,7 @@ import {
   userHello,
 } from '../../src/protocol/index.js';
 import { TestAuthority } from '../support/certificates.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { HangingDisk, hasHangingDisk } from '../support/hanging-disk.js';
 
 /** Long enough for a busy machine. The promised times are checked elsewhere. */

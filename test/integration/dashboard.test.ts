@@ -6,6 +6,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import type { RebalanceStatus } from '../../src/cluster/index.js';
 import type { SlotMap } from '../../src/daemon/http/slot-map.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
@@ -13,7 +14,7 @@ import { Henge } from '../../src/index.js';
 import { slotOf } from '../../src/ring/index.js';
 import { complaintsOf, hasChromium, launchChromium, overflowOf, pixelsOf, valuesAt } from '../support/browser.js';
 import { TestCluster } from '../support/cluster.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
   const folder = scratch();

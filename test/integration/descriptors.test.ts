@@ -4,10 +4,11 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
-import { isInstalled } from '../../bench/targets/process.js';
+import { scratch } from '../../rig/folders.js';
+import { isInstalled } from '../../rig/process.js';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { skipWithout } from '../support/io-uring.js';
 
 const LIMIT = 128;

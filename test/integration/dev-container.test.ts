@@ -11,9 +11,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { parse } from 'yaml';
-import { MAIN } from '../../bench/paths.js';
-import { withoutHenge } from '../../bench/targets/daemon.js';
-import { henge } from '../support/command.js';
+import { henge } from '../../rig/command.js';
+import { withoutHenge } from '../../rig/daemon.js';
+import { MAIN } from '../../rig/paths.js';
 import { mayPartition, must } from '../support/network.js';
 
 const FILE = 'deploy/container/dev.yaml';

@@ -5,10 +5,11 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { freePort } from '../../bench/targets/process.js';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
+import { freePort } from '../../rig/ports.js';
 import { openRegistry } from '../../src/daemon/index.js';
-import { henge } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { isEtcdInstalled } from '../support/etcd.js';
 
 const GATEWAY_OFF = /etcd 3\.\S+ has its JSON gateway off.*enable-grpc-gateway: true/s;

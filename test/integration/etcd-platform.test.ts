@@ -5,11 +5,12 @@ import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, test } from 'vitest';
-import { Etcd } from '../../bench/targets/etcd.js';
+import { Etcd } from '../../rig/etcd.js';
+import { scratch } from '../../rig/folders.js';
 import type { Registry } from '../../src/cluster/index.js';
 import { claimName } from '../../src/daemon/membership/name-lease.js';
 import { openRegistry } from '../../src/daemon/registry/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { isEtcdInstalled } from '../support/etcd.js';
 import { sleep } from '../support/registry.js';
 

@@ -1,7 +1,7 @@
 // @module-tag slow
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { scratch } from '../support/daemon.js';
+import { scratch } from '../../rig/folders.js';
 import { startExample } from '../support/example.js';
 import { Visitor } from '../support/web.js';
 

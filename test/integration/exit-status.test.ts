@@ -2,9 +2,10 @@
 // @module-tag slow
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/index.js';
-import { henge } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const PATIENCE = { timeout: 60_000, interval: 200 };
 

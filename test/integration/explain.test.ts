@@ -2,11 +2,12 @@
 // @module-tag slow
 import { randomBytes } from 'node:crypto';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { commandFor } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { commandFor } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 

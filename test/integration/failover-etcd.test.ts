@@ -1,6 +1,6 @@
 /** A killed node's lease in a real etcd is ended by its peers. The lease is too long to lapse in the test. */
 import { expect, test } from 'vitest';
-import { Etcd } from '../../bench/targets/etcd.js';
+import { Etcd } from '../../rig/etcd.js';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { isEtcdInstalled } from '../support/etcd.js';

@@ -3,9 +3,11 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import type { LogLine } from '../../rig/daemon.js';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { type LogLine, scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const TIMEOUT_MS = 60_000;
 const KEYS = 500;

@@ -5,11 +5,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
-import { freePort } from '../../bench/targets/process.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
+import { freePort } from '../../rig/ports.js';
 import { Henge } from '../../src/index.js';
 import { TestAuthority } from '../support/certificates.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const FOLDER = join(ROOT, 'test/support/fake-timers');
 const RUN_MS_MAX = 50_000;

@@ -3,6 +3,7 @@
  * every public method.
  */
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { type FakeHenge, fakeHenge } from '../../src/client/testing/index.js';
 import {
   type CallOptions,
@@ -18,7 +19,7 @@ import {
   type Version,
   type WriteOptions,
 } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { until } from '../support/steady-time.js';
 
 /** Parts of the client that applications do not call. */

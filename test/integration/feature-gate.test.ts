@@ -4,11 +4,11 @@
  */
 import { Redis } from 'ioredis';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { freePort } from '../../bench/targets/process.js';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
+import { freePort } from '../../rig/ports.js';
 import { loadAddon } from '../../src/store/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { henge } from '../support/command.js';
-import { scratch } from '../support/daemon.js';
 import { describeBuilds, PLAIN_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { needed } from './redis-clients/programs.js';

@@ -1,13 +1,13 @@
 /** Flags, JSON fields and metrics of the release ddd0d02 keep their meaning. */
 // @module-tag slow
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { type Command, commandFor } from '../../rig/command.js';
 import { hengeDriver, perform } from '../../src/bench/load/index.js';
 import { jobOf } from '../../src/cli/bench/job.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import { Henge } from '../../src/index.js';
 import type { NativeStats } from '../../src/store/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { type Command, commandFor } from '../support/command.js';
 
 let cluster: TestCluster;
 let henge: Command;

@@ -6,9 +6,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import type { Version } from '../../src/client/index.js';
-import { henge } from '../support/command.js';
-import { scratch } from '../support/daemon.js';
 import { type Build, FIRST_RELEASE, TODAY } from '../support/releases/builds.js';
 import { MixedCluster, REGISTRY_KINDS } from '../support/releases/mixed-cluster.js';
 import { noise } from '../support/releases/stock.js';

@@ -1,11 +1,11 @@
 /** FORWARD as docs/internals/protocol.md describes it, sent frame by frame to real nodes. */
 // @module-tag slow
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { Credentials } from '../../src/client/connection/credentials.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { Opcode, Status } from '../../src/protocol/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { scratch } from '../support/daemon.js';
 import { NodeDoor } from '../support/node-door.js';
 
 const PATIENCE = { timeout: 30_000, interval: 50 };

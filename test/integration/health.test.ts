@@ -2,9 +2,9 @@
 // @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { commandFor } from '../../rig/command.js';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { commandFor } from '../support/command.js';
 
 const TIMEOUT_MS = 120_000;
 /** How long a failover takes is tested with a fake clock, in test/unit/cluster/control.test.ts. */

@@ -4,13 +4,14 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { freePort } from '../../bench/targets/process.js';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
+import { freePort } from '../../rig/ports.js';
 import { Henge } from '../../src/client/index.js';
 import { userWith, writeUsers } from '../../src/daemon/auth/users-file.js';
 import { loadConfig } from '../../src/daemon/config/config.js';
 import { CHART, Namespace, podOf, render, set, statefulSetIn } from '../support/chart.js';
-import { henge } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { RunningPod } from '../support/kubelet.js';
 import { hasKubernetes, START_MS_MAX, TestKubernetes } from '../support/kubernetes.js';
 

@@ -7,10 +7,11 @@ import { request as tlsRequest } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { connect } from 'node:tls';
 import { expect, test } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { Henge } from '../../src/index.js';
 import { pemOf, serialOf, TestAuthority } from '../support/certificates.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { mayPartition, TestNetwork } from '../support/network.js';
 
 interface Asked {

@@ -2,8 +2,9 @@
 
 import { unpack } from 'msgpackr/unpack';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const folder = scratch();
 let node: TestDaemon;

@@ -6,9 +6,10 @@ import { readFileSync } from 'node:fs';
 import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { type RequestOptions, request as tlsRequest } from 'node:https';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/index.js';
 import { TestAuthority } from '../support/certificates.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const MIB = 2 ** 20;
 const folder = scratch();

@@ -5,9 +5,10 @@ import { writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { TestAuthority } from '../support/certificates.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 /** After this time the node closes a connection without a handshake. */
 const HANDSHAKE_MS_MAX = 10_000;

@@ -9,10 +9,11 @@ import { connect, type Socket } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
 import { expect, test } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { Henge } from '../../src/index.js';
 import { serialOf, TestAuthority } from '../support/certificates.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const MIB = 2 ** 20;
 /** Its conversion to JSON saturates a server, however slow the callers are. */

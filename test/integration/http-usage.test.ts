@@ -1,10 +1,11 @@
 /** The usage of the cache on the HTTP port: /v1/usage, /v1/explain and the metrics by group of keys. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { Henge } from '../../src/index.js';
 import type { UsageReport } from '../../src/usage/report.js';
 import { TestCluster } from '../support/cluster.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const keysOf = (prefix: string, length: number) => Array.from({ length }, (_, at) => `${prefix}${at}`);
 const fill = (client: Henge, keys: readonly string[]) => client.setMany(keys.map((key) => [key, 'value'] as const));

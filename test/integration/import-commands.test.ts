@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { CleanUps } from '../../bench/clean-ups.js';
 import { RunningImport } from '../../bench/import/running.js';
 import { connectTo, startSource } from '../../bench/import/source.js';
-import { freePort } from '../../bench/targets/process.js';
+import { freePort } from '../../rig/ports.js';
 import { resultText } from '../../src/cli/import/report.js';
 import { sourceProgram } from '../support/import.js';
 

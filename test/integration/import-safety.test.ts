@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { differences, fill } from '../../bench/import/churn.js';
 import { connectTo, startSource } from '../../bench/import/source.js';
-import { freePort } from '../../bench/targets/process.js';
+import { freePort } from '../../rig/ports.js';
 import { resultText } from '../../src/cli/import/report.js';
 import { Henge } from '../../src/index.js';
 import { ImportStage, sourceProgram } from '../support/import.js';

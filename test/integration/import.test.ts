@@ -8,10 +8,10 @@ import { dirname } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { differences, fill } from '../../bench/import/churn.js';
 import { connectTo, startSource } from '../../bench/import/source.js';
-import { freePort } from '../../bench/targets/process.js';
+import { henge as command } from '../../rig/command.js';
+import { freePort } from '../../rig/ports.js';
 import { Henge } from '../../src/index.js';
 import { TestAuthority } from '../support/certificates.js';
-import { henge as command } from '../support/command.js';
 import { ImportStage, sourceProgram } from '../support/import.js';
 
 const program = sourceProgram('redis');

@@ -12,9 +12,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import { loadConfig } from '../../src/daemon/index.js';
-import { henge } from '../support/command.js';
-import { scratch } from '../support/daemon.js';
 
 const THREE = ['a=10.0.0.1', 'b=10.0.0.2', 'c=10.0.0.3'];
 

@@ -8,8 +8,8 @@ import { delimiter, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
-import { scratch } from '../support/daemon.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
 
 const INSTALL_TIMEOUT_MS = 900_000;
 const README = ['README.md', 'docs/start/install.md'].map((page) => readFileSync(join(ROOT, page), 'utf8')).join('\n');

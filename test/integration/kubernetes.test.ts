@@ -4,12 +4,12 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
 import { OPTIONS } from '../../src/daemon/config/config.js';
 import { parseSize } from '../../src/formats/units.js';
 import { CHART, helm, Namespace, podOf, render, set, statefulSetIn } from '../support/chart.js';
-import { henge } from '../support/command.js';
-import { scratch } from '../support/daemon.js';
 import { hasKubernetes, START_MS_MAX, TestKubernetes } from '../support/kubernetes.js';
 import { RELEASES } from '../support/releases/builds.js';
 

@@ -1,10 +1,11 @@
 /** Large values on real nodes that are full, small, old, shared by users, or killed. */
 // @module-tag slow
 import { expect, test } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { decodeHead } from '../../src/client/large/head.js';
 import { chunkKeyOf } from '../../src/client/large/keys.js';
 import { Henge, HengeError } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { bytesOf, digestOf, MIB, noise, piecesOf } from '../support/large.js';
 import { NodeDoor } from '../support/node-door.js';
 import { RELEASES, TODAY } from '../support/releases/builds.js';

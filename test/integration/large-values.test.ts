@@ -1,9 +1,10 @@
 /** Large values and streams. The same tests run against a real node and the fake. */
 import { Readable } from 'node:stream';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { bytesOf, digestOf, MIB, noise, piecesOf } from '../support/large.js';
 
 const BIG = noise(MIB + 1);

@@ -1,9 +1,10 @@
 /** Loaders that add tags in calls without the option `tags`, on a real node and in the fake client. */
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { clockKey } from '../../src/client/tags/markers.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import { Henge, type Keyspace, type Loader } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 type Context = Parameters<Loader<unknown>>[0];
 

@@ -7,10 +7,11 @@ import { connect, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { connect as connectTls } from 'node:tls';
 import { expect, test } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { loadConfig } from '../../src/daemon/config/config.js';
 import { isLocalCall } from '../../src/daemon/http/gate.js';
 import { pemOf, TestAuthority } from '../support/certificates.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const SIDECAR = '127.0.0.6';
 const CALLS = ['PUT /v1/cache/key', 'GET /v1/cache/key', 'POST /v1/rebalance/pause', 'GET /metrics', 'GET /livez'];

@@ -1,9 +1,10 @@
 /** Fencing tokens when a cluster is bootstrapped again, and what its higher epochs mean to a running cluster. */
 // @module-tag slow
 import { expect, test, vi } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const PATIENT = { timeout: 30_000, interval: 100 };
 

@@ -2,12 +2,12 @@
 // @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import type { ConnectOptions, Henge } from '../../src/client/index.js';
 import { Pace } from '../../src/client/locks/pace.js';
 import { Fleet } from '../../src/client/routing/fleet.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { scratch } from '../support/daemon.js';
 import { type Build, RELEASES, TODAY } from '../support/releases/builds.js';
 
 const PATIENT = { timeout: 20_000, interval: 20 };

@@ -3,7 +3,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { MAIN } from '../../bench/paths.js';
+import { commandFor } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
+import { MAIN } from '../../rig/paths.js';
 import { type ConnectOptions, Henge } from '../../src/client/index.js';
 import { lockKeyOf } from '../../src/client/locks/store.js';
 import { Fleet } from '../../src/client/routing/fleet.js';
@@ -12,8 +14,7 @@ import { HengeError } from '../../src/index.js';
 import { Opcode } from '../../src/protocol/index.js';
 import { slotOf } from '../../src/ring/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { commandFor } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const PATIENT = { timeout: 20_000 };
 

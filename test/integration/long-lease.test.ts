@@ -1,10 +1,10 @@
 /** Defaults that must outlast a failover, in clusters whose lease is longer than the usual 3 s. */
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
+import { commandFor } from '../../rig/command.js';
 import { HengeSessionStore } from '../../src/adapters/session/index.js';
 import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { commandFor } from '../support/command.js';
 
 test('the longest lease counts, twice if the cluster fences, from the first call of a client on', async () => {
   await using cluster = await TestCluster.startIn({ b: { words: ['--lease-ttl=20s'] } }, 'a', '--on-partition=fence');

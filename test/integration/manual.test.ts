@@ -2,10 +2,11 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
 import { Henge } from '../../src/client/index.js';
 import { describeMetrics } from '../../src/daemon/telemetry/metrics.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const read = (page: string): string => readFileSync(join(ROOT, page), 'utf8');
 const matchesOf = (text: string, pattern: RegExp): string[] =>

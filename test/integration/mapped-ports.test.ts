@@ -1,8 +1,9 @@
 /** A client reaches nodes through mapped ports (docker -p, a port-forward), and not at the addresses they advertise. */
 import { beforeAll, expect, test, vi } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { freeAddress } from '../../rig/ports.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
-import { henge } from '../support/command.js';
-import { FixedCluster, freeAddress } from '../support/fixed-cluster.js';
+import { FixedCluster } from '../support/fixed-cluster.js';
 import { clientOutside, proxyTo } from '../support/outside.js';
 import { TODAY } from '../support/releases/builds.js';
 

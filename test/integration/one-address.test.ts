@@ -4,13 +4,13 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, describe, expect, test, vi } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
+import { freeAddress } from '../../rig/ports.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import { TestAuthority } from '../support/certificates.js';
 import { TestCluster } from '../support/cluster.js';
-import { henge } from '../support/command.js';
-import { scratch } from '../support/daemon.js';
-import { freeAddress } from '../support/fixed-cluster.js';
 import { clientOutside, proxyTo } from '../support/outside.js';
 
 const KEYS = Array.from({ length: 60 }, (_, index) => `k${index}`);

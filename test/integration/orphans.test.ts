@@ -3,13 +3,13 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { Orphans } from '../../src/daemon/arena/orphans.js';
 import { PidFile, type PidRecord } from '../../src/daemon/arena/pid-file.js';
 import { loadConfig } from '../../src/daemon/config/config.js';
 import { createLog } from '../../src/daemon/log/log.js';
 import { loadAddon } from '../../src/store/index.js';
 import { bootId, isRunning, type ProcessMark, processMark } from '../../src/system/processes.js';
-import { scratch } from '../support/daemon.js';
 
 const MIB = 2 ** 20;
 const log = createLog({}, 'silent');

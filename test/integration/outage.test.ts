@@ -1,6 +1,6 @@
 /** An app goes on while its whole cache is dead, and uses it again when the nodes return. The processes are real. */
 import { expect, test } from 'vitest';
-import { freePort } from '../../bench/targets/process.js';
+import { freePort } from '../../rig/ports.js';
 import { Henge, HengeError } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
 

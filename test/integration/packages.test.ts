@@ -10,9 +10,10 @@ import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { build } from 'rolldown';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
 import { Henge } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { linksBelow } from '../support/dead-links.js';
 
 const run = promisify(execFile);

@@ -6,10 +6,11 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
-import { Etcd } from '../../bench/targets/etcd.js';
+import type { LogLine } from '../../rig/daemon.js';
+import { Etcd } from '../../rig/etcd.js';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { type LogLine, scratch } from '../support/daemon.js';
 import { isEtcdInstalled } from '../support/etcd.js';
 import { mayPartition, TestNetwork } from '../support/network.js';
 import { NodeDoor, unequalCopies } from '../support/node-door.js';

@@ -1,9 +1,9 @@
 /** `henge prepare-stop` with real nodes. The tests share a cluster, and the last ones shrink it. */
 // @module-tag slow
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { henge } from '../../rig/command.js';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { henge } from '../support/command.js';
 
 const KEYS = Array.from({ length: 1_000 }, (_, at) => `key:${at}`);
 

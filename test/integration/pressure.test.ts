@@ -1,8 +1,9 @@
 /** A node that gets far more data than it can hold. The processes are real, and the kernel measures their memory. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const MIB = 1024 * 1024;
 const MEMORY_BYTES = 64 * MIB;

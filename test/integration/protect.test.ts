@@ -2,8 +2,9 @@
 // @module-tag slow
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { Henge, type HengeError } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 

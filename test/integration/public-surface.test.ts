@@ -6,7 +6,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
+import { ROOT } from '../../rig/paths.js';
 import { declaredSurface } from '../support/surface/declared.js';
 import { clusterSurface, commandSurface } from '../support/surface/served.js';
 

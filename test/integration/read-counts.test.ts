@@ -1,8 +1,9 @@
 /** Each read of an app counts once on a real node, as a hit or a miss, however many requests it takes or shares. */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { findItem } from '../../src/daemon/http/cache/item.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const folder = scratch();
 const PATIENT = { timeout: 10_000, interval: 10 };

@@ -2,10 +2,10 @@
 // @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { commandFor, type Finished } from '../../rig/command.js';
 import { Henge } from '../../src/client/index.js';
 import type { MemberRecord, RebalanceStatus } from '../../src/cluster/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { commandFor, type Finished } from '../support/command.js';
 import type { TestDaemon } from '../support/daemon.js';
 
 const TIMEOUT_MS = 90_000;

@@ -2,9 +2,10 @@
 // @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import type { LogLine } from '../../rig/daemon.js';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';
-import type { LogLine, TestDaemon } from '../support/daemon.js';
+import type { TestDaemon } from '../support/daemon.js';
 import { unequalCopies } from '../support/node-door.js';
 import { SteadyLoad } from '../support/steady-load.js';
 

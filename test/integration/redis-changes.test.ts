@@ -2,11 +2,11 @@
 // @module-tag slow
 import { expect, test } from 'vitest';
 import { wholeAgain } from '../../bench/targets/copies.js';
+import { commandFor } from '../../rig/command.js';
 import { Henge } from '../../src/index.js';
 import { RedisLoad } from '../chaos/load/redis.js';
 import { Random } from '../simulation/world/random.js';
 import { TestCluster } from '../support/cluster.js';
-import { commandFor } from '../support/command.js';
 
 const PER_SECOND = 1_000;
 const SOME = 200;

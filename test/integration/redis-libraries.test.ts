@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
+import { ROOT } from '../../rig/paths.js';
 import { loadAddon } from '../../src/store/index.js';
 import { needed, outputOf } from './redis-clients/programs.js';
 import { SharedCluster } from './redis-clients/shared-cluster.js';

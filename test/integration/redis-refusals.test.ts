@@ -1,13 +1,13 @@
 /** Commands that the Redis port refuses reach the operator, although the client may swallow their errors. */
 // @module-tag slow
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import { whereIs } from '../../src/cli/report.js';
 import { Henge } from '../../src/client/index.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { complaintsOf, hasChromium, launchChromium, overflowOf } from '../support/browser.js';
 import { TestCluster } from '../support/cluster.js';
-import { henge } from '../support/command.js';
-import { scratch } from '../support/daemon.js';
 import { type Command, encode, RespConnection } from '../support/differential/connection.js';
 
 const PATIENCE = { timeout: 30_000, interval: 100 };

@@ -2,10 +2,11 @@
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:tls';
 import { expect, test } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { dialPeer } from '../../src/daemon/auth/peer-dial.js';
 import { loadAddon } from '../../src/store/index.js';
 import { type Files, pemOf, TestAuthority } from '../support/certificates.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const PATIENT = { timeout: 30_000 };
 

@@ -5,11 +5,11 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
-import { withoutHenge } from '../../bench/targets/daemon.js';
+import { withoutHenge } from '../../rig/daemon.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
 import type { Henge } from '../../src/client/index.js';
 import type { RegionsStatus } from '../../src/status/regions.js';
-import { scratch } from '../support/daemon.js';
 import { PATIENT, TestRegion } from '../support/regions.js';
 import {
   type Build,

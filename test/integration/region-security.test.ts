@@ -4,11 +4,12 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import { NOTE_PREFIX } from '../../src/regions/keys.js';
 import { type Files, pemOf, TestAuthority } from '../support/certificates.js';
-import { henge } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { PATIENT } from '../support/regions.js';
 
 const folder = scratch();

@@ -3,14 +3,15 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { Etcd } from '../../bench/targets/etcd.js';
+import { henge } from '../../rig/command.js';
+import { Etcd } from '../../rig/etcd.js';
+import { scratch } from '../../rig/folders.js';
 import type { RecordKey, Registry } from '../../src/cluster/index.js';
 import { parseRegistryLocation } from '../../src/daemon/config/registry-location.js';
 import { DirectoryRegistry } from '../../src/daemon/registry/directory/registry.js';
 import { EtcdRegistry } from '../../src/daemon/registry/etcd/registry.js';
 import { openRegistry } from '../../src/daemon/registry/index.js';
-import { henge } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { isEtcdInstalled } from '../support/etcd.js';
 
 describe.for(isEtcdInstalled ? ['folder', 'etcd'] : ['folder'])('records in a registry (%s)', (kind) => {

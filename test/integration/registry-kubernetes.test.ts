@@ -7,11 +7,11 @@ import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import type { Lease } from '../../src/cluster/index.js';
 import { KubernetesRegistry } from '../../src/daemon/registry/kubernetes/registry.js';
 import { monotonicMs } from '../../src/system/clock.js';
-import { henge } from '../support/command.js';
-import { scratch } from '../support/daemon.js';
 import {
   type AccountVariables,
   chartRules,

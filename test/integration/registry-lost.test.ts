@@ -3,10 +3,12 @@
 import { rm } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
-import { Etcd } from '../../bench/targets/etcd.js';
+import type { LogLine } from '../../rig/daemon.js';
+import { Etcd } from '../../rig/etcd.js';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { type LogLine, scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { isEtcdInstalled } from '../support/etcd.js';
 
 const TIMEOUT_MS = 90_000;

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
-import { Etcd } from '../../bench/targets/etcd.js';
+import { Etcd } from '../../rig/etcd.js';
 import type { Registry } from '../../src/cluster/index.js';
 import { openRegistry } from '../../src/daemon/registry/index.js';
 import { monotonicMs } from '../../src/system/clock.js';

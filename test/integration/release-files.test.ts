@@ -3,9 +3,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import type { Henge } from '../../src/client/index.js';
-import { henge } from '../support/command.js';
-import { scratch } from '../support/daemon.js';
 import { type Build, LATER_RELEASES, PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster, REGISTRY_KINDS } from '../support/releases/mixed-cluster.js';
 import { expectNone, inBatches, noise, Stock } from '../support/releases/stock.js';

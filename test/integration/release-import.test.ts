@@ -1,7 +1,7 @@
 /** `henge import` goes on with the state file of a release. */
 // @module-tag slow
 import { describe, expect, test } from 'vitest';
-import { henge } from '../support/command.js';
+import { henge } from '../../rig/command.js';
 import { ImportStage, sourceProgram } from '../support/import.js';
 import { LATER_RELEASES } from '../support/releases/builds.js';
 

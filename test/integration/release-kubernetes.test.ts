@@ -4,7 +4,7 @@
 import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { henge } from '../support/command.js';
+import { henge } from '../../rig/command.js';
 import { chartRules, hasKubernetes, START_MS_MAX, TestKubernetes } from '../support/kubernetes.js';
 import { LATER_RELEASES, TODAY } from '../support/releases/builds.js';
 import { KEYS, RestartableNodes } from '../support/restartable.js';

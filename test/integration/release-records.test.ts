@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
+import { ROOT } from '../../rig/paths.js';
 import type { HengeSessionStore } from '../../src/adapters/session/index.js';
 import { type Build, PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import ts from 'typescript';
 import { expect, test } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
+import { ROOT } from '../../rig/paths.js';
 import { rowsOf } from '../../src/bench/workload/csv.js';
 import { csvRequests } from '../../src/bench/workload/trace-csv.js';
 import { RELEASES } from '../support/releases/builds.js';

@@ -1,10 +1,10 @@
 /** `henge rf` on real daemons under load, and the death of a member in the middle of a change. */
 import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { commandFor, type Finished } from '../../rig/command.js';
 import { Henge } from '../../src/client/index.js';
 import type { RebalanceStatus } from '../../src/cluster/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { commandFor, type Finished } from '../support/command.js';
 import { EARLY_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { SteadyLoad } from '../support/steady-load.js';

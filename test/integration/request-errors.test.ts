@@ -2,8 +2,9 @@
 // @module-tag slow
 import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 it('a deadline names operation and node, for each caller of a shared read too', async () => {
   using folder = scratch();

@@ -3,15 +3,15 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import { MAIN } from '../../bench/paths.js';
-import { withoutHenge } from '../../bench/targets/daemon.js';
+import { commandFor } from '../../rig/command.js';
+import { withoutHenge } from '../../rig/daemon.js';
+import { scratch } from '../../rig/folders.js';
+import { MAIN } from '../../rig/paths.js';
 import type { ShownRequest } from '../../src/cli/requests/lines.js';
 import { Poller } from '../../src/cli/requests/poller.js';
 import { Henge } from '../../src/client/index.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { commandFor } from '../support/command.js';
-import { scratch } from '../support/daemon.js';
 import { RespConnection, show } from '../support/differential/connection.js';
 
 const PASSWORD = 'correct-horse';

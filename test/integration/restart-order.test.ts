@@ -3,10 +3,10 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { commandFor } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { commandFor } from '../support/command.js';
-import { scratch } from '../support/daemon.js';
 
 const PATIENCE = { timeout: 40_000, interval: 300 };
 const LONG = { timeout: 150_000 };

@@ -4,10 +4,11 @@ import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import type { RebalanceStatus } from '../../src/cluster/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { scratch, type TestDaemon } from '../support/daemon.js';
+import type { TestDaemon } from '../support/daemon.js';
 import { SteadyLoad } from '../support/steady-load.js';
 
 const TIMEOUT_MS = 90_000;

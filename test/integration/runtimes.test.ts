@@ -8,13 +8,14 @@ import { join } from 'node:path';
 import { connect, createServer } from 'node:tls';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
-import { Node } from '../../bench/targets/node.js';
-import { freePort } from '../../bench/targets/process.js';
+import { scratch } from '../../rig/folders.js';
+import { Node } from '../../rig/node.js';
+import { ROOT } from '../../rig/paths.js';
+import { freePort } from '../../rig/ports.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import type { ConnectOptions } from '../../src/index.js';
 import { pemOf, TestAuthority } from '../support/certificates.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { RELEASES } from '../support/releases/builds.js';
 import { programOf, RUNTIME_ENV, RUNTIME_WORDS } from '../support/runtimes.js';
 

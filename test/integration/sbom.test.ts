@@ -9,8 +9,8 @@ import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
-import { scratch } from '../support/daemon.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
 
 const read = (path: string) => JSON.parse(readFileSync(join(ROOT, path), 'utf8'));
 const components: { name: string }[] = read('dist/sbom.cdx.json').components;

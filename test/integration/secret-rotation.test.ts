@@ -1,10 +1,10 @@
 /** The procedures of docs/operating/security.md that replace the cluster's secret and its certificate authority. */
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
+import { henge } from '../../rig/command.js';
 import { Henge } from '../../src/client/index.js';
 import { ownCredentials } from '../../src/daemon/auth/authenticator.js';
 import { dialPeer } from '../../src/daemon/auth/peer-dial.js';
-import { henge } from '../support/command.js';
 import { KEYS, RestartableNodes } from '../support/restartable.js';
 import { SteadyLoad } from '../support/steady-load.js';
 

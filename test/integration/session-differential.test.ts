@@ -9,7 +9,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
+import { ROOT } from '../../rig/paths.js';
 import { HengeSessionStore } from '../../src/adapters/session/index.js';
 import { Henge, type Keyspace } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';

@@ -3,12 +3,12 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import expressSession from 'express-session';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { freePort } from '../../bench/targets/process.js';
+import { scratch } from '../../rig/folders.js';
+import { freePort } from '../../rig/ports.js';
 import { HengeSessionStore, type SessionStoreOptions } from '../../src/adapters/session/index.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import { Henge, type Keyspace } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { scratch } from '../support/daemon.js';
 import { expressApp, FRAMEWORKS, fastifyApp, HOUR_MS } from '../support/session-apps.js';
 import { Visitor } from '../support/web.js';
 

@@ -3,7 +3,8 @@
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { scratch } from '../../rig/folders.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const TIMEOUT_MS = 30_000;
 

@@ -1,8 +1,9 @@
 /** Tagged and chunked values on a single default node, through the `henge` command and `/v1/cache`. */
 import { beforeAll, describe, expect, test } from 'vitest';
+import { type Command, commandFor } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
-import { type Command, commandFor } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { noise } from '../support/releases/stock.js';
 
 const LARGE = noise('large', 3 * 2 ** 20);

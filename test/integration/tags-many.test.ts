@@ -1,7 +1,8 @@
 /** Calls with many keys whose values each have their own tags: the markers outnumber the requests of the call. */
 import { expect, test } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 test('setMany and getMany work when the markers of one batch exceed inFlightMax', async () => {
   using folder = scratch();

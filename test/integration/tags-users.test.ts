@@ -1,8 +1,9 @@
 /** Tags and users: tenants with prefixes use tags without reaching each other's, and read-only users judge them. */
 import { beforeAll, expect, test } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { Henge, type Loader } from '../../src/client/index.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const PASSWORD = 'correct horse';
 const USERS = {

@@ -1,9 +1,10 @@
 /** Tags on a single default node and in the fake client, which must behave alike, with the options that matter. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { clockKey, groupKey, tagKey } from '../../src/client/tags/markers.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import { type ConnectOptions, Henge, type Keyspace, type Stamp, timeOfStamp } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 class City {
   constructor(readonly name: string) {}

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { scratch } from '../support/daemon.js';
+import { scratch } from '../../rig/folders.js';
 import { isEtcdInstalled } from '../support/etcd.js';
 import { TestMachines } from '../support/machines.js';
 import { mayPartition } from '../support/network.js';

@@ -6,12 +6,13 @@ import { connect as connectPlain } from 'node:net';
 import { Duplex } from 'node:stream';
 import { connect, type TLSSocket } from 'node:tls';
 import { beforeAll, expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import { Henge, type TlsOptions } from '../../src/client/index.js';
 import { frameBytes, helloExtras, Opcode, Role, readResponse, requestFrame } from '../../src/protocol/index.js';
 import { type Files, pemOf, serialOf, TestAuthority } from '../support/certificates.js';
 import { TestCluster } from '../support/cluster.js';
-import { henge } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { skipWithout } from '../support/io-uring.js';
 import { CIPHERS, KeyUpdates } from '../support/key-updates.js';
 

@@ -8,9 +8,9 @@ import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { expect, test } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
 import { freePorts } from '../../demo/cluster.js';
-import { scratch } from '../support/daemon.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
 
 /** Long enough for the install to build what is out of date. */
 const TIMEOUT_MS = 300_000;

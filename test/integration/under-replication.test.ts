@@ -1,9 +1,9 @@
 /** `henge status` and the metrics of real nodes, while a cluster grows and shrinks. */
 // @module-tag slow
 import { expect, test } from 'vitest';
+import { commandFor } from '../../rig/command.js';
 import { SLOTS } from '../../src/ring/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { commandFor } from '../support/command.js';
 
 const UNDER_REPLICATED = 'henge_under_replicated_slots';
 

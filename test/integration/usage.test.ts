@@ -3,13 +3,14 @@
 import { randomBytes } from 'node:crypto';
 import { Redis } from 'ioredis';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { Henge } from '../../src/index.js';
 import { readUsage } from '../../src/usage/gather.js';
 import type { UsageReport } from '../../src/usage/report.js';
 import { TestCluster } from '../support/cluster.js';
-import { henge } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 import { LATER_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 

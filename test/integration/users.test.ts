@@ -3,6 +3,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import { type User, userWith, writeUsers } from '../../src/daemon/index.js';
 import {
@@ -17,8 +19,7 @@ import {
 } from '../../src/protocol/index.js';
 import { TestAuthority } from '../support/certificates.js';
 import { TestCluster } from '../support/cluster.js';
-import { henge } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 type Allowed = Partial<Pick<User, 'roles' | 'prefixes'>>;
 

@@ -7,10 +7,10 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { MAIN } from '../../bench/paths.js';
+import { commandFor, type Finished } from '../../rig/command.js';
+import { MAIN } from '../../rig/paths.js';
 import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { commandFor, type Finished } from '../support/command.js';
 
 const TIMEOUT_MS = 90_000;
 

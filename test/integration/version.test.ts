@@ -1,11 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
+import { commandFor } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
 import { VERSION } from '../../src/system/version.js';
 import { hasChromium, launchChromium } from '../support/browser.js';
-import { commandFor } from '../support/command.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const HAS_CHROMIUM = hasChromium("the dashboard's versions");
 

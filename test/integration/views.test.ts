@@ -2,7 +2,10 @@
 import { spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test, vi } from 'vitest';
-import { MAIN } from '../../bench/paths.js';
+import { commandFor } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
+import { MAIN } from '../../rig/paths.js';
+import { freeAddress } from '../../rig/ports.js';
 import { type AssessedCluster, assessCluster } from '../../src/cli/report.js';
 import { readCluster } from '../../src/daemon/http/figures.js';
 import type { NodeState } from '../../src/daemon/http/node-state.js';
@@ -11,9 +14,7 @@ import { Henge } from '../../src/index.js';
 import { NO_REGIONS } from '../../src/status/regions.js';
 import { hasChromium, launchChromium } from '../support/browser.js';
 import { TestCluster } from '../support/cluster.js';
-import { commandFor } from '../support/command.js';
-import { scratch, type TestDaemon } from '../support/daemon.js';
-import { freeAddress } from '../support/fixed-cluster.js';
+import type { TestDaemon } from '../support/daemon.js';
 import { TestMachines } from '../support/machines.js';
 import { mayPartition } from '../support/network.js';
 

@@ -1,7 +1,8 @@
 /** The cost of scans and clears in requests, as the node counts them. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/index.js';
-import { scratch, TestDaemon } from '../support/daemon.js';
+import { TestDaemon } from '../support/daemon.js';
 
 const folder = scratch();
 let daemon: TestDaemon;

@@ -7,11 +7,12 @@ import { writeFileSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type LogLine, logged } from '../../bench/targets/daemon.js';
+import { type LogLine, logged } from '../../rig/daemon.js';
+import { scratch } from '../../rig/folders.js';
 import type { RecordKey } from '../../src/cluster/index.js';
 import { found } from '../../src/daemon/dev-cluster.js';
 import { openRegistry } from '../../src/daemon/registry/index.js';
-import { scratch, TestDaemon } from './daemon.js';
+import { TestDaemon } from './daemon.js';
 
 /** For a node's name, a command prefix and arguments of its own. */
 type Places = Readonly<Record<string, { readonly command?: readonly string[]; readonly words?: readonly string[] }>>;

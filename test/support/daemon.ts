@@ -1,18 +1,8 @@
 /** A real daemon for tests: `henge serve` as a child process that ends with the test run. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { Daemon, type LogLine, logged } from '../../bench/targets/daemon.js';
+import { readdirSync, readFileSync } from 'node:fs';
+import { Daemon, type LogLine, logged } from '../../rig/daemon.js';
 import { found } from '../../src/daemon/dev-cluster.js';
 import { until } from '../../src/system/until.js';
-
-export type { LogLine };
-
-/** Makes a folder that is removed at the end of the scope: `using folder = scratch()`. */
-export function scratch(): Disposable & { readonly path: string } {
-  const path = mkdtempSync(join(tmpdir(), 'henge-test-'));
-  return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
-}
 
 export class TestDaemon extends Daemon {
   /**

@@ -1,5 +1,5 @@
 /** Whether tests can start a real etcd. */
-import { isInstalled } from '../../bench/targets/process.js';
+import { isInstalled } from '../../rig/process.js';
 
 export const isEtcdInstalled = isInstalled('etcd');
 if (!isEtcdInstalled && process.env.CI === 'true') throw new Error('CI needs etcd: apt-get install etcd-server');

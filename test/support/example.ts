@@ -1,7 +1,7 @@
 /** An app of examples/, started by its command. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { ROOT } from '../../bench/paths.js';
+import { ROOT } from '../../rig/paths.js';
 
 export interface RunningExample extends AsyncDisposable {
   /** The URLs of the instances, without a slash at the end. */

@@ -1,13 +1,11 @@
 /** A cluster of any build whose nodes listen at addresses that the test chooses, so that clusters can share them. */
 import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
-import { Node } from '../../bench/targets/node.js';
-import { freePort } from '../../bench/targets/process.js';
+import { scratch } from '../../rig/folders.js';
+import { Node } from '../../rig/node.js';
+import { freeAddress } from '../../rig/ports.js';
 import { found } from '../../src/daemon/dev-cluster.js';
-import { scratch } from './daemon.js';
 import type { Build } from './releases/builds.js';
-
-export const freeAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
 export class FixedCluster implements AsyncDisposable {
   readonly #folder = scratch();

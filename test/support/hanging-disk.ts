@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isInstalled } from '../../bench/targets/process.js';
+import { isInstalled } from '../../rig/process.js';
 
 /** Whether Debian's package `bindfs` is installed, and works here. */
 export const hasHangingDisk = existsSync('/dev/fuse') && process.getuid?.() === 0 && isInstalled('bindfs');

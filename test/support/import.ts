@@ -9,8 +9,8 @@ import { CleanUps } from '../../bench/clean-ups.js';
 import { findProgram, INSTALL, type Program } from '../../bench/compare/contenders/index.js';
 import { type Ended, RunningImport } from '../../bench/import/running.js';
 import { connectTo, startSource } from '../../bench/import/source.js';
+import { scratch } from '../../rig/folders.js';
 import { TestCluster } from './cluster.js';
-import { scratch } from './daemon.js';
 
 export const SEED = Number(process.env.HENGE_SEED ?? 1);
 

@@ -7,9 +7,9 @@ import { execFile } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { MAIN } from '../../bench/paths.js';
-import { Daemon } from '../../bench/targets/daemon.js';
-import { freePort } from '../../bench/targets/process.js';
+import { Daemon } from '../../rig/daemon.js';
+import { MAIN } from '../../rig/paths.js';
+import { freePort } from '../../rig/ports.js';
 import { type Namespace, type Pod, podOf } from './chart.js';
 
 export interface Placement {

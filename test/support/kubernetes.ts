@@ -10,10 +10,10 @@ import { request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { parseAllDocuments } from 'yaml';
-import { ROOT } from '../../bench/paths.js';
-import { Etcd } from '../../bench/targets/etcd.js';
-import { freePort } from '../../bench/targets/process.js';
-import { scratch } from './daemon.js';
+import { Etcd } from '../../rig/etcd.js';
+import { scratch } from '../../rig/folders.js';
+import { ROOT } from '../../rig/paths.js';
+import { freePort } from '../../rig/ports.js';
 import { isEtcdInstalled } from './etcd.js';
 
 const PROGRAMS = join(ROOT, 'node_modules/.cache/kubernetes/bin');

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
-import { freeAddress } from './fixed-cluster.js';
+import { freeAddress } from '../../rig/ports.js';
 import { type App, Instance, Origin, PATIENCE } from './next.js';
 
 const STEPS = Number(process.env.HENGE_STEPS ?? 80);

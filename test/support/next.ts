@@ -8,9 +8,9 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { vi } from 'vitest';
-import { ROOT } from '../../bench/paths.js';
-import { withoutHenge } from '../../bench/targets/daemon.js';
-import { freePort } from '../../bench/targets/process.js';
+import { withoutHenge } from '../../rig/daemon.js';
+import { ROOT } from '../../rig/paths.js';
+import { freePort } from '../../rig/ports.js';
 
 const ENV = { ...withoutHenge(), NODE_ENV: 'production', NEXT_TELEMETRY_DISABLED: '1', NO_COLOR: '1' };
 export const PATIENCE = { timeout: 30_000, interval: 50 };

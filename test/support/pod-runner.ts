@@ -3,8 +3,8 @@
  * new pod, runs it as a process (kubelet.ts), reports its readiness, and stops it when it is deleted.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { scratch } from '../../rig/folders.js';
 import type { Namespace, Pod } from './chart.js';
-import { scratch } from './daemon.js';
 import { RunningPod } from './kubelet.js';
 
 const POLL_MS = 300;

@@ -1,7 +1,7 @@
 /** The commands in a page of the manual, for tests that run them exactly as they are printed. */
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT } from '../../bench/paths.js';
+import { ROOT } from '../../rig/paths.js';
 
 /** The operator's own machine. */
 export const OWN = '10.0.0.100';

@@ -1,9 +1,9 @@
 /** Clusters that follow each other. */
 import { expect } from 'vitest';
+import { commandFor, type Finished } from '../../rig/command.js';
 import { type ConnectOptions, Henge } from '../../src/client/index.js';
 import type { RegionsStatus } from '../../src/status/regions.js';
 import { TestCluster } from './cluster.js';
-import { commandFor, type Finished } from './command.js';
 
 export const PATIENT = { timeout: 30_000, interval: 20 };
 

@@ -1,11 +1,11 @@
 /** Nodes in one folder that are stopped, and started again with other arguments or another build. */
 import { join } from 'node:path';
 import { expect, vi } from 'vitest';
-import { MAIN } from '../../bench/paths.js';
-import { Daemon } from '../../bench/targets/daemon.js';
+import { type Finished, henge } from '../../rig/command.js';
+import { Daemon } from '../../rig/daemon.js';
+import { scratch } from '../../rig/folders.js';
+import { MAIN } from '../../rig/paths.js';
 import { type ConnectOptions, Henge } from '../../src/client/index.js';
-import { type Finished, henge } from './command.js';
-import { scratch } from './daemon.js';
 
 const USUAL = ['--http=127.0.0.1:0', '--memory=32mb', '--workers=1'];
 export const KEYS = Array.from({ length: 200 }, (_, index) => `key-${index}`);

@@ -6,7 +6,7 @@ import type FastifySession from '@fastify/session';
 import type Express from 'express';
 import type ExpressSession from 'express-session';
 import type Fastify from 'fastify';
-import { ROOT } from '../../bench/paths.js';
+import { ROOT } from '../../rig/paths.js';
 import { type Site, serveExpress, serveFastify } from './web.js';
 
 export const HOUR_MS = 3_600_000;

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import type { Express } from 'express';
 import type { FastifyInstance } from 'fastify';
-import { freePort } from '../../bench/targets/process.js';
+import { freePort } from '../../rig/ports.js';
 
 export interface Site extends AsyncDisposable {
   readonly url: string;

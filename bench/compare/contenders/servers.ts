@@ -2,12 +2,13 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { freePort } from '../../../rig/ports.js';
+import { descendants, launch, type Target } from '../../../rig/process.js';
 import type { Contender } from '../../../src/bench/report/index.js';
 import { Henge } from '../../../src/index.js';
 import type { Context } from '../../suite.js';
 import { BenchCluster } from '../../targets/cluster.js';
 import { wholeAgain } from '../../targets/copies.js';
-import { descendants, freePort, launch, type Target } from '../../targets/process.js';
 import { RedisCluster } from '../../targets/redis-cluster.js';
 import { CLIENTS, type ClientName, clientsOf } from './clients.js';
 import { serverPrefix } from './conditions.js';

@@ -1,6 +1,6 @@
 /** Reads from /proc how a server's threads really run. */
 import { readdirSync, readFileSync } from 'node:fs';
-import { cpuSecondsOf } from '../../targets/process.js';
+import { cpuSecondsOf } from '../../../rig/process.js';
 import { coresIn } from './conditions.js';
 
 export interface Scheduling {

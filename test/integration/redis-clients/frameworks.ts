@@ -6,7 +6,7 @@ import express from 'express';
 import expressSession from 'express-session';
 import { createClient } from 'redis';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { ROOT } from '../../../bench/paths.js';
+import { ROOT } from '../../../rig/paths.js';
 import { serveExpress, Visitor } from '../../support/web.js';
 import { hasDjango, outputOf, PYTHON } from './programs.js';
 import { KEYS, type SharedCluster } from './shared-cluster.js';

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { ROOT } from '../../../bench/paths.js';
+import { ROOT } from '../../../rig/paths.js';
 import type { SharedCluster } from './shared-cluster.js';
 
 const PAGE = readFileSync(join(ROOT, 'docs/integrations/redis.md'), 'utf8');

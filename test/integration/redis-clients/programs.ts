@@ -3,8 +3,8 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { ROOT } from '../../../bench/paths.js';
-import { isInstalled } from '../../../bench/targets/process.js';
+import { ROOT } from '../../../rig/paths.js';
+import { isInstalled } from '../../../rig/process.js';
 
 export const EXPORTER = 'prometheus-redis-exporter';
 export const PYTHON = join(ROOT, 'node_modules/.cache/django/bin/python');

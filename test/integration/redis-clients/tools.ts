@@ -1,6 +1,7 @@
 /** The tools of operators: redis-cli and redis_exporter. */
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { freePort, launch } from '../../../bench/targets/process.js';
+import { freePort } from '../../../rig/ports.js';
+import { launch } from '../../../rig/process.js';
 import { Henge } from '../../../src/index.js';
 import { EXPORTER, hasExporter, hasRedisCli, outputOf } from './programs.js';
 import { KEYS, type SharedCluster } from './shared-cluster.js';

@@ -8,7 +8,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { describe } from 'vitest';
-import { MAIN, ROOT } from '../../../bench/paths.js';
+import { MAIN, ROOT } from '../../../rig/paths.js';
 import { Henge } from '../../../src/client/index.js';
 
 export interface Build {

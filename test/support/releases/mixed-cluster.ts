@@ -7,12 +7,12 @@ import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, vi } from 'vitest';
-import { Etcd } from '../../../bench/targets/etcd.js';
-import { Node } from '../../../bench/targets/node.js';
-import { freePort } from '../../../bench/targets/process.js';
+import { type Finished, henge } from '../../../rig/command.js';
+import { Etcd } from '../../../rig/etcd.js';
+import { scratch } from '../../../rig/folders.js';
+import { Node } from '../../../rig/node.js';
+import { freePort } from '../../../rig/ports.js';
 import type { ConnectOptions, Henge } from '../../../src/client/index.js';
-import { type Finished, henge } from '../command.js';
-import { scratch } from '../daemon.js';
 import { isEtcdInstalled } from '../etcd.js';
 import { type Build, TODAY } from './builds.js';
 

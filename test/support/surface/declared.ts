@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
-import { ROOT } from '../../../bench/paths.js';
+import { ROOT } from '../../../rig/paths.js';
 import { OPTIONS, variableOf } from '../../../src/daemon/config/config.js';
 import * as spec from '../../../src/protocol/spec.js';
 

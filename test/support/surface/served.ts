@@ -1,8 +1,8 @@
 /** The part of the public surface that shows when Henge runs: commands, flags, routes, JSON fields and metrics. */
 import { expect, vi } from 'vitest';
+import { type Command, commandFor, henge } from '../../../rig/command.js';
 import { Henge } from '../../../src/client/index.js';
 import { TestCluster } from '../cluster.js';
-import { type Command, commandFor, henge } from '../command.js';
 
 /** Run in this order, each with --json. */
 const COMMAND_LINES = [

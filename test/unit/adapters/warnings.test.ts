@@ -3,12 +3,12 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { scratch } from '../../../rig/folders.js';
 import { Connection } from '../../../src/adapters/base/connection.js';
 import { checkVersion, versionOf } from '../../../src/adapters/base/versions.js';
 import { Warnings } from '../../../src/adapters/base/warnings.js';
 import { fakeHenge } from '../../../src/client/testing/index.js';
 import { HengeError } from '../../../src/index.js';
-import { scratch } from '../../support/daemon.js';
 
 /** Texts are written once in a process, so each test has an adapter of its own. */
 function listen(adapter = expect.getState().currentTestName ?? '') {

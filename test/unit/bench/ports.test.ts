@@ -1,6 +1,6 @@
 /** The ports that tests and benchmarks give to their servers. */
 import { expect, test } from 'vitest';
-import { PORTS } from '../../../bench/targets/process.js';
+import { PORTS } from '../../../rig/ports.js';
 
 /** A dispatcher that connects nowhere: `fetch` calls it only for a port that it accepts. */
 const dispatcher = {

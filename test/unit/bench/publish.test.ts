@@ -2,8 +2,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { ROOT } from '../../../bench/paths.js';
 import { outdatedFiles, publish, RESULT } from '../../../bench/publish.js';
+import { ROOT } from '../../../rig/paths.js';
 import { type Report, readReport } from '../../../src/bench/report/index.js';
 import { around, contender, rateCase, reportOf, timeline } from '../../support/bench-report.js';
 

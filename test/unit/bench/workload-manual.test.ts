@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { ROOT } from '../../../bench/paths.js';
+import { ROOT } from '../../../rig/paths.js';
 import { loadWorkload, PRESETS, planOf } from '../../../src/bench/workload/index.js';
 
 const PAGE = readFileSync(join(ROOT, 'docs/reference/benchmarks.md'), 'utf8');

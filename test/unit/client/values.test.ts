@@ -8,7 +8,7 @@ import { Packr } from 'msgpackr';
 import { Unpackr } from 'msgpackr/unpack';
 import { build } from 'rolldown';
 import { describe, expect, it } from 'vitest';
-import { ROOT } from '../../../bench/paths.js';
+import { ROOT } from '../../../rig/paths.js';
 import { decodeValue } from '../../../src/client/codec/codec.js';
 import { unmark } from '../../../src/client/codec/msgpack/marks.js';
 import { ShapeCache } from '../../../src/client/codec/msgpack/shapes.js';

@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { ROOT } from '../../../bench/paths.js';
+import { ROOT } from '../../../rig/paths.js';
 
 const scratch = mkdtempSync(join(tmpdir(), 'commit-stamp-'));
 afterAll(() => rmSync(scratch, { recursive: true }));

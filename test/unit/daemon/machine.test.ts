@@ -5,10 +5,10 @@ import os from 'node:os';
 import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { scratch } from '../../../rig/folders.js';
 import { shortageOf } from '../../../src/daemon/arena/memory-limit.js';
 import { loadConfig } from '../../../src/daemon/config/config.js';
 import { memoryRoom, reachableAddress } from '../../../src/daemon/config/machine.js';
-import { scratch } from '../../support/daemon.js';
 
 const MIB = 2 ** 20;
 

@@ -1,10 +1,10 @@
 /** What happens to operators' requests for a member, depending on the cluster's state in the registry. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { scratch } from '../../../rig/folders.js';
 import { type BaseMember, type EpochRecord, memberKey, TopologyRecord } from '../../../src/cluster/index.js';
 import { directMember } from '../../../src/daemon/membership/member-record.js';
 import { DirectoryRegistry } from '../../../src/daemon/registry/directory/registry.js';
 import { readTopology } from '../../../src/daemon/registry/records.js';
-import { scratch } from '../../support/daemon.js';
 
 const memberOf = (name: string, number: number): BaseMember => ({ name, number, zone: '', weight: 1 });
 

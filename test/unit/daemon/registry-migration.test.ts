@@ -3,13 +3,13 @@ import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { ROOT } from '../../../bench/paths.js';
+import { scratch } from '../../../rig/folders.js';
+import { ROOT } from '../../../rig/paths.js';
 import { ConfigRecord, type RecordKey, type Registry, TopologyRecord } from '../../../src/cluster/index.js';
 import { secretFingerprint } from '../../../src/daemon/auth/secret.js';
 import { DirectoryRegistry } from '../../../src/daemon/registry/directory/registry.js';
 import { migrateRegistry } from '../../../src/daemon/registry/migrations/first-release.js';
 import { type buildSlotTable, readTable, TABLE_RANKS } from '../../../src/ring/index.js';
-import { scratch } from '../../support/daemon.js';
 import { FIRST_RELEASE } from '../../support/releases/builds.js';
 
 const SECRET = 'a secret of the old cluster';

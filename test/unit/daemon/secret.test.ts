@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
+import { scratch } from '../../../rig/folders.js';
 import { secretsInFile } from '../../../src/daemon/auth/secret.js';
-import { scratch } from '../../support/daemon.js';
 
 const folder = scratch();
 afterAll(() => folder[Symbol.dispose]());

@@ -2,11 +2,11 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { scratch } from '../../../rig/folders.js';
 import { clearUnusableArena } from '../../../src/daemon/arena/unusable.js';
 import type { Logger } from '../../../src/daemon/log/log.js';
 import { type ArenaOptions, loadAddon } from '../../../src/store/index.js';
 import { bootId } from '../../../src/system/processes.js';
-import { scratch } from '../../support/daemon.js';
 
 const MIB = 2 ** 20;
 const USUAL = { bytes: 32 * MIB, valueBytesMax: MIB, nodeName: 'a', nodeNumber: 1, hashSeed: 7n };

@@ -3,11 +3,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
+import { scratch } from '../../../rig/folders.js';
 import { readUsers, userWith, writeUsers } from '../../../src/daemon/auth/users-file.js';
 import { loadConfig } from '../../../src/daemon/config/config.js';
 import { withoutComments } from '../../../src/formats/json-comments.js';
 import { parseSize } from '../../../src/formats/units.js';
-import { scratch } from '../../support/daemon.js';
 
 const SEEDED = { seed: 37, numRuns: 300 };
 const folder = scratch();

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { closeSync, openSync, readSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
+import { scratch } from '../../../rig/folders.js';
 import { helloExtras, Opcode, Role, readResponse, requestFrame, SLOTS, Status } from '../../../src/protocol/index.js';
 import { ROW_MAX } from '../../../src/ring/index.js';
 import {
@@ -13,8 +14,6 @@ import {
   type NativeArena,
   type NativeWorker,
 } from '../../../src/store/index.js';
-
-import { scratch } from '../../support/daemon.js';
 
 const addon = loadAddon();
 const OPTIONS: ArenaOptions = {

@@ -2,10 +2,10 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { scratch } from '../../../rig/folders.js';
 import { installationOf } from '../../../src/cluster/index.js';
 import { helloExtras, Opcode, Role, requestFrame, SLOTS } from '../../../src/protocol/index.js';
 import { type ArenaOptions, loadAddon } from '../../../src/store/index.js';
-import { scratch } from '../../support/daemon.js';
 import { withTables } from '../../support/tables.js';
 
 const addon = loadAddon();

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { ROOT } from '../../../../bench/paths.js';
+import { ROOT } from '../../../../rig/paths.js';
 import { COMMANDS, SUBCOMMANDS } from '../../../../src/cli/import/command-support.js';
 
 function namesIn(file: string, row: RegExp): string[] {

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { scratch } from '../../../../rig/folders.js';
 import { accessOf } from '../../../../src/cli/import/address.js';
 import { Changes } from '../../../../src/cli/import/changes.js';
 import type { Connection } from '../../../../src/cli/import/connection.js';
@@ -11,7 +12,6 @@ import { Journal } from '../../../../src/cli/import/journal.js';
 import { Ledger } from '../../../../src/cli/import/ledger.js';
 import { Selection } from '../../../../src/cli/import/selection.js';
 import { decodeValue } from '../../../../src/client/codec/codec.js';
-import { scratch } from '../../../support/daemon.js';
 
 const decoded = (text: string): unknown => {
   const { encoding, bytes } = decodedOf(Buffer.from(text), 2 ** 20);

@@ -4,8 +4,8 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { signal } from '../../src/system/processes.js';
-import { MAIN } from '../paths.js';
+import { signal } from '../src/system/processes.js';
+import { MAIN } from './paths.js';
 
 /** A daemon that does not serve after this time is taken for broken. */
 const START_MS_MAX = 30_000;

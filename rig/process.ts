@@ -3,9 +3,8 @@
  * memory come from /proc and include all its children, so this works on Linux only, like Henge's daemon.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
-import { createServer, connect as openSocket } from 'node:net';
+import { connect as openSocket } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -117,33 +116,6 @@ export function versionOf(command: string): string | undefined {
     return /\d+(\.\d+)+/.exec(told)?.[0] ?? 'unknown';
   } catch {
     return undefined; // not installed, which the caller says
-  }
-}
-
-/**
- * Linux takes the ports of outgoing connections from 32,768 on. One of them could take a free port before a server.
- * `fetch` and browsers refuse some ports, the highest being 10,080 (Fetch Standard, "Port blocking").
- */
-export const PORTS = { first: 10_081, count: 22_687 };
-
-/** Ports that were handed out lately. They look free until their servers start, and while those restart. */
-const latestPorts: number[] = [];
-const LATEST_PORTS_MAX = 1_000;
-
-/** A port that was free a moment ago. */
-export async function freePort(host = HOST): Promise<number> {
-  for (;;) {
-    const server = createServer();
-    const port = PORTS.first + Math.floor(Math.random() * PORTS.count);
-    if (latestPorts.includes(port)) continue;
-    if (latestPorts.push(port) > LATEST_PORTS_MAX) latestPorts.shift();
-    try {
-      await once(server.listen(port, host), 'listening');
-      await new Promise((resolve) => server.close(resolve));
-      return port;
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error;
-    }
   }
 }
 

@@ -7,8 +7,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Context } from '../suite.js';
-import { freePort, versionOf } from './process.js';
+import { freePorts } from './ports.js';
 
 const READY_MS_MAX = 30_000;
 /**
@@ -48,12 +47,12 @@ export class Etcd implements AsyncDisposable {
   /** With a certificate the servers also accept TLS, from clients that have a certificate too. */
   static async start(size: 1 | 3 = 1, host = '127.0.0.1', certificate?: EtcdCertificate): Promise<Etcd> {
     const etcd = new Etcd(certificate);
-    const ports = await freePorts(3 * size, host);
+    const port = await freePorts(3 * size);
     const plans = Array.from({ length: size }, (_, index) => ({
       name: `m${index}`,
-      clientUrl: `http://${host}:${ports[3 * index]}`,
-      secureUrl: `https://${host}:${ports[3 * index + 1]}`,
-      peerUrl: `http://${host}:${ports[3 * index + 2]}`,
+      clientUrl: `http://${host}:${port + 3 * index}`,
+      secureUrl: `https://${host}:${port + 3 * index + 1}`,
+      peerUrl: `http://${host}:${port + 3 * index + 2}`,
     }));
     const all = plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
     for (const plan of plans) etcd.#members.push({ ...plan, process: etcd.#spawn(plan, all) });
@@ -174,19 +173,4 @@ async function isHealthy(url: string): Promise<boolean> {
   } catch {
     return false; // Not up yet.
   }
-}
-
-/** Ports that were free a moment ago, all different. */
-async function freePorts(count: number, host: string): Promise<number[]> {
-  const ports = new Set<number>();
-  while (ports.size < count) ports.add(await freePort(host));
-  return [...ports];
-}
-
-/** Starts an etcd that ends with the suite at the latest. */
-export async function startEtcd(context: Context): Promise<Etcd> {
-  context.version('etcd', versionOf('etcd') ?? '');
-  const etcd = await Etcd.start();
-  context.defer(() => etcd.stop());
-  return etcd;
 }

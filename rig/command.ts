@@ -1,8 +1,8 @@
 /** Runs the `henge` command like a shell does: arguments, environment and input in, output and an exit status out. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { MAIN } from '../../bench/paths.js';
-import { withoutHenge } from '../../bench/targets/daemon.js';
+import { withoutHenge } from './daemon.js';
+import { MAIN } from './paths.js';
 
 export interface Finished {
   readonly status: number | null;

@@ -1,6 +1,8 @@
 /** Temporary folders of servers. A suite may start another server between the clean-up of a Ctrl-C and the exit. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 
 const left = new Set<string>();
 const FORCED = { recursive: true, force: true, maxRetries: 5 };
@@ -25,4 +27,10 @@ export function temporaryFolder(prefix: string, defer: (cleanUp: () => Promise<v
     left.delete(folder);
   });
   return folder;
+}
+
+/** Makes a folder that is removed at the end of the scope: `using folder = scratch()`. */
+export function scratch(): Disposable & { readonly path: string } {
+  const path = mkdtempSync(join(tmpdir(), 'henge-test-'));
+  return { path, [Symbol.dispose]: () => rmSync(path, FORCED) };
 }

@@ -3,7 +3,7 @@
  * Its processes can be paused and killed one by one.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { signal } from '../../src/system/processes.js';
+import { signal } from '../src/system/processes.js';
 import { Daemon, type LogLine } from './daemon.js';
 import { cpuSecondsOf, descendants } from './process.js';
 
