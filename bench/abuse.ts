@@ -17,7 +17,7 @@ import { type Files, TestAuthority } from '../test/support/certificates.js';
 import { Abuser, type Aim, KIND_NAMES, type Kind } from './load/abuser.js';
 import { PacedProcess } from './load/paced-process.js';
 import type { Context, Measurement, Suite } from './suite.js';
-import { CORES, installed, start } from './targets/targets.js';
+import { CORES, installed, startHenge } from './targets/targets.js';
 
 const LOAD = { ratePerSecond: 2_000, writeShare: 0.2, ack: 'one', keys: 10_000, writeDeadlineMs: 5_000 } as const;
 const HOUR_MS = 3_600_000;
@@ -82,7 +82,7 @@ async function openNode(context: Context): Promise<{ readonly aim: Aim; readonly
 
   const tls = { ca: authority.file, ...authority.issue('node') };
   const more = ['--tls-client-auth', '--users', users];
-  const { host, port, httpPort } = await start(context, 'henge', { core: CORES.server, tls, more });
+  const { host, port, httpPort } = await startHenge(context, { core: CORES.server, tls, more });
   const options = { user: 'honest', password, tls: papers };
   return {
     aim: { host, port, httpPort, papers, badPapers: [{ ca }, expired, foreign], password },

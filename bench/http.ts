@@ -9,7 +9,7 @@ import { launch } from '../rig/process.js';
 import { formatNumber } from '../src/bench/report/index.js';
 import { compiledScript } from './paths.js';
 import { alternate, type Context, type Measurement, type Suite } from './suite.js';
-import { CORES, installed, start } from './targets/targets.js';
+import { CORES, installed, startHenge } from './targets/targets.js';
 
 export const CONNECTIONS = 20;
 export const PATH = '/v1/cache/bench';
@@ -32,7 +32,7 @@ export const httpSuite: Suite = {
   summary: 'GET /v1/cache/KEY by autocannon, against a bare node:http server',
   async run(context) {
     if ((await installed(context, ['henge'])).length === 0) return [];
-    const sides = [await startHenge(context), await startBare(context)];
+    const sides = [await startHengeSide(context), await startBare(context)];
     const samples = new Map(sides.map(({ name }): [string, Samples] => [name, { p99Ms: [], requestsPerSecond: [] }]));
     const [rounds, seconds] = context.isQuick ? [3, 2] : [5, 8];
     await alternate(sides, rounds, async (side, round) => {
@@ -63,8 +63,8 @@ function figures(samples: ReadonlyMap<string, Samples>): Measurement[] {
   ];
 }
 
-async function startHenge(context: Context): Promise<Side> {
-  const { host, httpPort } = await start(context, 'henge', { core: CORES.server });
+async function startHengeSide(context: Context): Promise<Side> {
+  const { host, httpPort } = await startHenge(context, { core: CORES.server });
   const url = `http://${host}:${httpPort}${PATH}`;
   await store(url);
   return { name: 'henge', url };

@@ -109,7 +109,7 @@ class Steps {
     const status = await node.stop();
     if (status !== 0) throw new Error(`the node ended with ${status}`);
     this.#add('restart.stop', 's', (performance.now() - sinceMs) / 1_000);
-    await node.launch().ready(START_MS_MAX);
+    await node.start();
     await this.client.get('any');
     this.#add('restart.took', 's', (performance.now() - sinceMs) / 1_000);
   }
@@ -118,7 +118,7 @@ class Steps {
     const { cluster } = this;
     const words = [`--memory=${Math.ceil((share * this.memoryBytes) / MIB)}mb`, `--weight=${weight}`];
     await this.#underLoad(step, async () => {
-      const [begunAtMs] = await Promise.all([begun(cluster, performance.now()), cluster.join(name, words)]);
+      const [begunAtMs] = await Promise.all([begun(cluster, performance.now()), cluster.startNode(name, { words })]);
       const names = cluster.nodes.map((node) => node.name).join('');
       const endedAtMs = await ended(cluster, begunAtMs, names, JOIN_MS_MAX);
       this.#add(`${step}.moving`, 's', (endedAtMs - begunAtMs) / 1_000);

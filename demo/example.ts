@@ -5,7 +5,7 @@
  * script `start` runs for each instance, with PORT and HENGE_URL. The first instance prefers the port `config.port`.
  */
 import { config, listens, name, portShift, runExample, Script, scripts, stopped, stopping } from './app.js';
-import { freePorts, startCluster } from './cluster.js';
+import { portsFrom, startCluster } from './cluster.js';
 
 const INSTANCES = 2;
 /** Enough for pages of some megabytes. */
@@ -18,7 +18,7 @@ async function main(): Promise<void> {
   const instances: Script[] = [];
   try {
     const HENGE_URL = `henge://${cluster.seeds.join(',')}`;
-    const first = await freePorts(config.port);
+    const first = await portsFrom(config.port);
     const ports = Array.from({ length: INSTANCES }, (_, index) => first + index);
     for (const port of ports) instances.push(new Script(scripts.start, { PORT: String(port), HENGE_URL }));
     const failure = Promise.race([
@@ -31,7 +31,7 @@ async function main(): Promise<void> {
     console.log(`  dashboard   ${cluster.dashboard}\n  cluster     ${HENGE_URL}\n\n  Ctrl-C stops everything.`);
     await Promise.race([stopped, failure]);
   } catch (error) {
-    // Ctrl-C reaches the cluster too, which may end first.
+    // Ctrl-C also cuts short the wait for an instance.
     if (!stopping.signal.aborted) throw error;
   } finally {
     await Promise.all(instances.map((instance) => instance[Symbol.asyncDispose]()));

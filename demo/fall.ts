@@ -2,7 +2,7 @@
  * Kills a node, and shows what happens until it is back. The events come from the cluster, the waiting times of writes
  * from the traffic.
  *
- *   killed ─▶ an epoch without it ─▶ started again by `henge dev` ─▶ returning ─▶ in sync, and in again
+ *   killed ─▶ an epoch without it ─▶ started again ─▶ returning ─▶ in sync, and in again
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { styleText } from 'node:util';

@@ -4,10 +4,11 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from './ports.js';
+import { hasPaused } from './process.js';
 
 const READY_MS_MAX = 30_000;
 /**
@@ -88,9 +89,7 @@ export class Etcd implements AsyncDisposable {
   async pause(index = 0): Promise<void> {
     const { process } = this.#member(index);
     process.kill('SIGSTOP');
-    const tasks = `/proc/${process.pid}/task`;
-    const isStopped = (task: string): boolean => /\) T /.test(readFileSync(join(tasks, task, 'stat'), 'utf8'));
-    while (!readdirSync(tasks).every(isStopped)) await new Promise((resolve) => setTimeout(resolve, 5));
+    await hasPaused(process.pid ?? 0);
   }
 
   resume(index = 0): void {

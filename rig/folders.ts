@@ -29,8 +29,17 @@ export function temporaryFolder(prefix: string, defer: (cleanUp: () => Promise<v
   return folder;
 }
 
-/** Makes a folder that is removed at the end of the scope: `using folder = scratch()`. */
-export function scratch(): Disposable & { readonly path: string } {
-  const path = mkdtempSync(join(tmpdir(), 'henge-test-'));
-  return { path, [Symbol.dispose]: () => rmSync(path, FORCED) };
+export interface Scratch extends Disposable {
+  readonly path: string;
+}
+
+/** Makes a folder that is removed at the end of the scope, or at the exit at the latest: `using folder = scratch()`. */
+export function scratch(parent = tmpdir()): Scratch {
+  const path = mkdtempSync(join(parent, 'henge-rig-'));
+  left.add(path);
+  const remove = (): void => {
+    rmSync(path, FORCED);
+    left.delete(path);
+  };
+  return { path, [Symbol.dispose]: remove };
 }

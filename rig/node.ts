@@ -1,131 +1,100 @@
-/**
- * A node that can be killed, stopped and started again. Each start is a new daemon with the same name and addresses.
- * Its processes can be paused and killed one by one.
- */
-import { setTimeout as sleep } from 'node:timers/promises';
-import { signal } from '../src/system/processes.js';
-import { Daemon, type LogLine } from './daemon.js';
-import { cpuSecondsOf, descendants } from './process.js';
+/** A node: a daemon with a name, arguments and reserved ports. All three stay the same when it is started again. */
+import { once } from 'node:events';
+import { get as getPlain, type IncomingMessage } from 'node:http';
+import { get as getSecure } from 'node:https';
+import { text } from 'node:stream/consumers';
+import { Daemon } from './daemon.js';
+import { MAIN } from './paths.js';
+import { freeAddress } from './ports.js';
 
-const STOP_MS_MAX = 30_000;
+/** The cheapest node. Each further worker is another process to start. */
+export const SMALL: readonly string[] = ['--memory=32mb', '--workers=1'];
 
-export interface NodePlan {
-  readonly name: string;
-  /** HOST:PORT of its data port and of its HTTP port. They stay the same over restarts. */
-  readonly address: string;
-  readonly http: string;
-  /** Further arguments of `henge serve`. */
-  readonly words: readonly string[];
-  /** Runs the daemon, for instance in its own network. */
-  readonly command?: readonly string[];
+export interface NodeOptions {
+  /** The `henge` command of a release; this clone's by default. */
+  readonly main?: string | undefined;
+  /** The host that runs the node, and on whose address it listens; this machine's loopback device by default. */
+  readonly host?: { readonly ip: string; readonly launcher: readonly string[] } | undefined;
+  /** Runs the rest of its arguments on that host, such as `taskset -c 0`. */
+  readonly command?: readonly string[] | undefined;
+  /** Further environment variables. */
+  readonly environment?: Readonly<Record<string, string>> | undefined;
+  /** HOST:PORT of the data port and of the HTTP port; newly reserved ports by default. */
+  readonly address?: string | undefined;
+  readonly httpAddress?: string | undefined;
+  /** Gives the address at which others reach a node that listens on this one, such as that of a proxy. */
+  readonly advertised?: ((address: string) => Promise<string>) | undefined;
+  /** How long the node may take to start. */
+  readonly startMs?: number | undefined;
+  /** Further arguments of `henge serve`. They override all others. */
+  readonly words?: readonly string[] | undefined;
 }
 
-export class Node {
-  /** One daemon for each start, oldest first. */
-  readonly #daemons: Daemon[] = [];
-  /** Daemons that may have processes left: workers outlive a primary process that is killed. */
-  readonly #leftovers = new Set<Daemon>();
-  readonly #plan: NodePlan;
-  readonly name: string;
+type Plan = NodeOptions & {
   readonly address: string;
-  readonly http: string;
+  readonly httpAddress: string;
+  readonly words: readonly string[];
+};
+
+export class Node extends Daemon {
+  readonly #plan: Plan;
   /** The node will not be started again. */
   isGone = false;
 
-  constructor(plan: NodePlan) {
+  protected constructor(
+    readonly name: string,
+    plan: Plan,
+  ) {
+    super();
     this.#plan = plan;
-    this.name = plan.name;
-    this.address = plan.address;
-    this.http = plan.http;
   }
 
-  get isRunning(): boolean {
-    return this.#daemons.at(-1)?.isRunning === true;
+  /** Makes a node without starting it. */
+  static async create(name: string, options: NodeOptions): Promise<Node> {
+    const address = options.address ?? (await freeAddress(options.host?.ip));
+    const httpAddress = options.httpAddress ?? (await freeAddress(options.host?.ip));
+    const words = [
+      ...[`--name=${name}`, `--listen=${address}`, `--http=${httpAddress}`],
+      ...(options.advertised ? [`--advertise=${await options.advertised(address)}`] : []),
+      ...(options.words ?? []),
+    ];
+    return new Node(name, { ...options, address, httpAddress, words });
   }
 
-  /** Process id of the primary process. */
-  get pid(): number {
-    return this.#last.child.pid ?? 0;
+  /** All arguments of its `henge serve`. */
+  get words(): readonly string[] {
+    return this.#plan.words;
   }
 
-  /** HOST:PORT of the Redis port since the latest start. */
-  get redis(): string {
-    return this.#last.redis;
+  override get address(): string {
+    return this.hasServed ? super.address : this.#plan.address;
   }
 
-  /** The log lines of all its starts. */
-  get log(): readonly LogLine[] {
-    return this.#daemons.flatMap(({ log }) => log);
+  override get http(): string {
+    return this.hasServed ? super.http : `http://${this.#plan.httpAddress}`;
   }
 
-  /** Resolves when the node serves. `main` is the `henge` command of another release. */
+  /** Resolves when the node serves. `main` chooses the build for this start. */
   start(main?: string): Promise<void> {
-    return this.launch(main).ready();
+    return this.launch(main).ready(this.#plan.startMs);
   }
 
   /** Like start(), without waiting until the node serves. */
-  launch(main?: string): Daemon {
-    const { name, address, http, words, command } = this.#plan;
-    const daemon = new Daemon([`--name=${name}`, `--listen=${address}`, `--http=${http}`, ...words], command, main);
-    this.#daemons.push(daemon);
-    this.#leftovers.add(daemon);
-    return daemon;
+  launch(main = this.#plan.main ?? MAIN): this {
+    const { host, command = [], environment } = this.#plan;
+    this.spawn([...(host?.launcher ?? []), ...command, process.execPath, main, 'serve', ...this.words], environment);
+    return this;
   }
 
-  /** Sends SIGKILL to all the node's processes, those of earlier starts too. */
-  async kill(): Promise<void> {
-    this.abandon();
-    await this.#daemons.at(-1)?.ended;
-  }
-
-  /** Like kill(), without waiting for the end. */
-  abandon(): void {
-    for (const daemon of this.#leftovers) daemon.killAll();
-    // The system may soon reuse their process ids.
-    this.#leftovers.clear();
-  }
-
-  /** Kills the primary process only; its workers go on. */
-  async killPrimary(): Promise<void> {
-    this.#last.signal('SIGKILL');
-    await this.#last.ended;
-  }
-
-  /** Stops the node with SIGTERM, as an operator does. Resolves to the exit status, or to a signal's name. */
-  stop(): Promise<number | string> {
-    this.#last.signal('SIGTERM');
-    return this.hasEnded();
-  }
-
-  /** Resolves to the exit status once the node ends by itself. */
-  async hasEnded(): Promise<number | string> {
-    const late = sleep(STOP_MS_MAX, 'it still runs', { ref: false });
-    const status = await Promise.race([this.#last.ended, late]);
-    if (status === 0) this.#leftovers.delete(this.#last);
-    return status;
-  }
-
-  signalAll(name: NodeJS.Signals): void {
-    this.#last.signalAll(name);
-  }
-
-  /** Sends a signal to the workers but not to the primary process. */
-  signalWorkers(name: NodeJS.Signals): void {
-    for (const pid of descendants(this.pid)) signal(pid, name);
-  }
-
-  signalPrimary(name: NodeJS.Signals): void {
-    this.#last.signal(name);
-  }
-
-  /** CPU time of all the node's processes, in seconds. */
-  cpuSeconds(): number {
-    return cpuSecondsOf(this.pid);
-  }
-
-  get #last(): Daemon {
-    const daemon = this.#daemons.at(-1);
-    if (daemon === undefined) throw new Error(`node ${this.name} was never started`);
-    return daemon;
+  /**
+   * Reads a metric. `name` includes the labels, if any, exactly as Prometheus writes them. A node with users needs
+   * `login`, as NAME:PASSWORD. With `ca` the request uses TLS.
+   */
+  async metric(name: string, login = '', ca?: Buffer): Promise<number> {
+    const [url, options] = [`${this.http}/metrics`, { auth: login, agent: false }];
+    const request = ca ? getSecure(url.replace('http:', 'https:'), { ...options, ca }) : getPlain(url, options);
+    const [response] = (await once(request, 'response')) as [IncomingMessage];
+    const line = (await text(response)).split('\n').find((candidate) => candidate.startsWith(`${name} `));
+    return Number(line?.slice(name.length + 1));
   }
 }

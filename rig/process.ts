@@ -1,14 +1,14 @@
 /**
- * A server under test: a real process on a free port. It is started, observed from outside, and stopped. CPU time and
- * memory come from /proc and include all its children, so this works on Linux only, like Henge's daemon.
+ * Starts and stops servers other than Henge's daemon, such as Redis, and observes any process from outside. CPU time
+ * and memory come from /proc, so this works on Linux only, like Henge's daemon.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { connect as openSocket } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { LOOPBACK } from './ports.js';
 
-const HOST = '127.0.0.1';
 /** A server that does not listen after this time has failed to start. */
 const START_MS_MAX = 20_000;
 /** Time to end after SIGTERM, before SIGKILL. */
@@ -34,14 +34,12 @@ export interface Launch {
   readonly command: string;
   readonly words: readonly string[];
   readonly port: number;
-  /** Answers with success once the server is ready, which may be later than its port accepts connections. */
-  readonly readyUrl?: string | undefined;
   /** The core to run on; all cores by default. */
   readonly core?: number | undefined;
 }
 
 /** Starts a server and waits until it is ready. If it does not start, throws an error with the end of its output. */
-export async function launch({ name, command, words, port, readyUrl, core }: Launch): Promise<Target> {
+export async function launch({ name, command, words, port, core }: Launch): Promise<Target> {
   const [program, ...programWords] = pinned(core, [command, ...words]);
   const child = spawn(program, programWords, { stdio: ['ignore', 'pipe', 'pipe'] });
   let output = '';
@@ -61,37 +59,25 @@ export async function launch({ name, command, words, port, readyUrl, core }: Lau
     child.once('exit', () => resolve());
   }).then(() => process.off('exit', kill));
 
-  const serves = async () => (await accepts(port)) && (readyUrl === undefined || (await answers(readyUrl)));
-  if (!(await comesUp(child, serves)) || child.pid === undefined) {
+  if (!(await comesUp(child, port)) || child.pid === undefined) {
     kill();
     throw new Error(`${name} did not come up on port ${port}:\n${output}`);
   }
   const { pid } = child;
   return {
     name,
-    host: HOST,
+    host: LOOPBACK,
     port,
     pid,
     cpuSeconds: () => cpuSecondsOf(pid),
     children: () => descendants(pid),
     stop: async () => {
-      const workers = descendants(pid);
       child.kill('SIGTERM');
       const timer = setTimeout(kill, STOP_MS_MAX);
       await gone;
       clearTimeout(timer);
-      // Henge's workers outlive a killed primary process, and their output would keep the harness from ending.
-      for (const worker of workers) killIfAlive(worker);
     },
   };
-}
-
-function killIfAlive(pid: number): void {
-  try {
-    process.kill(pid, 'SIGKILL');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
-  }
 }
 
 /** The prefix that pins a command and its children to one core, if `taskset` is installed. */
@@ -119,10 +105,10 @@ export function versionOf(command: string): string | undefined {
   }
 }
 
-async function comesUp(child: ChildProcess, serves: () => Promise<boolean>): Promise<boolean> {
+async function comesUp(child: ChildProcess, port: number): Promise<boolean> {
   const deadline = performance.now() + START_MS_MAX;
   while (performance.now() < deadline && child.exitCode === null && child.signalCode === null) {
-    if (await serves()) return true;
+    if (await accepts(port)) return true;
     await sleep(20);
   }
   return false;
@@ -130,7 +116,7 @@ async function comesUp(child: ChildProcess, serves: () => Promise<boolean>): Pro
 
 function accepts(port: number): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = openSocket({ port, host: HOST });
+    const socket = openSocket({ port, host: LOOPBACK });
     const finish = (isAccepted: boolean) => {
       socket.destroy();
       resolve(isAccepted);
@@ -138,13 +124,6 @@ function accepts(port: number): Promise<boolean> {
     socket.once('connect', () => finish(true));
     socket.once('error', () => finish(false));
   });
-}
-
-function answers(url: string): Promise<boolean> {
-  return fetch(url).then(
-    ({ ok }) => ok,
-    () => false, // not yet
-  );
 }
 
 /** Ids of the children, their children, and so on. */
@@ -156,6 +135,12 @@ export function descendants(pid: number): number[] {
       .map(Number),
   );
   return children.flatMap((child) => [child, ...descendants(child)]);
+}
+
+/** Resolves when no thread of a process runs. After SIGSTOP they may go on for a while on a busy machine. */
+export async function hasPaused(pid: number): Promise<void> {
+  const runs = (task: string): boolean => /\) [RSD] /.test(read(`/proc/${pid}/task/${task}/stat`));
+  while (tasksOf(pid).some(runs)) await sleep(5);
 }
 
 function tasksOf(pid: number): string[] {

@@ -63,7 +63,7 @@ export async function imbalanceOf(cluster: BenchCluster, load: () => Promise<voi
 function readsOf({ nodes }: BenchCluster): Promise<number[]> {
   return Promise.all(
     nodes.map(async ({ http }) => {
-      const metrics = await (await fetch(`http://${http}/metrics`)).text();
+      const metrics = await (await fetch(`${http}/metrics`)).text();
       return Number(/^henge_command_duration_seconds_count\{command="get"\S* (\S+)/m.exec(metrics)?.[1]);
     }),
   );

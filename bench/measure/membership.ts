@@ -22,7 +22,7 @@ export function killNode(cluster: Cluster, role: Victim): string {
     return 'master';
   }
   const node = victimOf(cluster, role);
-  node.abandon();
+  node.killAll();
   return node.name;
 }
 
@@ -45,7 +45,7 @@ export async function machineOf(cluster: Cluster): Promise<(name: NodeJS.Signals
     };
   }
   const node = victimOf(cluster, 'coordinator');
-  return (name) => (name === 'SIGKILL' ? node.abandon() : node.signalAll(name));
+  return (name) => (name === 'SIGKILL' ? node.killAll() : node.signalAll(name));
 }
 
 /** Stores the same small items in either kind of cluster. */
@@ -92,7 +92,7 @@ export async function measureJoin<Mark>(cluster: Cluster, join: Join<Mark>): Pro
 async function joinHenge<Mark>(cluster: BenchCluster, { rf, onMove, waitMs }: Join<Mark>): Promise<Joined<Mark>> {
   await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 30_000 });
   const moving = begun(cluster, performance.now());
-  const [begunAtMs, mark, added] = await Promise.all([moving, moving.then(onMove), cluster.join('d')]);
+  const [begunAtMs, mark, added] = await Promise.all([moving, moving.then(onMove), cluster.startNode('d')]);
   await ended(cluster, begunAtMs, 'abcd', waitMs);
   const seconds = ((await wholeAgain(client, cluster.nodes, rf, waitMs)) - begunAtMs) / 1_000;
   if (!Number.isFinite(seconds)) throw new Error('the replicas are not in sync');

@@ -24,7 +24,7 @@ export async function bytesPerItem(servers: Servers, { warmUp, store }: Filling)
 
 /** The records, the unusable ends of their regions, and the whole index, also the part that an empty store has. */
 async function storeBytes(http: string): Promise<number> {
-  const metrics = await (await fetch(`http://${http}/metrics`)).text();
+  const metrics = await (await fetch(`${http}/metrics`)).text();
   const lines = [...metrics.matchAll(/^henge_memory_bytes\{.*kind="(?:items|dead|ends|index)".*\} (.+)$/gm)];
   if (lines.length === 0) throw new Error('the node does not report its memory');
   return lines.reduce((sum, [, bytes]) => sum + Number(bytes), 0);

@@ -2,7 +2,6 @@
  * Observes a change of members in the nodes' logs. It begins when an epoch with a list of next members is published,
  * and ends when that list has become the base.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type LogLine, logged } from '../../rig/daemon.js';
 import { Henge } from '../../src/index.js';
 import { keyOf, VALUE_BYTES } from '../load/items.js';
@@ -11,7 +10,6 @@ import { BenchCluster, type ClusterOptions } from '../targets/cluster.js';
 
 /** A change that takes longer is stuck. */
 const CHANGE_MS_MAX = 60_000;
-const POLL_MS = 5;
 const KEYS_AT_ONCE = 20_000;
 
 /** Starts a cluster, fills it with `keys` items of 100 bytes, and opens a client. */
@@ -23,8 +21,7 @@ export async function filledCluster(
   const cluster = await BenchCluster.start(context, options);
   const client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 30_000 });
   context.defer(() => client.close());
-  // Nodes that are founded together already serve before they know each other's addresses.
-  while ((await client.topology()).members.some(({ address }) => address === '')) await sleep(POLL_MS);
+  await cluster.settles(client);
   await fillItems(client, keys);
   return { cluster, client };
 }

@@ -162,7 +162,7 @@ function loadOf(kind: Kind, { ratePerSecond, writeShare, isAimed, isOrdinary }: 
 async function longestSealMs({ nodes }: BenchCluster): Promise<number> {
   const seconds = await Promise.all(
     nodes.map(async ({ http }) => {
-      const text = await (await fetch(`http://${http}/metrics`)).text();
+      const text = await (await fetch(`${http}/metrics`)).text();
       return Number(/^henge_sealed_seconds_max (\S+)$/m.exec(text)?.[1] ?? Number.NaN);
     }),
   );

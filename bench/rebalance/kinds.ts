@@ -24,7 +24,7 @@ export const KINDS: readonly Kind[] = [
     nodes: 3,
     after: 'abcd',
     lists: [members('abc'), members('abcd')],
-    ask: async (cluster) => void (await cluster.join('d')),
+    ask: async (cluster) => void (await cluster.startNode('d')),
   },
   {
     name: 'drain',
@@ -48,7 +48,7 @@ export const KINDS: readonly Kind[] = [
     lists: [members('abc'), members('abcd'), members('abd')],
     ask: async (cluster) => {
       const sinceMs = performance.now();
-      await cluster.join('d');
+      await cluster.startNode('d');
       await begun(cluster, sinceMs);
       await cluster.ask('c/drain');
     },

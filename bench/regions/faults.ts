@@ -39,7 +39,7 @@ export const FAULTS = {
     await node.stop();
     await node.start();
   },
-  join: async (region: Region) => void (await region.cluster.join('d')),
+  join: async (region: Region) => void (await region.cluster.startNode('d')),
   async drain(region: Region) {
     const node = await nodeOf(region, { isRelay: true });
     await region.henge(['drain', node.name]);

@@ -3,23 +3,18 @@
  * commands of docs/operating/regions.md. On the loopback device it has neither.
  */
 import { execFile } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import type { IncomingMessage } from 'node:http';
-import { get as getPlain } from 'node:http';
-import { get as getSecure } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { withoutHenge } from '../../rig/daemon.js';
 import { temporaryFolder } from '../../rig/folders.js';
 import type { Node } from '../../rig/node.js';
 import { MAIN } from '../../rig/paths.js';
+import { untilNoLack } from '../../rig/settled.js';
 import { tellCluster } from '../../src/cli/operator.js';
 import { Henge } from '../../src/client/index.js';
 import type { FollowedStatus, RegionsStatus } from '../../src/status/regions.js';
-import { until } from '../../src/system/until.js';
 import type { Context } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
 import type { Ocean, Shore } from './ocean.js';
@@ -62,7 +57,8 @@ export class Region {
 
   static async start(scope: Scope, name: string, shore?: Shore): Promise<Region> {
     const access = shore && (await makeAccess(scope, shore.host));
-    const cluster = await BenchCluster.start(scope, { nodes: 3, rf: 2, words: access?.words ?? [], ...shore });
+    const host = shore && { ip: shore.host, launcher: shore.command };
+    const cluster = await BenchCluster.start(scope, { nodes: 3, rf: 2, words: access?.words ?? [], host });
     const login = access && { user: 'app', password: access.appPassword, tls: { ca: readFileSync(access.caFile) } };
     const deadlines = { deadlineMs: DEADLINE_MS, connectDeadlineMs: WAIT_MS_MAX };
     const cache = await Henge.connect({ seeds: cluster.seeds, ...deadlines, ...login });
@@ -73,7 +69,7 @@ export class Region {
   }
 
   get nodes(): readonly Node[] {
-    return this.cluster.nodes.filter(({ isGone }) => !isGone);
+    return this.cluster.members;
   }
 
   async follow({ name, cluster, access }: Region): Promise<void> {
@@ -108,35 +104,16 @@ export class Region {
   }
 
   /** Resolves when the running nodes are the members, no change is under way, and all copies are in sync. */
-  isWhole(): Promise<void> {
-    return waitFor(`${this.name} is not whole`, async () => {
-      const { members, next } = await this.cache.topology();
-      const areIn = members.length === this.nodes.length && members.every(({ state }) => state === 'in');
-      if (!areIn || next !== undefined) return false;
-      const metrics = await Promise.all(this.nodes.map((node) => this.#metricsOf(node)));
-      return metrics.every((lines) => /^henge_in_sync 1$/m.test(lines));
-    });
-  }
-
-  async #metricsOf({ http }: Node): Promise<string> {
-    const { access } = this;
-    const request = access
-      ? getSecure(`https://${http}/metrics`, { ca: readFileSync(access.caFile), auth: `app:${access.appPassword}` })
-      : getPlain(`http://${http}/metrics`);
-    const [response] = (await once(request, 'response')) as [IncomingMessage];
-    return text(response);
+  async isWhole(): Promise<void> {
+    const { cluster, access } = this;
+    await cluster.settles(this.cache);
+    await cluster.isInSync(access && `app:${access.appPassword}`, access && readFileSync(access.caFile));
   }
 }
 
-/** An error counts as "not yet", since nodes may be failing. The last one is the cause of the timeout's error. */
-export async function waitFor(lack: string, holds: () => Promise<boolean>, pauseMs = POLL_MS): Promise<void> {
-  let cause: unknown;
-  const attempt = () =>
-    holds().catch((error: unknown) => {
-      cause = error;
-      return false;
-    });
-  if (!(await until(attempt, pauseMs, WAIT_MS_MAX))) throw new Error(`${lack} after ${WAIT_MS_MAX} ms`, { cause });
+/** An error counts as "not yet", since nodes may be failing. */
+export function waitFor(lack: string, holds: () => Promise<boolean>, pauseMs = POLL_MS): Promise<void> {
+  return untilNoLack(async () => ((await holds()) ? undefined : lack), pauseMs);
 }
 
 async function makeAccess({ defer }: Scope, host: string): Promise<Access> {

@@ -41,9 +41,7 @@ export class Stage {
     const cluster = await BenchCluster.start(context, { ...options, rf: RF, memory });
     const client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 30_000 });
     context.defer(() => client.close());
-    // Nodes that are founded together already serve before they know each other's addresses.
-    while ((await client.topology()).members.some(({ address }) => address === '')) await sleep(POLL_MS);
-    await wholeAgain(client, cluster.nodes, RF);
+    await cluster.settles(client);
     await fill(client, keys);
     context.note(`${formatNumber(keys.count)} keys on ${options.nodes} nodes of ${memory} after ${since(beganAtMs)}`);
     // A client keeps the connections to its seeds, so they must be the addresses that the nodes advertise.
@@ -59,7 +57,7 @@ export class Stage {
 
   /** Waits until every slot has all its copies on the running nodes. */
   async whole(): Promise<void> {
-    const atMs = await wholeAgain(this.client, this.#running, RF, STEP_MS_MAX);
+    const atMs = await wholeAgain(this.client, this.cluster.running, RF, STEP_MS_MAX);
     if (atMs === Number.POSITIVE_INFINITY) throw new Error(`copies are still lacking after ${STEP_MS_MAX} ms`);
   }
 
@@ -68,7 +66,7 @@ export class Stage {
     for (const untilMs = performance.now() + STEP_MS_MAX; performance.now() < untilMs; await sleep(POLL_MS)) {
       const { members } = await this.client.topology();
       if (members.find((member) => member.name === name)?.state !== 'away') continue;
-      if ((await total(this.client, this.#running, 'takingOverSlots')) === 0) return;
+      if ((await total(this.client, this.cluster.running, 'takingOverSlots')) === 0) return;
     }
     throw new Error(`nobody took over from ${name} within ${STEP_MS_MAX} ms`);
   }
@@ -80,12 +78,12 @@ export class Stage {
   /** The sum of `henge_evictions_total` over the running nodes. */
   async evictions(): Promise<number> {
     const read = async ({ name, http }: Node) => {
-      const metrics = await (await fetch(`http://${http}/metrics`)).text();
+      const metrics = await (await fetch(`${http}/metrics`)).text();
       const samples = [...metrics.matchAll(/^henge_evictions_total(?:\{.*\})? (\S+)$/gm)];
       if (samples.length === 0) throw new Error(`node ${name} does not report henge_evictions_total`);
       return sum(samples.map(([, value]) => Number(value)));
     };
-    return sum(await Promise.all(this.#running.map(read)));
+    return sum(await Promise.all(this.cluster.running.map(read)));
   }
 
   async close(): Promise<void> {
@@ -93,13 +91,9 @@ export class Stage {
     await this.cluster.stop();
   }
 
-  get #running(): readonly Node[] {
-    return this.cluster.nodes.filter(({ isRunning }) => isRunning);
-  }
-
   async #tellProgress({ http }: Node): Promise<void> {
     try {
-      const { bytesDone, bytesTotal } = (await (await fetch(`http://${http}/v1/rebalance`)).json()) as Progress;
+      const { bytesDone, bytesTotal } = (await (await fetch(`${http}/v1/rebalance`)).json()) as Progress;
       this.context.note(`  ${Math.round(bytesDone / 1e6)} of about ${Math.round(bytesTotal / 1e6)} MB have moved`);
     } catch (error) {
       this.context.note(`  the progress is unknown: ${error}`);

@@ -31,7 +31,7 @@ const STEPS: readonly Step[] = [
     name: 'join',
     async run(stage) {
       const sinceMs = performance.now();
-      await stage.cluster.join('c');
+      await stage.cluster.startNode('c');
       await stage.ended(sinceMs, 'abc');
     },
   },

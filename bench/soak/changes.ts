@@ -25,7 +25,7 @@ export function cycleOf(cluster: BenchCluster, observer: Henge, cycle: number): 
     settled(cluster, observer, { a: 1, b: 1, c: 1, ...weights });
   const isEmptied = cycle % 2 === 0;
   const changes: [string, () => Promise<unknown>, Record<string, number>][] = [
-    [`${guest} joins`, () => cluster.join(guest), { [guest]: 1 }],
+    [`${guest} joins`, () => cluster.startNode(guest), { [guest]: 1 }],
     ['b gets weight 2', () => cluster.ask('b/weight?value=2'), { [guest]: 1, b: 2 }],
     [`${guest} drains`, () => drain(cluster, guest), { b: 2 }],
     ['b gets weight 1', () => cluster.ask('b/weight?value=1'), {}],
@@ -44,7 +44,7 @@ async function drain(cluster: BenchCluster, name: string): Promise<void> {
 
 async function restart(cluster: BenchCluster, name: string, isEmptied: boolean): Promise<void> {
   const node = cluster.node(name);
-  node.signalPrimary('SIGTERM');
+  node.signal('SIGTERM');
   await ended(node);
   if (isEmptied) await cluster.deleteArena(name);
   await node.start();
@@ -67,7 +67,7 @@ export async function settled(
     const { members } = await observer.topology();
     const isMet = members.every(({ name, weight, address }) => weights[name] === weight && address !== '');
     if (!isMet || members.length !== names.length) return false;
-    const status = await fetch(`http://${cluster.node('a').http}/v1/rebalance`);
+    const status = await fetch(`${cluster.node('a').http}/v1/rebalance`);
     return ((await status.json()) as { state: string }).state === 'idle';
   });
   const nodes = names.map((name) => cluster.node(name));

@@ -8,9 +8,10 @@ import { join } from 'node:path';
 import { Etcd } from '../../rig/etcd.js';
 import { temporaryFolder } from '../../rig/folders.js';
 import { MAIN } from '../../rig/paths.js';
-import { freePort } from '../../rig/ports.js';
-import { type Launch, launch, type Target, versionOf } from '../../rig/process.js';
+import { freePort, LOOPBACK } from '../../rig/ports.js';
+import { descendants, type Launch, launch, type Target, versionOf } from '../../rig/process.js';
 import type { Context } from '../suite.js';
+import { BenchCluster } from './cluster.js';
 
 export type TargetName = 'henge' | 'redis-server' | 'valkey-server' | 'memcached';
 
@@ -62,31 +63,51 @@ export async function installed(context: Context, names: readonly TargetName[]):
 }
 
 /** Starts a target. It stops with the suite at the latest. */
-export async function start(
-  context: Context,
-  name: TargetName,
-  options: TargetOptions = {},
-): Promise<Target & { readonly httpPort: number }> {
+export async function start(context: Context, name: TargetName, options: TargetOptions = {}): Promise<Target> {
+  if (name === 'henge') return startHenge(context, options);
   const port = await freePort();
-  const httpPort = await freePort();
   const folder = temporaryFolder(join(tmpdir(), 'henge-bench-'), context.defer);
-  const place = { port, httpPort, folder };
-  const target = await launch({ name, port, core: options.core, ...COMMANDS[name](place, options) });
+  const target = await launch({ name, port, core: options.core, ...COMMANDS[name]({ port, folder }, options) });
   context.defer(() => target.stop());
-  return { ...target, httpPort };
+  return target;
+}
+
+/** Starts a cluster of one node. */
+export async function startHenge(
+  context: Context,
+  { memoryBytes = MEMORY_BYTES_AMPLE, core, workers = 1, tls, more = [] }: TargetOptions,
+): Promise<Target & { readonly httpPort: number }> {
+  const words = [
+    // A value may take at most a sixteenth of the memory, so a small node would refuse the default limit.
+    `--max-value=${Math.min(MIB, Math.floor(memoryBytes / 32))}`,
+    `--workers=${workers}`,
+    ...(tls === undefined ? [] : ['--tls-cert', tls.cert, '--tls-key', tls.key, '--tls-ca', tls.ca]),
+    ...more,
+  ];
+  const cluster = await BenchCluster.start(context, { nodes: 1, rf: 1, memory: String(memoryBytes), core, words });
+  const node = cluster.node('a');
+  const portOf = (address: string): number => Number(address.split(':').at(-1));
+  return {
+    name: 'henge',
+    host: LOOPBACK,
+    port: portOf(node.address),
+    httpPort: portOf(node.http),
+    pid: node.pid,
+    cpuSeconds: () => node.cpuSeconds(),
+    children: () => descendants(node.pid),
+    stop: () => cluster.stop(),
+  };
 }
 
 interface Place {
   readonly port: number;
-  readonly httpPort: number;
   /** An empty folder for the server. */
   readonly folder: string;
 }
 
-type Command = Pick<Launch, 'command' | 'words' | 'readyUrl'>;
+type Command = Pick<Launch, 'command' | 'words'>;
 
-const COMMANDS: Readonly<Record<TargetName, (place: Place, options: TargetOptions) => Command>> = {
-  henge: hengeCommand,
+const COMMANDS: Readonly<Record<Exclude<TargetName, 'henge'>, (place: Place, options: TargetOptions) => Command>> = {
   'redis-server': (...how) => redisCommand('redis-server', ...how),
   'valkey-server': (...how) => redisCommand('valkey-server', ...how),
   memcached: memcachedCommand,
@@ -97,30 +118,6 @@ async function builtDaemon(): Promise<string | undefined> {
     () => MAIN,
     () => undefined, // said by the caller
   );
-}
-
-function hengeCommand(
-  { port, httpPort, folder }: Place,
-  { memoryBytes = MEMORY_BYTES_AMPLE, workers = 1, tls, more = [] }: TargetOptions,
-): Command {
-  const words = ['serve', '--name', 'bench', '--listen', `127.0.0.1:${port}`, '--http', `127.0.0.1:${httpPort}`];
-  // A value may take at most a sixteenth of the memory: with the default limit a daemon would refuse to start in small
-  // cells.
-  const valueBytesMax = Math.min(MIB, Math.floor(memoryBytes / 32));
-  const size = [
-    '--memory',
-    String(memoryBytes),
-    '--max-value',
-    String(valueBytesMax),
-    '--workers',
-    String(workers),
-    '--rf',
-    '1',
-    ...(tls === undefined ? [] : ['--tls-cert', tls.cert, '--tls-key', tls.key, '--tls-ca', tls.ca]),
-    ...more,
-  ];
-  const readyUrl = `http://127.0.0.1:${httpPort}/readyz`;
-  return { command: process.execPath, readyUrl, words: [MAIN, ...words, '--registry', `dir:${folder}`, ...size] };
 }
 
 /** Valkey is a fork of Redis, and takes the same options. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { CleanUps } from '../../bench/clean-ups.js';
 import { temporaryFolder } from '../../rig/folders.js';
 import { config, listens, portShift, runExample, Script, scripts, stopped, stopping } from '../app.js';
-import { freePorts, startCluster } from '../cluster.js';
+import { portsFrom, startCluster } from '../cluster.js';
 import { Ocean } from './ocean.js';
 import { servePanel } from './panel.js';
 import { type Region, tellStory } from './story.js';
@@ -18,7 +18,7 @@ const failures: Promise<Error>[] = [];
 
 async function main(): Promise<void> {
   const SHOP_FILE = join(temporaryFolder(join(tmpdir(), 'henge-shop-'), defer), 'prices.log');
-  const panelPort = await freePorts(config.port);
+  const panelPort = await portsFrom(config.port);
   const start = async (name: string, title: string, index: number): Promise<Region> => {
     stopping.signal.throwIfAborted();
     const cluster = await startCluster({ portShift: portShift + index * REGION_PORT_SHIFT });

@@ -27,7 +27,7 @@ export class RegistryHost implements Disposable {
     const { status, stderr } = spawnSync('mount', words, { encoding: 'utf8' });
     if (status !== 0) throw new Error(`mount ${words.join(' ')}: ${stderr}`);
     this.#hasDisk = true;
-    process.once('exit', this.#unmount);
+    process.prependOnceListener('exit', this.#unmount);
   }
 
   fillDisk(): void {

@@ -95,7 +95,7 @@ export class Stage {
 
   /** Starts a new node. */
   async join(name: string, ...words: readonly string[]): Promise<void> {
-    const node = await this.cluster.add(name, ...words);
+    const node = await this.cluster.add(name, { words });
     this.note(`${name} joins`);
     await this.#startNode(node);
   }
@@ -229,12 +229,12 @@ export class Stage {
   /** Pauses the primary process. The node's workers go on, so no call may fail. */
   pausePrimary(name: string): void {
     this.note(`the primary process of ${name} is paused`);
-    this.cluster.node(name).signalPrimary('SIGSTOP');
+    this.cluster.node(name).signal('SIGSTOP');
   }
 
   resumePrimary(name: string): void {
     this.note(`the primary process of ${name} is resumed`);
-    this.cluster.node(name).signalPrimary('SIGCONT');
+    this.cluster.node(name).signal('SIGCONT');
   }
 
   cut(what: string, ways: readonly Way[], harm: Harm): void {
@@ -367,7 +367,7 @@ export class Stage {
     for (const { http, isRunning } of this.cluster.nodes) {
       if (!isRunning) continue;
       const signal = AbortSignal.timeout(1_000);
-      const answer = await fetch(`http://${http}/v1/rebalance`, { signal }).catch(() => undefined);
+      const answer = await fetch(`${http}/v1/rebalance`, { signal }).catch(() => undefined);
       if (answer?.ok) return (await answer.json()) as Progress;
     }
     return { state: 'idle', slotsTotal: 0, slotsDone: 0 };

@@ -4,7 +4,8 @@
  * written at level `all`, which needs every copy.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Henge, type Topology } from '../../src/index.js';
+import { lackOfMembers } from '../../rig/settled.js';
+import { Henge } from '../../src/index.js';
 import { nowMs } from './clock.js';
 import type { Cluster } from './cluster.js';
 
@@ -23,7 +24,7 @@ export async function lacksAfter(cluster: Cluster, waitMs: number): Promise<stri
 }
 
 async function lackOf(cluster: Cluster): Promise<string | undefined> {
-  const expected = cluster.nodes.filter(({ isGone }) => !isGone);
+  const expected = cluster.members;
   const asked = cluster.options.isHttpLocal ? [] : expected;
   const reasons = await Promise.all(asked.map(({ http }) => unreadiness(http)));
   const unready = asked.flatMap(({ name }, at) => (reasons[at] === undefined ? [] : [`${name}: ${reasons[at]}`]));
@@ -40,19 +41,11 @@ async function lackOf(cluster: Cluster): Promise<string | undefined> {
 
 async function unreadiness(http: string): Promise<string | undefined> {
   try {
-    const answer = await fetch(`http://${http}/readyz`, { signal: AbortSignal.timeout(PROBE_MS_MAX) });
+    const answer = await fetch(`${http}/readyz`, { signal: AbortSignal.timeout(PROBE_MS_MAX) });
     return answer.ok ? undefined : await answer.text();
   } catch (error) {
     return String(error);
   }
-}
-
-function lackOfMembers({ members, next }: Topology, expected: readonly string[]): string | undefined {
-  const told = members.map(({ name, state }) => `${name} ${state}`).join(', ');
-  if (next !== undefined) return `a change to ${next.map(({ name }) => name)} is under way; members: ${told}`;
-  const isWhole =
-    members.every(({ state }) => state === 'in') && String(members.map(({ name }) => name)) === String(expected);
-  return isWhole ? undefined : `members: ${told}; expected: ${expected}`;
 }
 
 async function lackOfWrites(client: Henge): Promise<string | undefined> {

@@ -20,7 +20,7 @@ async function clientAt(cluster: TestCluster, zone: string): Promise<Henge> {
 }
 
 test('a join, a drain and a rolling restart lose no message', { timeout: 180_000 }, async () => {
-  await using cluster = await TestCluster.startIn(ZONES, 'abc');
+  await using cluster = await TestCluster.startIn(ZONES, 'abc', '--workers=2');
   await cluster.isInSync();
   await using a = await clientAt(cluster, 'a');
   await using b = await clientAt(cluster, 'b');
@@ -57,7 +57,7 @@ test('a join, a drain and a rolling restart lose no message', { timeout: 180_000
 });
 
 test.for(['killed', 'frozen'])('a node that is %s gives a gap, and its clients go on at another', async (how) => {
-  await using cluster = await TestCluster.startIn(ZONES, 'abc');
+  await using cluster = await TestCluster.startIn(ZONES, 'abc', '--workers=2');
   await using near = await clientAt(cluster, 'a');
   await using far = await clientAt(cluster, 'b');
   const subscriptions = [near, far].map((client) => client.subscribe('c'));

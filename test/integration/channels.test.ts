@@ -32,7 +32,7 @@ beforeAll(async () => {
   const deadlines = { deadlineMs: 20_000, connectDeadlineMs: 20_000 };
   app = { user: 'app', password: 'secret', tls: { ca: readFileSync(authority.file) }, ...deadlines };
   const words = [...authority.wordsFor(authority.issue('node')), `--users=${folder.path}/users.json`];
-  cluster = await TestCluster.start('abc', ...words);
+  cluster = await TestCluster.start('abc', '--workers=2', ...words);
   const login = { HENGE_USER: 'app', HENGE_PASSWORD: 'secret', HENGE_TLS_CA: authority.file };
   environment = { HENGE_SEEDS: cluster.seeds.join(), ...login };
   return async () => {

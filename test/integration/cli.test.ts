@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Command, commandFor } from '../../rig/command.js';
 import { scratch } from '../../rig/folders.js';
 import { MAIN } from '../../rig/paths.js';
+import { freePort } from '../../rig/ports.js';
 import { TestDaemon } from '../support/daemon.js';
 
 const folder = scratch();
@@ -350,7 +351,7 @@ describe('a command that cannot be carried out', () => {
 describe('a cluster on this machine', () => {
   it('that finds a port in use says which option chooses another one', async () => {
     const port = new URL(daemon.http).port;
-    const ports = ['--base-port', '20411', '--base-http-port', port];
+    const ports = ['--base-port', String(await freePort()), '--base-http-port', port];
     const { status, stderr } = await henge('dev', '--nodes', '1', '--memory', '32mb', '--dir', folder.path, ...ports);
     expect(status).toBe(1);
     expect(stderr).toMatch(/^henge: node-1 did not start: .* another one with --base-http-port .*\nIts log: .*\n$/);

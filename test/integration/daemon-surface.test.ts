@@ -120,7 +120,7 @@ describe('over HTTP', () => {
   let daemon: TestDaemon;
   let client: Henge;
   beforeAll(async () => {
-    daemon = await TestDaemon.start(folder.path);
+    daemon = await TestDaemon.start(folder.path, '--workers=2');
     client = await Henge.connect({ seeds: daemon.address });
   });
   afterAll(async () => {

@@ -63,7 +63,7 @@ test('a worker killed under load is replaced, and nothing it acknowledged is los
   timeout: TIMEOUT_MS,
 }, async () => {
   using folder = scratch();
-  await using daemon = await TestDaemon.start(folder.path);
+  await using daemon = await TestDaemon.start(folder.path, '--workers=2');
   await using client = await Henge.connect({ seeds: daemon.address });
   const writing = writeSteadily(client);
   for (let kills = 0; kills < 4; kills++) {
@@ -80,7 +80,7 @@ test('a worker killed under load is replaced, and nothing it acknowledged is los
 
 test('the counters of workers survive their death', { timeout: TIMEOUT_MS }, async () => {
   using folder = scratch();
-  await using daemon = await TestDaemon.start(folder.path);
+  await using daemon = await TestDaemon.start(folder.path, '--workers=2');
   const client = await Henge.connect({ seeds: daemon.address });
   await client.setMany(Array.from({ length: 500 }, (_, index) => [`key-${index}`, index] as const));
   await client.close();
@@ -96,7 +96,7 @@ test('the counters of workers survive their death', { timeout: TIMEOUT_MS }, asy
 
 test('a dead worker has no connections and no watchers', { timeout: TIMEOUT_MS }, async () => {
   using folder = scratch();
-  await using daemon = await TestDaemon.start(folder.path);
+  await using daemon = await TestDaemon.start(folder.path, '--workers=2');
   const client = await Henge.connect({ seeds: daemon.address });
   await client.watch()[Symbol.asyncIterator]().next();
   await expect.poll(() => daemon.metric('henge_watchers'), { timeout: TIMEOUT_MS }).toBe(1);
@@ -114,14 +114,14 @@ test('SIGTERM and a restart on the same arena file keep every item', {
   using folder = scratch();
   const arena = `--arena=${folder.path}/arena`;
   {
-    await using daemon = await TestDaemon.start(folder.path, arena);
+    await using daemon = await TestDaemon.start(folder.path, arena, '--workers=2');
     await using client = await Henge.connect({ seeds: daemon.address });
     await client.setMany(Array.from({ length: 2_000 }, (_, index) => [`key-${index}`, index] as const));
     daemon.signal('SIGTERM');
     expect(await daemon.ended).toBe(0);
     expect(daemon.log.filter(({ level }) => level !== 'info')).toEqual([]);
   }
-  await using daemon = await TestDaemon.start(folder.path, arena);
+  await using daemon = await TestDaemon.start(folder.path, arena, '--workers=2');
   await using client = await Henge.connect({ seeds: daemon.address });
   expect((await daemon.event('arena')).origin).toBe('warm');
   expect(
@@ -137,7 +137,7 @@ test('SIGKILL of the whole daemon and a restart keep every acknowledged item', {
   const arena = `--arena=${folder.path}/arena`;
   let acknowledged: readonly number[];
   {
-    await using daemon = await TestDaemon.start(folder.path, arena);
+    await using daemon = await TestDaemon.start(folder.path, arena, '--workers=2');
     await using client = await Henge.connect({ seeds: daemon.address, deadlineMs: 300 });
     const writing = writeSteadily(client);
     await writing.goesOn();
@@ -145,7 +145,7 @@ test('SIGKILL of the whole daemon and a restart keep every acknowledged item', {
     await daemon.ended;
     acknowledged = await writing.stop();
   }
-  await using daemon = await TestDaemon.start(folder.path, arena);
+  await using daemon = await TestDaemon.start(folder.path, arena, '--workers=2');
   await using client = await Henge.connect({ seeds: daemon.address });
   expect((await daemon.event('arena')).origin).toBe('scrubbed');
   expect(acknowledged.length).toBeGreaterThan(0);
@@ -154,7 +154,7 @@ test('SIGKILL of the whole daemon and a restart keep every acknowledged item', {
 
 test('the workers of a new node go on when its primary process is killed', { timeout: TIMEOUT_MS }, async () => {
   using folder = scratch();
-  await using daemon = await TestDaemon.start(folder.path);
+  await using daemon = await TestDaemon.start(folder.path, '--workers=2');
   await using client = await Henge.connect({ seeds: daemon.address });
   await client.set('key', 'value');
   daemon.signal('SIGKILL');
@@ -164,7 +164,7 @@ test('the workers of a new node go on when its primary process is killed', { tim
 
 test('a second signal ends a draining daemon at once, and its status is not 0', { timeout: TIMEOUT_MS }, async () => {
   using folder = scratch();
-  await using daemon = await TestDaemon.start(folder.path);
+  await using daemon = await TestDaemon.start(folder.path, '--workers=2');
   process.kill(daemon.workerPids[0] ?? 0, 'SIGSTOP');
   daemon.signal('SIGTERM');
   await daemon.event('draining');
@@ -184,7 +184,7 @@ test.each([
   { timeout: TIMEOUT_MS },
   async (_, run) => {
     using folder = scratch();
-    await using node = TestDaemon.launch(['sh', '-c', run, `${folder.path}/log`], folder.path);
+    await using node = await TestDaemon.launch(['sh', '-c', run, `${folder.path}/log`], folder.path, '--workers=2');
     node.child.once('message', () => node.signal('SIGTERM'));
     expect(await node.ended).toBe(0);
   },
@@ -202,7 +202,12 @@ test.skipIf(!hasHangingDisk)(
     const [log, config] = [`${disk.path}/log`, `${disk.path}/config`];
     writeFileSync(config, 'leaseTtl: 1s');
     const words = [`--config=${config}`, ...authority.wordsFor(authority.issue('a'))];
-    await using node = TestDaemon.launch(['sh', '-c', 'exec "$@" >"$0"', log], folder.path, ...words);
+    await using node = await TestDaemon.launch(
+      ['sh', '-c', 'exec "$@" >"$0"', log],
+      folder.path,
+      '--workers=2',
+      ...words,
+    );
     await once(node.child, 'message');
     const leases = `${folder.path}/registry/.leases`;
     const renewals = () =>
@@ -223,7 +228,7 @@ test('a node replaces a worker although it cannot note the new one for the next 
   timeout: TIMEOUT_MS,
 }, async () => {
   using folder = scratch();
-  await using node = await TestDaemon.start(folder.path);
+  await using node = await TestDaemon.start(folder.path, '--workers=2');
   mkdirSync(`${folder.path}/registry/.nodes/a.json.new`);
   const before = node.log.length;
   process.kill(node.workerPids[0] ?? 0, 'SIGKILL');
@@ -232,7 +237,7 @@ test('a node replaces a worker although it cannot note the new one for the next 
 
 test('a node that cannot start a worker tries again, and can be stopped', { timeout: TIMEOUT_MS }, async () => {
   using folder = scratch();
-  await using node = await TestDaemon.start(folder.path);
+  await using node = await TestDaemon.start(folder.path, '--workers=2');
   const limitFiles = (count: number) => execFileSync('prlimit', [`--pid=${node.child.pid}`, `--nofile=${count}:`]);
   const before = node.log.length;
   limitFiles(1);
@@ -249,7 +254,7 @@ test('a node that cannot start a worker tries again, and can be stopped', { time
 
 test('SIGHUP does not end a node that starts', { timeout: TIMEOUT_MS }, async () => {
   using folder = scratch();
-  await using node = TestDaemon.launch([], folder.path);
+  await using node = await TestDaemon.launch([], folder.path, '--workers=2');
   await node.event('arena');
   node.signal('SIGHUP');
   await node.ready();
@@ -257,7 +262,7 @@ test('SIGHUP does not end a node that starts', { timeout: TIMEOUT_MS }, async ()
 
 test('a daemon whose parent is gone drains', { timeout: TIMEOUT_MS }, async () => {
   using folder = scratch();
-  await using daemon = await TestDaemon.start(folder.path);
+  await using daemon = await TestDaemon.start(folder.path, '--workers=2');
   daemon.child.disconnect();
   expect(await daemon.ended).toBe(0);
 });
@@ -280,7 +285,7 @@ test('a node stops reading from a client that never reads, and serves others', {
 
 test('a client that does not speak the protocol is told so, and disconnected', { timeout: TIMEOUT_MS }, async () => {
   using folder = scratch();
-  await using daemon = await TestDaemon.start(folder.path);
+  await using daemon = await TestDaemon.start(folder.path, '--workers=2');
   const { socket, answer } = await firstAnswer(
     daemon.address,
     requestFrame({ opcode: Opcode.HELLO, id: 7, extras: Buffer.alloc(12) }),
@@ -291,7 +296,7 @@ test('a client that does not speak the protocol is told so, and disconnected', {
 
 test('a client that claims to be a node is refused', { timeout: TIMEOUT_MS }, async () => {
   using folder = scratch();
-  await using daemon = await TestDaemon.start(folder.path);
+  await using daemon = await TestDaemon.start(folder.path, '--workers=2');
   const value = userHello({ nonce: Buffer.alloc(NONCE_BYTES), user: '9 1' });
   const hello = requestFrame({ opcode: Opcode.HELLO, id: 7, extras: helloExtras(Role.PEER), value });
   const { answer } = await firstAnswer(daemon.address, hello);

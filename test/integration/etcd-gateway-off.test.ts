@@ -42,7 +42,7 @@ test.skipIf(!isEtcdInstalled)('a node names the gateway, and starts once it is o
   const [registry, secret] = [`etcd:http://${client}`, `${folder.path}/secret`];
   writeFileSync(secret, 'the secret of this test', { mode: 0o600 });
   const words = [`--registry=${registry}`, `--secret-file=${secret}`, `--http=${http}`, '--workers=1'];
-  await using node = TestDaemon.launch([], folder.path, ...words);
+  await using node = await TestDaemon.launch([], folder.path, ...words);
   await node.event('registry-failed');
   {
     await using _etcd = startEtcd({ 'enable-grpc-gateway': false });

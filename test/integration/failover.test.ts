@@ -83,7 +83,7 @@ class Load {
 test('a killed node is away, returning and in again, and quorum writes can be read all the time', {
   timeout: TIMEOUT_MS,
 }, async () => {
-  await using cluster = await TestCluster.start('abc', '--rf=2', '--workers=1');
+  await using cluster = await TestCluster.start('abc', '--rf=2', '--workers=2');
   await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 15_000 });
   const keys = Array.from({ length: KEYS }, (_, index) => keyOf(index));
   await Promise.all(keys.map((key, index) => client.set(key, index, { ack: 'quorum' })));
@@ -122,14 +122,16 @@ test('workers go on when only their primary process is killed, and the next one 
   timeout: TIMEOUT_MS,
 }, async () => {
   using folder = scratch();
-  await using first = await TestDaemon.start(folder.path, '--rf=1');
+  // With port 0, the next primary process takes the port that the workers still hold.
+  const words = ['--rf=1', '--workers=2', '--listen=127.0.0.1:0'];
+  await using first = await TestDaemon.start(folder.path, ...words);
   await using client = await Henge.connect({ seeds: first.address, deadlineMs: 5_000 });
   const load = new Load(client);
   await load.done(500);
   first.signal('SIGKILL');
   await first.ended;
   await load.done(500);
-  await using second = await TestDaemon.start(folder.path, '--rf=1');
+  await using second = await TestDaemon.start(folder.path, ...words);
   await load.done(500);
   await load.stop();
 
@@ -153,11 +155,10 @@ test('a node whose primary process is killed alone stays in its epoch', {
   await orphaned.ended;
   // Longer than a lease, so the other nodes have probed the workers by now.
   await pause(5_000);
-  await cluster.startNode('b');
+  await orphaned.start();
   await load.done(500);
   await load.stop();
   const missing = await load.missing();
-  orphaned.killAll();
 
   expect(changes([...cluster.topologies('a'), ...cluster.topologies('c')])).toEqual([]);
   expect(load.failures).toEqual([]);

@@ -217,7 +217,7 @@ test('no process of a node has the secret in its environment', async () => {
   using folder = scratch();
   const secret = 'a secret that is long enough';
   writeFileSync(`${folder.path}/secret`, secret);
-  await using node = await TestDaemon.start(folder.path, `--secret-file=${folder.path}/secret`);
+  await using node = await TestDaemon.start(folder.path, `--secret-file=${folder.path}/secret`, '--workers=2');
   expect(node.workerPids.length).toBe(2);
   for (const pid of [node.child.pid, ...node.workerPids]) {
     for (const file of ['environ', 'cmdline'])

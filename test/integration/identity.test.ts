@@ -2,9 +2,9 @@
 // @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
+import { Cluster } from '../../rig/cluster.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
-import { FixedCluster } from '../support/fixed-cluster.js';
-import { describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
+import { type Build, describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
 
 const KEYS = Array.from({ length: 60 }, (_, index) => `k${index}`);
 const PATIENT = { deadlineMs: 10_000 };
@@ -21,6 +21,12 @@ const fill = (client: Henge, value: string): Promise<unknown> =>
 const isHealthy = (client: Henge): Promise<void> =>
   vi.waitFor(async () => expect(await client.health()).toEqual({ ok: true, problems: [] }), SOON);
 
+/** Starts a node for each letter of `names`, at its entry of `addresses` if there is one. */
+function startCluster({ main }: Build, names: string, addresses: readonly string[] = []): Promise<Cluster> {
+  const places = Object.fromEntries([...names].map((name, at) => [name, { address: addresses[at] }]));
+  return new Cluster({ main, places, words: ['--lease-ttl=2s'] }).bootstrap(names);
+}
+
 /** A client of a cluster that serves, and its events `replaced`. */
 async function observed(seeds: readonly string[], options: ConnectOptions = {}) {
   const client = new Henge({ seeds, deadlineMs: 10_000, ...options });
@@ -32,13 +38,13 @@ async function observed(seeds: readonly string[], options: ConnectOptions = {}) 
 
 describeBuilds([TODAY, ...RELEASES], 'nodes of', (build) => {
   test("a node of another cluster with a dead node's name, number and address is not used", async () => {
-    await using own = await FixedCluster.start(build, 'ab');
+    await using own = await startCluster(build, 'ab');
     await using app = await observed(own.seeds, { deadlineMs: 1_000 });
     await vi.waitFor(() => fill(app.client, 'own'), SOON);
     const { address } = own.node('b');
     await own.node('b').kill();
-    await using other = await FixedCluster.start(build, 'a');
-    await other.startNode('b', address);
+    await using other = await startCluster(build, 'a');
+    await other.startNode('b', { address });
     await using tester = await observed(other.seeds);
     await vi.waitFor(() => fill(tester.client, 'other'), SOON);
     await sleep(PATIENCE_MS);
@@ -54,7 +60,7 @@ describeBuilds([TODAY, ...RELEASES], 'nodes of', (build) => {
   });
 
   test('a cluster that is created again at the same addresses is adopted, with an event and a gap', async () => {
-    await using old = await FixedCluster.start(build, 'a');
+    await using old = await startCluster(build, 'a');
     // The join raises the epoch above that of the next cluster.
     await old.startNode('b');
     await using app = await observed(old.seeds, { near: true });
@@ -78,7 +84,7 @@ describeBuilds([TODAY, ...RELEASES], 'nodes of', (build) => {
 
     await old.kill();
     expect(await app.client.health({ deadlineMs: 200 })).toMatchObject({ ok: false });
-    await using _ = await FixedCluster.start(build, 'ab', old.seeds);
+    await using _ = await startCluster(build, 'ab', old.seeds);
     await vi.waitFor(() => expect(app.replaced).toHaveBeenCalled(), SOON);
     await isHealthy(app.client);
 
@@ -93,11 +99,11 @@ describeBuilds([TODAY, ...RELEASES], 'nodes of', (build) => {
 });
 
 test('nodes that swap their addresses are found again, and are not mistaken for each other', async () => {
-  await using cluster = await FixedCluster.start(TODAY, 'ab');
+  await using cluster = await startCluster(TODAY, 'ab');
   await using app = await observed(cluster.seeds);
   const [first, second] = cluster.seeds;
   await cluster.kill();
-  await Promise.all([cluster.startNode('a', second), cluster.startNode('b', first)]);
+  await Promise.all([cluster.startNode('a', { address: second }), cluster.startNode('b', { address: first })]);
   await isHealthy(app.client);
 
   for (const name of 'ab') expect(await app.client.stats(name)).toMatchObject({ name });
@@ -105,10 +111,10 @@ test('nodes that swap their addresses are found again, and are not mistaken for 
 });
 
 test('another cluster is not adopted at an address that is no seed', async () => {
-  await using own = await FixedCluster.start(TODAY, 'ab');
+  await using own = await startCluster(TODAY, 'ab');
   await using app = await observed([own.node('a').address]);
   await own.kill();
-  await using _ = await FixedCluster.start(TODAY, 'b', [own.node('b').address]);
+  await using _ = await startCluster(TODAY, 'b', [own.node('b').address]);
   await sleep(PATIENCE_MS);
 
   expect(await app.client.health({ deadlineMs: 200 })).toMatchObject({ ok: false });
@@ -116,8 +122,8 @@ test('another cluster is not adopted at an address that is no seed', async () =>
 });
 
 test('seeds that lead to two clusters give a client of one of them', async () => {
-  await using one = await FixedCluster.start(TODAY, 'a');
-  await using other = await FixedCluster.start(TODAY, 'b');
+  await using one = await startCluster(TODAY, 'a');
+  await using other = await startCluster(TODAY, 'b');
   await using app = await observed([...one.seeds, ...other.seeds]);
   const { members } = await app.client.topology();
   await app.client.set('key', 'value');
@@ -131,9 +137,10 @@ test.for(RELEASES)(
   'nodes of $name and of today are one cluster, whichever is the seed',
 
   async (release) => {
-    await using cluster = await FixedCluster.start(release, 'ab');
+    await using cluster = await startCluster(release, 'ab');
     await using before = await observed(cluster.seeds);
-    await cluster.startNode('b', undefined, TODAY);
+    await cluster.node('b').kill();
+    await cluster.startNode('b', { main: TODAY.main });
     await isHealthy(before.client);
 
     for (const seeds of [cluster.seeds.slice(0, 1), cluster.seeds.slice(1), cluster.seeds]) {

@@ -10,6 +10,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { scratch } from '../../rig/folders.js';
 import { ROOT } from '../../rig/paths.js';
+import { freePorts } from '../../rig/ports.js';
 
 const INSTALL_TIMEOUT_MS = 900_000;
 const README = ['README.md', 'docs/start/install.md'].map((page) => readFileSync(join(ROOT, page), 'utf8')).join('\n');
@@ -115,7 +116,8 @@ describe('a project that installed from a git URL', () => {
   it('runs henge dev, and sets and gets with the command and with the client', async () => {
     const [dev = '', ...uses] = printedUnder('Start')[1]?.replace(/ *#.*/g, '').split('\n') ?? [];
     // Other ports than the usual ones, on which a developer may have a cluster.
-    await using nodes = await startNodes(project, `${dev} --base-port 21411 --base-http-port 21480`);
+    const ports = `--base-port ${await freePorts(3)} --base-http-port ${await freePorts(3)}`;
+    await using nodes = await startNodes(project, `${dev} ${ports}`);
     expect(await shell(project, [`export HENGE_SEEDS=${nodes.address}`, ...uses].join('\n'))).toBe('stored\nhello');
     expect(await setAndGet(project, nodes.address)).toBe('value\n');
   });

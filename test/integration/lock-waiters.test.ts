@@ -19,7 +19,7 @@ beforeAll(async () => {
   const folder = scratch();
   const users = `${folder.path}/users.json`;
   writeUsers(users, { app: userWith(password, { roles: ['read', 'write'], prefixes: ['app:'] }) });
-  cluster = await TestCluster.start('ab', `--users=${users}`, '--memory=64mb');
+  cluster = await TestCluster.start('ab', `--users=${users}`, '--memory=64mb', '--workers=2');
   return async () => {
     await cluster[Symbol.asyncDispose]();
     folder[Symbol.dispose]();

@@ -31,7 +31,7 @@ describe('on a single default node', () => {
   let node: TestDaemon;
   beforeAll(async () => {
     const folder = scratch();
-    node = await TestDaemon.start(folder.path, '--memory=32mb');
+    node = await TestDaemon.start(folder.path, '--memory=32mb', '--workers=2');
     return async () => {
       await node[Symbol.asyncDispose]();
       folder[Symbol.dispose]();

@@ -3,16 +3,15 @@ import { beforeAll, expect, test, vi } from 'vitest';
 import { henge } from '../../rig/command.js';
 import { freeAddress } from '../../rig/ports.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
-import { FixedCluster } from '../support/fixed-cluster.js';
+import { TestCluster } from '../support/cluster.js';
 import { clientOutside, proxyTo } from '../support/outside.js';
-import { TODAY } from '../support/releases/builds.js';
 
 const ENTRIES = Array.from({ length: 60 }, (_, index) => [`k${index}`, index] as const);
 const SOON = { timeout: 30_000, interval: 50 };
 
-let cluster: FixedCluster;
+let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await FixedCluster.start(TODAY, 'abc');
+  cluster = await TestCluster.start('abc', '--lease-ttl=2s');
   return () => cluster[Symbol.asyncDispose]();
 });
 

@@ -70,40 +70,40 @@ test('an arena that does not fit is refused with a size that does', SLOW, async 
   await using box = container(context);
   const arena = `--arena=${box.memory}/arena`;
   for (const words of [[], [arena]]) {
-    await using node = box.launch('--memory=240mb', ...words);
+    await using node = await box.launch('--memory=240mb', ...words);
     expect(await node.ended).toBe(2);
   }
   const size = /do not fit: .* --memory (\d+mb) fits/.exec(box.errors())?.[1];
 
   // A start that was killed while it allocated leaves zeros.
   box.run('fallocate', '--length=200M', `${box.memory}/arena`);
-  await serve(box.launch(`--memory=${size}`, arena));
+  await serve(await box.launch(`--memory=${size}`, arena));
 });
 
 test('an arena in memory restarts and shrinks with its items, or says what it needs', SLOW, async (context) => {
   await using box = container(context);
   const start = (size: string) => box.launch(`--memory=${size}`, `--arena=${box.memory}/arena`);
   const isKept = async (client: Henge) => expect(await client.get('key')).toBe('value');
-  await serve(start('160mb'), (client) => client.set('key', 'value'));
-  await serve(start('128mb'), async (client) => {
+  await serve(await start('160mb'), (client) => client.set('key', 'value'));
+  await serve(await start('128mb'), async (client) => {
     await isKept(client);
     for (let i = 0; i < 200; i++) await client.set(`large-${i}`, Buffer.alloc(500_000, 'x'));
   });
 
-  await using refused = start('152mb');
+  await using refused = await start('152mb');
   expect(await refused.ended).toBe(1);
   expect((await refused.event('fatal')).msg).toMatch(/both files do not fit.*--memory 134217728/);
-  await serve(start('128mb'), isKept);
+  await serve(await start('128mb'), isKept);
 });
 
 test('page cache and an arena on a disk leave memory free, and a shortage may pass', SLOW, async (context) => {
   await using box = container(context);
   box.run('dd', 'if=/dev/zero', `of=${box.disk}/cached`, 'bs=1M', 'count=160', 'conv=fsync');
-  await serve(box.launch('--memory=128mb'));
+  await serve(await box.launch('--memory=128mb'));
 
   box.run('fallocate', '--length=140M', `${box.memory}/other`);
-  await using node = box.launch('--memory=128mb');
+  await using node = await box.launch('--memory=128mb');
   expect(await node.ended).toBe(1);
   expect((await node.event('fatal')).msg).toMatch(/while other processes or files use memory/);
-  await serve(box.launch('--memory=240mb', `--arena=${box.disk}/arena`));
+  await serve(await box.launch('--memory=240mb', `--arena=${box.disk}/arena`));
 });

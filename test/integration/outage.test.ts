@@ -1,6 +1,5 @@
 /** An app goes on while its whole cache is dead, and uses it again when the nodes return. The processes are real. */
 import { expect, test } from 'vitest';
-import { freePort } from '../../rig/ports.js';
 import { Henge, HengeError } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
 
@@ -14,14 +13,11 @@ const outcomeOf = (call: Promise<unknown>): Promise<unknown> =>
 test('calls fail and values load without delay while all nodes are dead, and the cache is used again after', {
   timeout: 120_000,
 }, async () => {
-  const places = Object.fromEntries(
-    await Promise.all(NAMES.map(async (name) => [name, { words: [`--listen=127.0.0.1:${await freePort()}`] }])),
-  );
-  await using cluster = await TestCluster.startIn(places, NAMES.join(''), '--rf=2', '--workers=1');
+  await using cluster = await TestCluster.start(NAMES.join(''), '--rf=2', '--workers=1');
   await using client = new Henge({ seeds: [...cluster.seeds] });
   await client.set('key', 'value');
 
-  for (const name of NAMES) cluster.node(name).killAll();
+  await cluster.kill();
   while ((await outcomeOf(client.get('key'))) !== 'UNREACHABLE');
   const patient = client.set('patient', 'value', { deadlineMs: 100_000 });
   for (let call = 0; call < CALLS; call++) {
@@ -29,7 +25,7 @@ test('calls fail and values load without delay while all nodes are dead, and the
     expect(await client.getOrSet(`key-${call}`, () => call)).toBe(call);
   }
 
-  await Promise.all(NAMES.map((name) => cluster.startNode(name)));
+  await Promise.all(NAMES.map((name) => cluster.node(name).start()));
   await patient;
   expect(await client.get('patient')).toBe('value');
 });

@@ -14,7 +14,7 @@ const BATCH = 256;
 
 test('a node accepts ten times its memory in writes, returns only right values, and uses no more memory', async () => {
   using folder = scratch();
-  await using daemon = await TestDaemon.start(folder.path, `--memory=${MEMORY_BYTES}`);
+  await using daemon = await TestDaemon.start(folder.path, `--memory=${MEMORY_BYTES}`, '--workers=2');
   await using client = await Henge.connect({ seeds: daemon.address, deadlineMs: 10_000 });
   const random = seeded(20_240_607);
   const source = Buffer.from(Array.from({ length: 64 * 1024 }, () => Math.floor(random() * 256)));

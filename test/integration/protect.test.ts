@@ -97,7 +97,7 @@ test('locks outlive a full share, of which plan, status and the metrics warn', {
 
   expect(await cluster.command(TODAY, 'status')).toMatchObject(says(0, /of a .* would overflow if [bc] died/));
   expect(await cluster.command(TODAY, 'plan', '--remove=c')).toMatchObject(says(0, /share of a would overflow \(/));
-  const metrics = await (await fetch(`http://${cluster.node('a').http}/metrics`)).text();
+  const metrics = await (await fetch(`${cluster.node('a').http}/metrics`)).text();
   const forecast = Number(/^henge_protected_after_node_loss_bytes\S* (\d+)/m.exec(metrics)?.[1]);
 
   expect(await cluster.command(TODAY, 'drain', 'c')).toMatchObject({ status: 0 });

@@ -59,7 +59,7 @@ let henge: Henge;
 let other: Henge;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start('a');
+  cluster = await TestCluster.start('a', '--workers=2');
   henge = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 20_000 });
   other = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 20_000, near: true });
 });

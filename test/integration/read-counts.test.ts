@@ -16,7 +16,7 @@ const connect = (options?: ConnectOptions) =>
 const times = (length: number, call: () => Promise<unknown>) => Promise.all(Array.from({ length }, call));
 
 beforeAll(async () => {
-  daemon = await TestDaemon.startBehind([], folder.path, '--rf=1');
+  daemon = await TestDaemon.startBehind([], folder.path, '--rf=1', '--workers=2');
   cache = await connect({ largeValues: true });
 });
 

@@ -39,7 +39,7 @@ test('two nodes join and one leaves under load: no request fails, nothing is los
   tags: ['smoke'],
   timeout: TIMEOUT_MS,
 }, async () => {
-  await using cluster = await TestCluster.start('ab', '--rf=2', '--workers=1');
+  await using cluster = await TestCluster.start('ab', '--rf=2', '--workers=2');
   await using client = await connected(cluster);
   await client.setMany(OLD);
   const load = new SteadyLoad(client, KEYS, 'quorum');

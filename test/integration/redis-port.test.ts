@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { withoutHenge } from '../../rig/daemon.js';
 import { scratch } from '../../rig/folders.js';
 import { MAIN } from '../../rig/paths.js';
-import { freePort } from '../../rig/ports.js';
+import { freeAddress, freePort } from '../../rig/ports.js';
 import { whereIs } from '../../src/cli/report.js';
 import { Henge } from '../../src/client/index.js';
 import { type User, userWith, writeUsers } from '../../src/daemon/index.js';
@@ -213,7 +213,7 @@ test('clients of both ports count for --max-connections, and forwarding nodes do
 
 test('the workers of a node share the port, also after their daemon was killed, and count together', async () => {
   using folder = scratch();
-  await using node = await TestDaemon.start(folder.path, '--workers=2', REDIS);
+  await using node = await TestDaemon.start(folder.path, '--workers=2', `--redis=${await freeAddress()}`);
   expect(node.log).toContainEqual(expect.objectContaining({ transport: 'redis', address: node.redis }));
   // The kernel gives all of them to one worker once in 2^31 runs.
   const clients = Array.from({ length: 32 }, () => open(node.redisUrl));
@@ -235,7 +235,7 @@ test('the workers of a node share the port, also after their daemon was killed, 
 
   node.signal('SIGKILL');
   await node.ended;
-  await using next = await TestDaemon.start(folder.path, '--workers=1', `--redis=${node.redis}`);
+  await using next = await TestDaemon.start(folder.path, `--listen=${node.address}`, `--redis=${node.redis}`);
   await next.event('orphans-ended');
   using redis = open(node.redisUrl);
   expect(await redis.get('count')).toBe('32');
@@ -292,7 +292,7 @@ describe('a port that another process has', () => {
 
   test('stops henge serve, which names the option', async () => {
     using folder = scratch();
-    await using node = TestDaemon.launch([], folder.path, `--redis=127.0.0.1:${port()}`);
+    await using node = await TestDaemon.launch([], folder.path, `--redis=127.0.0.1:${port()}`);
     expect((await node.event('fatal')).msg).toContain(
       'another process uses this port; choose another one with --redis',
     );

@@ -56,6 +56,7 @@ beforeAll(async () => {
     `--users=${file}`,
     '--redis=127.0.0.1:0',
     '--max-value=64kb',
+    '--workers=2',
     '--lease-ttl=1m',
   );
   await cluster.isInSync(`admin:${SECRET}`);

@@ -270,7 +270,12 @@ describe.skipIf(!isEtcdInstalled)('a registry in an etcd of three members', () =
     using folder = scratch();
     const secret = join(folder.path, 'secret');
     await writeFile(secret, 'a secret of the whole cluster');
-    await using daemon = TestDaemon.launch([], folder.path, `--registry=etcd:${etcd.url}`, `--secret-file=${secret}`);
+    await using daemon = await TestDaemon.launch(
+      [],
+      folder.path,
+      `--registry=etcd:${etcd.url}`,
+      `--secret-file=${secret}`,
+    );
     await expect(daemon.event('registry-failed')).resolves.toMatchObject({ level: 'warn' });
     await etcd.restart();
     await daemon.ready();
@@ -281,7 +286,12 @@ describe.skipIf(!isEtcdInstalled)('a registry in an etcd of three members', () =
     using folder = scratch();
     const secret = join(folder.path, 'secret');
     await writeFile(secret, SECRET);
-    await using daemon = TestDaemon.launch([], folder.path, `--registry=etcd:${etcd.url}`, `--secret-file=${secret}`);
+    await using daemon = await TestDaemon.launch(
+      [],
+      folder.path,
+      `--registry=etcd:${etcd.url}`,
+      `--secret-file=${secret}`,
+    );
     await daemon.event('arena');
     await etcd.pause();
     await daemon.event('registry-failed');

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { henge } from '../../rig/command.js';
 import { Etcd } from '../../rig/etcd.js';
 import { MAIN } from '../../rig/paths.js';
+import { freeAddress } from '../../rig/ports.js';
 import { openRegistry } from '../../src/daemon/registry/index.js';
 import { TestAuthority } from '../support/certificates.js';
 import { isEtcdInstalled } from '../support/etcd.js';
@@ -12,13 +13,11 @@ import { chartRules, hasKubernetes, TestKubernetes } from '../support/kubernetes
 import { KEYS, RestartableNodes } from '../support/restartable.js';
 
 const LONG = { timeout: 120_000 };
-/** A move is refused while a member's port is open. On 127.0.0.1, another test's server may get that port. */
-const HOST = '127.0.77.1';
 const move = (...words: readonly string[]) => henge(['registry', 'move', ...words]);
 const failure = (text: string) => ({ status: expect.toBeOneOf([1, 2]), stderr: expect.stringContaining(text) });
 
 test.runIf(isEtcdInstalled)('a cluster moves from its folder to etcd and back with all items', LONG, async () => {
-  await using nodes = new RestartableNodes('abc', HOST);
+  await using nodes = new RestartableNodes();
   const authority = new TestAuthority(nodes.path(''));
   const files = authority.issue('etcd');
   await using etcd = await Etcd.start(1, '127.0.0.1', { ...files, authority: authority.file });
@@ -40,7 +39,9 @@ test.runIf(isEtcdInstalled)('a cluster moves from its folder to etcd and back wi
   expect(JSON.stringify(await registry.list(''))).not.toContain(readFileSync(secret, 'utf8').trim());
   registry.close();
   expect(await nodes.refused('a', `--registry=${folder}`)).toMatchObject(failure(`--registry ${there[1]}`));
-  await nodes.start('ab', `--registry=${plain}`, `--secret-file=${secret}`, '--listen=127.0.77.2:0');
+  const moved = [`--registry=${plain}`, `--secret-file=${secret}`];
+  await nodes.launch('a', ...moved, `--listen=${await freeAddress('127.0.0.2')}`);
+  await nodes.start('b', ...moved, `--listen=${await freeAddress('127.0.0.2')}`);
   expect(await nodes.values()).toEqual(KEYS);
 
   await nodes.stop('ab');
@@ -54,7 +55,7 @@ test.runIf(hasKubernetes)(
   { timeout: 240_000 },
   async () => {
     await using kubernetes = await TestKubernetes.start();
-    await using nodes = new RestartableNodes('abc', HOST);
+    await using nodes = new RestartableNodes();
     const account = await kubernetes.account('moved', chartRules());
     const [old, next, secret] = [`dir:${nodes.path('old')}`, `dir:${nodes.path('next')}`, nodes.path('secret')];
     const inPod = (...words: string[]) => henge(['registry', 'move', ...words, `--secret-file=${secret}`], account);
@@ -85,7 +86,7 @@ test('a node that starts with another registry sets its arena aside, and a later
   ...LONG,
   tags: ['smoke'],
 }, async () => {
-  await using nodes = new RestartableNodes('abc', HOST);
+  await using nodes = new RestartableNodes();
   const [old, next] = [`dir:${nodes.path('old')}`, `dir:${nodes.path('next')}`];
   await nodes.start('a', `--registry=${old}`);
   await nodes.fill();
@@ -108,7 +109,7 @@ test('a node that starts with another registry sets its arena aside, and a later
 });
 
 test('a node that runs without a lease blocks the move, and ends if it is overruled', LONG, async () => {
-  await using nodes = new RestartableNodes('abc', HOST);
+  await using nodes = new RestartableNodes();
   const [old, next] = [`dir:${nodes.path('old')}`, `dir:${nodes.path('next')}`];
   await nodes.start('a', `--registry=${old}`, '--lease-ttl=1s');
   await nodes.fill();
@@ -134,7 +135,7 @@ test.for(['ddd0d02', '82fccb06', '3d0c1fd8', '1d6234fb'])(
     const { FIRST_RELEASE, RELEASES } = await import('../support/releases/builds.js');
     const main = [FIRST_RELEASE, ...RELEASES].find((build) => build?.name === name)?.main;
     if (main === undefined) return skip(`release ${name} is not in the git history`);
-    await using nodes = new RestartableNodes('abc', HOST);
+    await using nodes = new RestartableNodes();
     const [old, next, secret] = [`dir:${nodes.path('old')}`, `dir:${nodes.path('next')}`, nodes.path('secret')];
     const run = (...words: string[]) => henge([...words, `--seeds=${nodes.node('a').address}`], {}, '', nodes.main);
     nodes.main = main;
@@ -156,7 +157,7 @@ test.for(['ddd0d02', '82fccb06', '3d0c1fd8', '1d6234fb'])(
 );
 
 test('an arena that is newer than a restored registry is set aside', LONG, async () => {
-  await using nodes = new RestartableNodes('abc', HOST);
+  await using nodes = new RestartableNodes();
   const [current, backup] = [nodes.path('current'), nodes.path('backup')];
   await nodes.start('a', `--registry=dir:${current}`, '--rf=1');
   await nodes.fill();

@@ -28,7 +28,7 @@ test.for(OLD)('the upgrade page tells $name from the other builds of 0.1.0', SLO
   await using cluster = await MixedCluster.start(release, 'a', { hasUsers: false });
   expect((await cluster.command(release, '--version')).stdout).toBe('0.1.0\n');
   const { stdout: help } = await cluster.command(release, '--help');
-  const metrics = await (await fetch(`http://${cluster.node('a').http}/metrics`)).text();
+  const metrics = await (await fetch(`${cluster.node('a').http}/metrics`)).text();
   const seen = [
     ...['invalidate', 'doctor'].filter((command) => help.includes(`\n  ${command} `)).slice(0, 1),
     ...['henge_redis_connections', 'henge_frames_total'].filter((metric) => metrics.includes(`\n${metric}`)),

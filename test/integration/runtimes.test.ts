@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { connect, createServer } from 'node:tls';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { Cluster } from '../../rig/cluster.js';
 import { scratch } from '../../rig/folders.js';
-import { Node } from '../../rig/node.js';
 import { ROOT } from '../../rig/paths.js';
 import { freePort } from '../../rig/ports.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
@@ -113,24 +113,12 @@ const OLD = RUNTIMES.includes('deno') ? RELEASES.filter(({ name }) => name === '
 
 test.for(OLD)('an app in Deno is told why a node of $name cannot take its password over TLS', async (release) => {
   const { cert, key } = authority.issue('old');
-  const home = scratch();
-  const words = [...authority.wordsFor({ cert, key }), `--users=${usersFile}`, `--registry=dir:${home.path}/registry`];
-  const address = `127.0.0.1:${await freePort()}`;
-  const node = new Node({
-    name: 'a',
-    address,
-    http: `127.0.0.1:${await freePort()}`,
-    words: [...words, '--workers=1', '--memory=32mb'],
+  const words = [...authority.wordsFor({ cert, key }), `--users=${usersFile}`];
+  await using cluster = new Cluster({ main: release.main, words });
+  const { address } = await cluster.startNode('a');
+  const result = await appIn('deno', { seeds: address, tls, ...user, connectDeadlineMs: 1_000 });
+  expect(result).toMatchObject({
+    code: 'PROTOCOL',
+    message: expect.stringMatching(/channel binding.*upgrade the node/),
   });
-  try {
-    await node.start(release.main);
-    const result = await appIn('deno', { seeds: address, tls, ...user, connectDeadlineMs: 1_000 });
-    expect(result).toMatchObject({
-      code: 'PROTOCOL',
-      message: expect.stringMatching(/channel binding.*upgrade the node/),
-    });
-  } finally {
-    await node.kill();
-    home[Symbol.dispose]();
-  }
 });

@@ -13,7 +13,7 @@ test('a node whose terminal was closed stops in good order', { timeout: TIMEOUT_
   const status = `${folder.path}/status`;
   // `script` gives the node a terminal, and takes it away when it is killed.
   const inTerminal = `exec script --quiet --command "trap : HUP; $*; echo \\$? >${status}" /dev/null >/dev/null`;
-  const node = TestDaemon.launch(['sh', '-c', inTerminal, 'sh'], folder.path);
+  const node = await TestDaemon.launch(['sh', '-c', inTerminal, 'sh'], folder.path, '--workers=2');
   await new Promise((resolve) => node.child.once('message', resolve));
   node.killAll();
   await node.ended;
@@ -24,7 +24,11 @@ test('a node whose terminal was closed stops in good order', { timeout: TIMEOUT_
 
 test('a node whose log goes to a socket that nobody reads stops in good order', { timeout: TIMEOUT_MS }, async () => {
   using folder = scratch();
-  await using node = TestDaemon.launch(['sh', '-c', 'timeout 1 cat /dev/zero; exec "$@"', 'sh'], folder.path);
+  await using node = await TestDaemon.launch(
+    ['sh', '-c', 'timeout 1 cat /dev/zero; exec "$@"', 'sh'],
+    folder.path,
+    '--workers=2',
+  );
   node.child.stdout?.pause();
   await Promise.race([once(node.child, 'message'), node.ended]);
   node.signal('SIGTERM');
@@ -35,7 +39,7 @@ test('a node that is told to stop while it waits for its registry does so', { ti
   using folder = scratch();
   const secret = `${folder.path}/secret`;
   writeFileSync(secret, 'the secret of this cluster');
-  await using node = TestDaemon.launch(
+  await using node = await TestDaemon.launch(
     [],
     folder.path,
     '--registry=etcd:http://127.0.0.1:1',
@@ -51,12 +55,12 @@ test('a node that is told to stop while it starts leaves its memory in order', {
   using folder = scratch();
   const arena = `--arena=${folder.path}/arena`;
   {
-    await using node = await TestDaemon.start(folder.path, arena);
+    await using node = await TestDaemon.start(folder.path, arena, '--workers=2');
     node.signal('SIGTERM');
     await node.ended;
   }
   for (let round = 0; round < 2; round++) {
-    await using node = TestDaemon.launch([], folder.path, arena);
+    await using node = await TestDaemon.launch([], folder.path, arena, '--workers=2');
     expect(await node.event('arena')).toMatchObject({ origin: 'warm' });
     node.signal('SIGTERM');
     expect(await node.ended).toBe(0);

@@ -65,6 +65,6 @@ test.for(PLAIN_RELEASES)("today's client uses tags on nodes of $name, whose HTTP
   expect(await reader.getMany(['dead', 'stale', 'kept'])).toEqual([undefined, undefined, 3]);
   expect(await reader.has('first')).toBe(false);
   expect(await reader.getEntry('stale', { stale: true })).toMatchObject({ value: 2, isStale: true });
-  const response = await fetch(`http://${cluster.node('a').http}/v1/cache/dead`);
+  const response = await fetch(`${cluster.node('a').http}/v1/cache/dead`);
   expect([response.status, await response.text()]).toEqual([500, expect.stringContaining('CORRUPT_VALUE')]);
 });

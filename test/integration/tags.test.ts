@@ -26,7 +26,7 @@ let daemon: TestDaemon;
 let spaces = 0;
 
 beforeAll(async () => {
-  daemon = await TestDaemon.start(folder.path);
+  daemon = await TestDaemon.start(folder.path, '--workers=2');
 });
 
 afterAll(async () => {

@@ -161,7 +161,7 @@ test('with --tls-client-auth only clients with a certificate of the authority ar
   const authority = new TestAuthority(folder.path);
   const stranger = new TestAuthority(folder.path, 'stranger');
   const words = [...authority.wordsFor(authority.issue('a')), '--tls-client-auth'];
-  await using node = await TestDaemon.start(folder.path, ...words);
+  await using node = await TestDaemon.start(folder.path, '--workers=2', ...words);
   const ca = readFileSync(authority.file);
   const as = (files: Files): TlsOptions => ({ ca, ...pemOf(files) });
   await using client = await connectTo(node.address, as(authority.issue('app', { purpose: 'client' })));

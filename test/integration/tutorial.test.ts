@@ -8,9 +8,9 @@ import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { expect, test } from 'vitest';
-import { freePorts } from '../../demo/cluster.js';
 import { scratch } from '../../rig/folders.js';
 import { ROOT } from '../../rig/paths.js';
+import { freePorts } from '../../rig/ports.js';
 
 /** Long enough for the install to build what is out of date. */
 const TIMEOUT_MS = 300_000;
@@ -72,7 +72,7 @@ function patternOf(shown: string): RegExp {
 }
 
 test('the tutorial works word by word, and prints what it shows', { timeout: TIMEOUT_MS }, async () => {
-  const [data, http] = [await freePorts(22_411), await freePorts(23_480)];
+  const [data, http] = [await freePorts(10), await freePorts(10)];
   const page = readFileSync(join(ROOT, 'docs/start/tutorial.md'), 'utf8')
     .replace(/:(741\d)/g, (_, port) => `:${data + Number(port) - 7411}`)
     .replace(/:(748\d)/g, (_, port) => `:${http + Number(port) - 7480}`)

@@ -11,7 +11,7 @@ const PATIENT = { timeout: 300_000 };
 
 async function start(names: string, memory: string, size: { items: number; scale?: number }) {
   const words = [`--rf=${Math.min(2, names.length)}`, `--memory=${memory}`, '--redis=127.0.0.1:0'];
-  const cluster = await TestCluster.start(names, ...words, '--lease-ttl=10s');
+  const cluster = await TestCluster.start(names, '--workers=2', ...words, '--lease-ttl=10s');
   onTestFinished(() => cluster[Symbol.asyncDispose]());
   await cluster.isInSync();
   const cache = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 30_000 });

@@ -38,7 +38,13 @@ describe('a node with users', () => {
       seven: userWith('secret', { roles: ['read'], prefixes: ['tenant:7:'] }),
       writer: userWith('secret', { roles: ['write'], prefixes: [''] }),
     });
-    node = await TestDaemon.start(folder.path, '--memory=64mb', '--redis=127.0.0.1:0', `--users=${folder.path}/users`);
+    node = await TestDaemon.start(
+      folder.path,
+      '--memory=64mb',
+      '--redis=127.0.0.1:0',
+      `--users=${folder.path}/users`,
+      '--workers=2',
+    );
     const login = { user: 'root', password: 'secret' };
     await using cache = await Henge.connect({ seeds: node.address, ...login, largeValues: true, deadlineMs: 30_000 });
     for (const value of 'ab')

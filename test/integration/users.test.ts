@@ -40,7 +40,7 @@ test('only users with their password are served, and each does what its roles an
     narrow: user("narrow's", { prefixes: ['mine:', 'ours:'] }),
     boss: user("boss's", { roles: ['admin'] }),
   });
-  await using node = await TestDaemon.start(folder.path, `--users=${file}`);
+  await using node = await TestDaemon.start(folder.path, `--users=${file}`, '--workers=2');
   const { address } = node;
   await using app = await as(address, 'app');
   await app.set('key', 'value');
@@ -92,7 +92,7 @@ test('a change of the file takes effect at once, and an unreadable file changes 
   const file = `${folder.path}/users.json`;
   const users = { app: user("app's"), other: user("other's") };
   writeUsers(file, users);
-  await using node = await TestDaemon.start(folder.path, `--users=${file}`);
+  await using node = await TestDaemon.start(folder.path, `--users=${file}`, '--workers=2');
   await using app = await as(node.address, 'app');
   await using other = await as(node.address, 'other');
   const downs: string[] = [];

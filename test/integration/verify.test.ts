@@ -67,7 +67,7 @@ test('a cluster without faults passes, and has no more keys than before', {
 });
 
 test('uneven data passes too, and is removed', { timeout: TIMEOUT_MS }, async () => {
-  await using cluster = await TestCluster.start('ab', '--rf=2');
+  await using cluster = await TestCluster.start('ab', '--rf=2', '--workers=2');
   const henge = commandFor(cluster.seeds.join(','));
   const { outcome } = await begin(cluster, '--uneven', '--duration=3s', '--allow=slow');
   expect((await henge('scan', 'henge-verify:')).stdout).toMatch(/:\{one\}:\d+$/m);

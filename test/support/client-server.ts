@@ -5,6 +5,7 @@
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
+import { freePorts } from '../../rig/ports.js';
 import { isWrite } from '../../src/client/calls/call.js';
 import { type Item, MemoryNode, type Reply } from '../../src/client/testing/memory-node.js';
 import { HengeError } from '../../src/index.js';
@@ -24,11 +25,8 @@ import { withTables } from './tables.js';
 /** The reaction to a request: serve it, ignore it, reset the connection, serve it later, or send another answer. */
 export type Interception = 'serve' | 'ignore' | 'reset' | { readonly delayMs: number } | Reply | Buffer;
 
-/**
- * The first of ten ports for this process's servers, so that test files can run at the same time. The ports are below
- * those that the kernel gives to connections, so a port stays free while its server is down.
- */
-export const PORT = 17_100 + (process.pid % 1_500) * 10;
+/** The first of ten reserved ports for this process's servers. */
+export const PORT = await freePorts(10);
 
 /** Requests that an entry answers itself. */
 const NOT_FORWARDED: readonly number[] = [Opcode.TOPOLOGY, Opcode.SUBSCRIBE, Opcode.OPERATE, Opcode.WATCH];

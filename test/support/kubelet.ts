@@ -24,8 +24,8 @@ export class RunningPod extends Daemon {
     private readonly spec: ReturnType<typeof podOf>,
     readonly variables: Readonly<Record<string, string>>,
   ) {
-    // The shell ignores the further arguments that Daemon adds.
-    super([], ['env', ...Object.entries(variables).map(([name, value]) => `${name}=${value}`), ...spec.command]);
+    super();
+    this.spawn(spec.command, variables);
   }
 
   /** Starts a pod of a StatefulSet, by default from its current template. Does not wait until it is ready. */
@@ -72,7 +72,7 @@ export class RunningPod extends Daemon {
   }
 
   /** Runs the preStop hook, and then ends the node gracefully. Resolves to the hook's output. */
-  async stop(): Promise<string> {
+  override async stop(): Promise<string> {
     const output = await this.exec(...this.spec.lifecycle.preStop.exec.command);
     this.signal('SIGTERM');
     await this.ended;

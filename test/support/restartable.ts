@@ -1,18 +1,15 @@
 /** Nodes in one folder that are stopped, and started again with other arguments or another build. */
-import { join } from 'node:path';
-import { expect, vi } from 'vitest';
+import { expect } from 'vitest';
+import { Cluster } from '../../rig/cluster.js';
 import { type Finished, henge } from '../../rig/command.js';
-import { Daemon } from '../../rig/daemon.js';
-import { scratch } from '../../rig/folders.js';
+import { type Node, type NodeOptions, SMALL } from '../../rig/node.js';
 import { MAIN } from '../../rig/paths.js';
 import { type ConnectOptions, Henge } from '../../src/client/index.js';
 
-const USUAL = ['--http=127.0.0.1:0', '--memory=32mb', '--workers=1'];
 export const KEYS = Array.from({ length: 200 }, (_, index) => `key-${index}`);
 
 export class RestartableNodes implements AsyncDisposable {
-  readonly #folder = scratch();
-  readonly #nodes = new Map<string, Daemon>();
+  readonly #cluster = new Cluster({ isBare: true, words: SMALL });
   /** The `henge` command of nodes that start from here on. */
   main = MAIN;
   /** Further variables of nodes that start from here on. */
@@ -20,48 +17,38 @@ export class RestartableNodes implements AsyncDisposable {
   clientOptions: ConnectOptions = {};
 
   /** The nodes named in `withArena` have one. */
-  constructor(
-    private readonly withArena = 'abc',
-    private readonly host = '127.0.0.1',
-  ) {}
+  constructor(private readonly withArena = 'abc') {}
 
   path(name: string): string {
-    return join(this.#folder.path, name);
+    return this.#cluster.path(name);
   }
 
-  node(name: string): Daemon {
-    return this.#nodes.get(name) as Daemon;
+  node(name: string): Node {
+    return this.#cluster.node(name);
   }
 
-  #wordsOf(name: string, words: readonly string[]): readonly string[] {
-    const arena = this.withArena.includes(name) ? [`--arena=${this.path(`${name}.arena`)}`] : [];
-    return [`--name=${name}`, `--listen=${this.host}:0`, ...USUAL, ...arena, ...words];
+  #optionsOf(name: string, words: readonly string[]): NodeOptions {
+    const arena = this.withArena.includes(name) ? [`--arena=${this.#cluster.arenaOf(name)}`] : [];
+    return { main: this.main, environment: this.environment, words: [...arena, ...words] };
   }
 
   /** Starts a node, and waits until it is ready. */
   async launch(name: string, ...words: readonly string[]): Promise<void> {
-    const variables = Object.entries(this.environment).map((entry) => entry.join('='));
-    const node = new Daemon(this.#wordsOf(name, words), ['env', ...variables], this.main);
-    this.#nodes.set(name, node);
-    await node.ready();
+    await this.#cluster.startNode(name, this.#optionsOf(name, words));
   }
 
-  /** Starts a node for each letter, one after the other, and waits until all members are `in`. */
+  /** Starts a node for each letter, one after the other, and waits until the cluster has settled. */
   async start(names: string, ...words: readonly string[]): Promise<void> {
     for (const name of names) await this.launch(name, ...words);
     await using client = await this.connect();
-    await vi.waitFor(
-      async () => {
-        const { members, next } = await client.topology();
-        expect([next, members.map(({ state }) => state)]).toEqual([undefined, [...this.#nodes].map(() => 'in')]);
-      },
-      { timeout: 60_000, interval: 100 },
-    );
+    await this.#cluster.settles(client);
   }
 
   /** Runs a node that is expected not to start. */
-  refused(name: string, ...words: readonly string[]): Promise<Finished> {
-    return henge(['serve', ...this.#wordsOf(name, words)], this.environment, '', this.main);
+  async refused(name: string, ...words: readonly string[]): Promise<Finished> {
+    const node = await this.#cluster.add(name, this.#optionsOf(name, words));
+    node.isGone = true;
+    return henge(['serve', ...node.words], this.environment, '', this.main);
   }
 
   async stop(names: string): Promise<void> {
@@ -78,7 +65,7 @@ export class RestartableNodes implements AsyncDisposable {
   }
 
   connect(): Promise<Henge> {
-    const seeds = [...this.#nodes.values()].filter(({ isRunning }) => isRunning).map(({ address }) => address);
+    const seeds = this.#cluster.running.map(({ address }) => address);
     return Henge.connect({ seeds, deadlineMs: 15_000, ...this.clientOptions });
   }
 
@@ -87,7 +74,7 @@ export class RestartableNodes implements AsyncDisposable {
     await using client = await this.connect();
     await client.setMany(
       KEYS.map((key) => [key, key] as const),
-      { ack: this.#nodes.size > 1 ? 'all' : 'one' },
+      { ack: this.#cluster.members.length > 1 ? 'all' : 'one' },
     );
   }
 
@@ -101,8 +88,7 @@ export class RestartableNodes implements AsyncDisposable {
     return this.node(name).log.find((line) => line.event === event);
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([...this.#nodes.values()].map((node) => node[Symbol.asyncDispose]()));
-    this.#folder[Symbol.dispose]();
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#cluster[Symbol.asyncDispose]();
   }
 }

@@ -8,7 +8,6 @@ import type { Contender } from '../../../src/bench/report/index.js';
 import { Henge } from '../../../src/index.js';
 import type { Context } from '../../suite.js';
 import { BenchCluster } from '../../targets/cluster.js';
-import { wholeAgain } from '../../targets/copies.js';
 import { RedisCluster } from '../../targets/redis-cluster.js';
 import { CLIENTS, type ClientName, clientsOf } from './clients.js';
 import { serverPrefix } from './conditions.js';
@@ -136,9 +135,8 @@ async function startHenge(context: Context, { shape, tuning }: Order): Promise<S
     words: [`--max-value=${valueBytesMax}`, ...(tuning.henge ?? [])],
   });
   const client = await Henge.connect({ seeds: [...henge.seeds] });
-  const wholeAtMs = await wholeAgain(client, henge.nodes, copies).finally(() => client.close());
-  if (!Number.isFinite(wholeAtMs)) throw new Error(`Henge's slots did not get their ${copies} copies`);
-  const roots = () => henge.nodes.filter(({ isRunning }) => isRunning).map(({ pid }) => pid);
+  await henge.settles(client).finally(() => client.close());
+  const roots = () => henge.running.map(({ pid }) => pid);
   return { henge, seeds: henge.seeds, roots, stop: () => henge.stop() };
 }
 

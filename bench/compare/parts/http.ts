@@ -66,7 +66,7 @@ export const httpPart: Part = {
 
 async function startHenge(context: CompareContext, program: Program): Promise<Entrant<Round>> {
   const servers = await startServers(context, program, SHAPE);
-  const url = `http://${servers.henge?.nodes[0]?.http}${PATH}`;
+  const url = `${servers.henge?.nodes[0]?.http}${PATH}`;
   await store(url);
   return warmed(context, contenderUnder('autocannon', servers), { url, servers });
 }

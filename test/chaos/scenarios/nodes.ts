@@ -47,7 +47,7 @@ export const nodes: readonly Scenario[] = [
     about: 'A node starts with a copy of its --arena from before its last start, and then another node dies.',
     cluster: { rf: 3, hasArenas: true },
     play: async (stage) => {
-      const arena = `${stage.cluster.folder}/b.arena`;
+      const arena = stage.cluster.arenaOf('b');
       await stage.stop('b');
       copyFileSync(arena, `${arena}.old`);
       await stage.start('b');

@@ -6,7 +6,7 @@ const FILLING_MS_MAX = 60_000;
 const LOOK_MS = 250;
 
 async function isEvicting(http: string): Promise<boolean> {
-  const metrics = await (await fetch(`http://${http}/metrics`)).text();
+  const metrics = await (await fetch(`${http}/metrics`)).text();
   return Number(/^henge_evictions_total (\S+)/m.exec(metrics)?.[1]) > 0;
 }
 

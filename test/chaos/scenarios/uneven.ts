@@ -4,7 +4,7 @@ import type { Stage } from '../stage.js';
 
 async function nobodyEvicted(stage: Stage): Promise<void> {
   for (const { name, http } of stage.cluster.nodes.filter(({ isRunning }) => isRunning)) {
-    const metrics = await (await fetch(`http://${http}/metrics`)).text();
+    const metrics = await (await fetch(`${http}/metrics`)).text();
     const evicted = /^henge_evictions_total (\S+)/m.exec(metrics)?.[1];
     if (evicted !== '0') stage.complain(`${name} evicted ${evicted} items, although it has free memory`);
   }

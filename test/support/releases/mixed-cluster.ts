@@ -3,15 +3,12 @@
  * configuration file, an arena file for each node, and users. Only the builds themselves write its registry and its
  * users file, so these have the format of the build that wrote them.
  */
-import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { expect, vi } from 'vitest';
+import { expect } from 'vitest';
+import { Cluster } from '../../../rig/cluster.js';
 import { type Finished, henge } from '../../../rig/command.js';
 import { Etcd } from '../../../rig/etcd.js';
-import { scratch } from '../../../rig/folders.js';
-import { Node } from '../../../rig/node.js';
-import { freePort } from '../../../rig/ports.js';
+import type { Node } from '../../../rig/node.js';
 import type { ConnectOptions, Henge } from '../../../src/client/index.js';
 import { isEtcdInstalled } from '../etcd.js';
 import { type Build, TODAY } from './builds.js';
@@ -21,7 +18,6 @@ export const REGISTRY_KINDS: readonly RegistryKind[] = isEtcdInstalled ? ['folde
 
 /** Long enough for a busy machine. A call that misses it was not served. */
 const DEADLINE_MS = 10_000;
-const SETTLING = { timeout: 60_000, interval: 50 };
 const ADMIN = 'admin';
 
 export interface MixedOptions {
@@ -33,19 +29,18 @@ export interface MixedOptions {
 }
 
 export class MixedCluster implements AsyncDisposable {
-  readonly #folder = scratch();
-  readonly #nodes = new Map<string, Node>();
+  readonly #cluster: Cluster;
   readonly #passwords = new Map<string, string>();
   /** The build that was started last. */
   #newest = TODAY;
   readonly registry: string;
 
   private constructor(
-    private readonly etcd: Etcd | undefined,
+    etcd: Etcd | undefined,
     private readonly options: MixedOptions,
   ) {
-    this.registry = etcd === undefined ? `dir:${this.path('registry')}` : `etcd:${etcd.url}`;
-    writeFileSync(this.path('secret'), randomUUID(), { mode: 0o600 });
+    this.#cluster = new Cluster({ registry: etcd, isBare: true, hasArenas: true });
+    this.registry = this.#cluster.location;
     this.configure({});
   }
 
@@ -53,7 +48,7 @@ export class MixedCluster implements AsyncDisposable {
   configure(changes: MixedOptions['config']): void {
     const { config, hasUsers } = this.options;
     const users = hasUsers ? this.path('users.json') : undefined;
-    const files = { registry: this.registry, secretFile: this.path('secret'), users };
+    const files = { registry: this.registry, secretFile: this.#cluster.secretFile, users };
     const all = { memory: '64mb', workers: 1, ...files, ...config, ...changes };
     writeFileSync(this.path('henge.json'), JSON.stringify(all));
   }
@@ -76,17 +71,11 @@ export class MixedCluster implements AsyncDisposable {
   }
 
   path(name: string): string {
-    return join(this.#folder.path, name);
+    return this.#cluster.path(name);
   }
 
   node(name: string): Node {
-    const node = this.#nodes.get(name);
-    if (node === undefined) throw new RangeError(`there is no node ${name}`);
-    return node;
-  }
-
-  get #running(): readonly Node[] {
-    return [...this.#nodes.values()].filter(({ isRunning }) => isRunning);
+    return this.#cluster.node(name);
   }
 
   /** `words` are further arguments of `henge user add`. */
@@ -98,11 +87,8 @@ export class MixedCluster implements AsyncDisposable {
 
   /** Starts a new node, or a stopped one again. Resolves to the origin of its arena: `new` or `warm`. */
   async startNode(build: Build, name: string): Promise<unknown> {
-    if (!this.#nodes.has(name)) {
-      const [address, http] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
-      const words = [`--config=${this.path('henge.json')}`, `--arena=${this.path(`${name}.arena`)}`];
-      this.#nodes.set(name, new Node({ name, address, http, words }));
-    }
+    const isNew = this.#cluster.nodes.every((node) => node.name !== name);
+    if (isNew) await this.#cluster.add(name, { words: [`--config=${this.path('henge.json')}`] });
     this.#newest = build;
     await this.node(name).start(build.main);
     return this.node(name).log.findLast(({ event }) => event === 'arena')?.origin;
@@ -124,20 +110,11 @@ export class MixedCluster implements AsyncDisposable {
   /** Resolves when the running nodes are the members, all are `in`, and no data moves. */
   async settles(): Promise<void> {
     await using client = await this.connect(this.#newest.isRolling ? TODAY : this.#newest);
-    const names = this.#running.map(({ name }) => name).sort();
-    await vi.waitFor(async () => {
-      const { epoch, members, next } = await client.topology();
-      expect(members.map(({ name, state }) => `${name} ${state}`)).toEqual(names.map((name) => `${name} in`));
-      expect(next).toBeUndefined();
-      for (const name of names) {
-        const { reasons = [], ...stats } = await client.stats(name);
-        expect({ ...stats, reasons }).toMatchObject({ epoch, joiningSlots: 0, takingOverSlots: 0, reasons: [] });
-      }
-    }, SETTLING);
+    await this.#cluster.settles(client);
   }
 
   connect(build: Build, { user = ADMIN, ...options }: ConnectOptions = {}): Promise<Henge> {
-    const seeds = this.#running.map(({ address }) => address);
+    const seeds = this.#cluster.running.map(({ address }) => address);
     const deadlines = { deadlineMs: DEADLINE_MS, connectDeadlineMs: DEADLINE_MS };
     const login = this.options.hasUsers ? { user, password: this.#passwords.get(user) } : {};
     return build.Henge.connect({ seeds, ...login, ...deadlines, ...options });
@@ -145,8 +122,7 @@ export class MixedCluster implements AsyncDisposable {
 
   /** The URL of a node's Redis port, for the admin. */
   redisUrl(name: string): string {
-    const address = this.node(name).log.findLast(({ event }) => event === 'ready')?.redis;
-    return this.withLogin(`redis://${address}`);
+    return this.withLogin(this.node(name).redisUrl);
   }
 
   /** Adds the admin's name and password to a URL. */
@@ -157,15 +133,13 @@ export class MixedCluster implements AsyncDisposable {
   /** Runs the `henge` command of a build against this cluster. */
   command({ main }: Build, ...words: readonly string[]): Promise<Finished> {
     const environment = {
-      HENGE_SEEDS: this.#running.map(({ address }) => address).join(),
+      HENGE_SEEDS: this.#cluster.running.map(({ address }) => address).join(),
       ...(this.options.hasUsers && { HENGE_USER: ADMIN, HENGE_PASSWORD: this.#passwords.get(ADMIN) ?? '' }),
     };
     return henge([...words, `--deadline=${DEADLINE_MS}ms`], environment, '', main);
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([...this.#nodes.values()].map((node) => node.kill()));
-    await this.etcd?.[Symbol.asyncDispose]();
-    this.#folder[Symbol.dispose]();
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#cluster[Symbol.asyncDispose]();
   }
 }

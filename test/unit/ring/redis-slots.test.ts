@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { freePort } from '../../../rig/ports.js';
 import { slotOf } from '../../../src/ring/index.js';
 
 const isInstalled = spawnSync('redis-server', ['--version']).status === 0;
@@ -29,12 +30,13 @@ const randomKey = fc
 
 describe.skipIf(!isInstalled)('slotOf compared with redis-server', () => {
   const folder = mkdtempSync(join(tmpdir(), 'henge-redis-slots-'));
-  const port = 17_000 + (process.pid % 100);
   let server: ChildProcess;
   let redis: Redis;
 
   beforeAll(async () => {
-    const options = ['--port', `${port}`, '--cluster-enabled', 'yes', '--dir', folder, '--save', ''];
+    const [port, busPort] = [await freePort(), await freePort()];
+    const ports = ['--port', `${port}`, '--cluster-port', `${busPort}`];
+    const options = [...ports, '--cluster-enabled', 'yes', '--dir', folder, '--save', ''];
     server = spawn('redis-server', [...options, '--bind', '127.0.0.1'], { stdio: 'ignore' });
     redis = new Redis({ port, retryStrategy: () => 50, maxRetriesPerRequest: 200 });
     redis.on('error', () => {}); // refused until the server listens; the ping below tells whether it ever does
