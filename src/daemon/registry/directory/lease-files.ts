@@ -12,6 +12,7 @@
  * counter stood still for the TTL. That ends the lease for everybody, also if the holder was only stopped. So readers
  * agree again as soon as each has looked.
  */
+import { randomUUID } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
 import { open, readFile, rename, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -20,7 +21,7 @@ import { contentOf } from '../../../system/body.js';
 import { monotonicMs } from '../../../system/clock.js';
 import { CounterObservation } from '../counter.js';
 import { oneAtATime } from '../known.js';
-import { LockReader, lockPlace, takeLock } from './process-lock.js';
+import { LOCK_NAME_BYTES, LockReader, lockPlace, takeLock } from './process-lock.js';
 import { ignoreMissing, LEASES, makeFolders, STAGING } from './versions.js';
 
 /** The longest time between two looks at all leases; a quarter of the shortest TTL if that is less. */
@@ -30,6 +31,9 @@ const LOOKS_PER_TTL = 4;
 const LeaseTerms = z.object({ ttlMs: z.number().positive(), place: z.string() });
 
 const lockName = (token: string): string => `henge-${token}`;
+
+/** The token itself is padded, so that readers of every release derive a lock name of the full length from it. */
+export const newToken = (): string => randomUUID().padEnd(LOCK_NAME_BYTES - lockName('').length, '0');
 
 interface Observed {
   readonly place: string;

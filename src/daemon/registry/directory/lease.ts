@@ -8,12 +8,11 @@
  * A leased record is a version like any other (versions.ts). Its content names the lease, and it exists as long as the
  * lease does.
  */
-import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
 import type { RecordKey } from '../../../cluster/index.js';
 import { monotonicMs } from '../../../system/clock.js';
 import { type HeldVersion, RecordLease } from '../record-lease.js';
-import type { LeaseFile, LeaseFiles } from './lease-files.js';
+import { type LeaseFile, type LeaseFiles, newToken } from './lease-files.js';
 import type { VersionedFiles } from './versions.js';
 
 /** Readers must look several times within half of a TTL. */
@@ -37,7 +36,7 @@ export class DirectoryLease extends RecordLease {
   static async open(leases: LeaseFiles, records: VersionedFiles, ttlMs: number): Promise<DirectoryLease> {
     if (ttlMs < TTL_MS_MIN) throw new RangeError(`a lease of ${ttlMs} ms is shorter than ${TTL_MS_MIN} ms`);
     const startedMs = monotonicMs();
-    const token = randomUUID();
+    const token = newToken();
     return new DirectoryLease(leases, records, await leases.create(token, ttlMs), token, ttlMs, startedMs);
   }
 

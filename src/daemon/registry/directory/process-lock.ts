@@ -4,17 +4,28 @@
  *
  * A stopped process keeps its lock. The lock cannot be seen from another network namespace or machine: lockPlace()
  * tells whether two processes see the same locks.
+ *
+ * Node 20 pads an abstract name with zeros to the full length of an address, and later versions do not. To the kernel
+ * these are two names. Only a name of the full length is the same in every Node.
  */
 import { once } from 'node:events';
 import { readlinkSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { connect, createServer, type Socket } from 'node:net';
 import { bootId } from '../../../system/processes.js';
 import { isCode } from './versions.js';
 
+/** `sun_path` has 108 bytes, and the first one marks the name as abstract. */
+export const LOCK_NAME_BYTES = 107;
+/** The kernel lists sockets a page at a time, and may skip one if its neighbour closes between two pages. */
+const LISTINGS = 3;
+/** A line of /proc/net/unix with the flag of a listener. Zeros in a name are shown as `@`. */
+const LISTENER = /^\S+ \S+ \S+ 00010000 .* @([^@\s]+)@*$/gm;
+
 /** Identifies this boot of this machine and this network namespace. */
 export const lockPlace = (): string => `${bootId()} ${readlinkSync('/proc/self/ns/net')}`;
 
-/** Takes a lock, and resolves to a function that releases it. */
+/** Takes a lock whose name has LOCK_NAME_BYTES, and resolves to a function that releases it. */
 export async function takeLock(name: string): Promise<() => void> {
   const readers = new Set<Socket>();
   const server = createServer((socket) => {
@@ -31,23 +42,22 @@ export async function takeLock(name: string): Promise<() => void> {
 }
 
 export class LockReader {
-  readonly #path: string;
   #socket: Socket | undefined;
   #connecting: Promise<boolean> | undefined;
   #isClosed = false;
 
   /** `onFreed` is called when a lock that was held may be free. */
   constructor(
-    name: string,
+    private readonly name: string,
     private readonly onFreed: () => void,
-  ) {
-    this.#path = `\0${name}`;
-  }
+  ) {}
 
   async isHeld(): Promise<boolean> {
     if (this.#socket !== undefined) return true;
     this.#connecting ??= this.#connect();
-    return this.#connecting;
+    if (await this.#connecting) return true;
+    // Releases up to 0.3.0 have shorter names. If another Node holds one, only the next call finds it freed.
+    return this.name.length < LOCK_NAME_BYTES && mayBeListening(this.name);
   }
 
   close(): void {
@@ -61,7 +71,7 @@ export class LockReader {
         this.#connecting = undefined;
         resolve(isHeld);
       };
-      const socket = connect({ path: this.#path });
+      const socket = connect({ path: `\0${this.name}` });
       socket.once('connect', () => {
         this.#socket = socket.unref();
         socket.resume();
@@ -78,4 +88,14 @@ export class LockReader {
       });
     });
   }
+}
+
+/** False if the kernel lists no listener of this name, padded or not. Node 20 cannot connect to an unpadded one. */
+async function mayBeListening(name: string): Promise<boolean> {
+  for (let listing = 0; listing < LISTINGS; listing++) {
+    // A sandbox may hide the list, which proves nothing.
+    const sockets = await readFile('/proc/self/net/unix', 'latin1').catch(() => undefined);
+    if (sockets === undefined || [...sockets.matchAll(LISTENER)].some(([, found]) => found === name)) return true;
+  }
+  return false;
 }
