@@ -36,6 +36,7 @@ bool isOlder(const ClearMark& a, const ClearMark& b) {
 }
 // The table has one more entry, for a mark that is about to replace another. It must fit into a region.
 uint32_t capacityOf(const View& view) { return std::min(ClearMarks::MARKS_MAX, view.geometry.regionBytes / 64); }
+// Against a death between two stores. Readers take the lock, so only the compiler's order matters.
 void keepOrder() { std::atomic_signal_fence(std::memory_order_seq_cst); }
 
 }  // namespace

@@ -210,7 +210,7 @@ void Memory::format(const Constants& constants) {
   Pool(view_).format();
   for (uint32_t i = 0; i < view_.geometry.segments; i++) Index(view_, i, 0).begin(constants.incarnation);
   view_.header->constants = constants;
-  std::atomic_signal_fence(std::memory_order_seq_cst);
+  std::atomic_signal_fence(std::memory_order_seq_cst);  // against a death; no other process has the memory yet
   view_.header->constants.magic = ARENA_MAGIC;  // from here on it is an arena
 }
 

@@ -24,7 +24,7 @@ Stamp stampOf(const Version& version) { return {version.epoch, slowPart(version.
 
 uint8_t findStamp(const View& view, uint32_t region, const Version& version) {
   const Stamp wanted = stampOf(version);
-  const uint32_t count = view.regionMetas[region].stamps;
+  const uint32_t count = __atomic_load_n(&view.regionMetas[region].stamps, __ATOMIC_ACQUIRE);
   for (uint32_t i = 0; i < count; i++) {
     if (*stampAt(view, region, i) == wanted) return static_cast<uint8_t>(i);
   }
@@ -35,9 +35,11 @@ uint8_t internStamp(const View& view, uint32_t region, const Version& version) {
   RegionMeta& meta = view.regionMetas[region];
   const uint8_t found = findStamp(view, region, version);
   if (found != OWN_STAMP || meta.stamps == OWN_STAMP) return found;
-  *stampAt(view, region, meta.stamps) = stampOf(version);
-  std::atomic_signal_fence(std::memory_order_seq_cst);  // other workers may read the table meanwhile
-  return static_cast<uint8_t>(meta.stamps++);
+  const auto added = static_cast<uint8_t>(meta.stamps);
+  *stampAt(view, region, added) = stampOf(version);
+  // Other workers search the table meanwhile. Without the order, they could match what the region held before.
+  __atomic_store_n(&meta.stamps, static_cast<uint16_t>(added + 1), __ATOMIC_RELEASE);
+  return added;
 }
 
 Version Record::version() const {

@@ -133,6 +133,7 @@ bool Writer::overwrite(const Entry& entry, uint32_t staged, bool sharesFragments
   Place& place = view_.places[place_];
   place.intentStaged.store(staged, std::memory_order_relaxed);
   place.intentTarget.store(entry.offset(), std::memory_order_release);
+  std::atomic_signal_fence(std::memory_order_seq_cst);  // a release lets the compiler move later stores before it
   overwriteInPlace(view_, entry.offset(), staged);
   place.intentTarget.store(0, std::memory_order_release);
   return true;
