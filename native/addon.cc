@@ -7,9 +7,15 @@
 
 #include "addon/call.h"
 #include "addon/classes.h"
+#include "addon/process.h"
 #include "lua/api.h"
 
 NAPI_MODULE_INIT() {
+  if (const char* lack = henge::lackOfProcessor()) {
+    napi_throw_error(env, "UNSUPPORTED_CPU", lack);
+    return nullptr;
+  }
+  henge::allowProcAccess();
   henge::prepare(env);
   henge::defineArena(env, exports);
   henge::defineWorker(env);

@@ -32,6 +32,7 @@ export function loadAddon(): Addon {
   try {
     return require(prebuilt?.[0] ?? BUILT) as Addon;
   } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === 'UNSUPPORTED_CPU') throw cause;
     const [reason] = (cause as Error).message.split('\n');
     throw new Error(`The native store cannot be loaded: ${reason}. ${remedyFor(require, prebuilt)}`);
   }

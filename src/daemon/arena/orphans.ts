@@ -104,7 +104,7 @@ export class Orphans {
   #descriptorOf(): string | undefined {
     for (const { pid } of this.living) {
       const folder = `/proc/${pid}/fd`;
-      const found = readdirSync(folder).find((fd) => targetOf(`${folder}/${fd}`).startsWith('/memfd:henge'));
+      const found = descriptorsIn(folder).find((fd) => targetOf(`${folder}/${fd}`).startsWith('/memfd:henge'));
       if (found !== undefined) return `${folder}/${found}`;
     }
     return undefined;
@@ -121,6 +121,15 @@ export class Orphans {
     for (const pid of pids) signal(pid, 'SIGKILL');
     await gone(this.living);
     this.living = [];
+  }
+}
+
+function descriptorsIn(folder: string): string[] {
+  try {
+    return readdirSync(folder);
+  } catch {
+    // The process has ended, or has privileges that this one lacks.
+    return [];
   }
 }
 
