@@ -8,7 +8,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
@@ -40,7 +40,7 @@ export async function declareAdapter(name, source, target) {
   const { default: ts } = await import('typescript');
   const types = await declareFile(ts, source, target, new Set());
   const file = join(target, `${name}.d.cts`);
-  const from = `./${relative(dirname(file), join(target, relative(SOURCES, source))).replace(/\.ts$/, '.cjs')}`;
+  const from = `./${relative(SOURCES, source).replaceAll(sep, '/').replace(/\.ts$/, '.cjs')}`;
   const { statements } = ts.createSourceFile('types.d.ts', types, ts.ScriptTarget.Latest, true);
   const hasDefault = /^export default |\bdefault\b[^{}]*\}( from '.*')?;$/m.test(types.replace(/\/\*.*?\*\//gs, ''));
   await write(file, hasDefault ? assignment(ts, statements, from) : `export * from '${from}';\n`);
