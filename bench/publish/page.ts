@@ -12,7 +12,7 @@ import {
   verdictOf,
 } from '../../src/bench/report/index.js';
 import { CURVE_CHARTS, curvesOf } from './curves.js';
-import { blocks, bullets, introduced, table } from './markdown.js';
+import { blocks, bullets, introduced, plain, table } from './markdown.js';
 import { figureOf, isMerged } from './summary.js';
 
 /** The note of compare/speed/results.ts on a rising load whose only failures are calls that were never sent. */
@@ -25,8 +25,8 @@ export function renderPage(report: Report): string {
     '# Performance',
     'This page compares the throughput, latency, memory use and failover of Henge with those of other caches. All\n' +
       `figures come from ${isMerged(report) ? 'several runs' : 'one run'} ` +
-      `on one machine, so rely on the ratios more than on the speeds. To measure\n` +
-      'your own machine, run this in a clone; [benchmarks.md](benchmarks.md) shows how to add your own workload.',
+      `on one machine with Node ${plain(report.versions.node ?? '')}, so rely on the ratios more than on the speeds.\n` +
+      'To measure your own machine, run this in a clone; [benchmarks.md](benchmarks.md) shows how to add your own workload.',
     '```sh\nnpm run bench -- compare --quick --html report.html\n```',
     '## Results',
     `**${headline}**`,

@@ -8,12 +8,13 @@ import { type Report, readReport } from '../../../src/bench/report/index.js';
 import { around, contender, rateCase, reportOf, timeline } from '../../support/bench-report.js';
 
 const README = readFileSync(join(ROOT, 'README.md'), 'utf8');
+const NODE = 'v24.1.0';
 const REPORT = reportOf(
   [
     rateCase({ henge: around(3000), redis: around(1000), memcached: around(700) }),
     rateCase({ henge: around(4), redis: around(2) }, { id: 'p99', metric: 'p99', unit: 'ms', better: 'lower' }),
   ],
-  { timelines: [timeline({ lostWrites: 12 })] },
+  { timelines: [timeline({ lostWrites: 12 })], versions: { node: NODE } },
 );
 
 let root: string;
@@ -25,8 +26,8 @@ afterEach(() => rmSync(root, { recursive: true }));
 
 const read = (path: string) => readFileSync(join(root, path), 'utf8');
 
-async function published(report: Report): Promise<void> {
-  writeFileSync(join(root, 'run.json'), JSON.stringify(report));
+async function published(report: Report, node = NODE): Promise<void> {
+  writeFileSync(join(root, 'run.json'), JSON.stringify({ ...report, versions: { ...report.versions, node } }));
   await publish(join(root, 'run.json'), root);
 }
 
@@ -117,6 +118,16 @@ test.each<[Report, string]>([
     false,
     README,
   ]);
+});
+
+test.each(['v20.20.2', 'v22.22.0', 'v8.0.0', ''])('new figures from Node "%s" are refused', async (node) => {
+  await expect(published(REPORT, node)).rejects.toThrow('Node 24 or later');
+  expect(existsSync(join(root, RESULT))).toBe(false);
+});
+
+test('the page names the version of Node above its figures', async () => {
+  await published(REPORT, 'v26.3.0');
+  expect(read('docs/reference/performance.md')).toMatch(/with Node v26\.3\.0.*## Results/s);
 });
 
 test('names stay text', async () => {
