@@ -26,8 +26,9 @@ x-node: &node
     HENGE_TLS_CLIENT_AUTH: 'true'
     # All three nodes share one certificate, so commands check this name instead of a node's address.
     HENGE_TLS_NAME: henge
-  # Lets the threads that answer requests go before all others, as long as they need little time.
-  ulimits: { rtprio: 1 }
+  # Lets the threads that answer requests go before all others, as long as they need little time. A rootless engine
+  # may not raise this limit, and would refuse to start the container.
+  # ulimits: { rtprio: 1 }
   # A stopping node waits up to 30 s for clients that do not respond.
   stop_grace_period: 45s
   restart: unless-stopped

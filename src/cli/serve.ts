@@ -3,12 +3,16 @@ import { type Command, Option } from 'commander';
 import { ConfigError, describeConfig, flagOf, loadConfig, OPTIONS, runNode } from '../daemon/index.js';
 import { examples, UsageError } from './command.js';
 
-export function define(command: Command): void {
+/** Adds the flags that configure a node. */
+export function withNodeOptions(command: Command): Command {
   for (const { name, argument, help } of OPTIONS) {
     command.addOption(new Option(argument === undefined ? flagOf(name) : `${flagOf(name)} <${argument}>`, help));
   }
-  command
-    .option('--config <FILE>', 'read options from this YAML or JSON file; names as in "maxValue: 4mb"')
+  return command.option('--config <FILE>', 'read options from this YAML or JSON file; names as in "maxValue: 4mb"');
+}
+
+export function define(command: Command): void {
+  withNodeOptions(command)
     .option('--print-config', 'print the effective configuration with the source of each value, and exit')
     .action(serve);
   examples(command, [

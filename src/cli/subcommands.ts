@@ -19,6 +19,7 @@ const BY_TASK: Record<string, Record<string, readonly [description: string, load
     dev: ['run a cluster of several nodes on this machine', () => import('./dev.js')],
     serve: ['run a node of the cluster', () => import('./serve.js')],
     init: ['write a ready folder for each machine of a cluster, with TLS, users and etcd', () => import('./init.js')],
+    healthcheck: ['exit with status 1 unless the nodes in this container are alive', () => import('./healthcheck.js')],
   },
   'Read and write keys': {
     get: ['print the value of a key; if it is missing, print nothing and exit with status 1', keys],

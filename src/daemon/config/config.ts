@@ -40,6 +40,11 @@ const SLOW_MS_MAX = 3_600_000;
 /** A worker serves no other request while it runs a script. */
 const SCRIPT_MS_MAX = 100;
 
+/** The image does not set HENGE_LISTEN instead, because a variable would override the user's file. */
+const UNREACHABLE_CONTAINER =
+  '--listen is 127.0.0.1:7411 by default, which published ports and other containers do not reach; ' +
+  'add --listen 0.0.0.0:7411 with --users, --tls-client-auth or --insecure';
+
 const text = z.coerce.string().min(1, 'must not be empty');
 const absolutePath = text.transform((path) => resolve(path));
 const converted = <T>(parse: (value: string) => T | undefined, what: string) =>
@@ -264,6 +269,7 @@ export function loadConfig({ flags, environment }: ConfigInput): LoadedConfig {
   };
   checkNames(environment);
   checkTogether(config);
+  if (environment.HENGE_IN_CONTAINER === 'true' && !chosen.has('listen')) warnings.push(UNREACHABLE_CONTAINER);
   const reach = (option: 'listen' | 'http', told: 'advertise' | 'advertiseHttp') =>
     config[told] ? config[option] : reachable(config[option], config.insecure, warnAbout(flagOf(option)));
   const listeners = { listen: reach('listen', 'advertise'), http: reach('http', 'advertiseHttp') };

@@ -30,6 +30,13 @@ test("Kubernetes' API as the registry needs a secret, and has a longer lease unl
   expect(loaded.map(({ config }) => config.leaseTtl)).toEqual([3_000, 10_000, 3_000]);
 });
 
+test('a node in the image warns that nobody reaches it, unless its address was chosen', () => {
+  const image = { HENGE_IN_CONTAINER: 'true' };
+  expect(load({}, image).warnings).toEqual([expect.stringContaining('add --listen 0.0.0.0:7411')]);
+  expect(load({ config: file('sidecar.yaml', 'listen: 127.0.0.1:7411') }, image).warnings).toEqual([]);
+  expect(load().warnings).toEqual([]);
+});
+
 describe('precedence', () => {
   test('a flag wins over the environment, that over the file, and that over the default', () => {
     const config = file('all.yaml', 'memory: 32mb\nworkers: 2\nzone: file\n');
