@@ -4,10 +4,9 @@ import { spawnSync } from 'node:child_process';
 import { chownSync, cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { Daemon } from '../../rig/daemon.js';
 import { scratch } from '../../rig/folders.js';
+import { Node, SMALL } from '../../rig/node.js';
 import { ROOT } from '../../rig/paths.js';
-import { freeAddress } from '../../rig/ports.js';
 import { Henge } from '../../src/index.js';
 
 const NOBODY = 65_534;
@@ -24,26 +23,17 @@ test('the node serves, and its successor takes over the memory of its workers', 
   skip(spawnSync('setcap', ['cap_net_bind_service=+ep', node]).status !== 0, 'setcap is missing, or fails here');
   skip(spawnSync(node, ['--version'], { uid: NOBODY }).status !== 0, 'a copy of this Node does not run by itself');
   const asNobody = ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups'];
-  const launcher = [...asNobody, 'sh', '-c', 'shift; exec "$0" "$@"', node];
-  const seeds = await freeAddress();
-  const words = [
-    `--registry=dir:${folder.path}/registry`,
-    `--listen=${seeds}`,
-    '--http=127.0.0.1:0',
-    '--memory=32mb',
-    '--workers=1',
-  ];
-  const start = () => new Daemon(words, launcher, join(folder.path, 'dist/cli/main.js'));
+  const command = [...asNobody, 'sh', '-c', 'shift; exec "$0" "$@"', node];
+  const words = [`--registry=dir:${folder.path}/registry`, ...SMALL];
+  await using daemon = await Node.create('a', { command, words, main: join(folder.path, 'dist/cli/main.js') });
 
-  await using first = start();
-  await first.ready();
-  await using client = await Henge.connect({ seeds, deadlineMs: 30_000 });
+  await daemon.start();
+  await using client = await Henge.connect({ seeds: daemon.address, deadlineMs: 30_000 });
   await client.set('key', 'value');
-  first.signal('SIGKILL');
-  await first.ended;
-  await using second = start();
-  await second.ready();
+  daemon.signal('SIGKILL');
+  await daemon.ended;
+  await daemon.start();
 
-  expect(second.log.find(({ event }) => event === 'arena')).toMatchObject({ origin: 'adopted' });
+  expect(daemon.log.findLast(({ event }) => event === 'arena')).toMatchObject({ origin: 'adopted' });
   expect(await client.get('key')).toBe('value');
 });

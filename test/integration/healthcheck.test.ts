@@ -2,16 +2,14 @@
 import { expect, test } from 'vitest';
 import { henge } from '../../rig/command.js';
 import { scratch } from '../../rig/folders.js';
-import { freeAddress } from '../../rig/ports.js';
 import { TestDaemon } from '../support/daemon.js';
 
 test("the check finds the HTTP port in the node's flags, and fails once the node has ended", async () => {
   using folder = scratch();
-  const http = await freeAddress();
-  await using node = await TestDaemon.start(folder.path, '--workers=1', '--http', http);
+  await using node = await TestDaemon.start(folder.path);
   const check = () => henge(['healthcheck', String(node.child.pid)]);
 
-  expect(await check()).toMatchObject({ status: 0, stdout: `http://${http}/livez: ok\n` });
+  expect(await check()).toMatchObject({ status: 0, stdout: `${node.http}/livez: ok\n` });
   await node[Symbol.asyncDispose]();
   expect(await check()).toMatchObject({ status: 1, stderr: expect.stringContaining('No henge serve runs') });
 });
