@@ -37,7 +37,7 @@ napi_value pulse(const Call& call, WorkerBox& box) {
   return late.isAnyLate ? makeRecord(call.env(), "silent", late.silent) : nullptr;
 }
 
-napi_value takeNews(const Call& call, WorkerBox& box) {
+napi_value takeHeartbeatNews(const Call& call, WorkerBox& box) {
   std::unique_lock<EngineLock> hold(box.lock());
   Heartbeats& beats = box.engine().session().heartbeats();
   if (!beats.hasNews()) return nullptr;
@@ -54,7 +54,7 @@ std::vector<Method> heartbeatMethods() {
       {"clockOffsets", locked<heartbeats<&Heartbeats::clockOffsets>>},
       // These take the lock themselves: making a result may start a garbage collection.
       {"pulse", unlocked<pulse>},
-      {"takeHeartbeatNews", unlocked<takeNews>},
+      {"takeHeartbeatNews", unlocked<takeHeartbeatNews>},
   };
 }
 

@@ -79,7 +79,7 @@ napi_value stream(const Call& call, WorkerBox& box) {
 }
 
 template <auto Method>
-napi_value tell(const Call& call, WorkerBox& box) {
+napi_value tellStreams(const Call& call, WorkerBox& box) {
   box.wake();
   return invoke(call, box.engine().streams(), Method);
 }
@@ -103,8 +103,8 @@ std::vector<Method> streamMethods() {
   return {
       {"stream", unlocked<stream>},            // takes the lock itself
       {"takeAnswers", unlocked<takeAnswers>},  // likewise
-      {"stopStream", locked<tell<&Streams::stop>>},
-      {"paceStreams", locked<tell<&Streams::setPace>>},
+      {"stopStream", locked<tellStreams<&Streams::stop>>},
+      {"paceStreams", locked<tellStreams<&Streams::setPace>>},
       {"streamsDueInMs", locked<streamsDueInMs>},
   };
 }

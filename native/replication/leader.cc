@@ -456,6 +456,7 @@ void Leader::look(uint64_t nowNs) {
     mustAskOthers_ = true;
     for (const uint64_t ticket : pendings_.tickets()) {
       Pending* pending = pendings_.find(ticket);
+      if (pending == nullptr) continue;
       pending->acknowledgedAhead.reset();
       const bool isLed = copies_.slots.leads(pending->slot);
       if (isLed && copies_.slots.leaderEpochOf(pending->slot) == pending->leaderEpoch) pending->ledInEpoch = epoch_;

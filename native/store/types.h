@@ -10,6 +10,8 @@
 
 namespace henge {
 
+constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
+
 // Order of writes to a key: epoch first, then hybrid time, then node number (docs/internals/replication.md, rule 1).
 struct Version {
   uint32_t epoch = 0;

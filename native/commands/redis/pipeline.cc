@@ -20,7 +20,7 @@ constexpr size_t SHARED_BYTES_MAX = 16 * 1024;
 // Room for a pipeline of sixteen short commands, which saves growing the batch five times.
 constexpr size_t SHARED_BYTES_RESERVED = 1'000;
 // The ticket of a message whose answer nobody waits for. No command has this number.
-constexpr uint64_t NO_TICKET = uint64_t{1} << 61;
+constexpr uint64_t UNISSUED_TICKET = uint64_t{1} << 61;
 constexpr std::string_view LOST = "ERR The connection to the key's leader was lost; the command may have been applied";
 constexpr std::string_view UNCONFIRMED = "ERR Too few replicas confirmed the write; the command may have been applied";
 
@@ -103,7 +103,7 @@ bool Pipeline::publishForScripts(Carrier& carrier) {
   for (; !scriptMessages_.empty() && !budget_.isLow(); scriptMessages_.pop_front()) {
     const std::string& message = scriptMessages_.front();
     std::string unheard;
-    if (carrier.publish(NO_TICKET, message, &unheard) == Carrier::Sent::NO) return false;
+    if (carrier.publish(UNISSUED_TICKET, message, &unheard) == Carrier::Sent::NO) return false;
     budget_.spendRequest(message.size());
     bytes_ -= message.size();
   }
@@ -123,7 +123,7 @@ void Pipeline::takeMessages(std::string* results) {
 }
 
 void Pipeline::hearCount(uint64_t ticket, uint64_t count) {
-  if (ticket == NO_TICKET) return;
+  if (ticket == UNISSUED_TICKET) return;
   Place& place = places_[ticket - firstPlace_];
   Results(&place.result).count(count);
   noteResult(place);

@@ -6,7 +6,7 @@ namespace henge::redis {
 
 namespace {
 
-size_t bytesOf(const Splitter::Piece& piece) { return piece.command.size() + piece.keys.size() * sizeof(size_t); }
+size_t pieceBytes(const Splitter::Piece& piece) { return piece.command.size() + piece.keys.size() * sizeof(size_t); }
 
 }  // namespace
 
@@ -43,7 +43,7 @@ void Splitter::addKey(Budget& budget, const Take& take) {
   const uint16_t slot = routes_.slotOfKey(key);
   Piece& piece = open_[slot];
   if (piece.keys.size() == Commits::KEYS_MAX) close(std::exchange(piece, {}), take);
-  const size_t bytesBefore = bytesOf(piece);
+  const size_t bytesBefore = pieceBytes(piece);
   if (piece.keys.empty()) {
     piece.number = pieces_++;
     piece.slot = slot;
@@ -54,13 +54,13 @@ void Splitter::addKey(Budget& budget, const Take& take) {
   if (command_.keys.step == 2 && takeWord(&rest_, &value)) appendWord(&piece.command, value);
   piece.keys.push_back(std::hash<std::string_view>()(key));
   if (command_.split == Split::LIST) order_.push_back(piece.number);
-  openBytes_ += bytesOf(piece) - bytesBefore;
+  openBytes_ += pieceBytes(piece) - bytesBefore;
   budget.spendKey(key.size());
   budget.spendBytes(value.size());
 }
 
 void Splitter::close(Piece piece, const Take& take) {
-  openBytes_ -= bytesOf(piece);
+  openBytes_ -= pieceBytes(piece);
   store(piece.command.data(), static_cast<uint32_t>(1 + piece.keys.size() * command_.keys.step));
   take(std::move(piece));
 }

@@ -8,7 +8,6 @@ namespace {
 
 using Type = FeedFrame::Type;
 
-constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
 // How often silence is looked for: less than a tick, so that every tick does it.
 constexpr uint64_t LOOK_MS = 40;
 // About the memory of a receipt, besides its message.

@@ -9,7 +9,6 @@ namespace henge {
 
 namespace {
 
-constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
 // Bytes that wait to be sent, or to be run, above which nothing more is read from a connection. A few answers, or one
 // large one, are normal.
 constexpr size_t WAITING_BYTES_PAUSE = 64 * 1024;

@@ -30,14 +30,13 @@ namespace {
 constexpr int ACCEPTS_MAX = 64;
 // Silence after which TCP probes the other end, which finds half-open connections.
 constexpr int KEEPALIVE_SECONDS = 60;
-constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
 // The loop waits so long at rest, and then makes up the missed ticks together: waking up costs an idle node more than
 // its ticks.
 constexpr uint64_t REST_MS = 5 * Engine::TICK_MS;
 // How often the reserve of descriptors is checked while no connection enters it: the limit may have been lowered.
 constexpr uint64_t RESERVE_LOOK_MS = 1'000;
 // Failed handshakes that wait for takeRefusals(), each with another address or reason.
-constexpr size_t FAILURES_MAX = 64;
+constexpr size_t FAILING_ADDRESSES_MAX = 64;
 
 constexpr uint64_t nextMultiple(uint64_t of, uint64_t from) { return (from + of - 1) / of * of; }
 
@@ -276,7 +275,7 @@ void Loop::keepReserve(uint64_t nowMs) {
 void Loop::noteFailure(const std::string& address, const std::string& reason) {
   std::vector<FailedHandshakes>& failures = refusals_.handshakes;
   // In a full list one entry for each reason takes all further addresses. OpenSSL has a few hundred reasons.
-  const std::string from = failures.size() < FAILURES_MAX ? address : "";
+  const std::string from = failures.size() < FAILING_ADDRESSES_MAX ? address : "";
   const auto same = std::find_if(failures.begin(), failures.end(), [&](const FailedHandshakes& failure) {
     return failure.address == from && failure.reason == reason;
   });

@@ -11,7 +11,6 @@ namespace henge {
 
 namespace {
 
-constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
 // Half a second, less what a pulse may come early.
 constexpr uint64_t INTERVAL_NS = 490 * NANOSECONDS_PER_MS;
 // A peer that is silent for longer may be lost.

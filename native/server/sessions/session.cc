@@ -16,7 +16,6 @@ namespace {
 using protocol::Status;
 using State = Connection::State;
 
-constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
 // Memory of all connections up to which small long tasks run side by side.
 constexpr size_t SIDE_BY_SIDE_BYTES_MAX = 32 * 1024 * 1024;
 // Room that is reserved for another node's incomplete frame, so that a batch of items is not moved as its parts arrive.

@@ -11,7 +11,6 @@ namespace henge {
 namespace {
 
 constexpr auto OK = static_cast<uint8_t>(protocol::Status::OK);
-constexpr uint64_t NANOSECONDS_PER_MS = 1'000'000;
 constexpr size_t HEAD_BYTES = protocol::REQUEST_HEADER_BYTES + sizeof(uint32_t);
 // Far more than one for each peer and one for each PULL.
 constexpr size_t RUNS_MAX = 1'024;

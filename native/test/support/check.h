@@ -76,7 +76,7 @@ class Random {
   uint64_t state_;
 };
 
-// Leaves out the tests of other test files, which may share the program (scripts/native-units.mjs).
+// Leaves out the tests of other test files, which may share the program (scripts/native/units.mjs).
 inline int runAll(const char* file) {
   std::setvbuf(stdout, nullptr, _IOLBF, 0);  // so that a crash loses no output
   uint32_t passed = 0;

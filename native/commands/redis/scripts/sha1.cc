@@ -7,11 +7,11 @@ namespace henge::redis {
 namespace {
 
 constexpr size_t BLOCK_BYTES = 64;
-using Digest = std::array<uint32_t, 5>;
+using HashState = std::array<uint32_t, 5>;
 
 uint32_t rotated(uint32_t word, int bits) { return word << bits | word >> (32 - bits); }
 
-void addBlock(Digest* digest, const char* block) {
+void addBlock(HashState* digest, const char* block) {
   uint32_t schedule[16];
   auto [a, b, c, d, e] = *digest;
 #pragma GCC unroll 80
@@ -30,14 +30,14 @@ void addBlock(Digest* digest, const char* block) {
     b = a;
     a = next;
   }
-  const Digest added{a, b, c, d, e};
+  const HashState added{a, b, c, d, e};
   for (size_t i = 0; i < added.size(); i++) (*digest)[i] += added[i];
 }
 
 }  // namespace
 
 Sha1::Sha1(std::string_view bytes) {
-  Digest digest{0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476, 0xc3d2e1f0};
+  HashState digest{0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476, 0xc3d2e1f0};
   const uint64_t bits = 8 * bytes.size();
   for (; bytes.size() >= BLOCK_BYTES; bytes.remove_prefix(BLOCK_BYTES)) addBlock(&digest, bytes.data());
   char tail[2 * BLOCK_BYTES] = {};
