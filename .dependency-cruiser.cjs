@@ -2,6 +2,7 @@
  * Who may import whom. The folders of src/ are layers: imports go downward only, never sideways, never in a circle, and
  * through a folder's public face. rig/, bench/ and test/ stand above all layers and may look inside.
  */
+const SHIPPED = Object.keys(require('./dependencies/shipped/package.json').dependencies);
 
 /** From the ground up; folders of one layer do not know each other. */
 const LAYERS = [
@@ -159,12 +160,14 @@ module.exports = {
     },
     {
       name: 'only-declared-packages',
-      comment:
-        'What is shipped imports packages that package.json names; scripts/package.mjs has its versions from there.',
+      comment: 'What is shipped imports only the packages of dependencies/shipped: a build installs no others.',
       severity: 'error',
       from: { path: '^src/' },
-      // Of an optional peer it says that it is named and that it is not.
-      to: { dependencyTypes: ['npm-no-pkg', 'npm-unknown'], dependencyTypesNot: ['type-only', 'npm-peer'] },
+      to: {
+        path: '^node_modules/',
+        pathNot: `^node_modules/(${SHIPPED.join('|')})/`,
+        dependencyTypesNot: ['type-only'],
+      },
     },
     {
       name: 'resolvable',

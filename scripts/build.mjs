@@ -12,9 +12,9 @@ import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { stampCommit } from './commit.mjs';
+import { installNpmPackages } from './dependencies.mjs';
 import { buildPages } from './pages.mjs';
 import { describeBundled } from './sbom.mjs';
-import { installNpmPackages } from './setup.mjs';
 import { filesIn, makeIfStale } from './stamp.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));

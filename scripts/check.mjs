@@ -13,7 +13,10 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { CHECK_PACKAGES, installActionlint, installDebianPackages, installNpmPackages, isOnPath } from './setup.mjs';
+import { installNpmPackages } from './dependencies.mjs';
+import { inTurn } from './native/jobs.mjs';
+import { tidyNative } from './native-tidy.mjs';
+import { CHECK_PACKAGES, installActionlint, installDebianPackages, isOnPath } from './setup.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
@@ -24,7 +27,7 @@ const CHECKS = {
   style: () => npx('biome', 'check', '--error-on-warnings', '--colors=off'),
   layers: checkLayers,
   'native-layers': () => run(process.execPath, 'scripts/native-layers.mjs'),
-  dead: () => npx('knip', '--no-progress'),
+  dead: () => npx('knip', '--no-progress', '--no-config-hints', '--config', 'scripts/knip.mjs'),
   header: () => run(process.execPath, 'scripts/protocol-header.mjs', '--check'),
   references: () => run(process.execPath, 'scripts/references.mjs', '--check'),
   workflows: checkWorkflows,
@@ -44,7 +47,7 @@ async function main(names) {
     return false;
   }
   const sum = { passed: 0, failed: 0 };
-  if (installNpmPackages()) await runChecks(names.length > 0 ? names : Object.keys(CHECKS), sum);
+  if (installNpmPackages('all')) await runChecks(names.length > 0 ? names : Object.keys(CHECKS), sum);
   else sum.failed += 1;
   if (process.env.HENGE_RESULTS) await writeFile(process.env.HENGE_RESULTS, JSON.stringify(sum));
   console.log(`checks: ${sum.passed} passed, ${sum.failed} failed`);
@@ -52,8 +55,6 @@ async function main(names) {
 }
 
 async function runChecks(names, sum) {
-  // This script needs a package, which a fresh clone has only from here on.
-  const { inTurn } = await import('./native.mjs');
   await Promise.all(names.filter((name) => !ALONE.includes(name)).map((name) => inTurn(() => runCheck(name, sum))));
   for (const name of names.filter((one) => ALONE.includes(one))) await runCheck(name, sum);
 }
@@ -106,7 +107,7 @@ async function checkPackage() {
 async function checkNative() {
   installDebianPackages(CHECK_PACKAGES);
   if (!isOnPath('clang-tidy')) return { skipped: 'clang-tidy is not installed' };
-  const failures = await (await import('./native-tidy.mjs')).tidyNative();
+  const failures = await tidyNative();
   return { isPassed: failures.length === 0, output: failures.join('\n') };
 }
 

@@ -10,7 +10,7 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { adaptersOf, declareAdapter, exportDefault } from './adapters.mjs';
-import { installNpmPackages } from './setup.mjs';
+import { installNpmPackages } from './dependencies.mjs';
 import { filesIn, makeIfStale } from './stamp.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));

@@ -7,6 +7,7 @@ import { cp, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { compile } from './compile.mjs';
+import { installNpmPackages } from './dependencies.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
@@ -20,7 +21,7 @@ if (!names.includes(name) || rest.length > 0) {
 } else if (process.platform !== 'linux') {
   console.error('The daemon runs on Linux; on this system run the example in a container (docs/start/install.md).');
   process.exitCode = 1;
-} else if (run('scripts/build.mjs') && run('scripts/client.mjs')) {
+} else if (installNpmPackages('all') && run('scripts/build.mjs') && run('scripts/client.mjs')) {
   await installClient();
   // A folder for each example, so that two can start at the same time.
   await compile('demo', `dist-example-${name}`);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { compile } from './compile.mjs';
 import { addUnpackedToPath } from './debian.mjs';
+import { installNpmPackages } from './dependencies.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const NODE = process.execPath;
@@ -12,21 +13,13 @@ const FOLDERS = { bench: 'bench', chaos: 'test/chaos' };
 
 const [harness, ...words] = process.argv.slice(2);
 
-/** Each step only if those before it worked. */
-const STEPS = [
-  ...(existsSync(join(ROOT, 'node_modules')) ? [] : [['npm', ['--prefix', ROOT, 'ci', '--ignore-scripts']]]),
-  [NODE, [join(ROOT, 'scripts/build.mjs')]],
-];
-
 addUnpackedToPath();
 process.exitCode = await main();
 
 async function main() {
-  for (const [command, stepWords] of STEPS) {
-    // The table and nothing else belongs on standard output.
-    const status = await run(command, stepWords, ['ignore', 2, 2]);
-    if (status !== 0) return 1;
-  }
+  if (!installNpmPackages('all')) return 1;
+  // The table and nothing else belongs on standard output.
+  if ((await run(NODE, [join(ROOT, 'scripts/build.mjs')], ['ignore', 2, 2])) !== 0) return 1;
   await compile(FOLDERS[harness], `dist-${harness}`);
   // Suites that run the simulator load the addon, which the compiled code looks for beside itself.
   const native = join(ROOT, `dist-${harness}`, 'native');

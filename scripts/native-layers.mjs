@@ -7,7 +7,7 @@
 import { readFileSync } from 'node:fs';
 import { relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { codeFilesIn, includesOf } from './native.mjs';
+import { codeFilesIn, includesOf } from './native/sources.mjs';
 
 /** The layers that each one is built on. It may include those, and all that they may include. */
 const LAYERS = {

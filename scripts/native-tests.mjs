@@ -13,30 +13,18 @@ import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
-import {
-  BuildError,
-  compileAll,
-  inTurn,
-  link,
-  releaseFor,
-  run,
-  sourcesOf,
-  standardHeaders,
-  USAGE,
-  variantOf,
-  writeCompileCommands,
-  writeIfChanged,
-} from './native.mjs';
-import { folderUnits, nameOfTest, testUnits } from './native-units.mjs';
+import { writeIfChanged } from './native/files.mjs';
+import { BuildError, inTurn, run } from './native/jobs.mjs';
+import { compileAll, link } from './native/objects.mjs';
+import { sourcesOf } from './native/sources.mjs';
+import { nameOfTest, sourceUnits, testUnits } from './native/units.mjs';
+import { releaseFor, variantOf } from './native/variants.mjs';
 import { describeTotals, sumOf } from './totals.mjs';
-
-/** For the exception, see TEST_FLAGS. */
-const STRICT = ['-Werror', '-Wno-subobject-linkage'];
 
 const SANITIZED = variantOf(
   'sanitized',
   [
-    ...STRICT,
+    '-Werror',
     '-O1',
     '-g1', // lines for the sanitizers' reports; variables would take the compiler half as long again
     '-fno-omit-frame-pointer',
@@ -53,7 +41,7 @@ const PLAIN = { ...releaseFor(process.arch), link: ['-pthread'] };
 const THREADED = variantOf(
   'threaded',
   // -Wtsan objects to fences, which order the arena's memory between processes.
-  [...STRICT, '-Og', '-g1', '-fsanitize=thread', '-Wno-tsan'],
+  ['-Werror', '-Og', '-g1', '-fsanitize=thread', '-Wno-tsan'],
   ['-pthread', '-fsanitize=thread'],
 );
 const STARTS_THREADS = /std::(thread|async)\b|henge::Loop\b/;
@@ -62,21 +50,19 @@ const THREADED_LAUNCHERS = [['setarch', '--addr-no-randomize'], []];
 
 /**
  * The tests' own files: a failed check leaves its test by an exception. They are hardly optimized, which would take the
- * compiler twice as long; the store that they test is. GCC takes the files of a unit for headers, in which it objects
- * to members of types from an anonymous namespace.
+ * compiler twice as long; the store that they test is.
  */
-const TEST_FLAGS = ['-Og', '-fexceptions', '-Wno-subobject-linkage'];
+const TEST_FLAGS = ['-Og', '-fexceptions'];
 
 /** Returns the exit status. */
-export async function testNative(words) {
-  const { names, sanitizer, except } = readArguments(words);
+export async function testNative(words, usage) {
+  const { names, sanitizer, except } = readArguments(words, usage);
   const tests = sourcesOf('test').filter((path) => path.endsWith('_test.cc'));
   const unknown = names.filter((name) => !tests.map(nameOfTest).includes(name));
   if (unknown.length > 0) throw new BuildError(`No native test is called ${unknown.join(' or ')}`);
   const chosen = tests.filter((path) => names.length === 0 || names.includes(nameOfTest(path)) !== except);
   const threaded = chosen.filter((path) => STARTS_THREADS.test(readFileSync(path, 'utf8')));
   if (sanitizer === 'thread' && threaded.length === 0) throw new BuildError('None of these tests starts a thread');
-  await writeCompileCommands();
 
   const sum = sumOf([
     ...(sanitizer === 'thread' ? [] : await runTests(chosen, sanitizer === 'none' ? PLAIN : SANITIZED)),
@@ -87,7 +73,7 @@ export async function testNative(words) {
   return sum.failed === 0 ? 0 : 1;
 }
 
-function readArguments(args) {
+function readArguments(args, usage) {
   try {
     const options = { sanitizer: { type: 'string' }, except: { type: 'boolean', default: false } };
     const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
@@ -97,7 +83,7 @@ function readArguments(args) {
     }
     return { names: positionals, sanitizer, except };
   } catch (error) {
-    throw new BuildError(`${error.message}\n${USAGE}`);
+    throw new BuildError(`${error.message}\n${usage}`);
   }
 }
 
@@ -105,27 +91,14 @@ function readArguments(args) {
 async function runTests(sources, variant, launcher = []) {
   const units = await testUnits(sources);
   const ofTests = { ...variant, folder: join(variant.folder, 'tests'), compile: [...variant.compile, ...TEST_FLAGS] };
-  const [objects, core] = await Promise.all([
-    compileAll(
-      units.map(({ path }) => path),
-      ofTests,
-    ),
-    compileCore(variant),
-  ]);
+  const coreUnits = await sourceUnits('core');
+  const [objects, core] = await Promise.all([compileAll(units, ofTests), compileAll(coreUnits, variant)]);
   const programs = objects.map(({ path }) => path.replace(/\.o$/, ''));
   await Promise.all(objects.map((object, at) => inTurn(() => link([...core, object], programs[at], variant))));
   const runs = units.flatMap((unit, at) =>
     unit.sources.map((source) => ({ program: programs[at], name: nameOfTest(source) })),
   );
   return Promise.all(runs.map((test) => inTurn(() => runTest(test, launcher))));
-}
-
-/** Without a sanitizer the addon's own objects are there already. */
-async function compileCore(variant) {
-  if (variant === PLAIN) return compileAll(sourcesOf('core'), variant);
-  await standardHeaders(variant, true);
-  const compile = ({ path, sources }) => compileAll([path], variant).catch(() => compileAll(sources, variant));
-  return (await Promise.all((await folderUnits(sourcesOf('core'))).map(compile))).flat();
 }
 
 /** Runs tests under ThreadSanitizer, or skips them if it cannot even run an empty program here. */

@@ -15,9 +15,11 @@ import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { installNpmPackages } from './dependencies.mjs';
+import { buildPortableAddon } from './native/addon.mjs';
+import { BuildError } from './native/jobs.mjs';
 import { unlinkMissing } from './packed-links.mjs';
 import { portabilityFaults } from './portability.mjs';
-import { installNpmPackages } from './setup.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const TARGET = join(ROOT, 'dist-packages');
@@ -29,7 +31,7 @@ const CLIENT_FILES = [...MANUAL, 'dist-client'];
 const SERVER_DEPENDENCIES = ['node-api-headers'];
 /** Tests and objects are no part of the server's package. */
 const SERVER_FILES = [
-  ...[...MANUAL, 'dist', 'scripts/native.mjs'],
+  ...[...MANUAL, 'dist', 'scripts/native.mjs', 'scripts/native'],
   // `henge init` copies these into the machines' folders.
   ...['deploy/henge.service', 'deploy/henge-etcd.service', 'deploy/install.sh'],
   ...readdirSync(join(ROOT, 'native'))
@@ -41,8 +43,6 @@ const { name: NAME, archs } = readArguments();
 const SERVER_NAME = `${NAME}-server`;
 
 if (!installNpmPackages()) process.exit(1);
-// This script needs a package, which a fresh clone has only from here on.
-const { BuildError, buildPortableAddon } = await import('./native.mjs');
 
 try {
   await packAll();
@@ -71,7 +71,7 @@ async function packAll() {
   run(process.execPath, 'scripts/build.mjs');
   run(process.execPath, 'scripts/client.mjs');
   await rm(TARGET, { recursive: true, force: true });
-  const { bin, scripts, devDependencies, allowScripts, overrides, ...own } = JSON.parse(
+  const { bin, scripts, devDependencies, allowScripts, overrides, workspaces, ...own } = JSON.parse(
     await readFile(join(ROOT, 'package.json')),
   );
   const { version, license, engines } = own;

@@ -1,9 +1,10 @@
 /**
- * Builds the releases of test/releases.json from git history, for the tests of compatibility. Each is built once, by
- * its own scripts, in dist-releases/COMMIT. A release whose commit is not in this clone is left out with a message.
+ * Builds releases of test/releases.json from git history, for the tests of compatibility: all, or those that
+ * HENGE_RELEASES names (`last` or `none`). Each is built once, in dist-releases/COMMIT. A release whose commit is not
+ * in this clone is left out with a message.
  *
- * A release uses this clone's packages while they have the versions of its lock file, and installs its own otherwise.
- * Its compiler gets our precompiled header and gives no warnings: a release's -Werror would fail with a newer one.
+ * A release's own scripts bundle its JavaScript. Today's build compiles its addon, with the flags that all releases
+ * had: that is faster, uses the cache, and does not fail on the warnings of a newer compiler.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
@@ -18,13 +19,15 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { CCACHE_ENV, releaseFor, standardHeaders } from './native.mjs';
+import { buildAddon } from './native/addon.mjs';
+import { filesIn } from './stamp.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const TARGET = join(ROOT, 'dist-releases');
-const INSTALLED = 'node_modules/.package-lock.json';
+const LOCK = 'package-lock.json';
 
-for (const { commit, scripts } of readJson(ROOT, 'test/releases.json')) {
+const all = readJson(ROOT, 'test/releases.json');
+for (const { commit, scripts } of { last: all.slice(-1), none: [] }[process.env.HENGE_RELEASES] ?? all) {
   if (existsSync(join(TARGET, commit))) continue;
   if (isInHistory(commit)) await build(commit, scripts);
   else console.warn(`release ${commit} cannot be built: it is not in the git history here (git fetch --unshallow)`);
@@ -39,21 +42,20 @@ async function build(commit, scripts) {
   console.log(`building release ${commit} ...`);
   mkdirSync(TARGET, { recursive: true });
   const folder = mkdtempSync(join(TARGET, 'unfinished-'));
-  const env = { ...CCACHE_ENV, ...process.env, CXX: join(folder, 'compiler') };
-  const run = (program, ...words) => execFileSync(program, words, { cwd: folder, env, stdio: 'inherit' });
+  const run = (program, ...words) => execFileSync(program, words, { cwd: folder, stdio: 'inherit' });
   try {
-    await writeCompiler(env.CXX);
     run('git', '-C', ROOT, 'archive', `--output=${join(folder, 'source.tar')}`, commit);
     run('tar', '-xf', 'source.tar');
+    await installLibraries(folder);
     // The build links its command there.
     mkdirSync(join(folder, 'node_modules/.bin'), { recursive: true });
-    // Without this list of what is installed, a release's build would install all packages once more.
-    if (hasOurPackages(folder)) copyFileSync(join(ROOT, INSTALLED), join(folder, INSTALLED));
-    else run('npm', 'ci', '--ignore-scripts', '--no-audit', '--no-fund');
+    // These two keep a release's build from installing all its packages, and from compiling.
+    copyFileSync(join(folder, LOCK), join(folder, `node_modules/.${LOCK}`));
+    writeFileSync(join(folder, 'scripts/native.mjs'), '');
     for (const script of scripts) run(process.execPath, script);
+    await buildAddon({ root: folder });
     // Only the built files are needed, and searches in the clone would find the sources twice.
-    for (const name of ['compiler', 'source.tar', 'src', 'test', 'bench'])
-      rmSync(join(folder, name), { recursive: true });
+    for (const name of ['source.tar', 'src', 'test', 'bench']) rmSync(join(folder, name), { recursive: true });
     // Another test run may have been faster.
     if (!existsSync(join(TARGET, commit))) renameSync(folder, join(TARGET, commit));
   } finally {
@@ -61,17 +63,22 @@ async function build(commit, scripts) {
   }
 }
 
-/** GCC uses the precompiled header as long as a release has the flags of today's addon. */
-async function writeCompiler(path) {
-  const release = releaseFor(process.arch);
-  const words = [release.compiler, '-w', ...(await standardHeaders(release, true))];
-  const quoted = words.map((word) => `'${word.replaceAll("'", "'\\''")}'`);
-  writeFileSync(path, `#!/bin/sh\nexec ${quoted.join(' ')} "$@"\n`, { mode: 0o755 });
-}
-
-function hasOurPackages(folder) {
-  const [ours, theirs] = [ROOT, folder].map((root) => readJson(root, 'package-lock.json').packages);
-  return Object.entries(theirs).every(([path, { version }]) => path === '' || ours[path]?.version === version);
+/** Installs the libraries that a release's sources name, as it locked them, unless this clone has the same version. */
+async function installLibraries(folder) {
+  const [ours, theirs] = [ROOT, folder].map((root) => readJson(root, LOCK).packages);
+  const files = await filesIn(join(folder, 'src'));
+  const sources = files.map((file) => readFileSync(join(folder, 'src', file), 'utf8')).join('\n');
+  const isNeeded = ([name]) =>
+    ours[`node_modules/${name}`]?.version !== theirs[`node_modules/${name}`].version &&
+    new RegExp(`(from |\\()'${name}['/]`).test(sources);
+  const needed = Object.entries({ ...theirs[''].dependencies, ...theirs[''].devDependencies }).filter(isNeeded);
+  if (needed.length === 0) return;
+  const manifest = join(folder, 'package.json');
+  const whole = readFileSync(manifest);
+  writeFileSync(manifest, JSON.stringify({ dependencies: Object.fromEntries(needed) }));
+  const options = ['--no-save', '--ignore-scripts', '--prefer-offline', '--loglevel=error'];
+  execFileSync('npm', ['install', ...options], { cwd: folder, stdio: 'inherit' });
+  writeFileSync(manifest, whole);
 }
 
 function readJson(...path) {

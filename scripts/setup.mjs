@@ -1,9 +1,9 @@
 /**
- * Installs what a fresh clone lacks: the npm packages of the lock file, and the servers and the browser that some tests
- * need. Uses plain Node, since it runs before any package is installed. Takes little time when nothing is missing.
+ * Installs the servers, runtimes and the browser that some tests need. Uses plain Node, since it runs before any
+ * package is installed. Takes little time when nothing is missing.
  */
 import { spawnSync } from 'node:child_process';
-import { accessSync, constants, existsSync, readFileSync } from 'node:fs';
+import { accessSync, constants, existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { addUnpackedToPath, installWithoutServices, UNPACKED, unpack } from './debian.mjs';
@@ -69,16 +69,6 @@ const RUNTIMES = {
   },
   deno: { name: `@deno/linux-${process.arch}-glibc`, version: '2.9.6', path: 'deno' },
 };
-
-/**
- * Installs the packages of package-lock.json where node_modules is missing or is not what it says. Returns whether all
- * of them are there.
- */
-export function installNpmPackages() {
-  if (isInstalledAsLocked()) return true;
-  console.log('installing npm packages (npm ci) ...');
-  return run('npm', ['ci', '--ignore-scripts', '--loglevel=error']);
-}
 
 /**
  * Unpacks the missing Debian packages into the project. Installs those that do not work there into the system, if this
@@ -169,25 +159,6 @@ export function installFromConda(name, file, packages) {
   if (existsSync(join(folder, file)) || !isOnPath('micromamba')) return;
   console.log(`installing conda-forge's ${packages.join(', ')} into node_modules/.cache/${name} ...`);
   run('micromamba', ['create', '--yes', '--quiet', '--prefix', folder, '--channel', 'conda-forge', ...packages]);
-}
-
-function isInstalledAsLocked() {
-  const locked = packagesOf('package-lock.json');
-  const installed = packagesOf('node_modules/.package-lock.json');
-  return Object.entries(locked).every(([path, { version, optional, devOptional }]) => {
-    // The root itself has no path; optional packages of other platforms are rightly absent.
-    if (path === '' || (installed[path] === undefined && (optional || devOptional))) return true;
-    return installed[path]?.version === version;
-  });
-}
-
-/** The packages of a lock file by path, none if there is no such file. */
-function packagesOf(lockFile) {
-  try {
-    return JSON.parse(readFileSync(join(ROOT, lockFile), 'utf8')).packages;
-  } catch {
-    return {}; // Not installed yet, or interrupted half-way: both are mended by npm ci.
-  }
 }
 
 function missingOf(packages) {

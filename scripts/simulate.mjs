@@ -8,12 +8,13 @@ import { existsSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { compile } from './compile.mjs';
+import { installNpmPackages } from './dependencies.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 /** What the compiled code looks for beside itself. */
 const NEEDED = ['native', 'package.json'];
 
-if (buildAddon()) {
+if (installNpmPackages() && buildAddon()) {
   await compile('test/simulation', 'dist-simulation');
   for (const name of NEEDED) {
     const link = join(ROOT, 'dist-simulation', name);

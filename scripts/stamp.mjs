@@ -1,14 +1,14 @@
 /** Skips builds that would change nothing: each built folder stores a hash of its source files. */
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 
 const NAME = '.built-from';
 
 /** Calls `make` unless `target` was made from `files` as they are now. False when `make` says that it failed. */
 export async function makeIfStale(target, files, make) {
   const hash = createHash('sha256');
-  for (const file of files) hash.update(file).update(await readFile(file));
+  for (const file of files) hash.update(relative(target, file)).update(await readFile(file));
   const wanted = hash.digest('hex');
   const stamp = join(target, NAME);
   if ((await readFile(stamp, 'utf8').catch(() => '')) === wanted) return true;

@@ -15,7 +15,7 @@ import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { setPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { installNpmPackages } from './setup.mjs';
+import { installNpmPackages } from './dependencies.mjs';
 import { describeTotals, sumOf } from './totals.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
@@ -85,7 +85,7 @@ console.log(`\n${describeTotals(sum)}`);
 process.exitCode = sum.failed === 0 && sum.passed > 0 ? 0 : 1;
 
 async function testTier({ setUp, vitest, background }) {
-  if (!installNpmPackages() || (await Promise.all(setUp.map(runInTurn))).includes(false)) return FAILED_WHOLE;
+  if (!installNpmPackages('all') || (await Promise.all(setUp.map(runInTurn))).includes(false)) return FAILED_WHOLE;
   const setUpLine = `set-up: done after ${elapsed()}`;
   const parts = await Promise.all([testTypeScript(vitest), testInBackground(words.length > 0 ? {} : background)]);
   console.log(['', setUpLine, ...parts.flat().map(describe)].join('\n'));

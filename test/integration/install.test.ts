@@ -17,15 +17,7 @@ const README = ['README.md', 'docs/start/install.md'].map((page) => readFileSync
 
 const folder = scratch();
 const repository = join(folder.path, 'repository');
-const compiler = join(folder.path, 'compiler');
 const prefix = join(folder.path, 'global');
-
-/** Takes object files from the checkout's build of the same sources, which saves minutes. The real g++ links them. */
-const CACHING_COMPILER = `#!/bin/bash
-for word; do [[ $word == *.cc ]] && source=\${word##*/native/}; done
-object="${ROOT}/native/build/release-${process.arch}/\${source%.cc}.o"
-if [[ -f $object ]]; then cp "$object" "\${@: -1}"; else exec g++ "$@"; fi
-`;
 
 /** A new user's environment: nothing of the checkout is on the PATH, and npx may not download a missing command. */
 const env = {
@@ -34,7 +26,6 @@ const env = {
     .filter((path) => !path.includes('node_modules'))
     .join(delimiter),
   NODE_PATH: undefined,
-  CXX: compiler,
   npm_config_local_prefix: undefined,
   npm_config_globalconfig: execFileSync('npm', ['config', 'get', 'globalconfig'], { encoding: 'utf8' }).trim(),
   npm_config_prefix: prefix,
@@ -97,7 +88,6 @@ function setAndGet(cwd: string, address: string, name = 'henge'): Promise<string
 beforeAll(async () => {
   const isSource = (path: string) => !/^(\.git$|\.cases|node_modules|dist|native\/build)/.test(relative(ROOT, path));
   await cp(ROOT, repository, { recursive: true, filter: isSource });
-  await writeFile(compiler, CACHING_COMPILER, { mode: 0o755 });
   const git = 'git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false';
   await shell(repository, `git init --quiet; git add .; ${git} commit --quiet --message=sources`);
 });
@@ -154,6 +144,12 @@ describe('a fresh clone', () => {
     expect(await setAndGet(app, node.address)).toBe('value\n');
     expect(await shell(machine, `henge get key --seeds ${node.address}`)).toBe('value');
     expect(await setAndGet(clone, node.address)).toBe('value\n');
+  });
+
+  it('installs no package that only tests need', async () => {
+    const { devDependencies } = JSON.parse(readFileSync(join(ROOT, 'dependencies/testing/package.json'), 'utf8'));
+    const isInstalled = (name: string) => existsSync(join(clone, 'node_modules', name));
+    expect(['pino', ...Object.keys(devDependencies)].filter(isInstalled)).toEqual(['pino']);
   });
 
   it('makes packages under another name', async () => {

@@ -1,7 +1,18 @@
 /** The build of the native part and the check of its layers, on small trees. A shell script stands in for g++. */
 // @module-tag slow
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { scratch } from '../../rig/folders.js';
@@ -9,9 +20,9 @@ import { ROOT } from '../../rig/paths.js';
 
 /** Notes the name of what it makes. It fails for a source with `#error`, and warns of one with `#warning`. */
 const COMPILER = `#!/bin/bash
-[[ $1 == --version ]] && exit
+[[ $1 == --version ]] && echo "$COMPILER_VERSION" && exit
 made=link
-for word; do [[ $word == *.cc ]] && made=\${word##*/native/} && grep '#error' "$word" && exit 1; done
+for word; do [[ $word == *.cc ]] && made=\${word#native/} && grep '#error' "$word" && exit 1; done
 [[ $* == *c++-header* ]] && made=header
 for word; do [[ $word == *.cc ]] && grep -q '#warning' "$word" && echo "$made: warning: a newer one" && warned=1; done
 [[ $warned && $* == *-Werror* ]] && exit 1
@@ -34,7 +45,7 @@ const SOURCES: Files = {
 };
 
 /** A folder with native/ and the build script alone, as in the server's package. */
-function project(files: Files) {
+function project(files: Files, variables: NodeJS.ProcessEnv = {}) {
   const folder = scratch();
   const write = (changed: Files) => {
     for (const [name, text] of Object.entries(changed)) {
@@ -44,7 +55,8 @@ function project(files: Files) {
     }
   };
   write(files);
-  cpSync(join(ROOT, 'scripts/native.mjs'), join(folder.path, 'scripts/native.mjs'));
+  for (const path of ['scripts/native.mjs', 'scripts/native'])
+    cpSync(join(ROOT, path), join(folder.path, path), { recursive: true });
   symlinkSync(join(ROOT, 'node_modules'), join(folder.path, 'node_modules'));
   writeFileSync(join(folder.path, 'compiler'), COMPILER, { mode: 0o755 });
 
@@ -52,7 +64,7 @@ function project(files: Files) {
   const build = (...options: string[]) => {
     const log = join(folder.path, 'made.log');
     writeFileSync(log, '');
-    const env = { ...process.env, CXX: join(folder.path, 'compiler') };
+    const env = { ...process.env, CXX: './compiler', HENGE_BUILD_CACHE: 'off', ...variables };
     const words = ['scripts/native.mjs', 'build', ...options];
     const { status, stderr } = spawnSync(process.execPath, words, { cwd: folder.path, env });
     if (status !== 0) throw new Error(String(stderr));
@@ -118,8 +130,22 @@ describe('the native build', () => {
     expect(tree.build('--strict')).toEqual(['link', 'store/index.cc']);
   });
 
-  it('precompiles the standard headers once, and only for many files', () => {
-    const many = (text: string) => Object.fromEntries([...'abcdefgh'].map((name) => [`store/${name}.cc`, text]));
+  it('joins the files of a layer, unless a private name of one means something else to the other', () => {
+    const secret = (name: string) => `namespace {\nconstexpr int ${name} = 1;\n}  // namespace\n`;
+    using tree = project({
+      'store/a.cc': secret('LIMIT'),
+      'store/b.cc': secret('OTHER'),
+      'store/c.cc': secret('LIMIT'),
+      'store/d.h': 'constexpr int LIMIT = 2;\n',
+      'store/d.cc': including('d.h'),
+    });
+    expect(tree.build()).toEqual(['build/units/store-a-and-1.cc', 'link', 'store/c.cc', 'store/d.cc']);
+    tree.write({ 'store/b.cc': '// changed' });
+    expect(tree.build()).toEqual(['build/units/store-a-and-1.cc', 'link']);
+  });
+
+  it('precompiles the standard headers once, and only for many units', () => {
+    const many = (text: string) => Object.fromEntries([...'abcdefgh'].map((name) => [`${name}/${name}.cc`, text]));
     using tree = project(SOURCES);
     expect(tree.build()).not.toContain('header');
     tree.write(many(''));
@@ -142,6 +168,52 @@ describe('the native build', () => {
     const written = statSync(path).ino;
     tree.build();
     expect(statSync(path).ino).toBe(written);
+  });
+});
+
+describe('the cache of objects', () => {
+  const ALL = ['addon.cc', 'link', 'protocol/resp/parser.cc', 'server/io/loop.cc', 'store/index.cc'];
+
+  function buildClone(cache: string, files = SOURCES, COMPILER_VERSION = '1') {
+    using tree = project(files, { HENGE_BUILD_CACHE: cache, COMPILER_VERSION });
+    return tree.build();
+  }
+
+  it('serves another clone, as far as it has the same sources and compiler', () => {
+    using cache = scratch();
+    expect(buildClone(cache.path)).toEqual(ALL);
+    expect(buildClone(cache.path)).toEqual(['link']);
+    expect(buildClone(cache.path, { ...SOURCES, 'server/io/types.h': '//' })).toEqual(['link', 'server/io/loop.cc']);
+    expect(buildClone(cache.path, SOURCES, '2')).toEqual(ALL);
+  });
+
+  it('hides no warning', () => {
+    using cache = scratch();
+    const files = { ...SOURCES, 'store/index.cc': '#warning' };
+    buildClone(cache.path, files);
+    expect(buildClone(cache.path, files)).toEqual(['link', 'store/index.cc']);
+  });
+
+  it.for([0, 20])('ignores entries that are cut to %i bytes', (bytes) => {
+    using cache = scratch();
+    buildClone(cache.path);
+    for (const name of readdirSync(join(cache.path, 'objects'))) truncateSync(join(cache.path, 'objects', name), bytes);
+    expect(buildClone(cache.path)).toEqual(ALL);
+  });
+
+  it('drops the least recently used entries when it is full', () => {
+    using cache = scratch();
+    const old = join(cache.path, 'objects', `${'0'.repeat(64)}.gz`);
+    mkdirSync(dirname(old));
+    writeFileSync(old, '');
+    truncateSync(old, 512 * 2 ** 20);
+    buildClone(cache.path);
+    expect(existsSync(old)).toBe(false);
+    expect(buildClone(cache.path)).toEqual(['link']);
+  });
+
+  it('fails no build if it cannot be written', () => {
+    expect(buildClone('/dev/null/cache')).toEqual(ALL);
   });
 });
 

@@ -15,7 +15,9 @@ import { ROOT } from '../../rig/paths.js';
 const read = (path: string) => JSON.parse(readFileSync(join(ROOT, path), 'utf8'));
 const components: { name: string }[] = read('dist/sbom.cdx.json').components;
 
-test.each(['pino', 'yaml', 'uplot', 'msgpackr', '@peculiar/asn1-x509'])('the SBOM has %s with its licence', (name) => {
+const SHIPPED = Object.keys(read('dependencies/shipped/package.json').dependencies);
+
+test.each(SHIPPED)('the SBOM has %s with its licence', (name) => {
   const { version, license } = read(`node_modules/${name}/package.json`);
   expect(components).toContainEqual(expect.objectContaining({ name, version, licenses: [{ expression: license }] }));
 });

@@ -90,11 +90,24 @@ describe('the tree', () => {
     expect(linesWhere((line) => /[ \t]$|\t/.test(line))).toEqual([]);
   });
 
+  it('uses every package of dependencies/testing, or needs it as the peer of another', () => {
+    const read = (path: string) => JSON.parse(readFileSync(join(ROOT, path), 'utf8'));
+    const names = Object.keys(read('dependencies/testing/package.json').devDependencies);
+    const { packages } = read('package-lock.json');
+    const keysOf = (name: string, field: string) => Object.keys(packages[`node_modules/${name}`][field] ?? {});
+    const peers = names.flatMap((name) => keysOf(name, 'peerDependencies'));
+    const code =
+      CODE_FILES.flatMap(({ lines }) => lines).join('\n') + JSON.stringify(read('examples/nest/package.json'));
+    const isNamed = (word: string) => new RegExp(`['"/]${word}['"/]`).test(code);
+    const isUsed = (name: string) => [name.replace('@types/', ''), ...keysOf(name, 'bin')].some(isNamed);
+    expect(names.filter((name) => !peers.includes(name) && !isUsed(name))).toEqual([]);
+  });
+
   it('locks packages by version and hash for every platform, without naming a registry', () => {
     const { packages } = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8')) as {
-      packages: Record<string, { integrity?: string; resolved?: string; optionalDependencies?: object }>;
+      packages: Record<string, { integrity?: string; resolved?: string; link?: true; optionalDependencies?: object }>;
     };
-    const locked = Object.entries(packages).filter(([path]) => path !== '');
+    const locked = Object.entries(packages).filter(([path, { link }]) => path.includes('node_modules/') && !link);
     // npm install leaves out packages for other platforms. npm ci would then refuse the file everywhere.
     const wanted = locked.flatMap(([, { optionalDependencies = {} }]) => Object.keys(optionalDependencies));
     const names = new Set(

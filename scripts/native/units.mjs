@@ -1,17 +1,17 @@
 /**
  * Joins native sources into larger translation units (a unity build), written to native/build/units/. Most of the work
  * on a file goes into its headers and templates, and a unit does that work once for all its files.
- *
- * The tests, the sanitizers and clang-tidy use units. The addon does not: each of its files is compiled alone, and
- * again only when it has changed.
  */
-import { readFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
-import { BUILD, inputReader, writeIfChanged } from './native.mjs';
+import { writeIfChanged } from './files.mjs';
+import { inputReader, ROOT, sourcesOf } from './sources.mjs';
 
-const UNITS = join(BUILD, 'units');
+const UNITS = 'native/build/units';
 /** Larger units save little more, take more memory, and leave cores without work. */
-const UNIT_FILES_MAX = 12;
+const UNIT_FILES_MAX = 32;
+const UNIT_TESTS_MAX = 12;
+/** These define functions of the C library, which the headers of other files declare differently. */
+const STAND_INS = /^portable/;
 
 const INCLUDE = /^#include (?:"([^"]+)"|<[^>]+>)/gm;
 const CONDITION = /^#if/m;
@@ -52,32 +52,49 @@ export async function testUnits(tests) {
 }
 
 /**
- * Returns units as { path, sources }, each from one folder. Files that define the same private name are kept apart.
- * Patterns find those names, so a unit may still fail to compile; its files must then be taken one by one.
+ * Returns the units of a part as { path, sources }, each from one layer. Two files are kept apart if a private name
+ * of one means something else to the other. Patterns find those names; if the compiler reports one more, rename it.
+ * @param {'addon' | 'core'} part
  */
-export function folderUnits(sources) {
+export function sourceUnits(part, root = ROOT) {
+  const inputsOf = inputReader();
   const groups = [];
-  for (const path of sources) {
-    const names = privateNamesOf(path);
-    const fits = ({ files, taken }) =>
-      dirname(files[0]) === dirname(path) &&
-      files.length < UNIT_FILES_MAX &&
-      !names.some((name) => taken.includes(name));
-    const group = groups.find(fits) ?? { files: [], taken: [] };
-    if (group.files.length === 0) groups.push(group);
-    group.files.push(path);
-    group.taken.push(...names);
+  for (const path of sourcesOf(part, root)) {
+    const layer = STAND_INS.test(basename(path)) ? path : layerOf(path, root);
+    const file = { path, layer, ...namesOf(inputsOf(path)) };
+    const agrees = (other) => other.layer === layer && !clashes(file, other) && !clashes(other, file);
+    const group = groups.find((files) => files.length < UNIT_FILES_MAX && files.every(agrees));
+    if (group === undefined) groups.push([file]);
+    else group.push(file);
   }
-  return Promise.all(groups.map(({ files }) => unitOf(files, () => files.map(include))));
+  const linesOf = (sources) => sources.map((path) => include(path, root));
+  return Promise.all(
+    groups.map((files) =>
+      unitOf(
+        files.map(({ path }) => path),
+        linesOf,
+        root,
+      ),
+    ),
+  );
 }
 
-function privateNamesOf(path) {
-  const text = readFileSync(path, 'utf8').match(ANONYMOUS_NAMESPACE)?.join('\n') ?? '';
-  return Array.from(text.matchAll(DEFINITION), ([, name]) => name);
+/** The names that a source defines for itself, and those that it sees in its headers. */
+function namesOf([source, ...headers]) {
+  const definedIn = (text) => Array.from(text.matchAll(DEFINITION), ([, name]) => name);
+  for (const header of headers) header.names ??= definedIn(header.text);
+  return {
+    own: definedIn(source.text.match(ANONYMOUS_NAMESPACE)?.join('\n') ?? ''),
+    seen: new Set(headers.flatMap(({ names }) => names)),
+  };
 }
 
-function layerOf(path) {
-  return relative(dirname(BUILD), path).split('/')[0];
+function clashes(file, other) {
+  return file.own.some((name) => other.own.includes(name) || (other.seen.has(name) && !file.seen.has(name)));
+}
+
+function layerOf(path, root = ROOT) {
+  return relative(join(root, 'native'), path).split(/[/.]/)[0];
 }
 
 function groupsOf(sources, keyOf) {
@@ -87,19 +104,19 @@ function groupsOf(sources, keyOf) {
 
 /** As few groups as the limit allows, of about equal size. */
 function split(sources) {
-  const count = Math.ceil(sources.length / UNIT_FILES_MAX);
+  const count = Math.ceil(sources.length / UNIT_TESTS_MAX);
   const startOf = (at) => Math.ceil((at * sources.length) / count);
   return Array.from({ length: count }, (_, at) => sources.slice(startOf(at), startOf(at + 1)));
 }
 
-async function unitOf(sources, linesOf) {
+async function unitOf(sources, linesOf, root = ROOT) {
   if (sources.length === 1) return { path: sources[0], sources };
   const name = `${basename(dirname(sources[0]))}-${basename(sources[0], '.cc')}-and-${sources.length - 1}`;
-  const path = join(UNITS, `${name}.cc`);
+  const path = join(root, UNITS, `${name}.cc`);
   await writeIfChanged(path, `${linesOf(sources).join('\n')}\n`);
   return { path, sources };
 }
 
-function include(path) {
-  return `#include "${relative(UNITS, path)}"  // NOLINT(bugprone-suspicious-include)`;
+function include(path, root = ROOT) {
+  return `#include "${relative(join(root, UNITS), path)}"  // NOLINT(bugprone-suspicious-include)`;
 }
