@@ -6,6 +6,7 @@
  * All addresses are from 198.18.0.0/15, which is reserved for tests like this.
  */
 import { spawnSync } from 'node:child_process';
+import { obstacleToNetwork } from '../../rig/network/index.js';
 
 const ip = (...words: readonly string[]): boolean => spawnSync('ip', words, { stdio: 'ignore' }).status === 0;
 
@@ -15,10 +16,9 @@ export function must(...words: readonly string[]): void {
   if (status !== 0) throw new Error(`ip ${words.join(' ')}: ${stderr}`);
 }
 
-const TRIAL = `henge-trial-${process.pid}`;
-export const mayPartition = ip('netns', 'add', TRIAL) && ip('netns', 'del', TRIAL);
-if (!mayPartition)
-  console.warn('skipped: partitions, because this process may not make network namespaces (ip netns add)');
+const obstacle = obstacleToNetwork();
+export const mayPartition = obstacle === undefined;
+if (!mayPartition) console.warn(`skipped: tests on several hosts, because ${obstacle}`);
 
 export class TestNetwork implements Disposable {
   /** The name for `ip netns exec`. */
