@@ -1,11 +1,10 @@
 /**
- * A network with delay on one machine: a process that forwards connections to a node, and holds every chunk back. It
- * needs no privilege and no kernel module.
+ * A network with delay on one machine: a process with a proxy for each node, and a timer finer than a millisecond.
+ * It needs no privilege and no kernel module.
  */
 
 import { spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { FaultProxy } from '../../rig/network/index.js';
 import type { Context } from '../suite.js';
 import { answerOf, forkScript, whenMain } from './child.js';
 
@@ -26,14 +25,8 @@ function serve(delayMs: number): void {
   spawnSync('chrt', ['--rr', '--pid', '1', `${process.pid}`]);
   const delay = new Delay(delayMs);
   process.on('message', async (address: string) => {
-    const { hostname: host, port } = new URL(`tcp://${address}`);
-    const server = createServer({ noDelay: true }, (near) => {
-      const far = connect({ host, port: Number(port), noDelay: true });
-      forward(near, far, delay);
-      forward(far, near, delay);
-    });
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    process.send?.(`127.0.0.1:${(server.address() as AddressInfo).port}`);
+    const proxy = await FaultProxy.open(address, { delayMs, timer: (run) => delay.add(run) });
+    process.send?.(proxy.address);
   });
 }
 
@@ -55,12 +48,6 @@ class Delay {
     while ((this.#queue[0]?.dueAtMs ?? Number.POSITIVE_INFINITY) <= performance.now()) this.#queue.shift()?.run();
     if (this.#queue.length > 0) setImmediate(this.#release);
   };
-}
-
-function forward(from: Socket, to: Socket, delay: Delay): void {
-  from.on('data', (chunk) => delay.add(() => to.write(chunk)));
-  // `close` follows every error, and ends the other connection too.
-  from.on('error', () => {}).on('close', () => delay.add(() => to.destroySoon()));
 }
 
 await whenMain(import.meta.url, serve);

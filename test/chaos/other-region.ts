@@ -1,10 +1,10 @@
 /** A second region of one node. It and the cluster under test follow each other through proxies that can be cut. */
-import { Strait } from '../support/strait.js';
+import { FaultProxy, urlThrough } from '../../rig/network/index.js';
 import { Cluster } from './cluster.js';
 import { SHARED_PREFIX } from './load/crossings.js';
 
 export class OtherRegion implements AsyncDisposable {
-  readonly #straits: Strait[] = [];
+  readonly #proxies: FaultProxy[] = [];
 
   private constructor(readonly cluster: Cluster) {}
 
@@ -21,23 +21,23 @@ export class OtherRegion implements AsyncDisposable {
   }
 
   cut(): void {
-    for (const strait of this.#straits) strait.cut();
+    for (const proxy of this.#proxies) proxy.cut();
   }
 
   mend(): void {
-    for (const strait of this.#straits) strait.mend();
+    for (const proxy of this.#proxies) proxy.mend();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const strait of this.#straits) strait[Symbol.dispose]();
+    for (const proxy of this.#proxies) proxy[Symbol.dispose]();
     await this.cluster[Symbol.asyncDispose]();
   }
 
   async #follow(follower: Cluster, origin: Cluster): Promise<void> {
     const host = follower.network?.addressOf('clients');
-    const straits = await Promise.all(origin.seeds.map((seed) => Strait.open(seed, host)));
-    this.#straits.push(...straits);
-    const url = `henge://${straits.map(({ address }) => address).join()}?forward=always`;
+    const proxies = await Promise.all(origin.seeds.map((seed) => FaultProxy.open(seed, { host })));
+    this.#proxies.push(...proxies);
+    const url = urlThrough(...proxies);
     const words = [`--prefix=${SHARED_PREFIX}`, '--insecure', '--deadline=10s'];
     const { status, stderr } = await follower.operate('region', 'add', 'other', url, ...words);
     if (status !== 0) throw new Error(`the regions cannot be linked: ${stderr}`);

@@ -2,10 +2,11 @@
 // @module-tag slow
 import { expect, test } from 'vitest';
 import { henge } from '../../rig/command.js';
+import { FaultProxy } from '../../rig/network/index.js';
 import { Henge } from '../../src/index.js';
 import { GAP, message, publishing, take, untilEnd } from '../support/channels.js';
 import { TestCluster } from '../support/cluster.js';
-import { clientOutside, proxyTo } from '../support/outside.js';
+import { clientOutside } from '../support/outside.js';
 import { describeBuilds, EARLY_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 
@@ -26,7 +27,7 @@ test('a join, a drain and a rolling restart lose no message', { timeout: 180_000
   await using b = await clientAt(cluster, 'b');
   await using c = await clientAt(cluster, 'c');
   let running = [...'abc'];
-  using balancer = await proxyTo(() => running.map((name) => cluster.node(name).address));
+  using balancer = await FaultProxy.open(() => running.map((name) => cluster.node(name).address));
   await using outside = clientOutside((to) => to, { seeds: balancer.address, forward: 'always', ...PATIENT });
   const clients = [a, b, c, outside];
   const subscriptions = clients.map((client) => client.subscribe({ prefix: 'from:' }));

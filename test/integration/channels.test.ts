@@ -3,13 +3,14 @@ import { readFileSync } from 'node:fs';
 import { beforeAll, expect, test, vi } from 'vitest';
 import { henge } from '../../rig/command.js';
 import { scratch } from '../../rig/folders.js';
+import { FaultProxy } from '../../rig/network/index.js';
 import { freeAddress } from '../../rig/ports.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import { TestAuthority } from '../support/certificates.js';
 import { GAP, message, take } from '../support/channels.js';
 import { TestCluster } from '../support/cluster.js';
-import { clientOutside, proxyTo } from '../support/outside.js';
+import { clientOutside } from '../support/outside.js';
 
 const SOON = { timeout: 30_000, interval: 50 };
 let cluster: TestCluster;
@@ -109,7 +110,7 @@ test('one client has 100,000 subscriptions, and one signal ends them', async () 
 });
 
 test('through a load balancer, a broken connection is a gap, after which nothing is missed', async () => {
-  using balancer = await proxyTo(cluster.seeds);
+  using balancer = await FaultProxy.open(cluster.seeds);
   const nowhere = await freeAddress();
   const seeds = balancer.address;
   await using outside = clientOutside((address) => (address === seeds ? seeds : nowhere), { seeds, ...app });
@@ -117,7 +118,7 @@ test('through a load balancer, a broken connection is a gap, after which nothing
   await subscription.ready;
   await outside.publish('outside', 1);
   expect(await take(subscription, 1)).toEqual([message('outside', 1)]);
-  balancer.cut();
+  balancer.disconnect();
   expect(await take(subscription, 1)).toEqual([GAP]);
   await outside.publish('outside', 2);
   expect(await take(subscription, 1)).toEqual([message('outside', 2)]);

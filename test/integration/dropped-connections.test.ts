@@ -1,8 +1,9 @@
 /** Real nodes behind a network that forgets its connections. */
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { FaultProxy } from '../../rig/network/index.js';
 import type { KeyEvent } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { ForgetfulNetwork } from '../support/forgetful-network.js';
+import { clientThrough } from '../support/outside.js';
 
 /** Less than the three seconds after which a silent connection is closed even without a spare one. */
 const DEADLINE_MS = 2_500;
@@ -10,9 +11,10 @@ const DEADLINE_MS = 2_500;
 test('reads succeed and watches go on after all connections were dropped silently', async () => {
   await using cluster = await TestCluster.start('abc', '--rf=3', '--workers=1');
   await cluster.isInSync();
-  await using network = await ForgetfulNetwork.before(cluster.seeds);
-  await using reader = network.client({ deadlineMs: DEADLINE_MS });
-  await using watcher = network.client({});
+  const proxies = await Promise.all(cluster.seeds.map((seed) => FaultProxy.open(seed)));
+  for (const proxy of proxies) onTestFinished(() => proxy[Symbol.dispose]());
+  await using reader = clientThrough(proxies, { deadlineMs: DEADLINE_MS });
+  await using watcher = clientThrough(proxies);
   const keys = Array.from({ length: 30 }, (_, index) => `key:${index}`);
   await reader.setMany(
     keys.map((key) => [key, key]),
@@ -27,7 +29,7 @@ test('reads succeed and watches go on after all connections were dropped silentl
   watcher.on('up', (address) => renewed.add(address));
 
   events.length = 0;
-  network.forget();
+  for (const proxy of proxies) proxy.forget();
 
   expect(await reader.getMany(keys)).toEqual(keys);
   expect(await reader.getMany(keys, { read: 'quorum' })).toEqual(keys);

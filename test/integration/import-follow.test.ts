@@ -81,10 +81,10 @@ describe.skipIf(program === undefined)('henge import --follow', { timeout: 180_0
     const proxy = await stage.proxy(stage.port);
     await stage.redis.mset('a', 'old', 'b', 'old');
     const running = await stage.follow(proxy.url, '--source-timeout=2s', '--retry-for=3s');
-    proxy.silence();
+    proxy.forget();
     await stage.redis.multi().del('a').set('b', 'new').exec();
     await expect.poll(() => stage.henge.mget('a', 'b'), PATIENT).toEqual([null, 'new']);
-    proxy.close();
+    proxy[Symbol.dispose]();
     const { status, stderr, result } = await running.ended;
     expect([status, result.isComplete]).toEqual([1, false]);
     expect(stderr).toContain('did not answer within --source-timeout');
@@ -117,7 +117,9 @@ describe.skipIf(program === undefined)('henge import --follow', { timeout: 180_0
     const running = await stage.follow(`redis://127.0.0.1:${port}`, '--retry-for=100ms');
     await stage.redis.multi().del('a').set('b', 'new').exec();
     await expect.poll(() => stage.henge.mget('a', 'b'), PATIENT).toEqual([null, 'new']);
-    await replica.replicaof('127.0.0.1', (await stage.proxy(0)).url.split(':')[2] ?? '');
+    const unreachable = await stage.proxy(stage.port);
+    unreachable.cut();
+    await replica.replicaof('127.0.0.1', unreachable.url.split(':')[2] ?? '');
     expect(await running.ended).toMatchObject({ status: 1, stderr: expect.stringContaining('lost its master') });
   });
 

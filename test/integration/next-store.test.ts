@@ -4,6 +4,7 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { scratch } from '../../rig/folders.js';
+import { FaultProxy, urlThrough } from '../../rig/network/index.js';
 import { Build, noteTimeOfBuild } from '../../src/adapters/next/build.js';
 import { FunctionCache } from '../../src/adapters/next/functions.js';
 import { Loads } from '../../src/adapters/next/loads.js';
@@ -17,7 +18,6 @@ import { now } from '../../src/next-journal/ledger.js';
 import { TestDaemon } from '../support/daemon.js';
 import { PATIENCE } from '../support/next.js';
 import { TestRegion } from '../support/regions.js';
-import { Strait } from '../support/strait.js';
 
 const PAGE = { kind: 'APP_PAGE' };
 const RANDOM_ID = 'V1StGXR8_Z5jdHi6B-myT';
@@ -217,17 +217,20 @@ describe('the handlers of henge/next', () => {
 
   describe('in two regions', () => {
     let [eu, us] = [] as unknown as [TestRegion, TestRegion];
-    let strait: Strait;
+    let proxy: FaultProxy;
     const instanceIn = ({ url }: TestRegion) => instance(buildOf(), url);
     const settle = () => us.catchUp(eu, 'app');
 
     beforeAll(async () => {
       const words = ['--workers=1', '--region-log=4k'];
       [eu, us] = await Promise.all([TestRegion.start('e', ...words), TestRegion.start('u', '--workers=1')]);
-      strait = await Strait.open(eu.cluster.node('e').address);
-      await Promise.all([eu.follow('us', us.url, '--local-sets=app'), us.follow('eu', strait.url, '--prefix=app')]);
+      proxy = await FaultProxy.open(eu.cluster.node('e').address);
+      await Promise.all([
+        eu.follow('us', us.url, '--local-sets=app'),
+        us.follow('eu', urlThrough(proxy), '--prefix=app'),
+      ]);
       return async () => {
-        strait[Symbol.dispose]();
+        proxy[Symbol.dispose]();
         await Promise.all([eu, us].map((region) => region[Symbol.asyncDispose]()));
       };
     }, 120_000);
@@ -262,10 +265,10 @@ describe('the handlers of henge/next', () => {
     it('serve neither their copies nor the build after a gap', async () => {
       const there = instanceIn(us);
       await there.render('seen', 'before');
-      strait.cut();
+      proxy.cut();
       await instanceIn(eu).store.invalidate(['one', 'seen'], 0);
       await eu.overflowLog('app');
-      strait.mend();
+      proxy.mend();
       await us.hasGaps(1);
       expect([await there.show('seen'), await there.show('one')]).toEqual([undefined, undefined]);
       expect(await instanceIn(us).show('two')).toBeUndefined();

@@ -2,9 +2,9 @@
 // @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { FaultProxy } from '../../rig/network/index.js';
 import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { proxyTo } from '../support/outside.js';
 import { describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 
@@ -101,7 +101,7 @@ test('the near cache stops serving while a target is frozen, although the entry 
 
 test('a watch goes on after a join, a graceful stop of an entry and a kill', LONG, async () => {
   let entry = 'c';
-  using balancer = await proxyTo(() => [cluster.node(entry).address]);
+  using balancer = await FaultProxy.open(() => [cluster.node(entry).address]);
   await using client = behind(balancer.address);
   const told = await follow(client, 'key:');
   const changes = {

@@ -6,12 +6,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, describe, expect, test, vi } from 'vitest';
 import { henge } from '../../rig/command.js';
 import { scratch } from '../../rig/folders.js';
+import { FaultProxy } from '../../rig/network/index.js';
 import { freeAddress } from '../../rig/ports.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import { TestAuthority } from '../support/certificates.js';
 import { TestCluster } from '../support/cluster.js';
-import { clientOutside, proxyTo } from '../support/outside.js';
+import { clientOutside } from '../support/outside.js';
 
 const KEYS = Array.from({ length: 60 }, (_, index) => `k${index}`);
 const SOON = { timeout: 30_000, interval: 50 };
@@ -54,8 +55,8 @@ describe('with TLS and users', () => {
   });
 
   test.for(['refuse', 'are silent'])('one mapped port serves all keys if other addresses %s', async (how) => {
-    using silent = await proxyTo([]);
-    using mapped = await proxyTo([cluster.node('a').address]);
+    using silent = await FaultProxy.open([]);
+    using mapped = await FaultProxy.open(cluster.node('a').address);
     await using client = behind(mapped.address, how === 'refuse' ? await freeAddress() : silent.address, app);
     const forwarded: string[] = [];
     client.on('forwarding', (name) => forwarded.push(name));
@@ -64,7 +65,7 @@ describe('with TLS and users', () => {
 
     const down = new Set<string>();
     client.on('down', (address) => down.add(address));
-    mapped.cut();
+    mapped.disconnect();
     await vi.waitFor(() => expect(down.size).toBe(3), SOON);
     expect(await client.getMany(KEYS)).toEqual(KEYS.map(() => how));
     await client.setMany(KEYS.map((key) => [key, 1]));
@@ -75,7 +76,7 @@ describe('with TLS and users', () => {
     'all kinds of calls work behind a load balancer with %s',
     { tags: ['smoke'] },
     async (forward) => {
-      using balancer = await proxyTo(cluster.seeds);
+      using balancer = await FaultProxy.open(cluster.seeds);
       await using client = behind(balancer.address, await freeAddress(), { ...app, forward, largeValues: true });
       await client.clear();
       await client.setMany(
@@ -120,7 +121,7 @@ describe('with TLS and users', () => {
   });
 
   test('commands work through one address', async () => {
-    using mapped = await proxyTo([cluster.node('a').address]);
+    using mapped = await FaultProxy.open(cluster.node('a').address);
     const environment = {
       HENGE_URL: `henges://app:secret@${mapped.address}`,
       HENGE_TLS_CA: authority.file,
@@ -151,7 +152,7 @@ describe('with TLS and users', () => {
 test('graceful restarts of entries and targets fail no call and apply none twice', { timeout: 120_000 }, async () => {
   await using cluster = await TestCluster.start('abc', '--rf=2', '--workers=1');
   await cluster.isInSync();
-  using balancer = await proxyTo(() => cluster.seeds);
+  using balancer = await FaultProxy.open(() => cluster.seeds);
   const nowhere = await freeAddress();
   await using auto = behind(balancer.address, nowhere, { forward: 'auto' });
   await using always = behind(balancer.address, nowhere, { forward: 'always' });

@@ -10,6 +10,7 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { CleanUps } from '../../bench/clean-ups.js';
 import { connectTo, startSource } from '../../bench/import/source.js';
 import { scratch } from '../../rig/folders.js';
+import { FaultProxy, urlThrough } from '../../rig/network/index.js';
 import { hengeDriver } from '../../src/adapters/bentocache.js';
 import { KeyvHenge } from '../../src/adapters/keyv.js';
 import * as limits from '../../src/adapters/rate-limit/index.js';
@@ -21,7 +22,6 @@ import { sourceProgram } from '../support/import.js';
 import { PATIENT, TestRegion } from '../support/regions.js';
 import { type Build, describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
 import { FRAMEWORKS } from '../support/session-apps.js';
-import { Strait } from '../support/strait.js';
 import { Visitor } from '../support/web.js';
 
 const LINK = ['--prefix=', '--local-sets=keyv:', '--local-sets=unstorage/app:', '--local-sets=bentocache:'];
@@ -29,17 +29,17 @@ const HOUR_MS = 3_600_000;
 const program = sourceProgram('redis');
 
 let [eu, us] = [] as unknown as [TestRegion, TestRegion];
-let strait: Strait;
+let proxy: FaultProxy;
 
 beforeAll(async () => {
   [eu, us] = await Promise.all([
     TestRegion.start('e', '--workers=1', '--region-log=4k'),
     TestRegion.start('u', '--workers=1'),
   ]);
-  strait = await Strait.open(eu.cluster.node('e').address);
-  await Promise.all([eu.follow('us', us.url, ...LINK), us.follow('eu', strait.url, ...LINK, '--max-lag=3s')]);
+  proxy = await FaultProxy.open(eu.cluster.node('e').address);
+  await Promise.all([eu.follow('us', us.url, ...LINK), us.follow('eu', urlThrough(proxy), ...LINK, '--max-lag=3s')]);
   return async () => {
-    strait[Symbol.dispose]();
+    proxy[Symbol.dispose]();
     await Promise.all([eu, us].map((region) => region[Symbol.asyncDispose]()));
   };
 }, 120_000);
@@ -99,11 +99,11 @@ describeBuilds([TODAY, ...RELEASES.filter(({ name }) => name !== '82fccb06')], '
 
     const gaps = (await us.status()).follows[0]?.gaps ?? 0;
     await us.cache.set('plain', 1, { local: true });
-    strait.cut();
+    proxy.cut();
     await eu.overflowLog('');
     await expect.poll(() => us.cache.get('plain'), PATIENT).toBeUndefined();
     await expectKept();
-    strait.mend();
+    proxy.mend();
     await us.hasGaps(gaps + 1);
     expect(await keysOf(us, 'plain')).toEqual([]);
     await expectKept();
@@ -117,10 +117,10 @@ test('a chunked session in an inner namespace survives a gap beyond the limit on
   await store.set('large', { cookie: {}, user: 'ada', cart: 'tea '.repeat(300_000) });
   const gaps = (await us.status()).follows[0]?.gaps ?? 0;
   await us.cache.set('plain', 1, { local: true });
-  strait.cut();
+  proxy.cut();
   await eu.overflowLog('');
   await expect.poll(() => us.cache.get('plain'), PATIENT).toBeUndefined();
-  strait.mend();
+  proxy.mend();
   await us.hasGaps(gaps + 1);
   await expect.poll(async () => (await us.status()).follows[0]?.isMissing, PATIENT).toBe(false);
   expect(await store.get('large')).toMatchObject({ user: 'ada' });

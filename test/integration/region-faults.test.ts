@@ -3,11 +3,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { FaultProxy, urlThrough } from '../../rig/network/index.js';
 import { Henge, type Member } from '../../src/client/index.js';
 import { HEAD_KEY, NOTE_PREFIX } from '../../src/regions/keys.js';
 import type { FollowedStatus } from '../../src/status/regions.js';
 import { PATIENT, TestRegion } from '../support/regions.js';
-import { Strait } from '../support/strait.js';
 
 const SLOW = { timeout: 180_000 };
 const keysOf = (name: string, count: number): string[] =>
@@ -22,18 +22,18 @@ const countKept = async (region: TestRegion, keys: readonly string[]): Promise<n
   (await region.cache.getMany(keys)).filter((value) => value !== undefined).length;
 
 describe('with one node a side', () => {
-  let [origin, follower, strait] = [] as unknown as [TestRegion, TestRegion, Strait];
-  const follow = (...words: readonly string[]) => follower.follow('eu', strait.url, '--prefix=shop:', ...words);
+  let [origin, follower, proxy] = [] as unknown as [TestRegion, TestRegion, FaultProxy];
+  const follow = (...words: readonly string[]) => follower.follow('eu', urlThrough(proxy), '--prefix=shop:', ...words);
 
   beforeAll(async () => {
     [origin, follower] = await Promise.all([
       TestRegion.start('a', '--workers=1', '--region-log=64k', '--max-value=8k'),
       TestRegion.start('x', '--workers=1', '--redis=127.0.0.1:0'),
     ]);
-    strait = await Strait.open(origin.cluster.node('a').address);
+    proxy = await FaultProxy.open(origin.cluster.node('a').address);
     await follow();
     return async () => {
-      strait[Symbol.dispose]();
+      proxy[Symbol.dispose]();
       await Promise.all([origin, follower].map((region) => region[Symbol.asyncDispose]()));
     };
   }, 120_000);
@@ -57,23 +57,23 @@ describe('with one node a side', () => {
   test('changes during a cut arrive after it, in batches that fit small values, and nothing else ends', async () => {
     const keys = keysOf('cut', 1_500);
     await keep(follower, [...keys, 'shop:canary']);
-    strait.cut();
+    proxy.cut();
     await origin.cache.deleteMany(keys);
     await expect.poll(async () => (await origin.status()).followers[0]?.backlogBytes, PATIENT).toBeGreaterThan(20_000);
     expect(await countKept(follower, keys)).toBe(keys.length);
-    strait.mend();
+    proxy.mend();
     await expect.poll(() => countKept(follower, keys), PATIENT).toBe(0);
     expect([await follower.cache.get('shop:canary'), (await linkOf(follower)).gaps]).toEqual(['old', 0]);
   });
 
   test('a follower that is away does not pin the log, and has a gap', () =>
     expectGap(/log was full/, async () => {
-      strait.cut();
+      proxy.cut();
       await origin.cache.deleteMany(keysOf('many', 10_000));
       await expect
         .poll(() => origin.status(), PATIENT)
         .toMatchObject({ logBytes: 0, followers: [{ backlogBytes: null }] });
-      strait.mend();
+      proxy.mend();
     }));
 
   test('a follower that the origin has forgotten has a gap', () =>
@@ -133,7 +133,7 @@ describe('with one node a side', () => {
     onTestFinished(() => redis.disconnect());
     await keep(follower, ['shop:kept', 'shop:changed', 'own']);
     await expect.poll(() => near.get('shop:kept').then(() => near.metrics().near.hits), PATIENT).toBeGreaterThan(0);
-    strait.cut();
+    proxy.cut();
     await origin.cache.delete('shop:changed');
     await expect.poll(() => near.get('shop:kept'), PATIENT).toBeUndefined();
     expect([await redis.get('shop:kept'), await redis.mget('shop:kept', 'own')]).toEqual([null, [null, 'old']]);
@@ -142,7 +142,7 @@ describe('with one node a side', () => {
       expect(await follower.cache.lockHolder('shop:job')).toBeDefined(),
     );
     expect(await linkOf(follower)).toMatchObject({ isMissing: true });
-    strait.mend();
+    proxy.mend();
     await expect.poll(() => near.getMany(['shop:kept', 'shop:changed']), PATIENT).toEqual(['old', undefined]);
     await follow();
   }, 60_000);
@@ -165,7 +165,7 @@ describe('with one node a side', () => {
   test('an origin that starts empty is a gap', SLOW, async () => {
     await keep(follower, ['shop:canary']);
     await origin.cluster.node('a')[Symbol.asyncDispose]();
-    strait.target = (await origin.cluster.startNode('a')).address;
+    proxy.target = (await origin.cluster.startNode('a')).address;
     await expect.poll(() => follower.cache.has('shop:canary'), PATIENT).toBe(false);
     await expect
       .poll(() => linkOf(follower), PATIENT)

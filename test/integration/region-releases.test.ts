@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { withoutHenge } from '../../rig/daemon.js';
 import { scratch } from '../../rig/folders.js';
+import { FaultProxy, urlThrough } from '../../rig/network/index.js';
 import { ROOT } from '../../rig/paths.js';
 import type { Henge } from '../../src/client/index.js';
 import type { RegionsStatus } from '../../src/status/regions.js';
@@ -22,7 +23,6 @@ import {
 } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { noise } from '../support/releases/stock.js';
-import { Strait } from '../support/strait.js';
 
 const ALL = [...(FIRST_RELEASE === undefined ? [] : [FIRST_RELEASE]), ...RELEASES];
 const WITH_TAGS = RELEASES.filter((release) => !PLAIN_RELEASES.includes(release));
@@ -160,13 +160,13 @@ test.for(LATER_RELEASES)(
   async (release) => {
     await using west = await MixedCluster.start(release, 'abc');
     await using east = await MixedCluster.start(release, 'abc');
-    using toWest = await Strait.open(west.node('a').address);
-    using toEast = await Strait.open(east.node('a').address);
+    using toWest = await FaultProxy.open(west.node('a').address);
+    using toEast = await FaultProxy.open(east.node('a').address);
     await using inWest = await west.connect(release);
     await using inEast = await east.connect(TODAY);
     for (const [follower, url] of [
-      [east, west.withLogin(toWest.url)],
-      [west, east.withLogin(toEast.url)],
+      [east, west.withLogin(urlThrough(toWest))],
+      [west, east.withLogin(urlThrough(toEast))],
     ] as const) {
       const added = await follower.command(release, 'region', 'add', 'other', url, '--prefix=shop:');
       expect(added).toMatchObject({ status: 0 });
@@ -175,11 +175,11 @@ test.for(LATER_RELEASES)(
 
     for (const upgraded of [west, east]) {
       for (const key of keys) for (const cache of [inWest, inEast]) await cache.set(key, 'old', { local: true });
-      for (const strait of [toWest, toEast]) strait.cut();
+      for (const proxy of [toWest, toEast]) proxy.cut();
       await Promise.all([inWest.delete('shop:west'), inEast.delete('shop:east')]);
       await upgraded.restart(TODAY, 'abc');
       expect([await inWest.has('shop:east'), await inEast.has('shop:west')]).toEqual([true, true]);
-      for (const strait of [toWest, toEast]) strait.mend();
+      for (const proxy of [toWest, toEast]) proxy.mend();
 
       for (const cache of [inWest, inEast]) {
         await expect.poll(() => cache.getMany(keys), PATIENT).toEqual([undefined, undefined, 'old']);

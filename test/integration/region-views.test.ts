@@ -1,20 +1,20 @@
 /** Links between regions as operators see them: in status, doctor, metrics, the log and the dashboard. */
 // @module-tag slow
 import { beforeAll, expect, test } from 'vitest';
+import { FaultProxy, urlThrough } from '../../rig/network/index.js';
 import { complaintsOf, hasChromium, launchChromium, overflowOf } from '../support/browser.js';
 import type { TestDaemon } from '../support/daemon.js';
 import { PATIENT, TestRegion } from '../support/regions.js';
-import { Strait } from '../support/strait.js';
 
-let [eu, us, strait, node] = [] as unknown as [TestRegion, TestRegion, Strait, TestDaemon];
+let [eu, us, proxy, node] = [] as unknown as [TestRegion, TestRegion, FaultProxy, TestDaemon];
 
 beforeAll(async () => {
   const start = (name: string) => TestRegion.start(name, '--workers=1', '--region-log=4k');
   [eu, us] = await Promise.all([start('e'), start('u')]);
-  strait = await Strait.open(us.cluster.seeds[0] as string);
+  proxy = await FaultProxy.open(us.cluster.seeds[0] as string);
   node = eu.cluster.node('e');
   return async () => {
-    strait[Symbol.dispose]();
+    proxy[Symbol.dispose]();
     await Promise.all([eu, us].map((region) => region[Symbol.asyncDispose]()));
   };
 }, 120_000);
@@ -34,7 +34,7 @@ test('a cluster without links shows nothing of them', async () => {
 
 test('all views show lag and backlog of a sound link', async () => {
   await Promise.all([
-    eu.follow('us', strait.url, '--prefix=shop:', '--max-lag=5s'),
+    eu.follow('us', urlThrough(proxy), '--prefix=shop:', '--max-lag=5s'),
     us.follow('eu', eu.url, '--prefix=shop:'),
   ]);
   await eu.catchUp(us, 'shop:');
@@ -50,7 +50,7 @@ test('all views show lag and backlog of a sound link', async () => {
 });
 
 test('a cut is a warning in all views but /readyz, and so is the gap after it', { timeout: 90_000 }, async () => {
-  strait.cut();
+  proxy.cut();
   const warnings = ['region-behind', 'region-unfollowed', 'region-misses'];
   await expect.poll(() => page('/v1/cluster').then(codesIn), PATIENT).toEqual(warnings);
   const { status, stdout } = await eu.henge('status', '--json');
@@ -60,7 +60,7 @@ test('a cut is a warning in all views but /readyz, and so is the gap after it', 
   await expect.poll(() => logged('region-warning'), PATIENT).toEqual(expect.arrayContaining(warnings));
 
   await us.overflowLog('shop:');
-  strait.mend();
+  proxy.mend();
   await expect.poll(() => page('/v1/cluster').then(codesIn), PATIENT).toEqual(['region-gap']);
   expect(await figure('gaps_total{origin="us"}')).toBe(1);
   expect(Date.now() / 1_000 - (await figure('last_gap_timestamp_seconds{origin="us"}'))).toBeLessThan(60);

@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { Etcd } from '../../rig/etcd.js';
 import { scratch } from '../../rig/folders.js';
+import { FaultProxy } from '../../rig/network/index.js';
 import type { Registry } from '../../src/cluster/index.js';
 import { openRegistry } from '../../src/daemon/registry/index.js';
 import { monotonicMs } from '../../src/system/clock.js';
 import { TestAuthority } from '../support/certificates.js';
 import { TestDaemon } from '../support/daemon.js';
 import { isEtcdInstalled } from '../support/etcd.js';
-import { Gate } from '../support/gate.js';
 import { follow, sleep } from '../support/registry.js';
 
 /** Leases for three purposes: a test waits for the end, observes the renewal, or needs a lease that does not end. */
@@ -25,6 +25,21 @@ const PATIENCE = { timeout: 40_000, interval: 20 };
 async function open(...urls: readonly string[]): Promise<Registry & Disposable> {
   const registry = await openRegistry(`etcd:${urls.join(',')}/test`);
   return Object.assign(registry, { [Symbol.dispose]: () => registry.close() });
+}
+
+const pathOf = (request: Buffer): string | undefined => /^POST (\S+)/.exec(request.toString('latin1'))?.[1];
+
+/** The proxy drops the responses to requests for `mutedPaths`, also on streams that are already open. */
+async function proxyBefore(etcd: Etcd): Promise<FaultProxy & { readonly mutedPaths: Set<string> }> {
+  const proxy = await FaultProxy.open(new URL(etcd.url).host);
+  const mutedPaths = new Set<string>();
+  const lastPaths: (string | undefined)[] = [];
+  proxy.filter = ({ bytes, direction, connection }) => {
+    if (direction === 'response') return mutedPaths.has(lastPaths[connection] ?? '') ? 'drop' : 'pass';
+    lastPaths[connection] = pathOf(bytes) ?? lastPaths[connection];
+    return 'pass';
+  };
+  return Object.assign(proxy, { mutedPaths });
 }
 
 /** Puts a record like a coordinator does: after an error it reads the record again. */
@@ -88,13 +103,13 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
 
   test('counts its lease from the moment a keep-alive is sent, not from its answer', async () => {
     await using etcd = await Etcd.start();
-    await using gate = await Gate.open(etcd.url);
-    using registry = await open(gate.url);
+    using proxy = await proxyBefore(etcd);
+    using registry = await open(`http://${proxy.address}`);
     const lease = await registry.openLease(SHORT_MS);
-    gate.answerDelayMs = SHORT_MS / 5;
+    proxy.delayMs.response = SHORT_MS / 5;
     const first = lease.validUntilMs;
     await expect.poll(() => lease.validUntilMs, PATIENCE).toBeGreaterThan(first);
-    expect(lease.validUntilMs).toBeLessThanOrEqual(monotonicMs() + SHORT_MS - gate.answerDelayMs);
+    expect(lease.validUntilMs).toBeLessThanOrEqual(monotonicMs() + SHORT_MS - proxy.delayMs.response);
   });
 
   test('notices that its lease was revoked', async () => {
@@ -123,18 +138,19 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
 
   test('reads all records again if its watched revision was compacted', async () => {
     await using etcd = await Etcd.start();
-    await using gate = await Gate.open(etcd.url);
-    using registry = await open(gate.url);
+    using proxy = await proxyBefore(etcd);
+    using registry = await open(`http://${proxy.address}`);
     using other = await open(etcd.url);
     await putOn(other, 'before');
     // The watch reads all records. Its stream is then held back until its revision is compacted.
-    gate.isHoldingWatches = true;
+    proxy.filter = ({ bytes }) => (pathOf(bytes) === '/v3/watch' ? 'hold' : 'pass');
     const { told } = follow(registry, '');
-    await expect.poll(() => gate.heldWatches, PATIENCE).toBe(1);
+    await expect.poll(() => proxy.held, PATIENCE).toBe(1);
     for (const value of ['one', 'two', 'three']) await putOn(other, value);
     const { header } = (await etcd.ask('/v3/kv/range', { key: 'AA==' })) as { header: { revision: string } };
     await etcd.ask('/v3/kv/compaction', { revision: header.revision });
-    gate.release();
+    proxy.filter = () => 'pass';
+    proxy.release();
     await expect.poll(() => told.at(-1), PATIENCE).toBe('topology="three"');
     await putOn(other, 'after');
     await expect.poll(() => told.at(-1), PATIENCE).toBe('topology="after"');
@@ -142,30 +158,29 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
 
   test('reports changes made while its connection was cut, deletions too', async () => {
     await using etcd = await Etcd.start();
-    await using gate = await Gate.open(etcd.url);
-    using registry = await open(gate.url);
+    using proxy = await proxyBefore(etcd);
+    using registry = await open(`http://${proxy.address}`);
     using other = await open(etcd.url);
     const { told } = follow(registry, '');
     const lease = await other.openLease(LONG_MS);
     await lease.hold('alive/a', {});
     await expect.poll(() => told, PATIENCE).toEqual(['alive/a={}']);
-    gate.isClosed = true;
-    gate.cut();
+    proxy.cut();
     await lease.close();
     await putOn(other, 1);
-    gate.isClosed = false;
+    proxy.mend();
     await expect.poll(() => told, PATIENCE).toEqual(['alive/a={}', 'alive/a gone', 'topology=1']);
   });
 
   test('replaces a watch that falls silent', async () => {
     await using etcd = await Etcd.start();
-    await using gate = await Gate.open(etcd.url);
-    using registry = await open(gate.url);
+    using proxy = await proxyBefore(etcd);
+    using registry = await open(`http://${proxy.address}`);
     using other = await open(etcd.url);
     const { told } = follow(registry, '');
     await putOn(other, 1);
     await expect.poll(() => told, PATIENCE).toEqual(['topology=1']);
-    gate.mutedPath = '/v3/watch';
+    proxy.mutedPaths.add('/v3/watch');
     await putOn(other, 2);
     await expect.poll(() => told, PATIENCE).toEqual(['topology=1', 'topology=2']);
     await putOn(other, 3);
@@ -193,14 +208,14 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
 
   test('finds out whether a change was applied if its answer was lost', async () => {
     await using etcd = await Etcd.start();
-    await using gate = await Gate.open(etcd.url);
-    using registry = await open(gate.url);
+    using proxy = await proxyBefore(etcd);
+    using registry = await open(`http://${proxy.address}`);
     using other = await open(etcd.url);
     const lease = await registry.openLease(LONG_MS);
-    gate.mutedPath = '/v3/kv/txn';
+    proxy.mutedPaths.add('/v3/kv/txn');
     await expect(registry.put('topology', 'done all the same', 0)).rejects.toThrow('no answer within');
     await expect(lease.hold('coordinator', {})).rejects.toThrow('no answer within');
-    gate.mutedPath = undefined;
+    proxy.mutedPaths.clear();
     expect((await registry.get('topology'))?.value).toBe('done all the same');
     expect(await lease.hold('coordinator', {})).toBe(true);
     expect(lease.heldRevision('coordinator')).toBe((await other.get('coordinator'))?.revision);

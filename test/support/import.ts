@@ -1,7 +1,5 @@
 /** A source and a Henge cluster for the tests of `henge import`. Each test begins with both empty. */
 
-import { once } from 'node:events';
-import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll } from 'vitest';
@@ -10,6 +8,7 @@ import { findProgram, INSTALL, type Program } from '../../bench/compare/contende
 import { type Ended, RunningImport } from '../../bench/import/running.js';
 import { connectTo, startSource } from '../../bench/import/source.js';
 import { scratch } from '../../rig/folders.js';
+import { FaultProxy } from '../../rig/network/index.js';
 import { TestCluster } from './cluster.js';
 
 export const SEED = Number(process.env.HENGE_SEED ?? 1);
@@ -90,24 +89,10 @@ export class ImportStage {
     return running;
   }
 
-  /** A proxy to a port of this machine. `silence` makes its open connections drop all bytes. */
-  async proxy(port: number) {
-    const sockets: Socket[] = [];
-    const server = createServer((near) => {
-      const far = connect(port, '127.0.0.1');
-      sockets.push(near, far);
-      near.pipe(far).on('error', () => near.destroy());
-      far.pipe(near).on('error', () => far.destroy());
-    }).listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    const close = (): void => {
-      server.close();
-      for (const socket of sockets) socket.destroy();
-    };
-    this.ofTest.defer(close);
-    const silence = (): void => {
-      for (const socket of sockets) socket.unpipe().resume();
-    };
-    return { url: `redis://127.0.0.1:${(server.address() as { port: number }).port}`, silence, close };
+  /** A proxy to a port of this machine, which ends with the test. */
+  async proxy(port: number): Promise<FaultProxy & { readonly url: string }> {
+    const proxy = await FaultProxy.open(`127.0.0.1:${port}`);
+    this.ofTest.defer(() => proxy[Symbol.dispose]());
+    return Object.assign(proxy, { url: `redis://${proxy.address}` });
   }
 }

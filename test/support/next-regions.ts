@@ -1,8 +1,8 @@
 /** Tests of one built app that runs in two regions. */
 import { beforeAll, describe, expect, it } from 'vitest';
+import { FaultProxy, urlThrough } from '../../rig/network/index.js';
 import { type App, Instance } from './next.js';
 import { TestRegion } from './regions.js';
-import { Strait } from './strait.js';
 
 interface Stage {
   readonly app: App;
@@ -17,7 +17,7 @@ export function describeRegions({ app, originUrl, cached, fresh }: Stage): void 
   describe('in two regions', () => {
     let [eu, us] = [] as unknown as [TestRegion, TestRegion];
     let [paris, boston] = [] as unknown as [Instance, Instance];
-    let strait: Strait;
+    let proxy: FaultProxy;
 
     /** The load that each region serves from its cache. */
     const warm = async (path: string, after = -1) =>
@@ -26,12 +26,15 @@ export function describeRegions({ app, originUrl, cached, fresh }: Stage): void 
 
     beforeAll(async () => {
       [eu, us] = await Promise.all([TestRegion.start('e', '--workers=1'), TestRegion.start('u', '--workers=1')]);
-      strait = await Strait.open(eu.cluster.node('e').address);
-      await Promise.all([eu.follow('us', us.url, '--prefix=next:'), us.follow('eu', strait.url, '--prefix=next:')]);
+      proxy = await FaultProxy.open(eu.cluster.node('e').address);
+      await Promise.all([
+        eu.follow('us', us.url, '--prefix=next:'),
+        us.follow('eu', urlThrough(proxy), '--prefix=next:'),
+      ]);
       const start = ({ url }: TestRegion) => Instance.start(app, { ORIGIN: originUrl(), HENGE_URL: url });
       [paris, boston] = await Promise.all([start(eu), start(us)]);
       return async () => {
-        strait[Symbol.dispose]();
+        proxy[Symbol.dispose]();
         await Promise.all([paris, boston, eu, us].map((part) => part[Symbol.asyncDispose]()));
       };
     }, 120_000);
@@ -69,11 +72,11 @@ export function describeRegions({ app, originUrl, cached, fresh }: Stage): void 
     it('delivers a revalidation after a cut, also for a page of the build', async () => {
       const { name, path } = fresh('/isr');
       const [, old] = await warm(path);
-      strait.cut();
+      proxy.cut();
       for (const tag of [name, 'early1']) await paris.invalidate({ tag });
       const renewed = await cached(path, old, [paris]);
       expect(await boston.load(path)).toBe(old);
-      strait.mend();
+      proxy.mend();
       await cached(path, renewed, [boston]);
       await settle();
       expect(await boston.load('/page/early1')).toBeGreaterThan(0);

@@ -1,11 +1,12 @@
 /** A client whose seeds forward to the members that it cannot reach, or may not dial. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { FaultProxy } from '../../../rig/network/index.js';
 import { fakeHenge } from '../../../src/client/testing/index.js';
 import { type ConnectOptions, Henge } from '../../../src/index.js';
 import { Opcode, responseFrame, Status } from '../../../src/protocol/index.js';
 import { ReferenceCluster } from '../../support/client-cluster.js';
 import { errorOf, PORT, ReferenceServer } from '../../support/client-server.js';
-import { clientOutside, type Passage, proxyTo } from '../../support/outside.js';
+import { clientOutside } from '../../support/outside.js';
 import { pass, until, useSteadyTime } from '../../support/steady-time.js';
 
 useSteadyTime();
@@ -26,8 +27,8 @@ const addressOf = (name: string): string => cluster.server(name).address;
 const keyOf = (...copies: string[]): string => cluster.keysOf(copies, 1)[0] as string;
 const forwards = (): number => cluster.servers.reduce((sum, server) => sum + server.count(Opcode.FORWARD), 0);
 
-async function proxy(names: string): Promise<Passage> {
-  const made = await proxyTo([...names].map(addressOf));
+async function proxy(names: string): Promise<FaultProxy> {
+  const made = await FaultProxy.open([...names].map(addressOf));
   resources.push(() => made[Symbol.dispose]());
   return made;
 }
@@ -103,7 +104,7 @@ describe("with forward: 'auto'", () => {
     for (let round = 0; round < 3; round++) {
       await servesAll();
       const down = new Promise((resolve) => client.on('down', resolve));
-      balancer.cut();
+      balancer.disconnect();
       await down;
       await until(() => client.metrics().connections >= 3);
     }
