@@ -13,7 +13,7 @@ import type { LogLine } from './daemon.js';
 import type { Etcd } from './etcd.js';
 import { type Scratch, scratch } from './folders.js';
 import { Node, type NodeOptions, SMALL } from './node.js';
-import { lackOfService, untilNoLack } from './settled.js';
+import { lackOfService, lackOfSync, untilNoLack } from './settled.js';
 
 /** The options of a node apply to all nodes. */
 export interface ClusterOptions extends Omit<NodeOptions, 'address' | 'httpAddress'> {
@@ -119,13 +119,12 @@ export class Cluster implements AsyncDisposable {
 
   /**
    * Resolves when every member is in sync. Before that, a node that dies may take the only copy of something with it.
-   * The arguments are those of `node.metric()`.
+   * This reads the registry, since a node's first scrape of /metrics costs it a third of the processor time of a start.
    */
-  async isInSync(login?: string, ca?: Buffer): Promise<void> {
-    for (const node of this.members) {
-      const isInSync = async (): Promise<boolean> => (await node.metric('henge_in_sync', login, ca)) === 1;
-      await untilNoLack(async () => ((await isInSync()) ? undefined : `${node.name} is not in sync`));
-    }
+  async isInSync(): Promise<void> {
+    const registry = await openRegistry(this.location);
+    const names = this.members.map(({ name }) => name);
+    await untilNoLack(() => lackOfSync(registry, names)).finally(() => registry.close());
   }
 
   /** Reads a record from the registry. */

@@ -1,8 +1,4 @@
 /** A node: a daemon with a name, arguments and reserved ports. All three stay the same when it is started again. */
-import { once } from 'node:events';
-import { get as getPlain, type IncomingMessage } from 'node:http';
-import { get as getSecure } from 'node:https';
-import { text } from 'node:stream/consumers';
 import { Daemon } from './daemon.js';
 import { MAIN } from './paths.js';
 import { freeAddress } from './ports.js';
@@ -88,13 +84,12 @@ export class Node extends Daemon {
 
   /**
    * Reads a metric. `name` includes the labels, if any, exactly as Prometheus writes them. A node with users needs
-   * `login`, as NAME:PASSWORD. With `ca` the request uses TLS.
+   * `login`, as NAME:PASSWORD.
    */
-  async metric(name: string, login = '', ca?: Buffer): Promise<number> {
-    const [url, options] = [`${this.http}/metrics`, { auth: login, agent: false }];
-    const request = ca ? getSecure(url.replace('http:', 'https:'), { ...options, ca }) : getPlain(url, options);
-    const [response] = (await once(request, 'response')) as [IncomingMessage];
-    const line = (await text(response)).split('\n').find((candidate) => candidate.startsWith(`${name} `));
+  async metric(name: string, login = ''): Promise<number> {
+    const headers = { authorization: `Basic ${Buffer.from(login).toString('base64')}` };
+    const text = await (await fetch(`${this.http}/metrics`, { headers })).text();
+    const line = text.split('\n').find((candidate) => candidate.startsWith(`${name} `));
     return Number(line?.slice(name.length + 1));
   }
 }

@@ -1,4 +1,5 @@
-/** Waits for a cluster to settle, as a client sees it. Works with the nodes and the clients of every release. */
+/** Waits for a cluster to settle, as its clients or its registry see it. */
+import type { AliveRecord, Registry, TopologyRecord } from '../src/cluster/index.js';
 import type { Henge, Topology } from '../src/index.js';
 import { until } from '../src/system/until.js';
 
@@ -41,4 +42,16 @@ export function lackOfMembers({ members, next }: Topology, names: readonly strin
   if (next !== undefined) return `a change to ${next.map(({ name }) => name)} is under way; members: ${told}`;
   const isWhole = told.length === names.length && names.every((name) => told.includes(`${name} in`));
   return isWhole ? undefined : `members: ${told}; expected: ${names}`;
+}
+
+/** Wants each of these nodes to have reported that all its slots are in sync at the current epoch. */
+export async function lackOfSync(registry: Registry, names: readonly string[]): Promise<Lack> {
+  const topology = (await registry.get('topology'))?.value as TopologyRecord | undefined;
+  if (topology === undefined) return 'the registry has no topology';
+  const { epoch } = topology.current;
+  for (const name of names) {
+    const alive = (await registry.get(`alive/${name}`))?.value as AliveRecord | undefined;
+    if (alive?.syncedEpoch !== epoch) return `${name} is not in sync at epoch ${epoch}`;
+  }
+  return undefined;
 }

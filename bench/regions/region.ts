@@ -105,9 +105,8 @@ export class Region {
 
   /** Resolves when the running nodes are the members, no change is under way, and all copies are in sync. */
   async isWhole(): Promise<void> {
-    const { cluster, access } = this;
-    await cluster.settles(this.cache);
-    await cluster.isInSync(access && `app:${access.appPassword}`, access && readFileSync(access.caFile));
+    await this.cluster.settles(this.cache);
+    await this.cluster.isInSync();
   }
 }
 

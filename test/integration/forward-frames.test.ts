@@ -43,7 +43,7 @@ describe('a node of a cluster with users', () => {
       shop: userWith('password', { roles: ['read', 'write'], prefixes: ['cart:'] }),
     });
     cluster = await TestCluster.start('abc', '--workers=1', '--rf=3', '--lease-ttl=1m', `--users=${file}`);
-    await cluster.isInSync('admin:password');
+    await cluster.isInSync();
     for (const target of 'bc') (await through(target))[Symbol.dispose]();
   });
   afterAll(async () => {

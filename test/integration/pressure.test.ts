@@ -1,5 +1,6 @@
 /** A node that gets far more data than it can hold. The processes are real, and the kernel measures their memory. */
 import { readdirSync, readFileSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
 import { expect, test } from 'vitest';
 import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/index.js';
@@ -32,7 +33,9 @@ test('a node accepts ten times its memory in writes, returns only right values, 
   const kept = last.filter((_, i) => found[i] !== undefined);
   // Any item may be evicted, but those never read again should go first.
   expect(kept.length).toBeGreaterThan(BATCH / 2);
-  expect(found.filter((value) => value !== undefined)).toEqual(kept.map(([, value]) => value));
+  // toEqual() takes seconds for these megabytes.
+  const wrong = last.filter(([, value], i) => found[i] !== undefined && !isDeepStrictEqual(found[i], value));
+  expect(wrong.map(([key]) => key)).toEqual([]);
   expect(await daemon.metric('henge_evictions_total')).toBeGreaterThan(0);
   expect(await daemon.metric('henge_out_of_memory_total')).toBe(0);
   expect(await daemon.metric('henge_memory_used_bytes')).toBeLessThanOrEqual(MEMORY_BYTES);

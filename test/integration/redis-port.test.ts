@@ -71,7 +71,7 @@ describe('with users', () => {
     writeUsers(file, users);
     const words = ['--redis-ack=all', '--lease-ttl=1m'];
     cluster = await TestCluster.start('ab', '--workers=1', `--users=${file}`, REDIS, ...words);
-    await cluster.isInSync('default:plain');
+    await cluster.isInSync();
   });
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();

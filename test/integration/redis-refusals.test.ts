@@ -59,7 +59,7 @@ beforeAll(async () => {
     '--workers=2',
     '--lease-ttl=1m',
   );
-  await cluster.isInSync(`admin:${SECRET}`);
+  await cluster.isInSync();
   await refusalsOf(commandsOf(`EVAL ${SECRET} 0`));
   await cluster.node('a').event('redis-refused');
 }, 60_000);

@@ -35,9 +35,10 @@ async function missing(client: Henge): Promise<string[]> {
 }
 
 /** Waits until the nodes hold so many copies of each slot. */
-function holdsCopies(henge: Command, copies: number): Promise<void> {
+function holdsCopies(client: Henge, copies: number): Promise<void> {
   return vi.waitFor(async () => {
-    const { nodes } = await jsonOf<{ nodes: Record<string, number>[] }>(henge, 'status');
+    const { members } = await client.topology();
+    const nodes = await Promise.all(members.map(({ name }) => client.stats(name)));
     const sum = (field: string): number => nodes.reduce((total, node) => total + (node[field] as number), 0);
     expect([sum('slots') + sum('copySlots'), sum('joiningSlots')]).toEqual([copies * 16_384, 0]);
     expect(sum('items')).toBeGreaterThanOrEqual(copies * ITEMS.length);
@@ -88,13 +89,13 @@ describe('a cluster that began with one copy', { timeout: TIMEOUT_MS }, () => {
     expect((await henge('rebalance', 'cancel', '--watch')).status).toBe(0);
     expect(await waiting).toMatchObject({ status: 1, stderr: expect.stringContaining('cancelled') });
     await henge('rebalance', 'resume');
-    await holdsCopies(henge, 1);
+    await holdsCopies(client, 1);
   });
 
   test.for([4, 1, 2])('goes to %i copies without a failed call', async (rf) => {
     expect(await jsonOf(henge, 'rf', String(rf))).toEqual({ rf, rfWanted: rf });
     await load.goesOn(500);
-    await holdsCopies(henge, rf);
+    await holdsCopies(client, rf);
     expect([load.lastFailure, await missing(client)]).toEqual([undefined, []]);
     expect(await cluster.record('config')).toMatchObject({ rf });
   });
@@ -105,7 +106,7 @@ describe('a cluster that began with one copy', { timeout: TIMEOUT_MS }, () => {
     expect(await missing(client)).toEqual([]);
     const node = await cluster.startNode('b');
     expect(await node.event('rf-differs')).toMatchObject({ configured: 1, rf: 2 });
-    await holdsCopies(henge, 2);
+    await holdsCopies(client, 2);
     await load.stop();
     expect(await load.lost()).toEqual([]);
   });
@@ -169,7 +170,7 @@ describe.for(EARLY_RELEASES)('a cluster of $name', { tags: ['slow'], timeout: 2 
         expect((await henge('rf', String(rf))).status).toBe(0);
         await load.goesOn(500);
       }
-      await holdsCopies(henge, 3);
+      await holdsCopies(client, 3);
     } finally {
       await load.stop();
     }
@@ -182,7 +183,7 @@ describe.for(EARLY_RELEASES)('a cluster of $name', { tags: ['slow'], timeout: 2 
     cluster.configure({ rf: 3 });
     await cluster.startNode(release, 'c');
     await cluster.settles();
-    await holdsCopies(henge, 3);
+    await holdsCopies(client, 3);
     expect(await missing(client)).toEqual([]);
   });
 });

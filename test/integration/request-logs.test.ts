@@ -29,7 +29,7 @@ beforeAll(async () => {
   const places = { a: { words: ['--slow-threshold=0'] }, b: { words: ['--slow-threshold=600000.5ms', '--workers=1'] } };
   const words = [`--users=${folder.path}/users.json`, '--redis=127.0.0.1:0', '--rf=2', '--lease-ttl=1m'];
   cluster = await TestCluster.startIn(places, 'ab', ...words);
-  await cluster.isInSync(`root:${PASSWORD}`);
+  await cluster.isInSync();
   cache = await Henge.connect(urlOf('root'), { name: 'shop', deadlineMs: 20_000 });
   return async () => {
     await cache.close();
