@@ -63,8 +63,3 @@ export class Origin {
     return cityAt(index);
   }
 }
-
-/** How long this many requests would take without a cache, at the origin's full concurrency. */
-export function uncachedMs(requests: number): number {
-  return (requests * ORIGIN_LATENCY_MS) / ORIGIN_CONCURRENCY;
-}

@@ -12,8 +12,9 @@ import { Latencies } from '../src/bench/load/latencies.js';
 import { type Henge, HengeError } from '../src/index.js';
 import { weightedDraw } from './draw.js';
 import { type CityRecord, type Origin, POPULATIONS } from './origin.js';
+import { Pace } from './pace.js';
 
-/** Requests always under way: enough to keep the origin busy, few enough that hits stay quick. */
+/** Each has at most one request under way. They are enough to keep the origin busy. */
 const VISITORS = 128;
 /** One look-up in this many is followed by a signature. */
 const LOOKUPS_PER_SIGNATURE = 20;
@@ -75,6 +76,7 @@ export class Traffic {
   private readonly origin: Origin;
   private readonly drawCity = weightedDraw(POPULATIONS, Math.random);
   private readonly loading = new Set<number>();
+  private readonly pace = new Pace();
   private isWatched: (key: string) => boolean = () => false;
   private longestMs = 0;
 
@@ -101,6 +103,7 @@ export class Traffic {
   async run(signal: AbortSignal): Promise<void> {
     const visitor = async () => {
       while (!signal.aborted) {
+        await sleep(Math.round(2 * Math.random() * this.pace.pauseMs));
         const city = await this.lookUp(this.drawCity());
         if (city !== undefined && this.tally.requests % LOOKUPS_PER_SIGNATURE === 0) await this.sign(city);
       }
@@ -132,6 +135,7 @@ export class Traffic {
 
   private count(outcome: 'hits' | 'misses' | 'joined', microseconds: number): void {
     this.tally[outcome]++;
+    if (outcome === 'hits') this.pace.noteHit(microseconds / 1000, performance.now());
     this.latencies.record(microseconds);
     (outcome === 'hits' ? this.hitLatencies : this.missLatencies).record(microseconds);
   }

@@ -18,7 +18,7 @@ import {
   widthOf,
 } from '../src/cli/terminal.js';
 import type { RebalanceStatus } from '../src/cluster/index.js';
-import { CITY_COUNT, ORIGIN_CONCURRENCY, ORIGIN_LATENCY_MS, uncachedMs } from './origin.js';
+import { CITY_COUNT, ORIGIN_CONCURRENCY, ORIGIN_LATENCY_MS } from './origin.js';
 import type { Tally } from './traffic.js';
 import type { Verdict } from './verify.js';
 
@@ -235,13 +235,8 @@ export function balance({ frame, verdict, memory, story }: Balance): string[] {
     ),
     row(
       'without a cache',
-      duration(uncachedMs(tally.requests)),
-      `${count(tally.requests)} look-ups of ${ORIGIN_LATENCY_MS} ms, ${ORIGIN_CONCURRENCY} at a time`,
-    ),
-    row(
-      '',
-      styleText('bold', `${(uncachedMs(tally.requests) / frame.elapsedMs).toFixed(1)} ×`),
-      'as long, for the same answers',
+      styleText('bold', `${(tally.requests / Math.max(1, tally.misses)).toFixed(1)} ×`),
+      'as many look-ups at the origin, for the same answers',
     ),
     '',
   ];
