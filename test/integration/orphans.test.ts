@@ -2,6 +2,7 @@
 // @module-tag slow
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { scratch } from '../../rig/folders.js';
 import { Orphans } from '../../src/daemon/arena/orphans.js';
@@ -18,7 +19,7 @@ const children: ChildProcess[] = [];
 
 /** Starts a process that runs `code` with the variables `addon` and `path`, and waits for its first line of output. */
 async function child(code: string, path = ''): Promise<{ readonly process: ChildProcess; readonly said: string }> {
-  const library = new URL('../../native/build/henge.node', import.meta.url).pathname;
+  const library = fileURLToPath(new URL('../../native/build/henge.node', import.meta.url));
   const script = `const addon = require(${JSON.stringify(library)}); const path = ${JSON.stringify(path)}; ${code}`;
   const started = spawn(process.execPath, ['-e', `${script}; setInterval(() => {}, 1000)`], {
     stdio: ['ignore', 'pipe', 'inherit'],

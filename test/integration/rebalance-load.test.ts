@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { commandFor, type Finished } from '../../rig/command.js';
 import { Henge } from '../../src/client/index.js';
 import type { LoadShares, SwapPlan } from '../../src/cluster/index.js';
+import { PEAK_BALANCED } from '../../src/cluster/load/shares.js';
 import { slotOf } from '../../src/ring/index.js';
 import { TestCluster } from '../support/cluster.js';
 import type { TestDaemon } from '../support/daemon.js';
@@ -26,10 +27,16 @@ async function jsonOf<T>(henge: Command, ...words: readonly string[]): Promise<T
   return JSON.parse(stdout) as T;
 }
 
-/** Keys that node a leads. */
+/**
+ * Keys in three slots that node a leads, of which b and c can each take one. Nodes only sample the load, but with so
+ * few slots every sample leads to the same plan, and no further swap can gain anything.
+ */
 async function keysOfA(henge: Command): Promise<string[]> {
-  const places = await jsonOf<{ key: string; node: string }[]>(henge, 'where', ...KEYS);
-  return places.flatMap(({ key, node }) => (node === 'a' ? [key] : [])).slice(0, HOT_KEYS);
+  const places = await jsonOf<{ key: string; node: string; replicas: string[] }[]>(henge, 'where', ...KEYS);
+  const sharedWith = (name: string) => places.filter(({ node, replicas }) => node === 'a' && replicas.includes(name));
+  const hot = [...sharedWith('b').slice(0, 2), ...sharedWith('c').slice(0, 1)];
+  expect(hot).toHaveLength(3);
+  return Array.from({ length: HOT_KEYS }, (_, index) => `{${hot[index % hot.length]?.key}}${index}`);
 }
 
 /** Resolves when the nodes have reported the load. */
@@ -82,7 +89,7 @@ describe('a cluster with one busy node', { timeout: TIMEOUT_MS }, () => {
     expect(await henge('rebalance', 'load')).toMatchObject({ status: 0, stdout: expect.stringContaining('too few') });
     const keys = await keysOfA(henge);
     load = new SteadyLoad(client, keys, 'quorum');
-    counters = keys.map((key) => `{${key}}:count`);
+    counters = keys.map((key) => `${key}:count`);
     stopRedis = redisLoad(redis, counters);
     await henge('rebalance', 'pause');
     expect(await henge('rebalance', 'load')).toMatchObject({ status: 1, stderr: expect.stringContaining('paused') });
@@ -125,12 +132,12 @@ describe('a cluster with one busy node', { timeout: TIMEOUT_MS }, () => {
   test('is balanced by one command, which fails no call and need not be repeated', async () => {
     const { status, stdout } = await henge('rebalance', 'load');
     const [, swapped] = /3\.00 × its share before, 1\.\d\d × after\n(\d+) slots got another leader/.exec(stdout) ?? [];
-    expect([status, swapped], stdout).toEqual([0, expect.any(String)]);
+    expect([status, swapped], stdout).toEqual([0, '2']);
     for (const name of ['henge_swaps_total', 'henge_swapped_slots']) {
       await expect.poll(() => cluster.node('a').metric(name), PATIENT).toBe(Number(swapped));
     }
     await load.goesOn(1_000);
-    expect((await sharesNow()).peak).toBeLessThan(1.3);
+    await expect.poll(async () => (await sharesNow()).peak, PATIENT).toBeLessThanOrEqual(PEAK_BALANCED);
     expect((await jsonOf<SwapPlan>(henge, 'rebalance', 'load')).swaps).toEqual([]);
     expect((await client.topology()).epoch).toBe(3);
     expect(load.failures).toBe(0);
