@@ -6,7 +6,7 @@
  *
  *   node scripts/check.mjs [NAME...]   all checks, or the named ones
  *
- * With HENGE_RESULTS=FILE the totals are also written there as JSON: { passed, failed }.
+ * With HENGE_RESULTS=FILE the totals are also written there as JSON: { passed, failed, ms }.
  */
 import { spawn } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -49,7 +49,8 @@ async function main(names) {
   const sum = { passed: 0, failed: 0 };
   if (installNpmPackages('all')) await runChecks(names.length > 0 ? names : Object.keys(CHECKS), sum);
   else sum.failed += 1;
-  if (process.env.HENGE_RESULTS) await writeFile(process.env.HENGE_RESULTS, JSON.stringify(sum));
+  if (process.env.HENGE_RESULTS)
+    await writeFile(process.env.HENGE_RESULTS, JSON.stringify({ ...sum, ms: performance.now() }));
   console.log(`checks: ${sum.passed} passed, ${sum.failed} failed`);
   return sum.failed === 0;
 }

@@ -86,13 +86,21 @@ export function installWithoutServices(names) {
     for (const command of ['invoke-rc.d', 'deb-systemd-invoke']) symlinkSync('/bin/true', join(stubs, command));
     const install = ['-o', `DPkg::Path=${stubs}:/usr/sbin:/usr/bin:/sbin:/bin`, ...INSTALL, ...names];
     // A fresh container has no package lists, and lists that are old name files that are gone.
-    if (!run('apt-get', install)) run('apt-get', ['update', '-qq']) && run('apt-get', install);
+    run('apt-get', ['update', '-qq']);
+    run('apt-get', install);
   } finally {
     rmSync(stubs, { recursive: true, force: true });
   }
 }
 
+/** Shows the output only of a command that fails: dpkg prints hundreds of lines. */
 function run(command, commandArguments) {
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
-  return spawnSync(command, commandArguments, { env, stdio: 'inherit' }).status === 0;
+  const { status, stdout, stderr } = spawnSync(command, commandArguments, {
+    env,
+    encoding: 'utf8',
+    maxBuffer: Infinity,
+  });
+  if (status !== 0) console.error(`${stdout ?? ''}${stderr ?? ''}`.trimEnd());
+  return status === 0;
 }

@@ -2,7 +2,7 @@
  * Installs the servers, runtimes and old frameworks that a tier of tests runs. It is a process of its own, so that the
  * downloads go on while the addon compiles.
  *
- *   node scripts/programs.mjs main|slow
+ *   node scripts/programs.mjs [servers] [lua] [django] [runtimes] [frameworks]
  */
 import { installFrameworks } from './frameworks.mjs';
 import {
@@ -18,10 +18,16 @@ import {
   TEST_PACKAGES,
 } from './setup.mjs';
 
-const FOR_ALL = [installNodes, installRedis, installValkey, installKubernetes];
-const ONLY_FOR = { main: [installDjango], slow: [installRuntimes, installKernelHeaders] };
+const GROUPS = {
+  servers: [() => installDebianPackages(TEST_PACKAGES), installNodes, installRedis, installValkey, installKubernetes],
+  lua: [() => installDebianPackages(TEST_PACKAGES.filter(({ isThere }) => isThere === hasLuaLibrary))],
+  django: [installDjango],
+  runtimes: [installRuntimes, installKernelHeaders],
+  frameworks: [installFrameworks],
+};
 
-installDebianPackages(TEST_PACKAGES);
-if (process.env.CI === 'true' && !hasLuaLibrary()) throw new Error('CI needs Lua 5.1: apt-get install liblua5.1-0');
-for (const install of [...FOR_ALL, ...ONLY_FOR[process.argv[2]]]) install();
-if (process.argv[2] === 'slow' && !(await installFrameworks())) process.exitCode = 1;
+const names = process.argv.slice(2);
+for (const install of names.flatMap((name) => GROUPS[name])) if ((await install()) === false) process.exitCode = 1;
+if (names.length > 0 && process.env.CI === 'true' && !hasLuaLibrary()) {
+  throw new Error('CI needs Lua 5.1: apt-get install liblua5.1-0');
+}

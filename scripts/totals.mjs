@@ -21,3 +21,9 @@ export function describeTotals({ passed, failed, skipped = [] }) {
   const reasons = [...new Set(skipped)].map((reason) => `skipped ${count(reason)}: ${reason}`);
   return [...reasons, `${skipped.length} skipped, ${passed} passed, ${failed} failed`].join('\n');
 }
+
+/** @param {number} ms */
+export function describeTime(ms) {
+  const seconds = Math.round(ms / 1000);
+  return seconds < 60 ? `${seconds} s` : `${Math.floor(seconds / 60)} min ${String(seconds % 60).padStart(2, '0')} s`;
+}

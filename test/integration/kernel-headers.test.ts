@@ -12,7 +12,7 @@ const HEADERS = join(ROOT, 'node_modules/.cache/kernel-headers', TRIPLE, 'sysroo
 const USES_KERNEL = /#include (<linux\/|<asm|<sys\/syscall\.h>|"uring)/;
 
 test('the files that use kernel headers compile with those of Linux 4.18', { timeout: 180_000 }, ({ skip }) => {
-  skip(!existsSync(HEADERS), 'old kernel headers, which npm run test:slow installs with micromamba only');
+  skip(!existsSync(HEADERS), 'old kernel headers, which npm run test:release installs with micromamba only');
   expect(readFileSync(join(HEADERS, 'linux/version.h'), 'utf8')).toContain(`LINUX_VERSION_CODE ${0x041200}`);
   const files = readdirSync(join(ROOT, 'native'), { recursive: true, encoding: 'utf8' })
     .filter((path) => /^(?!build|test).*\.(cc|h)$/.test(path))

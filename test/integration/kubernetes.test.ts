@@ -328,6 +328,19 @@ describe.skipIf(!hasKubernetes)('the API server of Kubernetes', () => {
     },
   );
 
+  it.for(RELEASES.slice(-1))(
+    'upgrades a release of the chart of $name with its values, and rolls it back',
+    LONG,
+    (release) => {
+      const namespace = new Namespace(kubernetes, 'last-release');
+      namespace.helm('install', 'cache', join(dirname(release.main), '../..', CHART));
+      const { variables } = podOf(namespace.statefulSet('cache'));
+      expect(namespace.helm('upgrade', 'cache', CHART, '--reuse-values')).not.toContain('WARNING');
+      expect(podOf(namespace.statefulSet('cache')).variables).toMatchObject(variables);
+      expect(namespace.helm('rollback', 'cache')).toContain('success');
+    },
+  );
+
   describe.for(RELEASES.filter(({ name }) => name === '3d0c1fd8'))(
     'with a release of the chart of $name',
 

@@ -8,7 +8,7 @@ import { Pace } from '../../src/client/locks/pace.js';
 import { Fleet } from '../../src/client/routing/fleet.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { type Build, RELEASES, TODAY } from '../support/releases/builds.js';
+import { type Build, LATER_RELEASES, TODAY } from '../support/releases/builds.js';
 
 const PATIENT = { timeout: 20_000, interval: 20 };
 const HOUR_MS = 3_600_000;
@@ -100,7 +100,7 @@ test.each(['released', 'expired'])('a lock that is %s passes a dead sleeper', as
   expect(await waiting).toBe(true);
 });
 
-describe.each(RELEASES.filter(({ name }) => name === '1d6234fb'))(
+describe.each(LATER_RELEASES)(
   'beside clients of $name',
 
   (build) => {

@@ -1,4 +1,4 @@
-/** Tags, chunks, hashes, sessions and Next.js entries that a release stored are whole after an upgrade. */
+/** Tags, chunks, hashes, sorted sets, sessions and Next.js entries of a release are whole after an upgrade. */
 // @module-tag slow
 import { execFile } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -9,12 +9,13 @@ import { Redis } from 'ioredis';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { ROOT } from '../../rig/paths.js';
 import type { HengeSessionStore } from '../../src/adapters/session/index.js';
-import { type Build, PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
+import { type Build, PLAIN_RELEASES, RELEASES, SCRIPTING_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { noise } from '../support/releases/stock.js';
 
 const LARGE = noise('large', 3 * 2 ** 20);
 const HASH = { name: 'größer', count: '7', empty: '' };
+const RANKING = ['last', '-inf', 'größer', '1.5', 'first', '7'];
 const SESSION = { user: 'ada', cookie: { originalMaxAge: 3_600_000, httpOnly: true, secure: true, path: '/' } };
 
 const adapterOf = ({ main }: Build, name: string): string => join(main, '../../../dist-client', `${name}.cjs`);
@@ -52,6 +53,15 @@ describe.for(RELEASES.filter((one) => !PLAIN_RELEASES.includes(one)))('what the 
     await client.invalidateTags('three', { staleFor: '1h' });
     await client.set('{tag}large', LARGE, { ttl: '1h' });
     await withRedis((redis) => redis.multi().hset('hash', HASH).expire('hash', 3_600).exec());
+    if (SCRIPTING_RELEASES.includes(release)) {
+      await withRedis((redis) =>
+        redis
+          .multi()
+          .zadd('ranking', ...RANKING.toReversed())
+          .expire('ranking', 3_600)
+          .exec(),
+      );
+    }
     await withSessions(release, async (store) => {
       for (const id of ['active', 'ended']) await store.set(id, SESSION);
       await store.destroy('ended');
@@ -86,6 +96,15 @@ describe.for(RELEASES.filter((one) => !PLAIN_RELEASES.includes(one)))('what the 
       expect(await redis.hincrby('hash', 'count', 1)).toBe(8);
       expect(await redis.ttl('hash')).toBeGreaterThan(3_000);
     }));
+
+  if (SCRIPTING_RELEASES.includes(release)) {
+    test('a sorted set has its members, their order and its lifetime', () =>
+      withRedis(async (redis) => {
+        expect((await redis.zrange('ranking', '0', '-1', 'WITHSCORES')).flat()).toEqual(RANKING);
+        expect(await redis.zincrby('ranking', 1, 'first')).toBe('8');
+        expect(await redis.ttl('ranking')).toBeGreaterThan(3_000);
+      }));
+  }
 
   test('users stay logged in, and logged out', () =>
     withSessions(TODAY, async (store) => {

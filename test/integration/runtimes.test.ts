@@ -25,7 +25,8 @@ const APP_TIMEOUT_MS = 40_000;
 
 const RUNTIMES = (['bun', 'deno'] as const).filter((runtime) => {
   const isThere = existsSync(programOf(runtime));
-  if (!isThere) console.warn(`skipped: the client in ${runtime}, which npm run test:slow could not install from npm`);
+  if (!isThere)
+    console.warn(`skipped: the client in ${runtime}, which npm run test:release could not install from npm`);
   return isThere;
 });
 

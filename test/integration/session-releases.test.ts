@@ -1,21 +1,20 @@
 /** Sessions in a rolling upgrade: today's store on released nodes, and beside the released stores. */
 // @module-tag slow
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { HengeSessionStore } from '../../src/adapters/session/index.js';
 import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { RELEASES } from '../support/releases/builds.js';
+import { PLAIN_RELEASES, RELEASES } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { expressApp, FRAMEWORKS, HOUR_MS } from '../support/session-apps.js';
 import { Visitor } from '../support/web.js';
 
 /** Generous, for a busy machine. */
 const PATIENT = { deadlineMs: 20_000 };
-const ADAPTERS = RELEASES.map(({ name, main }) => ({ name, path: join(main, '../../../dist-client/session.cjs') }));
+const WITH_STORE = RELEASES.filter((release) => !PLAIN_RELEASES.includes(release));
 
 it.for(RELEASES)('stores sessions on nodes of $name, and warns if they cannot protect', async (release) => {
   await using cluster = await MixedCluster.start(release, 'a', { hasUsers: false });
@@ -31,13 +30,14 @@ it.for(RELEASES)('stores sessions on nodes of $name, and warns if they cannot pr
   await store.close();
 });
 
-describe.each(ADAPTERS.filter(({ path }) => existsSync(path)))('beside the store of $name', ({ name, path }) => {
+describe.each(WITH_STORE)('beside the store of $name', (release) => {
   let released: () => HengeSessionStore;
   let today: () => HengeSessionStore;
 
   beforeAll(async () => {
     const cluster = await TestCluster.start('a', '--workers=1');
     const henge = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
+    const path = join(release.main, '../../../dist-client/session.cjs');
     const Released: typeof HengeSessionStore = createRequire(import.meta.url)(path).HengeSessionStore;
     released = () => new Released(henge, PATIENT);
     today = () => new HengeSessionStore(henge, PATIENT);
@@ -86,7 +86,7 @@ describe.each(ADAPTERS.filter(({ path }) => existsSync(path)))('beside the store
   });
 
   it('sends a cookie again that the released store sent without its attributes', async ({ skip }) => {
-    skip(name !== '3d0c1fd8', 'only the store of 3d0c1fd8 sent cookies without attributes');
+    skip(release.name !== '3d0c1fd8', 'only the store of 3d0c1fd8 sent cookies without attributes');
     const options = { cookie: { maxAge: HOUR_MS, sameSite: 'strict' }, settings: { rolling: false } };
     await using before = await expressApp(released(), options);
     await using after = await expressApp(today(), options);

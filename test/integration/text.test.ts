@@ -49,7 +49,7 @@ describe('text is converted exactly', { tags: ['slow'] }, () => {
     { name: 'Deno', program: programOf('deno'), words: [...RUNTIME_WORDS.deno, 'app.cjs'] },
     { name: 'Jest', program: process.execPath, words: [join(ROOT, 'node_modules/jest/bin/jest.js'), '--no-watchman'] },
   ])('in $name', async ({ name, program, words }, { skip }) => {
-    skip(!existsSync(program), `npm run test:slow could not install ${name}`);
+    skip(!existsSync(program), `npm run test:release could not install ${name}`);
     const { stdout } = await run(program, words, { cwd: folder.path, env: { HOME: folder.path, ...RUNTIME_ENV } });
     expect(stdout).toBe('exact');
   });

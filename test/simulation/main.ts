@@ -13,7 +13,7 @@ import { MUTATIONS, type Mutation } from './world/mutations.js';
 import { hasLua } from './world/script-calls.js';
 import { FORWARDING_SEEDS } from './worlds.js';
 
-const USAGE = `npm run simulate                            the slow tier: the seeds 1 to 400, and all scenes
+const USAGE = `npm run simulate                            the seeds 1 to 400, and all scenes
 npm run simulate -- --start S --seeds N     the seeds S to S + N - 1; a single one with the end of its event log
 npm run simulate -- --fresh N               N seeds that nobody has run yet
 npm run simulate -- --tags ...              seeds whose applications use tags; prints how much was judged
@@ -26,7 +26,7 @@ npm run simulate -- --mutants [NAME,...]    the planted bugs, all or those named
 --jobs N runs N processes instead of one for each core. Ends with a line "N passed, N failed"; the exit status is 0 only
 if nothing failed, and 2 for wrong usage.`;
 
-/** The number of seeds that `npm run test:slow` runs. */
+/** The number of seeds unless the command names one. */
 const SEEDS = 400;
 /** Fresh seeds are above those that people type, and below the generator's limit of 32 bits. */
 const FRESH_START = 10_000_000;

@@ -1,5 +1,5 @@
 /**
- * Scenes: runs that set up situations which seeds rarely draw. `npm test` plays them along with its seeds.
+ * Scenes: runs that set up situations which seeds rarely draw.
  *
  * - `world`: worlds that seeds rarely draw (worlds.ts).
  * - `uneven`: worlds with giant slots, values of mixed sizes, and several workers.
@@ -11,12 +11,9 @@
  * - `locks`: applications compete for locks, in the worlds of `world`.
  * - `scripts`: Redis clients use scripts and sorted sets, in the worlds of `--forwarding`.
  * - `found`: seeds that found bugs which no other test shows.
- * - `bug`: planted bugs that the first seeds catch, to prove that the checks work. `--mutants` tries all bugs.
  */
-import { canPlant, firstProblem } from './bugs.js';
 import { simulateRestarts } from './restarts/run.js';
 import { type RunOptions, simulate } from './run.js';
-import type { Mutation } from './world/mutations.js';
 import { FELL_BACK, hasLua, RAN_BY_HASH } from './world/script-calls.js';
 import { TOOK_TURNS } from './world/stop-turns.js';
 import { STRIKES, type Strike, strikeState } from './world/strikes.js';
@@ -47,51 +44,6 @@ const FIREWALL_SEEDS = 8;
  * may not happen in time.
  */
 const STRIKE_SEEDS_MAX = 8;
-const BUGS: readonly Mutation[] = [
-  'noDeadline',
-  'ignoreVersion',
-  'acknowledgeEarly',
-  'acknowledgeStale',
-  'missedEpochIsNone',
-  'quorumInDoubt',
-  'forgetInFlight',
-  'countReceivers',
-  'refuseMoved',
-  'swapToStandIn',
-  'leadersForgotten',
-  'newCopyVotes',
-  'quorumStays',
-  'factorAtOnce',
-  'standInUnasked',
-  'newArenaVouches',
-  'loneWritesUntold',
-  'floorsUntold',
-  'staleShown',
-  'replicasKeepStale',
-  'clearsUntold',
-  'forgottenClearsIgnored',
-  'missingIsValid',
-  'stampAfterLoad',
-  'lockTakenBlindly',
-  'lockEndsEarly',
-  'lockBellsSilent',
-  'lockQueueUnread',
-  'entryRepeats',
-  'doubtDenied',
-  'redisDoubtDenied',
-  'commandsSwapped',
-  'watchIgnored',
-  'watchEndUntold',
-  'hastyStop',
-  'popKeeps',
-  'scriptDenied',
-  'scriptHalved',
-  'gapSwallowed',
-  'messagesSwapped',
-  'messageRepeated',
-  'confirmedEarly',
-  'byeForgotten',
-];
 
 const FOUND: readonly number[] = [
   // An epoch's number was used twice, after the registry had lost its records.
@@ -139,7 +91,6 @@ const IMPORT_SEEDS = 16;
 
 /** All scenes by name. The slowest come first, so that at the end no process works alone for long. */
 export const SCENES: ReadonlyMap<string, Scene> = new Map([
-  ...BUGS.filter(canPlant).map((bug): [string, Scene] => [`bug ${bug}`, () => noticed(bug)]),
   ...Object.entries(UNEVEN_WORLDS).flatMap(([name, world]) =>
     upTo(UNEVEN_SEEDS).map((seed): [string, Scene] => [
       `uneven ${name}, seed ${seed}`,
@@ -207,10 +158,6 @@ async function ranScripts(options: RunOptions): Promise<readonly string[]> {
   const run = await simulate(withScripts(options));
   const missing = hasLua() ? [FELL_BACK, RAN_BY_HASH].filter((state) => !run.reached.has(state)) : [];
   return [...run.problems, ...missing.map((state) => `the run did not reach the state: ${state}`)];
-}
-
-async function noticed(bug: Mutation): Promise<readonly string[]> {
-  return (await firstProblem(bug)) === undefined ? ['no seed catches the bug'] : [];
 }
 
 async function survived({ victim, phase }: Strike, index: number, isForGood: boolean): Promise<readonly string[]> {

@@ -26,7 +26,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...together,
 ];
 
-/** The scenarios that run when none is named, and in `npm run test:slow`. They take about three minutes. */
+/** The scenarios that run when none is named, and in `npm run test:release`. They take about three minutes. */
 export const SHORT: readonly string[] = [
   'kill-and-return',
   'rolling-restart',

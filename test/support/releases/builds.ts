@@ -1,6 +1,6 @@
 /**
  * Today's build and the released ones (test/releases.json), each with its command and its client. Tests that use a
- * release belong to the slow tier, which builds the releases beforehand. A test file that runs alone builds them here,
+ * release are slow, and their tiers build the releases beforehand. A test file that runs alone builds them here,
  * while it is loaded and no timeout runs.
  */
 import { execFileSync } from 'node:child_process';
@@ -23,9 +23,10 @@ export interface Build {
 
 export const TODAY: Build = { name: 'today', main: MAIN, Henge, isRolling: true };
 
-const HAS_RELEASES = [undefined, 'slow'].includes(process.env.HENGE_TIER);
+/** The releases that scripts/test.mjs has built: `all`, `last` or `none`. */
+const BUILT = process.env.HENGE_RELEASES;
 
-if (HAS_RELEASES) execFileSync(process.execPath, [join(ROOT, 'scripts/releases.mjs')], { stdio: 'inherit' });
+if (BUILT === undefined) execFileSync(process.execPath, [join(ROOT, 'scripts/releases.mjs')], { stdio: 'inherit' });
 
 interface Listed extends Pick<Build, 'isRolling'> {
   readonly commit: string;
@@ -34,7 +35,7 @@ interface Listed extends Pick<Build, 'isRolling'> {
 }
 
 function load({ commit, client, isRolling }: Listed): Build[] {
-  if (!HAS_RELEASES) return [unbuilt(commit, isRolling)];
+  if (BUILT === 'none' || (BUILT === 'last' && commit !== listed.at(-1)?.commit)) return [unbuilt(commit, isRolling)];
   const folder = join(ROOT, 'dist-releases', commit);
   if (existsSync(folder)) {
     const loaded = createRequire(import.meta.url)(join(folder, client)) as Pick<Build, 'Henge'>;
@@ -66,6 +67,8 @@ export const PLAIN_RELEASES = RELEASES.filter(({ name }) => name === '82fccb06')
 export const EARLY_RELEASES = RELEASES.filter(({ name }) => name === '82fccb06' || name === '3d0c1fd8');
 /** Those from version 0.2.0 on, which have all of that. */
 export const LATER_RELEASES = RELEASES.filter((release) => !EARLY_RELEASES.includes(release));
+/** Those from version 0.3.0 on, which also have sorted sets, scripts, `henge usage` and `henge explain`. */
+export const SCRIPTING_RELEASES = LATER_RELEASES.filter(({ name }) => name !== '1d6234fb');
 /** Undefined if this clone's history lacks it. */
 export const FIRST_RELEASE = ALL_RELEASES.find(({ name }) => name === 'ddd0d02');
 

@@ -14,6 +14,9 @@ export default class ShortReporter extends MinimalReporter {
     this.#files = files.length;
   }
 
+  /** Vitest's own totals count the tests of other tiers as skipped. scripts/test.mjs prints the right ones. */
+  reportTestSummary() {}
+
   onTestModuleEnd(file) {
     super.onTestModuleEnd(file);
     this.#done += 1;

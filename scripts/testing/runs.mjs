@@ -1,0 +1,68 @@
+/**
+ * Runs one part of a tier, and counts its tests.
+ * @typedef {import('./parts.mjs').Part} Part
+ * @typedef {import('../totals.mjs').Totals & { files?: { name: string, ms: number }[] }} Result
+ */
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { sumOf } from '../totals.mjs';
+import { IS_VERBOSE, run } from './processes.mjs';
+
+/** A step that ends without having said how many failed counts as this. */
+export const FAILED_WHOLE = { passed: 0, failed: 1 };
+/** This one expression divides the tests, so each is in either `npm test` or the release tests. */
+const SLOW = '(slow && !smoke)';
+
+/**
+ * @param {Part} part
+ * @param {string[]} words further arguments for vitest
+ * @returns {Promise<Result>}
+ */
+export async function runVitest({ files, isSlow = false, title, releases = 'none' }, words) {
+  const shown = IS_VERBOSE ? 'default' : './scripts/testing/short-reporter.mjs';
+  const options = [
+    `--tagsFilter=${isSlow ? '' : '!'}${SLOW}`,
+    ...(title === undefined ? [] : [`--testNamePattern=${title}`]),
+    ...[shown, './scripts/testing/totals-reporter.mjs'].map((name) => `--reporter=${name}`),
+  ];
+  const env = { HENGE_TIER: isSlow ? 'slow' : 'main', HENGE_FILES: files.join(), HENGE_RELEASES: releases };
+  const { status, report } = await runReporting(['node_modules/vitest/vitest.mjs', 'run', ...words, ...options], {
+    env,
+  });
+  return withStatus(report ?? FAILED_WHOLE, status);
+}
+
+/**
+ * @param {Part} part
+ * @returns {Promise<Result>}
+ */
+export async function runScripts({ scripts }) {
+  const results = [];
+  for (const script of scripts) {
+    const { status, output, transcript, report } = await runReporting(script, { isInBackground: true });
+    const [, passed = 0, failed = 1] = /(\d+) passed, (\d+) failed\s*$/.exec(output) ?? [];
+    const result = withStatus({ ...report, passed: Number(passed), failed: Number(failed) }, status);
+    if (result.failed > 0 && !IS_VERBOSE) console.log(`\nfailed: node ${script.join(' ')}\n${transcript}`);
+    results.push(result);
+  }
+  return sumOf(results);
+}
+
+/** Adds the `report` that the script wrote to HENGE_RESULTS, if it wrote one. */
+async function runReporting(script, options) {
+  const folder = await mkdtemp(join(tmpdir(), 'henge-test-'));
+  const file = join(folder, 'report.json');
+  try {
+    const ended = await run(script, { ...options, env: { ...options.env, HENGE_RESULTS: file } });
+    return { ...ended, report: await readFile(file, 'utf8').then(JSON.parse, () => undefined) };
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+}
+
+/** A run that failed without a failed test (an unhandled rejection, a crash), or found no test, has failed once. */
+function withStatus(result, status) {
+  const isEmpty = result.passed === 0 && !result.skipped?.length;
+  return result.failed === 0 && (status !== 0 || isEmpty) ? { ...result, failed: 1 } : result;
+}
