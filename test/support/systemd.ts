@@ -12,21 +12,27 @@ const BOOT = fileURLToPath(new URL('systemd.sh', import.meta.url));
 const NAMESPACES = ['--mount', '--pid', '--fork', '--ipc', '--uts', '--cgroup', '--kill-child'];
 const BOOT_MS_MAX = 30_000;
 
+/** The hierarchy in which systemd tracks services: one of its own with cgroup v1, else that of cgroup v2. */
+const [GROUPS, GROUPS_TYPE] = existsSync('/sys/fs/cgroup/cgroup.controllers')
+  ? ['/sys/fs/cgroup', 'cgroup2']
+  : ['/sys/fs/cgroup/systemd', 'cgroup'];
+
+const mayMakeGroups = spawnSync('test', ['-w', GROUPS]).status === 0;
 const mayUnshare = spawnSync('unshare', [...NAMESPACES, '--net', 'true']).status === 0;
-export const maySystemd = mayUnshare && existsSync('/lib/systemd/systemd') && existsSync('/sys/fs/cgroup/systemd');
+export const maySystemd = mayUnshare && existsSync('/lib/systemd/systemd') && mayMakeGroups;
 if (!maySystemd)
-  console.warn('skipped: the systemd unit, because systemd is not installed or this process may not make namespaces');
+  console.warn('skipped: the systemd unit, because it needs systemd, and the right to make namespaces and cgroups');
 
 export class TestSystemd implements AsyncDisposable {
   readonly #unshare: ChildProcess;
   #init = 0;
 
   /** Without a control group of its own, each systemd would take the services of the others for its own. */
-  readonly #group = mkdtempSync('/sys/fs/cgroup/systemd/henge-');
+  readonly #group = mkdtempSync(`${GROUPS}/henge-`);
 
   private constructor(network: string | undefined) {
     const inNetwork = network === undefined ? ['unshare', '--net'] : ['nsenter', `--net=/run/netns/${network}`];
-    const words = [...inNetwork, 'unshare', ...NAMESPACES, BOOT, ROOT, process.execPath];
+    const words = [...inNetwork, 'unshare', ...NAMESPACES, BOOT, ROOT, process.execPath, GROUPS_TYPE];
     const inGroup = `echo $$ >${this.#group}/cgroup.procs && exec "$@"`;
     this.#unshare = spawn('sh', ['-c', inGroup, 'sh', ...words], { stdio: 'ignore' });
   }
