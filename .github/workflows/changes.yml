@@ -1,4 +1,4 @@
-# Runs the three parts of .ci/run side by side.
+# Runs the three parts of .ci/run side by side, and `npm test` also on the oldest supported Node.
 name: Changes
 
 on:
@@ -16,17 +16,20 @@ concurrency:
 
 jobs:
   test:
-    name: ${{ matrix.command }}
+    name: ${{ matrix.command }} on Node ${{ matrix.node }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: node:20-bookworm
+      image: node:${{ matrix.node }}-bookworm
       # Tests make network namespaces and mounts, and kill daemons whose workers an init process must reap.
       options: --privileged --init --shm-size=4g
     strategy:
       fail-fast: false
       matrix:
-        command: [npm test, npm run test:slow, npm run check]
+        command: [npm test, npm run test:core, npm run check]
+        node: [24]
+        include:
+          - { command: npm test, node: 20 }
     steps:
       - uses: actions/checkout@v5
         with:

@@ -10,12 +10,15 @@ permissions:
   contents: read
 
 jobs:
+  release-tests:
+    uses: ./.github/workflows/release-tests.yml
+
   long-runs:
     name: ${{ matrix.name }}
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --privileged --init --shm-size=4g
     strategy:
       fail-fast: false
@@ -47,7 +50,7 @@ jobs:
           apt-get install --yes --no-install-recommends iproute2 nftables bindfs faketime etcd-server
       - run: npm run build && mkdir /tmp/results
       - run: ${{ matrix.command }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: ${{ matrix.name }}
@@ -79,7 +82,7 @@ jobs:
       - run: npm run package
       - run: npm run check -- native-warnings
       - run: npm start -- --once
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages-${{ strategy.job-index }}
           path: dist-packages/*.tgz
@@ -92,15 +95,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        image: ['node:20-bookworm-slim', 'node:22-alpine']
+        image: ['node:20-bookworm-slim', 'node:24-alpine']
         made: [0, 1]
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           name: packages-${{ matrix.made }}
       - run: |
           docker run --rm --volume "$PWD:/packages" "$IMAGE" sh -ec '
-            npm install --global --omit=optional /packages/henge-server-*.tgz
+            npm install --global /packages/henge-server-*.tgz
             henge dev --nodes 1 &
             until henge set greeting hello; do sleep 1; done
             henge get greeting | grep hello'

@@ -27,11 +27,15 @@ jobs:
     needs: version
     uses: ./.github/workflows/changes.yml
 
+  release-tests:
+    needs: version
+    uses: ./.github/workflows/release-tests.yml
+
   packages:
-    needs: test
+    needs: [test, release-tests]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
-    container: node:20-bookworm
+    container: node:24-bookworm
     steps:
       - uses: actions/checkout@v5
         with:
@@ -43,13 +47,13 @@ jobs:
       - run: npm run package -- --name "$NAME" x64 arm64
         env:
           NAME: ${{ vars.NPM_NAME || 'henge' }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages
           path: dist-packages/*.tgz
 
   image:
-    needs: [version, test]
+    needs: [version, test, release-tests]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 30
     permissions:
@@ -67,8 +71,15 @@ jobs:
         with:
           persist-credentials: false
       - run: docker build --file deploy/container/Dockerfile --build-arg "HENGE_COMMIT=$GITHUB_SHA" --tag "$IMAGE" .
-      - run: docker run --rm "$IMAGE" --version
-      - uses: docker/login-action@v3
+      - name: Run a node, and store a value through a published port
+        timeout-minutes: 3
+        run: |
+          docker run --detach --name henge --publish 127.0.0.1:7411:7411 "$IMAGE" serve --listen 0.0.0.0:7411 --insecure
+          trap 'docker logs henge; docker rm --force henge' EXIT
+          until docker run --rm --network host "$IMAGE" set greeting hello; do sleep 1; done
+          test "$(docker run --rm --network host "$IMAGE" get greeting)" = hello
+          docker exec henge henge healthcheck
+      - uses: docker/login-action@v4
         with:
           registry: ghcr.io
           username: ${{ github.actor }}
@@ -87,11 +98,11 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           name: packages
           path: dist-packages
-      - uses: docker/login-action@v3
+      - uses: docker/login-action@v4
         with:
           registry: ghcr.io
           username: ${{ github.actor }}
