@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from './ports.js';
-import { hasPaused } from './process.js';
+import { hasPaused, isInstalled } from './process.js';
 
 const READY_MS_MAX = 30_000;
 /**
@@ -154,7 +154,10 @@ export class Etcd implements AsyncDisposable {
       ...(cert && { 'cert-file': cert, 'key-file': key, 'trusted-ca-file': authority, 'client-cert-auth': true }),
     };
     const words = Object.entries(options).map(([option, value]) => `--${option}=${value}`);
-    return spawn('etcd', [...words, ...TIMES], { stdio: 'ignore' });
+    // A test runner ends a worker whose test has timed out with a signal, and then no exit listener runs.
+    const guard = isInstalled('setpriv') ? ['setpriv', '--pdeathsig', 'KILL'] : [];
+    const [program = '', ...rest] = [...guard, 'etcd', ...words, ...TIMES];
+    return spawn(program, rest, { stdio: 'ignore' });
   }
 }
 
