@@ -39,7 +39,7 @@ beforeAll(() => run(process.execPath, [join(ROOT, 'scripts/client.mjs')]), BUILD
 
 it.runIf(hasNode22)('serves Keyv 6', async () => {
   using folder = scratch();
-  await using node = await TestDaemon.start(folder.path, '--workers=1');
+  await using node = await TestDaemon.start(folder.path);
   const env = { HENGE_URL: `henge://${node.address}` };
   const output = await run(NODE_22, [join(ROOT, 'test/support/keyv6-app.mjs')], { env });
   expect(output.stdout).toBe('passed\n');

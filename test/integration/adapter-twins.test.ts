@@ -130,7 +130,7 @@ beforeAll(async () => {
   await promisify(execFile)(process.execPath, [join(ROOT, 'scripts/client.mjs')]);
   expect(await installFrameworks()).toBe(true);
   const folder = scratch();
-  node = await TestDaemon.start(folder.path, '--workers=1');
+  node = await TestDaemon.start(folder.path);
   return async () => {
     await node[Symbol.asyncDispose]();
     folder[Symbol.dispose]();

@@ -43,7 +43,7 @@ function nodeWithUsers(folder: string): Promise<TestDaemon> {
   const file = join(folder, 'users.json');
   const user = (prefix: string) => userWith('right', { roles: ['read', 'write'], prefixes: [prefix] });
   writeUsers(file, { app: user(''), narrow: user('other:') });
-  return TestDaemon.start(folder, '--workers=1', `--users=${file}`);
+  return TestDaemon.start(folder, `--users=${file}`);
 }
 
 beforeAll(async () => {

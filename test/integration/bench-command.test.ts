@@ -23,7 +23,7 @@ beforeAll(async () => {
   const file = join(folder.path, 'users.json');
   passwords.app = (await henge(['user', 'add', 'app', '--file', file])).stdout.trim();
   passwords.shop = (await henge(['user', 'add', 'shop', '--file', file, '--prefix', 'cart:'])).stdout.trim();
-  daemon = await TestDaemon.start(folder.path, `--users=${file}`, '--workers=1', '--memory=64mb');
+  daemon = await TestDaemon.start(folder.path, `--users=${file}`, '--memory=64mb');
   client = await Henge.connect({ seeds: daemon.address, user: 'app', password: passwords.app, deadlineMs: 20_000 });
   for (const key of APP_KEYS) await client.set(key, 'mine');
 }, 60_000);

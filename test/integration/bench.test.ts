@@ -89,7 +89,7 @@ test('a part of a merged suite yields the figures of its release', { timeout: RU
 test('the load generator speaks TLS', { timeout: RUN_MS_MAX }, async () => {
   const authority = new TestAuthority(folder);
   const { cert, key } = authority.issue('a');
-  await using node = await TestDaemon.start(folder, ...authority.wordsFor({ cert, key }), '--workers=1');
+  await using node = await TestDaemon.start(folder, ...authority.wordsFor({ cert, key }));
   const [host = '', port] = node.address.split(':');
   const target = { name: 'henge', host, port: Number(port) };
 

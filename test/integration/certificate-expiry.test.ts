@@ -21,7 +21,7 @@ test('a certificate replaces a good one only while it is valid', async () => {
   const authority = new TestAuthority(folder.path);
   const files = authority.issue('a', { endsInMs: 3_600_000 });
   const good = endOf(files.cert);
-  await using node = await TestDaemon.start(folder.path, ...authority.wordsFor(files), '--workers=1');
+  await using node = await TestDaemon.start(folder.path, ...authority.wordsFor(files));
   expect([await expiry(node), await expiry(node, 'authority')]).toEqual([good, endOf(authority.file)]);
 
   authority.issue('a', { endsInMs: -1_000 });
@@ -41,7 +41,7 @@ test('a node is not ready while its certificate has expired', async () => {
   using folder = scratch();
   const authority = new TestAuthority(folder.path);
   const words = authority.wordsFor(authority.issue('a', { endsInMs: -1_000 }));
-  await using node = await TestDaemon.start(folder.path, ...words, '--workers=1');
+  await using node = await TestDaemon.start(folder.path, ...words);
   const response = await fetch(`${node.http}/readyz`);
   expect([response.status, await response.text()]).toEqual([503, expect.stringContaining('certificate expired at')]);
   authority.issue('a');
@@ -56,7 +56,7 @@ test('henge status gives the TLS error that keeps a node from joining', async ()
     a: { words: authority.wordsFor(authority.issue('a')) },
     b: { words: authority.wordsFor(new TestAuthority(folder.path, 'other').issue('b')) },
   };
-  await using cluster = await TestCluster.startIn(places, 'a', '--workers=1');
+  await using cluster = await TestCluster.startIn(places, 'a');
   await cluster.startNode('b');
   const words = ['status', `--seeds=${cluster.node('a').address}`, `--tls-ca=${authority.file}`];
   await expect.poll(async () => (await henge(words)).stdout, PATIENCE).toMatch(/cannot reach b at \S+ TLS: .*issuer/);

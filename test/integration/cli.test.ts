@@ -310,9 +310,9 @@ describe('a command that cannot be carried out', () => {
 
   it('tells a node that waits to be admitted from one that does not run', { tags: ['slow'] }, async () => {
     using folder = scratch();
-    const member = await TestDaemon.start(folder.path, '--workers=1');
+    const member = await TestDaemon.start(folder.path);
     await member[Symbol.asyncDispose]();
-    await using waiting = await TestDaemon.start(folder.path, '--workers=1', '--name=b');
+    await using waiting = await TestDaemon.start(folder.path, '--name=b');
     const ask = commandFor(waiting.address);
     expect((await ask('status')).stderr).toBe(
       'henge: No answer from a. Start a member, or let new nodes take over without the items: henge remove a\n',

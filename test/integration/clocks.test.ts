@@ -27,7 +27,7 @@ async function play(aheadMs: number, scene: (parts: Scene) => Promise<void>): Pr
   const clock = join(folder.path, 'clock');
   setClock(clock, aheadMs);
   const places = { a: { command: behindClock(clock) } };
-  await using cluster = await TestCluster.startIn(places, 'abc', '--rf=2', '--workers=1');
+  await using cluster = await TestCluster.startIn(places, 'abc', '--rf=2');
   await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 5_000 });
   await scene({ cluster, client, setAhead: (ms) => setClock(clock, ms) });
 }

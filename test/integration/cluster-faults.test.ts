@@ -39,7 +39,7 @@ async function evenCopies(cluster: TestCluster, names: string, copies: number): 
 test('a node paused for longer than its lease loses no write of a quorum, and gets its copies back', {
   timeout: TIMEOUT_MS,
 }, async () => {
-  await using cluster = await TestCluster.start('abc', '--rf=2', '--workers=1');
+  await using cluster = await TestCluster.start('abc', '--rf=2');
   await using client = await connected(cluster);
   const load = await loaded(client, 'quorum');
 
@@ -60,7 +60,7 @@ test('a node paused for longer than its lease loses no write of a quorum, and ge
 test('two of five nodes that die together are away in one epoch, and items with a third copy survive', {
   timeout: TIMEOUT_MS,
 }, async () => {
-  await using cluster = await TestCluster.start('abcde', '--rf=3', '--workers=1', '--grace=2s');
+  await using cluster = await TestCluster.start('abcde', '--rf=3', '--grace=2s');
   await using client = await connected(cluster);
   const hasOneCopyLeft = slotsOnBoth(await client.topology(), 'b', 'e');
   const load = await loaded(client, 'quorum');
@@ -97,7 +97,7 @@ function slotsOnBoth(topology: Cluster, first: string, second: string): (key: st
 describe.skipIf(!isEtcdInstalled)('when etcd is paused for longer than a lease', () => {
   test('nodes with --on-partition serve go on, and no epoch begins', { timeout: TIMEOUT_MS }, async () => {
     await using etcd = await Etcd.start();
-    await using cluster = await TestCluster.start('abc', `--registry=etcd:${etcd.url}`, '--rf=2', '--workers=1');
+    await using cluster = await TestCluster.start('abc', `--registry=etcd:${etcd.url}`, '--rf=2');
     await using client = await connected(cluster);
     const load = await loaded(client, 'quorum');
 

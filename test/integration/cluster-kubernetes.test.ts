@@ -22,7 +22,7 @@ let command: readonly string[];
 
 function start(name: string, ...words: readonly string[]): Promise<TestCluster> {
   const places = Object.fromEntries([...'abc', ODD_NAME].map((node) => [node, { command }]));
-  return TestCluster.startIn(places, 'abc', `--registry=kubernetes:${name}`, '--rf=2', '--workers=1', ...words);
+  return TestCluster.startIn(places, 'abc', `--registry=kubernetes:${name}`, '--rf=2', ...words);
 }
 
 async function loaded(client: Henge): Promise<SteadyLoad & AsyncDisposable> {

@@ -176,7 +176,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
 
   it('shows which slots move during a join, and where they have arrived', async () => {
     using folder = scratch();
-    await using first = await TestDaemon.start(folder.path, '--workers=1');
+    await using first = await TestDaemon.start(folder.path);
     await using client = await Henge.connect({ seeds: first.address });
     // Slots move in order. The empty ones move at once, and the others take minutes at a low rate.
     const keys = Array.from({ length: 4_000 }, (_, i) => `key-${i}`).filter((key) => slotOf(key) >= 8_192);
@@ -196,7 +196,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     const idle = await picture.boundingBox();
 
     await order('pause');
-    await using _second = await TestDaemon.start(folder.path, '--name=b', '--workers=1');
+    await using _second = await TestDaemon.start(folder.path, '--name=b');
     await expect.poll(() => moves.textContent()).toMatch(/^a → b0 of [\d,]+ slots$/);
     const waiting = await pixelsOf(picture);
     const { groups } = (await (await fetch(`${first.http}/v1/slots`)).json()) as SlotMap;
@@ -222,7 +222,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
   });
 
   it("shows each node's share of the load, and a slot that alone is the limit", async () => {
-    await using cluster = await TestCluster.start('ab', '--workers=1');
+    await using cluster = await TestCluster.start('ab');
     await using client = await Henge.connect({ seeds: cluster.seeds });
     await using page = await browser.newPage();
     await page.goto(`${cluster.node('b').http}/`);
@@ -245,7 +245,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
       await page.getByRole('link', { name, exact: true }).click();
       await page.getByText(`Drain ${name}`).click();
     };
-    await using second = await TestDaemon.start(folder.path, '--workers=1', '--name=b');
+    await using second = await TestDaemon.start(folder.path, '--name=b');
     await drain('b');
     expect(await second.ended).toBe(0);
     await page.getByText('1 node ·').waitFor();
@@ -266,7 +266,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     const file = `${folder.path}/users.json`;
     const user = (password: string, role: 'read' | 'admin') => userWith(password, { roles: [role], prefixes: [''] });
     writeUsers(file, { reader: user('r', 'read'), boss: user('b', 'admin') });
-    await using daemon = await TestDaemon.start(folder.path, '--workers=1', `--users=${file}`);
+    await using daemon = await TestDaemon.start(folder.path, `--users=${file}`);
     const openAs = async (username: string, password: string) => {
       const context = await browser.newContext({ httpCredentials: { username, password } });
       const page = await context.newPage();

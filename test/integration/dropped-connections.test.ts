@@ -9,7 +9,7 @@ import { clientThrough } from '../support/outside.js';
 const DEADLINE_MS = 2_500;
 
 test('reads succeed and watches go on after all connections were dropped silently', async () => {
-  await using cluster = await TestCluster.start('abc', '--rf=3', '--workers=1');
+  await using cluster = await TestCluster.start('abc', '--rf=3');
   await cluster.isInSync();
   const proxies = await Promise.all(cluster.seeds.map((seed) => FaultProxy.open(seed)));
   for (const proxy of proxies) onTestFinished(() => proxy[Symbol.dispose]());

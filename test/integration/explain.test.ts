@@ -19,7 +19,7 @@ describe('in a cluster', () => {
   let cluster: TestCluster;
   let cache: Henge;
   beforeAll(async () => {
-    cluster = await TestCluster.start('abc', '--rf=2', '--workers=1', '--lease-ttl=1m');
+    cluster = await TestCluster.start('abc', '--rf=2', '--lease-ttl=1m');
     await cluster.isInSync();
     cache = await Henge.connect({ seeds: cluster.seeds, ...OPTIONS });
     return async () => {
@@ -132,7 +132,7 @@ describe('on a node with users', () => {
   beforeAll(async () => {
     const folder = scratch();
     writeUsers(`${folder.path}/users.json`, users);
-    node = await TestDaemon.start(folder.path, `--users=${folder.path}/users.json`, '--workers=1', '--rf=1');
+    node = await TestDaemon.start(folder.path, `--users=${folder.path}/users.json`, '--rf=1');
     return async () => {
       await node[Symbol.asyncDispose]();
       folder[Symbol.dispose]();

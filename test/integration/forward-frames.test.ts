@@ -42,7 +42,7 @@ describe('a node of a cluster with users', () => {
       reader: userWith('password', { roles: ['read'], prefixes: [''] }),
       shop: userWith('password', { roles: ['read', 'write'], prefixes: ['cart:'] }),
     });
-    cluster = await TestCluster.start('abc', '--workers=1', '--rf=3', '--lease-ttl=1m', `--users=${file}`);
+    cluster = await TestCluster.start('abc', '--rf=3', '--lease-ttl=1m', `--users=${file}`);
     await cluster.isInSync();
     for (const target of 'bc') (await through(target))[Symbol.dispose]();
   });
@@ -133,7 +133,7 @@ describe('a node of a cluster with users', () => {
 });
 
 test('a write is in doubt if its leader is killed, and forwarding resumes when the leader is back', async () => {
-  await using cluster = await TestCluster.start('ab', '--workers=1', '--lease-ttl=10s');
+  await using cluster = await TestCluster.start('ab', '--lease-ttl=10s');
   await cluster.isInSync();
   const [entry, leader] = [cluster.node('a'), cluster.node('b')];
   using own = await NodeDoor.open(leader.address);

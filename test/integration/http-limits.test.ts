@@ -24,7 +24,7 @@ async function send(node: TestDaemon, bytes: string): Promise<Socket> {
 
 test('a connection with pipelined requests is closed after the first one', async () => {
   using folder = scratch();
-  await using node = await TestDaemon.start(folder.path, '--workers=1');
+  await using node = await TestDaemon.start(folder.path);
   const socket = await send(node, 'GET /livez HTTP/1.1\r\nhost: a\r\n\r\n'.repeat(100));
   const answers = (await text(socket)).split('HTTP/1.1 200').length - 1;
   expect(answers).toBeLessThanOrEqual(1);
@@ -32,7 +32,7 @@ test('a connection with pipelined requests is closed after the first one', async
 
 test('a request that its client aborts is not logged as an error', async () => {
   using folder = scratch();
-  await using node = await TestDaemon.start(folder.path, '--workers=1');
+  await using node = await TestDaemon.start(folder.path);
   const socket = await send(node, 'PUT /v1/cache/key HTTP/1.1\r\nhost: a\r\ncontent-length: 9\r\n\r\nbegun');
   socket.destroy();
   await once(socket, 'close');
@@ -45,7 +45,7 @@ test('a request that its client aborts is not logged as an error', async () => {
 test('a node that stops does not wait for connections without a request', async () => {
   using folder = scratch();
   const authority = new TestAuthority(folder.path);
-  await using node = await TestDaemon.start(folder.path, '--workers=1', ...authority.wordsFor(authority.issue('a')));
+  await using node = await TestDaemon.start(folder.path, ...authority.wordsFor(authority.issue('a')));
   const beginningOfHandshake = '\x16\x03\x01';
   await Promise.all(['', beginningOfHandshake, 'GET /liv'].map((bytes) => send(node, bytes)));
   expect((await fetch(`${node.http}/livez`)).status).toBe(200);
@@ -57,7 +57,7 @@ test('a node that stops does not wait for connections without a request', async 
 
 test('a full port closes idle connections before one with a request', async () => {
   using folder = scratch();
-  await using node = await TestDaemon.start(folder.path, '--workers=1');
+  await using node = await TestDaemon.start(folder.path);
   const headers = 'host: a\r\nconnection: close\r\nexpect: 100-continue\r\ncontent-length: 5';
   const upload = await send(node, `PUT /v1/cache/key HTTP/1.1\r\n${headers}\r\n\r\n`);
   await once(upload, 'readable');
@@ -87,7 +87,7 @@ test('a failed HTTP thread is replaced on the same port', async () => {
 
 test('a caller that sends all of a refused body before it reads gets the refusal', async () => {
   using folder = scratch();
-  await using node = await TestDaemon.start(folder.path, '--workers=1');
+  await using node = await TestDaemon.start(folder.path);
   const body = Buffer.alloc(16_000_000);
   const socket = await send(node, `PUT /v1/cache/key HTTP/1.1\r\nhost: a\r\ncontent-length: ${body.length}\r\n\r\n`);
   expect(await new Promise((resolve) => socket.write(body, resolve))).toBeFalsy();
@@ -99,7 +99,7 @@ test('a user who is removed in the middle of a body changes nothing', async () =
   const file = `${folder.path}/users.json`;
   const user = userWith('secret', { roles: ['read', 'write', 'admin'], prefixes: [''] });
   writeUsers(file, { app: user, other: user });
-  await using node = await TestDaemon.start(folder.path, '--workers=1', `--users=${file}`);
+  await using node = await TestDaemon.start(folder.path, `--users=${file}`);
   const authorization = `Basic ${btoa('app:secret')}`;
   const status = async () => (await fetch(`${node.http}/v1/cache/key`, { headers: { authorization } })).status;
   expect(await status()).toBe(404);

@@ -97,7 +97,7 @@ let node: TestDaemon;
 beforeAll(async () => {
   await run(process.execPath, [join(ROOT, 'scripts/client.mjs')]);
   const folder = scratch();
-  node = await TestDaemon.start(folder.path, '--workers=1');
+  node = await TestDaemon.start(folder.path);
   return async () => {
     await node[Symbol.asyncDispose]();
     folder[Symbol.dispose]();

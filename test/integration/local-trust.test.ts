@@ -52,7 +52,7 @@ test.each([
   const tls = [...authority.wordsFor(authority.issue('a')), '--tls-client-auth'];
   // IPv4 callers of `[::]` have mapped addresses.
   const ports = [`--http=${hasIpv6 ? '[::]' : '127.0.0.1'}:0`, '--advertise-http=127.0.0.1:7480', '--redis=0'];
-  await using node = await TestDaemon.start(folder.path, ...tls, ...ports, '--workers=1', ...words);
+  await using node = await TestDaemon.start(folder.path, ...tls, ...ports, ...words);
   const [port, ca] = [portOf(node.http), readFileSync(authority.file)];
   const proven = { ca, ...pemOf(authority.issue('app', { purpose: 'client' })) };
 

@@ -15,7 +15,7 @@ test('tokens grow when a node is replaced without its registry, and the app is w
   using first = scratch();
   using second = scratch();
   using third = scratch();
-  let node = await TestDaemon.startBehind([], first.path, '--workers=1');
+  let node = await TestDaemon.startBehind([], first.path);
   await using _ = { [Symbol.asyncDispose]: () => node[Symbol.asyncDispose]() };
   await using client = await Henge.connect({ seeds: node.address });
   const words = ['--workers=1', `--listen=${node.address}`];
@@ -39,7 +39,7 @@ test('tokens grow when a node is replaced without its registry, and the app is w
 test('a cluster ignores a member that comes back with a registry of its own', { timeout: 90_000 }, async () => {
   using other = scratch();
   const words: string[] = [];
-  await using cluster = await TestCluster.startIn({ a: { words } }, 'abc', '--workers=1');
+  await using cluster = await TestCluster.startIn({ a: { words } }, 'abc');
   await cluster.isInSync();
   await using client = await Henge.connect({ seeds: cluster.node('b').address, deadlineMs: 20_000 });
   const keys = Array.from({ length: 50 }, (_, at) => `key${at}`);

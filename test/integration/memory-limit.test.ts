@@ -38,7 +38,7 @@ function container({ skip }: TestContext) {
     disk: disk.path,
     errors: () => readFileSync(join(disk.path, 'errors'), 'utf8'),
     run: (...words: readonly string[]) => execFileSync('sh', [...enter, ...words]),
-    launch: (...words: readonly string[]) => TestDaemon.launch(['sh', ...enter], disk.path, '--workers=1', ...words),
+    launch: (...words: readonly string[]) => TestDaemon.launch(['sh', ...enter], disk.path, ...words),
     async [Symbol.asyncDispose]() {
       rmSync(memory, { recursive: true });
       disk[Symbol.dispose]();

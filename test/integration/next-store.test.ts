@@ -223,7 +223,7 @@ describe('the handlers of henge/next', () => {
 
     beforeAll(async () => {
       const words = ['--workers=1', '--region-log=4k'];
-      [eu, us] = await Promise.all([TestRegion.start('e', ...words), TestRegion.start('u', '--workers=1')]);
+      [eu, us] = await Promise.all([TestRegion.start('e', ...words), TestRegion.start('u')]);
       proxy = await FaultProxy.open(eu.cluster.node('e').address);
       await Promise.all([
         eu.follow('us', us.url, '--local-sets=app'),

@@ -75,7 +75,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
   beforeAll(async () => {
     await origin.listen();
     buildOutput = await app.build({ HENGE_SEEDS: await freeAddress() }, { output: 'standalone' });
-    cluster = await TestCluster.start('abc', '--memory=128mb', '--workers=1');
+    cluster = await TestCluster.start('abc', '--memory=128mb');
     variables = { ORIGIN: origin.url, HENGE_URL: `henge://${cluster.seeds.join(',')}` };
     const bySeeds = { ORIGIN: origin.url, HENGE_SEEDS: cluster.seeds.join(',') };
     [a, b] = await Promise.all([Instance.start(app, variables), Instance.start(app, bySeeds)]);
@@ -392,7 +392,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     await using instance = await Instance.start(app, { ORIGIN: origin.url, HENGE_SEEDS: address });
     for (const kind of KINDS) await instance.text(fresh(kind).path);
     expect(instance.notices).toEqual([expect.stringContaining('the cache is unavailable')]);
-    await using _node = await TestDaemon.start(folder.path, '--workers=1', `--listen=${address}`);
+    await using _node = await TestDaemon.start(folder.path, `--listen=${address}`);
     const { name, path } = fresh('/isr');
     const first = await cached(path, 0, [instance]);
     await invalidate(instance, { tag: name });

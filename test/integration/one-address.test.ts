@@ -42,7 +42,7 @@ describe('with TLS and users', () => {
     });
     app = { user: 'app', password: 'secret', tls: { ca: readFileSync(authority.file) } };
     const words = [...authority.wordsFor(authority.issue('node')), `--users=${folder.path}/users.json`];
-    cluster = await TestCluster.start('abc', ...words, '--rf=2', '--workers=1', '--memory=64mb');
+    cluster = await TestCluster.start('abc', ...words, '--rf=2', '--memory=64mb');
     await using inside = await Henge.connect({ seeds: cluster.seeds, ...app, ...PATIENT });
     await inside.setMany(
       KEYS.map((key) => [key, 0]),
@@ -150,7 +150,7 @@ describe('with TLS and users', () => {
 });
 
 test('graceful restarts of entries and targets fail no call and apply none twice', { timeout: 120_000 }, async () => {
-  await using cluster = await TestCluster.start('abc', '--rf=2', '--workers=1');
+  await using cluster = await TestCluster.start('abc', '--rf=2');
   await cluster.isInSync();
   using balancer = await FaultProxy.open(() => cluster.seeds);
   const nowhere = await freeAddress();

@@ -13,7 +13,7 @@ const outcomeOf = (call: Promise<unknown>): Promise<unknown> =>
 test('calls fail and values load without delay while all nodes are dead, and the cache is used again after', {
   timeout: 120_000,
 }, async () => {
-  await using cluster = await TestCluster.start(NAMES.join(''), '--rf=2', '--workers=1');
+  await using cluster = await TestCluster.start(NAMES.join(''), '--rf=2');
   await using client = new Henge({ seeds: [...cluster.seeds] });
   await client.set('key', 'value');
 

@@ -26,7 +26,7 @@ describe('henge prepare-stop', { timeout: 180_000 }, () => {
   }
 
   beforeAll(async () => {
-    cluster = await TestCluster.start('abc', '--workers=1', '--rf=2', '--dead-timeout=10m');
+    cluster = await TestCluster.start('abc', '--rf=2', '--dead-timeout=10m');
     await cluster.isInSync();
     await using app = await connect();
     await app.setMany(KEYS.map((key) => [key, 'value']));

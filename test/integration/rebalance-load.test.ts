@@ -73,7 +73,7 @@ describe('a cluster with one busy node', { timeout: TIMEOUT_MS }, () => {
   const isAuto = async () => (await jsonOf<{ isAuto: boolean }>(henge, 'rebalance', 'status')).isAuto;
 
   beforeAll(async () => {
-    cluster = await TestCluster.start('abc', '--rf=2', '--workers=1', '--redis=127.0.0.1:0');
+    cluster = await TestCluster.start('abc', '--rf=2', '--redis=127.0.0.1:0');
     await cluster.isInSync();
     client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 5_000 });
     redis = new Redis(`redis://${cluster.node('c').redis}`);
@@ -159,7 +159,7 @@ describe('a cluster with one busy node', { timeout: TIMEOUT_MS }, () => {
 
 describe('a swap that is half done', { tags: ['slow'], timeout: TIMEOUT_MS }, () => {
   test.for(['a replica', 'the coordinator'])('ends and loses nothing if %s dies for good', async (role) => {
-    await using cluster = await TestCluster.start('abcd', '--rf=2', '--workers=1', '--lease-ttl=3s', '--grace=2s');
+    await using cluster = await TestCluster.start('abcd', '--rf=2', '--lease-ttl=3s', '--grace=2s');
     await cluster.isInSync();
     await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 5_000 });
     const nodes = [...'abcd'].map((name) => cluster.node(name));

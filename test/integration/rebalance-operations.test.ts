@@ -23,7 +23,7 @@ afterEach(async () => {
 });
 
 async function filled(names: string, ...words: readonly string[]): Promise<void> {
-  cluster = await TestCluster.start(names, '--rf=2', '--workers=1', ...words);
+  cluster = await TestCluster.start(names, '--rf=2', ...words);
   client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 5_000 });
   await client.setMany(ITEMS, { ack: names.length > 1 ? 'all' : 'one' });
 }
@@ -172,7 +172,7 @@ describe('a change', { timeout: TIMEOUT_MS }, () => {
 
   test('affects the cluster of --seeds, whatever HTTP addresses its nodes publish', async () => {
     await filled('ab');
-    await using other = await TestCluster.start('ab', '--rf=2', '--workers=1');
+    await using other = await TestCluster.start('ab', '--rf=2');
     for (const name of 'ab') {
       const http = other.node(name).http.replace('http://', '');
       await cluster.rewrite(`members/${name}`, (member) => ({ ...member, http }));

@@ -32,10 +32,7 @@ let [eu, us] = [] as unknown as [TestRegion, TestRegion];
 let proxy: FaultProxy;
 
 beforeAll(async () => {
-  [eu, us] = await Promise.all([
-    TestRegion.start('e', '--workers=1', '--region-log=4k'),
-    TestRegion.start('u', '--workers=1'),
-  ]);
+  [eu, us] = await Promise.all([TestRegion.start('e', '--region-log=4k'), TestRegion.start('u')]);
   proxy = await FaultProxy.open(eu.cluster.node('e').address);
   await Promise.all([eu.follow('us', us.url, ...LINK), us.follow('eu', urlThrough(proxy), ...LINK, '--max-lag=3s')]);
   return async () => {

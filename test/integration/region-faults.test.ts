@@ -27,8 +27,8 @@ describe('with one node a side', () => {
 
   beforeAll(async () => {
     [origin, follower] = await Promise.all([
-      TestRegion.start('a', '--workers=1', '--region-log=64k', '--max-value=8k'),
-      TestRegion.start('x', '--workers=1', '--redis=127.0.0.1:0'),
+      TestRegion.start('a', '--region-log=64k', '--max-value=8k'),
+      TestRegion.start('x', '--redis=127.0.0.1:0'),
     ]);
     proxy = await FaultProxy.open(origin.cluster.node('a').address);
     await follow();
@@ -218,8 +218,8 @@ test(
 );
 
 test('with one copy, a node that returns empty before its failover is a gap', SLOW, async () => {
-  await using origin = await TestRegion.start('abcd', '--workers=1', '--rf=1', '--lease-ttl=2s');
-  await using follower = await TestRegion.start('x', '--workers=1');
+  await using origin = await TestRegion.start('abcd', '--rf=1', '--lease-ttl=2s');
+  await using follower = await TestRegion.start('x');
   await follower.follow('eu', origin.url, '--prefix=shop:');
   // The loss of the log would be a gap too.
   const { members } = await origin.cache.topology();

@@ -31,7 +31,7 @@ const LARGE = noise('large', 3 * 2 ** 20);
 let [eu, us] = [] as unknown as [TestRegion, TestRegion];
 
 beforeAll(async () => {
-  [eu, us] = await Promise.all([TestRegion.start('e', '--workers=1'), TestRegion.start('u', '--workers=1')]);
+  [eu, us] = await Promise.all([TestRegion.start('e', '--workers=1'), TestRegion.start('u')]);
   const prefixes = ['--prefix=shop:', '--local-sets=filled:', '--local-sets=next:'];
   await Promise.all([eu.follow('us', us.url, ...prefixes), us.follow('eu', eu.url, ...prefixes)]);
   return async () => void (await Promise.all([eu, us].map((region) => region[Symbol.asyncDispose]())));
@@ -138,7 +138,7 @@ describe.each(EARLY_RELEASES.map((release) => [release.name, release] as const))
 
   test('that joins a followed region is an error there, and a gap once it is upgraded', async () => {
     await using cluster = await MixedCluster.start(TODAY, 'a', { hasUsers: false });
-    await using follower = await TestRegion.start('f', '--workers=1');
+    await using follower = await TestRegion.start('f');
     await follower.follow('mixed', `henge://${cluster.node('a').address}`, '--prefix=shop:');
     await follower.cache.set('shop:key', 'old');
     await cluster.startNode(release, 'b');

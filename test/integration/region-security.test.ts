@@ -17,8 +17,7 @@ const path = (name: string): string => join(folder.path, name);
 const passwords: Record<string, string> = {};
 let [origin, follower, authority, certificate] = [] as unknown as [TestDaemon, TestDaemon, TestAuthority, Files];
 
-const startFollower = () =>
-  TestDaemon.start(path('follower'), '--workers=1', `--secret-file=${path('secret')}`, '--log-level=debug');
+const startFollower = () => TestDaemon.start(path('follower'), `--secret-file=${path('secret')}`, '--log-level=debug');
 const region = (...words: readonly string[]) => henge(['region', ...words, '-s', follower.address, '--deadline=10s']);
 const urlOf = (user: string, password = passwords[user]): string => `henges://${user}:${password}@${origin.address}`;
 const tlsWords = () => [
@@ -38,10 +37,7 @@ beforeAll(async () => {
   certificate = authority.issue('link', { purpose: 'client' });
   writeFileSync(path('secret'), 'the first secret of the follower');
   const secured = [...authority.wordsFor(authority.issue('a')), '--tls-client-auth', `--users=${path('users')}`];
-  [origin, follower] = await Promise.all([
-    TestDaemon.start(path('origin'), '--workers=1', ...secured),
-    startFollower(),
-  ]);
+  [origin, follower] = await Promise.all([TestDaemon.start(path('origin'), ...secured), startFollower()]);
   return async () => {
     await Promise.all([origin, follower].map((node) => node[Symbol.asyncDispose]()));
     folder[Symbol.dispose]();

@@ -9,7 +9,7 @@ import { PATIENT, TestRegion } from '../support/regions.js';
 let [eu, us, proxy, node] = [] as unknown as [TestRegion, TestRegion, FaultProxy, TestDaemon];
 
 beforeAll(async () => {
-  const start = (name: string) => TestRegion.start(name, '--workers=1', '--region-log=4k');
+  const start = (name: string) => TestRegion.start(name, '--region-log=4k');
   [eu, us] = await Promise.all([start('e'), start('u')]);
   proxy = await FaultProxy.open(us.cluster.seeds[0] as string);
   node = eu.cluster.node('e');

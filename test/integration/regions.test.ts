@@ -8,7 +8,7 @@ let [eu, us] = [] as unknown as [TestRegion, TestRegion];
 
 beforeAll(async () => {
   const redis = '--redis=127.0.0.1:0';
-  [eu, us] = await Promise.all([TestRegion.start('abc', redis), TestRegion.start('xy', redis, '--workers=1')]);
+  [eu, us] = await Promise.all([TestRegion.start('abc', redis), TestRegion.start('xy', redis)]);
   const prefixes = ['--prefix=shop:', '--local-sets=filled:', '--except=shop:own:'];
   await Promise.all([eu.follow('us', us.url, ...prefixes), us.follow('eu', eu.url, ...prefixes)]);
   return async () => void (await Promise.all([eu, us].map((region) => region[Symbol.asyncDispose]())));

@@ -323,7 +323,7 @@ describe.skipIf(!isEtcdInstalled)('a registry in an etcd of three members', () =
     writeFileSync(`${folder.path}/secret`, SECRET);
     const words = authority.wordsFor(authority.issue('a'));
     const registry = [`--secret-file=${folder.path}/secret`, `--registry=etcd:${etcd.secureUrl}`];
-    await using _ = await TestDaemon.start(folder.path, '--workers=1', ...registry, ...words);
+    await using _ = await TestDaemon.start(folder.path, ...registry, ...words);
   });
 
   test('accepts a user, who signs in again when the users have changed', async () => {

@@ -78,7 +78,7 @@ async function losesNothing(cluster: TestCluster, loseRegistry: () => Promise<vo
 }
 
 test('no data is lost if the registry is removed just before a node restarts', { timeout: TIMEOUT_MS }, async () => {
-  await using cluster = await TestCluster.start('abc', '--workers=1');
+  await using cluster = await TestCluster.start('abc');
   await losesNothing(cluster, () => cluster.removeRegistry());
 });
 
@@ -87,7 +87,7 @@ test('nodes found a new, empty cluster if the registry was lost while all of the
 }, async () => {
   using folder = scratch();
   const start = (name: string) =>
-    TestDaemon.startBehind([], folder.path, `--name=${name}`, '--workers=1', `--arena=${folder.path}/${name}.arena`);
+    TestDaemon.startBehind([], folder.path, `--name=${name}`, `--arena=${folder.path}/${name}.arena`);
   {
     await using a = await start('a');
     await using b = await start('b');
@@ -115,7 +115,7 @@ describe.skipIf(!isEtcdInstalled)('with etcd', () => {
     timeout: TIMEOUT_MS,
   }, async () => {
     await using etcd = await Etcd.start();
-    await using cluster = await TestCluster.start('abc', '--workers=1', `--registry=etcd:${etcd.url}/test`);
+    await using cluster = await TestCluster.start('abc', `--registry=etcd:${etcd.url}/test`);
     await losesNothing(cluster, async () => {
       await etcd.kill();
       await etcd.restart({ isAfresh: true });

@@ -53,7 +53,7 @@ describe('a cluster that began with one copy', { timeout: TIMEOUT_MS }, () => {
   const progress = () => jsonOf<RebalanceStatus>(henge, 'rebalance', 'status');
 
   beforeAll(async () => {
-    cluster = await TestCluster.start('abcd', '--rf=1', '--workers=1');
+    cluster = await TestCluster.start('abcd', '--rf=1');
     await cluster.isInSync();
     client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 10_000 });
     await fill(client);
@@ -130,7 +130,7 @@ describe('a member that dies during a change', { tags: ['slow'], timeout: TIMEOU
   };
 
   test.for(Object.entries(CHANGES))('holds up quorum writes no longer than a failover: %s', async ([, begin]) => {
-    await using cluster = await TestCluster.start('abcd', '--rf=2', '--workers=1', '--grace=10m');
+    await using cluster = await TestCluster.start('abcd', '--rf=2', '--grace=10m');
     await cluster.isInSync();
     await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 10_000 });
     const henge: Command = (...words) => commandFor(cluster.node('a').address)(...words);

@@ -21,7 +21,7 @@ async function stoppedCluster(names: string, ack: 'one' | 'quorum') {
   const folder = scratch();
   const arenaOf = (name: string): string => join(folder.path, name);
   const places = Object.fromEntries([...names].map((name) => [name, { words: [`--arena=${arenaOf(name)}`] }]));
-  const cluster = await TestCluster.startIn(places, names, '--workers=1', '--rf=2');
+  const cluster = await TestCluster.startIn(places, names, '--rf=2');
   const stop = (name: string) => {
     cluster.node(name).signal('SIGTERM');
     return cluster.node(name).ended;

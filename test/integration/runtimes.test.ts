@@ -70,7 +70,7 @@ describe.for([
   beforeAll(async () => {
     const home = scratch();
     const words = [hasTls ? authority.wordsFor(authority.issue('a')) : [], hasUsers ? [`--users=${usersFile}`] : []];
-    node = await TestDaemon.start(home.path, '--workers=1', ...words.flat());
+    node = await TestDaemon.start(home.path, ...words.flat());
     return async () => {
       await node[Symbol.asyncDispose]();
       home[Symbol.dispose]();

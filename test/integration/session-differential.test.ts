@@ -84,7 +84,7 @@ let henge: Henge;
 
 beforeAll(async () => {
   expect(await installFrameworks()).toBe(true);
-  const cluster = await TestCluster.start('a', '--workers=1');
+  const cluster = await TestCluster.start('a');
   henge = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 20_000 });
   return async () => {
     await henge.close();

@@ -98,7 +98,7 @@ it.each(['a', 'abc'])(
 );
 
 it('spends no protection on empty sessions, nor under a flood on the tombstones of missing or empty ones', async () => {
-  await using cluster = await TestCluster.start('a', '--max-protected=20kb', '--workers=1');
+  await using cluster = await TestCluster.start('a', '--max-protected=20kb');
   await using henge = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
   const store = storeOn(henge);
   const protectedBytes = async () => (await henge.stats('a')).protectedBytes;

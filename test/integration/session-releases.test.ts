@@ -35,7 +35,7 @@ describe.each(WITH_STORE)('beside the store of $name', (release) => {
   let today: () => HengeSessionStore;
 
   beforeAll(async () => {
-    const cluster = await TestCluster.start('a', '--workers=1');
+    const cluster = await TestCluster.start('a');
     const henge = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
     const path = join(release.main, '../../../dist-client/session.cjs');
     const Released: typeof HengeSessionStore = createRequire(import.meta.url)(path).HengeSessionStore;

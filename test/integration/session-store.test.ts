@@ -28,7 +28,7 @@ let henge: Henge;
 let other: Henge;
 
 beforeAll(async () => {
-  single = await TestCluster.start('a', '--memory=16mb', '--max-value=256kb', '--workers=1');
+  single = await TestCluster.start('a', '--memory=16mb', '--max-value=256kb');
   henge = await Henge.connect({ seeds: single.seeds, ...PATIENT });
   other = await Henge.connect({ seeds: single.seeds, near: true, ...PATIENT });
 });
@@ -231,7 +231,7 @@ describe('a request that loaded its session earlier', () => {
 });
 
 it('keeps every login and every logout when a node is killed, and fails no request', async () => {
-  await using cluster = await TestCluster.start('abc', '--workers=1');
+  await using cluster = await TestCluster.start('abc');
   await cluster.isInSync();
   await using client = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
   // A namespace, which has no `topology`.

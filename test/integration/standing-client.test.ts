@@ -28,7 +28,7 @@ test.each([
   'a client that is blocked while a node %s has no failed call and reads no old value',
   { timeout: TIMEOUT_MS },
   async (_, end) => {
-    await using cluster = await TestCluster.start('abc', '--rf=2', '--workers=1');
+    await using cluster = await TestCluster.start('abc', '--rf=2');
     await using writer = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 10_000 });
     await writer.setMany(KEYS.map((key) => [key, 'old'] as const));
     const standing = spawn(process.execPath, [PROGRAM, cluster.seeds.join(','), KEYS.join(',')], {

@@ -17,7 +17,7 @@ const folder = scratch();
 let node: TestDaemon;
 
 beforeAll(async () => {
-  node = await TestDaemon.start(folder.path, '--workers=1', '--memory=256mb');
+  node = await TestDaemon.start(folder.path, '--memory=256mb');
   return async () => {
     await node[Symbol.asyncDispose]();
     folder[Symbol.dispose]();

@@ -8,7 +8,7 @@ import { TestCluster } from '../support/cluster.js';
 const UNDER_REPLICATED = 'henge_under_replicated_slots';
 
 test('three nodes that shrink to one are under-replicated until another one joins', { timeout: 90_000 }, async () => {
-  await using cluster = await TestCluster.start('abc', '--workers=1', '--lease-ttl=1m');
+  await using cluster = await TestCluster.start('abc', '--lease-ttl=1m');
   const node = cluster.node('a');
   const henge = commandFor(node.address);
   await cluster.isInSync();
@@ -29,7 +29,7 @@ test('three nodes that shrink to one are under-replicated until another one join
 });
 
 test('a single node is healthy, and so is a second one that waits for its data', { timeout: 60_000 }, async () => {
-  await using cluster = await TestCluster.start('a', '--workers=1');
+  await using cluster = await TestCluster.start('a');
   const node = cluster.node('a');
   const henge = commandFor(node.address);
   await cluster.isInSync();
@@ -47,7 +47,7 @@ test('a single node is healthy, and so is a second one that waits for its data',
 });
 
 test("the lag of an idle node's event loop does not include the sampling period", async () => {
-  await using cluster = await TestCluster.start('a', '--workers=1');
+  await using cluster = await TestCluster.start('a');
   const lag = () => cluster.node('a').metric('nodejs_eventloop_lag_p50_seconds');
   // A reading without samples is 0, and one that included the period would never be below 0.2.
   await expect.poll(lag, { interval: 700 }).toSatisfy((seconds: number) => seconds > 0 && seconds < 0.2);

@@ -193,7 +193,7 @@ test.for([...RELEASES, ...(FIRST_RELEASE ? [FIRST_RELEASE] : [])])(
   async (release) => {
     // The first release cannot sign in to the shared cluster.
     using home = scratch();
-    await using node = await TestDaemon.start(home.path, '--workers=1');
+    await using node = await TestDaemon.start(home.path);
     const options = { seeds: [node.address], deadlineMs: 20_000 };
     await using compact = await Henge.connect(options);
     await using plain = await Henge.connect({ ...options, messagePack: 'plain' });

@@ -12,7 +12,7 @@ const HAS_CHROMIUM = hasChromium("the dashboard's versions");
 
 test('the command, status, doctor, the metric and the dashboard show version and commit', async () => {
   using folder = scratch();
-  await using node = await TestDaemon.start(folder.path, '--workers=1');
+  await using node = await TestDaemon.start(folder.path);
   const henge = commandFor(node.address);
   const commit = readFileSync(join(ROOT, 'dist/COMMIT'), 'utf8').trim();
   const text = `${VERSION} (${commit})`;

@@ -25,7 +25,7 @@ export function describeRegions({ app, originUrl, cached, fresh }: Stage): void 
     const settle = () => us.catchUp(eu, 'next:').then(() => eu.catchUp(us, 'next:'));
 
     beforeAll(async () => {
-      [eu, us] = await Promise.all([TestRegion.start('e', '--workers=1'), TestRegion.start('u', '--workers=1')]);
+      [eu, us] = await Promise.all([TestRegion.start('e', '--workers=1'), TestRegion.start('u')]);
       proxy = await FaultProxy.open(eu.cluster.node('e').address);
       await Promise.all([
         eu.follow('us', us.url, '--prefix=next:'),

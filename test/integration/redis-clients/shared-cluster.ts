@@ -12,7 +12,7 @@ export class SharedCluster {
   #cluster: TestCluster | undefined;
 
   async start(...words: readonly string[]): Promise<void> {
-    this.#cluster = await TestCluster.start('abc', '--redis=127.0.0.1:0', '--workers=1', ...words);
+    this.#cluster = await TestCluster.start('abc', '--redis=127.0.0.1:0', ...words);
     await this.#cluster.isInSync();
   }
 

@@ -89,7 +89,7 @@ export async function commandSurface(words: readonly string[] = []): Promise<str
 
 /** Starts a cluster, and lists what its commands, routes and metrics show. */
 export async function clusterSurface(): Promise<string[]> {
-  await using cluster = await TestCluster.start('ab', '--workers=1');
+  await using cluster = await TestCluster.start('ab');
   await cluster.isInSync();
   const { http, address } = cluster.node('a');
   const command = commandFor(address);
