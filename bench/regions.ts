@@ -1,7 +1,8 @@
 /** Two regions of three nodes that follow each other: what the links cost, and whether they survive faults. */
+
+import { obstacleToShaping } from '../rig/network/index.js';
 import { within } from './compare/part.js';
 import { type Aftermath, FAULTS, Trial } from './regions/faults.js';
-import { obstacleToOcean } from './regions/ocean.js';
 import { measureArrival, measureBurst, measureUnshared, measureWrites } from './regions/speed.js';
 import { type Context, type Measurement, measureCases, type Suite } from './suite.js';
 
@@ -24,7 +25,7 @@ export const regionsSuite: Suite = {
 };
 
 async function measureFaults(context: Context): Promise<Measurement[]> {
-  const obstacle = obstacleToOcean();
+  const obstacle = obstacleToShaping();
   if (obstacle !== undefined) {
     context.note(`regions.faults is skipped, because ${obstacle}`);
     return [];

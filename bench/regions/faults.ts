@@ -3,9 +3,10 @@
  * the links catch up, and every cached value is compared with the database.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { bothWays } from '../../rig/network/index.js';
 import type { Node } from '../../rig/node.js';
 import { Apps, type AppsShape } from './apps.js';
-import { Ocean } from './ocean.js';
+import { type Ocean, openOcean } from './ocean.js';
 import { type Pair, type Region, type Scope, startPair, waitFor } from './region.js';
 
 /** The load runs for this long before a fault, so that invalidations are under way. */
@@ -56,7 +57,7 @@ export class Trial {
   ) {}
 
   static async start(scope: Scope, shape: AppsShape): Promise<Trial> {
-    const ocean = await Ocean.open(scope);
+    const ocean = await openOcean(scope);
     const pair = await startPair(scope, ocean);
     return new Trial(ocean, pair, await Apps.start(pair, shape));
   }
@@ -64,12 +65,12 @@ export class Trial {
   async cut(durationMs: number): Promise<CutAftermath> {
     let [oldValuesInCut, catchUpMs] = [0, 0];
     const aftermath = await this.#underLoad(async () => {
-      this.ocean.cut();
+      this.ocean.network.cut(bothWays(...this.ocean.shores));
       await sleep(durationMs);
       oldValuesInCut = await this.apps.countOldValues();
       const haveCrossed = await this.apps.sendMarkers();
       const mendedAtMs = performance.now();
-      this.ocean.mend();
+      this.ocean.network.mend();
       await haveCrossed();
       catchUpMs = performance.now() - mendedAtMs;
     });

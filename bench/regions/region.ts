@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { withoutHenge } from '../../rig/daemon.js';
 import { temporaryFolder } from '../../rig/folders.js';
+import type { Host } from '../../rig/network/index.js';
 import type { Node } from '../../rig/node.js';
 import { MAIN } from '../../rig/paths.js';
 import { untilNoLack } from '../../rig/settled.js';
@@ -17,7 +18,7 @@ import { Henge } from '../../src/client/index.js';
 import type { FollowedStatus, RegionsStatus } from '../../src/status/regions.js';
 import type { Context } from '../suite.js';
 import { BenchCluster } from '../targets/cluster.js';
-import type { Ocean, Shore } from './ocean.js';
+import type { Ocean } from './ocean.js';
 
 export const SHARED = 'shop:';
 /** Covers a failover twice, for busy machines. */
@@ -55,9 +56,8 @@ export class Region {
     private readonly access: Access | undefined,
   ) {}
 
-  static async start(scope: Scope, name: string, shore?: Shore): Promise<Region> {
-    const access = shore && (await makeAccess(scope, shore.host));
-    const host = shore && { ip: shore.host, launcher: shore.command };
+  static async start(scope: Scope, name: string, host?: Host): Promise<Region> {
+    const access = host && (await makeAccess(scope, host.ip));
     const cluster = await BenchCluster.start(scope, { nodes: 3, rf: 2, words: access?.words ?? [], host });
     const login = access && { user: 'app', password: access.appPassword, tls: { ca: readFileSync(access.caFile) } };
     const deadlines = { deadlineMs: DEADLINE_MS, connectDeadlineMs: WAIT_MS_MAX };

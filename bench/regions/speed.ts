@@ -1,10 +1,11 @@
 /** The cost of links: the time until an invalidation arrives, and the rates of calls with and without sharing. */
 
+import { obstacleToShaping } from '../../rig/network/index.js';
 import { memoryBytesOf } from '../../rig/process.js';
 import { generate, inLanes, type Outcome } from '../../src/bench/load/index.js';
 import type { Henge } from '../../src/client/index.js';
 import { type Context, type Measurement, roundsOf, versus } from '../suite.js';
-import { Ocean, ONE_WAY_MS, obstacleToOcean } from './ocean.js';
+import { ONE_WAY_MS, openOcean } from './ocean.js';
 import { type Pair, Region, SHARED, startPair, waitFor } from './region.js';
 
 /** Invalidations a second. With the first rate, the six nodes and the load need most of two cores. */
@@ -24,9 +25,9 @@ const single = (id: string, unit: string, value: number): Measurement => ({ id, 
 
 /** From the acknowledgement of a delete until a watcher in the other region hears of it, less the cable's delay. */
 export async function measureArrival(context: Context): Promise<Measurement[]> {
-  const obstacle = obstacleToOcean();
+  const obstacle = obstacleToShaping();
   if (obstacle !== undefined) context.note(`regions.arrival runs without TLS and delay, because ${obstacle}`);
-  const pair = await startPair(context, obstacle === undefined ? await Ocean.open(context) : undefined);
+  const pair = await startPair(context, obstacle === undefined ? await openOcean(context) : undefined);
   const [rounds, durationMs] = context.isQuick ? [3, 2_000] : [5, 5_000];
   const delayMs = obstacle === undefined ? ONE_WAY_MS : 0;
   await arrivals(pair, RATES[0], 3_000);

@@ -6,7 +6,7 @@
  *                                 shaper
  *
  * The router and the hosts are network namespaces, joined by veth pairs. The router has routes to its hosts and no
- * others, so their packets cannot leave the machine, and networks do not see each other. Hosts share the machine's files.
+ * others, so their packets cannot leave the machine, and networks do not see each other. Files are shared.
  */
 import { spawnSync } from 'node:child_process';
 import { isIP, isIPv6 } from 'node:net';

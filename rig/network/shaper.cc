@@ -1,4 +1,4 @@
-// Delays, paces and drops IP packets: the job of `tc netem`, which many kernels lack. It reads packets from a TUN device
+// Delays, paces and drops IP packets: the job of `tc netem`, which many kernels lack. It reads them from a TUN device
 // and writes them back when they are due, so TCP meets the impairment in its handshakes, windows and timeouts.
 //
 //   shaper DEVICE

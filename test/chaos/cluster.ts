@@ -6,10 +6,11 @@ import { mkdirSync } from 'node:fs';
 import { Cluster as RigCluster } from '../../rig/cluster.js';
 import { type Finished, henge } from '../../rig/command.js';
 import { Etcd } from '../../rig/etcd.js';
+import { type Host, Network } from '../../rig/network/index.js';
 import type { Node, NodeOptions } from '../../rig/node.js';
 import { behindClock, setClock } from '../support/machine-clock.js';
-import { Network } from './network.js';
 import { RegistryHost } from './registry.js';
+import type { Way } from './ways.js';
 
 export interface ClusterOptions {
   /** The nodes' names: one letter each. */
@@ -41,6 +42,7 @@ export class Cluster extends RigCluster {
   private constructor(
     readonly options: ClusterOptions,
     readonly network: Network | undefined,
+    private readonly hosts: Map<string, Host>,
     etcd: Etcd | undefined,
   ) {
     const { rf, memory, hasArenas } = options;
@@ -51,10 +53,12 @@ export class Cluster extends RigCluster {
 
   /** Resolves when all nodes serve. */
   static async start(options: ClusterOptions): Promise<Cluster> {
-    const network = options.hasNetwork ? new Network() : undefined;
+    const network = options.hasNetwork ? await Network.open() : undefined;
+    // Connections of this process come from the first local host.
+    const hosts = new Map(network && ['clients', 'registry'].map((name) => [name, network.addLocalHost()]));
     const size = options.registry === 'three etcds' ? 3 : 1;
-    const etcd = options.registry === 'folder' ? undefined : await Etcd.start(size, network?.addressOf('registry'));
-    const cluster = new Cluster(options, network, etcd);
+    const etcd = options.registry === 'folder' ? undefined : await Etcd.start(size, hosts.get('registry')?.ip);
+    const cluster = new Cluster(options, network, hosts, etcd);
     try {
       mkdirSync(cluster.path('registry'));
       if (options.registryDisk > 0) cluster.registry.mount(options.registryDisk);
@@ -80,7 +84,19 @@ export class Cluster extends RigCluster {
     const hasClock = this.options.clocks.includes(name);
     if (hasClock) this.setClock(name, 0);
     const command = hasClock ? behindClock(this.#clockFile(name)) : [];
-    return super.add(name, { ...this.#machineFor(name), command, ...options });
+    return super.add(name, { ...(await this.#machineFor(name)), command, ...options });
+  }
+
+  /** The host of a node, of the `clients` or of the `registry`. */
+  host(name: string): Host {
+    const host = this.hosts.get(name);
+    if (host === undefined) throw new RangeError(`the network has no host ${name}`);
+    return host;
+  }
+
+  /** Cuts exactly these ways. All others work again. */
+  cut(ways: readonly Way[]): void {
+    this.network?.cut(ways.map(([from, to, toPort]) => ({ from: this.host(from), to: this.host(to), toPort })));
   }
 
   /** Sets the clock of a node that is named in `clocks`. */
@@ -97,14 +113,15 @@ export class Cluster extends RigCluster {
     await this.kill();
     this.registry[Symbol.dispose]();
     await super[Symbol.asyncDispose]();
-    this.network?.[Symbol.dispose]();
+    await this.network?.[Symbol.asyncDispose]();
   }
 
-  #machineFor(name: string): NodeOptions {
+  async #machineFor(name: string): Promise<NodeOptions> {
     if (this.network === undefined) return {};
     // A second node of the same name has a machine of its own.
     const machine = this.nodes.some((node) => node.name === name) ? `${name}${this.nodes.length}` : name;
-    const host = { launcher: this.network.addNode(machine), ip: this.network.addressOf(machine) };
+    const host = await this.network.addHost();
+    this.hosts.set(machine, host);
     const httpAddress = `${this.options.isHttpLocal ? '127.0.0.1' : host.ip}:${HTTP_PORT}`;
     return { host, address: `${host.ip}:${DATA_PORT}`, httpAddress };
   }

@@ -27,7 +27,7 @@ const { values, positionals } = parseCommandLine(USAGE, {
   verbose: { type: 'boolean', default: false },
 });
 
-// A signal alone would skip the `exit` handlers, which remove networks, mounts and daemons.
+// A signal alone would skip the `exit` handlers, which remove mounts and daemons.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 
 process.exitCode = await main();

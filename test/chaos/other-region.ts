@@ -34,7 +34,7 @@ export class OtherRegion implements AsyncDisposable {
   }
 
   async #follow(follower: Cluster, origin: Cluster): Promise<void> {
-    const host = follower.network?.addressOf('clients');
+    const host = follower.network && follower.host('clients').ip;
     const proxies = await Promise.all(origin.seeds.map((seed) => FaultProxy.open(seed, { host })));
     this.#proxies.push(...proxies);
     const url = urlThrough(...proxies);

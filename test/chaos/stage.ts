@@ -14,10 +14,10 @@ import type { Checkup } from './judge/checkup.js';
 import type { Fault, Harm } from './judge/costs.js';
 import type { Finding } from './judge/history.js';
 import type { LoadProcess } from './load/child.js';
-import { around, type Way } from './network.js';
 import type { OtherRegion } from './other-region.js';
 import type { RegistryHost } from './registry.js';
 import { lacksAfter } from './steady.js';
+import { around, type Way } from './ways.js';
 
 /** How long a command may run, or a change may take to begin, before it counts as broken. */
 const PATIENCE_MS = 40_000;
@@ -239,7 +239,7 @@ export class Stage {
 
   cut(what: string, ways: readonly Way[], harm: Harm): void {
     this.#begin('network', what, harm);
-    this.cluster.network?.cut(ways);
+    this.cluster.cut(ways);
   }
 
   /** Cuts the node off from everybody, clients and the registry included. */
@@ -261,7 +261,7 @@ export class Stage {
   }
 
   mendNetwork(): void {
-    this.cluster.network?.cut([]);
+    this.cluster.network?.mend();
     this.#end('network', 'the network is mended');
   }
 

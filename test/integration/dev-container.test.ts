@@ -13,13 +13,12 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { parse } from 'yaml';
 import { henge } from '../../rig/command.js';
 import { withoutHenge } from '../../rig/daemon.js';
+import { type Host, Network } from '../../rig/network/index.js';
 import { MAIN } from '../../rig/paths.js';
-import { mayPartition, must } from '../support/network.js';
+import { mayPartition } from '../support/network.js';
 
 const FILE = 'deploy/container/dev.yaml';
 const COMMAND = `docker compose --file ${FILE} up --build`;
-const [LAPTOP, CONTAINER] = [`henge-laptop-${process.pid}`, `henge-container-${process.pid}`];
-const CONTAINER_HOST = '198.19.0.2';
 
 const run = promisify(execFile);
 const read = (path: string): string => readFileSync(path, 'utf8');
@@ -35,8 +34,10 @@ test.each(['darwin', 'win32'])('on %s, henge dev advises the documented command'
 test("the README's code runs behind the published ports", { timeout: 300_000 }, async ({ skip }) => {
   skip(!mayPartition, 'this process may not make network namespaces');
   await run(process.execPath, ['scripts/client.mjs']);
-  joinNamespaces();
-  await startContainer();
+  const network = await Network.open();
+  onTestFinished(() => network[Symbol.asyncDispose]());
+  const [laptop, container] = [await network.addHost(), await network.addHost()];
+  await startContainer(container);
   // A busy machine may miss the default deadline.
   const example = /```ts\n(.*?)```/s.exec(read('README.md'))?.[1]?.replace('seeds:', 'deadlineMs: 20_000, seeds:');
   const app = `
@@ -44,7 +45,7 @@ test("the README's code runs behind the published ports", { timeout: 300_000 }, 
     import { once } from 'node:events';
     import { pipeline } from 'node:stream';
     for (const port of ${JSON.stringify(service.ports.flatMap(portsOf))}) {
-      const forward = (socket) => pipeline(socket, net.connect(port, '${CONTAINER_HOST}'), socket, () => {});
+      const forward = (socket) => pipeline(socket, net.connect(port, '${container.ip}'), socket, () => {});
       await once(net.createServer(forward).listen(port, '127.0.0.1'), 'listening');
     }
     const direct = new Henge({ seeds: '127.0.0.1:7411', forward: 'never', deadlineMs: 20_000 });
@@ -61,8 +62,8 @@ test("the README's code runs behind the published ports", { timeout: 300_000 }, 
     console.log(JSON.stringify({ ...seen, pages: pages.map(({ status }) => status) }));
     process.exit();`;
 
-  const words = ['netns', 'exec', LAPTOP, process.execPath, '--input-type=module', '--eval', app];
-  const { stdout } = await run('ip', words, { timeout: 60_000 });
+  const words = [...laptop.launcher, process.execPath, '--input-type=module', '--eval', app];
+  const { stdout } = await run('env', words, { timeout: 60_000 });
 
   expect(JSON.parse(stdout)).toEqual({ user: { id: 42 }, nodes: 3, reply: '$1\r\n1\r\n', pages: [200, 200] });
 });
@@ -74,21 +75,9 @@ function portsOf(mapping: string): number[] {
   return Array.from({ length: last - first + 1 }, (_, index) => first + index);
 }
 
-function joinNamespaces(): void {
-  for (const name of [LAPTOP, CONTAINER]) {
-    must('netns', 'add', name);
-    onTestFinished(() => must('netns', 'del', name));
-  }
-  must('-n', LAPTOP, 'link', 'add', 'eth0', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', CONTAINER);
-  for (const [name, host] of Object.entries({ [LAPTOP]: '198.19.0.1', [CONTAINER]: CONTAINER_HOST })) {
-    must('-n', name, 'address', 'add', `${host}/24`, 'dev', 'eth0');
-    for (const device of ['lo', 'eth0']) must('-n', name, 'link', 'set', device, 'up');
-  }
-}
-
-async function startContainer(): Promise<void> {
+async function startContainer({ launcher }: Host): Promise<void> {
   const env = { ...withoutHenge(), TMPDIR: mkdtempSync(join(tmpdir(), 'henge-container-')) };
-  const dev = spawn('ip', ['netns', 'exec', CONTAINER, process.execPath, MAIN, ...service.command], { env });
+  const dev = spawn('env', [...launcher, process.execPath, MAIN, ...service.command], { env });
   const ended = once(dev, 'exit');
   onTestFinished(async () => {
     dev.kill('SIGTERM');

@@ -8,11 +8,12 @@ import { text } from 'node:stream/consumers';
 import { connect } from 'node:tls';
 import { expect, test } from 'vitest';
 import { scratch } from '../../rig/folders.js';
+import { Network } from '../../rig/network/index.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { Henge } from '../../src/index.js';
 import { pemOf, serialOf, TestAuthority } from '../support/certificates.js';
 import { TestDaemon } from '../support/daemon.js';
-import { mayPartition, TestNetwork } from '../support/network.js';
+import { mayPartition } from '../support/network.js';
 
 interface Asked {
   readonly method?: string;
@@ -187,9 +188,10 @@ test('wrong passwords count towards the limit if they are tried at the same time
 
 test.skipIf(!mayPartition)('other machines must use https, and are told so', async () => {
   using folder = scratch();
-  using network = new TestNetwork();
+  await using network = await Network.open();
+  const { ip } = network.addLocalHost();
   const authority = new TestAuthority(folder.path);
-  const words = authority.wordsFor(authority.issue('a', { hosts: [network.nearAddress] }));
+  const words = authority.wordsFor(authority.issue('a', { hosts: [ip] }));
   await using node = await TestDaemon.start(
     folder.path,
     '--workers=1',
@@ -198,9 +200,9 @@ test.skipIf(!mayPartition)('other machines must use https, and are told so', asy
     '--http=0.0.0.0:0',
   );
   const port = node.http.split(':').at(-1);
-  const refused = await ask(`http://${network.nearAddress}:${port}/metrics`);
+  const refused = await ask(`http://${ip}:${port}/metrics`);
   expect([refused.status, refused.text]).toEqual([403, expect.stringContaining('use https://')]);
-  expect((await ask(`http://${network.nearAddress}:${port}/livez`)).status).toBe(200);
+  expect((await ask(`http://${ip}:${port}/livez`)).status).toBe(200);
 });
 
 test('a page whose host name is rebound to this machine reads nothing', async () => {

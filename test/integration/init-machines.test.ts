@@ -103,7 +103,7 @@ test.skipIf(!mayRun || !maySystemd || !hasEtcdctl)(
   async () => {
     const hosts = [1, 2, 3, 4, 5].map((last) => `10.0.0.${last}`);
     using folder = scratch();
-    await using machines = new TestMachines(folder.path, environmentIn(folder.path), OWN, ...hosts);
+    await using machines = await TestMachines.open(folder.path, environmentIn(folder.path), OWN, ...hosts);
     await using running = new Fleet(machines);
     const operator = new Operator(machines, OWN);
 
@@ -146,7 +146,7 @@ test.skipIf(!mayRun || !maySystemd || !hasEtcdctl)(
 test.skipIf(!mayRun || !maySystemd)('one node grows to three machines, and keeps its items', SLOW, async () => {
   const hosts = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
   using folder = scratch();
-  await using machines = new TestMachines(folder.path, environmentIn(folder.path), OWN, ...hosts);
+  await using machines = await TestMachines.open(folder.path, environmentIn(folder.path), OWN, ...hosts);
   await using running = new Fleet(machines);
   await running.boot(...hosts);
   const first = running.at('10.0.0.1');
@@ -173,9 +173,14 @@ test.skipIf(!mayRun || !maySystemd)('one node grows to three machines, and keeps
 test.skipIf(!mayRun)('copied folders run by hand, with IPv6 and a host name, and outlive a machine', SLOW, async () => {
   const hosts = { a: 'fd00::1', b: 'fd00::2', c: 'fd00::3' };
   using folder = scratch();
-  await using machines = new TestMachines(folder.path, environmentIn(folder.path), 'fd00::9', ...Object.values(hosts));
+  await using machines = await TestMachines.open(
+    folder.path,
+    environmentIn(folder.path),
+    'fd00::9',
+    ...Object.values(hosts),
+  );
   writeFileSync(join(folder.path, 'hosts'), '127.0.0.1 localhost\nfd00::3 c.example.test\n');
-  // `ip netns exec` gives each command mounts of its own.
+  // Each line has mounts of its own.
   const withNames = `mount --bind ${folder.path}/hosts /etc/hosts`;
   const operator = new Operator(machines, 'fd00::9', withNames);
 
@@ -208,7 +213,7 @@ class Fleet implements AsyncDisposable {
     const unpacked = join(ROOT, 'node_modules/.cache/debian/etcd-server/usr/bin/etcd');
     const etcd = readFileSync(existsSync(unpacked) ? unpacked : execFileSync('which', ['etcd']).toString().trim());
     for (const host of hosts) {
-      this.#systems.set(host, await TestSystemd.boot(this.machines.namespaceOf(host)));
+      this.#systems.set(host, await TestSystemd.boot(this.machines.at(host)));
       this.at(host).run('cat >/usr/local/bin/etcd; chmod 755 /usr/local/bin/etcd', etcd);
     }
     const cases = hosts.map((host) => `root@${host}) exec ${this.at(host).entry.join(' ')} env -i sh -lc "$2" ;;`);

@@ -9,10 +9,11 @@ import { describe, expect, test } from 'vitest';
 import type { LogLine } from '../../rig/daemon.js';
 import { Etcd } from '../../rig/etcd.js';
 import { scratch } from '../../rig/folders.js';
+import { bothWays, type Host, Network } from '../../rig/network/index.js';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { isEtcdInstalled } from '../support/etcd.js';
-import { mayPartition, TestNetwork } from '../support/network.js';
+import { mayPartition } from '../support/network.js';
 import { NodeDoor, unequalCopies } from '../support/node-door.js';
 import { SteadyLoad } from '../support/steady-load.js';
 
@@ -30,7 +31,8 @@ const areRefusals = (answers: readonly string[]): boolean => answers.length > 0 
 /** Nodes a and b on this side, c on the other one, and a Unix socket to ask c while the network is cut. */
 class Divided implements AsyncDisposable {
   private constructor(
-    readonly network: TestNetwork,
+    readonly network: Network,
+    readonly far: Host,
     readonly etcd: Etcd,
     readonly cluster: TestCluster,
     readonly client: Henge,
@@ -38,23 +40,23 @@ class Divided implements AsyncDisposable {
   ) {}
 
   static async start(folder: string, ...words: readonly string[]): Promise<Divided> {
-    const network = new TestNetwork();
-    const [near, far] = [`--listen=${network.nearAddress}:0`, `--listen=${network.farAddress}:0`];
-    const etcd = await Etcd.start(1, network.nearAddress);
+    const network = await Network.open();
+    const [near, far] = [network.addLocalHost(), await network.addHost()];
+    const etcd = await Etcd.start(1, near.ip);
     // A Unix socket works across network namespaces.
     const path = join(folder, 'c.sock');
     const cluster = await TestCluster.startIn(
       {
-        a: { words: [near] },
-        b: { words: [near] },
-        c: { words: [far, `--unix=${path}`], command: ['ip', 'netns', 'exec', network.namespace] },
+        a: { host: near },
+        b: { host: near },
+        c: { host: far, words: [`--unix=${path}`] },
       },
       'abc',
       ...[`--registry=etcd:${etcd.url}`, '--insecure', '--rf=2', '--workers=1', ...words],
     );
     const seeds = [cluster.node('a').address, cluster.node('b').address];
     const client = await Henge.connect({ seeds, deadlineMs: 4_000 });
-    const divided = new Divided(network, etcd, cluster, client, await NodeDoor.open(path));
+    const divided = new Divided(network, far, etcd, cluster, client, await NodeDoor.open(path));
     while (!(await divided.isInSync())) await sleep(20);
     return divided;
   }
@@ -64,7 +66,7 @@ class Divided implements AsyncDisposable {
     await this.client.close();
     await this.cluster[Symbol.asyncDispose]();
     await this.etcd[Symbol.asyncDispose]();
-    this.network[Symbol.dispose]();
+    await this.network[Symbol.asyncDispose]();
   }
 
   /**
@@ -98,11 +100,11 @@ describe.skipIf(!mayPartition || !isEtcdInstalled)('a node on the wrong side of 
   }, async () => {
     using folder = scratch();
     await using divided = await Divided.start(folder.path);
-    const { network, cluster, client } = divided;
+    const { network, far, cluster, client } = divided;
     const load = new SteadyLoad(client, KEYS, 'quorum');
     await load.goesOn(KEYS.length);
 
-    network.cut();
+    network.cut(bothWays(far));
     expect(await divided.writtenFar('quorum')).toSatisfy(areRefusals);
     await cluster.topology('a', isAway('c'));
     await load.goesOn(2 * KEYS.length);
@@ -118,11 +120,11 @@ describe.skipIf(!mayPartition || !isEtcdInstalled)('a node on the wrong side of 
   test('that fences refuses writes before its slots can be taken over', { timeout: TIMEOUT_MS }, async () => {
     using folder = scratch();
     await using divided = await Divided.start(folder.path, '--on-partition=fence');
-    const { network, cluster, client } = divided;
+    const { network, far, cluster, client } = divided;
     const load = new SteadyLoad(client, KEYS, 'quorum');
     await load.goesOn(KEYS.length);
 
-    network.cut();
+    network.cut(bothWays(far));
     await cluster.topology('a', isAway('c'));
     expect(await divided.writtenFar('one')).toEqual(['NOT_READY']);
     await load.goesOn(2 * KEYS.length);
@@ -138,11 +140,11 @@ describe.skipIf(!mayPartition || !isEtcdInstalled)('a node on the wrong side of 
   }, async () => {
     using folder = scratch();
     await using divided = await Divided.start(folder.path);
-    const { network, cluster, client } = divided;
+    const { network, far, cluster, client } = divided;
     const load = new SteadyLoad(client, KEYS, 'quorum');
     await load.goesOn(KEYS.length);
 
-    const unblock = network.block('sport', cluster.node('c').address);
+    network.cut([{ from: far, fromPort: Number(cluster.node('c').address.split(':')[1]) }]);
     while ((await client.topology().catch(() => undefined))?.members[2]?.state !== 'away') await sleep(100);
     await client.setMany(
       FAR_KEYS.map((key) => [key, 1]),
@@ -155,7 +157,6 @@ describe.skipIf(!mayPartition || !isEtcdInstalled)('a node on the wrong side of 
     ]);
     await load.goesOn(2 * KEYS.length);
     await load.stop();
-    unblock();
     await divided.heal([...KEYS, ...FAR_KEYS]);
 
     expect(await load.lost()).toEqual([]);

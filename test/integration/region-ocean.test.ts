@@ -3,12 +3,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { CleanUps } from '../../bench/clean-ups.js';
 import { Trial } from '../../bench/regions/faults.js';
-import { obstacleToOcean } from '../../bench/regions/ocean.js';
+import { obstacleToShaping } from '../../rig/network/index.js';
 
 const TIMEOUT_MS = 180_000;
 const UNHARMED = { oldValues: 0, gaps: [], lostCanaries: 0 };
 
-const obstacle = obstacleToOcean();
+const obstacle = obstacleToShaping();
 if (obstacle !== undefined) console.warn(`skipped: regions across an ocean, because ${obstacle}`);
 
 describe.skipIf(obstacle !== undefined)('two regions under load', { timeout: TIMEOUT_MS }, () => {

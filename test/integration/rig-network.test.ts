@@ -240,10 +240,9 @@ describe.skipIf(obstacle !== undefined)('a shaped network', () => {
   test('carries a cluster, whose writes wait for the distant copy', { timeout: 120_000 }, async () => {
     const network = await open();
     const [app, a, b] = [network.addLocalHost(), await network.addHost(), await network.addHost()];
-    const on = ({ ip, launcher }: Host) => ({ command: launcher, words: [`--listen=${ip}:7411`] });
-    await using cluster = await TestCluster.startIn({ a: on(a), b: on(b) }, 'ab', '--workers=1', '--insecure');
+    await using cluster = await TestCluster.startIn({ a: { host: a }, b: { host: b } }, 'ab', '--insecure');
     await using cache = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 30_000 });
-    for (const name of 'ab') await expect.poll(async () => (await cache.stats(name)).joiningSlots).toBe(0);
+    await cluster.isInSync();
     await network.shape(bothWays(a, b), { delayMs: 40, megabitsPerSecond: 50, mtu: 1_200 });
     await network.shape(bothWays(app), { loss: 0.01 });
     const replicated = () => bothWays(a, b).reduce((sum, path) => sum + network.deliveredBytes(path), 0);

@@ -1,5 +1,7 @@
 /** deploy/henge.service, run by systemd itself. */
 import { expect, test } from 'vitest';
+import { Network } from '../../rig/network/index.js';
+import { mayPartition } from '../support/network.js';
 import { maySystemd, TestSystemd } from '../support/systemd.js';
 
 const SETTINGS = [
@@ -11,14 +13,11 @@ const SETTINGS = [
 ].join('\\n');
 const PATIENCE = { timeout: 30_000, interval: 100 };
 
-test.skipIf(!maySystemd)(
+test.skipIf(!maySystemd || !mayPartition)(
   'a node under systemd keeps its data when its daemon is killed, and stops when asked to',
   async () => {
-    await using systemd = await TestSystemd.boot();
-    // A node that listens on all addresses looks for one to advertise.
-    systemd.ip('link add own type veth peer name other');
-    systemd.ip('address add 10.9.0.1/24 dev own');
-    for (const device of ['own', 'other']) systemd.ip(`link set ${device} up`);
+    await using network = await Network.open();
+    await using systemd = await TestSystemd.boot(await network.addHost());
     systemd.run(`useradd --system henge; mkdir -p /etc/henge; printf '${SETTINGS}\\n' >/etc/henge/henge.yaml`);
     systemd.run(
       'cp /opt/henge/deploy/henge.service /etc/systemd/system; systemctl daemon-reload; systemctl start henge',

@@ -22,7 +22,7 @@ test.skipIf(!mayPartition || !isEtcdInstalled)(
     const blocks = blocksOf('docs/operating/deployment.md', 'Three machines by hand');
     const hosts = new Set([OWN, ...blocks.flat().map(({ host }) => host)]);
     using folder = scratch();
-    await using machines = new TestMachines(folder.path, environmentIn(folder.path), ...hosts);
+    await using machines = await TestMachines.open(folder.path, environmentIn(folder.path), ...hosts);
     const daemons = new Map<string, ReturnType<TestMachines['start']>>();
     const exports = blocks.flat().flatMap(({ text }) => (text.startsWith('export ') ? [text] : []));
     const onOwn = (line: string) => machines.run(OWN, [...exports, line].join('\n'));

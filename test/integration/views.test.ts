@@ -1,5 +1,4 @@
 /** What `status`, `top`, `doctor`, `/v1/cluster` and the dashboard say while real clusters change and break. */
-import { spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test, vi } from 'vitest';
 import { commandFor } from '../../rig/command.js';
@@ -170,16 +169,13 @@ test('the first view of a starting node does not call the others silent', async 
   expect(silentIn(view)).toEqual([]);
 });
 
-const hasNft = spawnSync('nft', ['--version']).status === 0;
-if (!hasNft) console.warn('skipped: cut links, because nft is not installed');
-
-test.skipIf(!mayPartition || !hasNft)('every view names a cut link, until it is mended', SLOW, async () => {
+test.skipIf(!mayPartition)('every view names a cut link, until it is mended', SLOW, async () => {
   using folder = scratch();
   const hosts = { a: '10.0.0.1', b: '10.0.0.2', c: '10.0.0.3' };
-  await using machines = new TestMachines(folder.path, process.env, ...Object.values(hosts));
+  await using machines = await TestMachines.open(folder.path, process.env, ...Object.values(hosts));
   const places = Object.entries(hosts).map(([name, host]) => [
     name,
-    { command: machines.commandOn(host), words: [`--listen=${host}:7411`, '--http=127.0.0.1:7480'] },
+    { host: machines.at(host), address: `${host}:7411`, httpAddress: '127.0.0.1:7480' },
   ]);
   await using _cluster = await TestCluster.startIn(Object.fromEntries(places), 'abc', '--workers=1', '--insecure');
   const henge = (line: string) => machines.run(hosts.c, `${process.execPath} ${MAIN} ${line} --seeds ${hosts.c}:7411`);
@@ -187,15 +183,12 @@ test.skipIf(!mayPartition || !hasNft)('every view names a cut link, until it is 
     const script = `fetch("http://127.0.0.1:7480${path}").then((response) => response.text()).then(console.log)`;
     return (await machines.run(host, `${process.execPath} -e '${script}'`)).text;
   };
-  const nft = async (rules: string) =>
-    expect(await machines.run(hosts.b, `nft '${rules}'`)).toMatchObject({ status: 0 });
-  const cut = (rule: string) =>
-    nft(`add table inet t; add chain inet t i { type filter hook input priority 0; }; add rule inet t i ${rule}`);
+  const path = { from: machines.at(hosts.a), to: machines.at(hosts.b) };
   const SELDOM = { ...PATIENCE, interval: 2_000 };
   const exitOfStatus = async () => (await henge('status -q')).status;
   await expect.poll(exitOfStatus, SELDOM).toBe(0);
 
-  await cut(`ip saddr ${hosts.a} tcp dport 7411 reject with tcp reset`);
+  machines.network.cut([{ ...path, toPort: 7411, isReset: true }]);
   const text = /a cannot reach b: 2,\d{3} slots miss a copy, and quorum writes fail there/;
   await expect.poll(async () => (await henge('status')).text, SELDOM).toMatch(text);
   const [status, doctor, top] = await Promise.all([henge('status'), henge('doctor'), henge('top -n 1')]);
@@ -209,9 +202,9 @@ test.skipIf(!mayPartition || !hasNft)('every view names a cut link, until it is 
   await expect.poll(() => get(hosts.a, '/metrics'), SELDOM).toContain('henge_peer_unreachable{peer="b"} 1\n');
   await expect.poll(() => get(hosts.c, '/metrics'), SELDOM).toContain(`henge_cut_slots ${cutSlots}\n`);
 
-  await cut(`ip saddr ${hosts.a} drop`);
+  machines.network.cut([path]);
   await expect.poll(async () => (await henge('status')).text, SELDOM).toMatch(/a and b cannot reach each other: 5,/);
 
-  await nft('delete table inet t');
+  machines.network.mend();
   await expect.poll(exitOfStatus, SELDOM).toBe(0);
 });

@@ -1,10 +1,7 @@
-/**
- * Machines for tests: network namespaces that are joined by a switch of their own. They have the addresses 10.0.0.N, as
- * in the docs, or fd00::N. Nothing else can reach them, so several tests may use the same addresses at the same time.
- */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+/** Lines of shell on the hosts of a network, which have the addresses 10.0.0.N, as in the docs, or fd00::N. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { type Host, Network } from '../../rig/network/index.js';
 import { signal } from '../../src/system/processes.js';
-import { must } from './network.js';
 
 export interface Output {
   readonly status: number | null;
@@ -12,40 +9,26 @@ export interface Output {
 }
 
 export class TestMachines implements AsyncDisposable {
-  readonly #switch = `henge-${process.pid}-switch`;
-  readonly #names: readonly string[] = [this.#switch];
+  readonly #hosts = new Map<string, Host>();
   readonly #started = new Map<ChildProcess, Promise<unknown>>();
-  readonly #removeAll = (): void => {
-    for (const child of this.#started.keys()) signal(-(child.pid ?? 0), 'SIGKILL');
-    for (const name of this.#names) spawnSync('ip', ['netns', 'del', name]);
-  };
 
-  /** `folder` is the working directory of all commands. */
-  constructor(
+  private constructor(
+    readonly network: Network,
     readonly folder: string,
     readonly environment: NodeJS.ProcessEnv,
-    ...hosts: readonly string[]
-  ) {
-    process.once('exit', this.#removeAll);
-    this.#names = [this.#switch, ...hosts.map((host) => this.namespaceOf(host))];
-    for (const name of this.#names) must('netns', 'add', name);
-    must('-n', this.#switch, 'link', 'add', 'name', 'br0', 'type', 'bridge');
-    must('-n', this.#switch, 'link', 'set', 'br0', 'up');
-    for (const [at, host] of hosts.entries()) {
-      const name = this.namespaceOf(host);
-      must('-n', name, 'link', 'add', 'eth0', 'type', 'veth', 'peer', 'name', `port${at}`, 'netns', this.#switch);
-      must('-n', this.#switch, 'link', 'set', `port${at}`, 'master', 'br0', 'up');
-      must(
-        '-n',
-        name,
-        'address',
-        'add',
-        ...(host.includes(':') ? [`${host}/64`, 'nodad'] : [`${host}/24`]),
-        'dev',
-        'eth0',
-      );
-      for (const device of ['lo', 'eth0']) must('-n', name, 'link', 'set', device, 'up');
-    }
+  ) {}
+
+  /** `folder` is the working directory of all commands. */
+  static async open(folder: string, environment: NodeJS.ProcessEnv, ...ips: readonly string[]): Promise<TestMachines> {
+    const machines = new TestMachines(await Network.open(), folder, environment);
+    for (const ip of ips) machines.#hosts.set(ip, await machines.network.addHost(ip));
+    return machines;
+  }
+
+  at(ip: string): Host {
+    const host = this.#hosts.get(ip);
+    if (host === undefined) throw new RangeError(`there is no machine ${ip}`);
+    return host;
   }
 
   /** Runs a line of shell on a machine until it ends. `text` is what it prints, errors included. */
@@ -59,9 +42,9 @@ export class TestMachines implements AsyncDisposable {
     return { status: child.exitCode, text };
   }
 
-  /** Starts a line of shell on a machine. */
+  /** Starts a line of shell on a machine. It has mounts of its own. */
   start(host: string, line: string): ChildProcess {
-    const child = spawn('ip', ['netns', 'exec', this.namespaceOf(host), 'bash', '-c', line], {
+    const child = spawn('unshare', ['--mount', ...this.at(host).launcher, 'bash', '-c', line], {
       cwd: this.folder,
       env: this.environment,
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -69,11 +52,6 @@ export class TestMachines implements AsyncDisposable {
     });
     this.#started.set(child, new Promise((resolve) => child.once('close', resolve)));
     return child;
-  }
-
-  /** The words that run a command on a machine. */
-  commandOn(host: string): readonly string[] {
-    return ['ip', 'netns', 'exec', this.namespaceOf(host)];
   }
 
   /** Ends all processes of the line at once, as when its machine loses power. */
@@ -90,12 +68,7 @@ export class TestMachines implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([...this.#started.keys()].map((child) => this.kill(child)));
-    this.#removeAll();
-    process.off('exit', this.#removeAll);
-  }
-
-  namespaceOf(host: string): string {
-    return `henge-${process.pid}-${host}`;
+    await this.network[Symbol.asyncDispose]();
+    await Promise.all(this.#started.values());
   }
 }

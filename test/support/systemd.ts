@@ -2,10 +2,11 @@
  * A separate systemd for tests. It runs in its own namespaces, on an overlay of this machine's files, and ends with the
  * test.
  */
-import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import type { Host } from '../../rig/network/index.js';
 import { ROOT } from '../../rig/paths.js';
 
 const BOOT = fileURLToPath(new URL('systemd.sh', import.meta.url));
@@ -30,22 +31,20 @@ export class TestSystemd implements AsyncDisposable {
   /** Without a control group of its own, each systemd would take the services of the others for its own. */
   readonly #group = mkdtempSync(`${GROUPS}/henge-`);
 
-  private constructor(network: string | undefined) {
-    const inNetwork = network === undefined ? ['unshare', '--net'] : ['nsenter', `--net=/run/netns/${network}`];
-    const words = [...inNetwork, 'unshare', ...NAMESPACES, BOOT, ROOT, process.execPath, GROUPS_TYPE];
+  private constructor({ launcher }: Host) {
+    const words = [...launcher, 'unshare', ...NAMESPACES, BOOT, ROOT, process.execPath, GROUPS_TYPE];
     const inGroup = `echo $$ >${this.#group}/cgroup.procs && exec "$@"`;
     this.#unshare = spawn('sh', ['-c', inGroup, 'sh', ...words], { stdio: 'ignore' });
   }
 
-  /** Resolves when systemd has booted. `network` names a network namespace; without one it gets its own. */
-  static async boot(network?: string): Promise<TestSystemd> {
-    const systemd = new TestSystemd(network);
+  /** Resolves when systemd has booted on the host. */
+  static async boot(host: Host): Promise<TestSystemd> {
+    const systemd = new TestSystemd(host);
     const untilMs = performance.now() + BOOT_MS_MAX;
     while (!systemd.#hasBooted()) {
       if (performance.now() > untilMs) throw new Error('systemd does not boot');
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
-    systemd.ip('link set lo up');
     return systemd;
   }
 
@@ -55,11 +54,6 @@ export class TestSystemd implements AsyncDisposable {
     // Until systemd runs, the root is still this machine's own.
     if (this.#init === 0 || readFileSync(`/proc/${this.#init}/comm`, 'utf8') !== 'systemd\n') return false;
     return /running|degraded/.test(this.run('systemctl is-system-running'));
-  }
-
-  /** Changes the network inside. `ip` comes from outside, since the overlay may lack the folder that it is in. */
-  ip(command: string): void {
-    execFileSync('nsenter', ['-t', String(this.#init), '--net', 'ip', ...command.split(' ')]);
   }
 
   /** The command that runs its further arguments inside. */

@@ -1,7 +1,8 @@
 /** Whole and partial partitions. Each node has its own network; etcd and the clients have their own hosts. */
-import { around, type Way } from '../network.js';
+
 import type { Scenario } from '../scenario.js';
 import type { Stage } from '../stage.js';
+import { around, type Way } from '../ways.js';
 
 const NETWORK = { registry: 'etcd', hasNetwork: true } as const;
 

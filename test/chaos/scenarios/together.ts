@@ -10,9 +10,9 @@ import { lastCheckups, withCheckups } from '../checkups.js';
 import { KEEPS_FAILING_MS } from '../judge/checkup.js';
 import { CROSSING_MS_MAX } from '../judge/crossing.js';
 import { fillMemory, floodProtected } from '../memory.js';
-import { around } from '../network.js';
 import type { Scenario } from '../scenario.js';
 import type { Stage } from '../stage.js';
+import { around } from '../ways.js';
 
 /** All that the seed decides about an action. It is drawn beforehand, so the daemons' timing does not change it. */
 interface Draw {
