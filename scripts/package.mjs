@@ -1,9 +1,10 @@
 /**
  * `npm run package`: makes all npm packages in dist-packages/, ready to be published:
  *
- *   NAME                     the client: dist-client/, bundled by client.mjs
- *   NAME-server              the daemon and the command: dist/, and the native sources for machines without a binary
- *   NAME-server-linux-ARCH   the addon for one kind of processor, which npm installs where it fits (`os` and `cpu`)
+ *   NAME          the client: dist-client/, bundled by client.mjs
+ *   NAME-server   the daemon and the command: dist/, an addon for each ARCH, and the native sources for other machines
+ *
+ * Neither depends on another package, so their files install without a registry.
  *
  *   node scripts/package.mjs [--name NAME] [ARCH...]
  *
@@ -27,8 +28,6 @@ const ARCHS = ['x64', 'arm64'];
 /** The pages link to each other, so client and server both have all of them. */
 const MANUAL = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'docs'];
 const CLIENT_FILES = [...MANUAL, 'dist-client'];
-/** For compiling the addon. The bundles in dist/ contain all other packages. */
-const SERVER_DEPENDENCIES = ['node-api-headers'];
 /** Tests and objects are no part of the server's package. */
 const SERVER_FILES = [
   ...[...MANUAL, 'dist', 'scripts/native.mjs', 'scripts/native'],
@@ -78,8 +77,7 @@ async function packAll() {
   // The field in which npm itself notes the commit of a package that it publishes from a clone.
   const gitHead = (await readFile(join(ROOT, 'dist/COMMIT'), 'utf8')).trim();
   const common = { version, gitHead, license, engines };
-  const folders = [await layClient({ ...own, ...common }), await layServer(common, devDependencies)];
-  for (const arch of archs) folders.push(await layAddon(common, arch));
+  const folders = [await layClient({ ...own, ...common }), await layServer(common)];
   run('npm', 'pack', '--silent', '--pack-destination', TARGET, ...folders);
 }
 
@@ -92,35 +90,36 @@ async function layClient(manifest) {
 }
 
 /** The server's files as they will be installed. Returns their folder. */
-async function layServer(common, versions) {
+async function layServer(common) {
   const folder = await layPackage({
     name: SERVER_NAME,
     description: 'Nodes of a Henge cache cluster, and the command that runs and operates them',
     ...common,
     type: 'module',
     bin: { henge: 'dist/cli/main.js' },
-    dependencies: Object.fromEntries(SERVER_DEPENDENCIES.map((name) => [name, versions[name]])),
-    optionalDependencies: Object.fromEntries(ARCHS.map((arch) => [addonName(arch), common.version])),
   });
   for (const file of SERVER_FILES) await copyInto(folder, file);
+  // For compiling the addon. npm packs every node_modules but the topmost.
+  const headers = 'node_modules/node-api-headers';
+  const filter = (source) => source !== join(ROOT, headers, 'test');
+  await cp(join(ROOT, headers), join(folder, 'scripts', headers), { recursive: true, filter });
+  for (const arch of archs) await cp(await portableAddon(arch), join(folder, `native/prebuilt/linux-${arch}.node`));
   await unlinkMissing(folder);
   return folder;
 }
 
-async function layAddon(common, arch) {
-  const { path, compiler } = await buildPortableAddon(arch);
+/**
+ * Builds and checks an addon, and returns its path.
+ * @param {string} arch
+ */
+async function portableAddon(arch) {
+  const { path, compiler } = await buildPortableAddon(arch).catch((error) => {
+    if (!error.message.includes('-l:libstdc++.a')) throw error;
+    throw new BuildError('The packages need the static C++ library; on Fedora and RHEL: dnf install libstdc++-static');
+  });
   const faults = await portabilityFaults(path, compiler);
   if (faults.length > 0) throw new BuildError(`The addon for ${arch} ${faults.join(',\nand ')}`);
-  const folder = await layPackage({
-    name: addonName(arch),
-    description: `The native part of ${SERVER_NAME} for Linux on ${arch}`,
-    ...common,
-    main: 'henge.node',
-    os: ['linux'],
-    cpu: [arch],
-  });
-  await cp(path, join(folder, 'henge.node'));
-  return folder;
+  return path;
 }
 
 async function layPackage(manifest) {
@@ -135,10 +134,6 @@ async function layPackage(manifest) {
 function copyInto(folder, path) {
   const isPublished = (source) => !source.endsWith('.built-from');
   return cp(join(ROOT, path), join(folder, path), { recursive: true, filter: isPublished });
-}
-
-function addonName(arch) {
-  return `${SERVER_NAME}-linux-${arch}`;
 }
 
 function run(command, ...words) {

@@ -4,13 +4,14 @@ import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { cp, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
-import { delimiter, join, relative } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { scratch } from '../../rig/folders.js';
 import { ROOT } from '../../rig/paths.js';
 import { freePorts } from '../../rig/ports.js';
+import { copySources } from '../support/sources.js';
 
 const INSTALL_TIMEOUT_MS = 900_000;
 const README = ['README.md', 'docs/start/install.md'].map((page) => readFileSync(join(ROOT, page), 'utf8')).join('\n');
@@ -86,11 +87,10 @@ function setAndGet(cwd: string, address: string, name = 'henge'): Promise<string
 }
 
 beforeAll(async () => {
-  const isSource = (path: string) => !/^(\.git$|\.cases|node_modules|dist|native\/build)/.test(relative(ROOT, path));
-  await cp(ROOT, repository, { recursive: true, filter: isSource });
+  await copySources(repository);
   const git = 'git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false';
   await shell(repository, `git init --quiet; git add .; ${git} commit --quiet --message=sources`);
-});
+}, INSTALL_TIMEOUT_MS);
 
 // The clone has all development packages, and Node needs more than a minute to delete them on a busy disk.
 afterAll(() => promisify(execFile)('rm', ['-rf', folder.path]).then(() => undefined), INSTALL_TIMEOUT_MS);
@@ -123,6 +123,19 @@ describe('a project that installed from a git URL', () => {
   });
 });
 
+it('installs from git with npm 12, and again from the lock file', { timeout: INSTALL_TIMEOUT_MS }, async ({ skip }) => {
+  const node = join(ROOT, 'node_modules/.cache/node-24/bin');
+  skip(!existsSync(node), 'npm 12 needs a newer Node, which npm test installs with micromamba only');
+  const [tools, project] = [await emptyProject('npm-12'), await emptyProject('from-git-12')];
+  await shell(tools, 'npm install npm@12');
+  const path = `export PATH="${tools}/node_modules/.bin:${node}:$PATH"`;
+  expect(
+    await shell(project, `${path}; npm --version; ${printedUnder('From git')[0]} npm ci --allow-git=root`),
+  ).toMatch(/^12\./);
+  await using daemon = await startNodes(project, `${path}; npx henge ${serve('npm-12-registry')}`);
+  expect(await setAndGet(project, daemon.address)).toBe('value\n');
+});
+
 describe('a fresh clone', () => {
   const clone = join(folder.path, 'henge');
   const [makePackages, installServer, installClient] = printedUnder('From packages');
@@ -135,9 +148,9 @@ describe('a fresh clone', () => {
 
   beforeAll(() => shell(folder.path, makePackages), INSTALL_TIMEOUT_MS);
 
-  it('makes packages for nodes and apps that need neither a compiler nor install scripts', async () => {
+  it('makes packages for nodes and apps that need no compiler, install script or registry', async () => {
     const [machine, app] = [await withPackages('machine'), await withPackages('app')];
-    const bare = 'export CXX=no-compiler npm_config_ignore_scripts=true';
+    const bare = 'export CXX=no-compiler npm_config_ignore_scripts=true npm_config_offline=true npm_config_cache=empty';
     await shell(machine, `${bare}; ${installServer}`);
     await shell(app, `${bare}; ${installClient}`);
     await using node = await startNodes(machine, `henge ${serve('packages-registry')}`);
@@ -155,7 +168,7 @@ describe('a fresh clone', () => {
   it('makes packages under another name', async () => {
     await shell(clone, 'npm run package -- --name @team/cache');
     const project = await withPackages('renamed');
-    await shell(project, 'npm install --omit=optional ./dist-packages/team-cache-*.tgz');
+    await shell(project, 'npm install ./dist-packages/team-cache-*.tgz');
     await using node = await startNodes(project, `npx henge ${serve('renamed-registry')}`);
     expect(await setAndGet(project, node.address, '@team/cache')).toBe('value\n');
   });

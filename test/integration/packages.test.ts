@@ -2,7 +2,7 @@
 // @module-tag slow
 import { execFile, spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
-import { copyFile, mkdir, readdir, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -10,6 +10,7 @@ import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { build } from 'rolldown';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Cluster } from '../../rig/cluster.js';
 import { scratch } from '../../rig/folders.js';
 import { ROOT } from '../../rig/paths.js';
 import { Henge } from '../../src/index.js';
@@ -18,7 +19,7 @@ import { linksBelow } from '../support/dead-links.js';
 
 const run = promisify(execFile);
 const PACK_TIMEOUT_MS = 300_000;
-const ADDON = `henge-server-linux-${process.arch}`;
+const ADDON = `native/prebuilt/linux-${process.arch}.node`;
 const BYTES_MAX = 3 * 2 ** 20;
 
 /** The Node that runs the tests, and the versions that scripts/setup.mjs installed. */
@@ -45,7 +46,6 @@ beforeAll(async () => {
   await run(process.execPath, [join(ROOT, 'scripts/package.mjs'), process.arch]);
   await install('henge', app);
   await install('henge-server', server);
-  await install(ADDON, server);
 }, PACK_TIMEOUT_MS);
 
 afterAll(() => folder[Symbol.dispose]());
@@ -64,7 +64,7 @@ it.each([
 it('names the version and the commit in every package', () => {
   const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string };
   const gitHead = readFileSync(join(server, 'henge-server/dist/COMMIT'), 'utf8').trim();
-  for (const path of [join(app, 'henge'), join(server, 'henge-server'), join(server, ADDON)])
+  for (const path of [join(app, 'henge'), join(server, 'henge-server')])
     expect(JSON.parse(readFileSync(join(path, 'package.json'), 'utf8'))).toMatchObject({ version, gitHead });
 });
 
@@ -173,11 +173,8 @@ describe('a machine that installed henge-server', () => {
   const main = join(server, 'henge-server/dist/cli/main.js');
   const serve = ['serve', `--registry=dir:${folder.path}/installed`, '--listen=127.0.0.1:0', '--http=127.0.0.1:0'];
 
-  /** Links the dependencies that the package's manifest names to the packages installed here. */
-  beforeAll(async () => {
-    const manifest = readFileSync(join(server, 'henge-server/package.json'), 'utf8');
-    const { dependencies } = JSON.parse(manifest) as { dependencies: Record<string, string> };
-    for (const name of Object.keys(dependencies)) await symlink(join(ROOT, 'node_modules', name), join(server, name));
+  it('needs no other package', () => {
+    expect(readFileSync(join(server, 'henge-server/package.json'), 'utf8')).not.toMatch(/dependencies/i);
   });
 
   it.each(NODES.filter(existsSync))('runs a node without a compiler or a complaint, with %s', async (path) => {
@@ -213,16 +210,17 @@ describe('a machine that installed henge-server', () => {
     expect(files).toContain('native/addon.cc');
     expect(files).toContain('LICENSE');
     const code = files.filter((path) => !path.startsWith('docs/'));
-    expect(code.filter((path) => /test|build|\.o$|\.node$|\.ts$|\.map$/.test(path))).toEqual([]);
+    expect(code.filter((path) => /test|build|\.o$|\.node$|\.ts$|\.map$/.test(path))).toEqual([ADDON]);
   });
 
-  it('says how to install the binary if npm left it out', async () => {
-    await rm(join(server, ADDON), { recursive: true });
-    await writeFile(join(folder.path, 'server/package.json'), '{}');
-    const failure = await run(process.execPath, [main, ...serve]).catch(
-      (error: { stdout: string; stderr: string }) => error,
-    );
-    const said = failure.stdout + failure.stderr;
-    expect(said).toContain(`npm install --prefix ${folder.path}/server ${ADDON}@`);
+  it('says how to build the addon if the package has none for it', { timeout: PACK_TIMEOUT_MS }, async () => {
+    await rm(join(server, 'henge-server', ADDON));
+    const script = join(server, 'henge-server/scripts/native.mjs');
+    const { stdout, stderr } = await run(process.execPath, [main, ...serve]).catch((failure) => failure);
+    expect(stdout + stderr).toContain(`not made for ${process.arch}. Build it with: node ${script} build`);
+
+    await run(process.execPath, [script, 'build']);
+    await using cluster = await new Cluster({ main }).bootstrap('a');
+    expect(cluster.running).toHaveLength(1);
   });
 });
