@@ -78,3 +78,21 @@ export const mayEmulate = MIRROR !== undefined && process.arch === 'x64';
 export async function qemuFor(machine: 'x86_64' | 'aarch64'): Promise<string> {
   return join(await unpacked('qemu-user', 'amd64'), `usr/bin/qemu-${machine}`);
 }
+
+/** An entry like those of TEST_PACKAGES in scripts/setup.mjs. */
+interface Program {
+  readonly name: string;
+  readonly command: string;
+  readonly programs?: Readonly<Record<string, string>>;
+  readonly uses: string;
+}
+
+/** Gets a program that only one test file needs, as the tiers get theirs. Resolves to whether it is on the PATH. */
+export async function installProgram(program: Program): Promise<boolean> {
+  const setup = (await import(new URL('../../scripts/setup.mjs', import.meta.url).href)) as {
+    installDebianPackages(packages: readonly Program[]): void;
+    isOnPath(command: string): boolean;
+  };
+  setup.installDebianPackages([program]);
+  return setup.isOnPath(program.command);
+}
