@@ -47,22 +47,24 @@ import { addTraffic, NO_TRAFFIC } from '../telemetry/traffic.js';
 import { UsageQuestions } from './usage-questions.js';
 
 const LOOK_MS = 500;
+/** Stretches the limits on a worker's silence. Under an emulator, a healthy worker is ten times slower or more. */
+const WATCHDOG_SCALE = Math.max(1, Number(process.env.HENGE_WATCHDOG_SCALE) || 1);
 /**
  * How long a worker's heartbeat may stand still. The longest pause of a healthy worker that we measured is 2 s: four
  * nodes on two cores, all installing a new epoch under load. A kill costs the worker's connections and half a second of
  * CPU for its successor, which a slow machine can least afford.
  */
-const SILENT_MS_MAX = 5_000;
+const SILENT_MS_MAX = 5_000 * WATCHDOG_SCALE;
 /** The limit for a worker that holds a lock. It is lower, because all other workers of the node wait for it. */
-const LOCKED_SILENT_MS_MAX = 2_000;
+const LOCKED_SILENT_MS_MAX = 2_000 * WATCHDOG_SCALE;
 /** How long a worker's JavaScript may be silent. Clients do not notice, but replicas are not kept in sync. */
-const MUTE_MS_MAX = 10_000;
+const MUTE_MS_MAX = 10_000 * WATCHDOG_SCALE;
 /** A worker that lived longer than this had started well. */
 const SETTLED_MS = 5_000;
 const BACKOFF_FIRST_MS = 100;
 const BACKOFF_MS_MAX = 5_000;
 /** The time to load the code and attach to the memory. */
-const START_MS_MAX = 10_000;
+const START_MS_MAX = 10_000 * WATCHDOG_SCALE;
 
 type OperateMessage = Extract<FromWorker, { kind: 'operate' }>;
 
