@@ -9,7 +9,7 @@
 import { spawn } from 'node:child_process';
 import { chmod, readlink, rm, symlink, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { stampCommit } from './commit.mjs';
 import { installNpmPackages } from './dependencies.mjs';
@@ -99,7 +99,7 @@ function placesOfSources() {
     name: 'places-of-sources',
     transform(code, id) {
       if (!id.startsWith(SOURCE)) return undefined;
-      const place = relative(SOURCE, id).replace(/\.ts$/, '.js');
+      const place = relative(SOURCE, id).replaceAll(sep, '/').replace(/\.ts$/, '.js');
       return code.replaceAll('import.meta.url', `PLACE_OF_SOURCE('${place}')`);
     },
     renderChunk(code, { fileName }) {

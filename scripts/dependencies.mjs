@@ -17,6 +17,10 @@ const TESTING = 'dependencies/testing';
  * @param {'build' | 'all'} scope
  */
 export function installNpmPackages(scope = 'build') {
+  if (!isNodeFitToBuild()) {
+    console.error(`Building Henge needs Node 20.20, 22.12 or later, and this is ${process.versions.node}.`);
+    return false;
+  }
   const [locked, installed] = ['package-lock.json', 'node_modules/.package-lock.json'].map(packagesOf);
   const wanted = (scope === 'all' ? [...BUILD, TESTING] : BUILD).flatMap(dependenciesOf);
   const isCurrent = ([path, { version }]) => locked[path] === undefined || locked[path].version === version;
@@ -39,6 +43,12 @@ export function installNpmPackages(scope = 'build') {
 export function dependenciesOf(folder) {
   const { dependencies, devDependencies } = JSON.parse(readFileSync(join(ROOT, folder, 'package.json'), 'utf8'));
   return Object.keys({ ...dependencies, ...devDependencies });
+}
+
+/** The `engines` of rolldown, narrower than the client's. Elsewhere npm leaves out its binary without a word. */
+function isNodeFitToBuild() {
+  const [major, minor] = process.versions.node.split('.').map(Number);
+  return major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19);
 }
 
 /** The packages of a lock file by path, none if there is no such file. */

@@ -3,7 +3,7 @@
  * their licences in LICENSES, and a software bill of materials (CycloneDX 1.5) in sbom.cdx.json.
  */
 import { readFile, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 import { filesIn } from './stamp.mjs';
 
 /**
@@ -11,7 +11,8 @@ import { filesIn } from './stamp.mjs';
  * @param {string[]} modules the paths of all bundled files
  */
 export async function describeBundled(target, modules) {
-  const folders = modules.flatMap((path) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
+  const paths = modules.map((path) => path.replaceAll(sep, '/'));
+  const folders = paths.flatMap((path) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
   const packages = await Promise.all([...new Set(folders)].sort().map(readPackage));
   const texts = packages.map(({ name, version, license, text }) => `${name} ${version}: ${license}\n\n${text}\n`);
   await writeFile(join(target, 'LICENSES'), texts.join(`\n${'-'.repeat(80)}\n\n`));
