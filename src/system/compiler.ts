@@ -15,7 +15,10 @@ export const optimizeLater = (): void => setInterruptBudget(INTERRUPT_BUDGET.lat
 /** Suspends optimizeLater(), for all threads of the process. */
 export const optimizeAsUsual = (): void => setInterruptBudget(INTERRUPT_BUDGET.usual);
 
-/** Only V8 11, which Node 20 has, knows this flag. Later versions print an error, and optimize in cheaper steps. */
+/**
+ * Only V8 11, which Node 20 has, knows this flag. Node 22 and 24 have --invocation-count-for-turbofan and -osr instead.
+ * Raising those twentyfold saved no measurable processor time in a start and a join, so they keep their defaults.
+ */
 function setInterruptBudget(bytes: number): void {
   if (process.versions.v8.startsWith('11.')) setFlagsFromString(`--interrupt-budget=${bytes}`);
 }
