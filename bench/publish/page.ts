@@ -25,8 +25,9 @@ export function renderPage(report: Report): string {
     '# Performance',
     'This page compares the throughput, latency, memory use and failover of Henge with those of other caches. All\n' +
       `figures come from ${isMerged(report) ? 'several runs' : 'one run'} ` +
-      `on one machine with Node ${plain(report.versions.node ?? '')}, so rely on the ratios more than on the speeds.\n` +
-      'To measure your own machine, run this in a clone; [benchmarks.md](benchmarks.md) shows how to add your own workload.',
+      `on one machine with Node ${plain(report.versions.node ?? '')}, ` +
+      'so rely on the ratios more than on the speeds.\nTo measure your own machine, run this in a clone; ' +
+      '[benchmarks.md](benchmarks.md) shows how to add your own workload.',
     '```sh\nnpm run bench -- compare --quick --html report.html\n```',
     '## Results',
     `**${headline}**`,

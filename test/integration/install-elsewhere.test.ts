@@ -1,4 +1,4 @@
-/** The build on systems that the tests can only imitate: Windows, a Node that is too old, a Linux that lacks a library. */
+/** The build on systems that the tests can only imitate: Windows, an old Node, a Linux that lacks a library. */
 // @module-tag slow
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -21,8 +21,10 @@ const WINDOWS_PATH = `import path from 'node:path';
   export * from 'node:path';
   export const { sep, relative } = path.win32;
   export const join = (...parts) => path.join(...parts.map((part) => part.replaceAll(sep, '/')));`;
-const HOOKS = `export const resolve = (name, context, next) =>
-  next(name === 'node:path' && context.parentURL.includes('/clone/scripts/') ? "${urlOf(WINDOWS_PATH)}" : name, context);`;
+const HOOKS = `export const resolve = (name, context, next) => {
+  const isReplaced = name === 'node:path' && context.parentURL.includes('/clone/scripts/');
+  return next(isReplaced ? "${urlOf(WINDOWS_PATH)}" : name, context);
+};`;
 const WINDOWS = {
   NODE_OPTIONS: `--import=${urlOf(`import { register } from 'node:module'; register("${urlOf(HOOKS)}");`)}`,
 };
@@ -44,7 +46,8 @@ describe("with Windows' path separator and no compiler", () => {
   });
 
   test('bundled packages keep their licences', async () => {
-    const code = `import { describeBundled } from './scripts/sbom.mjs'; await describeBundled('dist', [process.argv[1]]);`;
+    const code = `import { describeBundled } from './scripts/sbom.mjs';
+      await describeBundled('dist', [process.argv[1]]);`;
     await node(['--input-type=module', '--eval', code, '.\\node_modules\\pino\\pino.js'], WINDOWS);
     expect(readFileSync(join(clone, 'dist/LICENSES'), 'utf8')).toMatch(/^pino /);
   });

@@ -76,7 +76,7 @@ const output = (command: string, ...words: string[]) =>
 const symbols = (...words: string[]) => output('nm', ...words).match(/(?<= [A-Za-z] )\w+/g) ?? [];
 
 it('has a stand-in for every redirect of a function that it imports', { timeout: BUILD_TIMEOUT_MS }, async () => {
-  const { path } = (await (await script('native')).buildPortableAddon(process.arch)) as { path: string };
+  const { path } = (await (await script('native/addon')).buildPortableAddon(process.arch)) as { path: string };
   const imported: string[] = symbols('--dynamic', '--undefined-only', path);
   const glibc = new Set(symbols('--dynamic', output(COMPILER, '-print-file-name=libc.so.6').trim()));
   const redirects = imported.flatMap((name) => [
