@@ -18,6 +18,8 @@ function filesIn(...folders: string[]): string[] {
 }
 
 const setupFiles = 'test/support/warnings.ts';
+/** A poll waits for a state. The default of one second would also assert how soon it comes. */
+const expect = { poll: { timeout: 30_000 } };
 const tags = [
   { name: 'slow', description: 'matrices, rare faults, old releases and long runs: npm run test:release' },
   { name: 'smoke', description: "a feature's main path in a slow file: npm test runs it, not the release tests" },
@@ -35,6 +37,7 @@ export default defineConfig({
           setupFiles,
           // For tests that hang: a property over many slot tables takes seconds, far more on a busy machine.
           testTimeout: 120_000,
+          expect,
           maxWorkers: WORKERS,
           // A process for each file would load the same modules again, which takes longer than most of the files.
           isolate: false,
@@ -49,8 +52,7 @@ export default defineConfig({
           setupFiles,
           testTimeout: 60_000,
           hookTimeout: 60_000,
-          // A poll waits for a state. The default of one second would also assert how soon it comes.
-          expect: { poll: { timeout: 30_000 } },
+          expect,
           maxWorkers: DAEMON_WORKERS,
           sequence: { groupOrder: 1 },
         },

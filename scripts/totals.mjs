@@ -1,6 +1,6 @@
 /**
- * The totals of tests: { passed, failed, skipped }, where `skipped` has the reason of each skipped test.
- * @typedef {{ passed: number, failed: number, skipped?: string[] }} Totals
+ * The totals of tests. `skipped` has the reason of each skipped test, and `failures` names what failed.
+ * @typedef {{ passed: number, failed: number, skipped?: string[], failures?: string[] }} Totals
  */
 
 /** @param {Totals[]} parts */
@@ -9,17 +9,19 @@ export function sumOf(parts) {
     passed: parts.reduce((sum, { passed }) => sum + passed, 0),
     failed: parts.reduce((sum, { failed }) => sum + failed, 0),
     skipped: parts.flatMap(({ skipped = [] }) => skipped),
+    failures: parts.flatMap(({ failures = [] }) => failures),
   };
 }
 
 /**
- * A line for each reason to skip, and then `N skipped, N passed, N failed`.
+ * A line for each reason to skip and each failure, and then `N skipped, N passed, N failed`.
  * @param {Totals} totals
  */
-export function describeTotals({ passed, failed, skipped = [] }) {
+export function describeTotals({ passed, failed, skipped = [], failures = [] }) {
   const count = (reason) => skipped.filter((other) => other === reason).length;
   const reasons = [...new Set(skipped)].map((reason) => `skipped ${count(reason)}: ${reason}`);
-  return [...reasons, `${skipped.length} skipped, ${passed} passed, ${failed} failed`].join('\n');
+  const named = failures.map((name) => `failed: ${name}`);
+  return [...reasons, ...named, `${skipped.length} skipped, ${passed} passed, ${failed} failed`].join('\n');
 }
 
 /** @param {number} ms */

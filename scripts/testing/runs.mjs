@@ -43,8 +43,9 @@ export async function runScripts({ scripts }) {
     const { status, output, transcript, report } = await runReporting(script, { isInBackground: true });
     const [, passed = 0, failed = 1] = /(\d+) passed, (\d+) failed\s*$/.exec(output) ?? [];
     const result = withStatus({ ...report, passed: Number(passed), failed: Number(failed) }, status);
-    if (result.failed > 0 && !IS_VERBOSE) console.log(`\nfailed: node ${script.join(' ')}\n${transcript}`);
-    results.push(result);
+    const command = `node ${script.join(' ')}`;
+    if (result.failed > 0 && !IS_VERBOSE) console.log(`\nfailed: ${command}\n${transcript}`);
+    results.push({ ...result, failures: result.failed > 0 ? [command] : [] });
   }
   return sumOf(results);
 }

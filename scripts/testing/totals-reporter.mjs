@@ -35,10 +35,13 @@ export default class TotalsReporter {
     const hasFailed = file.state() === 'failed';
     const fallback = hasFailed ? 'its file failed' : 'see the condition in its file';
     const printed = this.#printed.get(file.id)?.join('; ') ?? `${fallback} (${file.relativeModuleId})`;
+    const titles = testsOf(file, 'failed').map((test) => `${file.relativeModuleId} > ${test.fullName}`);
+    // A file that could not be loaded has no tests that could fail, so it counts as one itself.
+    const failures = hasFailed && titles.length === 0 ? [file.relativeModuleId] : titles;
     return {
       passed: testsOf(file, 'passed').length,
-      // A file that could not be loaded has no tests that could fail, so it counts as one itself.
-      failed: Math.max(testsOf(file, 'failed').length, Number(hasFailed)),
+      failed: failures.length,
+      failures,
       skipped: testsOf(file, 'skipped')
         .filter(isSelected)
         .map((test) => test.result().note ?? printed),

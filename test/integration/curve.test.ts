@@ -1,5 +1,5 @@
 /** The hit ratio curve of real nodes. Reads are uniform, so the true ratio is the share of the items that fit. */
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { commandFor } from '../../rig/command.js';
 import { seededRandom } from '../../src/bench/workload/index.js';
 import { Henge } from '../../src/client/index.js';
@@ -53,7 +53,7 @@ test('free memory can go, and more does not help against expiries', { timeout: T
   expect(roomy[0.25]).toBeCloseTo(FITTING[0.25] / 500, 1);
 
   await repeat(1_000, (at) => client.set(`brief:${at}`, 1, { ttl: 1 }));
-  await vi.waitFor(async () => expect(await client.get('brief:999')).toBeUndefined());
+  await expect.poll(() => client.get('brief:999')).toBeUndefined();
   await repeat(1_000, (at) => client.get(`brief:${at}`));
 
   const ratios = await ratiosOf(client);

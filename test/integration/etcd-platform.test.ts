@@ -78,7 +78,7 @@ test.skipIf(!isEtcdInstalled)('an idle node reports that etcd is out of space, u
 
   await alarm('ACTIVATE');
   await expect.poll(unwritable, { timeout: 15_000, interval: 250 }).toBe(1);
-  await expect.poll(() => JSON.stringify(node.log), { timeout: 5_000 }).toMatch(/registry-unwritable.*space exceeded/);
+  await expect.poll(() => JSON.stringify(node.log)).toMatch(/registry-unwritable.*space exceeded/);
   await alarm('DEACTIVATE');
   await fetch(`${node.http}/v1/rebalance/pause`, { method: 'POST', headers: { 'x-henge-operator': '1' } });
   await expect.poll(unwritable, { timeout: 15_000, interval: 250 }).toBe(0);

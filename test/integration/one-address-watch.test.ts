@@ -69,7 +69,7 @@ test('events of all nodes reach the clients that watch their keys, and their nea
   const [all, some] = [await follow(one, 'key:'), await follow(other, 'key:1')];
   await writeAll(1);
   await vi.waitFor(() => expect(all.slice(1).sort()).toEqual([...KEYS].sort()), SOON);
-  await vi.waitFor(() => expect(some.slice(1).sort()).toEqual(KEYS.filter((key) => key.startsWith('key:1')).sort()));
+  await expect.poll(() => some.slice(1).sort()).toEqual(KEYS.filter((key) => key.startsWith('key:1')).sort());
   await expectEvents(one, all, 'new');
 
   await writer.set('key:0', 'tagged', { tags: ['tag'] });

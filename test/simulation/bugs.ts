@@ -44,12 +44,22 @@ const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
 const FIRST_SEED: Partial<Record<Mutation, number>> = {
   acknowledgeStale: 42,
   clockUnproven: 23,
-  cursorFirst: 41,
+  coldIsWarm: 23,
+  countReceivers: 68,
+  cursorFirst: 42,
   floorsUntold: 497,
   forgetInFlight: 9,
+  gapNotesIgnored: 5,
+  gapSwallowed: 13,
+  lagUnlimited: 5,
+  linkBeginsEarly: 24,
   lockAtOne: 85,
   lockEndsEarly: 8,
+  newCopyVotes: 10,
+  notesDeletedFirst: 21,
   refuseMoved: 8,
+  skipTakeOver: 25,
+  watchEndUntold: 7,
 };
 const SEEDS_MAX = 200;
 const PROBLEM_SHOWN = 100;

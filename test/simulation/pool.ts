@@ -34,7 +34,9 @@ export async function runAll(
       child ??= fork(SCRIPT, { execArgv: [...process.execArgv, ...ENGINE_FLAGS] });
       const verdict = await ask(child, next.value);
       if (verdict === undefined) {
-        const lines = [`the process ended by ${child.signalCode ?? `status ${child.exitCode}`}`];
+        const lines = [
+          `${JSON.stringify(next.value)}: the process ended by ${child.signalCode ?? `status ${child.exitCode}`}`,
+        ];
         done(next.value, { isPassed: false, lines, reached: [] });
         child = undefined;
       } else done(next.value, verdict);
