@@ -22,7 +22,7 @@ const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
   quorumInDoubt: WORLDS['whose leaders are cut off for long'],
   missedEpochIsNone: WORLDS['whose leaders return late'],
   readAlone: WORLDS['whose leaders are cut off for long'],
-  unsettled: WORLDS['whose members change while leaders fade away'],
+  unsettled: WORLDS['whose members change'],
   invalidateAtOne: { ...WORLDS['whose leaders are cut off for long'], hasTags: true },
   markersFromAnyCopy: { faults: ['clogged'], world: { rf: 3 }, hasTags: true },
   undrained: WORLDS['whose members change'],

@@ -305,6 +305,8 @@ async function live(world: World, { workload, faults, safetyMs }: Life): Promise
 /** Memories are checked while the world runs, because a memory that is lost takes its counters along. */
 async function runAndLook(world: World, untilMs: number): Promise<void> {
   await world.schedule.runUntil(untilMs);
+  // A planted bug may keep the world busy for minutes after it was caught.
+  if (world.mutations.size > 0 && world.violations.length > 0) throw new Error('a planted bug was caught');
   if (world.options.isFull || world.violations.length > 0) return;
   for (const { name, arena } of world.nodes) {
     for (const complaint of checkMemory(name, arena.stats())) world.violation(complaint);

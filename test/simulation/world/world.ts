@@ -26,6 +26,7 @@ import {
   requestFrame,
   Status,
 } from '../../../src/protocol/index.js';
+import { checkHandedOver } from '../check/hand-overs.js';
 import { checkLeadersStay, checkSwap } from '../check/swaps.js';
 import type { Application } from './application.js';
 import { Damage } from './damage.js';
@@ -317,6 +318,7 @@ export class World implements SimWorld {
     this.#topology = topology;
     this.#viewed = undefined;
     this.factors.epochChanged(before, current);
+    if (this.isQuiet && before.next !== undefined && current.next === undefined) this.#checkEnd();
     const hasBegun = before.next === undefined && current.next !== undefined;
     if (current.next !== undefined) this.changes.add(current.epoch);
     const isSwap = current.nextLeaders !== undefined;
@@ -336,6 +338,11 @@ export class World implements SimWorld {
     this.sometimes(before.next !== undefined && current.away.length > before.away.length, 'a change lost a member');
     if (hasBegun) this.moves.tell({ phase: 'doubling', ...this.#ends(current) });
     this.membership.topologyChanged(topology);
+  }
+
+  #checkEnd(): void {
+    const running = this.nodes.filter(({ isUp }) => isUp);
+    for (const complaint of checkHandedOver(this.layout, running)) this.violation(complaint);
   }
 
   #noteReturns(before: TopologyRecord['current'], { gone, base }: TopologyRecord['current']): void {
