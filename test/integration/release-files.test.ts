@@ -6,7 +6,14 @@ import { describe, expect, test } from 'vitest';
 import { henge } from '../../rig/command.js';
 import { scratch } from '../../rig/folders.js';
 import type { Henge } from '../../src/client/index.js';
-import { type Build, LATER_RELEASES, PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
+import {
+  type Build,
+  LATER_RELEASES,
+  PLAIN_RELEASES,
+  RELEASES,
+  SCRIPTING_RELEASES,
+  TODAY,
+} from '../support/releases/builds.js';
 import { MixedCluster, REGISTRY_KINDS } from '../support/releases/mixed-cluster.js';
 import { expectNone, inBatches, noise, Stock } from '../support/releases/stock.js';
 
@@ -52,6 +59,13 @@ const LATER_CONFIG = `
 redis: 0.0.0.0:7005
 redisAck: quorum
 maxProtected: 8mb
+`;
+
+const SCRIPTING_CONFIG = `
+scripts: true
+scriptTimeout: 7ms
+trustLocal: none
+slowThreshold: 20ms
 `;
 
 async function keysOf(client: Henge): Promise<string[]> {
@@ -144,7 +158,8 @@ describe.for(RELEASES)('what $name stored', (release) => {
       return printed.stdout.split('\n').map((line) => line.replace(/ +#/, ' #'));
     };
     const ofRegions = LATER_RELEASES.includes(release) ? 'regionLog: 2mb\n' : '';
-    writeFileSync(file, PLAIN_RELEASES.includes(release) ? CONFIG : CONFIG + LATER_CONFIG + ofRegions);
+    const ofScripts = SCRIPTING_RELEASES.includes(release) ? SCRIPTING_CONFIG : '';
+    writeFileSync(file, PLAIN_RELEASES.includes(release) ? CONFIG : CONFIG + LATER_CONFIG + ofRegions + ofScripts);
     const released = await settingsOf(release);
     expect(released.filter((line) => line.endsWith('# default'))).toEqual([]);
     expect(await settingsOf(TODAY)).toEqual(expect.arrayContaining(released));

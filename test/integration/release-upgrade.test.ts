@@ -73,7 +73,9 @@ describe.for(RELEASES)('a cluster of $name', (release) => {
     await rm(cluster.path('a.arena'));
     await cluster.startNode(release, 'a');
     await cluster.settles();
-    for (const name of 'ab') expect(await cluster.command(TODAY, 'prepare-stop', name)).toMatchObject({ status: 0 });
+    for (const words of [['a'], ['a', '--cancel'], ['b']]) {
+      expect(await cluster.command(TODAY, 'prepare-stop', ...words)).toMatchObject({ status: 0 });
+    }
     await cluster.stopNode('b');
     await stock.expectWhole(client);
   });

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { connect, createServer } from 'node:tls';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest';
 import { Cluster } from '../../rig/cluster.js';
 import { scratch } from '../../rig/folders.js';
 import { ROOT } from '../../rig/paths.js';
@@ -16,19 +16,14 @@ import { userWith, writeUsers } from '../../src/daemon/index.js';
 import type { ConnectOptions } from '../../src/index.js';
 import { pemOf, TestAuthority } from '../support/certificates.js';
 import { TestDaemon } from '../support/daemon.js';
-import { RELEASES } from '../support/releases/builds.js';
+import { PLAIN_RELEASES } from '../support/releases/builds.js';
 import { programOf, RUNTIME_ENV, RUNTIME_WORDS } from '../support/runtimes.js';
 
 const run = promisify(execFile);
 const BUILD_TIMEOUT_MS = 180_000;
 const APP_TIMEOUT_MS = 40_000;
 
-const RUNTIMES = (['bun', 'deno'] as const).filter((runtime) => {
-  const isThere = existsSync(programOf(runtime));
-  if (!isThere)
-    console.warn(`skipped: the client in ${runtime}, which npm run test:release could not install from npm`);
-  return isThere;
-});
+const RUNTIMES = ['bun', 'deno'] as const;
 
 const folder = scratch();
 const authority = new TestAuthority(folder.path);
@@ -37,7 +32,12 @@ const user = { user: 'app', password: 'secret' };
 const usersFile = join(folder.path, 'users.json');
 const WORKS = { areEqual: true, loaded: 'loaded', error: 'NOT_A_NUMBER', event: 'watched' };
 
-async function appIn(runtime: 'bun' | 'deno' | 'node', options: ConnectOptions): Promise<unknown> {
+async function appIn(
+  { skip }: TestContext,
+  runtime: 'bun' | 'deno' | 'node',
+  options: ConnectOptions,
+): Promise<unknown> {
+  skip(runtime !== 'node' && !existsSync(programOf(runtime)), `${runtime} could not be installed from npm`);
   const [program, words] = runtime === 'node' ? [process.execPath, []] : [programOf(runtime), RUNTIME_WORDS[runtime]];
   // No files outside the folder.
   const env = { HOME: folder.path, ...RUNTIME_ENV };
@@ -77,20 +77,20 @@ describe.for([
     };
   });
 
-  test.for(RUNTIMES)('serves an app in %s', async (runtime) => {
-    expect(await appIn(runtime, { seeds: node.address, ...options })).toEqual(WORKS);
+  test.for(RUNTIMES)('serves an app in %s', async (runtime, context) => {
+    expect(await appIn(context, runtime, { seeds: node.address, ...options })).toEqual(WORKS);
   });
 
   if (!hasTls || !hasUsers) return;
 
-  test.for(RUNTIMES)('is not trusted by an app in %s that lacks its authority', async (runtime) => {
-    const result = await appIn(runtime, { seeds: node.address, ...user, tls: true, connectDeadlineMs: 1_000 });
+  test.for(RUNTIMES)('is not trusted by an app in %s that lacks its authority', async (runtime, context) => {
+    const result = await appIn(context, runtime, { seeds: node.address, ...user, tls: true, connectDeadlineMs: 1_000 });
     expect(result).toMatchObject({ code: 'PROTOCOL', message: expect.stringContaining('tls.ca') });
   });
 
   test.for(['node', ...RUNTIMES] as const)(
     'refuses a proof from %s that a proxy with a valid certificate relays',
-    async (runtime) => {
+    async (runtime, context) => {
       const port = Number(node.address.split(':')[1]);
       const proxy = createServer(pemOf(authority.issue('proxy')), (app) => {
         const onward = connect({ host: '127.0.0.1', port, ...tls });
@@ -99,27 +99,30 @@ describe.for([
       });
       await once(proxy.listen(0, '127.0.0.1'), 'listening');
       const seeds = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-      const result = await appIn(runtime, { seeds, ...options, connectDeadlineMs: 1_000 }).finally(() => proxy.close());
+      const result = await appIn(context, runtime, { seeds, ...options, connectDeadlineMs: 1_000 }).finally(() =>
+        proxy.close(),
+      );
       expect(result).toMatchObject({ code: 'PROTOCOL', message: expect.stringContaining('the password is wrong') });
     },
   );
 });
 
-test.for(RUNTIMES)('an app in %s is told that its connection over TLS was refused', async (runtime) => {
-  const result = await appIn(runtime, { seeds: `127.0.0.1:${await freePort()}`, tls, connectDeadlineMs: 500 });
+test.for(RUNTIMES)('an app in %s is told that its connection over TLS was refused', async (runtime, context) => {
+  const result = await appIn(context, runtime, { seeds: `127.0.0.1:${await freePort()}`, tls, connectDeadlineMs: 500 });
   expect(result).toMatchObject({ code: 'UNREACHABLE', message: expect.stringContaining('ECONNREFUSED') });
 });
 
-const OLD = RUNTIMES.includes('deno') ? RELEASES.filter(({ name }) => name === '82fccb06') : [];
-
-test.for(OLD)('an app in Deno is told why a node of $name cannot take its password over TLS', async (release) => {
-  const { cert, key } = authority.issue('old');
-  const words = [...authority.wordsFor({ cert, key }), `--users=${usersFile}`];
-  await using cluster = new Cluster({ main: release.main, words });
-  const { address } = await cluster.startNode('a');
-  const result = await appIn('deno', { seeds: address, tls, ...user, connectDeadlineMs: 1_000 });
-  expect(result).toMatchObject({
-    code: 'PROTOCOL',
-    message: expect.stringMatching(/channel binding.*upgrade the node/),
-  });
-});
+test.for(PLAIN_RELEASES)(
+  'an app in Deno is told why a node of $name cannot take its password over TLS',
+  async (release, context) => {
+    const { cert, key } = authority.issue('old');
+    const words = [...authority.wordsFor({ cert, key }), `--users=${usersFile}`];
+    await using cluster = new Cluster({ main: release.main, words });
+    const { address } = await cluster.startNode('a');
+    const result = await appIn(context, 'deno', { seeds: address, tls, ...user, connectDeadlineMs: 1_000 });
+    expect(result).toMatchObject({
+      code: 'PROTOCOL',
+      message: expect.stringMatching(/channel binding.*upgrade the node/),
+    });
+  },
+);
