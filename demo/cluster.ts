@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '../rig/cluster.js';
 import type { Node, NodeOptions } from '../rig/node.js';
 import { freePorts, LOOPBACK } from '../rig/ports.js';
+import { chooseScripts } from '../src/cli/dev.js';
 import { tellCluster } from '../src/cli/operator.js';
 import { Henge } from '../src/index.js';
 import { checkPlatform } from '../src/store/index.js';
@@ -59,7 +60,8 @@ export async function startCluster({ memory = MEMORY, portShift = 0 } = {}): Pro
     words: [`--redis=${LOOPBACK}:${redisPort + index}`],
   });
   const places = Object.fromEntries(NODES.map((name, index) => [name, placeAt(index)]));
-  const cluster = new Cluster({ places, words: [`--memory=${memory}`] });
+  const words = [`--memory=${memory}`, ...(chooseScripts() === 'on' ? ['--scripts'] : [])];
+  const cluster = new Cluster({ places, words });
   const client = await bootstrap(cluster);
   const ending = new AbortController();
   for (const node of cluster.nodes) void keepRunning(node, ending);

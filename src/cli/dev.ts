@@ -67,7 +67,7 @@ async function dev(options: DevOptions): Promise<void> {
   if (failure !== undefined) throw new Failure(failure);
 }
 
-function chooseScripts(): 'on' | 'unavailable' | 'inherited' {
+export function chooseScripts(): 'on' | 'unavailable' | 'inherited' {
   if (process.env.HENGE_SCRIPTS) return 'inherited';
   try {
     return hasLua() ? 'on' : 'unavailable';
