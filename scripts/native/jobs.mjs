@@ -36,7 +36,8 @@ export function run(command, commandArguments, { cwd = ROOT, env = process.env }
     const output = [];
     child.stdout.on('data', (bytes) => output.push(bytes));
     child.stderr.on('data', (bytes) => output.push(bytes));
-    child.on('error', (error) => reject(error.code === 'ENOENT' ? missing(command) : error));
+    // The search ends with EACCES if PATH has a folder that this user may not enter.
+    child.on('error', (error) => reject(['ENOENT', 'EACCES'].includes(error.code) ? missing(command) : error));
     child.on('close', (status) => resolve({ status, output: Buffer.concat(output).toString() }));
   });
 }

@@ -162,7 +162,7 @@ describe('on a single default node', () => {
     const finished = await Promise.all([
       henge('lock', 'shown'),
       henge('lock', 'status', '--', 'sh', '-c', 'exit 7'),
-      henge('lock', 'missing', '--', 'no-such-program'),
+      henge('lock', 'missing', '--', './no-such-program'),
       henge('lock', 'short', '--ttl=5ms', '--', 'true'),
     ]);
     expect(finished.map(({ status }) => status)).toEqual([1, 7, 127, 2]);

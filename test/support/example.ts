@@ -21,7 +21,7 @@ export interface RunningExample extends AsyncDisposable {
 export async function startExample(name: string, variables: NodeJS.ProcessEnv = {}): Promise<RunningExample> {
   // Vitest sets NODE_ENV to 'test', which a user's shell does not.
   const env = { ...process.env, NODE_ENV: undefined, ...variables };
-  const child = spawn('npm', ['run', 'example', '--', name], { cwd: ROOT, env, detached: true });
+  const child = spawn('npm', ['run', '--silent', 'example', '--', name], { cwd: ROOT, env, detached: true });
   const closed = once(child, 'close');
   let output = '';
   const interrupt = () => void process.kill(-Number(child.pid), 'SIGINT');
