@@ -5,12 +5,15 @@
  * scripts/test.mjs names a part's files in HENGE_FILES, and chooses their tests by tags.
  */
 import { availableParallelism } from 'node:os';
+import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 
 /** With one file at a time, a machine with one core would idle whenever a test waits. */
 const WORKERS = Math.max(2, availableParallelism());
 /** Daemons use half a core for each file. The slow tier leaves the rest to its sanitizers and the simulator. */
 const DAEMON_WORKERS = process.env.HENGE_TIER === 'main' ? Math.floor(1.5 * WORKERS) : WORKERS;
+/** Written by the global set-up. */
+const COMPILED = fileURLToPath(new URL('dist-test/src/', import.meta.url));
 
 function filesIn(...folders: string[]): string[] {
   const chosen = process.env.HENGE_FILES?.split(',');
@@ -45,8 +48,11 @@ export default defineConfig({
         },
       },
       {
+        // Each file has a process of its own, and Node loads compiled modules in half of vitest's time.
+        resolve: { alias: [{ find: /^(\.\.\/)+src\//, replacement: COMPILED }] },
         test: {
           name: 'integration',
+          server: { deps: { external: [/\/dist-test\//] } },
           include: filesIn('test/integration'),
           tags,
           setupFiles,

@@ -1,6 +1,5 @@
 /** Runs the harness `bench` or `chaos`. First installs packages and builds dist/, the addon and the harness itself. */
 import { spawn } from 'node:child_process';
-import { existsSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { compile } from './compile.mjs';
@@ -21,9 +20,6 @@ async function main() {
   // The table and nothing else belongs on standard output.
   if ((await run(NODE, [join(ROOT, 'scripts/build.mjs')], ['ignore', 2, 2])) !== 0) return 1;
   await compile(FOLDERS[harness], `dist-${harness}`);
-  // Suites that run the simulator load the addon, which the compiled code looks for beside itself.
-  const native = join(ROOT, `dist-${harness}`, 'native');
-  if (!existsSync(native)) symlinkSync('../native', native);
   return run(NODE, [join(ROOT, `dist-${harness}`, FOLDERS[harness], 'main.js'), ...words], 'inherit');
 }
 

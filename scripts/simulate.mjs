@@ -4,22 +4,15 @@
  * processes, which take two thirds of the time that vitest would.
  */
 import { spawnSync } from 'node:child_process';
-import { existsSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { compile } from './compile.mjs';
 import { installNpmPackages } from './dependencies.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
-/** What the compiled code looks for beside itself. */
-const NEEDED = ['native', 'package.json'];
 
 if (installNpmPackages() && buildAddon()) {
   await compile('test/simulation', 'dist-simulation');
-  for (const name of NEEDED) {
-    const link = join(ROOT, 'dist-simulation', name);
-    if (!existsSync(link)) symlinkSync(`../${name}`, link);
-  }
   await import('../dist-simulation/test/simulation/main.js');
 } else process.exitCode = 1;
 

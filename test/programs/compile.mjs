@@ -1,7 +1,7 @@
-/** Vitest calls this before all tests: it compiles the programs that they run, and lets them find unpacked ones. */
+/** Vitest calls this before all tests: it compiles the code that they run, and lets them find unpacked programs. */
 import { compile } from '../../scripts/compile.mjs';
 import { addUnpackedToPath } from '../../scripts/debian.mjs';
 
 addUnpackedToPath();
 
-export default () => compile('test/programs', 'dist-test');
+export default () => compile(['src', 'test/programs'], 'dist-test');
