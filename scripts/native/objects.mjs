@@ -9,7 +9,7 @@
  * @typedef {{ path: string, hash: string }} Product a file, with the hash of what it is made from
  */
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { readCached, trimCache, writeCached } from './cache.mjs';
@@ -156,11 +156,17 @@ async function produce({ path, hash }, write) {
     await rm(`${path}.sha256`, { force: true });
     await writeFile(`${path}.log`, output ?? '');
   });
-  await writeFile(`${path}.sha256`, hash);
+  await writeFile(`${path}.sha256`, stampOf({ path, hash }));
 }
 
 function isFresh({ path, hash }) {
-  return [path, `${path}.log`, `${path}.sha256`].every(existsSync) && readFileSync(`${path}.sha256`, 'utf8') === hash;
+  const stamp = `${path}.sha256`;
+  return [path, `${path}.log`, stamp].every(existsSync) && readFileSync(stamp, 'utf8') === stampOf({ path, hash });
+}
+
+/** After a loss of power, a file may be empty although its stamp was written. */
+function stampOf({ path, hash }) {
+  return `${hash} ${statSync(path).size}`;
 }
 
 function sha256(...parts) {

@@ -111,6 +111,13 @@ describe('the native build', () => {
     expect(readFileSync(join(tree.path, 'native/build/henge.node'), 'utf8')).not.toContain('loop.o');
   });
 
+  it('links the addon again if a crash has left it empty', () => {
+    using tree = project(SOURCES);
+    tree.build();
+    tree.write({ 'build/henge.node': '' });
+    expect(tree.build()).toEqual(['link']);
+  });
+
   it('keeps the last addon while a source does not compile', () => {
     using tree = project(SOURCES);
     tree.build();
