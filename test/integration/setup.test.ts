@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
+import { ROOT } from '../../rig/paths.js';
 
 const BUILD = fileURLToPath(new URL('../../scripts/build.mjs', import.meta.url));
 
@@ -16,3 +17,14 @@ it.for(['no-such-compiler', '/dev/null'])(
     });
   },
 );
+
+it('a user without a home folder is told what to set', ({ skip }) => {
+  skip(process.getuid?.() !== 0, 'only root can take a uid that has no home folder');
+  // The modules are loaded first, since that user may not be able to read the clone.
+  const script = `const { loadConfig } = await import('./dist-test/src/daemon/index.js');
+    process.setuid(54321);
+    loadConfig({ flags: {}, environment: {} });`;
+  const options = { cwd: ROOT, env: {}, encoding: 'utf8' } as const;
+  const { stderr } = spawnSync(process.execPath, ['--input-type=module', '--eval', script], options);
+  expect(stderr).toContain('This user has no home folder; set HOME, or name a registry with --registry');
+});

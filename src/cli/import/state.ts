@@ -1,7 +1,7 @@
 /** Chooses the state file of an import without --state. */
 import { existsSync, readdirSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { homeFolder } from '../../system/home.js';
 import type { Access, Address } from './address.js';
 import { hasKeys } from './journal.js';
 import { clusterAddressesOf } from './source.js';
@@ -29,7 +29,7 @@ export async function defaultStateOf(clusterId: string, access: Access): Promise
 }
 
 function pathOf(clusterId: string, address: Address): string {
-  const folder = process.env.XDG_STATE_HOME || join(homedir(), '.local/state');
+  const folder = process.env.XDG_STATE_HOME || join(homeFolder('name a file with --state'), '.local/state');
   const host = address.host === 'localhost' ? '127.0.0.1' : address.host;
   return join(folder, 'henge', `import-${host}-${address.port}-${clusterId}`.replace(/[^\w.-]/g, '_'));
 }

@@ -5,7 +5,7 @@
  * The flag `--max-value`, the variable HENGE_MAX_VALUE and the file's key `maxValue` are the same option. All values
  * are checked here, so other code can trust them.
  */
-import { homedir, hostname } from 'node:os';
+import { hostname } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
 import { NodeName } from '../../cluster/index.js';
@@ -16,6 +16,7 @@ import { bytes } from '../../formats/wording.js';
 import { Limit } from '../../protocol/spec.js';
 import { RF_MAX, WEIGHT_MAX } from '../../ring/index.js';
 import { IO_CHOICES } from '../../store/index.js';
+import { homeFolder } from '../../system/home.js';
 import { ConfigError } from './error.js';
 import { readConfigFile } from './file.js';
 import { memoryLimit, processorLimit, reachableAddress } from './machine.js';
@@ -94,7 +95,7 @@ const schema = z.object({
   scriptTimeout: duration
     .pipe(z.number().min(1, 'is less than 1ms').max(SCRIPT_MS_MAX, `is more than ${SCRIPT_MS_MAX}ms`))
     .prefault('5ms'),
-  registry: text.prefault(() => `dir:${join(homedir(), '.henge', 'registry')}`),
+  registry: text.prefault(() => `dir:${join(homeFolder('name a registry with --registry'), '.henge', 'registry')}`),
   memory: size
     .pipe(z.number().min(ARENA_BYTES_MIN, 'is less than 8mb'))
     .prefault(() => String(Math.min(ARENA_BYTES_DEFAULT, Math.floor(memoryLimit() / 2)))),
