@@ -77,6 +77,7 @@ export const TIERS = {
       releases: 'last',
     },
     surface: { files: ['test/integration/public-surface.test.ts'], isSlow: true, programs: ['servers'] },
+    demonstration: { files: ['test/integration/demo.test.ts'], isSlow: true },
     sanitizers: { scripts: [native('address', STORE_AND_PARSERS)], programs: ['lua'] },
     'pinned-seeds': simulations('--scenes found:', '--mutants'),
     'fresh-seeds': simulations(fresh(30), `--regions ${fresh(3)}`, `--restarts ${fresh(20)}`),
