@@ -3,16 +3,12 @@ import { type Command, Option } from 'commander';
 import { ConfigError, describeConfig, flagOf, loadConfig, OPTIONS, runNode } from '../daemon/index.js';
 import { examples, UsageError } from './command.js';
 
-/** Adds the flags that configure a node. */
-export function withNodeOptions(command: Command): Command {
+export function define(command: Command): void {
   for (const { name, argument, help } of OPTIONS) {
     command.addOption(new Option(argument === undefined ? flagOf(name) : `${flagOf(name)} <${argument}>`, help));
   }
-  return command.option('--config <FILE>', 'read options from this YAML or JSON file; names as in "maxValue: 4mb"');
-}
-
-export function define(command: Command): void {
-  withNodeOptions(command)
+  command
+    .option('--config <FILE>', 'read options from this YAML or JSON file; names as in "maxValue: 4mb"')
     .option('--print-config', 'print the effective configuration with the source of each value, and exit')
     .action(serve);
   examples(command, [

@@ -10,6 +10,7 @@ export { memoryRoom } from './config/machine.js';
 export { ARENA_BYTES_MIN } from './config/memory-advice.js';
 export { maskPasswords, parseRegistryLocation } from './config/registry-location.js';
 export { DevCluster, type DevClusterOptions, type DevNode } from './dev-cluster.js';
+export { findHttp } from './http/discovery.js';
 export { silentLog } from './log/log.js';
 export { admitSecrets, isSecretOf } from './membership/cluster-secret.js';
 export { runNode } from './primary/run.js';

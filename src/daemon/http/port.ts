@@ -17,6 +17,7 @@ import { explained } from '../config/address-in-use.js';
 import type { Config } from '../config/config.js';
 import type { OwnSide } from '../ipc/own-client.js';
 import { Refusals } from '../log/refused-connections.js';
+import { announceHttp } from './discovery.js';
 import type { FromHttp, HttpBoot, ToHttp } from './messages.js';
 import type { NodeState } from './node-state.js';
 import { type PageParts, Pages } from './pages.js';
@@ -64,6 +65,9 @@ export class HttpPort {
       thread.once('error', (error) => reject(explained(error, 'http')));
     });
     this.#isOpen = true;
+    await announceHttp(this.address).catch((err: unknown) =>
+      this.parts.log.warn({ event: 'http-unannounced', err }, 'henge healthcheck will not find this node'),
+    );
   }
 
   /** The workers serve: all paths are available from now on. */

@@ -10,17 +10,13 @@
  */
 import { once } from 'node:events';
 import { readlinkSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import { connect, createServer, type Socket } from 'node:net';
+import { abstractListeners } from '../../../system/abstract-sockets.js';
 import { bootId } from '../../../system/processes.js';
 import { isCode } from './versions.js';
 
 /** `sun_path` has 108 bytes, and the first one marks the name as abstract. */
 export const LOCK_NAME_BYTES = 107;
-/** The kernel lists sockets a page at a time, and may skip one if its neighbour closes between two pages. */
-const LISTINGS = 3;
-/** A line of /proc/net/unix with the flag of a listener. Zeros in a name are shown as `@`. */
-const LISTENER = /^\S+ \S+ \S+ 00010000 .* @([^@\s]+)@*$/gm;
 
 /** Identifies this boot of this machine and this network namespace. */
 export const lockPlace = (): string => `${bootId()} ${readlinkSync('/proc/self/ns/net')}`;
@@ -92,10 +88,11 @@ export class LockReader {
 
 /** False if the kernel lists no listener of this name, padded or not. Node 20 cannot connect to an unpadded one. */
 async function mayBeListening(name: string): Promise<boolean> {
-  for (let listing = 0; listing < LISTINGS; listing++) {
+  try {
+    for await (const listener of abstractListeners()) if (listener.name === name) return true;
+    return false;
+  } catch {
     // A sandbox may hide the list, which proves nothing.
-    const sockets = await readFile('/proc/self/net/unix', 'latin1').catch(() => undefined);
-    if (sockets === undefined || [...sockets.matchAll(LISTENER)].some(([, found]) => found === name)) return true;
+    return true;
   }
-  return false;
 }
