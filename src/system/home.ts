@@ -1,11 +1,11 @@
 /** The user's home folder. Containers often run under a uid that has none. */
 import { homedir } from 'node:os';
 
-/** @throws Error that names `alternative`, the way to do without the folder */
-export function homeFolder(alternative: string): string {
+/** @throws a `Kind` of error that names `alternative`, the way to do without the folder */
+export function homeFolder(alternative: string, Kind: new (message: string) => Error = Error): string {
   try {
     return homedir();
-  } catch (cause) {
-    throw new Error(`This user has no home folder; set HOME, or ${alternative}`, { cause });
+  } catch {
+    throw new Kind(`This user has no home folder; set HOME, or ${alternative}`);
   }
 }

@@ -26,5 +26,5 @@ it('a user without a home folder is told what to set', ({ skip }) => {
     loadConfig({ flags: {}, environment: {} });`;
   const options = { cwd: ROOT, env: {}, encoding: 'utf8' } as const;
   const { stderr } = spawnSync(process.execPath, ['--input-type=module', '--eval', script], options);
-  expect(stderr).toContain('This user has no home folder; set HOME, or name a registry with --registry');
+  expect(stderr).toContain('ConfigError: This user has no home folder; set HOME, or HENGE_REGISTRY');
 });

@@ -95,7 +95,7 @@ const schema = z.object({
   scriptTimeout: duration
     .pipe(z.number().min(1, 'is less than 1ms').max(SCRIPT_MS_MAX, `is more than ${SCRIPT_MS_MAX}ms`))
     .prefault('5ms'),
-  registry: text.prefault(() => `dir:${join(homeFolder('name a registry with --registry'), '.henge', 'registry')}`),
+  registry: text.prefault(() => `dir:${join(homeFolder('HENGE_REGISTRY', ConfigError), '.henge', 'registry')}`),
   memory: size
     .pipe(z.number().min(ARENA_BYTES_MIN, 'is less than 8mb'))
     .prefault(() => String(Math.min(ARENA_BYTES_DEFAULT, Math.floor(memoryLimit() / 2)))),

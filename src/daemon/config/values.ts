@@ -5,6 +5,7 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { homeFolder } from '../../system/home.js';
+import { ConfigError } from './error.js';
 
 const QUOTED = /^(?:"(.*)"|'(.*)'|“(.*)”|‘(.*)’)$/s;
 const BARE_NUMBER = /^\d+(\.\d+)?$/;
@@ -39,7 +40,7 @@ export function plainValue(written: string, argument: string | undefined, warn: 
 /** No shell expands `~` in a file, in a unit's variable or after `dir:`. */
 function expandHome(path: string, warn: Warn): string {
   if (path !== '~' && !path.startsWith('~/')) return path;
-  const expanded = join(homeFolder('write the path without ~'), path.slice(1));
+  const expanded = join(homeFolder('write the path without ~', ConfigError), path.slice(1));
   if (!existsSync(path)) return expanded;
   // Older releases made a folder named `~`. Leaving it would lose the node's data, or split its cluster.
   warn(`${resolve(path)} exists and is used in place of ${expanded}; write the full path of the one that is meant`);
