@@ -35,7 +35,7 @@ const BASES: Record<string, (root: string) => Promise<Pick<Image, 'env' | 'mount
         case $top in /source | /henge) continue ;; /usr | /etc | /lib* | /*bin) mode=ro ;; *) mode=rw ;; esac
         if [ -d "$top" ]; then mkdir -p ".$top"; mount --rbind -o $mode "$top" ".$top"; fi
       done`;
-    // Of what npm passes on to the tests, only the place of its packages applies to the build.
+    // The build gets the address of the registry, and no other setting of npm.
     const own = Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_(ENV|PATH)$)/.test(name));
     const registry = (await run('npm', ['config', 'get', 'registry'])).stdout.trim();
     return {
