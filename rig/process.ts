@@ -143,6 +143,12 @@ export async function hasPaused(pid: number): Promise<void> {
   while (tasksOf(pid).some(runs)) await sleep(5);
 }
 
+/** Pauses a process until SIGCONT. */
+export function pause(pid: number): Promise<void> {
+  process.kill(pid, 'SIGSTOP');
+  return hasPaused(pid);
+}
+
 function tasksOf(pid: number): string[] {
   try {
     return readdirSync(`/proc/${pid}/task`);

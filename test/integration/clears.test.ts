@@ -87,7 +87,7 @@ test('FLUSHDB holds when a paused node goes on, and spares the other databases',
   try {
     for (const redis of [flushed, kept]) await redis.mset(KEYS.flatMap((key) => [key, 'old']));
     await cluster.settles();
-    process.kill(-cluster.node('c').pid, 'SIGSTOP');
+    await cluster.node('c').freeze();
     await vi.waitFor(() => flushed.flushdb(), PATIENCE);
     process.kill(-cluster.node('c').pid, 'SIGCONT');
     await cluster.settles();

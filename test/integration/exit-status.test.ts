@@ -33,7 +33,7 @@ describe.concurrent('status and doctor exit with 1', { timeout: 120_000 }, () =>
   test('if no node answers, unless doctor is to check only the machine', async () => {
     using home = scratch();
     await using node = await TestDaemon.start(home.path, '--workers=1');
-    node.signalAll('SIGSTOP');
+    await node.freeze();
     const [status, doctor, machine] = await Promise.all(
       [['status'], ['doctor'], ['doctor', '--machine-only']].map((words) => run(home.path, node, ...words)),
     );

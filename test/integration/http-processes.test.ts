@@ -10,6 +10,7 @@ import { buffer, text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
 import { expect, test } from 'vitest';
 import { scratch } from '../../rig/folders.js';
+import { pause } from '../../rig/process.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { Henge } from '../../src/index.js';
 import { serialOf, TestAuthority } from '../support/certificates.js';
@@ -53,7 +54,12 @@ class Caller {
 
 async function start(folder: string, ...words: string[]): Promise<TestDaemon> {
   writeFileSync(`${folder}/sign.cjs`, SIGNS_RESPONSES);
-  const node = await TestDaemon.startBehind(['env', `NODE_OPTIONS=--require=${folder}/sign.cjs`], folder, ...words);
+  const node = await TestDaemon.startBehind(
+    ['env', `NODE_OPTIONS=--require=${folder}/sign.cjs`],
+    folder,
+    '--workers=2',
+    ...words,
+  );
   const given = (flag: string) => words.find((word) => word.startsWith(flag))?.slice(flag.length);
   const user = given('--users=') && { user: 'app', password: 'secret' };
   const ca = given('--tls-ca=');
@@ -107,8 +113,8 @@ test('open connections spread over --workers processes, which serve every route'
   expect((await caller.ask('/metrics')).text).toContain('henge_up 1');
   expect((await caller.ask('/v1/cache/costly')).text).toBe(JSON.stringify(COSTLY));
   expect((await caller.ask('/v1/topology', { headers: { host: 'other.example' } })).status).toBe(421);
-  const pause = { method: 'POST', headers: { 'x-henge-operator': '1' } };
-  expect((await caller.ask('/v1/rebalance/pause', pause)).status).toBe(202);
+  const operator = { method: 'POST', headers: { 'x-henge-operator': '1' } };
+  expect((await caller.ask('/v1/rebalance/pause', operator)).status).toBe(202);
   expect(await node.event('operator')).toMatchObject({ kind: 'pause', address: '127.0.0.1' });
 });
 
@@ -232,7 +238,7 @@ test('a further process that hangs is killed, so its callers do not wait for eve
   await using node = await start(folder.path, '--workers=2');
   await saturate(node, 2);
   const caller = await callerIn(node, 'further');
-  process.kill(caller.pid, 'SIGSTOP');
+  await pause(caller.pid);
   await expect(caller.ask('/livez', { signal: AbortSignal.timeout(30_000) })).rejects.toMatchObject({
     code: 'ECONNRESET',
   });

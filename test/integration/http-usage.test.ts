@@ -1,6 +1,7 @@
 /** The usage of the cache on the HTTP port: /v1/usage, /v1/explain and the metrics by group of keys. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { scratch } from '../../rig/folders.js';
+import { pause } from '../../rig/process.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { Henge } from '../../src/index.js';
 import type { UsageReport } from '../../src/usage/report.js';
@@ -83,7 +84,7 @@ describe('the metrics', { tags: ['slow'] }, () => {
     using folder = scratch();
     await using node = await TestDaemon.start(folder.path, '--workers=1');
     const [pid] = node.workerPids as [number];
-    process.kill(pid, 'SIGSTOP');
+    await pause(pid);
     expect(await node.metric('henge_workers').finally(() => process.kill(pid, 'SIGCONT'))).toBe(1);
     await expect.poll(() => node.metric('henge_group_items{prefix="(other)"}')).toBe(0);
     expect(await node.metric('henge_received_bytes_total')).toBe(0);

@@ -3,6 +3,7 @@
 import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
 import { scratch } from '../../rig/folders.js';
+import { pause } from '../../rig/process.js';
 import { Henge } from '../../src/index.js';
 import { TestDaemon } from '../support/daemon.js';
 
@@ -15,7 +16,7 @@ it('a deadline names operation and node, for each caller of a shared read too', 
   const bytes = Buffer.from('secret\xff', 'latin1');
   await sessions.set('secret', 'text');
   const refused = await sessions.increment('secret').catch((error: unknown) => error);
-  for (const pid of workerPids) process.kill(pid, 'SIGSTOP');
+  await Promise.all(workerPids.map(pause));
   const reads = [200, 400].map((deadlineMs) => sessions.get('secret', { deadlineMs }));
   const calls = [...reads, cache.set(bytes, 1, { deadlineMs: 200 })];
   const errors = await Promise.all(calls.map((call) => call.catch((error: unknown) => error)));

@@ -103,7 +103,7 @@ test.each(['a new leader', 'the coordinator'])(
     const [node, slow] = [cluster.node(stopping), cluster.node(role === 'the coordinator' ? coordinator : other)];
     await knowsAll(node);
 
-    slow.signalAll('SIGSTOP');
+    await slow.freeze();
     node.signal('SIGTERM');
     await sleep(SLOW_MS);
     const hasStayed = node.log.every(({ event }) => event !== 'draining');
