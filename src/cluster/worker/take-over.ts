@@ -25,7 +25,9 @@
  * lease lasts, and any node waits longer for a slow link that still carries data. Then `serve` goes on and reports
  * that acknowledged writes may be missing, while `fence` waits.
  * If all nodes that could know have answered, there is nothing to wait for. Members that were given up for dead are not
- * waited for. With enough answers, neither is a resting member that has stopped.
+ * waited for. With enough answers, neither is a resting member that has stopped. With nobody left to ask, absent
+ * members get a second to return. That second runs on through later epochs, while a node that is asked again gets its
+ * whole time again.
  *
  * No quorum is served for a while (MERGING) if quorum writes may be missing, until a majority was asked. The same holds
  * in clusters of four copies and more, where the merged items may be on too few nodes for a majority, until catch-up
@@ -126,12 +128,18 @@ interface Run {
   /** Slots that are not finished yet. */
   slots: SlotBits;
   readonly claims: ReadonlyMap<number, Claim>;
+  /** By slot, how long its take-over has waited in earlier epochs. */
+  readonly earlierMs: ReadonlyMap<number, number>;
 }
+
+const waitedMsOf = ({ earlierMs, waitedMs }: Run, slot: number): number => (earlierMs.get(slot) ?? 0) + waitedMs;
 
 const isAmong = (voters: readonly number[], number: number): boolean => voters.length === 0 || voters.includes(number);
 
 export class TakeOvers {
   #runs: Run[] = [];
+  /** The runs that the last reset() has ended, until the next tick begins their slots again. */
+  #ended: readonly Run[] = [];
   /** Slots have become MERGING. Their quorums wait for catch-up, which should therefore not wait for a tick. */
   isCatchUpDue = false;
 
@@ -145,6 +153,7 @@ export class TakeOvers {
 
   /** Begins anew with all slots: in another epoch other answers count, or another worker is the steward. */
   reset(): void {
+    this.#ended = this.#runs;
     this.#runs = [];
   }
 
@@ -156,6 +165,7 @@ export class TakeOvers {
       this.#runs.push(this.#begin(survey, history, slots));
       this.env.log('take-over', { epoch: survey.layout.epoch, slots: countSlots(slots) });
     }
+    this.#ended = [];
     this.#goOn();
   }
 
@@ -201,7 +211,9 @@ export class TakeOvers {
     }
     const nowMs = this.env.monoMs();
     const hasDemoted = members.some(({ isDemoted }) => isDemoted);
-    return { layout, hasDemoted, startedAtMs: nowMs, lookedAtMs: nowMs, waitedMs: 0, asks, slots, claims };
+    const earlierMs = new Map<number, number>();
+    for (const run of this.#ended) for (const slot of slotsOf(run.slots)) earlierMs.set(slot, waitedMsOf(run, slot));
+    return { layout, hasDemoted, startedAtMs: nowMs, lookedAtMs: nowMs, waitedMs: 0, asks, slots, claims, earlierMs };
   }
 
   #plan(layout: Layout, slot: number, voters: Voters, isSelfInSync: boolean): Plan {
@@ -351,6 +363,7 @@ export class TakeOvers {
     const whole = noSlots(this.env.arena.slots);
     const doubtful = noSlots(this.env.arena.slots);
     const further: Ask[] = [];
+    const isServing = this.env.onPartition === 'serve';
     for (const slot of slotsOf(run.slots)) {
       const claim = run.claims.get(slot) as Claim;
       if (this.#isProvenByLog(run, slot)) claim.inSync = claim.wanted;
@@ -361,7 +374,7 @@ export class TakeOvers {
       const isLate =
         run.waitedMs >= TAKE_OVER_MS_MIN &&
         open.every((ask) => !hasSlot(ask.slots, slot) || run.waitedMs >= this.#patienceMs(claim, ask.number, isEnough));
-      const mayGoOn = isLate && this.env.onPartition === 'serve';
+      const mayGoOn = isLate && isServing;
       if (!isNoMoreComing && !isLate) continue;
       if (isEnough) {
         const mayBeStale = !isSelfInSync && this.merges.recovery.verdictOf(run.layout, slot).staleBefore > 0;
@@ -373,7 +386,9 @@ export class TakeOvers {
       for (const number of standIns)
         addSlot(this.#planned(further, { number, sinceMs: 0, isOfPast: true }).slots, slot);
       claim.waiting += standIns.length;
-      if (mayGoOn || (claim.waiting === 0 && isEverybody && !isQuorumAwaited)) addSlot(doubtful, slot);
+      const hasWaitedInVain = standIns.length === 0 && isServing && waitedMsOf(run, slot) >= TAKE_OVER_MS_MIN;
+      if (mayGoOn || hasWaitedInVain || (claim.waiting === 0 && isEverybody && !isQuorumAwaited))
+        addSlot(doubtful, slot);
     }
     run.asks.push(...further);
     for (const ask of further) this.#ask(run, ask);

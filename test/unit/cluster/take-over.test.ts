@@ -123,6 +123,36 @@ describe('a take-over', () => {
     expect(copies.node(2).count('possible-loss')).toBe(0);
   });
 
+  it('with nobody left to ask waits a second in all, however many epochs follow', () => {
+    const copies = cluster(['a', 'b', 'c'], 3);
+    const keys = Array.from({ length: 100 }, (_, index) => `key:${index}`);
+    const key = keys.find((each) => copies.rowOf(each).join() === '1,2,3') as string;
+    copies.kill(1);
+    copies.kill(3);
+    for (let epochs = 0; epochs < 3; epochs++) {
+      expect(copies.node(2).count('possible-loss')).toBe(0);
+      copies.change({ 1: 'away', 3: 'away' });
+      copies.advance(400);
+    }
+    expect(copies.node(2).count('possible-loss')).toBeGreaterThan(0);
+    expect(copies.set(key, 'v', { at: 2, level: 0 })).toBe(Status.OK);
+  });
+
+  it('gives a member that it asks its whole time in each epoch', () => {
+    const copies = cluster(['a', 'b', 'c'], 3);
+    const held = slowPulls(copies.node(3));
+    copies.kill(1);
+    for (let epochs = 0; epochs < 3; epochs++) {
+      held();
+      copies.change({ 1: 'away' });
+      copies.advance(800);
+    }
+    held()();
+    copies.advance(200);
+    expect(copies.node(2).count('taken-over')).toBeGreaterThan(0);
+    expect(copies.node(2).count('possible-loss')).toBe(0);
+  });
+
   it('does not mistake a pause of its own process for the silence of others', () => {
     const copies = cluster(['a', 'b', 'c'], 3);
     copies.cut(2, 3);
