@@ -88,7 +88,7 @@ describe.for(LATER_RELEASES)('a cluster of $name', { timeout: 240_000 }, (releas
     await using old = await cluster.connect(release);
     await using throughOld = await cluster.connect(TODAY, through('a'));
     const waiters = [throughNew, old, throughOld];
-    // So many names have both nodes as their leaders.
+    // Among twelve names, each of the two nodes leads some.
     for (const name of Array.from({ length: 12 }, (_, at) => `job${at}`)) {
       for (const client of waiters) await client.withLock(name, () => undefined, { wait: 0 });
       const lock = await holder.lock(name);

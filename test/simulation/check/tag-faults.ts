@@ -8,6 +8,7 @@
  *   marker, or of the clock since the invalidation. For a read below `quorum` it is enough that they are absent.
  * - **The invalidation is unconfirmed.** Too few copies were there for a quorum, and the client has emitted the event.
  */
+import { checkEntries, type SeenEntry } from './entries.js';
 import { type Facts, mayBeLost } from './facts.js';
 import type { ReadLevel } from './history.js';
 import { describeRevival, type Hit, type Invalidation, revivalsOf } from './tags.js';
@@ -26,6 +27,7 @@ export interface TagInvalidation extends Invalidation {
 export interface TagHistory {
   readonly hits: readonly TagHit[];
   readonly invalidations: readonly TagInvalidation[];
+  readonly entries: readonly SeenEntry[];
 }
 
 /** The simulator adds these up and prints them by their names. */
@@ -35,7 +37,7 @@ export type TagCounts = Readonly<Record<string, number>>;
 const EXPIRY_SLACK_MS = 20;
 
 export function checkTags(
-  { hits, invalidations }: TagHistory,
+  { hits, invalidations, entries }: TagHistory,
   keysOf: (tag: string) => readonly string[],
   facts: Facts,
 ): { readonly problems: readonly string[]; readonly counts: TagCounts } {
@@ -52,10 +54,11 @@ export function checkTags(
     ({ hit, invalidation }) => !isExcused(hit, invalidation),
   );
   return {
-    problems: broken.map((revival) => describeRevival(revival, (ms) => ms.toFixed(3))),
+    problems: [...broken.map((revival) => describeRevival(revival, (ms) => ms.toFixed(3))), ...checkEntries(entries)],
     counts: {
       'tagged hits judged': hits.length,
       'of them at quorum': hits.filter(({ level }) => level === 'quorum').length,
+      'of them with a known entry': hits.filter(({ call }) => call.includes('known')).length,
       'invalidations acknowledged': invalidations.length,
       'of them with staleFor': invalidations.filter(({ staleForMs }) => staleForMs > 0).length,
       'of them unconfirmed': invalidations.filter(({ isConfirmed }) => !isConfirmed).length,

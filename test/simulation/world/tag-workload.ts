@@ -4,7 +4,8 @@
  *
  * Hot markers are rarely evicted, so the applications also delete markers and the clock at random.
  */
-import type { Henge } from '../../../src/client/index.js';
+import type { Entry, Henge } from '../../../src/client/index.js';
+import type { SeenEntry } from '../check/entries.js';
 import type { TagHit, TagInvalidation } from '../check/tag-faults.js';
 import type { SimClient } from './client.js';
 import { keyOf } from './keys.js';
@@ -12,7 +13,7 @@ import type { Random } from './random.js';
 import { ownKeysOf, tagsInDoubt } from './tag-keys.js';
 import type { World } from './world.js';
 
-const READS = ['get', 'get', 'get', 'get', 'getStale', 'getOrSet', 'getOrSet', 'getOrSet'] as const;
+const READS = ['get', 'get', 'get', 'getKnown', 'getStale', 'getOrSet', 'getOrSet', 'getOrSet'] as const;
 const DEEDS = [...READS, 'set', 'setStamped', 'invalidate', 'forget'] as const;
 const LOADING_MS_MAX = 80;
 const STALE_MS = [20, 100, 400];
@@ -41,8 +42,11 @@ export class TagWorkload {
   readonly history = [];
   readonly hits: TagHit[] = [];
   readonly invalidations: TagInvalidation[] = [];
+  readonly entries: SeenEntry[] = [];
   open = 0;
   readonly #loads: Load[] = [];
+  /** By key, the entry that some application has read last. */
+  readonly #known = new Map<string, Entry<number>>();
   readonly #tags: readonly string[];
   readonly #keys: readonly string[];
   readonly #pauseMs: number;
@@ -119,6 +123,7 @@ export class TagWorkload {
   #act(client: SimClient, key: string): Promise<void> {
     const deeds = {
       get: () => this.#get(client, key),
+      getKnown: () => this.#getKnown(client, key),
       getStale: () => this.#getStale(client, key),
       getOrSet: () => this.#getOrSet(client, key),
       set: () => this.#set(client, key),
@@ -171,11 +176,30 @@ export class TagWorkload {
   #getStale(client: SimClient, key: string): Promise<void> {
     const fetch: Reading['fetch'] = async (henge, read) => {
       const entry = await henge.getEntry<number>(key, { read, stale: true });
+      this.#remember(key, entry);
       this.world.sometimes(entry?.isStale === true, 'a stale value was read');
       this.world.sometimes(entry?.isDegraded === true, 'a degraded read is answered');
       return { value: entry?.value, mayBeStale: entry?.isStale === true };
     };
     return this.#read(client, { key, call: 'getEntry', named: [], fetch });
+  }
+
+  /** As `henge/next` reads a page that it holds. */
+  #getKnown(client: SimClient, key: string): Promise<void> {
+    const [known, stale] = [this.#known.get(key), this.random.chance(0.5)];
+    const fetch: Reading['fetch'] = async (henge, read) => {
+      const entry = await henge.getEntry<number>(key, { read, stale, known });
+      this.#remember(key, entry);
+      this.world.sometimes(known !== undefined && entry?.version === known.version, 'a known entry was confirmed');
+      return { value: entry?.value, mayBeStale: entry?.isStale === true };
+    };
+    return this.#read(client, { key, call: 'getEntry of a known entry', named: [], fetch });
+  }
+
+  #remember(key: string, entry: Entry<number> | undefined): void {
+    if (entry === undefined) return;
+    this.#known.set(key, entry);
+    this.entries.push({ key, version: entry.version, value: entry.value, tags: entry.tags ?? [] });
   }
 
   #getOrSet(client: SimClient, key: string): Promise<void> {
