@@ -2,7 +2,7 @@
 // @module-tag slow
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { type IncomingMessage, request as plainRequest } from 'node:http';
+import { Agent, type IncomingMessage, request as plainRequest } from 'node:http';
 import { request as tlsRequest } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { connect } from 'node:tls';
@@ -16,6 +16,7 @@ import { TestDaemon } from '../support/daemon.js';
 import { mayPartition } from '../support/network.js';
 
 interface Asked {
+  readonly agent?: Agent;
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
@@ -225,4 +226,19 @@ test('no process of a node has the secret in its environment', async () => {
     for (const file of ['environ', 'cmdline'])
       expect(readFileSync(`/proc/${pid}/${file}`, 'utf8')).not.toContain(secret);
   }
+});
+
+test('a connection stays signed in during a lockout, unless it is used for guessing, as through a proxy', async () => {
+  using folder = scratch();
+  const file = `${folder.path}/users.json`;
+  writeUsers(file, { app: userWith('summer', { roles: ['read'], prefixes: [''] }) });
+  await using node = await TestDaemon.start(folder.path, `--users=${file}`);
+  const [own, shared] = [new Agent({ keepAlive: true }), new Agent({ keepAlive: true })];
+  const statusOf = async (agent: Agent, password: string) => {
+    const headers = { authorization: `Basic ${btoa(`app:${password}`)}` };
+    return (await ask(`${node.http}/v1/topology`, { agent, headers })).status;
+  };
+  expect([await statusOf(own, 'summer'), await statusOf(shared, 'summer')]).toEqual([200, 200]);
+  for (let guess = 0; guess < 10; guess++) expect(await statusOf(shared, `guess ${guess}`)).toBe(401);
+  expect([await statusOf(own, 'summer'), await statusOf(shared, 'summer')]).toEqual([200, 401]);
 });

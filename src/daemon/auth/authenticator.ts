@@ -10,6 +10,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { type StatsListener, watchFile } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
+import { networkOf } from '../../formats/addresses.js';
 import {
   type Conversation,
   freshNonce,
@@ -59,7 +60,7 @@ export class Authenticator {
   /** The last correct password of each user, as a hash, because browsers send the password with every request. */
   readonly #known = new WeakMap<User, Buffer>();
   readonly #hashKey = randomBytes(NONCE_BYTES);
-  /** The last sign-in of each address. The next one waits for it, so parallel guesses cannot exceed the limits. */
+  /** The last sign-in of each network. The next one waits for it, so parallel guesses cannot exceed the limits. */
   readonly #logins = new Map<string, Promise<unknown>>();
   /** Called with the names of users whose rights or passwords have changed. */
   onChanged: (names: ReadonlySet<string>) => void = () => {};
@@ -95,31 +96,24 @@ export class Authenticator {
 
   /** Resolves to a sentence when the password is wrong. */
   async login(login: Login): Promise<Entitled | string> {
-    const known = this.#recognize(login);
-    if (known !== undefined) return known;
-    const { address } = login;
-    const next = () => this.#recognize(login) ?? this.#try(login);
-    const outcome = (this.#logins.get(address) ?? Promise.resolve()).then(next, next);
-    this.#logins.set(address, outcome);
+    const found = this.#find(login.user);
+    if (found?.digest !== undefined && isSame(found.digest, digestOf(login.password, found))) return found;
+    const network = networkOf(login.address);
+    const next = () => this.#try(login);
+    const outcome = (this.#logins.get(network) ?? Promise.resolve()).then(next, next);
+    this.#logins.set(network, outcome);
     try {
       return await outcome;
     } finally {
-      if (this.#logins.get(address) === outcome) this.#logins.delete(address);
+      if (this.#logins.get(network) === outcome) this.#logins.delete(network);
     }
   }
 
-  /** Finds the user without the slow check when the password is random, or is the last correct one. */
-  #recognize({ user, password }: Login): User | undefined {
-    const found = this.#find(user);
-    if (found?.digest !== undefined && isSame(found.digest, digestOf(password, found))) return found;
-    const known = found && this.#known.get(found);
-    return known !== undefined && isSame(known, this.#hashOf(password)) ? found : undefined;
-  }
-
-  /** The check takes as long for an unknown user as for others. */
+  /** Every comparison with a chosen password is an attempt. A wrong one takes as long for an unknown user. */
   async #try({ user, password, address }: Login): Promise<User | string> {
     if (!this.#attempts.mayTry(address, user)) return TOO_MANY;
     const found = this.#find(user);
+    if (found !== undefined && isSame(this.#known.get(found) ?? NOTHING, this.#hashOf(password))) return found;
     const nobody = { salt: this.#saltFor(user), iterations: ITERATIONS, storedKey: randomBytes(NONCE_BYTES) };
     const isRight = await isPassword(password, { serverKey: NOTHING, ...(found ?? nobody) });
     // The file changed during the check. A connection must not get rights that were just taken away.

@@ -67,6 +67,8 @@ export class Gate {
     const admitted = this.#admitted;
     const last = admitted.get(socket);
     if (last !== undefined && isSameSecret(header, last.header)) return last.caller;
+    // Otherwise a proxy's connection would take guesses at its last password without limit.
+    admitted.delete(socket);
     return this.#check(request, response, refusals).then((caller) => {
       admitted.set(socket, { header, caller });
       return caller;

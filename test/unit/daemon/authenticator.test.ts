@@ -44,6 +44,7 @@ describe.each(Object.entries(SIGN_INS))('with a %s', (_, signIn) => {
 
   test('a chosen password is not checked during the lockout, so it cannot be guessed', async () => {
     const node = nodeWith(userWith('summer', RIGHTS));
+    expect(await signIn(node, 'app', 'summer')).toBeTypeOf('object');
     await lockOut(node);
     expect(await signIn(node, 'app', 'summer')).toBe(TOO_MANY);
   });
@@ -54,4 +55,15 @@ describe.each(Object.entries(SIGN_INS))('with a %s', (_, signIn) => {
     expect(await signIn(node, 'app', password)).toBe(WRONG);
     expect(await signIn(node, 'app', 'its successor')).toBeTypeOf('object');
   });
+});
+
+test.each([
+  ['one address', () => BALANCER],
+  ['one IPv6 network', (at: number) => `2001:db8::${at + 1}`],
+])('guesses that come together from %s count like those that come in turn', async (_, addressOf) => {
+  const node = nodeWith(userWith('summer', RIGHTS));
+  await node.login({ user: 'app', password: 'summer', address: BALANCER });
+  const passwords = [...Array.from({ length: 11 }, (_, at) => `guess ${at}`), 'summer'];
+  const logins = passwords.map((password, at) => node.login({ user: 'app', password, address: addressOf(at) }));
+  expect(await Promise.all(logins)).toEqual([...Array(10).fill(WRONG), TOO_MANY, TOO_MANY]);
 });
