@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { connect as connectTls } from 'node:tls';
 import { expect, test } from 'vitest';
 import { scratch } from '../../rig/folders.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
@@ -27,7 +28,24 @@ test('a connection with pipelined requests is closed after the first one', async
   await using node = await TestDaemon.start(folder.path);
   const socket = await send(node, 'GET /livez HTTP/1.1\r\nhost: a\r\n\r\n'.repeat(100));
   const answers = (await text(socket)).split('HTTP/1.1 200').length - 1;
-  expect(answers).toBeLessThanOrEqual(1);
+  expect(answers).toBe(1);
+});
+
+test('a request is answered although its sender has closed its side, or has sent another one behind it', async () => {
+  using folder = scratch();
+  const authority = new TestAuthority(folder.path);
+  await using node = await TestDaemon.start(folder.path, ...authority.wordsFor(authority.issue('a')));
+  const address = { host: '127.0.0.1', port: Number(new URL(node.http).port) };
+  for (const open of [() => connect(address), () => connectTls({ ...address, rejectUnauthorized: false })]) {
+    for (const value of ['small', 'large'.repeat(100_000)]) {
+      const put = `PUT /v1/cache/key HTTP/1.1\r\nhost: a\r\ncontent-length: ${value.length}\r\n\r\n${value}`;
+      const get = 'GET /v1/cache/key HTTP/1.1\r\nhost: a\r\n\r\n';
+      expect(await text(open().end(put))).toMatch(/^HTTP\/1.1 204/);
+      for (const requests of [get, get + get]) {
+        expect((await text(open().end(requests))).endsWith(`\r\n\r\n${value}`)).toBe(true);
+      }
+    }
+  }
 });
 
 test('a request that its client aborts is not logged as an error', async () => {

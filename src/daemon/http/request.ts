@@ -3,8 +3,8 @@
  * thousands: a few connections could keep the server from answering probes.
  *
  * Node's parser stops in the middle of a chunk only after a request to upgrade to another protocol. This class makes
- * the second request of a chunk look like one, and the server closes the connection. Clients that wait for each answer
- * never send two requests in a chunk.
+ * the second request of a chunk look like one, and the server closes the connection after the first one's response.
+ * Clients that wait for each answer never send two requests in a chunk.
  */
 import { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';

@@ -77,7 +77,9 @@ export class HttpServer {
     const limits = { headersTimeout: HEADERS_MS_MAX, requestTimeout: REQUEST_MS_MAX, keepAliveTimeout: KEEPALIVE_MS };
     const options = { ...limits, IncomingMessage: SingleRequest };
     this.#server = createServer(options, (request, response) => void this.#serve(request, response));
-    this.#server.on('upgrade', (_, socket) => socket.destroy());
+    // Without this Node ends a connection when the caller closes its side, though a request is still being served.
+    Object.assign(this.#server, { httpAllowHalfOpen: true });
+    this.#server.on('upgrade', ({ socket }) => this.#refusePipelined(socket));
     const [speakHttp] = this.#server.listeners('connection') as [(socket: Socket) => void];
     this.#server.removeListener('connection', speakHttp);
     this.#speakHttp = speakHttp.bind(this.#server);
@@ -134,6 +136,15 @@ export class HttpServer {
     } catch (error) {
       this.#fail(request, response, error);
     }
+  }
+
+  /** Node has let go of the socket (request.ts). The request before may be a write, so it gets its response. */
+  #refusePipelined(socket: Socket): void {
+    const connection = this.connections.of(socket);
+    if (connection === undefined || connection.asking === 0) return void socket.destroy();
+    connection.isEnding = true;
+    // A socket that is closed with unread bytes is reset, and the caller may lose the response.
+    socket.on('error', () => socket.destroy()).resume();
   }
 
   #onAnswered(connection: Connection, { socket }: IncomingMessage): void {
