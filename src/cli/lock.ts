@@ -19,6 +19,7 @@ import {
   valueOption,
 } from './command.js';
 import { type KeyspaceOptions, withKeyspace } from './keyspace.js';
+import { startWatchdog } from './watchdog.js';
 
 interface LockOptions extends KeyspaceOptions {
   readonly ttl?: number;
@@ -99,11 +100,14 @@ async function run(program: string, words: string[], { token, signal }: HeldLock
   // In a process group of its own, the command's children can be ended too. But it would lose its terminal.
   const hasGroup = process.stdin.isTTY !== true;
   const env = { ...process.env, HENGE_LOCK_TOKEN: token };
+  using watchdog = startWatchdog(graceMs);
   const child = spawn(program, words, { stdio: 'inherit', detached: hasGroup, env });
+  const target = hasGroup && child.pid !== undefined ? -child.pid : child.pid;
+  if (target !== undefined) watchdog.guard(target);
   /** False if no process is left. */
   const send = (name: NodeJS.Signals | 0): boolean => {
     try {
-      return child.pid !== undefined && process.kill(hasGroup ? -child.pid : child.pid, name);
+      return target !== undefined && process.kill(target, name);
     } catch {
       return false;
     }

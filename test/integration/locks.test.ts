@@ -2,6 +2,7 @@
 // @module-tag slow
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { commandFor } from '../../rig/command.js';
 import { scratch } from '../../rig/folders.js';
@@ -191,6 +192,16 @@ describe('on a single default node', () => {
     for (const result of ended) expect(result).toMatchObject({ status: 2, stdout: '' });
     const right = await commandFor(node.address)('lock', 'usage', '--wait=Infinity', '--', 'echo', '-q', 'hi');
     expect(right).toMatchObject({ status: 0, stdout: '-q hi\n' });
+  });
+
+  test('a command and its children end when henge lock is killed, even if they ignore SIGTERM', async () => {
+    const script = `trap 'echo asked' TERM; (trap '' TERM; echo ready; exec sleep 100) & wait; wait`;
+    const words = ['lock', 'killed', '-s', node.address, '--ttl=5s', '--', 'sh', '-c', script];
+    const child = spawn(process.execPath, [MAIN, ...words]);
+    await once(child.stdout, 'readable');
+    child.kill('SIGKILL');
+    // The output ends with the last process that has it.
+    expect(await text(child.stdout)).toBe('ready\nasked\n');
   });
 
   test("after a signal, the lock is kept until the command's children have ended", async () => {
