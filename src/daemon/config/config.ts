@@ -247,7 +247,7 @@ export function loadConfig({ flags, environment }: ConfigInput): LoadedConfig {
   const named = (flags.config as string | undefined) ?? variableValue(environment.HENGE_CONFIG);
   const file = named ? plainValue(named, 'FILE', warnAbout('--config')) : undefined;
   const layers = [
-    file === undefined ? [] : settingsInFile(file),
+    file === undefined ? [] : settingsInFile(file, warnAbout(`file ${file}`)),
     settingsOf((name) => [variableValue(environment[variableOf(name)]), `environment ${variableOf(name)}`]),
     settingsOf((name) => [flags[name], `flag ${flagOf(name)}`]),
   ];
@@ -293,8 +293,10 @@ function settingsOf(lookUp: (name: Spelling) => readonly [value: unknown, source
 const BESIDE_FILE = /(?<=^(?:dir:)?)\$CONFIG_DIR(?=\/)/;
 
 /** The keys `maxValue`, `max-value` and `MAX_VALUE` are the same. An empty value counts as unset. */
-function settingsInFile(file: string): Setting[] {
-  return readConfigFile(file).flatMap(({ key, typed, verbatim }) => {
+function settingsInFile(file: string, warn: (message: string) => void): Setting[] {
+  const entries = readConfigFile(file);
+  if (entries.length === 0) warn('it has no option, so only flags, variables and defaults apply');
+  return entries.flatMap(({ key, typed, verbatim }) => {
     const known = OPTIONS.find(({ name }) => name.toLowerCase() === key.toLowerCase().replace(/[-_\s]/g, ''));
     if (!known) {
       const hint = suggestionFor(

@@ -83,3 +83,11 @@ test('a users file keeps its comments when a user is added or removed', () => {
   writeUsers(file, {});
   expect(readUsers(file)).toEqual({});
 });
+
+test.each(['', ' \n', '# memory: 1gb', '{}', '// none\n{}'])('the file %j gives a warning', (text) => {
+  const config = join(folder.path, 'empty.yaml');
+  writeFileSync(config, text);
+  expect(loadConfig({ flags: { config }, environment: {} }).warnings).toEqual([
+    `file ${config}: it has no option, so only flags, variables and defaults apply`,
+  ]);
+});
