@@ -119,13 +119,18 @@ describe('on a single default node', () => {
     const { issue } = Fleet.prototype;
     let losses = 0;
     using spy = vi.spyOn(Fleet.prototype, 'issue').mockImplementation(function (this: Fleet, draft) {
-      const isLost = draft.opcode === Opcode.LOCK && draft.key === lockKeyOf('doubt') && losses-- > 0;
+      const isWrite = draft.opcode === Opcode.LOCK || draft.opcode === Opcode.SET;
+      const isLost = isWrite && draft.key === lockKeyOf('doubt') && losses-- > 0;
       const lost = new HengeError('CONNECTION_LOST', 'lost', { maybeApplied: true });
       return issue.call(this, draft).then((result) => (isLost ? Promise.reject(lost) : result));
     });
-    losses = 1;
-    expect(await client.withLock('doubt', () => 'held', { ttl: '1h', wait: '10s' })).toBe('held');
-    losses = 1;
+    // With one node, a client whose connection has just broken has no other.
+    using _cutOff = vi.spyOn(Fleet.prototype, 'isCutOff', 'get').mockReturnValue(true);
+    for (const wait of ['10s', 0] as const) {
+      losses = 1;
+      expect(await client.withLock('doubt', () => 'held', { ttl: '1h', wait })).toBe('held');
+    }
+    losses = 2;
     await expect(client.lock('doubt', { ttl: '1h', wait: 0 })).rejects.toMatchObject({ code: 'CONNECTION_LOST' });
     expect(await other.withLock('doubt', () => 'free', { wait: '10s' })).toBe('free');
     expect(spy).toHaveBeenCalled();

@@ -56,6 +56,12 @@ interface Waiter extends Caller {
 const unansweredError = (waitMs: number): HengeError =>
   new HengeError('UNREACHABLE', `the lock's node did not respond within the wait of ${waitMs} ms`);
 
+/** The attempt goes on with a read, which finds out whether the node is really gone. */
+function undecidedIfLost(error: unknown): Attempt {
+  if (error instanceof HengeError && error.code === 'CONNECTION_LOST') return 'undecided';
+  throw error;
+}
+
 export class WaitList {
   readonly #waiters = new Set<Waiter>();
   /** Waiters for which no attempt has ended yet. However short their wait is, a healthy node gets one. */
@@ -144,7 +150,8 @@ export class WaitList {
   async #attempt(waiter: Waiter): Promise<number> {
     const { queue, wakeups, wakeupKey, pace } = this.parts;
     const first = this.#hasTried ? undefined : this.#firstAttemptOf(waiter);
-    if (first !== undefined && (await this.#write(waiter, first)) !== 'undecided') return this.#joinIfWaiting(waiter);
+    if (first !== undefined && (await this.#write(waiter, first.catch(undecidedIfLost))) !== 'undecided')
+      return this.#joinIfWaiting(waiter);
     const isTaken = this.#isTaken;
     this.#isTaken = false;
     if (isTaken && !waiter.isOverdue) return this.#join();
