@@ -3,6 +3,8 @@
  *
  * A bypass that is no longer wanted lasts until its member has the writes that the stand-ins acknowledged. A member
  * whose link cannot carry them never gets there, and could not be drained. So its stand-ins are filled, and replace it.
+ * A slow member is drained in that way even if it has caught up: an ordinary change waits until nothing is in flight to
+ * it, and could not be taken back once its link is full.
  */
 import { participantsOf } from '../records.js';
 import { areAllIn, type Candidates, isChangeWanted, isDemotionDue } from './planned.js';
@@ -16,19 +18,27 @@ export interface Bypass {
 
 export const NO_BYPASS: Bypass = { members: [], isFilling: false, replaced: [] };
 
+const isDraining = ({ members }: Candidates, name: string): boolean => members.get(name)?.wanted === 'drain';
+
+function wantedBypasses(known: Candidates): readonly string[] {
+  const { bypassed = [], slow = [] } = known.wish ?? {};
+  if (isDemotionDue(known) || known.topology.current.next !== undefined) return [];
+  return isChangeWanted(known) ? slow.filter((name) => isDraining(known, name)) : bypassed;
+}
+
 export function bypassOf(known: Candidates): Bypass {
   const { alive, topology } = known;
   const { epoch, demoted = [], bypassed = [], returning, away, isFilling } = topology.current;
   if (demoted.length === 0 || away.length + returning.length > bypassed.length) return NO_BYPASS;
   if (!areAllIn(known)) return { members: bypassed, isFilling, replaced: [] };
 
-  const wanted = isChangeWanted(known) || isDemotionDue(known) ? [] : (known.wish?.bypassed ?? []);
+  const wanted = wantedBypasses(known);
   const isWhole = [...alive.values()].every(({ possibleLossSlots }) => possibleLossSlots === 0);
   const hasAll = (name: string): boolean => alive.get(name)?.syncedEpoch === epoch && !alive.get(name)?.isLagging;
   const members = demoted.filter((name) =>
     bypassed.includes(name) ? wanted.includes(name) || !hasAll(name) : wanted.includes(name) && isWhole,
   );
-  const leaving = members.filter((name) => known.members.get(name)?.wanted === 'drain');
+  const leaving = members.filter((name) => isDraining(known, name));
   const others = participantsOf(topology.current).filter(({ name }) => !members.includes(name));
   if (leaving.length > 0 && isFilling && others.every(({ name }) => hasAll(name))) {
     // The change that takes them off the list needs all others in their places.

@@ -44,6 +44,8 @@ export interface ClusterHealth {
 export interface DemotionWish {
   readonly demoted: readonly string[];
   readonly bypassed: readonly string[];
+  /** Those of `bypassed` that are slow now. */
+  readonly slow?: readonly string[];
 }
 
 interface Facts extends Circumstances {
@@ -141,7 +143,8 @@ export class Demotions {
     const bypassed = nodes
       .filter(({ name, isManual }) => demoted.includes(name) && !bypassObstacle(demoted, isManual, facts))
       .map(({ name }) => name);
-    this.wish = { demoted: demoted.sort(), bypassed };
+    const slow = nodes.filter(({ name, isSlow }) => isSlow && bypassed.includes(name)).map(({ name }) => name);
+    this.wish = { demoted: demoted.sort(), bypassed, slow };
     return nodes.map((node, at) => {
       const ofBypass = node.isDemoted ? bypassObstacle(demoted, node.isManual, facts) : undefined;
       const isUnderWay = node.isBypassed || (node.isDemoted && facts.current.nextDemoted !== undefined);

@@ -33,6 +33,11 @@ const outrun = (['kill', 'death'] as const).map(
   ],
 );
 
-export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [...alone, ...full, ...struck, ...outrun].map(
+const drained: Named = [
+  'capped both ways, drain during the hand-over',
+  { impairment: 'capped both ways', fault: 'drain', phase: 'during the hand-over', target: 'the slow node' },
+];
+
+export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [...alone, ...full, ...struck, ...outrun, drained].map(
   ([name, wishes], at) => [`slow: ${name}`, plotOf(at + 1, wishes)],
 );

@@ -258,6 +258,18 @@ describe('death', () => {
     expect(next(false, { c: 7 })).toMatchObject({ epoch: { returning: [], gone: [], next: [{}, {}] } });
   });
 
+  test('a member that is drained while it is slow is replaced, also if it has no bypass yet or has caught up', () => {
+    const next = (epoch: Situation['epoch'], slow: string[]) => {
+      const all = known({ names: 'abc', epoch: { demoted: ['c'], ...epoch }, syncedIn: { a: 7, b: 7, c: 7 } });
+      const members = new Map(all.members).set('c', { ...(all.members.get('c') as MemberRecord), wanted: 'drain' });
+      return decide({ ...all, members, wish: { demoted: ['c'], bypassed: ['c'], slow } }, NOW_MS);
+    };
+    const filling = { epoch: { bypassed: ['c'], isFilling: true, next: undefined } };
+    expect(next({}, ['c'])).toMatchObject(filling);
+    expect(next({ bypassed: ['c'], returning: ['c'] }, ['c'])).toMatchObject(filling);
+    expect(next({}, [])).toMatchObject({ epoch: { returning: [], next: [{}, {}] } });
+  });
+
   test('a probe from before the lease lapsed does not count', () => {
     const before = known({ names: 'abc', lapsedForMs: { c: 5 }, probed: { b: 'fit', c: 'refused' } });
     const late = { ...before, lapsedAtMs: new Map([['c', NOW_MS]]) };
