@@ -22,8 +22,9 @@
  *
  * When it ends. With enough answers, as soon as everybody has answered; silent nodes get a second, and the former
  * leader also its round trips. Without enough answers, a node that was in sync waits for present members as long as a
- * lease lasts, and any node waits longer for a slow link that still carries data. Then `serve` goes on and reports
- * that acknowledged writes may be missing, while `fence` waits.
+ * lease lasts. A slow link that still carries data gets longer, and that of the former leader even with enough answers:
+ * its writes at `one` are still on their way. Then `serve` goes on and reports that acknowledged writes may be missing,
+ * while `fence` waits.
  * If all nodes that could know have answered, there is nothing to wait for. Members that were given up for dead are not
  * waited for. With enough answers, neither is a resting member that has stopped. With nobody left to ask, absent
  * members get a second to return. That second runs on through later epochs, while a node that is asked again gets its
@@ -405,7 +406,7 @@ export class TakeOvers {
   #patienceMs({ voters, isSelfInSync }: Claim, number: number, isEnough: boolean): number {
     const { leaseMs } = this.links;
     if (this.links.silentMsOf(number) >= leaseMs || (isEnough && number !== voters[0])) return 0;
-    if (!isEnough && this.links.of(number)?.state === 'slow') return SLOW_LINK_LEASES * leaseMs;
+    if (this.links.of(number)?.state === 'slow') return SLOW_LINK_LEASES * leaseMs;
     return isSelfInSync && !isEnough ? leaseMs : takeOverMs(this.links.of(number), leaseMs);
   }
 

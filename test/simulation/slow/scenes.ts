@@ -33,11 +33,13 @@ const outrun = (['kill', 'death'] as const).map(
   ],
 );
 
-const drained: Named = [
-  'capped both ways, drain during the hand-over',
-  { impairment: 'capped both ways', fault: 'drain', phase: 'during the hand-over', target: 'the slow node' },
-];
+/** Plots that fresh seeds have drawn, and that need their seed's timing. */
+const DRAWN = {
+  'capped both ways, drain between the demotion and the bypass': 1_961_250_454,
+  'capped outbound, a restarted node takes its slots back from the slow one': 1_961_250_599,
+};
 
-export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [...alone, ...full, ...struck, ...outrun, drained].map(
-  ([name, wishes], at) => [`slow: ${name}`, plotOf(at + 1, wishes)],
-);
+export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [
+  ...[...alone, ...full, ...struck, ...outrun].map(([name, wishes], at) => [name, plotOf(at + 1, wishes)] as const),
+  ...Object.entries(DRAWN).map(([name, seed]) => [name, plotOf(seed)] as const),
+].map(([name, plot]) => [`slow: ${name}`, plot]);
