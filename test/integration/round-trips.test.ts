@@ -1,10 +1,11 @@
 /** The round trips of reads and of getOrSet. Between zones they decide the latency. */
+import { randomBytes } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { scratch } from '../../rig/folders.js';
 import { clockKey, groupKey, tagKey } from '../../src/client/tags/markers.js';
 import { Henge, type Keyspace } from '../../src/index.js';
 import { TestDaemon } from '../support/daemon.js';
-import { RoundTrips } from '../support/round-trips.js';
+import { type Counted, RoundTrips } from '../support/round-trips.js';
 
 const folder = scratch();
 let daemon: TestDaemon;
@@ -24,7 +25,7 @@ afterAll(async () => {
 
 beforeEach(async () => {
   counter = await RoundTrips.open(daemon.address);
-  client = await Henge.connect(counter.options);
+  client = await Henge.connect({ ...counter.options, largeValues: true });
   cache = client.namespace(`space${++spaces}`);
 });
 
@@ -55,6 +56,18 @@ it('a hit takes one, also with named tags, and two with tags that the call does 
   expect(await counter.count(() => cache.getOrSet('tagged', () => 0, { tags }))).toMatchObject({ result: 2, trips: 1 });
   expect(await counter.count(() => cache.get('tagged', { tags }))).toMatchObject({ result: 2, trips: 1 });
   expect(await counter.count(() => cache.get('tagged'))).toMatchObject({ result: 2, trips: 2 });
+});
+
+it.each([undefined, ['a']])('a known large value with the tags %s takes one, and uses its chunks', async (tags) => {
+  await cache.set('page', randomBytes(1_500_000), { tags });
+  const chunksIn = ({ requests }: Counted<unknown>): string[] =>
+    requests.map(({ key }) => key.toString()).filter((key) => key.includes('henge:chunk:'));
+  const download = await counter.count(() => cache.getEntry('page'));
+  const check = await counter.count(() => cache.getEntry('page', { known: download.result }));
+  expect([check.result?.version, check.trips]).toEqual([download.result?.version, 1]);
+  expect(chunksIn(download).length).toBeGreaterThan(1);
+  expect(chunksIn(check)).toEqual(chunksIn(download));
+  expect(check.receivedBytes).toBeLessThan(1_000);
 });
 
 describe('a miss', () => {

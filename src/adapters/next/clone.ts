@@ -4,7 +4,8 @@ import { types } from 'node:util';
 
 /**
  * A deep copy that shares its strings. `structuredClone` would copy those too, and turn a Buffer into a Uint8Array.
- * Instances of an app's classes are shared: only a value that this process wrote has any, until it is read back.
+ * Instances of an app's classes are not copied. They occur only in a value that this process has just written, and the
+ * next read replaces that with the cluster's copy, which has plain objects.
  */
 export function cloneOf<T>(value: T): T;
 export function cloneOf(value: unknown): unknown {

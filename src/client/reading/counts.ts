@@ -1,10 +1,13 @@
 /**
  * Completes the nodes' counts of hits and misses with what only the client knows: that a value was of no use, or that
- * the near cache had it. Near hits are too frequent to report each, so they are sampled.
+ * the near cache had it. Near hits are too frequent to report each, so they are sampled. It also tells them of chunks
+ * that are in use although nobody downloads them.
  */
 
 import { Purpose, RequestFlag } from '../../protocol/index.js';
 import type { Key } from '../base/key.js';
+import { chunkCountOf, type Head } from '../large/head.js';
+import { chunkKeyOf } from '../large/keys.js';
 import type { Fleet } from '../routing/fleet.js';
 
 /**
@@ -40,6 +43,14 @@ export class ReadCounts {
     const level = flags & RequestFlag.LEVEL_MASK;
     if (isKept) this.fleet.report(key, Purpose.APP_STALE, {});
     this.fleet.report(key, why, isKept ? {} : { level });
+  }
+
+  /** A read needed only the head of a large value. Without a read of their own, its chunks would be evicted first. */
+  chunksUsed({ key, flags }: { key: Key; flags: number }, head: Head): void {
+    const level = flags & RequestFlag.LEVEL_MASK;
+    for (let index = 0; index < chunkCountOf(head); index++) {
+      this.fleet.report(chunkKeyOf(key, head, index), Purpose.OWN, { level });
+    }
   }
 
   /** Hot path: a counter. */

@@ -231,6 +231,7 @@ export class Opener implements Decoder {
   #finish(found: Found, reading: Opening, tagging?: Tagging, isStale = false): unknown {
     const { encoding, bytes } = found;
     if (reading.known !== undefined && (reading.flags & RequestFlag.NO_VALUE) !== 0) {
+      if (encoding === Encoding.CHUNKED) this.counts.chunksUsed(reading, decodeHead(bytes));
       const freshUntil = hasExpired(found) ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
       return entryOf({ value: reading.known.value, freshUntil, ...(tagging && { tagging }), isStale }, found, reading);
     }
