@@ -80,18 +80,34 @@ describe('a miss', () => {
   it.each(['no tags', 'tags', 'loaders that add tags'])('takes two in a namespace with %s', async (state) => {
     if (state === 'tags') await cache.set('tagged', 1, { tags: ['a'] });
     if (state === 'loaders that add tags') await cache.getOrSet('tagged', ({ addTags }) => addTags('a') ?? 1);
-    await cache.getOrSet('first', () => 1);
     const trips: number[] = [];
     for (let at = 0; at < 24; at++) trips.push(await tripsOfMiss(`key${at}`));
     expect(new Set(trips)).toEqual(new Set([2]));
   });
 
-  it('makes at most 16 later hits read the clock', async () => {
+  it('makes at most 16 later hits read the clock, and then one a second', async () => {
+    const beganAt = performance.now();
     await cache.getOrSet('key', () => 1);
     const { requests } = await counter.count(async () => {
       for (let at = 0; at < 40; at++) await cache.getOrSet('key', () => 2);
     });
-    expect(requests.length).toBeLessThanOrEqual(40 + 16);
+    expect(requests.length).toBeLessThanOrEqual(40 + 16 + Math.floor((performance.now() - beganAt) / 1_000));
+  });
+
+  it('takes two as the first call of each namespace', async () => {
+    const outer = cache;
+    for (let at = 0; at < 20; at++) {
+      cache = outer.namespace(`inner${at}`);
+      expect(await tripsOfMiss('key')).toBe(2);
+    }
+  });
+
+  it.each([1, 15, 16, 17, 100])('takes two after %i hits', async (hits) => {
+    await cache.set('hit', 1);
+    for (const key of ['first', 'second']) {
+      for (let at = 0; at < hits; at++) await cache.getOrSet('hit', () => 2);
+      expect(await tripsOfMiss(key)).toBe(2);
+    }
   });
 });
 
@@ -125,10 +141,26 @@ describe('a tagged miss', () => {
     expect(await counter.count(() => cache.get('key', { tags }))).toMatchObject({ result: 'new', trips: 1 });
   });
 
-  it('takes three with known tags, and reads each marker once', async () => {
-    await cache.getOrSet('other', () => 1, { tags });
+  it.each([
+    [2, 0],
+    [3, 1],
+  ])('takes %i with known tags after %i hits, and reads each marker once', async (expected, hits) => {
+    for (let at = 0; at <= hits; at++) await cache.getOrSet('other', () => 1, { tags });
     const { trips, requests } = await counter.count(() => cache.getOrSet('key', () => 2, { tags }));
-    expect([trips, requests.length]).toEqual([3, 5]);
+    expect([trips, requests.length]).toEqual([expected, 5]);
+  });
+
+  const INVALIDATED = CASES.filter(({ history }) => history === 'an invalidated value');
+
+  it.each(INVALIDATED)('takes one more to learn the tags of $history, without $lost', async ({ history, lost }) => {
+    const load = (value: string) => cache.getOrSet('key', ({ addTags }) => addTags(tags) ?? value);
+    await load('old');
+    await HISTORIES[history]?.();
+    await counter.count(() => Promise.resolve());
+    await client.deleteMany(lost.flatMap((name) => KEYS[name]()));
+    const { result, trips } = await counter.count(() => load('new'));
+    expect([result, await cache.get('key')]).toEqual(['new', 'new']);
+    expect(trips).toBeLessThanOrEqual(5);
   });
 
   it('takes at most four if the loader adds new tags', async () => {

@@ -43,7 +43,9 @@ export class FlightReads {
   first<T>(task: Task<T>, markers: TagRead[] | undefined): Read {
     const { key, scope, tags } = task;
     const { read, deadlineMs } = task.options;
-    if (tags === undefined) this.parts.tags.loadStamps.readAhead(scope, task.deadlineMs);
+    const { loadStamps } = this.parts.tags;
+    if (tags === undefined) loadStamps.readAhead(scope, task.deadlineMs);
+    else loadStamps.readAheadTagged(scope, task.deadlineMs);
     if (read !== undefined || deadlineMs !== undefined || tags !== undefined) {
       return this.cache.read(key, { read, deadlineMs, tags }, scope, markers);
     }

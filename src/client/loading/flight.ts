@@ -121,6 +121,7 @@ export class Flights {
           return this.#miss(task, found, read);
         }
         if (found.isKept) this.#counts.nearHit(key, note);
+        if (found.tagging === undefined) base.tags.loadStamps.count(false);
         if (options.onCacheError === 'stale') this.#lastValues.remember(task.id, found);
         return found.value;
       },

@@ -5,10 +5,12 @@
  *   read the clock, with LEASE ──▶ a version ─▶ the stamp
  *                               └▶ a token ───▶ if the loader adds tags: create the clock with it (Clock.since)
  *
- * Two things keep that read from costing a miss a round trip:
+ * Some calls read the clock together with their keys, so that it costs a miss no round trip. If all did, a single hit
+ * would take two requests, and the clock's node would get one from every call. So only these read ahead:
  *
- * - An older reading is safe: at worst it costs a load. A client whose loaders add no tags reuses one for a while.
- * - Misses come in runs. After a load, some of the scope's next calls read the clock together with their keys.
+ * - The first calls of a client, and the first one of a scope.
+ * - One call a second, if loaders add no tags. Others reuse its reading, which is safe: at worst it costs a load.
+ * - The next calls after a load, since misses come in runs.
  */
 
 import { turns } from '../base/timers.js';
@@ -18,10 +20,12 @@ import { explained } from './markers.js';
 
 export type LoadStamp = ClockReading | { readonly error: unknown };
 
-/** After so many loads, none of which added tags, a client expects that of the next one too. */
-const PLAIN_LOADS_MIN = 16;
+/** After so many values without tags, and no loader that added any, a client expects none of the next loader. */
+const PLAIN_VALUES_MIN = 16;
 /** Reads ahead after each load. This bounds what hits pay for misses. */
 const READS_AHEAD = 16;
+/** Reads ahead in a second that follow no load. This bounds what hits pay in an app with many scopes. */
+const SPARE_READS_MAX = 32;
 /** A reading that is being reused is renewed after this time. That also keeps its token valid. */
 const RENEW_MS = 1_000;
 /** Half of a token's life, so that a load that begins with it can still renew it. */
@@ -52,7 +56,10 @@ interface Scope {
   newest: Read | undefined;
   /** The last read that has ended. */
   last: Read | undefined;
+  /** Reads ahead that are left for calls without tags. */
   readsAhead: number;
+  /** Calls with tags can reuse no reading. So that their hits pay little, a load leaves them a single read ahead. */
+  isTaggedReadDue: boolean;
 }
 
 export class LoadStamps {
@@ -60,7 +67,8 @@ export class LoadStamps {
   sent = 0;
   #begun = 0;
   readonly #scopes = new Map<string, Scope>();
-  #plainLoads = 0;
+  #plainValues = 0;
+  #spareReads = { count: 0, since: Number.NEGATIVE_INFINITY };
   #hasAddedTags = false;
 
   constructor(
@@ -68,13 +76,24 @@ export class LoadStamps {
     private readonly clock: Clock,
   ) {}
 
-  /** A call without tags is about to read its key. Hot path: a lookup, and after recent loads the time. */
+  /** A call without tags is about to read its key. Hot path: a lookup and the time. */
   readAhead(name: string, deadlineMs: number): void {
     const scope = this.#scopes.get(name);
-    if (scope?.newest === undefined || scope.readsAhead === 0 || scope.newest.number > this.sent) return;
-    if (this.#mayReuse(scope.last?.stamp) && this.fleet.now - scope.newest.at < RENEW_MS) return;
-    scope.readsAhead--;
+    if (scope?.newest !== undefined) {
+      if (scope.newest.number > this.sent) return;
+      if (this.#mayReuse(scope.last?.stamp) && this.fleet.now - scope.newest.at < RENEW_MS) return;
+    }
+    if (scope !== undefined && scope.readsAhead > 0) scope.readsAhead--;
+    else if (!this.#takeSpareRead(scope?.last?.stamp)) return;
     this.#read(name, deadlineMs);
+  }
+
+  /** The same for a call with tags. */
+  readAheadTagged(name: string, deadlineMs: number): void {
+    const scope = this.#scopes.get(name);
+    if (!scope?.isTaggedReadDue) return;
+    scope.isTaggedReadDue = false;
+    this.readNow(name, deadlineMs);
   }
 
   /** A call is about to ask for the lease of a value that had tags. */
@@ -88,7 +107,8 @@ export class LoadStamps {
     const scope = this.#scopeOf(name);
     const { newest, last } = scope;
     const isOwn = (read: Read): boolean => read.number > sentBefore && read.deadlineMs === deadlineMs;
-    if (!expectsTags) scope.readsAhead = READS_AHEAD;
+    if (expectsTags) scope.isTaggedReadDue = true;
+    else scope.readsAhead = READS_AHEAD;
     if (last?.stamp !== undefined && (isOwn(last) || (!expectsTags && this.#mayReuse(last.stamp)))) {
       const ageMs = this.fleet.now - last.at;
       if (ageMs >= RENEW_MS && ageMs < REUSE_MS_MAX) this.renew(name, deadlineMs);
@@ -104,10 +124,10 @@ export class LoadStamps {
     if (isDue) this.#read(name, deadlineMs);
   }
 
-  /** A loader of a call without tags has ended. */
+  /** A call without tags has loaded a value, or found one that has none. */
   count(hasAddedTags: boolean): void {
     if (hasAddedTags) this.#hasAddedTags = true;
-    else this.#plainLoads++;
+    else if (this.#plainValues < PLAIN_VALUES_MIN) this.#plainValues++;
   }
 
   /** This client invalidates or clears, which voids tokens. */
@@ -118,14 +138,23 @@ export class LoadStamps {
   /** An error is reused at once: loads without tags must not each wait for a node that they do not need. */
   #mayReuse(stamp: LoadStamp | undefined): boolean {
     if (this.#hasAddedTags || stamp === undefined) return false;
-    return 'error' in stamp || this.#plainLoads >= PLAIN_LOADS_MIN;
+    return 'error' in stamp || this.#plainValues >= PLAIN_VALUES_MIN;
+  }
+
+  /** Whether a call may read ahead although no load came before it. `last`: the scope's last reading. */
+  #takeSpareRead(last: LoadStamp | undefined): boolean {
+    const isUseful = last === undefined || (!('error' in last) && (this.#begun < READS_AHEAD || this.#mayReuse(last)));
+    if (!isUseful) return false;
+    const { now } = this.fleet;
+    if (now - this.#spareReads.since >= RENEW_MS) this.#spareReads = { count: 0, since: now };
+    return this.#spareReads.count++ < SPARE_READS_MAX;
   }
 
   #scopeOf(name: string): Scope {
     let scope = this.#scopes.get(name);
     if (scope !== undefined) return scope;
     if (this.#scopes.size >= SCOPES_MAX) this.#scopes.clear();
-    scope = { newest: undefined, last: undefined, readsAhead: 0 };
+    scope = { newest: undefined, last: undefined, readsAhead: 0, isTaggedReadDue: false };
     this.#scopes.set(name, scope);
     return scope;
   }

@@ -87,7 +87,7 @@ it('a call does not share a read that was sent before it began', async () => {
   await client.set('k', 'old');
   server.intercept = () => 'ignore';
   const before = client.getOrSet('k', load, { onCacheError: 'throw' }).catch(() => undefined);
-  await until(() => server.count(Opcode.GET) === 1);
+  await until(() => server.seen.some(({ opcode, key }) => opcode === Opcode.GET && key.toString() === 'k'));
   server.intercept = () => 'serve';
   await other.set('k', 'new');
   expect(await client.getOrSet('k', load, { onCacheError: 'throw' })).toBe('new');
