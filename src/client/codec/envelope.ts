@@ -32,7 +32,8 @@ const TAGS_AT = MOMENT_AT + MOMENT_LENGTH;
 
 /** The envelope and a copy of the value. */
 export function withEnvelope({ scopeBytes, moment, tags, encoding }: Envelope, value: Uint8Array): Buffer {
-  const text = [moment, ...tags].join('\0');
+  let text = moment;
+  for (const tag of tags) text += `\0${tag}`;
   const length = MOMENT_AT + Buffer.byteLength(text) + 1;
   const bytes = Buffer.allocUnsafe(length + value.length);
   bytes.writeUInt32LE(length, 0);
@@ -55,10 +56,10 @@ export function envelopeBytesOf(bytes: Buffer): number {
   return length;
 }
 
-/** @throws HengeError CORRUPT_VALUE */
-export function readEnvelope(bytes: Buffer): Envelope {
+/** `likely`: the tags that the caller expects. @throws HengeError CORRUPT_VALUE */
+export function readEnvelope(bytes: Buffer, likely?: readonly string[]): Envelope {
   const end = envelopeBytesOf(bytes) - 1;
-  const tags = tagsOf(bytes, end);
+  const tags = likely !== undefined && hasAsciiTags(bytes, end, likely) ? likely : tagsOf(bytes, end);
   const moment = bytes.toString('latin1', MOMENT_AT, TAGS_AT);
   const encoding = bytes[end] as number;
   if (!hasMoment(bytes) || (encoding & Encoding.KIND_MASK) === Encoding.TAGGED) throw corrupt();
@@ -71,6 +72,19 @@ function hasMoment(bytes: Buffer): boolean {
     if (!((code >= 0x30 && code <= 0x39) || (code >= 0x61 && code <= 0x66))) return false;
   }
   return true;
+}
+
+/** Whether the envelope has exactly these tags, and they are ASCII. Hot path: makes no string. */
+function hasAsciiTags(bytes: Buffer, end: number, tags: readonly string[]): boolean {
+  let at = TAGS_AT;
+  for (const tag of tags) {
+    if (bytes[at++] !== 0) return false;
+    for (let index = 0; index < tag.length; index++) {
+      const code = tag.charCodeAt(index);
+      if (code > 0x7f || code !== bytes[at++]) return false;
+    }
+  }
+  return at === end;
 }
 
 /** Values that are read in a row tend to have the same tags, and comparing bytes is cheaper than making strings. */

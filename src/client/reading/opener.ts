@@ -151,8 +151,8 @@ export class Opener implements Decoder {
       const isRefused = isRedisCollection(found.encoding) && DECODED.has(reading.answer);
       return reading.given === undefined || isRefused ? this.#finish(found, reading) : this.#invalid(found, reading);
     }
-    const { scopeBytes, moment, tags, encoding } = readEnvelope(found.bytes);
     const { given } = reading;
+    const { scopeBytes, moment, tags, encoding } = readEnvelope(found.bytes, (known ?? given)?.tags);
     if (given !== undefined && scopeBytes !== Buffer.byteLength(given.scope)) return this.#invalid(found, reading);
     const tagging = { scope: given?.scope ?? scopeOf(reading.key, scopeBytes), moment, tags };
     const { bytes, version, ttlMs, isDegraded } = found;

@@ -49,3 +49,11 @@ it('reads a damaged envelope within its bytes, or refuses it', () => {
   });
   fc.assert(property, RUNS);
 });
+
+it('an envelope has its own tags, whichever the reader expects', () => {
+  const lists = [[], ['a'], ['ab'], ['a', 'b'], ['a', 'b', 'c'], ['é'], ['\xc3\xa9'], ['a\x01']];
+  for (const tags of lists) {
+    const bytes = withEnvelope({ scopeBytes: 0, moment: '0'.repeat(28), tags, encoding: 1 }, Buffer.from('\0c'));
+    expect(lists.map((likely) => readEnvelope(bytes, likely).tags)).toEqual(lists.map(() => tags));
+  }
+});
