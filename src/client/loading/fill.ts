@@ -26,10 +26,9 @@ import { LoaderContext } from './loader-context.js';
 import { Load } from './nesting.js';
 import type { Loader, LoadSettings } from './options.js';
 import { itemTtlMsOf, loadDeadlineMsOf, revalidateMsOf, type Task, ttlMsOf } from './options.js';
+import type { Renewals } from './renewals.js';
 import type { Turns } from './turns.js';
 
-/** Pause between renewals of a lease. A node considers a loader dead that has been silent for two seconds. */
-const LEASE_RENEW_MS = 500;
 /** Bounds of the pause between reads of a key that another process loads: an eighth of the time waited so far. */
 const WAIT_MS_MIN = 5;
 export const WAIT_MS_MAX = 500;
@@ -65,6 +64,7 @@ export interface FillBase extends LoadEvents {
   readonly reads: FlightReads;
   readonly settings: LoadSettings;
   readonly turns: Turns;
+  readonly renewals: Renewals;
   readonly fleet: Fleet;
   readonly tags: Tags;
   /** Counts the reads and loaders that fills have begun, to order them against calls. */
@@ -236,7 +236,7 @@ export class Fill<T = unknown> {
     const { scope, deadlineMs } = task;
     const expectsTags = task.tags !== undefined || this.start.hadTags === true;
     const tags = new LoadTags(base, { scope, deadlineMs, sentBefore: this.#read.sentBefore, expectsTags }, task.tags);
-    const endRenewal = base.fleet.every(LEASE_RENEW_MS, () => {
+    const endRenewal = base.renewals.add(() => {
       // The loaders that hold all turns may wait for another process, whose loaders in turn wait for this lease.
       this.#tell(base.turns.isStuck(load) ? RequestFlag.GIVE_BACK : RequestFlag.RENEW);
       tags.renew();

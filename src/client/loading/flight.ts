@@ -53,6 +53,8 @@ import { FlightReads } from './flight-reads.js';
 import { LastValues } from './last-values.js';
 import { Load } from './nesting.js';
 import { checkLoad, fallbackMsOf, type GetOrSetOptions, type Loader, revalidateMsOf, type Task } from './options.js';
+import { Renewals } from './renewals.js';
+import { TransientMap } from './transient-map.js';
 import { Turns } from './turns.js';
 
 export type { Loader };
@@ -64,7 +66,7 @@ interface Flight {
   readonly fill: Pick<Fill, keyof Fill>;
   readonly outcome: Promise<Outcome>;
   /** The map in which callers find the flight. */
-  readonly home: Map<string, Flight>;
+  readonly home: TransientMap<string, Flight>;
   /** No write and no newer flight came before the flight ended. */
   isLatest: boolean;
   isFailureReported?: boolean;
@@ -73,8 +75,8 @@ interface Flight {
 export class Flights {
   readonly #base: FillBase;
   /** The newest flight of each key, for calls with a token and for calls without. */
-  readonly #leased = new Map<string, Flight>();
-  readonly #unleased = new Map<string, Flight>();
+  readonly #leased = new TransientMap<string, Flight>();
+  readonly #unleased = new TransientMap<string, Flight>();
   /** The refresh of each key; undefined during the pause after one that did not get the lease. */
   readonly #revalidating = new Map<string, Promise<unknown> | undefined>();
   readonly #lastValues: LastValues;
@@ -93,7 +95,8 @@ export class Flights {
     this.#backoff = new Backoff(fleet.random);
     this.#lastValues = new LastValues(settings);
     const turns = new Turns(settings.loadsMax);
-    this.#base = { cache, reads, settings, turns, fleet, tags, stamps: { last: 0 }, ...events };
+    const renewals = new Renewals(fleet);
+    this.#base = { cache, reads, settings, turns, renewals, fleet, tags, stamps: { last: 0 }, ...events };
   }
 
   /** Number of values that are being loaded. */
@@ -152,7 +155,7 @@ export class Flights {
     this.#clearedAt = performance.now();
     const start = idOf(prefix);
     for (const map of [this.#leased, this.#unleased, this.#lastValues]) {
-      for (const id of map.keys()) if (id.startsWith(start) || id.startsWith(BYTES_MARK)) map.delete(id);
+      for (const id of map.keys()) if (id.startsWith(start) || id.startsWith(ID_MARK)) map.delete(id);
     }
   }
 
@@ -365,10 +368,11 @@ function servedStale<T>({ note }: Task<T>, value: unknown): unknown {
 const isFresh = ({ freshUntil, isStale }: Freshness): boolean =>
   isStale !== true && (freshUntil === Number.POSITIVE_INFINITY || freshUntil > Date.now());
 
-/** Begins the id of a key that is not UTF-8. */
-const BYTES_MARK = 'b';
+/** Begins the id of a key that is not UTF-8, and of one that begins with this character itself. */
+const ID_MARK = '\uffff';
 
+/** Hot path: most keys are their own id, so their hash is computed once. */
 function idOf(key: Key): string {
-  if (typeof key === 'string') return `s${key}`;
-  return isUtf8(key) ? `s${Buffer.from(key).toString()}` : BYTES_MARK + Buffer.from(key).toString('latin1');
+  if (typeof key === 'string') return key[0] === ID_MARK ? `${ID_MARK}s${key}` : key;
+  return isUtf8(key) ? idOf(Buffer.from(key).toString()) : `${ID_MARK}b${Buffer.from(key).toString('latin1')}`;
 }

@@ -9,12 +9,13 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
+import { TransientMap } from './transient-map.js';
 import { Ticket, type Turns } from './turns.js';
 
 const context = new AsyncLocalStorage<Load>();
 let loadersRunning = 0;
 /** The loads that have not ended, by the id of their key. */
-const open = new Map<string, Load[]>();
+const open = new TransientMap<string, Load[]>();
 
 /** One load in the chains of loads that wait for each other. */
 export class Load extends Ticket {

@@ -38,7 +38,11 @@ export class LoadTags {
    */
   stamp(reads: readonly TagRead[] | undefined): Promise<void> | undefined {
     const stamp = this.parts.tags.loadStamps.take(this.request);
-    if (this.#tags !== undefined) return this.#stampGiven(stamp, reads ?? this.#prepare(this.#tags));
+    if (this.#tags !== undefined) {
+      this.#reads = reads ?? this.#prepare(this.#tags);
+      this.#readCount = this.#tags.length;
+      if (!('moment' in stamp && this.#reads.every(isFound))) return this.#stampGiven(stamp);
+    }
     if ('then' in stamp) {
       return stamp.then((late) => {
         this.#stamp = late;
@@ -48,15 +52,13 @@ export class LoadTags {
     return undefined;
   }
 
-  async #stampGiven(asked: LoadStamp | Promise<LoadStamp>, reads: readonly TagRead[]): Promise<void> {
-    this.#reads = reads;
-    this.#readCount = this.#tags?.length ?? 0;
+  async #stampGiven(asked: LoadStamp | Promise<LoadStamp>): Promise<void> {
     const stamp = await asked;
     if ('error' in stamp) throw stamp.error;
     const { clock } = this.parts.tags;
     let moment = 'moment' in stamp ? stamp.moment : await clock.now(this.request.scope, this.#deadlineAt, stamp);
     // A refill that has read the clock later would end the value at once.
-    for (const read of reads) {
+    for (const read of this.#reads) {
       if (read.marker === undefined) await read.ended();
       if (read.refill !== undefined && read.refill.clockMoment > moment) moment = read.refill.clockMoment;
     }
@@ -124,6 +126,8 @@ export class LoadTags {
     return this.parts.fleet.now + this.request.deadlineMs;
   }
 }
+
+const isFound = ({ marker, refill }: TagRead): boolean => marker !== undefined && refill === undefined;
 
 /** Most calls have a few tags, for which a Set costs more than the search. */
 const SEARCHED_MAX = 8;
