@@ -10,7 +10,7 @@ import type { Fleet } from '../routing/fleet.js';
 /**
  * Most requests that one getMany, setMany or deleteMany has drafted at a time: enough to fill every node's pipeline.
  */
-const MANY_IN_FLIGHT_MAX = 4_096;
+export const MANY_IN_FLIGHT_MAX = 4_096;
 /** So few requests need no window: at 1 MiB each, a link of 100 Mbit/s carries them within the default deadline. */
 const FEW_MAX = 10;
 

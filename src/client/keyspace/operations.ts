@@ -68,7 +68,16 @@ import { isTagged, NEVER, type Stamp } from '../tags/options.js';
 import { setTagged } from '../tags/tagged-set.js';
 import { type KeyEvent, KeyWatch } from '../watch/watch.js';
 import type { Overwrites } from '../writing/overwrites.js';
-import { bulkFor, countOf, entriesOf, inBatches, laidOver, pairOf, type ValuesByKey } from './batches.js';
+import {
+  bulkFor,
+  countOf,
+  entriesOf,
+  inBatches,
+  laidOver,
+  MANY_IN_FLIGHT_MAX,
+  pairOf,
+  type ValuesByKey,
+} from './batches.js';
 
 /** The parts of a client that all its keyspaces use. henge.ts puts them together. */
 export interface Parts extends LoadParts {
@@ -155,7 +164,8 @@ export class Operations {
       return inBatches(this.#parts, keys, read, bulk);
     const sizes = this.#fleet.bulk.sizesOf(this.#prefix + keys[0]);
     const beganAt = this.#fleet.now;
-    if (sizes.isLight(keys.length, beganAt)) return inBatches(this.#parts, keys, read, undefined);
+    const isLight = sizes.isLight(keys.length, Math.min(keys.length, MANY_IN_FLIGHT_MAX), beganAt);
+    if (isLight) return inBatches(this.#parts, keys, read, undefined);
     return inBatches(this.#parts, keys, read, bulk).finally(() =>
       sizes.noteRead(bulk.answered, bulk.bytes, beganAt, this.#fleet.now),
     );

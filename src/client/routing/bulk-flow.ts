@@ -31,6 +31,8 @@ export class Ticket implements CallObserver {
   /** While it waits: its key, and the request for that key which must be sent before it. */
   key = '';
   earlier: Ticket | undefined = undefined;
+  /** False: it is the last request for its key, which saves looking that up. */
+  mayHaveLater = false;
   readonly deadlineMs: number;
   readonly fetchesValue: boolean;
   readonly mayHedge: boolean;

@@ -78,6 +78,7 @@ export class BulkQueue implements FlowOwner {
   hold(ticket: Ticket, key: Key): void {
     ticket.key = textOf(key);
     ticket.earlier = this.#lastOf.get(ticket.key);
+    if (ticket.earlier !== undefined) ticket.earlier.mayHaveLater = true;
     this.#lastOf.set(ticket.key, ticket);
     this.count++;
     this.bytes += ticket.call.bytes + TICKET_BYTES;
@@ -153,6 +154,7 @@ export class BulkQueue implements FlowOwner {
 
   /** The key's last request, if only equal reads wait behind this one. They can share its response. */
   #lastEqualOf(first: Ticket): Ticket {
+    if (!first.mayHaveLater) return first;
     const last = this.#lastOf.get(first.key) ?? first;
     let ticket: Ticket | undefined = last;
     while (ticket !== undefined && ticket !== first && first.equals(ticket)) ticket = ticket.earlier;
@@ -194,7 +196,7 @@ export class BulkQueue implements FlowOwner {
     this.count--;
     this.bytes -= ticket.call.bytes + TICKET_BYTES;
     ticket.flow.start(ticket);
-    if (this.#lastOf.get(ticket.key) !== ticket) return;
+    if (ticket.mayHaveLater && this.#lastOf.get(ticket.key) !== ticket) return;
     let { earlier } = ticket;
     while (earlier !== undefined && earlier.state !== 'waiting') earlier = earlier.earlier;
     if (earlier === undefined) this.#lastOf.delete(ticket.key);

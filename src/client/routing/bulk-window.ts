@@ -66,7 +66,8 @@ export class BulkWindow {
 const MEAN_OF = 16;
 /**
  * The window adds a quarter or more to the processor time of a small read. So after a call has found small values,
- * similar calls go without it for a moment: as many keys as fill `bytes`, or as arrived within the delay to aim for.
+ * similar calls go without it for a moment. They may have twice as many keys, and in flight as many as fill `bytes`, or
+ * as arrived within the delay to aim for.
  */
 const LIGHT = { meanBytesMax: 1_024, bytes: 128 * 1_024, ms: 500 };
 
@@ -75,18 +76,20 @@ export class ValueSizes {
   meanBytes = 0;
   #count = 0;
   #lightKeys = 0;
+  #lightInFlight = 0;
   #lightUntil = 0;
 
   /** A call that began at `beganAt` has read so many values. */
   noteRead(keys: number, bytes: number, beganAt: number, nowMs: number): void {
-    const factor = Math.min(2, Math.max(LIGHT.bytes / bytes, QUEUE_MS / (nowMs - beganAt)));
-    this.#lightKeys = bytes <= keys * LIGHT.meanBytesMax ? factor * keys : 0;
+    this.#lightKeys = bytes <= keys * LIGHT.meanBytesMax ? 2 * keys : 0;
+    this.#lightInFlight = keys * Math.max(LIGHT.bytes / bytes, QUEUE_MS / (nowMs - beganAt));
     this.#lightUntil = nowMs + LIGHT.ms;
   }
 
-  /** Whether a read of so many keys needs no window. */
-  isLight(keys: number, nowMs: number): boolean {
-    return keys <= this.#lightKeys && nowMs < this.#lightUntil && this.meanBytes <= LIGHT.meanBytesMax;
+  /** Whether a read of so many keys, with so many of them in flight at a time, needs no window. */
+  isLight(keys: number, inFlight: number, nowMs: number): boolean {
+    const isFewEnough = keys <= this.#lightKeys && inFlight <= this.#lightInFlight;
+    return isFewEnough && nowMs < this.#lightUntil && this.meanBytes <= LIGHT.meanBytesMax;
   }
 
   record(bytes: number): void {

@@ -60,9 +60,16 @@ it('many small values go without a window only if the link has just carried as m
   const isLightAfter = (keys: number, tookMs: number): boolean => {
     const sizes = new ValueSizes();
     sizes.noteRead(keys, keys * 500, 0, tookMs);
-    return sizes.isLight(keys, tookMs);
+    return sizes.isLight(keys, keys, tookMs);
   };
   expect([isLightAfter(20_000, 11_000), isLightAfter(20_000, 40), isLightAfter(30, 300)]).toEqual([false, true, true]);
+});
+
+it('a call of several batches goes without a window if one batch arrives quickly', () => {
+  const sizes = new ValueSizes();
+  sizes.noteRead(10_000, 3_000_000, 0, 100);
+  const isLight = (keys: number, inFlight: number): boolean => sizes.isLight(keys, inFlight, 100);
+  expect([isLight(10_000, 4_096), isLight(10_000, 10_000), isLight(30_000, 4_096)]).toEqual([true, false, false]);
 });
 
 it('values that are far larger than those before them still arrive', async () => {
