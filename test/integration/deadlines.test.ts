@@ -4,7 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { scratch } from '../../rig/folders.js';
 import { pause } from '../../rig/process.js';
-import { HengeThrottlerStorage } from '../../src/adapters/rate-limit/index.js';
+import { HengeRateLimitStore, HengeThrottlerStorage } from '../../src/adapters/rate-limit/index.js';
 import { HengeSessionStore } from '../../src/adapters/session/index.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import { block, slowTurns } from '../support/busy-loop.js';
@@ -35,6 +35,8 @@ test('every kind of call to a frozen node ends within its deadline and three slo
   const sessions = new HengeSessionStore(patient, { deadlineMs: DEADLINE_MS });
   const throttler = new HengeThrottlerStorage(cache, { name: 'api' });
   const hit = () => throttler.increment('ada', 60_000, 5, 60_000, 'default');
+  const limiter = new HengeRateLimitStore(cache, { name: 'api' });
+  limiter.init({ windowMs: 60_000 });
   const calls: Record<string, () => Promise<unknown>> = {
     hit,
     get: () => cache.get('a'),
@@ -54,6 +56,8 @@ test('every kind of call to a frozen node ends within its deadline and three slo
     connect: () => Henge.connect({ ...options, connectDeadlineMs: DEADLINE_MS }),
     lock: () => cache.lock('job', { wait: DEADLINE_MS }),
     secondLock: () => cache.lock('job', { wait: DEADLINE_MS }),
+    limit: () => limiter.increment('ada'),
+    visit: () => new HengeSessionStore(cache).get('id'),
     logout: () => sessions.destroy('id'),
     secondHit: () => turn().then(hit),
   };
@@ -68,6 +72,20 @@ test('every kind of call to a frozen node ends within its deadline and three slo
   const deadlineAt = performance.now() + DEADLINE_MS;
 
   expect((await Promise.all(ended)).filter(([, turns]) => turns > 3)).toEqual([]);
+});
+
+test("an adapter's request is issued in the turn of its call, from which its deadline counts", async () => {
+  await using cache = await Henge.connect({ ...options, ...PATIENT });
+  const sessions = new HengeSessionStore(cache);
+  const limiter = new HengeRateLimitStore(cache, { name: 'api' });
+  limiter.init({ windowMs: 60_000 });
+  await Promise.all([sessions.get('id'), limiter.increment('bob')]);
+
+  const calls = Promise.all([sessions.get('id'), limiter.increment('bob')]);
+  // A closing client refuses new requests, and waits for those that it has.
+  await cache.close();
+
+  expect(await calls).toMatchObject([null, { totalHits: 2 }]);
 });
 
 test.for(['before', 'after'])('a block %s the requests are sent fails no call', { tags: ['slow'] }, async (when) => {

@@ -3,7 +3,6 @@ import { createHash } from 'node:crypto';
 import type { Keyspace } from '../../index.js';
 import type { Connection } from '../base/connection.js';
 import { LOCAL } from '../base/local.js';
-import { endOfTurn } from '../base/turn.js';
 import { isForeign } from '../base/warnings.js';
 
 /** Keys often come from a request, such as its token. Longer ones are shortened with a hash. */
@@ -21,13 +20,9 @@ export class Scope {
     this.#namespace = ['rate-limit', ...parts].map((part) => encodeURIComponent(part)).join('/');
   }
 
-  /**
-   * If `work` fails for a foreign value under `key`, that is deleted, and `work` runs again. `isAtOnce`: it does not
-   * wait for the calls of other HTTP requests.
-   */
-  runOn<T>(key: string, work: (keys: Keyspace) => Promise<T>, isAtOnce = false): Promise<T> {
+  /** If `work` fails for a foreign value under `key`, that is deleted, and `work` runs again. */
+  runOn<T>(key: string, work: (keys: Keyspace) => Promise<T>): Promise<T> {
     return this.#connection.run(async (client) => {
-      if (!isAtOnce) await endOfTurn();
       const keys = this.#keysOf(client);
       try {
         return await work(keys);
@@ -41,7 +36,7 @@ export class Scope {
   }
 
   run<T>(work: (keys: Keyspace) => Promise<T>): Promise<T> {
-    return this.#connection.run((client) => endOfTurn().then(() => work(this.#keysOf(client))));
+    return this.#connection.run((client) => work(this.#keysOf(client)));
   }
 
   #keysOf(client: Keyspace): Keyspace {

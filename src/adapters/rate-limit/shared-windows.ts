@@ -64,8 +64,7 @@ export class SharedWindows {
       if (outcome instanceof HengeError && TIMEOUTS.includes(outcome.code)) throw outcome;
       return this.#apply(keys, key, rules);
     };
-    // Hits gather behind the batch under way. In a busy app a wait for the turn's end would add to their deadline.
-    const records = this.#scope.runOn(key, change, true);
+    const records = this.#scope.runOn(key, change);
     const forget = (outcome: unknown) => {
       close();
       if (this.#last.get(key) === ended) this.#last.delete(key);

@@ -5,7 +5,6 @@
 import { HengeError, type Keyspace } from '../../index.js';
 import { type ClientSource, Connection } from '../base/connection.js';
 import { BOOLEAN, checkSettings, milliseconds, NAME } from '../base/settings.js';
-import { endOfTurn } from '../base/turn.js';
 import { checkVersion } from '../base/versions.js';
 import { Warnings } from '../base/warnings.js';
 import { areAlike, cookieOf, expiryOf, hasData, type SessionData } from './cookies.js';
@@ -98,7 +97,6 @@ export class HengeSessionStore extends Emitter {
     callback?: SessionCallback<Session | null>,
   ): Promise<Session | null> {
     return this.#run(callback, async (records) => {
-      await endOfTurn();
       const loaded = await records.load(id);
       if (loaded === undefined) return null;
       this.#histories.set(loaded.data, { id, standing: 'loaded', loaded, expiry: loaded.expiry });

@@ -18,9 +18,9 @@ import { uptimeMs } from '../../client/base/real-time.js';
 import { type AckLevel, type Entry, HengeError, type Keyspace, type Version } from '../../index.js';
 import { failoverMsOf } from '../base/connection.js';
 import { finiteTtl } from '../base/settings.js';
-import { endOfTurn } from '../base/turn.js';
 import { isForeign, type Warnings } from '../base/warnings.js';
 import { type Cookie, canStandFor, caughtUp, expiryOf, hasData, isUsable, type SessionData } from './cookies.js';
+import { formatDate } from './dates.js';
 import { DurableWrites, hasCode, WriteDeadline } from './durable.js';
 import { ProtectedShare } from './share.js';
 
@@ -145,7 +145,6 @@ export class SessionRecords {
   /** Gives a stored session a new cookie and expiry, and keeps its data. It creates nothing. */
   async renew(id: string, renewal: Renewal, known?: Loaded): Promise<void> {
     const deadline = new WriteDeadline(this.#deadlineMs);
-    await endOfTurn();
     let refused: Version | undefined;
     let hasLostConnection = false;
     for (let given = known; ; given = undefined) {
@@ -210,7 +209,7 @@ export class SessionRecords {
   #inTurn<T>(id: string, write: (ack: AckLevel, deadline: WriteDeadline) => Promise<T>): Promise<T> {
     const deadline = new WriteDeadline(this.#deadlineMs);
     const run = () => this.#durable.run(write, deadline);
-    const done = this.#writes.get(id)?.then(run, run) ?? endOfTurn().then(run);
+    const done = this.#writes.get(id)?.then(run, run) ?? run();
     this.#writes.set(id, done);
     const forget = () => this.#writes.get(id) === done && this.#writes.delete(id);
     done.then(forget, forget);
@@ -409,7 +408,7 @@ function loadedOf(stored: Stored | undefined): Loaded | undefined {
   if (data.cookie?.expires && cookieExpiry === undefined) return undefined;
   const cookie = { ...data.cookie };
   const expiry = caughtUp(cookie, cookieExpiry, stored.expiresAt);
-  if (expiry !== cookieExpiry) Object.assign(data.cookie as Cookie, { expires: new Date(expiry as number).toJSON() });
+  if (expiry !== cookieExpiry) (data.cookie as { expires: unknown }).expires = formatDate(expiry as number);
   return { stored, cookie, cookieExpiry, expiry, data };
 }
 

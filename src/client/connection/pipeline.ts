@@ -5,6 +5,9 @@
  *   append ──▶ chunk ▒▒▒▒▒▒▒▒░░░░░     frames are written one after the other; those of a tick go out in one write,
  *              sent ──┘ batch ┘        later ones gather while a write is under way or there is no connection
  *
+ * Each HTTP request of a server has a tick of its own, and a write costs more than many calls. So after a write, small
+ * batches gather until the node's next response, as in Nagle's algorithm, but no longer than the event loop's turn.
+ *
  * A call whose frame was not handed to the socket has provably not run.
  */
 
@@ -62,6 +65,8 @@ const ID_AT = 8;
 const UNREAD_MS_MAX = 100;
 /** The kernel may take a larger write in pieces, one in each turn of the event loop. */
 const UPLOAD_BYTES_MIN = 16 * 1_024;
+/** A call does not wait for others if its deadline is shorter than so many turns of the event loop. */
+const GATHER_TURNS_MIN = 4;
 
 export class Pipeline implements FrameSink {
   /** Largest value that the node accepts; before the first hello, the protocol's limit. */
@@ -96,6 +101,9 @@ export class Pipeline implements FrameSink {
   #untimed = 0;
   #isFlushScheduled = false;
   #isBatchOld = false;
+  /** The node has not responded since the last write, and no call is in a hurry. */
+  #mayGather = false;
+  #isTurnEndScheduled = false;
 
   #transport: Transport | undefined;
   /** When the last batch was flushed. */
@@ -157,6 +165,7 @@ export class Pipeline implements FrameSink {
 
     if (this.#batchBytes === 0 || this.#isBatchOld || !this.#isFlushScheduled) this.#readClock();
     else this.#untimed++;
+    if (draft.deadlineMs < GATHER_TURNS_MIN * this.deadlines.slowTurnMs) this.#mayGather = false;
     const promise = new Promise<unknown>(capture);
     const call = new Call(draft, this.#clockMs + draft.deadlineMs, chunk, lastResolve, lastReject);
     this.#commit(call, id, bytes);
@@ -178,6 +187,7 @@ export class Pipeline implements FrameSink {
     const chunk = this.#chunk;
     const id = this.#pending.nextId();
     const nowMs = this.#readClock();
+    this.#mayGather = false;
     call.chunk.bytes.copy(chunk.bytes, chunk.end, call.start, call.start + call.bytes);
     chunk.view.setInt32(chunk.end + 8, id, true);
     writeDeadline(chunk.view, chunk.end, Math.max(1, this.deadlines.msLeft(call.deadlineAt, nowMs)));
@@ -253,10 +263,21 @@ export class Pipeline implements FrameSink {
       return;
     }
     const isIdle = nowMs - this.#flushedAt >= UNREAD_MS_MAX;
+    if (this.#mayGather && !isIdle && this.#batchBytes < UPLOAD_BYTES_MIN) {
+      if (!this.#isTurnEndScheduled) turns.setImmediate(this.#endTurn);
+      this.#isTurnEndScheduled = true;
+      return;
+    }
     this.#flushedAt = nowMs;
     if (isIdle) this.#lookFirst(transport);
     else this.#write(transport);
   }
+
+  readonly #endTurn = (): void => {
+    this.#isTurnEndScheduled = false;
+    this.#mayGather = false;
+    this.flush();
+  };
 
   #write(transport: Transport): void {
     if (this.gate.refuse() || this.#isBatchOld) this.#rewrite();
@@ -274,6 +295,7 @@ export class Pipeline implements FrameSink {
     this.#batchBytes = 0;
     this.#batchSequence = this.#sequence;
     this.#isWriting = true;
+    this.#mayGather = true;
     transport(parts);
   }
 
@@ -309,6 +331,7 @@ export class Pipeline implements FrameSink {
   attach(transport: Transport): void {
     this.#transport = transport;
     this.#isWriting = false;
+    this.#mayGather = false;
     this.isHeldBack = false;
     this.vitals.received(0);
     this.vitals.timeouts = 0;
@@ -475,6 +498,7 @@ export class Pipeline implements FrameSink {
   }
 
   #release(call: Call, isAnswered: boolean): void {
+    this.#mayGather = false;
     if (call.id === this.vitals.timedId) this.vitals.endTiming(isAnswered);
     this.#pending.remove(call);
     const chunk = call.chunk;

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { Deadlines } from '../../../src/client/base/deadlines.js';
 import { Draft } from '../../../src/client/calls/call.js';
 import { Pipeline } from '../../../src/client/connection/pipeline.js';
-import { Opcode } from '../../../src/protocol/index.js';
+import { Opcode, responseFrame, Status } from '../../../src/protocol/index.js';
 
 /** Longer than a pipeline may leave its socket unread before it writes. */
 const SLOW_TURN_MS = 150;
@@ -36,11 +36,11 @@ beforeEach(() => {
 
 afterEach(() => void vi.restoreAllMocks());
 
-function read(key: string): Promise<unknown> {
+function read(key: string, deadlineMs = DEADLINE_MS): Promise<unknown> {
   const draft = new Draft();
   draft.opcode = Opcode.GET;
   draft.key = key;
-  draft.deadlineMs = DEADLINE_MS;
+  draft.deadlineMs = deadlineMs;
   return pipeline.append(draft);
 }
 
@@ -60,6 +60,36 @@ it('writes its first requests at once', async () => {
   void read('city:3');
   await flushed();
   expect(written).toHaveLength(1);
+});
+
+/** Makes each call in a tick of its own, as HTTP requests do, and returns the number of writes after each. */
+async function writesAfter(keys: readonly string[], deadlineMs?: number): Promise<number[]> {
+  const counts: number[] = [];
+  for (const key of keys) {
+    void read(key, deadlineMs);
+    await flushed();
+    pipeline.written();
+    counts.push(written.length);
+  }
+  return counts;
+}
+
+it('gathers the calls of later ticks until the turn ends, while the node has not responded', async () => {
+  expect(await writesAfter(['a', 'b', 'c'])).toEqual([1, 1, 1]);
+  await turn();
+  expect(written.map((part) => part.toString('latin1').at(-1))).toEqual(['a', 'c']);
+});
+
+it('writes at once again after a response', async () => {
+  await writesAfter(['a']);
+  const response = responseFrame({ id: (written[0] as Buffer).readUInt32LE(8), status: Status.OK });
+  pipeline.takeFrame(response, new DataView(response.buffer, response.byteOffset), 0, response.length);
+  expect(await writesAfter(['b'])).toEqual([2]);
+});
+
+it('lets no call wait for others if its deadline is only a few slow turns away', async () => {
+  deadlines.slowTurnMs = SLOW_TURN_MS;
+  expect(await writesAfter(['a', 'b', 'c'], 2 * SLOW_TURN_MS)).toEqual([1, 2, 3]);
 });
 
 it("sends requests while an app's test has frozen all timers, and moves the clock", async () => {
