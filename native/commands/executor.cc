@@ -80,9 +80,10 @@ Status Executor::noteChanges(const std::vector<Change>& changes, uint8_t level, 
 
 bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char* out, Answer* answer) {
   *answer = answerOf(Status::BUSY);
-  if (leader_.isFull() || !mayCountVotes(answer)) return true;
-  *answer = worker_.execute(operation, out);
   const bool isRead = !isWrite(operation.opcode);
+  if (!isRead && leader_.crowdsLinks(asker.connection, operation.slot, operation.acksNeeded)) return true;
+  if (!leader_.hasRoomFor(asker.connection) || !mayCountVotes(answer)) return true;
+  *answer = worker_.execute(operation, out);
   const bool isCheck = answer->needsCheck && !operation.isShortcut;
   if (!isCheck && (isRead ? !wasRead(*answer) : worker_.written().linkCount == 0)) return true;
   Pending pending = pendingOf(operation, asker);
@@ -103,12 +104,14 @@ Status Executor::commit(std::vector<Change>* changes, uint8_t level, const Asker
   std::vector<Note> notes;
   const Status noted = worker_.shared().isFollowed() ? noteChanges(*changes, level, asker, &notes) : Status::OK;
   if (noted != Status::OK) return noted;
-  const auto acksNeeded = static_cast<uint8_t>(worker_.copies().links.acksFor(level, changes->front().operation.slot));
+  const uint16_t slot = changes->front().operation.slot;
+  const auto acksNeeded = static_cast<uint8_t>(worker_.copies().links.acksFor(level, slot));
   size_t keyBytes = 0;
   for (const Change& change : *changes) keyBytes += change.operation.key.size();
-  if (acksNeeded > 0 && !leader_.hasRoomFor(changes->size(), keyBytes)) return Status::BUSY;
+  if (acksNeeded > 0 && !leader_.hasRoomFor(asker.connection, changes->size(), keyBytes)) return Status::BUSY;
   Answer refusal;
   const bool waits = acksNeeded > 0 && std::any_of(changes->begin(), changes->end(), needsVotes);
+  if (waits && leader_.crowdsLinks(asker.connection, slot, acksNeeded)) return Status::BUSY;
   if (waits && !mayCountVotes(&refusal)) return refusal.status;
   const Status status = worker_.commits().commit(changes, level, acksNeeded);
   if (status != Status::OK) return status;

@@ -52,7 +52,7 @@ Note RegionNotes::write(uint16_t slot, std::string_view entries, const Asker& as
 }
 
 Note RegionNotes::put(uint16_t slot, std::string_view entries, uint8_t level, const Asker& asker) {
-  if (leader_.isFull()) return {answerOf(Status::BUSY)};
+  if (!leader_.hasRoomFor(asker.connection)) return {answerOf(Status::BUSY)};
   if (isBacklogFull()) return putKey(slot, "G", true, level, asker);
   char unique[sizeof(uint64_t)];
   store(unique, splitmix(&random_));
@@ -85,7 +85,7 @@ Note RegionNotes::putKey(uint16_t slot, std::string_view body, bool isGap, uint8
   const uint64_t waitMs = std::min(WAIT_MS_MAX, (std::max(asker.deadlineMs, nowMs) - nowMs) / 2);
   const uint64_t ticket = ++lastTicket_;
   held_.try_emplace(ticket);
-  leader_.write(pendingOf(operation, {this, ticket, -1, 0, nowMs + waitMs}), worker_.written());
+  leader_.write(pendingOf(operation, {this, ticket, asker.connection, 0, nowMs + waitMs}), worker_.written());
   return {{}, ticket};
 }
 

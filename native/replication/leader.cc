@@ -225,7 +225,21 @@ void Leader::countVotes(Operation* operation) const {
   operation->acksNeeded = static_cast<uint8_t>(copies_.links.acksFor(operation->level, operation->slot));
 }
 
+bool Leader::crowdsLinks(int32_t connection, uint16_t slot, uint32_t acksNeeded) const {
+  const Share share = pendings_.shareOf(connection);
+  if (share.writes == 0) return false;
+  uint8_t voters[ROW_MAX];
+  const uint32_t count = copies_.links.votersUp(slot, voters);
+  const auto hasRoom = [&](uint8_t link) {
+    return share.writes < copies_.links.room(link) &&
+           share.sentBytes + links_[link]->unansweredBytes() < Link::UNANSWERED_BYTES_MAX;
+  };
+  // With too few voters the write is refused for that reason.
+  return count >= acksNeeded && std::count_if(voters, voters + count, hasRoom) < acksNeeded;
+}
+
 void Leader::write(Pending pending, const Written& written) {
+  pending.sentBytes = written.key.size() + written.value.size();
   pending.answer.version = written.version;
   for (uint8_t i = 0; i < written.linkCount; i++) {
     if ((written.voters >> i & 1) != 0) pending.asked.set(written.links[i]);

@@ -90,8 +90,13 @@ class Leader {
   // Fills in the level of a prepared operation, and the acknowledgements of other nodes that it needs.
   void countVotes(Operation* operation) const;
   Isolation& isolation() { return isolation_; }
-  bool isFull() const { return pendings_.isFull(); }
-  bool hasRoomFor(size_t requests, size_t bytes) const { return pendings_.hasRoomFor(requests, bytes); }
+  bool hasRoomFor(int32_t connection, size_t requests = 1, size_t bytes = 0) const {
+    return pendings_.hasRoomFor(connection, requests, bytes);
+  }
+  // Whether the connection has used up its share of the links that a write to the slot needs. As in the table, it may
+  // hold as much as is still free. Writes fill a link long before they fill the table.
+  bool crowdsLinks(int32_t connection, uint16_t slot, uint32_t acksNeeded) const;
+  size_t waitingOf(int32_t connection) const { return pendings_.shareOf(connection).requests; }
   // The number of requests that were run and wait for other nodes.
   size_t waiting() const { return pendings_.size(); }
   // Sends a write to the replicas, and keeps the request until enough of them have it.

@@ -34,7 +34,7 @@ std::optional<Status> Leader::clear(const ClearScope& scope, uint8_t level, cons
   *isEverywhere = holders->hasSelf;
   if (!holders->hasSelf) return holders->isHalfSteady ? Status::OK : Status::NOT_READY;
   if (!holders->away.empty() && holders->others.size() < copies_.links.acksFor(level)) return Status::NOT_READY;
-  if (pendings_.isFull()) return Status::BUSY;
+  if (!hasRoomFor(asker.connection)) return Status::BUSY;
   Pending pending;
   for (const uint16_t node : holders->others) {
     const Link* link = linkTo(node);

@@ -5,6 +5,9 @@
 //
 // The table has a limit of requests and of bytes. When it is full, further requests are refused before they run. Each
 // request has a ticket, a number that is never used again, so a late vote finds nothing.
+//
+// A connection may add requests only while it holds less than is still free. So one connection gets half of the table,
+// n greedy ones leave a part in n + 1, and one that holds nothing is refused only by a full table.
 #pragma once
 
 #include <bitset>
@@ -62,6 +65,7 @@ struct Pending {
   // WRITE: the first epoch in which this node led the slot without a gap, and the last one that was checked.
   uint32_t leaderEpoch = 0;
   uint32_t ledInEpoch = 0;
+  size_t sentBytes = 0;    // WRITE: of the key and value that it has put on links
   uint8_t level = 0;       // WRITE
   bool isCheck = false;    // WRITE: it has changed nothing, and its result rests on the version in `answer`
   bool isLowered = false;  // WRITE: it needs fewer votes than at first, so some replicas that were asked have none
@@ -92,6 +96,15 @@ inline Pending pendingOf(const Operation& operation, const Asker& asker) {
 
 constexpr uint64_t NO_TICKET = 0;  // no request waits for this frame
 
+// What the pending requests of one connection hold.
+struct Share {
+  size_t requests = 0;
+  size_t bytes = 0;
+  // On links:
+  size_t writes = 0;
+  size_t sentBytes = 0;
+};
+
 class PendingTable {
  public:
   // Some 1,000 requests wait in ordinary traffic: a worker runs 200,000 a second, and a round trip takes milliseconds.
@@ -101,9 +114,9 @@ class PendingTable {
 
   size_t size() const { return pendings_.size(); }
   bool isFull() const { return size() == REQUESTS_MAX || bytes_ >= BYTES_MAX; }
-  bool hasRoomFor(size_t requests, size_t bytes) const {
-    return size() + requests <= REQUESTS_MAX && bytes_ + bytes < BYTES_MAX;
-  }
+  // Whether so much fits, and the connection has not used up its share.
+  bool hasRoomFor(int32_t connection, size_t requests, size_t bytes) const;
+  Share shareOf(int32_t connection) const;
   // Adds a request, and returns its ticket. The table must not be full.
   uint64_t open(Pending pending);
   // nullptr: the request was closed.
@@ -120,6 +133,7 @@ class PendingTable {
   static size_t bytesOf(const Pending& pending) { return pending.value.size() + pending.key.size(); }
 
   std::unordered_map<uint64_t, Pending> pendings_;  // by ticket
+  std::unordered_map<int32_t, Share> shares_;       // by connection; none is empty
   uint64_t lastTicket_ = 0;
   size_t bytes_ = 0;
   uint64_t soonestMs_ = UINT64_MAX;

@@ -25,6 +25,8 @@ class ReplicaLinks {
   // Writes for a full link are marked as missed instead of sent.
   void setFull(int link, bool isFull) { links_[link].isFull = isFull; }
   bool isFull(int link) const { return links_[link].isFull; }
+  // The writes that the ring of an open link still takes.
+  uint32_t room(int link) const { return rings_.room(static_cast<uint32_t>(links_[link].ring)); }
   bool canSend(uint32_t link) const;
   // How many acknowledgements of other nodes a write level needs: by the epoch's replication factor, and in one slot.
   // Without the lock of the slot's segment the second is a guess, which needsAcks() checks under the lock.

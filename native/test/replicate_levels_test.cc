@@ -299,14 +299,14 @@ TEST("a quorum read that finds a newer value while too many requests wait is ref
   item.version = {1, uint64_t{1'700'000'000'100} << 16, 2};
   CHECK(cluster.node(2).worker().intake().apply(item, 0, 1, nullptr) == henge::Applied::APPLIED);
   cluster.say(get(3, "k", QUORUM));
-  std::string reads;
-  const size_t count = henge::PendingTable::BYTES_MAX / large.size();
-  for (size_t i = 0; i < count; i++) reads += get(4, "large", QUORUM);
-  cluster.say(reads);
+  std::vector<int32_t> readers(henge::PendingTable::BYTES_MAX / large.size());
+  for (int32_t& reader : readers) {
+    reader = cluster.client(1);
+    cluster.say(1, reader, get(4, "large", QUORUM));
+  }
   cluster.carry();
-  const std::vector<Response> answers = cluster.heard();
-  CHECK(is(answers[0], Status::NOT_READY, 3));
-  CHECK(is(answers[1], Status::OK, 4) && answers[1].value == large);
+  onlyOf(cluster.heard(), Status::NOT_READY, 3);
+  CHECK(onlyOf(cluster.heard(1, readers.front()), Status::OK, 4) == large);
   CHECK(onlyOf(cluster.ask(get(5, "k", QUORUM)), Status::OK, 5) == "new");
 }
 

@@ -224,16 +224,22 @@ TEST("a write is answered at its deadline, and a later acknowledgement has no ef
 TEST("requests beyond the limit of waiting ones are refused before they have any effect") {
   Synced cluster(2);
   const uint32_t most = henge::PendingTable::REQUESTS_MAX;
-  std::string reads;
-  for (uint32_t id = 1; id <= most; id++) reads += get(id, "k", QUORUM);
-  cluster.say(reads);
-  CHECK(cluster.heard().empty());
+  // Each client may take half of the room that is left.
+  std::vector<int32_t> clients;
+  for (uint32_t room = most; room > 0; room /= 2) {
+    std::string reads;
+    for (uint32_t id = 1; id <= (room + 1) / 2; id++) reads += get(id, "k", QUORUM);
+    cluster.say(1, clients.emplace_back(cluster.client(1)), reads);
+    CHECK(cluster.heard(1, clients.back()).empty());
+  }
   cluster.say(set(most + 1, "last", "v", QUORUM) + get(most + 2, "last"));
   const std::vector<Response> answers = cluster.heard();
   CHECK(answers.size() == 2);
   CHECK(is(answers[0], Status::BUSY, most + 1) && is(answers[1], Status::NOT_FOUND, most + 2));
   cluster.carry();
-  CHECK(cluster.heard().size() == most);
+  size_t answered = 0;
+  for (const int32_t client : clients) answered += cluster.heard(1, client).size();
+  CHECK(answered == most);
 }
 
 TEST("a request of JavaScript beyond the limit is refused, and the link goes on") {

@@ -360,6 +360,7 @@ bool Engine::settle() {
   session_.channels().settle();
   // The end of a link may have answered requests that waited for it.
   sendOwed();
+  session_.endPauses();
   tellWatchers();
   const bool isStreaming = streams_.takeTurn();
   hasRunSlow_ = false;

@@ -27,6 +27,7 @@ ClearScope scopeOf(const Operation& clear) {
 
 size_t HengeRequests::run(std::string_view bytes) {
   bytes_ = bytes;
+  if (chunk_.connection->isPaused && backPressure_.holds(*chunk_.connection)) chunk_.flags |= OutputFlag::WAIT;
   size_t used = 0;
   while (chunk_.mayGoOn()) {
     Sentence sentence;
@@ -90,8 +91,9 @@ size_t HengeRequests::runOperations(size_t count) {
     }
     const bool isPeers = requests_[i].kind == Request::Kind::REPLICATE;
     if (isPeers && !runPeers(i)) return i;
-    if (!isReport(operations_[i])) countRequest(operations_[i].opcode);
     if (!isPeers) statuses_[i] = runOperation(i);
+    if (statuses_[i] == Status::BUSY && (chunk_.flags & OutputFlag::WAIT) != 0) return i;
+    if (!isReport(operations_[i])) countRequest(operations_[i].opcode);
   }
   return count;
 }
@@ -126,7 +128,7 @@ uint32_t HengeRequests::noteTogether(size_t count) {
   return executor_.noteTogether(operations_.data(), count, asker, &note_);
 }
 
-// None: the answer waits for other nodes.
+// None: the answer waits for other nodes. BUSY with the flag WAIT: the request has no answer, and is to run again.
 std::optional<Status> HengeRequests::runOperation(size_t index) {
   const Request& request = requests_[index];
   Operation& operation = operations_[index];
@@ -147,6 +149,10 @@ std::optional<Status> HengeRequests::runOperation(size_t index) {
   if (met.status == Status::MOVED && chunk_.connection->forwarding.isOn) {
     routes_.turn(operation.slot, routes_.self());
     met.status = Status::NOT_READY;
+  }
+  if (isAnswered && met.status == Status::BUSY && backPressure_.pause(*chunk_.connection, chunk_.nowMs)) {
+    chunk_.flags |= OutputFlag::WAIT;
+    return met.status;
   }
   if (isAnswered) {
     chunk_.out += encodeAnswer(chunk_.out, request.id, operation, met);

@@ -18,6 +18,7 @@
 #include "../connections/control_queue.h"
 #include "../connections/watchers.h"
 #include "../forwarding/forwarder.h"
+#include "back_pressure.h"
 #include "follower.h"
 #include "heartbeats.h"
 #include "henge_channels.h"
@@ -40,13 +41,14 @@ class HengeRequests {
     HengeChannels& channels;
     Heartbeats& heartbeats;
     RequestLogger& logger;
+    BackPressure& backPressure;
   };
 
   explicit HengeRequests(const Parts& parts)
       : chunk_(parts.chunk), worker_(parts.executor.worker()), executor_(parts.executor), control_(parts.control),
         watchers_(parts.watchers), keySample_(parts.keySample), routes_(parts.routes), forwarder_(parts.forwarder),
         runner_(parts.runner), outboxes_(parts.outboxes), channels_(parts.channels), heartbeats_(parts.heartbeats),
-        logger_(parts.logger), follower_(worker_) {}
+        logger_(parts.logger), backPressure_(parts.backPressure), follower_(worker_) {}
 
   Follower& follower() { return follower_; }
   // Runs the complete frames at the beginning of `bytes` while the chunk may go on; returns their length.
@@ -94,6 +96,7 @@ class HengeRequests {
   HengeChannels& channels_;
   Heartbeats& heartbeats_;
   RequestLogger& logger_;
+  BackPressure& backPressure_;
   Follower follower_;
   std::string_view bytes_;  // given to run()
   std::string outcomes_;

@@ -121,6 +121,11 @@ class Session {
   // `mayGather` is as in Outboxes::take().
   void sendOwed(const std::function<void(int32_t, std::string_view)>& send, bool mayGather = false);
 
+  // Resumes the clients that have waited for their share of the replicas.
+  void endPauses() {
+    if (!backPressure_.isIdle()) backPressure_.release(chunk_.clock() / NANOSECONDS_PER_MS);
+  }
+
   // Gives watchers their events, in a turn of their own.
   void tellWatchers(const Watchers::Send& send);
 
@@ -157,8 +162,9 @@ class Session {
   Channels channels_{connections_, outboxes_, worker_, chunk_.budget, chunk_.clock};
   HengeChannels hengeChannels_{chunk_, channels_, outboxes_, worker_.view().valueBytesMax};
   Heartbeats heartbeats_{executor_, outboxes_, chunk_.clock};
+  BackPressure backPressure_{connections_, executor_.leader()};
   HengeRequests henge_{{chunk_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_,
-                        hengeChannels_, heartbeats_, logger_}};
+                        hengeChannels_, heartbeats_, logger_, backPressure_}};
   RedisRequests redis_{{chunk_, connections_, executor_, routes_, runner_, forwarder_, control_, keySample_, outboxes_,
                         channels_, logger_}};
   int32_t lastLarge_ = -1;  // the last connection that got Connection::hasLargeTask

@@ -1,0 +1,63 @@
+// Pauses a client that has used up its share of the requests that wait for replicas (replication/pending.h), until half
+// of its requests have ended. A burst is so slowed down to the replicas' pace, and gets no errors.
+//
+// A pause also holds up the client's reads, which a replica that stands still must not do
+// (docs/internals/replication.md, rule 6). So a pause is short. After one that did not help, the client's further
+// requests for replicas are BUSY, until half have ended after all.
+#pragma once
+
+#include <iterator>
+#include <unordered_map>
+
+#include "../../replication/leader.h"
+#include "../connections/connection.h"
+
+namespace henge {
+
+class BackPressure {
+ public:
+  // Many round trips within a region, and a small part of a client's deadline. An idle worker notices the end at its
+  // next tick.
+  static constexpr uint64_t PAUSE_MS_MAX = 50;
+
+  BackPressure(ConnectionTable& connections, const Leader& leader) : connections_(connections), leader_(leader) {}
+
+  // Called for a request that was found BUSY. True: it is to run again when the connection is resumed.
+  bool pause(const Connection& connection, uint64_t nowMs) {
+    const size_t waiting = leader_.waitingOf(connection.number);
+    // Another node's connection has the requests of many clients.
+    if (waiting == 0 || connection.isOfNode()) return false;
+    return pauses_.try_emplace(connection.number, Pause{waiting / 2, nowMs + PAUSE_MS_MAX, false}).second;
+  }
+  bool holds(const Connection& connection) const {
+    const auto found = pauses_.find(connection.number);
+    return found != pauses_.end() && !found->second.isOver;
+  }
+  bool isIdle() const { return pauses_.empty(); }
+
+  // Resumes the connections whose pauses have ended.
+  void release(uint64_t nowMs) {
+    for (auto next = pauses_.begin(); next != pauses_.end();) {
+      auto& [number, pause] = *next;
+      const bool hasHelped = leader_.waitingOf(number) <= pause.waitingMax;
+      if (!pause.isOver && (hasHelped || nowMs >= pause.endsAtMs)) {
+        pause.isOver = true;
+        if (Connection* connection = connections_.find(number)) connections_.resume(*connection);
+      }
+      next = hasHelped ? pauses_.erase(next) : std::next(next);
+    }
+  }
+
+ private:
+  struct Pause {
+    size_t waitingMax;
+    uint64_t endsAtMs;
+    bool isOver;
+  };
+
+  ConnectionTable& connections_;
+  const Leader& leader_;
+  std::unordered_map<int32_t, Pause> pauses_;  // by connection; at most one for each pending request
+};
+
+}  // namespace henge
