@@ -328,13 +328,13 @@ bool Channels::hearSink(Sink& sink, const FeedFrame& frame) {
 void Channels::disconnect(Connection& connection) {
   unsubscribeAll(connection);
   blocked_.erase(connection.number);
-  if (!connection.isFeed) return;
+  if (!connection.isFeed()) return;
   feeds_.nowMs = clock_() / NANOSECONDS_PER_MS;
   sources_.down(connection.number);
   // A message may still be on its way, if the network broke the feed, or a sibling had passed it on before it died.
   // Its publisher waits until no sink can read it any more, so that no later message overtakes it.
   Sink* sink = sinks_.find(connection.number);
-  if (sink != nullptr && !sink->isLeaving && (sink->isSibling || !connection.isFinished)) {
+  if (sink != nullptr && !sink->isLeaving && (sink->isSibling || !connection.isFinished())) {
     for (const uint64_t id : std::exchange(sink->receipts, {}))
       strays_.emplace_back(feeds_.nowMs + Feeds::SINK_SILENCE_MS, id);
   }

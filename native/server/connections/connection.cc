@@ -1,6 +1,7 @@
 #include "connection.h"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 namespace henge {
@@ -8,6 +9,19 @@ namespace henge {
 size_t Connection::bytes() const {
   return backlog.heldBytes() + outbox.heldBytes() + unsent.heldBytes() + prefixBytes + redis::bytesOf(longTasks) +
          forwarding.queuedBytes + subscribedBytes + (redis != nullptr ? redis->bytes() : 0);
+}
+
+void Connection::assertInvariants() const {
+  const bool isBroken = state == State::BROKEN;
+  assert((isBroken || (state == State::FEED) == isFeed()) && "only a feed speaks the protocol of feeds");
+  assert(((state != State::LINK && state != State::FORWARDING) || party == Party::LINK) && "answers come on links");
+  assert((!isStranger() || !isOfNode()) && "a node is greeted or dialled");
+  assert((redis == nullptr || ((state == State::OPEN || isBroken) && !isOfNode())) && "a Redis client has no HELLO");
+  assert((!isRefusing() || gate.isForwarder) && "other connections are dismissed at once");
+  assert((remote != Remote::LOST || redis != nullptr) && "only commands outlive a socket");
+  assert((!isHeld || !unsent.isEmpty()) && "nothing but a writable socket releases a held connection");
+  assert((epochAwaited == 0 || !isLink()) && "answers wait for no epoch");
+  assert((!hasLargeTask || !longTasks.empty()) && "the large task is the first long one");
 }
 
 int32_t ConnectionTable::add() {

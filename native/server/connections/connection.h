@@ -10,8 +10,18 @@
 //
 // In WAITING frames may arrive, but none is run before JavaScript has answered the HELLO. In BROKEN all bytes are
 // dropped: the socket is about to be closed. A Redis client is OPEN from the start.
+//
+// That is the state of its protocol. Beside it, the engine knows who is at the other end, and how far each end has
+// got with closing. These only move forward:
+//
+//   Party    accept() ──▶ STRANGER ──▶ KNOWN ──▶ CLIENT, NODE or SINK       dialled() ──▶ LINK ──▶ SOURCE
+//   Service  SERVING ──▶ REFUSING ──▶ DISMISSED ──▶ ENDING; any step may be skipped
+//   Remote   OPEN ──▶ FINISHED ──▶ LOST
+//
+// assertInvariants() has the rules that tie them together.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -70,8 +80,40 @@ constexpr uint32_t NEVER = UINT32_MAX;  // a tick
 
 struct Connection {
   enum class State : uint8_t { GREETING, CHALLENGED, WAITING, OPEN, LINK, FORWARDING, FEED, BROKEN };
+  enum class Party : uint8_t {
+    STRANGER,  // accepted, and has not completed its HELLO: it is in the engine's list of strangers
+    KNOWN,     // neither a stranger nor admitted: it waits for greet(), or was refused
+    CLIENT,    // counts towards the limit of clients
+    NODE,      // another node's link or forwarding connection
+    SINK,      // a feed that another worker opened
+    LINK,      // this worker opened it
+    SOURCE,    // likewise, as a feed
+  };
+  enum class Service : uint8_t {
+    SERVING,
+    REFUSING,   // a forwarder at a node that stops: its requests are answered with NOT_READY
+    DISMISSED,  // the node stops: further bytes are dropped
+    ENDING,     // to be closed when all was sent and the other end has closed
+  };
+  enum class Remote : uint8_t {
+    OPEN,
+    FINISHED,  // the other end has closed its side; requests that came before still run
+    LOST,      // the socket is gone; a Redis client's commands still run, for their messages
+  };
+  // What keeps the backlog from running.
+  enum class Input : uint8_t {
+    READY,    // nothing: it may have complete requests
+    DRAINED,  // it has no complete request
+    PAUSED,   // its last chunk ended with WAIT
+  };
+  // The frames of Engine::publish() and publishSlots() that it has asked for.
+  enum class Notices : uint8_t { NONE, TOPOLOGY, TOPOLOGY_AND_SLOTS };
+
   int32_t number = -1;
   State state = State::GREETING;
+  Party party = Party::KNOWN;
+  Service service = Service::SERVING;
+  Remote remote = Remote::OPEN;
   Gate gate;
   std::shared_ptr<const Rights> rights;  // a user's; nullptr: everything is allowed
   uint16_t node = 0;  // number of the node at the other end; 0: a client, or not known yet
@@ -95,7 +137,6 @@ struct Connection {
   ItemsProgress itemsProgress;  // of the first frame of the backlog
   Version marksHeard;           // of a peer: it had the clear marks up to here when it sent its next frame
   Forwarding forwarding;
-  bool isRefusing = false;              // a forwarder at a node that stops: its requests are answered with NOT_READY
   std::unique_ptr<RedisState> redis;  // nullptr: it speaks Henge's protocol
   size_t prefixBytes = 0;              // that Watchers keeps for it
   size_t subscribedBytes = 0;          // that Channels keeps for it; 0: it has no subscription
@@ -106,22 +147,12 @@ struct Connection {
   size_t countedBytes = 0;    // its part of ConnectionTable::heldBytes()
 
   // --- its socket, and its turns ---
-  bool isLink = false;      // this worker opened it
-  bool isFeed = false;      // either end of one
-  bool isStranger = false;  // accepted, and has not completed its HELLO
-  bool isGreeted = false;
-  bool isClient = false;
-  bool isSubscribed = false;
-  bool isToldOfSlots = false;
-  bool isDismissed = false;
+  Input input = Input::READY;
+  Notices notices = Notices::NONE;
   bool isHeld = false;      // further frames wait until the answers so far have been sent
   bool isDue = false;       // in the engine's list of connections to run
-  bool isPaused = false;    // its last chunk ended with WAIT
-  bool isDrained = false;   // no complete request is in its backlog
   bool isResumed = false;   // in the table's list
   bool isSlow = false;      // its last chunk took long
-  bool isEnding = false;    // to be closed when all was sent and the other end has closed
-  bool isFinished = false;  // the other end has closed its side; requests that came before still run
   bool isReadable = true;   // the last isReadable that the outlet was given
   bool isWatched = false;   // the last isWritable that the outlet was given
   uint32_t epochAwaited = 0;
@@ -136,12 +167,27 @@ struct Connection {
 
   // All memory that it holds beyond that of an idle connection. Whatever it gets to keep must be added here.
   size_t bytes() const;
-  bool isOfNode() const { return node != 0 || isLink || gate.isForwarder || isFeed; }
+  // Too slow for each chunk. The engine calls it once a second, and at the connection's end.
+  void assertInvariants() const;
+  void advance(Service next) { service = std::max(service, next); }
+  void advance(Remote next) { remote = std::max(remote, next); }
+
+  bool isStranger() const { return party == Party::STRANGER; }
+  bool isClient() const { return party == Party::CLIENT; }
+  bool isLink() const { return party == Party::LINK || party == Party::SOURCE; }
+  bool isFeed() const { return party == Party::SINK || party == Party::SOURCE; }
+  bool isOfNode() const { return node != 0 || gate.isForwarder || isLink() || isFeed(); }
+  bool isRefusing() const { return service == Service::REFUSING; }
+  bool isDismissed() const { return service == Service::DISMISSED; }
+  bool isEnding() const { return service == Service::ENDING; }
+  bool takesBytes() const { return service < Service::DISMISSED; }
+  bool isFinished() const { return remote != Remote::OPEN; }
+  bool isPaused() const { return input == Input::PAUSED; }
   bool isWaiting() const { return isHeld || epochAwaited != 0; }
   // Whether requests that it has sent are still to be run or answered.
   bool isOwedAnswers() const {
     const bool isForwarded = forwarding.isOn && (forwarding.requests > 0 || !outbox.isEmpty());
-    return isDue || isHeld || isPaused || isForwarded || (redis != nullptr && !redis->isIdle());
+    return isDue || isHeld || isPaused() || isForwarded || (redis != nullptr && !redis->isIdle());
   }
   bool mayRun() const { return state != State::WAITING && state != State::BROKEN; }
 };

@@ -22,10 +22,10 @@ bool isOverdue(const Connection& connection, const EngineLimits& limits, uint32_
   if (connection.endsAtTick <= tick) return true;
   if (!connection.unsent.isEmpty()) return tick - connection.sentAtTick > BLOCKED_TICKS_MAX;
   const uint32_t silentTicks = tick - connection.heardAtTick;
-  if (connection.isPaused || (connection.redis != nullptr && !connection.redis->isIdle())) return false;
+  if (connection.isPaused() || (connection.redis != nullptr && !connection.redis->isIdle())) return false;
   const bool hasBegun = !connection.backlog.isEmpty() || (connection.redis && !connection.redis->large.isEmpty());
   if (silentTicks > BLOCKED_TICKS_MAX && hasBegun) return true;
-  return connection.isClient && connection.subscribedBytes == 0 && limits.idleTicksMax != 0 &&
+  return connection.isClient() && connection.subscribedBytes == 0 && limits.idleTicksMax != 0 &&
          silentTicks > limits.idleTicksMax;
 }
 

@@ -39,7 +39,6 @@ struct RedisState {
   Pushes pushes;
   RedisChannelJob* channelJob = nullptr;  // that is running, in the pipeline
   bool hasOverflowed = false;             // it reads its messages too slowly, and is to be closed at once
-  bool isLost = false;                    // its socket is gone; its commands still run, for their messages
   uint64_t dueMs = redis::Pipeline::NEVER_MS;  // of its timer
 };
 

@@ -9,6 +9,9 @@ namespace henge {
 
 namespace {
 
+using Input = Connection::Input;
+using Remote = Connection::Remote;
+
 // Bytes that wait to be sent, or to be run, above which nothing more is read from a connection. A few answers, or one
 // large one, are normal.
 constexpr size_t WAITING_BYTES_PAUSE = 64 * 1024;
@@ -79,7 +82,7 @@ int32_t Engine::accept(Speaks speaks) {
     return number;
   }
   counts_.accepted++;
-  connection.isStranger = true;
+  connection.party = Connection::Party::STRANGER;
   if (speaks == Speaks::REDIS) session_.redis().open(connection);
   // Redis clients need not greet.
   const bool mustGreet = speaks == Speaks::HENGE || !connection.redis->client.isAuthenticated;
@@ -90,7 +93,7 @@ int32_t Engine::accept(Speaks speaks) {
 
 int32_t Engine::dialled() {
   const int32_t number = open();
-  if (number >= 0) connections_.find(number)->isLink = true;
+  if (number >= 0) connections_.find(number)->party = Connection::Party::LINK;
   return number;
 }
 
@@ -101,10 +104,10 @@ bool Engine::linkUp(int32_t number, uint16_t node, uint32_t features) {
 void Engine::finished(int32_t number) {
   Connection* connection = connections_.find(number);
   if (connection == nullptr) return;
-  connection->isFinished = true;
+  connection->advance(Remote::FINISHED);
   if (connection->isOwedAnswers()) return watch(*connection);
   // Requests that wait for answers on this link must fail at once.
-  if (connection->isLink || connection->unsent.isEmpty()) return drop(number);
+  if (connection->isLink() || connection->unsent.isEmpty()) return drop(number);
   end(*connection, tick_ + BLOCKED_TICKS_MAX);
 }
 
@@ -114,20 +117,21 @@ void Engine::lost(int32_t number) {
   Connection* connection = connections_.find(number);
   if (connection == nullptr) return;
   const bool mayPublish = connection->redis != nullptr && connection->redis->client.hasPublished;
-  if (!mayPublish || connection->isEnding || !connection->isOwedAnswers()) return forget(*connection);
-  connection->redis->isLost = connection->isFinished = true;
+  if (!mayPublish || connection->isEnding() || !connection->isOwedAnswers()) return forget(*connection);
+  connection->advance(Remote::LOST);
   connection->isHeld = false;
   counts_.unsentBytes -= std::exchange(connection->unsent, {}).bytes();
   runLater(*connection);
 }
 
 void Engine::forget(Connection& connection) {
-  news_.ended.push_back({connection.number, connection.node, connection.isLink});
+  connection.assertInvariants();
+  news_.ended.push_back({connection.number, connection.node, connection.isLink()});
   counts_.open--;
   showConnections(isShown_);
   counts_.unsentBytes -= connection.unsent.bytes();
-  if (connection.isClient) counts_.clients--;
-  if (connection.isClient && connection.redis != nullptr) session_.redis().node().clients--;
+  if (connection.isClient()) counts_.clients--;
+  if (connection.isClient() && connection.redis != nullptr) session_.redis().node().clients--;
   if (connection.gate.isForwarder) counts_.forwarders--;
   makeKnown(connection);
   session_.disconnect(connection.number);
@@ -146,11 +150,14 @@ void Engine::receive(int32_t number, std::string_view bytes) {
   if (connection->heardAtTick != tick_ && connection->gate.isPeer) worker_.copies().peers.noteBytes(connection->node);
   connection->heardAtTick = tick_;
   connection->movedBytes += bytes.size();
-  if (connection->isDismissed && connection->redis) connection->endsAtTick = NEVER;  // it is not idle, and will close
-  if (connection->isDismissed || connection->isEnding) return;
-  if (connection->isStranger && connection->redis && connection->redis->client.isAuthenticated) admitRedis(*connection);
+  if (!connection->takesBytes()) {
+    if (areClientsDismissed_ && connection->redis) connection->endsAtTick = NEVER;  // it is not idle, and will close
+    return;
+  }
+  if (connection->isStranger() && connection->redis && connection->redis->client.isAuthenticated)
+    admitRedis(*connection);
   // One round may bring requests for large values from thousands of clients. Only settle() can make room for them.
-  const bool hasRoom = !isOverBudget() || connection->isOfNode() || connection->isStranger;
+  const bool hasRoom = !isOverBudget() || connection->isOfNode() || connection->isStranger();
   const bool mustQueue = connection->isDue || (connection->redis != nullptr && wasRedisRoundFull_);
   if (!mustQueue && hasRoom && hasTurn(*connection)) return run(*connection, bytes);
   session_.hold(number, bytes);
@@ -176,20 +183,20 @@ void Engine::run(Connection& connection, std::string_view bytes) {
   }
   uint64_t workNs = 0;
   for (int turn = 0; turn < TURNS_MAX && !connection.isSlow; turn++) {
+    const bool wasPaused = connection.isPaused();
     const Outcome outcome = session_.execute(connection.number, bytes, {output_.get(), session_.outputBytesMin()});
     bytes = {};
-    if (connection.isStranger && session_.awaitsGreeting(connection.number)) makeKnown(connection);
+    if (connection.isStranger() && session_.awaitsGreeting(connection.number)) makeKnown(connection);
     if (outcome.bytes > 0) write(connection, std::string_view(output_.get(), outcome.bytes));
     connections_.count(connection);
     workNs += session_.budget().spentNs();
     if (countsForRound) redisRoundNs_ += session_.budget().spentNs();
     connection.isSlow = session_.sent() > Chunk::SLICE_NS || workNs >= Budget::LOW_NS;
-    const bool wasPaused = std::exchange(connection.isPaused, (outcome.flags & OutputFlag::WAIT) != 0);
-    if (wasPaused || connection.isPaused) watch(connection);
+    if (wasPaused || connection.isPaused()) watch(connection);
     if (outcome.flags == 0) return;
     if ((outcome.flags & OutputFlag::CLOSE) != 0) {
       // Requests that wait for answers on a link must fail at once.
-      if (connection.isLink) return hangUp(connection.number);
+      if (connection.isLink()) return hangUp(connection.number);
       // Many replies may stand before that to a QUIT.
       const bool isBehind = connection.redis != nullptr && !connection.unsent.isEmpty();
       return end(connection, tick_ + (isBehind ? BLOCKED_TICKS_MAX : LAST_WORDS_TICKS));
@@ -197,11 +204,11 @@ void Engine::run(Connection& connection, std::string_view bytes) {
     if ((outcome.flags & OutputFlag::BEHIND) != 0) {
       hearOfEpoch(outcome.epochAhead, connection.node);
       // On a link only answers name the epoch, and answers need not wait for it.
-      if (!connection.isLink) connection.epochAwaited = outcome.epochAhead;
+      if (!connection.isLink()) connection.epochAwaited = outcome.epochAhead;
       return watch(connection);
     }
     if ((outcome.flags & OutputFlag::MORE) == 0) return;
-    if (!connection.unsent.isEmpty() && !connection.isFeed) {
+    if (!connection.unsent.isEmpty() && !connection.isFeed()) {
       connection.isHeld = true;
       return watch(connection);
     }
@@ -237,8 +244,8 @@ void Engine::writable(int32_t number) {
     connection->isHeld = false;
     runLater(*connection);
   }
-  if (unsent.isEmpty() && connection->isFinished && !connection->isOwedAnswers()) return drop(number);
-  if (unsent.isEmpty() && connection->isEnding) outlet_->finish(number);
+  if (unsent.isEmpty() && connection->isFinished() && !connection->isOwedAnswers()) return drop(number);
+  if (unsent.isEmpty() && connection->isEnding()) outlet_->finish(number);
   watch(*connection);
 }
 
@@ -253,13 +260,13 @@ void Engine::takeBack(int32_t number, std::string_view bytes) {
 
 // HOT: once for each chunk. While nothing is queued, answers go straight from the engine's output to the socket.
 void Engine::write(Connection& connection, std::string_view bytes) {
-  if (connection.redis != nullptr && connection.redis->isLost) return;
+  if (connection.remote == Remote::LOST) return;
   const size_t sent = connection.unsent.isEmpty() ? outlet_->write(connection.number, bytes) : 0;
   if (sent < bytes.size()) keep(connection, std::make_shared<const std::string>(bytes.substr(sent)));
 }
 
 void Engine::write(Connection& connection, Piece piece) {
-  if (connection.redis != nullptr && connection.redis->isLost) return;
+  if (connection.remote == Remote::LOST) return;
   const bool isFirst = connection.unsent.isEmpty();
   keep(connection, std::move(piece));
   if (isFirst) writable(connection.number);
@@ -270,12 +277,12 @@ void Engine::write(Connection& connection, Piece piece) {
 void Engine::sendOwed() {
   const auto bringsMessages = [this](int32_t number) {
     const Connection* due = connections_.find(number);
-    return due != nullptr && (due->isFeed || (due->redis != nullptr && due->redis->client.hasPublished));
+    return due != nullptr && (due->isFeed() || (due->redis != nullptr && due->redis->client.hasPublished));
   };
   const bool mayGather = round_ % GATHERING_ROUNDS != 0 && std::any_of(due_.begin(), due_.end(), bringsMessages);
   const auto send = [this](int32_t number, std::string_view frames) {
     Connection* connection = connections_.find(number);
-    if (connection == nullptr || connection->isEnding) return;
+    if (connection == nullptr || connection->isEnding()) return;
     if (frames.size() < LARGE_BYTES) return write(*connection, frames);
     write(*connection, std::make_shared<const std::string>(takeBytes(frames, connection->outbox.bytes())));
   };
@@ -285,7 +292,7 @@ void Engine::sendOwed() {
 void Engine::tellWatchers() {
   session_.tellWatchers([this](int32_t number, std::string frames) {
     Connection* connection = connections_.find(number);
-    if (connection == nullptr || connection->isEnding || connection->isFinished) return false;
+    if (connection == nullptr || connection->isEnding() || connection->isFinished()) return false;
     // Events come to all watchers at once, so those that are behind lose them before memory runs short.
     const bool isShort = connections_.heldBytes() > limits_.heldBytesMax / 2;
     if (connection->unsent.bytes() > (isShort ? 0 : UNSENT_EVENTS_BYTES_MAX)) return false;
@@ -309,13 +316,14 @@ void Engine::keep(Connection& connection, Piece piece) {
 void Engine::watch(Connection& connection) {
   connections_.count(connection);
   const bool mayRun = !connection.isWaiting() && connection.unsent.bytes() <= WAITING_BYTES_PAUSE;
-  const bool isBehind = (connection.isDue || connection.isPaused) && !connection.isDrained &&
-                        connection.backlog.size() > WAITING_BYTES_PAUSE;
-  const bool isAlwaysRead = connection.isLink || connection.isFeed || connection.isEnding || connection.isDismissed;
+  const bool hasRequests = connection.isPaused() || (connection.isDue && connection.input == Input::READY);
+  const bool isBehind = hasRequests && connection.backlog.size() > WAITING_BYTES_PAUSE;
+  const bool isAlwaysRead = connection.isLink() || connection.isFeed() || !connection.takesBytes();
   const bool isStuck = connection.redis && !connection.unsent.isEmpty() && tick_ - connection.sentAtTick >= STUCK_TICKS;
-  const bool isReadAhead = isStuck && !connection.isStranger && connection.backlog.size() < redis::COMMAND_BYTES_MAX &&
+  const bool isReadAhead = isStuck && !connection.isStranger() &&
+                           connection.backlog.size() < redis::COMMAND_BYTES_MAX &&
                            connections_.heldBytes() < limits_.heldBytesMax / 2;
-  const bool isReadable = !connection.isFinished && (isReadAhead || (!isBehind && (isAlwaysRead || mayRun)));
+  const bool isReadable = !connection.isFinished() && (isReadAhead || (!isBehind && (isAlwaysRead || mayRun)));
   const bool isWatched = !connection.unsent.isEmpty();
   if (isReadable == connection.isReadable && isWatched == connection.isWatched) return;
   connection.isReadable = isReadable;
@@ -324,8 +332,8 @@ void Engine::watch(Connection& connection) {
 }
 
 void Engine::end(Connection& connection, uint32_t atTick) {
-  if (connection.isEnding) return;
-  connection.isEnding = true;
+  if (connection.isEnding()) return;
+  connection.advance(Connection::Service::ENDING);
   connection.longTasks.clear();
   connection.hasLargeTask = false;
   connection.endsAtTick = std::min(connection.endsAtTick, atTick);
@@ -339,9 +347,9 @@ bool Engine::settle() {
   sendOwed();
   for (const Said& said : std::exchange(said_, {})) {
     Connection* connection = connections_.find(said.connection);
-    if (connection == nullptr || connection->isEnding) continue;
+    if (connection == nullptr || connection->isEnding()) continue;
     if (said.frame != nullptr) write(*connection, said.frame);
-    else end(*connection, connection->isDismissed ? NEVER : tick_ + LAST_WORDS_TICKS);
+    else end(*connection, connection->isDismissed() ? NEVER : tick_ + LAST_WORDS_TICKS);
   }
   if (session_.redis().dueMs() != redis::Pipeline::NEVER_MS) session_.redis().resumeDue(clock_() / NANOSECONDS_PER_MS);
   connections_.takeResumed([this](Connection& connection) {
@@ -376,11 +384,12 @@ void Engine::runDue(Connection& connection) {
   if (connection.redis != nullptr && connection.redis->hasOverflowed) return drop(connection.number);
   if (!hasTurn(connection)) return runLater(connection);
   const bool isRedis = connection.redis != nullptr;
-  if ((isRedis || !connection.isDismissed) && !connection.isEnding && !connection.isWaiting()) run(connection, {});
-  else if (connection.isDismissed || connection.isEnding) connection.isPaused = false;
+  const bool isServed = connection.takesBytes() || (isRedis && connection.isDismissed());
+  if (isServed && !connection.isWaiting()) run(connection, {});
+  else if (!connection.takesBytes() && connection.isPaused()) connection.input = Input::READY;
   const bool isDone = !connection.isOwedAnswers() || (connection.subscribedBytes > 0 && connection.isHeld);
-  if (isRedis && connection.isDismissed && isDone) end(connection, leaveTickOf(connection));
-  if (connection.isFinished) finished(connection.number);
+  if (isRedis && connection.isDismissed() && isDone) end(connection, leaveTickOf(connection));
+  if (connection.isFinished()) finished(connection.number);
   else watch(connection);
 }
 

@@ -7,6 +7,14 @@
 
 namespace henge {
 
+namespace {
+
+using Notices = Connection::Notices;
+using Party = Connection::Party;
+using Service = Connection::Service;
+
+}  // namespace
+
 void Engine::limit(const EngineLimits& limits) {
   limits_ = limits;
   session_.channels().subscribers().limit(limits.heldBytesMax);
@@ -18,7 +26,8 @@ bool Engine::admit(Connection& connection) {
     counts_.refused++;
     return false;
   }
-  connection.isClient = true;
+  makeKnown(connection);
+  connection.party = Party::CLIENT;
   counts_.clients++;
   return true;
 }
@@ -26,12 +35,16 @@ bool Engine::admit(Connection& connection) {
 bool Engine::greet(int32_t number, uint8_t role, uint16_t node, std::string frame,
                    std::shared_ptr<const Rights> rights) {
   Connection* connection = connections_.find(number);
-  if (connection == nullptr || connection->isGreeted || connection->isEnding || connection->redis) return true;
-  if (role == protocol::Role::CLIENT && !admit(*connection)) return false;
+  if (connection == nullptr || connection->isEnding() || connection->redis) return true;
+  if (connection->party != Party::STRANGER && connection->party != Party::KNOWN) return true;
+  if (role != protocol::Role::CLIENT) {
+    makeKnown(*connection);
+    connection->party = Party::NODE;
+  } else if (!admit(*connection)) {
+    return false;
+  }
   session_.greet(number, role, node, std::move(rights));
-  connection->isGreeted = true;
   connection->endsAtTick = NEVER;
-  makeKnown(*connection);
   if (connection->gate.isForwarder) counts_.forwarders++;
   answer(number, std::move(frame));
   runLater(*connection);
@@ -49,7 +62,7 @@ void Engine::admitRedis(Connection& connection) {
 void Engine::login(int32_t number, std::string_view refusal, std::shared_ptr<const Rights> rights) {
   Connection* connection = connections_.find(number);
   if (connection == nullptr || connection->redis == nullptr || !connection->redis->client.login) return;
-  if (refusal.empty() && connection->isStranger) admitRedis(*connection);
+  if (refusal.empty() && connection->isStranger()) admitRedis(*connection);
   if (connection->redis->client.login) session_.redis().endLogin(*connection, refusal, std::move(rights));
 }
 
@@ -59,15 +72,13 @@ void Engine::answer(int32_t number, std::string frame) {
 
 void Engine::subscribe(int32_t number, bool isToldOfSlots) {
   Connection* connection = connections_.find(number);
-  if (connection == nullptr) return;
-  connection->isSubscribed = true;
-  connection->isToldOfSlots = isToldOfSlots;
+  if (connection != nullptr) connection->notices = isToldOfSlots ? Notices::TOPOLOGY_AND_SLOTS : Notices::TOPOLOGY;
 }
 
 void Engine::publish(std::string frame) {
   const auto piece = std::make_shared<const std::string>(std::move(frame));
   for (const Connection& connection : connections_) {
-    if (connection.isSubscribed) said_.push_back({connection.number, piece});
+    if (connection.notices != Notices::NONE) said_.push_back({connection.number, piece});
   }
 }
 
@@ -75,8 +86,8 @@ void Engine::publish(std::string frame) {
 void Engine::publishSlots(std::string frame) {
   const auto piece = std::make_shared<const std::string>(std::move(frame));
   for (const Connection& connection : connections_) {
-    const bool isMeant = connection.isToldOfSlots && !connection.isDismissed && !connection.forwarding.isOn;
-    if (isMeant && connection.unsent.isEmpty()) said_.push_back({connection.number, piece});
+    const bool isMeant = connection.notices == Notices::TOPOLOGY_AND_SLOTS && !connection.forwarding.isOn;
+    if (isMeant && connection.takesBytes() && connection.unsent.isEmpty()) said_.push_back({connection.number, piece});
   }
 }
 
@@ -84,9 +95,9 @@ void Engine::dismissClients() {
   areClientsDismissed_ = true;
   dismissedAtTick_ = tick_;
   for (Connection& connection : connections_) {
-    if (connection.number < 0 || connection.isLink || connection.isFeed || connection.node != 0) continue;
+    if (connection.number < 0 || connection.isLink() || connection.isFeed() || connection.node != 0) continue;
     // A forwarder is answered until the farewell: its node may be stopping too, and waiting for these answers.
-    (connection.gate.isForwarder ? connection.isRefusing : connection.isDismissed) = true;
+    connection.advance(connection.gate.isForwarder ? Service::REFUSING : Service::DISMISSED);
     if (connection.redis != nullptr) runLater(connection);
   }
 }
@@ -103,10 +114,10 @@ void Engine::leaveChannels() {
 void Engine::sayFarewell(std::string frame) {
   const auto piece = frame.empty() ? nullptr : std::make_shared<const std::string>(std::move(frame));
   for (Connection& connection : connections_) {
-    connection.isDismissed = connection.isDismissed || connection.isRefusing;
-    if (!connection.isDismissed || connection.redis != nullptr) continue;
+    if (connection.isRefusing()) connection.advance(Service::DISMISSED);
+    if (!connection.isDismissed() || connection.redis != nullptr) continue;
     if (connection.gate.isForwarder && piece != nullptr) answer(connection.number, farewellFrame());
-    else if (connection.isSubscribed && piece != nullptr) said_.push_back({connection.number, piece});
+    else if (connection.notices != Notices::NONE && piece != nullptr) said_.push_back({connection.number, piece});
     finish(connection.number);
   }
 }
@@ -115,7 +126,7 @@ void Engine::sayFarewell(std::string frame) {
 void Engine::sendBatch(int32_t number, std::string_view frame) {
   sendOwed();
   Connection* connection = connections_.find(number);
-  if (connection == nullptr || connection->isEnding) return;
+  if (connection == nullptr || connection->isEnding()) return;
   worker_.counters().bytesOut += frame.size();
   write(*connection, frame);
 }

@@ -60,8 +60,8 @@ void Engine::shedConnections() {
 
 // The connection has completed its HELLO, or has ended.
 void Engine::makeKnown(Connection& connection) {
-  if (!connection.isStranger) return;
-  connection.isStranger = false;
+  if (!connection.isStranger()) return;
+  connection.party = Connection::Party::KNOWN;
   strangers_.erase(std::find(strangers_.begin(), strangers_.end(), connection.number));
 }
 
@@ -74,9 +74,10 @@ void Engine::dropOldestStrangers() {
 
 void Engine::dropOverdue() {
   for (Connection& connection : connections_) {
+    connection.assertInvariants();
     connection.movedBytesBefore = std::exchange(connection.movedBytes, 0);
     if (connection.number < 0 || !isOverdue(connection, limits_, tick_)) continue;
-    if (!connection.isEnding) counts_.timedOut++;
+    if (!connection.isEnding()) counts_.timedOut++;
     drop(connection.number);
   }
 }

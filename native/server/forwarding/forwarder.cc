@@ -224,7 +224,7 @@ std::string* Forwarder::end(const Awaited& awaited, size_t answerBytes) {
   client->forwarding.requests--;
   client->forwarding.bytes -= awaited.bytes;
   client->forwarding.window.noteAnswer(answerBytes);
-  if (client->isPaused || client->isFinished) connections_.resume(*client);
+  if (client->isPaused() || client->isFinished()) connections_.resume(*client);
   return outboxes_.of(awaited.client);
 }
 

@@ -33,7 +33,7 @@ struct Unknown {
 };
 
 int promiseOf(const Connection& connection, Encryption* encryption) {
-  if (connection.isEnding) return 0;
+  if (connection.isEnding()) return 0;
   if (encryption == nullptr) return connection.movedBytes + connection.movedBytesBefore > 0 ? 2 : 1;
   const TlsStream* stream = encryption->streamOf(connection.number);
   return stream != nullptr && stream->isFresh() ? 1 : 2;
@@ -77,7 +77,7 @@ std::vector<int32_t> DescriptorReserve::crowdedOut(ConnectionTable& connections,
     const int descriptor = connection.number < 0 ? -1 : sockets.descriptorOf(connection.number);
     if (descriptor < first || descriptor >= limit) continue;
     if (connection.isOfNode()) nodes_++;
-    else if (connection.isClient) clients.push_back(connection.number);
+    else if (connection.isClient()) clients.push_back(connection.number);
     else unknown.push_back({promiseOf(connection, encryption), connection.endsAtTick, connection.number});
   }
   std::sort(unknown.begin(), unknown.end());

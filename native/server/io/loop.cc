@@ -261,7 +261,7 @@ void Loop::keepReserve(uint64_t nowMs) {
   if (std::exchange(arrivals_, 0) == 0 && nowMs < reserveDueMs_) return;
   for (const int32_t connection : reserve_.crowdedOut(engine_.session().connections(), *sockets_, encryption_.get())) {
     // One that is ending was counted when it was refused.
-    if (!engine_.session().connections().find(connection)->isEnding) refusals_.outOfDescriptors++;
+    if (!engine_.session().connections().find(connection)->isEnding()) refusals_.outOfDescriptors++;
     engine_.hangUp(connection);
   }
   if (nowMs < reserveDueMs_) return;

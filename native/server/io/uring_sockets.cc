@@ -314,7 +314,7 @@ class UringSockets final : public Sockets {
   size_t restOfFrame(int32_t number) {
     const Turn turn(engine_, lock_);
     const Connection* connection = engine_.session().connections().find(number);
-    if (connection == nullptr || !connection->gate.isPeer || !connection->isDrained) return 0;
+    if (connection == nullptr || !connection->gate.isPeer || connection->input != Connection::Input::DRAINED) return 0;
     return connection->backlog.isEmpty() ? 0 : missingBytes(connection->backlog.view());
   }
 

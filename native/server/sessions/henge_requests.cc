@@ -27,7 +27,7 @@ ClearScope scopeOf(const Operation& clear) {
 
 size_t HengeRequests::run(std::string_view bytes) {
   bytes_ = bytes;
-  if (chunk_.connection->isPaused && backPressure_.holds(*chunk_.connection)) chunk_.flags |= OutputFlag::WAIT;
+  if (chunk_.connection->isPaused() && backPressure_.holds(*chunk_.connection)) chunk_.flags |= OutputFlag::WAIT;
   size_t used = 0;
   while (chunk_.mayGoOn()) {
     Sentence sentence;
@@ -117,7 +117,7 @@ void HengeRequests::logOperations(size_t count) {
 // One note for the writes of a batch costs little more than the note of one. It waits no longer than any of them may.
 uint32_t HengeRequests::noteTogether(size_t count) {
   static_assert(Chunk::BATCH <= 32, "a bit for each operation");
-  if (chunk_.connection->isRefusing || chunk_.connection->forwarding.target != 0) return 0;
+  if (chunk_.connection->isRefusing() || chunk_.connection->forwarding.target != 0) return 0;
   uint64_t waitMs = Leader::WAIT_MS;
   for (size_t i = 0; i < count; i++) {
     if (hasExpired(i)) return 0;
@@ -132,7 +132,7 @@ uint32_t HengeRequests::noteTogether(size_t count) {
 std::optional<Status> HengeRequests::runOperation(size_t index) {
   const Request& request = requests_[index];
   Operation& operation = operations_[index];
-  if (hasExpired(index) || chunk_.connection->isRefusing) {
+  if (hasExpired(index) || chunk_.connection->isRefusing()) {
     const Status refusal = hasExpired(index) ? Status::EXPIRED : Status::NOT_READY;
     answer(request, refusal);
     return refusal;
@@ -258,7 +258,7 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
     refuse(request, sentence.text);
   } else if (hasExpired(index)) {
     answer(request, Status::EXPIRED);
-  } else if (chunk_.connection->isRefusing) {
+  } else if (chunk_.connection->isRefusing()) {
     answer(request, Status::NOT_READY);
   } else if (request.kind == Request::Kind::TASKS) {
     runTasks(request, operation.value);

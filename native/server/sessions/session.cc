@@ -14,6 +14,8 @@ namespace henge {
 namespace {
 
 using protocol::Status;
+using Input = Connection::Input;
+using Party = Connection::Party;
 using State = Connection::State;
 
 // Memory of all connections up to which small long tasks run side by side.
@@ -24,6 +26,16 @@ constexpr size_t PEER_RESERVED_BYTES_MAX = 256 * 1024;
 // Another node may have a higher --max-value. Its frames must not break the link; the store drops what is too large.
 size_t peerFrameBytesMax() {
   return frameBytesMax(protocol::Limit::VALUE_BYTES_MAX);
+}
+
+// Whether a connection that this worker opened is still free to become a link or a feed.
+bool isUnused(const Connection& connection) {
+  return connection.state == State::GREETING && !connection.isStranger() && connection.backlog.isEmpty();
+}
+
+Input inputAfter(uint32_t flags) {
+  if (flags == 0) return Input::DRAINED;
+  return (flags & OutputFlag::WAIT) != 0 ? Input::PAUSED : Input::READY;
 }
 
 }  // namespace
@@ -58,7 +70,7 @@ void Session::disconnect(int32_t number) {
   if (connection == nullptr) return;
   leader().linkDown(number);
   heartbeats_.disconnect(number);
-  if (connection->isLink) {
+  if (connection->isLink()) {
     chunk_.nowMs = chunk_.clock() / NANOSECONDS_PER_MS;
     forwarder_.down(number);
   }
@@ -73,35 +85,36 @@ void Session::disconnect(int32_t number) {
 bool Session::linkUp(int32_t number, uint16_t node, uint32_t features) {
   Connection* connection = connections_.find(number);
   assert(connection != nullptr);
-  if (connection->state != State::GREETING || !connection->backlog.isEmpty()) return false;
+  if (!isUnused(*connection)) return false;
   if (!leader().linkUp(number, node, features)) return false;
   heartbeats_.linkUp(number, node);
   connection->state = State::LINK;
+  connection->party = Party::LINK;
   connection->node = node;
   return true;
 }
 
 bool Session::forwardUp(int32_t number, uint16_t node, uint32_t features) {
   Connection* connection = connections_.find(number);
-  if (connection == nullptr || connection->state != State::GREETING || !connection->backlog.isEmpty()) return false;
+  if (connection == nullptr || !isUnused(*connection)) return false;
   if (!forwarder_.up(number, node, features)) return false;
   connection->state = State::FORWARDING;
-  connection->isLink = true;
+  connection->party = Party::LINK;
   return true;
 }
 
 bool Session::feedUp(int32_t number, uint32_t source) {
   Connection* connection = connections_.find(number);
-  if (connection == nullptr || connection->state != State::GREETING || !connection->backlog.isEmpty()) return false;
+  if (connection == nullptr || !isUnused(*connection)) return false;
   if (!channels_.sourceUp(number, source)) return false;
   connection->state = State::FEED;
-  connection->isLink = connection->isFeed = true;
+  connection->party = Party::SOURCE;
   return true;
 }
 
 void Session::serveFeed(Connection& connection, bool isSibling) {
   connection.state = State::FEED;
-  connection.isFeed = true;
+  connection.party = Party::SINK;
   channels_.sinkUp(connection.number, isSibling);
 }
 
@@ -196,7 +209,7 @@ Outcome Session::execute(int32_t number, std::string_view input, Output output) 
   if (chunk_.connection->backlog.isEmpty() && chunk_.mayGoOn()) input.remove_prefix(run(input));
   follower().acknowledge(&chunk_.out);
   keep(input);
-  chunk_.connection->isDrained = chunk_.flags == 0;
+  chunk_.connection->input = inputAfter(chunk_.flags);
   if (hadLongTask && chunk_.connection->mayRun()) runLongTask();
   if (!chunk_.connection->longTasks.empty()) chunk_.flags |= OutputFlag::MORE;
 
@@ -219,8 +232,8 @@ size_t Session::run(std::string_view bytes) {
 void Session::runLongTask() {
   Connection& connection = *chunk_.connection;
   redis::LongTask& task = connection.longTasks.front();
-  const bool hasEnded = connection.isRefusing || (mayGrow(connection) && runner_.goOn(task));
-  if (connection.isRefusing) runner_.giveUp(task);
+  const bool hasEnded = connection.isRefusing() || (mayGrow(connection) && runner_.goOn(task));
+  if (connection.isRefusing()) runner_.giveUp(task);
   // Even a turn that only waits is a slow one, so that it comes once a round.
   if (!chunk_.budget.isLow()) chunk_.budget.spendStep();
   if (!hasEnded && !mayGrow(connection)) task.putAside();
@@ -327,7 +340,7 @@ void Session::keep(std::string_view rest) {
 void Session::hold(int32_t number, std::string_view input) {
   Connection& connection = *connections_.find(number);
   connection.backlog.append(input);
-  connection.isDrained = false;
+  if (!connection.isPaused()) connection.input = Input::READY;
   worker_.counters().bytesIn += input.size();
 }
 
@@ -337,8 +350,8 @@ void Session::refuseExcess(size_t bytes) {
   size_t frameBytes = std::max(connection.gate.frameBytesMax, chunk_.frameBytesMax);
   if (connection.state == State::LINK) frameBytes = peerFrameBytesMax();
   if (connection.state == State::FORWARDING) frameBytes = FORWARDED_BYTES_MAX;
-  if (connection.redis != nullptr || connection.isFeed) {
-    const size_t bytesMax = connection.isFeed ? feedFrameBytesMax() : redis::COMMAND_BYTES_MAX;
+  if (connection.redis != nullptr || connection.isFeed()) {
+    const size_t bytesMax = connection.isFeed() ? feedFrameBytesMax() : redis::COMMAND_BYTES_MAX;
     if (bytes > bytesMax + HELD_BYTES_MAX) connection.state = State::BROKEN;
   } else if (connection.state == State::WAITING && bytes > WAITING_BYTES_MAX) {
     henge_.breakOff(0, Status::PROTOCOL_ERROR, "Wait for the answer to HELLO before sending this much");
