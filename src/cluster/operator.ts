@@ -99,7 +99,7 @@ const DELAY_MS_MAX = 600_000;
 /** The lag of a healthy link is up to a second, and nodes learn of it half a second later. */
 const LAG_LIMIT_MS_MIN = 3_000;
 const LAG_LIMIT_MS_MAX = 30 * 86_400_000;
-/** A whole command has at most 32 KiB. */
+/** A whole command has at most 88 KiB. */
 const Text = z.string().max(8_192, 'a certificate, key or password has at most 8 KiB').optional();
 
 /** The commands for links between regions (regions.ts). */

@@ -38,6 +38,7 @@ describe.each(['real', 'fake'])('a known entry on a %s client', (kind) => {
     const known = held(await keys.getEntry('key'));
     expect(await keys.getEntry('key', { known })).toEqual(known);
     expect((await keys.getEntry('key', { known: { ...known, version: undefined } }))?.value).toEqual(value);
+    expect((await keys.getEntry('key', { known: { ...known, value: undefined } }))?.value).toEqual(value);
     await keys.set('key', value, options);
     expect(await keys.getEntry('key', { known })).toEqual(await keys.getEntry('key'));
     await keys.delete('key');

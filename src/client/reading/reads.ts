@@ -35,7 +35,10 @@ export class Reads {
   /** Reads a key for a caller who may name tags, or accept a stale value. */
   get<T>(key: Key, flags: number, answer: AnswerKind, options: EntryOptions | undefined): Promise<T> {
     const known = answer === AnswerKind.ENTRY ? options?.known : undefined;
-    if (known) return this.open(key, known.version === undefined ? flags : flags | WRAPPER_ONLY, answer, options);
+    if (known) {
+      const isWhole = known.version !== undefined && known.value !== undefined;
+      return this.open(key, isWhole ? flags | WRAPPER_ONLY : flags, answer, options);
+    }
     if (options?.tags !== undefined || options?.stale) return this.open(key, flags, answer, options);
     return this.requests.send(this.requests.read(key, flags, answer, options), options);
   }

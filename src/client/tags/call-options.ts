@@ -29,6 +29,7 @@ export interface EntryOptions extends GetOptions {
   /**
    * An earlier entry of this key. While the key has that `version`, the node does not send the value, and the result
    * has this `value`. The markers of these `tags` are read at once, which saves a round trip also without a `version`.
+   * Never pass another key's entry: two keys can have the same version.
    */
   readonly known?:
     | {
