@@ -21,6 +21,8 @@ import { Silence } from './silence.js';
 const SLOW_FOR_MS = 2_000;
 /** A node without work may only seem well, so each relapse doubles this time. */
 const WELL_FOR = { firstMs: 10_000, msMax: 1_800_000 };
+/** A new link seems quick until it has enough samples, and would make sound nodes seem slow beside it. */
+const UNMEASURED_MS = 3_000;
 const FORGIVEN_MS = 3_600_000;
 const NO_DELAYS = { delays: [] };
 const UNJUDGED: NodeJudgement = { isSlow: false, delayMs: 0, usualMs: 0 };
@@ -84,6 +86,8 @@ export class Demotions {
   health: ClusterHealth = { nodes: [], links: [] };
   wish: DemotionWish = { demoted: [], bypassed: [] };
   #courses: ReadonlyMap<string, Course> = new Map();
+  /** The members that are not away, and from when their links count. */
+  #measuredAtMs: ReadonlyMap<string, number> | undefined;
   /** A judgement takes milliseconds in a large cluster, so it is kept until its input changes. */
   #judged: { readonly input: readonly unknown[]; readonly judgement: Judgement } | undefined;
 
@@ -92,7 +96,7 @@ export class Demotions {
     const { current, leadership } = facts;
     const names = current.base.map(({ name }) => name).filter((name) => !current.gone.includes(name));
     const [demoted, manual] = [demotedIn(current), leadership?.demoted ?? []];
-    const judgement = this.#judge(facts);
+    const judgement = this.#judge(facts, nowMs);
     this.#courses = new Map(names.map((name) => [name, this.#courses.get(name) ?? new Course()]));
     for (const [name, course] of this.#courses) {
       course.look(stateOf(name, judgement, facts), nowMs);
@@ -119,12 +123,16 @@ export class Demotions {
     return lastingObstacle(others, facts) ?? passingObstacle(facts);
   }
 
-  #judge({ current, alive }: Facts): Judgement {
+  #judge({ current, alive }: Facts, nowMs: number): Judgement {
+    const before = this.#measuredAtMs;
+    const present = participantsOf(current).filter(({ name }) => !current.away.includes(name));
+    const measuredAtMs = (name: string): number => (before ? (before.get(name) ?? nowMs + UNMEASURED_MS) : nowMs);
+    this.#measuredAtMs = new Map(present.map(({ name }) => [name, measuredAtMs(name)]));
     const vitals = new Map<string, Pick<Vitals, 'delays'>>();
-    for (const { name } of participantsOf(current)) {
+    for (const [name, atMs] of this.#measuredAtMs) {
       // A slow node may miss a renewal of its lease. Its peers still measure it.
       const its = alive.get(name)?.vitals ?? (demotedIn(current).includes(name) ? NO_DELAYS : undefined);
-      if (its !== undefined && !current.away.includes(name)) vitals.set(name, its);
+      if (its !== undefined && atMs <= nowMs) vitals.set(name, its);
     }
     const input = [current, vitals.size, ...vitals.values()];
     if (!this.#judged?.input.every((part, at) => part === input[at])) {

@@ -104,7 +104,11 @@ function advanced(known: Candidates, { missing, absent, isSteady }: Situation): 
   const done = { ...none, base: next, ...places, ...shrunk };
   if (isSettled && wereAllPart && isDone(known)) return isCancelled ? none : done;
   if (isCancelled) return stays;
-  if (nextDemoted !== undefined) return { ...stays, isCancelled: !isDemotionDue(known) && areAllIn(known) };
+  if (nextDemoted !== undefined) {
+    // A step of the factor lets it end first: a slow node needs longer to take slots back than to be handed them.
+    const isWanted = isDemotionDue(known) || nextDemoted.join() === known.wish?.demoted.join();
+    return { ...stays, isCancelled: !isWanted && areAllIn(known) };
+  }
   const isWithdrawn = known.swap === undefined && stepToBegin(known) === undefined;
   if (nextLeaders !== undefined) return { ...stays, isCancelled: isWithdrawn && areAllIn(known) };
   const left = next.filter(({ name }) => !missing.includes(name) || base.some((member) => member.name === name));

@@ -37,6 +37,8 @@ const outrun = (['kill', 'death'] as const).map(
 const DRAWN = {
   'capped both ways, drain between the demotion and the bypass': 1_961_250_454,
   'capped outbound, a restarted node takes its slots back from the slow one': 1_961_250_599,
+  '200 ms late, a step of the factor during the hand-over': 390_417_383,
+  'two nodes late, a third returns with links that are not measured yet': 390_417_495,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [
