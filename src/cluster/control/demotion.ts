@@ -98,8 +98,10 @@ export class Demotions {
     const [demoted, manual] = [demotedIn(current), leadership?.demoted ?? []];
     const judgement = this.#judge(facts, nowMs);
     this.#courses = new Map(names.map((name) => [name, this.#courses.get(name) ?? new Course()]));
+    // A member that has just returned takes its slots over, and the epoch of a demotion would make that begin anew.
+    const isAnyAbsent = current.away.length + current.returning.length > (current.bypassed?.length ?? 0);
     for (const [name, course] of this.#courses) {
-      course.look(stateOf(name, judgement, facts), nowMs);
+      course.look(isAnyAbsent && !demoted.includes(name) ? 'unknown' : stateOf(name, judgement, facts), nowMs);
       course.follow(demoted.includes(name), manual.includes(name), current.epoch, nowMs);
     }
     const nodes = names

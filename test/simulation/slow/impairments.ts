@@ -21,6 +21,7 @@ interface Victim {
   readonly random: Random;
   readonly plot: Plot;
   readonly node: SimNode;
+  readonly badLinks: (readonly string[])[];
 }
 
 /** Returns a function that undoes it. */
@@ -50,8 +51,10 @@ function delay({ world, plot, node: { name } }: Victim, delayMs: number): () => 
   };
 }
 
-function delayLink({ world, random, node }: Victim, delayMs: number): () => void {
-  const direction = world.network.direction(node.name, random.pick(world.nodes.filter((one) => one !== node)).name);
+function delayLink({ world, random, node, badLinks }: Victim, delayMs: number): () => void {
+  const other = random.pick(world.nodes.filter((one) => one !== node));
+  badLinks.push([node.name, other.name]);
+  const direction = world.network.direction(node.name, other.name);
   direction.delayMs += delayMs;
   return () => {
     direction.delayMs -= delayMs;

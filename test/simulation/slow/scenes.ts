@@ -39,6 +39,7 @@ const DRAWN = {
   'capped outbound, a restarted node takes its slots back from the slow one': 1_961_250_599,
   '200 ms late, a step of the factor during the hand-over': 390_417_383,
   'two nodes late, a third returns with links that are not measured yet': 390_417_495,
+  '200 ms late, a member returns just before the demotion': 599_952_853,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [

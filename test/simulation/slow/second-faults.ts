@@ -51,7 +51,9 @@ export const BLOWS: Readonly<Record<SecondFault, Blow>> = {
   /** One broken link is no reason to declare either end away. */
   async cut(stage, node) {
     const { network, nodes } = stage.world;
-    network.cut(node.name, stage.random.pick(nodes.filter((one) => one !== node)).name);
+    const other = stage.random.pick(nodes.filter((one) => one !== node));
+    stage.badLinks.push([node.name, other.name]);
+    network.cut(node.name, other.name);
     await stage.wait(...OUTAGE_MS);
     network.mendAll();
   },

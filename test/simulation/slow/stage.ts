@@ -8,6 +8,9 @@ import type { World } from '../world/world.js';
 export class Stall extends Error {}
 
 export class Stage {
+  /** The two ends of each single link that was made late, or cut. */
+  readonly badLinks: (readonly string[])[] = [];
+
   constructor(
     readonly world: World,
     readonly random: Random,

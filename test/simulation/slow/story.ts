@@ -16,6 +16,7 @@ import { type Stage, Stall } from './stage.js';
 
 /** From the impairment, or the end of the second fault, until calls are quick. */
 const RELIEF_MS_MAX = 30_000;
+const STUCK_MS = 20_000;
 /** For a write and a read together. It is below the smallest delay that must lead to a demotion. */
 const QUICK_MS_MAX = 25;
 const QUICK_ROUNDS = 3;
@@ -55,8 +56,13 @@ export class Story {
 
   /** The nodes that may be demoted. */
   get culprits(): readonly string[] {
-    const isNobody = this.#impairment.kind === 'late link' || this.victims.length === this.plot.world.nodes;
-    return isNobody ? [] : this.victims.map(({ name }) => name);
+    if (this.#impairment.kind === 'late link') {
+      // Two bad links that meet in one node make that node slower than the others.
+      const [late = [], cut = []] = this.stage.badLinks;
+      const common = late.filter((name) => cut.includes(name));
+      return common.length === 1 ? common : [];
+    }
+    return this.victims.length === this.plot.world.nodes ? [] : this.victims.map(({ name }) => name);
   }
 
   async play(): Promise<void> {
@@ -76,7 +82,7 @@ export class Story {
     const span = { beganMs: stage.nowMs, endedMs: Number.POSITIVE_INFINITY };
     this.impairedSpans.push(span);
     this.#troubledAtMs = stage.nowMs;
-    const undos = this.victims.map((node) => impair({ world, random, plot, node }));
+    const undos = this.victims.map((node) => impair({ world, random, plot, node, badLinks: stage.badLinks }));
     cast.flood.isHigh = kind === 'capped';
     if (isDemotedByHand) world.swaps.demote(this.culprits);
     await meanwhile();
@@ -92,7 +98,9 @@ export class Story {
     const { name } = this.#victim;
     const isRelieved = (): boolean => {
       const member = stage.memberOf(this.#victim);
-      return member === undefined || member.isDemoted === true;
+      // A return does not end while the link cannot carry its writes. Such a node leads nothing either.
+      const isStuck = kind === 'capped' && member?.state === 'returning' && stage.nowMs > this.#troubledAtMs + STUCK_MS;
+      return member === undefined || member.isDemoted === true || isStuck;
     };
     await this.#strike('before the demotion', isDemotedByHand ? 0 : 4_000);
     await stage.expect(`${name} is demoted`, RELIEF_MS_MAX, isRelieved);
