@@ -56,7 +56,9 @@ async function bundleCode() {
   });
   // What several entries need is in a file of its own, so that there is one HengeError in a process.
   const names = { entryFileNames: '[name].cjs', chunkFileNames: '[name].cjs' };
-  await bundle.write({ dir: TARGET, format: 'cjs', exports: 'named', ...names });
+  // The client itself is one file, since names from another file are read through getters, also on the hot path.
+  const codeSplitting = { groups: [{ name: 'client', test: (id) => id === join(ROOT, 'src/client/index.ts') }] };
+  await bundle.write({ dir: TARGET, format: 'cjs', exports: 'named', codeSplitting, ...names });
 }
 
 /** Gets Node's own modules without `require`, which an app lacks if esbuild bundles it as an ES module. */

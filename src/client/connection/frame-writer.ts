@@ -37,18 +37,18 @@ export function writeFrame(chunk: Chunk, draft: Draft, id: number, valueBytesMax
   const { bytes, view, end: start } = chunk;
   const extrasBytes = draft.extrasBytes;
   let at = start + REQUEST_HEADER_BYTES;
-  for (let i = 0; i < extrasBytes; i++) bytes[at + i] = draft.extras[i] as number;
+  if (extrasBytes > 0) writeExtras(view, at, draft);
   at += extrasBytes;
 
   const key = draft.key;
-  const keyBytes = typeof key === 'string' ? writeText(bytes, at, key) : writeBytes(bytes, at, key);
+  const keyBytes = typeof key === 'string' ? writeText(chunk, at, key) : writeBytes(bytes, at, key);
   if (keyBytes > Limit.KEY_BYTES_MAX) refuseKey(keyBytes);
   at += keyBytes;
 
   const value = draft.value;
   if (value !== undefined) {
     const valueAt = at;
-    if (typeof value === 'string') at += writeText(bytes, at, value);
+    if (typeof value === 'string') at += writeText(chunk, at, value);
     else if (typeof value === 'object') at += writeBytes(bytes, at, value);
     else at += writeInteger(view, at, value);
     checkValue(at - valueAt, valueBytesMax);
@@ -78,10 +78,25 @@ export function checkValue(valueBytes: number, valueBytesMax: number): void {
   throw new HengeError('VALUE_TOO_LARGE', `${message}; with the client's option largeValues, set stores it in chunks`);
 }
 
-function writeText(bytes: Buffer, at: number, text: string): number {
+function writeExtras(view: DataView, at: number, { extrasView, extrasBytes }: Draft): void {
+  let i = 0;
+  for (; i + 4 <= extrasBytes; i += 4) view.setInt32(at + i, extrasView.getInt32(i, true), true);
+  for (; i < extrasBytes; i++) view.setUint8(at + i, extrasView.getUint8(i));
+}
+
+function writeText({ bytes, view }: Chunk, at: number, text: string): number {
   const length = text.length;
   if (length > LOOP_CHARACTERS_MAX) return bytes.write(text, at, 'utf8');
-  for (let i = 0; i < length; i++) {
+  let i = 0;
+  for (; i + 4 <= length; i += 4) {
+    const a = text.charCodeAt(i);
+    const b = text.charCodeAt(i + 1);
+    const c = text.charCodeAt(i + 2);
+    const d = text.charCodeAt(i + 3);
+    if ((a | b | c | d) > ASCII_MAX) return bytes.write(text, at, 'utf8');
+    view.setInt32(at + i, a | (b << 8) | (c << 16) | (d << 24), true);
+  }
+  for (; i < length; i++) {
     const code = text.charCodeAt(i);
     if (code > ASCII_MAX) return bytes.write(text, at, 'utf8');
     bytes[at + i] = code;
