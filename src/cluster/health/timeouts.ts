@@ -25,9 +25,12 @@ export const probeMs = ({ rtoMs }: Timing, leaseMs: number): number => between(P
 /** For a single probe without a measurement, as of a node that wants in. Failovers wait behind it. */
 export const UNMEASURED_PROBE_MS = 2 * PROBE_MS_MIN;
 
-/** For the writes in flight of sealed slots. Waiting for a link beyond the limit would only make writes fail. */
+/**
+ * For the writes in flight of sealed slots. Waiting for a link beyond the limit would only make writes fail. With the
+ * default lease, a write that meets the longest seal can still be repeated within the default deadline.
+ */
 export function sealMs(links: readonly Timing[], leaseMs: number): number {
-  const msMax = leaseMs / 3;
+  const msMax = leaseMs / 4;
   const waits = links.filter(({ delayMs }) => delayMs < msMax).map(({ rtoMs, delayMs }) => 2 * rtoMs + delayMs);
   return between(SEAL_MS_MIN, Math.max(0, ...waits), msMax);
 }

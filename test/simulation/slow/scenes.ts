@@ -40,6 +40,7 @@ const DRAWN = {
   '200 ms late, a step of the factor during the hand-over': 390_417_383,
   'two nodes late, a third returns with links that are not measured yet': 390_417_495,
   '200 ms late, a member returns just before the demotion': 599_952_853,
+  'capped inbound, a sound leader seals a slot for a join': 984_825_239,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [

@@ -57,6 +57,7 @@ describe('a link', () => {
   test('lengthens seals from its first late answer, unless it is hopeless', () => {
     expect(sealMs([after(times(8, 1))], 3_000)).toBe(15);
     expect(sealMs([after([...times(8, 1), 200])], 3_000)).toBeGreaterThan(200);
+    expect(sealMs([after(times(8, 700))], 3_000)).toBe(750);
     expect(sealMs([after(times(8, 13_000))], 3_000)).toBe(15);
   });
 });
