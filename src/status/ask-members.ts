@@ -16,12 +16,12 @@ export function answerOf<Answer>({ state }: { readonly state: string }, answer: 
 }
 
 interface Listed {
-  readonly members: readonly { readonly name: string }[];
+  readonly members: readonly { readonly name: string; readonly state?: string }[];
 }
 
 /**
  * Resolves to a topology and to what `ask` found for it. Asks again if a member has left in between: the client has
- * closed its link to that member, which would seem silent.
+ * closed its link to that member, which would seem silent. Also after a failover, which the answers may already show.
  * @param latest gives the topology that the asking client knows now
  */
 export async function askMembers<Topology extends Listed, Answers>(
@@ -31,8 +31,10 @@ export async function askMembers<Topology extends Listed, Answers>(
   for (;;) {
     const topology = latest();
     const answers = await ask(topology);
-    const remaining = new Set(latest().members.map(({ name }) => name));
-    if (topology.members.every(({ name }) => remaining.has(name))) return [topology, answers];
+    const now = new Map(latest().members.map(({ name, state }) => [name, state]));
+    const stays = ({ name, state }: Listed['members'][number]): boolean =>
+      now.has(name) && (state === 'away' || now.get(name) !== 'away');
+    if (topology.members.every(stays)) return [topology, answers];
   }
 }
 
