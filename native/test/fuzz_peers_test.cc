@@ -41,6 +41,7 @@ struct Client {
   int32_t connection = -1;
   uint32_t nextId = 1;
   std::set<uint32_t> unanswered;
+  bool isPaused = false;
 };
 
 struct Peer {
@@ -83,6 +84,7 @@ class Fuzzer {
           break;
       }
       takeOwed();
+      resumeClients();
       node_.session().takeControl();
       node_.session().leader().takeAnswers();
     }
@@ -138,10 +140,26 @@ class Fuzzer {
   }
 
   void sayAsClient(Client& client) {
-    if (client.unanswered.size() > UNHEARD_MAX) return;
+    if (client.isPaused || client.unanswered.size() > UNHEARD_MAX) return;
     std::string bytes;
     for (uint32_t count = 1 + random_.below(FRAMES_PER_CHUNK_MAX); count > 0; count--) bytes += request(client);
+    send(client, bytes);
+  }
+
+  void send(Client& client, std::string_view bytes) {
     execute(client.connection, bytes, [] { CHECK(!"an honest client is broken off"); });
+    client.isPaused = (node_.flags & henge::OutputFlag::WAIT) != 0;
+  }
+
+  // As the engine does for clients that have used up their share of the replicas. True: some are still paused.
+  bool resumeClients() {
+    node_.session().endPauses();
+    bool isAnyPaused = false;
+    for (Client& client : clients_) {
+      if (client.isPaused) send(client, "");
+      isAnyPaused = isAnyPaused || client.isPaused;
+    }
+    return isAnyPaused;
   }
 
   std::string request(Client& client) {
@@ -329,9 +347,14 @@ class Fuzzer {
   // Ends the links and lets all deadlines pass, so that every waiting request is answered.
   void finish() {
     for (Peer& peer : peers_) node_.session().disconnect(peer.link);
-    node_.pass(UINT16_MAX);
-    node_.session().tick();
-    takeOwed();
+    const auto endWaits = [this] {
+      node_.pass(UINT16_MAX);
+      node_.session().tick();
+      takeOwed();
+    };
+    endWaits();
+    CHECK(!resumeClients());
+    endWaits();
     for (const Client& client : clients_) CHECK(client.unanswered.empty());
     // All outcomes must be frequent, or the test would only show refusals.
     for (const Status status :
