@@ -60,14 +60,14 @@ const DEATH = {
 } as const;
 const PLOT_OF: Partial<Record<Mutation, Wishes>> = {
   slowIsDead: { ...LATE, ...DEATH },
-  sealShort: { ...LATE, fault: 'drain', target: 'the slow node', phase: 'while demoted' },
+  sealShort: { ...LATE, fault: 'drain', target: 'another node', phase: 'while demoted' },
   demotedAtOnce: { ...LATE, fault: 'none' },
   standInSendsNothing: { impairment: 'capped inbound', ...DEATH },
   lagServed: { impairment: 'capped inbound', fault: 'none' },
 };
 /** The search for a rare bug begins at the seed that caught it last. If the code changes, it only takes longer. */
 const FIRST_SEED: Partial<Record<Mutation, number>> = {
-  acknowledgeStale: 42,
+  acknowledgeStale: 1_017,
   clockUnproven: 23,
   coldIsWarm: 23,
   countReceivers: 68,
@@ -84,7 +84,7 @@ const FIRST_SEED: Partial<Record<Mutation, number>> = {
   newCopyVotes: 10,
   notesDeletedFirst: 21,
   refuseMoved: 8,
-  sealShort: 3,
+  sealShort: 5,
   skipTakeOver: 65,
   standInSendsNothing: 2,
   watchEndUntold: 7,
