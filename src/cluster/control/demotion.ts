@@ -46,7 +46,7 @@ export interface ClusterHealth {
 export interface DemotionWish {
   readonly demoted: readonly string[];
   readonly bypassed: readonly string[];
-  /** Those of `bypassed` that are slow now. */
+  /** The bypassed members that are slow now. */
   readonly slow?: readonly string[];
 }
 

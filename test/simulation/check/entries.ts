@@ -3,7 +3,7 @@
  * caller holds, so it must agree with every other read of that version. No fault excuses a difference.
  */
 
-/** What `getEntry` returned. */
+/** A result of `getEntry`. */
 export interface SeenEntry {
   readonly key: string;
   readonly version: string;

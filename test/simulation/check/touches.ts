@@ -25,7 +25,7 @@ export interface TouchedKey {
   /** The rival had ended before the touch began. */
   readonly isRivalFirst: boolean;
   readonly outcome: Outcome;
-  /** What was read at `quorum` after all calls had ended. A miss is `undefined`. */
+  /** The results of reads at `quorum` after all calls had ended. A miss is `undefined`. */
   readonly seen: ({ readonly value: unknown; readonly ttlMs: number } | undefined)[];
 }
 

@@ -16,6 +16,7 @@ import { type Stage, Stall } from './stage.js';
 
 /** From the impairment, or the end of the second fault, until calls are quick. */
 const RELIEF_MS_MAX = 30_000;
+/** The time after which the return of a capped node counts as stalled by its link. */
 const STUCK_MS = 20_000;
 /** For a write and a read together. It is below the smallest delay that must lead to a demotion. */
 const QUICK_MS_MAX = 25;
