@@ -124,6 +124,12 @@ napi_value refusedCommands(const Call& call, ArenaBox& box) {
   return makeValue(env, rows);
 }
 
+napi_value limitGroups(const Call& call, ArenaBox& box) {
+  return setQuotas(call.env(), call.argument(0), box.memory()->view());
+}
+
+napi_value groupLimits(const Call& call, ArenaBox& box) { return listQuotas(call.env(), box.memory()->view()); }
+
 napi_value close(const Call& call, ArenaBox& box) {
   bool isClean = false;
   if (!call.at(0, "clean").boolean(&isClean)) return nullptr;
@@ -291,6 +297,8 @@ void defineArena(napi_env env, napi_value exports) {
                {"setFence", open<memory<&Memory::setFence>>},
                {"setLeaseOverdue", open<memory<&Memory::setLeaseOverdue>>},
                {"limitProtected", open<memory<&Memory::limitProtected>>},
+               {"setQuotas", open<limitGroups>},
+               {"quotas", open<groupLimits>},
                {"isFenced", open<memory<&Memory::isFenced>>},
                {"epoch", open<memory<&Memory::epoch>>},
                {"usedAtMs", open<memory<&Memory::usedAtMs>>},

@@ -119,6 +119,11 @@ bool Given::readInteger(int64_t least, int64_t most, int64_t* out) const {
   return false;
 }
 
+bool Given::fraction(double* out) const {
+  if (isMissing()) return true;
+  return (napi_get_value_double(env_, value_, out) == napi_ok && *out >= 0 && *out <= 1) || refuse("from 0 to 1");
+}
+
 bool Given::text(std::string* out) const {
   if (isMissing()) return true;
   size_t length = 0;

@@ -45,6 +45,8 @@ class Given {
     *out = static_cast<T>(number);
     return isRead;
   }
+  // A number from 0 to 1.
+  bool fraction(double* out) const;
   bool text(std::string* out) const;
   bool boolean(bool* out) const;
   bool isBigint() const;

@@ -23,6 +23,10 @@ napi_value makeWorker(napi_env env, const std::shared_ptr<Memory>& memory);
 // thrown.
 bool readInstallation(napi_env env, napi_value value, const View& view, Installation* installation);
 
+// An arena's setQuotas() and quotas().
+napi_value setQuotas(napi_env env, napi_value list, const View& view);
+napi_value listQuotas(napi_env env, const View& view);
+
 // The native part of an object of defineTls(). nullptr after it has thrown: the object is of another class, or its
 // stream was taken before.
 std::shared_ptr<const Certificates> certificatesOf(napi_env env, napi_value object);

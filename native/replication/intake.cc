@@ -114,9 +114,10 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
   const bool isTombstone = item.kind == protocol::ItemKind::TOMBSTONE;
   const bool isExpiry = item.kind == protocol::ItemKind::EXPIRY;
   Chain chain;
-  // An item of a walk takes free space. Only one that is in use, young or protected may push others out
-  // (docs/internals/replication.md, rule 13).
-  const bool mayEvict = !arrival.isMerge || !Learner::isNew(item.heat) || item.isYoung || item.isProtected;
+  // An item of a walk takes free space. Only one that is in use, young, protected or within a quota's minimum may push
+  // others out (docs/internals/replication.md, rule 13).
+  const bool mayEvict = !arrival.isMerge || !Learner::isNew(item.heat) || item.isYoung || item.isProtected ||
+                        (!isTombstone && writer_.isBelowMin(item.key));
   // Another node may take larger values than this one. Such an item finds no room, and displaces its older version.
   const bool fits = item.value.size() <= view_.valueBytesMax;
   bool hasRoom = fits && (isTombstone || isExpiry || writer_.stage(place, item.key, item.value, mayEvict, &chain));

@@ -11,11 +11,8 @@ namespace henge {
 
 namespace {
 
-// Tombstones are kept until their time, up to this share of the memory; beyond it they go and raise their slot's floor.
-constexpr uint64_t TOMBSTONE_SHARE = 32;
 constexpr float PINNED = std::numeric_limits<float>::infinity();
-// A victim is not worth copying if its pinned items leave less than this part of a region to be freed.
-constexpr uint32_t GAIN_PART_MIN = 32;
+using Circle = Eligibility::Circle;
 
 }  // namespace
 
@@ -36,8 +33,7 @@ bool Evictor::step(uint32_t records, uint64_t nowMs) {
       return false;
     case Phase::WEIGHING:
       if (!weigh(records * 4, nowMs)) return false;  // reading is much cheaper than moving
-      if (pinnedBytes_ > 0 && end_ - pinnedBytes_ < view_.geometry.regionBytes / GAIN_PART_MIN &&
-          putBack_ < PUT_BACK_MAX) {
+      if (!isWorthSorting()) {
         putBack();
         return false;
       }
@@ -59,17 +55,32 @@ bool Evictor::step(uint32_t records, uint64_t nowMs) {
   return false;
 }
 
+// A lean victim is put back, unless quotas made it lean: its sample would recommend it again and again.
+bool Evictor::isWorthSorting() {
+  const uint32_t gainBytes = end_ - pinnedBytes_;
+  const bool isLean = pinnedBytes_ > 0 && gainBytes < view_.geometry.regionBytes / GAIN_PART_MIN;
+  lean_ = isLean ? lean_ + 1 : 0;
+  return !isLean || putBack_ >= PUT_BACK_MAX || (eligibility_.isNarrow() && gainBytes > REGION_HEAD_BYTES);
+}
+
+void Evictor::tick(uint64_t nowMs) {
+  if (phase_ == Phase::IDLE) eligibility_.review(nowMs);
+}
+
 // A caller that gets false gives up an item, so the shortlist alone will not do: it may be older than a mass delete.
 bool Evictor::canCompact() {
   const uint32_t bytesMin = view_.geometry.regionBytes / Learner::FREED_PART;
   if (shortlist_.mostDead(bytesMin) != NO_REGION) return true;
+  if (eligibility_.hasExcessTombstones() && eligibility_.occupancy().oldestOfTombstones() != NO_REGION) return true;
   if (!findsDead(view_, bytesMin, [this] { return random(); })) return false;
   shortlist_.expire();
   return true;
 }
 
 bool Evictor::isPinned(const Record& record) const {
-  return record.isProtected() || (putBack_ < PUT_BACK_MAX && Retention(view_).isYoung(record));
+  if (record.isProtected() || (eligibility_.isNarrow() && eligibility_.spares(record))) return true;
+  if (putBack_ >= PUT_BACK_MAX || !Retention(view_).isYoung(record)) return false;
+  return !eligibility_.isNarrow() || !eligibility_.isPastYouth(record);
 }
 
 // Without the lock: a guess good enough to choose by. For a fragment the caller must hold no lock.
@@ -78,7 +89,8 @@ std::optional<float> Evictor::scoreOf(uint32_t offset, uint64_t nowMs) {
   if (record.kind() == RecordKind::DEAD) return std::nullopt;
   if (record.kind() == RecordKind::FRAGMENT) return scoreOfFragment(offset, nowMs);
   if (record.isExpired(nowMs)) return std::nullopt;
-  if (record.kind() == RecordKind::TOMBSTONE) return threshold_;
+  if (record.kind() == RecordKind::TOMBSTONE)
+    return eligibility_.hasExcessTombstones() ? std::nullopt : std::optional(PINNED);
   if (isPinned(record)) return PINNED;
   uint32_t bytes = record.size();
   if (record.isBig()) bytes = record.keyBytes() + record.valueBytes();
@@ -87,18 +99,24 @@ std::optional<float> Evictor::scoreOf(uint32_t offset, uint64_t nowMs) {
 
 // The mean score of a sample of the region's records, weighted by their bytes. Pinned records raise it by their
 // share, since they are copied for nothing.
+//
+// A checkpoint is the record behind a border, so it is nearly always a small one where sizes alternate. That would hide
+// a whole group, so quotas take the slower sample of occupancy.h, in which each record stands for as many bytes.
 float Evictor::worthOf(uint32_t region, Sample* sample, uint64_t nowMs) {
   float sum = 0;
   float sampledBytes = 0;
   float pinnedBytes = 0;
   const RegionMeta& meta = view_.regionMetas[region];
   for (const uint32_t at : meta.checkpoint) __builtin_prefetch(view_.region(region) + at);
+  const bool isNarrow = eligibility_.isNarrow();
+  // By now the region may be another worker's, and hold any bytes.
+  const auto checkpointOf = [&](uint32_t at) {
+    return at == 0 || at > view_.geometry.regionBytes - HEAD_BYTES_MAX ? 0 : view_.offsetOf(view_.region(region) + at);
+  };
   for (uint32_t i = 0; i < CHECKPOINTS; i++) {
-    const uint32_t at = meta.checkpoint[i];
-    // By now the region may be another worker's, and hold any bytes.
-    if (at == 0 || at > view_.geometry.regionBytes - HEAD_BYTES_MAX) continue;
-    const uint32_t offset = view_.offsetOf(view_.region(region) + at);
-    const auto bytes = static_cast<float>(Record(view_, offset).size());
+    const uint32_t offset = isNarrow ? eligibility_.occupancy().recordAt(region, i) : checkpointOf(meta.checkpoint[i]);
+    if (offset == 0) continue;
+    const float bytes = isNarrow ? 1 : static_cast<float>(Record(view_, offset).size());
     const float score = scoreOf(offset, nowMs).value_or(0);
     (score == PINNED ? pinnedBytes : sampledBytes) += bytes;
     if (score == PINNED) continue;
@@ -109,13 +127,32 @@ float Evictor::worthOf(uint32_t region, Sample* sample, uint64_t nowMs) {
   return sampledBytes > 0 ? sum / sampledBytes * (1 + pinnedBytes / sampledBytes) : 0;
 }
 
-// NO_REGION: none is sealed.
-uint32_t Evictor::cheapestRegion(uint64_t nowMs) {
-  Pool pool(view_);
+// Chooses the groups that may be evicted, the victim, and its threshold. NO_REGION: none is sealed.
+uint32_t Evictor::findVictim(uint64_t nowMs) {
   shortlist_.refresh();
   // Dead bytes come first: evicting such a region drops few living items, or none.
-  const uint32_t emptiest = shortlist_.mostDead(view_.geometry.regionBytes / Learner::FREED_PART / 2);
-  if (emptiest != NO_REGION) return emptiest;
+  const uint32_t emptiest = emptiestRegion();
+  if (eligibility_.hasExcessItems() && lean_ < LEAN_MAX) {
+    eligibility_.admit(Circle::ABOVE_MAX);
+    threshold_ = 0;
+    const uint32_t region = emptiest != NO_REGION ? emptiest : cheapestRegion(true, nowMs);
+    if (region != NO_REGION) return region;
+  }
+  eligibility_.admit(lean_ < 2 * LEAN_MAX ? Circle::NOT_BELOW_MIN : Circle::ALL);
+  threshold_ = eligibility_.isNarrow() ? 0 : view_.learner->threshold();
+  return emptiest != NO_REGION ? emptiest : cheapestRegion(false, nowMs);
+}
+
+uint32_t Evictor::emptiestRegion() const {
+  const uint32_t region = shortlist_.mostDead(view_.geometry.regionBytes / Learner::FREED_PART / 2);
+  if (region != NO_REGION || !eligibility_.hasExcessTombstones()) return region;
+  return eligibility_.occupancy().oldestOfTombstones();
+}
+
+// Groups above their maximum may have nothing to give, and are seldom in the oldest regions. The scores of some groups
+// say nothing about the others', so they yield the threshold of this victim alone.
+uint32_t Evictor::cheapestRegion(bool isOfExcess, uint64_t nowMs) {
+  Pool pool(view_);
   uint32_t best = NO_REGION;
   float bestWorth = 0;
   Sample sample;
@@ -128,27 +165,32 @@ uint32_t Evictor::cheapestRegion(uint64_t nowMs) {
     best = region;
     bestWorth = worth;
   };
-  consider(shortlist_.oldestSealed(LOG_NEW), false);
-  consider(shortlist_.oldestSealed(LOG_KEPT), false);
+  if (!isOfExcess) {
+    consider(shortlist_.oldestSealed(LOG_NEW), false);
+    consider(shortlist_.oldestSealed(LOG_KEPT), false);
+  }
   uint32_t tries = 2 * Learner::VICTIM_RANDOM;
   for (uint32_t drawn = 0; drawn < Learner::VICTIM_RANDOM && tries > 0; tries--) {
-    const uint32_t region = random() % view_.regionCount;
+    uint32_t region = random() % view_.regionCount;
+    if (eligibility_.isNarrow()) region = eligibility_.occupancy().nextWith(eligibility_.groups(), region);
     if (!pool.isSealed(region)) continue;
     consider(region, true);
     drawn++;
   }
-  view_.learner->observe(sample.scores, sample.count);
+  if (eligibility_.isNarrow()) threshold_ = Learner::thresholdOf(sample.scores, sample.count);
+  else view_.learner->observe(sample.scores, sample.count);
+  if (isOfExcess) return bestWorth == PINNED ? NO_REGION : best;
   if (best == NO_REGION) shortlist_.expire();
   return best;
 }
 
 bool Evictor::chooseVictim(uint64_t nowMs) {
   if (spare_ == NO_REGION) keepAsSpare(Pool(view_).claim(LOG_KEPT, locker_.place(), 0));
-  threshold_ = view_.learner->threshold();
-  uint32_t region = cheapestRegion(nowMs);
+  eligibility_.review(nowMs);
+  uint32_t region = findVictim(nowMs);
   // Another worker may have chosen the same one a moment ago.
   for (uint32_t tries = 0; region != NO_REGION && !Pool(view_).beginEviction(region, locker_.place()); tries++) {
-    region = tries < PLACES_MAX ? cheapestRegion(nowMs) : NO_REGION;
+    region = tries < PLACES_MAX ? findVictim(nowMs) : NO_REGION;
   }
   if (region == NO_REGION) return false;
   victim_ = region;
@@ -243,11 +285,16 @@ void Evictor::sortItem(const Found& found, uint64_t nowMs) {
   if (again.hash != place.hash) sortItem({offset, again}, nowMs);
 }
 
+// `bytes` of the item lie in the victim.
+bool Evictor::isDropped(const Record& item, uint32_t bytes, uint64_t nowMs) {
+  const std::optional<float> score = scoreOf(item.offset(), nowMs);
+  return !score || (score != PINNED && cut_.drops(*score, bytes) && eligibility_.mayDrop(item));
+}
+
 void Evictor::sortEntry(Index* index, const Entry& entry, const KeyPlace& place, uint64_t nowMs) {
   const Record record(view_, entry.offset());
   if (record.kind() == RecordKind::TOMBSTONE) return sortTombstone(index, entry, place, nowMs);
-  const std::optional<float> score = scoreOf(entry.offset(), nowMs);
-  if (score != PINNED && (!score || cut_.drops(*score, record.size()))) return drop(index, entry, place, nowMs);
+  if (isDropped(record, record.size(), nowMs)) return drop(index, entry, place, nowMs);
   // The item would seem young again when the clock has gone round.
   if (!Retention(view_).isYoung(record)) record.clearYoungBit();
   if (!relocate(index, entry, place, view_.learner->kept(record.head()->heat))) dropForRoom(index, entry, place, nowMs);
@@ -255,9 +302,7 @@ void Evictor::sortEntry(Index* index, const Entry& entry, const KeyPlace& place,
 
 void Evictor::sortTombstone(Index* index, const Entry& entry, const KeyPlace& place, uint64_t nowMs) {
   const Record record(view_, entry.offset());
-  const uint64_t bytesMax = view_.regionArea() / TOMBSTONE_SHARE / view_.geometry.segments;
-  const bool isWithinShare = static_cast<uint64_t>(index->segment().tombstones) * record.size() <= bytesMax;
-  if (!record.isExpired(nowMs) && isWithinShare && relocate(index, entry, place, record.head()->heat)) return;
+  if (scoreOf(entry.offset(), nowMs) && relocate(index, entry, place, record.head()->heat)) return;
   view_.forgetVersion(place.hash, place.slot, record.version());
   index->remove(entry);
 }
@@ -274,6 +319,7 @@ void Evictor::drop(Index* index, const Entry& entry, const KeyPlace& place, uint
     counters.expirations++;
   } else {
     counters.evictions++;
+    eligibility_.noteEvicted(record);
     Heat displaced = 0;
     index->segment().hasGhosts = 1;
     if (view_.ghostsOf(view_.segmentOf(place.slot)).put(place.hash, record.head()->heat, &displaced))
@@ -322,6 +368,7 @@ void Evictor::putBack() {
   __atomic_store_n(&view_.regionDead[victim_], 0, __ATOMIC_RELAXED);
   Pool(view_).seal(std::exchange(victim_, NO_REGION));
   phase_ = Phase::IDLE;
+  eligibility_.report();
   putBack_++;
 }
 
@@ -331,6 +378,7 @@ void Evictor::finish() {
   putBack_ = 0;
   victim_ = NO_REGION;
   phase_ = Phase::IDLE;
+  eligibility_.report();
   view_.learner->addLosses(&losses_);
   uint64_t items = 0;
   for (uint32_t i = 0; i < view_.geometry.segments; i += 16) items += view_.segments[i].items;
@@ -418,8 +466,7 @@ void Evictor::sortFragment(const Found& found, uint64_t nowMs) {
   const Entry entry = index.findLarge(place.hash, place.slot);
   uint32_t previous = 0;
   if (!entry.exists() || !ownsFragment(entry, offset, &previous)) return;
-  const std::optional<float> score = scoreOf(entry.offset(), nowMs);
-  if (score != PINNED && (!score || cut_.drops(*score, bytes))) return drop(&index, entry, place, nowMs);
+  if (isDropped(Record(view_, entry.offset()), bytes, nowMs)) return drop(&index, entry, place, nowMs);
   if (!moveFragment(entry, place, offset, previous)) dropForRoom(&index, entry, place, nowMs);
 }
 

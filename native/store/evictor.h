@@ -7,11 +7,12 @@
 // Young and protected items are *pinned* (retention.h): they survive whatever their score. Each evictor keeps a spare
 // region, so that survivors find room even if other workers have taken all free ones. A victim with next to nothing but
 // pinned items is put back. If that happens many times in a row, young items lose their pin for one victim: eviction
-// always makes progress.
+// always makes progress. Quotas pin whole groups of keys (eligibility.h), and give way likewise.
 #pragma once
 
 #include <optional>
 
+#include "eligibility.h"
 #include "index.h"
 #include "lock.h"
 #include "log.h"
@@ -23,7 +24,17 @@ namespace henge {
 class Evictor {
  public:
   Evictor(View& view, Locker& locker, Log& fresh, Log& kept, uint64_t seed)
-      : view_(view), locker_(locker), new_(fresh), kept_(kept), shortlist_(view), cut_(0), random_(seed) {}
+      : view_(view),
+        locker_(locker),
+        new_(fresh),
+        kept_(kept),
+        shortlist_(view),
+        eligibility_(view, locker),
+        cut_(0),
+        random_(seed) {}
+
+  // A victim frees this part of a region at least, but for a few in a row.
+  static constexpr uint32_t GAIN_PART_MIN = 32;
 
   // Does some records' worth of work. True: a region was freed.
   bool step(uint32_t records, uint64_t nowMs);
@@ -32,6 +43,9 @@ class Evictor {
 
   // Dead records are free memory too. True: the next victim has so many that no item is dropped.
   bool canCompact();
+  // Keeps the figures of the quotas up to date while nothing is evicted.
+  void tick(uint64_t nowMs);
+  bool isBelowMin(std::string_view key) const { return eligibility_.isBelowMin(key); }
 
   uint32_t random() { return static_cast<uint32_t>(splitmix(&random_)); }
 
@@ -40,6 +54,8 @@ class Evictor {
   static constexpr uint32_t VICTIMS_MAX = 64;
   // Victims put back in a row before young items may go. Each was the best of 18 regions, so chance does not get here.
   static constexpr uint32_t PUT_BACK_MAX = 16;
+  // Victims in a row that free next to nothing, before maximums are ignored for one, and minimums after twice as many.
+  static constexpr uint32_t LEAN_MAX = 8;
   static constexpr uint32_t BATCH = 8;
 
   // A record of the victim, and where the index has its entry, or that of the item that a fragment belongs to.
@@ -55,8 +71,11 @@ class Evictor {
   };
 
   bool chooseVictim(uint64_t nowMs);
-  uint32_t cheapestRegion(uint64_t nowMs);
+  uint32_t findVictim(uint64_t nowMs);
+  uint32_t emptiestRegion() const;
+  uint32_t cheapestRegion(bool isOfExcess, uint64_t nowMs);
   float worthOf(uint32_t region, Sample* sample, uint64_t nowMs);
+  bool isWorthSorting();
   bool weigh(uint32_t records, uint64_t nowMs);
   bool sort(uint32_t records, uint64_t nowMs);
   uint32_t findNext(uint32_t most, Found* found);
@@ -72,6 +91,7 @@ class Evictor {
   // Nothing for what is dead or expired, infinity for what is pinned.
   std::optional<float> scoreOf(uint32_t offset, uint64_t nowMs);
   std::optional<float> scoreOfFragment(uint32_t offset, uint64_t nowMs);
+  bool isDropped(const Record& item, uint32_t bytes, uint64_t nowMs);
   bool isPinned(const Record& record) const;
   bool ownsFragment(const Entry& entry, uint32_t offset, uint32_t* previous) const;
   bool moveFragment(const Entry& entry, const KeyPlace& place, uint32_t offset, uint32_t previous);
@@ -85,6 +105,7 @@ class Evictor {
   Log& new_;
   Log& kept_;
   Shortlist shortlist_;
+  Eligibility eligibility_;
   Learner::Losses losses_;
   float threshold_ = 0;  // asked of the learner once for each victim, since that takes a microsecond
   Cut cut_;
@@ -95,6 +116,7 @@ class Evictor {
   uint32_t pinnedBytes_ = 0;  // of the victim
   bool isLeftOver_ = false;   // the victim has a pinned item that found no room
   uint32_t putBack_ = 0;      // victims in a row
+  uint32_t lean_ = 0;         // likewise
   uint32_t spare_ = NO_REGION;
   Log* spareLog_ = nullptr;   // the log that took the spare region; the victim's other survivors go there too
   uint64_t random_;

@@ -269,12 +269,18 @@ void Learner::observe(const float* scores, uint32_t count) {
   for (uint32_t i = 0; i < count; ++i) seen[(first + i) % SCORES_SEEN].store(scores[i], RELAXED);
 }
 
-// Scores are not negative, and such floats order as their bits do: no garbage can upset the selection.
 float Learner::threshold() const {
-  uint32_t bits[SCORES_SEEN];
+  float scores[SCORES_SEEN];
   const uint32_t count = std::min(seenNext.load(RELAXED), SCORES_SEEN);
+  for (uint32_t i = 0; i < count; ++i) scores[i] = seen[i].load(RELAXED);
+  return thresholdOf(scores, count);
+}
+
+// Scores are not negative, and such floats order as their bits do: no garbage can upset the selection.
+float Learner::thresholdOf(const float* scores, uint32_t count) {
   if (count == 0) return 0;
-  for (uint32_t i = 0; i < count; ++i) bits[i] = bitsOf(seen[i].load(RELAXED));
+  uint32_t bits[SCORES_SEEN];
+  std::memcpy(bits, scores, count * sizeof(float));
   const auto scoreAt = [&](float share) {
     uint32_t* rank = bits + static_cast<uint32_t>(static_cast<float>(count) * share);
     std::nth_element(bits, rank, bits + count);

@@ -95,6 +95,8 @@ struct Learner {
   // alike, it is above them: moving items would cost more than it brings. Costs about 1 µs: ask once per victim.
   void observe(const float* scores, uint32_t count);
   float threshold() const;
+  // The same of at most SCORES_SEEN other scores.
+  static float thresholdOf(const float* scores, uint32_t count);
 
   // An item that waits for its next use, living or a ghost, and how many such items it stands for.
   struct Waiting {

@@ -16,7 +16,7 @@ constexpr uint32_t RESERVE = 2;
 constexpr uint32_t HIGH_WATER = RESERVE + 2;
 // Enough for so many free regions. An eviction frees a part of a region at least; half of that may be lost again at
 // the ends of regions that large survivors are copied to, and another worker may take what was freed.
-uint32_t evictionsFor(uint32_t regions) { return 3 * Learner::FREED_PART * regions; }
+uint32_t evictionsFor(uint32_t regions) { return 3 * Evictor::GAIN_PART_MIN * regions; }
 constexpr uint32_t STAGE_TRIES_MAX = 4;
 // A worker moves the learner's clock when it has written this part of the regions, and not more often, since every
 // hit reads the clock. All workers together hold back a quarter of a tick.
@@ -57,6 +57,7 @@ void Writer::close() {
 
 // Reads all regions, ten times a second whatever the load: this corrects the count that estimateFree() relies on.
 void Writer::tick() {
+  evictor_.tick(nowMs_);
   if (Pool(view_).countFree() < 3 + (view_.regionCount >= 512 ? 6u : 0u)) evictor_.step(256, nowMs_);
 }
 

@@ -34,6 +34,7 @@ class Writer {
   void tick();
 
   // --- with or without it ---
+  bool isBelowMin(std::string_view key) const { return evictor_.isBelowMin(key); }
   uint32_t regionsFor(size_t payloadBytes) const;
   bool isLarge(size_t keyBytes, size_t valueBytes) const { return keyBytes + valueBytes > view_.payloadBytesMax(); }
   bool stageSecured(const KeyPlace& place, std::string_view key, std::string_view value, Chain* chain);

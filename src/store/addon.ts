@@ -12,6 +12,7 @@ import type { ArenaFinding, ArenaOrigin } from './finding.js';
 import type { NativeForwarding } from './forwarding.js';
 import type { NativeHeartbeats } from './heartbeats.js';
 import type { NativeInspection } from './inspection.js';
+import type { NativeQuotas } from './quotas.js';
 import type { NativeRefusedCommands } from './refused-commands.js';
 import type { NativeSharing } from './sharing.js';
 import type { Installation, PeerBits, PeerNews, Reigns, SlotBits } from './slots.js';
@@ -401,7 +402,7 @@ export interface Pulse {
   readonly holdsLock: boolean;
 }
 
-export interface NativeArena extends NativeRefusedCommands {
+export interface NativeArena extends NativeQuotas, NativeRefusedCommands {
   readonly origin: ArenaOrigin;
   /** Set if createLater() copied the file: its former layout, the items kept, and the records that did not fit. */
   readonly migration?: { readonly layout: number; readonly items: number; readonly dropped: number };

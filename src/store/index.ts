@@ -8,6 +8,7 @@ export * from './forwarding.js';
 export type { HeartbeatAnswer, HeartbeatNews, LinkReading } from './heartbeats.js';
 export * from './inspection.js';
 export { checkPlatform, loadAddon } from './load.js';
+export type { ArenaQuota } from './quotas.js';
 export * from './refused-commands.js';
 export * from './slots.js';
 export * from './streams.js';

@@ -32,8 +32,10 @@ SideMemory::SideMemory(const Constants& constants)
       recent_{nullptr, setsIn(std::min(constants.bytes / 256, 64 * MIB))},
       sampled_{nullptr, setsIn(std::min(constants.bytes / 36, 4 * MIB))},
       followedSets_(static_cast<uint32_t>(std::clamp<uint64_t>(constants.bytes / 8192, 16, 2048))),
-      forgottenAt_(toWholePages(TABLES_AT + (size_t{recent_.count} + sampled_.count) * sizeof(RemovalSet) +
-                                followedSets_ * sizeof(FollowedSet))),
+      blocksAt_(toWholePages(TABLES_AT + (size_t{recent_.count} + sampled_.count) * sizeof(RemovalSet) +
+                             followedSets_ * sizeof(FollowedSet))),
+      samplesAt_(blocksAt_ + toWholePages(Occupancy::BLOCKS_MAX * sizeof(SampleBlock))),
+      forgottenAt_(samplesAt_ + toWholePages(constants.regionCount * sizeof(RegionSample))),
       bytes_(forgottenAt_ + toWholePages(ForgottenKeys::bytesFor(constants))) {}
 
 SideMemory::~SideMemory() {

@@ -1,7 +1,8 @@
 // The memory in which a node's workers note how the cache is used: why keys are gone, how reads ended, and which
 // requests were slow (docs/internals/usage.md).
 //
-//   | header | a Notebook for each place | recent removals | sampled removals | followed keys | forgotten keys |
+//   | header | a Notebook for each place | recent removals | sampled removals | followed keys |
+//   | sums of samples | samples of regions | forgotten keys |
 //
 // It is shared like the arena, but no part of it: it begins empty with every start, so it has no format to keep, and it
 // takes no room from items. Nothing in it is locked. A race or a death may spoil a figure, and readers check every
@@ -12,6 +13,7 @@
 #include <memory>
 
 #include "../layout.h"
+#include "../occupancy.h"
 #include "../script_texts.h"
 #include "read_tables.h"
 #include "refusals.h"
@@ -40,6 +42,8 @@ struct alignas(4096) SideHeader {
   ReuseState reuse;
   RequestFilters requests;
   alignas(64) std::atomic<uint32_t> expiredTombstones;  // for the census of a move
+  alignas(64) std::atomic<uint32_t> nextSampleBlock;
+  alignas(64) QuotaTable quotas;
   alignas(64) ScriptTexts scripts;
 };
 
@@ -65,6 +69,9 @@ class SideMemory {
   Reuse reuse(uint32_t place) const;
   // The sum of all places' counts, and of the intervals that are still open.
   void sumReuse(uint64_t nowMs, ReuseCounts* sum) const;
+  // The tables of ../occupancy.h: BLOCKS_MAX blocks, and a sample for each region.
+  SampleBlock* sampleBlocks() const { return reinterpret_cast<SampleBlock*>(base_ + blocksAt_); }
+  RegionSample* regionSamples() const { return reinterpret_cast<RegionSample*>(base_ + samplesAt_); }
   // The bytes of ../forgotten_keys.h.
   char* forgottenKeys() const { return base_ + forgottenAt_; }
   void zeroForgottenKeys() const;
@@ -78,6 +85,8 @@ class SideMemory {
   RemovalTable recent_;
   RemovalTable sampled_;
   uint32_t followedSets_;
+  size_t blocksAt_;
+  size_t samplesAt_;
   size_t forgottenAt_;
   size_t bytes_;
   char* base_ = nullptr;

@@ -1,0 +1,170 @@
+#include "occupancy.h"
+
+#include <algorithm>
+
+#include "index.h"
+#include "usage/side_memory.h"
+
+namespace henge {
+
+namespace {
+
+constexpr uint32_t BLOCK_REGIONS_MIN = 64;
+// A step ends with the block in which it has sampled so many regions. That takes some 0.3 ms, after a change of quotas.
+constexpr uint32_t SAMPLED_MAX = 128;
+// A sampled place lies so far behind the beginning of its sixteenth. Small records are then found from the checkpoint
+// of that sixteenth in a few steps.
+constexpr uint32_t PLACE_BYTES = 256;
+// Sixteen searches together read as many regions as one lookup may.
+constexpr uint32_t SEARCHED_MAX = REGIONS_PER_LOOKUP / Learner::VICTIM_RANDOM;
+
+}  // namespace
+
+Occupancy::Occupancy(View& view, Locker& locker, const Quotas& quotas)
+    : view_(view),
+      locker_(locker),
+      quotas_(quotas),
+      blockRegions_(std::max(BLOCK_REGIONS_MIN, (view.regionCount - 1) / BLOCKS_MAX + 1)),
+      blocks_((view.regionCount - 1) / blockRegions_ + 1) {}
+
+void Occupancy::step(uint64_t nowMs) {
+  std::atomic<uint32_t>& cursor = view_.side->header().nextSampleBlock;
+  const uint32_t blocks = std::clamp(REGIONS_PER_LOOKUP / blockRegions_, 1u, blocks_);
+  steppedFrom_ = cursor.load(std::memory_order_relaxed) % blocks_;
+  stepped_ = 0;
+  for (uint32_t sampled = 0; stepped_ < blocks && sampled < SAMPLED_MAX; stepped_++)
+    sampled += stepBlock((steppedFrom_ + stepped_) % blocks_, nowMs);
+  cursor.store(steppedFrom_ + stepped_, std::memory_order_relaxed);
+  addUp();
+}
+
+// 0: the region is not sealed.
+uint64_t Occupancy::tagOf(uint32_t region) const {
+  const uint64_t word = view_.regionStates[region].load(std::memory_order_acquire);
+  return RegionState::kind(word) == RegionKind::SEALED ? word ^ uint64_t{quotas_.generation()} << 48 : 0;
+}
+
+// Returns the number of regions that it sampled.
+uint32_t Occupancy::stepBlock(uint32_t number, uint64_t nowMs) {
+  RegionSample* const samples = view_.side->regionSamples();
+  SampleBlock& block = view_.side->sampleBlocks()[number];
+  const uint32_t from = number * blockRegions_;
+  const uint32_t end = std::min(from + blockRegions_, view_.regionCount);
+  const uint32_t partBytes = view_.geometry.regionBytes / CHECKPOINTS;
+  uint32_t sampled = 0;
+  for (uint32_t region = from; region < end; region++) {
+    const uint64_t tag = tagOf(region);
+    const uint32_t deadBytes = __atomic_load_n(&view_.regionDead[region], __ATOMIC_RELAXED);
+    if (samples[region].tag == tag && (tag == 0 || deadBytes - samples[region].deadBytes < partBytes)) continue;
+    sample(region, tag, nowMs);
+    sampled++;
+  }
+  if (sampled == 0 && block.tag == quotas_.generation() + 1) return 0;
+  SampleSums sums;
+  for (uint32_t region = from; region < end; region++) {
+    for (uint32_t part = 0; part < CHECKPOINTS && samples[region].tag != 0; part++) {
+      const uint8_t owner = samples[region].owners[part];
+      const uint32_t group = owner & ~RegionSample::PROTECTED;
+      if (group >= Quotas::GROUPS) continue;
+      sums.all[group]++;
+      sums.unprotected[group] += owner == group;
+      sums.payloads[group] += samples[region].payloads[part];
+    }
+  }
+  block = {quotas_.generation() + 1, sums};
+  return sampled;
+}
+
+void Occupancy::sample(uint32_t region, uint64_t tag, uint64_t nowMs) {
+  RegionSample made = {tag, __atomic_load_n(&view_.regionDead[region], __ATOMIC_RELAXED), 0, {}, {}, {}};
+  Quotas::Groups seen;
+  for (uint32_t part = 0; part < CHECKPOINTS && tag != 0; part++) {
+    uint8_t& owner = made.owners[part] = RegionSample::NOTHING;
+    if (const uint32_t offset = recordAt(region, part)) noteOwner(offset, nowMs, &owner, &made.payloads[part]);
+    made.tombstones += owner == RegionSample::TOMBSTONE;
+    if (owner < Quotas::GROUPS) (seen[owner] ? made.crowded : seen).set(owner);
+  }
+  view_.side->regionSamples()[region] = made;
+}
+
+void Occupancy::noteOwner(uint32_t offset, uint64_t nowMs, uint8_t* owner, uint8_t* payload) {
+  Record record(view_, offset);
+  if (record.kind() == RecordKind::FRAGMENT) {
+    const KeyPlace place = placeOfFragment(view_, offset);
+    if (place.hash == 0) return;
+    const uint32_t number = view_.segmentOf(place.slot);
+    const Hold hold(locker_, &view_.segments[number]);
+    const Entry entry = Index(view_, number, locker_.place()).findLarge(place.hash, place.slot);
+    if (!entry.exists()) return;
+    record = Record(view_, entry.offset());
+  }
+  if (record.isExpired(nowMs)) return;
+  if (record.kind() == RecordKind::TOMBSTONE) *owner = RegionSample::TOMBSTONE;
+  if (record.kind() != RecordKind::ITEM) return;
+  *owner = static_cast<uint8_t>(quotas_.groupOf(record) | (record.isProtected() ? RegionSample::PROTECTED : 0));
+  const uint64_t bytes = uint64_t{record.keyBytes()} + record.valueBytes();
+  const uint64_t memoryBytes = std::max<uint64_t>(bytes + record.size() - record.inlineBytes(), 1);
+  *payload = static_cast<uint8_t>((255 * bytes + memoryBytes / 2) / memoryBytes);
+}
+
+// By now the region may be another worker's, and hold any bytes.
+uint32_t Occupancy::recordAt(uint32_t region, uint32_t part) const {
+  const RegionMeta& meta = view_.regionMetas[region];
+  const uint32_t partBytes = view_.geometry.regionBytes / CHECKPOINTS;
+  const uint32_t place = part * partBytes + std::min(PLACE_BYTES, partBytes / 2);
+  if (place >= meta.head) return 0;
+  uint32_t at = 0;
+  for (uint32_t before = part + 1; before-- > 0 && (at == 0 || at > place);) at = meta.checkpoint[before];
+  while (at != 0 && at <= place && at <= view_.geometry.regionBytes - HEAD_BYTES_MAX) {
+    const uint32_t offset = view_.offsetOf(view_.region(region) + at);
+    at += Record(view_, offset).size();
+    if (at > place) return offset;
+  }
+  return 0;
+}
+
+void Occupancy::addUp() {
+  totals_ = {};
+  uint32_t unknown = 0;
+  for (uint32_t number = 0; number < blocks_; number++) {
+    const SampleBlock& block = view_.side->sampleBlocks()[number];
+    if (block.tag != quotas_.generation() + 1) {
+      unknown += CHECKPOINTS * std::min(blockRegions_, view_.regionCount - number * blockRegions_);
+      continue;
+    }
+    for (uint32_t group = 0; group < Quotas::GROUPS; group++) {
+      totals_.all[group] += block.sums.all[group];
+      totals_.unprotected[group] += block.sums.unprotected[group];
+      totals_.payloads[group] += block.sums.payloads[group];
+    }
+  }
+  totals_.all[Quotas::REST] += unknown;
+  totals_.unprotected[Quotas::REST] += unknown;
+}
+
+uint32_t Occupancy::nextWith(const Quotas::Groups& groups, uint32_t from) const {
+  const RegionSample* const samples = view_.side->regionSamples();
+  for (uint32_t i = 0, region = from; i < SEARCHED_MAX; i++, region = region + 1 < view_.regionCount ? region + 1 : 0) {
+    if ((samples[region].crowded & groups).any() && samples[region].tag == tagOf(region)) return region;
+  }
+  return from;
+}
+
+uint32_t Occupancy::oldestOfTombstones() const {
+  const RegionSample* const samples = view_.side->regionSamples();
+  uint32_t oldest = NO_REGION;
+  uint64_t sequenceMin = UINT64_MAX;
+  for (uint32_t i = 0; i < stepped_; i++) {
+    const uint32_t from = (steppedFrom_ + i) % blocks_ * blockRegions_;
+    for (uint32_t region = from; region < std::min(from + blockRegions_, view_.regionCount); region++) {
+      if (samples[region].tombstones < CHECKPOINTS / 4 || samples[region].tag != tagOf(region)) continue;
+      const uint64_t sequence = RegionState::sequence(view_.regionStates[region].load(std::memory_order_relaxed));
+      if (sequence >= sequenceMin) continue;
+      sequenceMin = sequence;
+      oldest = region;
+    }
+  }
+  return oldest;
+}
+
+}  // namespace henge

@@ -1,0 +1,79 @@
+// How much memory each group of keys takes (quotas.h), and in which regions its items and the tombstones lie.
+//
+// Each sealed region has a sample: the records that cover sixteen fixed places in it, so a record's chance is its size.
+// A region is sampled again when it is sealed anew, or a further sixteenth of it has died. Blocks of regions have sums,
+// and the totals are added up from those. Writes and reads do no work for it.
+//
+// The tables lie in the side memory, and all workers keep them without a lock. Every value is computed from the regions
+// and overwritten as a whole, so a race or a death spoils a figure only until that region changes.
+#pragma once
+
+#include <array>
+
+#include "lock.h"
+#include "quotas.h"
+
+namespace henge {
+
+struct RegionSample {
+  static constexpr uint8_t NOTHING = 0x7f;  // dead, expired, or behind the region's end
+  static constexpr uint8_t TOMBSTONE = 0x7e;
+  static constexpr uint8_t PROTECTED = 0x80;  // added to a group
+
+  uint64_t tag;  // from the region's state and the quotas' generation
+  uint32_t deadBytes;
+  uint32_t tombstones;     // of the sixteen
+  Quotas::Groups crowded;  // the groups whose unprotected items take an eighth of the region
+  uint8_t owners[CHECKPOINTS];
+  uint8_t payloads[CHECKPOINTS];  // 255ths of the item's memory that are key and value
+};
+static_assert(sizeof(RegionSample) == 64, "a line each");
+
+// Numbers of sampled places, by group.
+struct SampleSums {
+  std::array<uint32_t, Quotas::GROUPS> all = {};
+  std::array<uint32_t, Quotas::GROUPS> unprotected = {};
+  std::array<uint32_t, Quotas::GROUPS> payloads = {};
+};
+
+struct SampleBlock {
+  uint32_t tag;  // the quotas' generation plus one; 0: never counted
+  SampleSums sums;
+};
+
+class Occupancy {
+ public:
+  static constexpr uint32_t BLOCKS_MAX = 256;
+
+  Occupancy(View& view, Locker& locker, const Quotas& quotas);
+
+  // Brings up to REGIONS_PER_LOOKUP regions up to date, which takes a few microseconds unless many have changed.
+  void step(uint64_t nowMs);
+  // As of the last step. Regions that were not sampled yet count as unprotected items of Quotas::REST.
+  const SampleSums& totals() const { return totals_; }
+
+  // The offset of the record that covers a sampled place; 0: none does.
+  uint32_t recordAt(uint32_t region, uint32_t part) const;
+  // A sealed region at or soon after `from` in which one of the groups has an eighth; else `from`.
+  uint32_t nextWith(const Quotas::Groups& groups, uint32_t from) const;
+  // The oldest region of the last step of which a quarter is tombstones, or NO_REGION.
+  uint32_t oldestOfTombstones() const;
+
+ private:
+  uint32_t stepBlock(uint32_t block, uint64_t nowMs);
+  uint64_t tagOf(uint32_t region) const;
+  void sample(uint32_t region, uint64_t tag, uint64_t nowMs);
+  void noteOwner(uint32_t offset, uint64_t nowMs, uint8_t* owner, uint8_t* payload);
+  void addUp();
+
+  View& view_;
+  Locker& locker_;
+  const Quotas& quotas_;
+  const uint32_t blockRegions_;
+  const uint32_t blocks_;
+  uint32_t steppedFrom_ = 0;  // block
+  uint32_t stepped_ = 0;
+  SampleSums totals_;
+};
+
+}  // namespace henge
