@@ -324,6 +324,7 @@ void Evictor::drop(Index* index, const Entry& entry, const KeyPlace& place, uint
     index->segment().hasGhosts = 1;
     if (view_.ghostsOf(view_.segmentOf(place.slot)).put(place.hash, record.head()->heat, &displaced))
       view_.learner->lost(displaced, &losses_);
+    else losses_.ghosts++;
   }
   index->remove(entry);
   view_.side->noteRemoval(place.hash, removal);

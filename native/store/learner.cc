@@ -37,16 +37,21 @@ constexpr float DECAY = 0.98f;
 // A class without events of its own gets so many of the general distribution, and one with 256 of its own none. If it
 // still got some, they would say of ages that the class never reached that its items are worthless.
 constexpr float PSEUDO_EVENTS = 64;
+// An item that was used twice speaks for itself: this share of its class's pseudo-events are further uses, after a gap
+// like its last one. Otherwise the only hot item of a store would be judged by all the unread ones around it.
+constexpr float HABIT_SHARE = 0.5f;
+constexpr uint32_t HABIT_COUNT_MIN = 2;
 // Fewer than this many events at or beyond an age say nothing; the value then fades with age.
 constexpr float REACHED_MIN = 1;
 constexpr float FADE = 0.7f;
 // Where hardly anything is used again, the newest items stay, as in an LRU. Far below the value of an item that is used
-// once in a turnover.
-constexpr float VALUE_OF_NEW = 1e-4f;
+// once in a turnover, even if that is ten thousand times as large.
+constexpr float VALUE_OF_NEW = 1e-6f;
 // Hot items are used again so soon that nothing is learned about their later ages. After a burst of writes they would
 // look as worthless as unread items. So each step of the count triples the least value, up to that of one use in
 // eight turnovers. Without that cap, a loop larger than the cache had a tenth more misses.
 constexpr float COUNT_FACTORS[] = {0, 3, 9, 27, 81, 243, 729, 2187};
+constexpr float VALUE_OF_COUNT = 1e-4f;
 constexpr float VALUE_OF_COUNT_MAX = 1.0f / (8 * Learner::TICKS_PER_TURNOVER);
 constexpr float SUM_MAX = 1e15f;  // past this a sum is garbage
 constexpr float DROPPED_SHARE = 0.2f;
@@ -112,7 +117,12 @@ float collect(uint32_t sum, std::atomic<uint32_t>& taken, std::atomic<float>& pa
   return total;
 }
 
-void mixGeneralDistributionIn(Counts& counts) {
+// Half of the uses come within the class's longest gap, and each later age has half of the rest.
+void addHabit(uint32_t gap, float uses, float* hits) {
+  for (uint32_t age = bucketOf((4u << 2 * gap) - 1); age < Learner::AGES; ++age) hits[age] += uses /= 2;
+}
+
+void addPseudoEvents(Counts& counts) {
   float hits[Learner::AGES] = {};
   float lost[Learner::AGES] = {};
   float ofClass[Learner::CLASSES] = {};
@@ -127,7 +137,11 @@ void mixGeneralDistributionIn(Counts& counts) {
   }
   if (total <= 0) return;
   for (uint32_t c = 0; c < Learner::CLASSES; ++c) {
-    const float share = std::max(0.0f, PSEUDO_EVENTS - ofClass[c] / 4) / total;
+    const float events = std::max(0.0f, PSEUDO_EVENTS - ofClass[c] / 4);
+    const bool hasHabit = countOf(static_cast<Heat>(c)) >= HABIT_COUNT_MIN && c % 4 != GAP_UNKNOWN;
+    const float uses = hasHabit ? HABIT_SHARE * events : 0;
+    addHabit(c % 4, uses, counts.hits[c]);
+    const float share = (events - uses) / total;
     for (uint32_t age = 0; age < Learner::AGES; ++age) {
       counts.hits[c][age] += hits[age] * share;
       counts.lost[c][age] += lost[age] * share;
@@ -137,7 +151,7 @@ void mixGeneralDistributionIn(Counts& counts) {
 
 // The best hit density over any horizon, for each age of one class.
 void valuesOfClass(const float* hits, const float* lost, uint32_t count, float* value) {
-  const float valueOfCount = VALUE_OF_NEW * COUNT_FACTORS[count];
+  const float valueOfCount = VALUE_OF_COUNT * COUNT_FACTORS[count];
   float reached[Learner::AGES + 1] = {};
   float spent[Learner::AGES];
   for (uint32_t age = Learner::AGES; age-- > 0;) {
@@ -228,7 +242,7 @@ Heat Learner::renewed(Heat heat) const { return static_cast<Heat>(clock() << 5 |
 void Learner::lost(Heat heat, Losses* pending) const { pending->counts[classOf(heat)][bucketOf(ageOf(heat))]++; }
 
 void Learner::addLosses(Losses* pending) {
-  uint64_t events = 0;
+  uint64_t events = std::exchange(pending->ghosts, 0);
   for (uint32_t c = 0; c < CLASSES; ++c) {
     for (uint32_t age = 0; age < AGES; ++age) {
       const uint32_t count = std::exchange(pending->counts[c][age], 0);
@@ -320,7 +334,7 @@ void Learner::relearn(const Waiting* waiting, size_t count, uint64_t items) {
     const auto& [heat, weight] = waiting[i];
     counts.lost[classOf(heat)][bucketOf(ageAt(heat, ticks))] += weight;
   }
-  mixGeneralDistributionIn(counts);
+  addPseudoEvents(counts);
 
   const uint32_t other = ~current.load(RELAXED) & 1u;
   for (uint32_t c = 0; c < CLASSES; ++c) {
@@ -349,6 +363,7 @@ void Cut::decide() {
     threshold_ = 0;
     return;
   }
+  if (deadBytes_ >= bytes_ / Learner::FREED_PART / 2) return;
   for (edge_ = 0; edge_ < STEPS - 1 && wanted > bytesAt_[edge_]; ++edge_) wanted -= bytesAt_[edge_];
   edgeBytes_ = wanted;
 }

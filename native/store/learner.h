@@ -70,6 +70,8 @@ struct Learner {
   // One worker's losses that the shared counts do not have yet.
   struct Losses {
     uint32_t counts[CLASSES][AGES] = {};
+    // Evictions that displaced no ghost. They only make learning due: with large items, no ghost may ever be displaced.
+    uint32_t ghosts = 0;
   };
   // A ghost was displaced: nobody asked for it while it was remembered.
   void lost(Heat heat, Losses* pending) const;
@@ -137,7 +139,8 @@ static_assert(sizeof(Learner) == 60'672, "part of the arena's layout");
 static_assert(std::atomic<uint64_t>::is_always_lock_free && std::atomic<float>::is_always_lock_free);
 
 // Which living records of a victim are evicted. None, if an eighth of its bytes or more is dead: the region is freed
-// without them. Else those below the threshold, and in any case the cheapest ones until an eighth is reached. Lives on
+// without them. Else those below the threshold. Unless a sixteenth is dead, the cheapest ones go as well until an eighth
+// is reached: a region with more may have been chosen for its dead bytes, and hold nothing but hot items. Lives on
 // the stack of one eviction: add every record, decide() once, then ask drops() for every living record in any order.
 class Cut {
  public:
