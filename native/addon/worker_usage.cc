@@ -18,7 +18,8 @@ std::string bytesOf(const Version& version) {
 }  // namespace
 
 static napi_value makeValue(napi_env env, const Survey::Sums& sums) {
-  return makeValue(env, std::vector{sums.items, sums.bytes, sums.memoryBytes, sums.lastingBytes, sums.unreadBytes});
+  return makeValue(
+      env, std::vector{sums.items, sums.bytes, sums.memoryBytes, sums.lastingBytes, sums.unreadBytes, sums.seen});
 }
 
 static napi_value makeValue(napi_env env, const Survey::Large& large) {
@@ -56,9 +57,18 @@ napi_value makeShapes(napi_env env, const Figures& shapes) {
   return makeValue(env, rows);
 }
 
-bool readPrefixList(const Call& call, std::vector<std::string>* prefixes) {
+template <typename Figures>
+napi_value makeIds(napi_env env, const Figures& ids) {
+  std::vector<napi_value> rows;
+  rows.reserve(ids.size());
+  for (const auto& [name, figures] : ids)
+    rows.push_back(makeRecord(env, "shape, id, figures", name.first, name.second, figures));
+  return makeValue(env, rows);
+}
+
+bool readPrefixList(const Call& call, std::vector<std::string>* prefixes, uint32_t at = 0) {
   std::string_view bytes;
-  return call.at(0, "prefixes").bytes(&bytes) &&
+  return call.at(at, "prefixes").bytes(&bytes) &&
          require(call.env(), readPrefixes(bytes, prefixes), "prefixes must be a list of lengths and bytes");
 }
 
@@ -66,14 +76,16 @@ const SideMemory& sideOf(WorkerBox& box) { return *box.memory().view().side; }
 uint64_t nowOf(WorkerBox& box) { return nowMs(box.memory().view()); }
 
 napi_value beginSurvey(const Call& call, WorkerBox& box) {
-  std::vector<std::string> prefixes;
+  std::vector<std::string> prefixes, pattern;
   uint32_t largest = 0;
   uint64_t entriesMax = 0;
-  if (!readPrefixList(call, &prefixes) || !call.at(1, "largest").integer(0, 1'000, &largest) ||
-      !call.at(2, "entriesMax").integer(1, SAFE_INTEGER_MAX, &entriesMax)) {
+  if (!readPrefixList(call, &prefixes) || !readPrefixList(call, &pattern, 1) ||
+      !call.at(2, "largest").integer(0, 1'000, &largest) ||
+      !call.at(3, "entriesMax").integer(1, SAFE_INTEGER_MAX, &entriesMax)) {
     return nullptr;
   }
-  box.survey = std::make_unique<Survey>(box.worker().store(), KeyFilter(std::move(prefixes)), largest, entriesMax);
+  KeyFilter filter(std::move(prefixes), std::move(pattern));
+  box.survey = std::make_unique<Survey>(box.worker().store(), std::move(filter), largest, entriesMax);
   return nullptr;
 }
 
@@ -88,19 +100,20 @@ napi_value surveyStep(const Call& call, WorkerBox& box) {
 napi_value takeSurvey(const Call& call, WorkerBox& box) {
   if (!isSurveying(call, box)) return nullptr;
   const std::unique_ptr<Survey> survey = std::move(box.survey);
-  return makeRecord(call.env(), "isExact, shapes, own, largest", survey->isExact(),
-                    makeShapes(call.env(), survey->shapes()), survey->own(), survey->largest());
+  return makeRecord(call.env(), "isExact, shapes, ids, own, largest", survey->isExact(),
+                    makeShapes(call.env(), survey->shapes()), makeIds(call.env(), survey->ids()), survey->own(),
+                    survey->largest());
 }
 
 napi_value reads(const Call& call, WorkerBox& box) {
-  std::vector<std::string> prefixes;
-  if (!readPrefixList(call, &prefixes)) return nullptr;
+  std::vector<std::string> prefixes, pattern;
+  if (!readPrefixList(call, &prefixes) || !readPrefixList(call, &pattern, 1)) return nullptr;
   const uint64_t now = nowOf(box);
-  const PastReads past = pastReads(sideOf(box), KeyFilter(std::move(prefixes)), now);
+  const PastReads past = pastReads(sideOf(box), KeyFilter(std::move(prefixes), std::move(pattern)), now);
   const uint64_t spanMs = past.firstReadMs == 0 ? 0 : now - std::min(now, past.firstReadMs);
-  return makeRecord(call.env(), "spanMs, isExact, shapes, all, unexplained, level, removalsLevel, reuse", spanMs,
-                    past.isExact, makeShapes(call.env(), past.shapes), past.all, past.unexplained, past.level,
-                    sideOf(box).removals().level(), pastReuse(sideOf(box), now));
+  return makeRecord(call.env(), "spanMs, isExact, shapes, ids, all, unexplained, level, removalsLevel, reuse", spanMs,
+                    past.isExact, makeShapes(call.env(), past.shapes), makeIds(call.env(), past.ids), past.all,
+                    past.unexplained, past.level, sideOf(box).removals().level(), pastReuse(sideOf(box), now));
 }
 
 // Takes pairs of an id and the time of a miss, and gives the Cause of each.

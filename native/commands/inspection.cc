@@ -112,11 +112,13 @@ std::string_view comparedPartOf(std::string_view shape, const KeyFilter& filter)
   return isOfDatabase && filter.find(shape) < 0 ? shape.substr(end + 2) : shape;
 }
 
-void addReads(const ReadTables& tables, const KeyFilter& filter, PastReads* past) {
-  const auto add = [](PastReads::Counts* counts, const CountedRead& read) {
-    counts->outcomes[read.outcome] += read.count;
-    counts->keyBits |= read.keyBits;
-  };
+void add(PastReads::Counts* counts, const CountedRead& read) {
+  counts->outcomes[read.outcome] += read.count;
+  counts->keyBits |= read.keyBits;
+}
+
+// `sample` gets the reads that the table of whole keys has.
+void addReads(const ReadTables& tables, const KeyFilter& filter, PastReads* past, PastReads* sample) {
   const bool isOfShapes = filter.isOfShapes();
   past->firstReadMs = past->firstReadMs == 0 ? tables.firstReadMs : std::min(past->firstReadMs, tables.firstReadMs);
   past->isExact = past->isExact && !tables.isSampled && isOfShapes;
@@ -125,12 +127,16 @@ void addReads(const ReadTables& tables, const KeyFilter& filter, PastReads* past
     const std::string_view shape = comparedPartOf(read.label, filter);
     if (isOfShapes && filter.find(shape) >= 0) add(&past->shapes[std::string(shape)], read);
   });
-  if (!isOfShapes) {
-    return tables.keys.each([&](const CountedRead& read) {
-      if (const int prefix = filter.find(read.label); prefix >= 0)
-        add(&past->shapes[filter.shapeOf(read.label, prefix)], read);
+  if (!isOfShapes || filter.wantsIds()) {
+    tables.keys.each([&](const CountedRead& read) {
+      const int prefix = filter.find(read.label);
+      if (prefix < 0) return;
+      const ShapeAndId found = filter.shapeOf(read.label, prefix);
+      add(&sample->shapes[found.first], read);
+      if (!found.second.empty()) add(&sample->ids[found], read);
     });
   }
+  if (!isOfShapes) return;
   const UnexplainedMisses& unexplained = tables.unexplained;
   past->level = std::max(past->level, unexplained.level);
   for (uint32_t i = 0; i < UnexplainedMisses::ENTRIES && unexplained.used > 0; i++) {
@@ -142,16 +148,36 @@ void addReads(const ReadTables& tables, const KeyFilter& filter, PastReads* past
   }
 }
 
+// Divides the reads of each shape among its ids like those of the sample, so that the sums stay as they are.
+void divideAmongIds(const PastReads& sample, PastReads* past) {
+  const std::map<std::string, PastReads::Counts> wholes = past->shapes;
+  for (const auto& [name, sampled] : sample.ids) {
+    const auto whole = wholes.find(name.first);
+    if (whole == wholes.end()) continue;
+    const PastReads::Counts& all = sample.shapes.at(name.first);
+    PastReads::Counts& rest = past->shapes[name.first];
+    PastReads::Counts& own = past->ids[name];
+    own.keyBits = sampled.keyBits;
+    for (uint8_t at = 0; at < ReadOutcome::COUNT; at++) {
+      if (sampled.outcomes[at] == 0) continue;
+      own.outcomes[at] = whole->second.outcomes[at] * sampled.outcomes[at] / all.outcomes[at];
+      rest.outcomes[at] = std::max(0.0, rest.outcomes[at] - own.outcomes[at]);
+    }
+  }
+}
+
 }  // namespace
 
 PastReads pastReads(const SideMemory& side, const KeyFilter& filter, uint64_t nowMs) {
-  PastReads past;
+  PastReads past, sample;
   for (uint32_t place = 0; place < PLACES_MAX; place++) {
     if (!side.isUsed(place)) continue;
     for (const ReadTables& tables : side.notebook(place).reads) {
-      if (tables.period != 0 && tables.period >= nowMs / PERIOD_MS) addReads(tables, filter, &past);
+      if (tables.period != 0 && tables.period >= nowMs / PERIOD_MS) addReads(tables, filter, &past, &sample);
     }
   }
+  if (!filter.isOfShapes()) past.shapes = sample.shapes;
+  divideAmongIds(sample, &past);
   const auto isOutside = [&](const PastReads::Unexplained& miss) { return !isInSample(miss.id, past.level); };
   past.unexplained.erase(std::remove_if(past.unexplained.begin(), past.unexplained.end(), isOutside),
                          past.unexplained.end());

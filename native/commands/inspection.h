@@ -48,7 +48,9 @@ struct PastReads {
 
   uint64_t firstReadMs = 0;  // 0: there was none
   bool isExact = true;
+  // A read is in one of these two. The second has the ids behind the filter's pattern.
   std::map<std::string, Counts> shapes;
+  std::map<ShapeAndId, Counts> ids;
   Counts all;  // whatever the filter
   // A sample of this level (store/usage/removals.h).
   std::vector<Unexplained> unexplained;

@@ -20,6 +20,7 @@ constexpr uint32_t BUCKETS_PER_LOCK = 32;
 // So many items are all looked at. After them, as many again each time that their bytes grow by a factor of e.
 constexpr uint64_t ITEMS_EXACT = 100'000;
 constexpr size_t SHAPES_MAX = 2'048;
+constexpr size_t IDS_MAX = 2'048;
 constexpr uint32_t KEY_BYTES_READ = 1'024;
 constexpr std::string_view CHUNK{"\0henge:chunk:", 13};
 constexpr std::string_view SPREAD{"{}\0henge:", 9};
@@ -29,8 +30,29 @@ bool isLarger(const Survey::Large& a, const Survey::Large& b) { return a.bytes >
 // The whole parts that two shapes begin with.
 std::string_view commonOf(std::string_view a, std::string_view b) {
   size_t length = static_cast<size_t>(std::mismatch(a.begin(), a.end(), b.begin(), b.end()).first - a.begin());
-  while (length > 0 && !isSeparator(a[length - 1])) length--;
+  while (length > 0 && !isSeparator(a[length - 1]) && !isJoiner(a[length - 1])) length--;
   return a.substr(0, length);
+}
+
+// Takes the lighter half out of a table. An entry weighs its share of the items or of the bytes, whichever is larger.
+template <typename Table>
+std::vector<typename Table::node_type> takeLightHalf(Table* table) {
+  Survey::Sums whole;
+  for (const auto& entry : *table) whole.add(entry.second);
+  const auto weightOf = [&](const Survey::Sums& sums) {
+    return std::max(sums.items / std::max(whole.items, 1.0), sums.bytes / std::max(whole.bytes, 1.0));
+  };
+  std::vector<double> weights;
+  weights.reserve(table->size());
+  for (const auto& entry : *table) weights.push_back(weightOf(entry.second));
+  const auto middle = weights.begin() + static_cast<ptrdiff_t>(weights.size() / 2);
+  std::nth_element(weights.begin(), middle, weights.end());
+  std::vector<typename Table::node_type> light;
+  for (auto entry = table->begin(); entry != table->end();) {
+    if (weightOf(entry->second) <= *middle) light.push_back(table->extract(entry++));
+    else ++entry;
+  }
+  return light;
 }
 
 }  // namespace
@@ -41,6 +63,7 @@ void Survey::Sums::add(const Sums& other) {
   memoryBytes += other.memoryBytes;
   lastingBytes += other.lastingBytes;
   unreadBytes += other.unreadBytes;
+  seen += other.seen;
 }
 
 Survey::Survey(Store& store, KeyFilter filter, uint32_t largestMax, uint64_t entriesMax)
@@ -63,8 +86,8 @@ uint32_t Survey::ledSlotsOf(uint32_t segment) const {
 bool Survey::step() {
   store_.readClock();
   for (int64_t leftNs = STEP_NS; leftNs > 0 && segment_ < view_.geometry.segments; leftNs -= SEGMENT_NS) {
-    if (shapes_.size() >= SHAPES_MAX) {
-      foldLightShapes();
+    if (shapes_.size() >= SHAPES_MAX || ids_.size() >= IDS_MAX) {
+      shapes_.size() >= SHAPES_MAX ? foldLightShapes() : foldLightIds();
       break;
     }
     Segment& segment = view_.segments[segment_];
@@ -146,9 +169,12 @@ void Survey::add(const Record& record, std::string_view key, double weight) {
   // The writer of a large value touches each chunk once.
   const bool isUnread = Learner::usesOf(record.head()->heat) <= (isChunk ? 1 : 0);
   const Sums sums{isChunk ? 0 : weight, bytes, bytes + weight * headBytes, record.expiresAt() == 0 ? bytes : 0,
-                  isUnread ? bytes : 0};
+                  isUnread ? bytes : 0, isChunk ? 0.0 : 1.0};
   if (reserved::isReserved(key)) return own_.add(sums);
-  if (!filter_.isAll()) return shapes_[filter_.shapeOf(key, prefix)].add(sums);
+  if (!filter_.isAll() || filter_.wantsIds()) {
+    const ShapeAndId found = filter_.shapeOf(key, prefix);
+    return (found.second.empty() ? shapes_[found.first] : ids_[found]).add(sums);
+  }
   const Label shape = shapeOf(key);
   const auto known = shapes_.find(shape.view());
   (known != shapes_.end() ? known->second : shapes_[std::string(shape.view())]).add(sums);
@@ -192,22 +218,18 @@ std::vector<Survey::Large> Survey::largest() const {
 // Makes room: each shape of the lighter half goes into what it shares with several of its neighbours.
 void Survey::foldLightShapes() {
   constexpr size_t NEIGHBOURS = 8;
-  std::vector<double> sizes;
-  sizes.reserve(shapes_.size());
-  for (const auto& [shape, sums] : shapes_) sizes.push_back(sums.bytes);
-  const auto middle = sizes.begin() + static_cast<ptrdiff_t>(sizes.size() / 2);
-  std::nth_element(sizes.begin(), middle, sizes.end());
-  std::vector<decltype(shapes_)::node_type> light;
-  for (auto shape = shapes_.begin(); shape != shapes_.end();) {
-    if (shape->second.bytes <= *middle) light.push_back(shapes_.extract(shape++));
-    else ++shape;
-  }
+  const auto light = takeLightHalf(&shapes_);
   for (size_t i = 0; i < light.size(); i++) {
     const std::string& shape = light[i].key();
     const std::string_view before = i < NEIGHBOURS ? "" : commonOf(shape, light[i - NEIGHBOURS].key());
     const std::string_view after = i + NEIGHBOURS >= light.size() ? "" : commonOf(shape, light[i + NEIGHBOURS].key());
     shapes_[std::string(std::max(before, after))].add(light[i].mapped());
   }
+}
+
+// Makes room. An id that returns has lost a few items to its `*`, at most a thousandth of the table each time.
+void Survey::foldLightIds() {
+  for (const auto& id : takeLightHalf(&ids_)) shapes_[id.key().first].add(id.mapped());
 }
 
 }  // namespace henge

@@ -22,6 +22,7 @@ class Survey {
     double memoryBytes = 0;   // with the records' heads
     double lastingBytes = 0;  // part of `bytes`: without an expiry
     double unreadBytes = 0;   // likewise: never read
+    double seen = 0;          // the items that were looked at: in a sample, one key may stand for many
 
     void add(const Sums& other);
   };
@@ -38,7 +39,9 @@ class Survey {
   // Works for about a quarter of a millisecond. False: the walk has ended.
   bool step();
   bool isExact() const { return stride_ == 1 && thinning_ == 0; }
+  // An item is in one of these two. The second has the larger ids behind the filter's pattern.
   const std::map<std::string, Sums, std::less<>>& shapes() const { return shapes_; }
+  const std::map<ShapeAndId, Sums>& ids() const { return ids_; }
   // Markers of tags, locks, and the state of links between regions.
   const Sums& own() const { return own_; }
   // The largest first.
@@ -52,6 +55,7 @@ class Survey {
   void noteIfLarge(const Record& record, uint16_t slot);
   std::string_view keyOf(const Record& record);
   void foldLightShapes();
+  void foldLightIds();
 
   Store& store_;
   View& view_;
@@ -66,6 +70,7 @@ class Survey {
   uint64_t thinning_ = 0;
   uint64_t random_ = 1;
   std::map<std::string, Sums, std::less<>> shapes_;
+  std::map<ShapeAndId, Sums> ids_;
   Sums own_;
   std::vector<Large> largest_;  // a heap, the smallest first
   std::string key_;

@@ -1,7 +1,17 @@
-/** The native worker's interface for the cache's usage (native/addon/worker_usage.cc). `prefixes` is a byteList(). */
+/**
+ * The native worker's interface for the cache's usage (native/addon/worker_usage.cc). `prefixes` is a byteList(), and
+ * so is `pattern`: the pieces between the stars of a prefix whose next id is wanted, or none.
+ */
 
-/** `bytes` are those of keys and values; the last two are parts of them. */
-export type ItemSums = readonly [items: number, bytes: number, memory: number, lasting: number, unread: number];
+/** `lasting` and `unread` are parts of the bytes of keys and values. `seen` items were looked at, if that is known. */
+export type ItemSums = readonly [
+  items: number,
+  bytes: number,
+  memory: number,
+  lasting: number,
+  unread: number,
+  seen?: number,
+];
 
 export interface ReadCounts {
   /** By the numbers of ReadOutcome (native/store/usage/read_tables.h). */
@@ -16,9 +26,16 @@ interface OfShape<Figures, Bytes> {
   readonly figures: Figures;
 }
 
+/** `id` is the text of the first `*` behind the pattern. Its figures are not among those of its shape. */
+export interface OfId<Figures, Bytes> extends OfShape<Figures, Bytes> {
+  readonly id: Bytes;
+}
+
+/** Nodes of older releases leave out the optional fields. */
 export interface ItemSurvey<Bytes = Buffer> {
   readonly isExact: boolean;
   readonly shapes: readonly OfShape<ItemSums, Bytes>[];
+  readonly ids?: readonly OfId<ItemSums, Bytes>[] | undefined;
   /** Markers of tags, locks, and the state of links between regions. */
   readonly own: ItemSums;
   /** `key` may be only its beginning. `ttlMs` 0: no expiry. */
@@ -30,6 +47,7 @@ export interface PastReads<Bytes = Buffer> {
   readonly spanMs: number;
   readonly isExact: boolean;
   readonly shapes: readonly OfShape<ReadCounts, Bytes>[];
+  readonly ids?: readonly OfId<ReadCounts, Bytes>[] | undefined;
   /** Whatever the prefixes. */
   readonly all: ReadCounts;
   /** One in 2^level of the keys that were missed without a known cause. */
@@ -43,11 +61,11 @@ export interface PastReads<Bytes = Buffer> {
 
 export interface NativeUsage {
   /** Begins a walk over the led items, in place of any other. A store with more entries than the limit is sampled. */
-  beginSurvey(prefixes: Buffer, largest: number, entriesMax: number): void;
+  beginSurvey(prefixes: Buffer, pattern: Buffer, largest: number, entriesMax: number): void;
   /** Requests wait for a step, which takes about a quarter of a millisecond. False: the walk has ended. */
   surveyStep(): boolean;
   takeSurvey(): ItemSurvey;
-  pastReads(prefixes: Buffer): PastReads;
+  pastReads(prefixes: Buffer, pattern: Buffer): PastReads;
   /** Takes a key's id and the time of its miss, as two u64, for each miss. Returns an index of MISS_CAUSES for each. */
   causesOf(misses: Buffer): Buffer;
 }

@@ -19,9 +19,11 @@ export class Tally {
   /** What other nodes say of a sample of the misses that count as absent, by cause. */
   readonly #explained: number[] = [];
   #keyBits = 0;
+  #seen = 0;
 
   addItems(sums: ItemSums): this {
     addTo(this.#sums, sums);
+    this.#seen += sums[5] ?? sums[0];
     return this;
   }
 
@@ -38,13 +40,14 @@ export class Tally {
   add(other: Tally): this {
     addTo(this.#sums, other.#sums);
     addTo(this.#explained, other.#explained);
+    this.#seen += other.#seen;
     return this.addReads({ outcomes: other.#outcomes, keyBits: other.#keyBits });
   }
 
   /** About the least number of different keys that were stored or read. */
   get keys(): number {
     const read = (this.#keyBits >>> 0).toString(2).replaceAll('0', '').length;
-    return Math.max(this.#sums[0] ?? 0, read);
+    return Math.max(this.#seen, read);
   }
 
   /** Hits of tagged values by clients that do not report invalidations. */
@@ -105,7 +108,7 @@ export class Tally {
   }
 }
 
-function addTo(sums: number[], numbers: readonly number[]): void {
+function addTo(sums: number[], numbers: readonly (number | undefined)[]): void {
   for (let at = 0; at < numbers.length; at++) sums[at] = (sums[at] ?? 0) + (numbers[at] ?? 0);
 }
 

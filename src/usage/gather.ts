@@ -7,7 +7,9 @@ import { curveOf } from './curve.js';
 import { Tally } from './figures.js';
 import { findingsOf } from './findings.js';
 import { type ExplainedMiss, explainMisses } from './former-leaders.js';
-import { type Grouping, GroupPattern, groupsOf } from './groups.js';
+import { type Grouping, groupsOf } from './groups.js';
+import { type IdTally, showIds } from './ids.js';
+import { GroupPattern } from './parts.js';
 import { LARGEST_MAX, type NodeUsage, type UsageNote, type UsageReport } from './report.js';
 
 /** Enough for a walk over a busy node of many gigabytes. */
@@ -15,7 +17,7 @@ const DEADLINE_MS = 60_000;
 /** Nodes that start together are this far apart at most. */
 const START_SLACK_MS = 1_000;
 
-export interface UsageOptions extends Grouping {
+export interface UsageOptions extends Omit<Grouping, 'shown'> {
   /** Only keys with these prefixes, a character for each byte. Nodes also apply the rights of the client's user. */
   readonly within?: readonly string[] | undefined;
   /** How many of the largest values to list. */
@@ -37,6 +39,7 @@ export async function readUsage(
   const question = {
     kind: 'usage',
     prefixes: commonPrefixes([pattern.literal], within),
+    pattern: pattern.text === '' || options.isForLabels ? [] : pattern.pieces,
     largest: largest > 0 && pattern.literal !== pattern.text ? LARGEST_MAX : largest,
     isQuick,
   };
@@ -67,7 +70,8 @@ interface Gathered {
 function reportOf(gathered: Gathered, pattern: GroupPattern, options: UsageOptions): UsageReport {
   const { nodes, explained, gaps, copies } = gathered;
   const windowMs = windowOf(nodes);
-  const rows = [...groupsOf(talliesOf(gathered, pattern), { ...options, prefix: pattern.text })];
+  const { tallies, shown } = showIds(talliesOf(gathered, pattern), pattern.text);
+  const rows = [...groupsOf(tallies, { ...options, prefix: pattern.text, shown })];
   const whole = rows.reduce((sum, [, tally]) => sum.add(tally), new Tally());
   const groups = rows
     .map(([prefix, tally]) => ({ prefix: keyText(prefix), ...tally.figures(windowMs) }))
@@ -83,25 +87,25 @@ function reportOf(gathered: Gathered, pattern: GroupPattern, options: UsageOptio
     findings: nodes.length === 0 ? [] : findingsOf(figures),
     estimated: {
       items: nodes.some(({ survey }) => !survey.isExact),
-      reads: nodes.some(({ reads }) => !reads.isExact) || explained.some(({ cause }) => cause !== 0),
+      reads: nodes.some(({ reads }) => !reads.isExact || (shown.length > 0 && reads.ids?.length)) || explained.some(({ cause }) => cause !== 0),
     },
     isComplete: incomplete.length === 0,
     incomplete,
   };
 }
 
-function talliesOf({ nodes, explained }: Gathered, pattern: GroupPattern): Map<string, Tally> {
-  const tallies = new Map<string, Tally>();
-  const tallyOf = (shape: string): Tally | undefined => {
-    const name = pattern.apply(shape);
-    if (name !== undefined && !tallies.has(name)) tallies.set(name, new Tally());
-    return name === undefined ? undefined : tallies.get(name);
+function talliesOf({ nodes, explained }: Gathered, pattern: GroupPattern): IdTally[] {
+  const tallies: IdTally[] = [];
+  const tallyOf = (row: { readonly shape: string; readonly id?: string }): Tally => {
+    const [shape, tally] = [pattern.apply(row.shape), new Tally()];
+    if (shape !== undefined) tallies.push({ shape, id: row.id ?? '', tally });
+    return tally;
   };
   for (const { survey, reads } of nodes) {
-    for (const { shape, figures } of survey.shapes) tallyOf(shape)?.addItems(figures);
-    for (const { shape, figures } of reads.shapes) tallyOf(shape)?.addReads(figures);
+    for (const row of [...survey.shapes, ...(survey.ids ?? [])]) tallyOf(row).addItems(row.figures);
+    for (const row of [...reads.shapes, ...(reads.ids ?? [])]) tallyOf(row).addReads(row.figures);
   }
-  for (const { shape, cause, misses } of explained) tallyOf(shape)?.addExplained(cause, misses);
+  for (const { shape, cause, misses } of explained) tallyOf({ shape }).addExplained(cause, misses);
   return tallies;
 }
 

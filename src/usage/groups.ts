@@ -8,14 +8,15 @@
  *   tenant:acme:cart:   tenant:globex:cart:   ...5,000 more      ─▶   tenant:*:cart:
  */
 import { Tally } from './figures.js';
+import { isClosed, partsOf, wordOf } from './parts.js';
 
-const PART = /[^:/{}|#]*[:/{}|#]|[^:/{}|#]+$/g;
-const SEPARATOR = /[:/{}|#]$/;
 /** A position with more different values holds ids. */
 const NAMES_MAX = 64;
 /** A part with fewer keys may be one user's token. Labels are seen and kept by more people, and need more. */
-const KEYS_MIN = { report: 8, label: 24 };
+export const KEYS_MIN = { report: 8, label: 24 };
 const PLAIN_WORD = /^[a-z_.-]{1,14}$/;
+/** More values with digits, such as `t1` and `t2`, are ids for a label. */
+const NUMBERED_LABELS_MAX = 4;
 /** The share that keeps a word among ids. */
 const NAMED_SHARE_MIN = 0.02;
 /** The least share of a row. It rises until the rows fit. First parts need an eighth of it. */
@@ -26,6 +27,8 @@ const ROWS_MAX = 30;
 export interface Grouping {
   /** All shapes begin with this. */
   readonly prefix?: string | undefined;
+  /** Beginnings of shapes that end with an id, and are kept as they are (ids.ts). */
+  readonly shown?: readonly string[] | undefined;
   /** The prefixes become labels of metrics: a part that may be a secret is never kept. */
   readonly isForLabels?: boolean | undefined;
   readonly rowsMax?: number | undefined;
@@ -36,6 +39,14 @@ interface Shape {
   readonly tally: Tally;
 }
 
+interface Rules {
+  readonly whole: Tally;
+  readonly isForLabels: boolean;
+  /** The depth behind the prefix. A key's first part is seldom an id. */
+  readonly idDepthMin: number;
+  readonly shown: readonly string[];
+}
+
 interface Branch {
   /** The shapes that end here. */
   readonly own: Tally;
@@ -44,9 +55,14 @@ interface Branch {
 
 export function groupsOf(tallies: ReadonlyMap<string, Tally>, grouping: Grouping = {}): Map<string, Tally> {
   const { prefix = '', isForLabels = false, rowsMax = ROWS_MAX } = grouping;
-  const shapes = [...tallies].map(([shape, tally]) => ({ parts: shape.slice(prefix.length).match(PART) ?? [], tally }));
+  const shown = (grouping.shown ?? []).map((start) => start.slice(prefix.length));
+  const shapes = [...tallies].map(([shape, tally]) => {
+    const rest = shape.slice(prefix.length);
+    const id = shown.find((start) => rest.startsWith(start));
+    return { parts: id === undefined ? partsOf(rest) : [id, ...partsOf(rest.slice(id.length))], tally };
+  });
   const whole = totalOf(shapes);
-  const root = branchOf(shapes, 0, { whole, isForLabels });
+  const root = branchOf(shapes, 0, { whole, isForLabels, idDepthMin: prefix === '' ? 1 : 0, shown });
   for (let shareMin = ROW_SHARE_MIN; ; shareMin *= Math.SQRT2) {
     const rows = new Map<string, Tally>();
     const fold = ({ own, children }: Branch, path: string, factor: number): Tally => {
@@ -64,24 +80,35 @@ export function groupsOf(tallies: ReadonlyMap<string, Tally>, grouping: Grouping
   }
 }
 
-function branchOf(shapes: readonly Shape[], depth: number, rules: { whole: Tally; isForLabels: boolean }): Branch {
+function branchOf(shapes: readonly Shape[], depth: number, rules: Rules): Branch {
   const siblings = byPart(shapes, ({ parts }) => parts[depth]);
-  const hasIds = siblings.size > NAMES_MAX || (depth > 0 && [...siblings.keys()].some((part) => wordOf(part) === '*'));
+  const values = [...siblings.keys()];
+  const isInner = depth >= rules.idDepthMin;
+  const hasIds = siblings.size > NAMES_MAX || (isInner && values.some((part) => wordOf(part) === '*'));
+  const isNumbered = values.filter((part) => /\d/.test(wordOf(part))).length > NUMBERED_LABELS_MAX;
   const isKept = (part: string, tally: Tally): boolean => {
-    if (rules.isForLabels && (tally.keys < KEYS_MIN.label || (hasIds && depth > 0))) return false;
+    if (depth === 0 && rules.shown.includes(part)) return true;
+    if (rules.isForLabels && (tally.keys < KEYS_MIN.label || (isInner && (hasIds || isNumbered)))) return false;
     const hasManyKeys = tally.keys >= KEYS_MIN.report;
     if (!hasIds) return hasManyKeys || PLAIN_WORD.test(wordOf(part));
-    return hasManyKeys && tally.shareOf(rules.whole) >= NAMED_SHARE_MIN && (depth === 0 || !/\d/.test(part));
+    return hasManyKeys && tally.shareOf(rules.whole) >= NAMED_SHARE_MIN && (depth === 0 || !/\d/.test(wordOf(part)));
   };
-  const names = new Map<string | undefined, string>();
-  for (const [part, its] of siblings) {
-    names.set(part, !isName(part) || isKept(part, totalOf(its)) ? part : `*${part.slice(wordOf(part).length)}`);
-  }
-  const merged = [...byPart(shapes, ({ parts }) => names.get(parts[depth]))];
+  const judged = [...siblings].flatMap(([part, its]) =>
+    !isName(part) || isKept(part, totalOf(its)) ? its : its.map((shape) => withIdAt(shape, depth)),
+  );
+  const merged = [...byPart(judged, ({ parts }) => parts[depth])];
   return {
     own: totalOf(shapes.filter(({ parts }) => parts.length === depth)),
     children: new Map(merged.map(([part, its]) => [part, branchOf(its, depth + 1, rules)])),
   };
+}
+
+/** `ada_` is an id, and so is all of `ada_*:`. */
+function withIdAt({ parts, tally }: Shape, depth: number): Shape {
+  let last = depth;
+  while (!isClosed(parts[last] ?? '') && wordOf(parts[last + 1] ?? '') === '*') last++;
+  const part = parts[last] ?? '';
+  return { parts: parts.toSpliced(depth, last + 1 - depth, `*${part.slice(wordOf(part).length)}`), tally };
 }
 
 function byPart(shapes: readonly Shape[], partOf: (shape: Shape) => string | undefined): Map<string, Shape[]> {
@@ -97,24 +124,4 @@ function byPart(shapes: readonly Shape[], partOf: (shape: Shape) => string | und
 }
 
 const totalOf = (shapes: readonly Shape[]): Tally => shapes.reduce((sum, { tally }) => sum.add(tally), new Tally());
-const wordOf = (part: string): string => part.replace(SEPARATOR, '');
 const isName = (part: string): boolean => !['', '*'].includes(wordOf(part));
-
-/** A prefix as a report prints it, which may have `*` for ids and begin with a Redis database. */
-export class GroupPattern {
-  /** The part that nodes can compare with keys. */
-  readonly literal: string;
-  readonly #start: RegExp;
-
-  constructor(readonly text: string) {
-    const pieces = text.split(/(?<![^:/{}|#])\*(?=[:/{}|#])/);
-    this.literal = /^\(db\d+\):/.test(text) ? '' : (pieces[0] as string);
-    this.#start = new RegExp(`^${pieces.map((piece) => piece.replace(/\W/g, '\\$&')).join('[^:/{}|#]*')}`);
-  }
-
-  /** The shape with the pattern as its beginning; undefined if it does not fit. */
-  apply(shape: string): string | undefined {
-    const start = this.#start.exec(shape)?.[0];
-    return start === undefined ? undefined : this.text + shape.slice(start.length);
-  }
-}

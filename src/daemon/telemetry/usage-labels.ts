@@ -3,6 +3,7 @@
  * larger share to get a label than to keep it. A group without one counts for its nearest parent, and the sum over all
  * labels is always the whole.
  */
+import { partsOf, wordOf } from '../../usage/parts.js';
 import type { UsageGroup, UsageReport } from '../../usage/report.js';
 
 /** With the empty prefix, which has the rest. */
@@ -11,8 +12,6 @@ const LABELS_MAX = 16;
 const SHARE_MIN = 0.02;
 /** The share of a group that has a label counts this many times. */
 const KEPT_FACTOR = 4;
-const LAST_PART = /[^:/{}|#]*[:/{}|#]?$/;
-const ENDS_WITH_ID = /\*[:/{}|#]$/;
 
 /** The groups that count for each prefix. */
 export type Labels = ReadonlyMap<string, readonly UsageGroup[]>;
@@ -32,12 +31,14 @@ export function labelsOf({ groups, total }: Pick<UsageReport, 'groups' | 'total'
     const ranked = [...labels].filter(([prefix]) => prefix !== '').map(rank);
     const unfit = ranked
       .sort((a, b) => b.share - a.share)
-      .filter(({ prefix, share }, at) => share < SHARE_MIN || at >= LABELS_MAX - 1 || ENDS_WITH_ID.test(prefix));
+      .filter(({ prefix, share }, at) => share < SHARE_MIN || at >= LABELS_MAX - 1 || endsWithId(prefix));
     if (unfit.length === 0) return labels;
     const longest = Math.max(...unfit.map(({ prefix }) => prefix.length));
     for (const { prefix, its } of unfit.filter(({ prefix }) => prefix.length === longest)) {
       labels.delete(prefix);
-      add(prefix.replace(LAST_PART, ''), its);
+      add(partsOf(prefix).slice(0, -1).join(''), its);
     }
   }
 }
+
+const endsWithId = (prefix: string): boolean => wordOf(partsOf(prefix).at(-1) ?? '') === '*';

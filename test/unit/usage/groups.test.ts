@@ -1,7 +1,8 @@
 /** Groups of keys are found without configuration, are few, and lose nothing. */
 import { expect, test } from 'vitest';
 import { Tally } from '../../../src/usage/figures.js';
-import { type Grouping, GroupPattern, groupsOf } from '../../../src/usage/groups.js';
+import { type Grouping, groupsOf } from '../../../src/usage/groups.js';
+import { GroupPattern } from '../../../src/usage/parts.js';
 import { seededRandom } from '../../support/seeded-random.js';
 
 function itemsByGroup(items: Record<string, number>, grouping?: Grouping) {

@@ -1,8 +1,8 @@
 /** Answers `usage` and `causes`: this node's items and reads by the shapes of their keys. src/usage/ adds them up. */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
-import { byteText } from '../../../protocol/index.js';
-import type { ItemSurvey, PastReads } from '../../../store/index.js';
+import { byteList, byteText } from '../../../protocol/index.js';
+import type { ItemSurvey, NativeUsage, OfId, PastReads } from '../../../store/index.js';
 import { LARGEST_MAX, type NodeUsage } from '../../../usage/report.js';
 import { type Answerer, type InspectionParts, Prefixes, visibleList } from './question.js';
 
@@ -13,8 +13,13 @@ const WALKS_MAX = 16;
 /** While clients send requests, a walk rests for a millisecond after this many steps. */
 const STEPS_BETWEEN_RESTS = 4;
 
+/** More pieces do not fit into a shape. */
+const PIECES_MAX = 64;
+const PIECE_BYTES_MAX = 65_535;
+
 const UsageQuestion = z.object({
   prefixes: Prefixes,
+  pattern: z.array(z.string().max(PIECE_BYTES_MAX)).max(PIECES_MAX).default([]),
   largest: z.int().min(0).max(LARGEST_MAX).default(0),
   isQuick: z.boolean().default(false),
 });
@@ -25,10 +30,12 @@ export function usageAnswerers(parts: InspectionParts): Record<string, Answerer>
   const walks = new Walks(parts);
   return {
     async usage(content, rights): Promise<NodeUsage> {
-      const { prefixes, largest, isQuick } = UsageQuestion.parse(content);
+      const { prefixes, pattern, largest, isQuick } = UsageQuestion.parse(content);
       const list = visibleList(prefixes, rights);
-      const survey = await walks.run(list, largest, ENTRIES_MAX[largest > 0 ? 'all' : isQuick ? 'quick' : 'usual']);
-      const reads = readsText(native.pastReads(list));
+      const pieces = byteList(pattern.map((piece) => Buffer.from(piece, 'latin1')));
+      const entriesMax = ENTRIES_MAX[largest > 0 ? 'all' : isQuick ? 'quick' : 'usual'];
+      const survey = await walks.run(list, pieces, largest, entriesMax);
+      const reads = readsText(native.pastReads(list, pieces));
       return { survey: surveyText(survey), reads, stats: arena.stats(), uptimeMs: Date.now() - startedAtMs };
     },
     causes(content, rights) {
@@ -39,23 +46,25 @@ export function usageAnswerers(parts: InspectionParts): Record<string, Answerer>
   };
 }
 
+type Walk = Parameters<NativeUsage['beginSurvey']>;
+
 class Walks {
   #last: Promise<unknown> = Promise.resolve();
   #open = 0;
 
   constructor(private readonly parts: InspectionParts) {}
 
-  run(prefixes: Buffer, largest: number, entriesMax: number): Promise<ItemSurvey> {
+  run(...walked: Walk): Promise<ItemSurvey> {
     if (this.#open >= WALKS_MAX) throw new Error(`${WALKS_MAX} reports of the usage are being made already`);
     this.#open++;
-    const walk = this.#last.then(() => this.#walk(prefixes, largest, entriesMax)).finally(() => this.#open--);
+    const walk = this.#last.then(() => this.#walk(walked)).finally(() => this.#open--);
     this.#last = Promise.allSettled([walk]);
     return walk;
   }
 
-  async #walk(prefixes: Buffer, largest: number, entriesMax: number): Promise<ItemSurvey> {
+  async #walk(walked: Walk): Promise<ItemSurvey> {
     const { native, arena } = this.parts;
-    native.beginSurvey(prefixes, largest, entriesMax);
+    native.beginSurvey(...walked);
     for (let steps = 1, requests = arena.requests(); native.surveyStep(); steps++) {
       const mustRest = steps % STEPS_BETWEEN_RESTS === 0 && requests !== arena.requests();
       if (mustRest) requests = arena.requests();
@@ -66,16 +75,19 @@ class Walks {
 }
 
 const shapeText = <T extends { readonly shape: Buffer }>(row: T) => ({ ...row, shape: byteText(row.shape) });
+const idText = <Figures>(row: OfId<Figures, Buffer>) => ({ ...shapeText(row), id: byteText(row.id) });
 
 const surveyText = (survey: ItemSurvey): ItemSurvey<string> => ({
   ...survey,
   shapes: survey.shapes.map(shapeText),
+  ids: survey.ids?.map(idText),
   largest: survey.largest.map((item) => ({ ...item, key: byteText(item.key) })),
 });
 
 const readsText = (reads: PastReads): PastReads<string> => ({
   ...reads,
   shapes: reads.shapes.map(shapeText),
+  ids: reads.ids?.map(idText),
   unexplained: reads.unexplained.map((miss) => ({ ...shapeText(miss), id: miss.id.toString('hex') })),
   reuse: reads.reuse.toString('base64'),
 });
