@@ -100,9 +100,9 @@ napi_value surveyStep(const Call& call, WorkerBox& box) {
 napi_value takeSurvey(const Call& call, WorkerBox& box) {
   if (!isSurveying(call, box)) return nullptr;
   const std::unique_ptr<Survey> survey = std::move(box.survey);
-  return makeRecord(call.env(), "isExact, shapes, ids, own, largest", survey->isExact(),
+  return makeRecord(call.env(), "isExact, shapes, ids, own, largest, quotas, memoryBytes", survey->isExact(),
                     makeShapes(call.env(), survey->shapes()), makeIds(call.env(), survey->ids()), survey->own(),
-                    survey->largest());
+                    survey->largest(), makeShapes(call.env(), survey->quotas()), survey->memoryBytes());
 }
 
 napi_value reads(const Call& call, WorkerBox& box) {

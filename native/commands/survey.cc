@@ -27,6 +27,10 @@ constexpr std::string_view SPREAD{"{}\0henge:", 9};
 
 bool isLarger(const Survey::Large& a, const Survey::Large& b) { return a.bytes > b.bytes; }
 
+double memoryOf(const Record& record) {
+  return record.keyBytes() + record.valueBytes() + (record.size() - record.inlineBytes());
+}
+
 // The whole parts that two shapes begin with.
 std::string_view commonOf(std::string_view a, std::string_view b) {
   size_t length = static_cast<size_t>(std::mismatch(a.begin(), a.end(), b.begin(), b.end()).first - a.begin());
@@ -67,7 +71,8 @@ void Survey::Sums::add(const Sums& other) {
 }
 
 Survey::Survey(Store& store, KeyFilter filter, uint32_t largestMax, uint64_t entriesMax)
-    : store_(store), view_(store.view()), filter_(std::move(filter)), largestMax_(largestMax) {
+    : store_(store), view_(store.view()), filter_(std::move(filter)), largestMax_(largestMax), quotas_(view_) {
+  quotas_.refresh();
   uint64_t entries = 0;
   for (uint32_t i = 0; i < view_.geometry.segments; i++) entries += view_.segments[i].entries;
   stride_ = static_cast<uint32_t>(entries / std::max<uint64_t>(entriesMax, 1'024)) + 1;
@@ -141,7 +146,10 @@ void Survey::visit(const Record& record, uint16_t slot, int64_t* leftNs) {
   if (largestMax_ > 0) noteIfLarge(record, slot);
   // The key of a spread chunk does not begin like its owner's.
   const bool mayBeChunk = record.encoding() == protocol::Encoding::BYTES && record.valueBytes() > 1'024;
-  if (!filter_.isAll() && !mayBeChunk && filter_.find(keyOf(record)) < 0) return;
+  if (!filter_.isAll() && !mayBeChunk && filter_.find(keyOf(record)) < 0) {
+    if (!record.isExpired(store_.chunkMs())) memoryBytes_ += memoryOf(record) * stride_;
+    return;
+  }
   const uint64_t bytes = uint64_t{record.keyBytes()} + record.valueBytes();
   bytes_ += bytes;
   if (++items_ % 1'024 == 0 && items_ > ITEMS_EXACT) thinning_ = bytes_ / ITEMS_EXACT;
@@ -155,6 +163,7 @@ void Survey::visit(const Record& record, uint16_t slot, int64_t* leftNs) {
 }
 
 void Survey::add(const Record& record, std::string_view key, double weight) {
+  memoryBytes_ += weight * memoryOf(record);
   const size_t chunkAt = key.find(CHUNK);
   const bool isChunk = chunkAt != key.npos;
   if (isChunk) {
@@ -165,11 +174,11 @@ void Survey::add(const Record& record, std::string_view key, double weight) {
   const int prefix = filter_.find(key);
   if (prefix < 0) return;
   const double bytes = weight * (record.keyBytes() + record.valueBytes());
-  const uint32_t headBytes = record.size() - record.inlineBytes();
   // The writer of a large value touches each chunk once.
   const bool isUnread = Learner::usesOf(record.head()->heat) <= (isChunk ? 1 : 0);
-  const Sums sums{isChunk ? 0 : weight, bytes, bytes + weight * headBytes, record.expiresAt() == 0 ? bytes : 0,
+  const Sums sums{isChunk ? 0 : weight, bytes, weight * memoryOf(record), record.expiresAt() == 0 ? bytes : 0,
                   isUnread ? bytes : 0, isChunk ? 0.0 : 1.0};
+  byQuota_[quotas_.groupOf(key)].add(sums);
   if (reserved::isReserved(key)) return own_.add(sums);
   if (!filter_.isAll() || filter_.wantsIds()) {
     const ShapeAndId found = filter_.shapeOf(key, prefix);
@@ -207,6 +216,15 @@ void Survey::noteIfLarge(const Record& record, uint16_t slot) {
   if (largest_.size() <= largestMax_) return;
   std::pop_heap(largest_.begin(), largest_.end(), isLarger);
   largest_.pop_back();
+}
+
+std::map<std::string, Survey::Sums> Survey::quotas() const {
+  std::map<std::string, Sums> sums;
+  for (size_t group = 0; group < quotas_.all().size(); group++) {
+    const std::string_view prefix = quotas_.all()[group].prefix();
+    if (!prefix.empty()) sums.emplace(prefix, byQuota_[group]);
+  }
+  return sums;
 }
 
 std::vector<Survey::Large> Survey::largest() const {

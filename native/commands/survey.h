@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "../store/quotas.h"
 #include "../store/store.h"
 
 namespace henge {
@@ -44,6 +45,10 @@ class Survey {
   const std::map<ShapeAndId, Sums>& ids() const { return ids_; }
   // Markers of tags, locks, and the state of links between regions.
   const Sums& own() const { return own_; }
+  // By the prefixes of the quotas, with their markers and locks. Only keys that pass the filter count.
+  std::map<std::string, Sums> quotas() const;
+  // Of all items, whatever the filter.
+  double memoryBytes() const { return memoryBytes_; }
   // The largest first.
   std::vector<Large> largest() const;
 
@@ -72,6 +77,9 @@ class Survey {
   std::map<std::string, Sums, std::less<>> shapes_;
   std::map<ShapeAndId, Sums> ids_;
   Sums own_;
+  Quotas quotas_;
+  Sums byQuota_[Quotas::GROUPS];
+  double memoryBytes_ = 0;
   std::vector<Large> largest_;  // a heap, the smallest first
   std::string key_;
   std::string owner_;

@@ -13,12 +13,13 @@ interface Options extends ClusterOptions {
 
 export function define(command: Command): void {
   command
-    .option('--prefix <text>', 'look inside one group; * stands for an id, as in the table')
+    .option('--prefix <text>', 'look inside one group, and show its largest ids; * stands for an id, as in the table')
     .addOption(valueOption('--largest [count]', 'list the largest values instead', parseLargest).preset('20'))
     .addOption(jsonOption());
   clusterCommand(command, usage, [
     'henge usage',
     'henge usage --prefix shop:',
+    "henge usage --prefix 'tenant:*:report:'",
     'henge usage --largest 5',
     "henge usage --json | jq '.groups[] | {prefix, bytes, hitRatio}'",
   ]);
@@ -27,7 +28,7 @@ export function define(command: Command): void {
 async function usage(options: Options): Promise<void> {
   const { prefix, largest } = options;
   const report = await withCluster(options, (cluster) => readUsage(cluster, { prefix, largest }));
-  printResult(options, report, (largest === undefined ? usageLines(report) : largestLines(report)).join('\n'));
+  printResult(options, report, (largest === undefined ? usageLines(report, prefix) : largestLines(report)).join('\n'));
 }
 
 function parseLargest(text: string): number {

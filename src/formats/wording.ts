@@ -26,6 +26,19 @@ export function percent(part: number, whole: number): string {
   return whole > 0 ? `${((part / whole) * 100).toFixed(1)} %` : '–';
 }
 
+/** `33 %` */
+export const wholePercent = (share: number): string => `${Math.round(100 * share)} %`;
+
+/** `30 %`, `2.0 GiB`, or a dash if a quota has no such limit. */
+export function quotaLimitText(size: number | null, share: number | null): string {
+  if (share !== null) return `${Number((100 * share).toFixed(2))} %`;
+  return size === null ? '–' : bytes(size);
+}
+
+/** One word for a POSIX shell. */
+export const quoted = (word: string): string =>
+  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+
 const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
 
 /** `512 B`, `4.2 MiB` */

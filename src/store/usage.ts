@@ -36,6 +36,10 @@ export interface ItemSurvey<Bytes = Buffer> {
   readonly isExact: boolean;
   readonly shapes: readonly OfShape<ItemSums, Bytes>[];
   readonly ids?: readonly OfId<ItemSums, Bytes>[] | undefined;
+  /** `shape` is the quota's prefix. */
+  readonly quotas?: readonly OfShape<ItemSums, Bytes>[] | undefined;
+  /** Of all led items, whatever the prefixes. */
+  readonly memoryBytes?: number;
   /** Markers of tags, locks, and the state of links between regions. */
   readonly own: ItemSums;
   /** `key` may be only its beginning. `ttlMs` 0: no expiry. */

@@ -1,7 +1,8 @@
 /** The few sentences that end a report of the usage: wasted memory, the source of misses, and what memory would do. */
-import { count } from '../formats/wording.js';
+import { count, wholePercent as percent } from '../formats/wording.js';
 import { MISS_CAUSES, type MissCause } from '../protocol/index.js';
-import type { UsageFigures, UsageGroup, UsageNote, UsageReport } from './report.js';
+import { crowdingOf } from './crowding.js';
+import { nameOf, type UsageFigures, type UsageNote, type UsageReport } from './report.js';
 
 /** With fewer reads a ratio is off by several points, and few items have had the chance to be read. */
 const READS_MIN = 1_000;
@@ -22,14 +23,18 @@ const CAUSE_WORDS: Readonly<Record<MissCause, string>> = {
   invalidated: 'invalidations',
 };
 
-type Figures = Pick<UsageReport, 'total' | 'groups' | 'curve'>;
+type Figures = Pick<UsageReport, 'total' | 'groups' | 'curve' | 'quotas'>;
 
-export function findingsOf(figures: Figures): UsageNote[] {
+/** `wholeBytes`: the memory of all items, also of those that the report leaves out. */
+export function findingsOf(figures: Figures, wholeBytes: number): UsageNote[] {
   const { reads } = figures.total;
-  if (reads >= READS_MIN) return [...waste(figures), ...sourceOfMisses(figures), ...memory(figures)];
+  const crowding = crowdingOf(figures, wholeBytes);
+  // A group may suffer although the total looks well.
+  const ofMemory = memory(figures).filter(({ code }) => crowding.length === 0 || code !== 'enough-memory');
+  if (reads >= READS_MIN) return [...crowding, ...waste(figures), ...sourceOfMisses(figures), ...ofMemory];
   const what = figures.curve.length === 0 ? 'a prediction' : 'findings on these keys';
   const text = `too little traffic for ${what}: ${count(reads)} of at least ${count(READS_MIN)} reads`;
-  return [{ code: 'little-traffic', text }];
+  return [...crowding, { code: 'little-traffic', text }];
 }
 
 function waste({ total, groups }: Figures): UsageNote[] {
@@ -67,6 +72,3 @@ function memory({ total, curve }: Figures): UsageNote[] {
 const missesOf = ({ reads, hits }: UsageFigures): number => reads - hits;
 const mainCauseOf = (figures: UsageFigures): MissCause | undefined =>
   MISS_CAUSES.find((cause) => figures.misses[cause] > missesOf(figures) / 2);
-const percent = (share: number): string => `${Math.round(100 * share)} %`;
-
-export const nameOf = ({ prefix }: UsageGroup): string => prefix || '(other)';

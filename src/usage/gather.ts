@@ -4,18 +4,21 @@ import { keyText } from '../formats/keys.js';
 import { count, duration } from '../formats/wording.js';
 import { byteText, commonPrefixes } from '../protocol/index.js';
 import { curveOf } from './curve.js';
-import { Tally } from './figures.js';
+import { sumOf, Tally } from './figures.js';
 import { findingsOf } from './findings.js';
 import { type ExplainedMiss, explainMisses } from './former-leaders.js';
 import { type Grouping, groupsOf } from './groups.js';
 import { type IdTally, showIds } from './ids.js';
 import { GroupPattern } from './parts.js';
+import { memoryOf, quotasOf } from './quotas.js';
 import { LARGEST_MAX, type NodeUsage, type UsageNote, type UsageReport } from './report.js';
 
 /** Enough for a walk over a busy node of many gigabytes. */
 const DEADLINE_MS = 60_000;
 /** Nodes that start together are this far apart at most. */
 const START_SLACK_MS = 1_000;
+/** A record of 32 bytes, and about 8 in an index with its usual load. */
+const TOMBSTONE_BYTES = 40;
 
 export interface UsageOptions extends Omit<Grouping, 'shown'> {
   /** Only keys with these prefixes, a character for each byte. Nodes also apply the rights of the client's user. */
@@ -56,7 +59,7 @@ export async function readUsage(
   if (answers.size === 0 && failure !== undefined) throw failure;
   const explained = await explainMisses(cluster, answers);
   const gaps = gapsOf({ ...topology, members }, answers, failures);
-  const copies = Math.min(topology.rf, topology.members.length);
+  const copies = Math.max(1, Math.min(topology.rf, topology.members.length));
   return reportOf({ nodes: [...answers.values()], explained, gaps, copies }, pattern, options);
 }
 
@@ -77,17 +80,24 @@ function reportOf(gathered: Gathered, pattern: GroupPattern, options: UsageOptio
     .map(([prefix, tally]) => ({ prefix: keyText(prefix), ...tally.figures(windowMs) }))
     .sort((a, b) => b.bytes - a.bytes || b.reads - a.reads);
   const { items, bytes } = nodes.reduce((sum, { survey }) => sum.addItems(survey.own), new Tally()).figures(0);
-  const figures = { windowMs, total: whole.figures(windowMs), groups, curve: curveOf(nodes, copies) };
+  // A counter of a node must not change with the number of members.
+  const quotas = quotasOf(nodes, options.isForLabels ? 1 : copies);
+  const figures = { windowMs, total: whole.figures(windowMs), groups, curve: curveOf(nodes, copies), quotas };
+  const isPartial = pattern.text !== '' || nodes.some((node) => node.isPartial);
+  const tombstones = Math.round(sumOf(nodes.map(({ stats }) => stats.tombstones)) / copies);
   const text = `older clients read ${count(whole.unjudged)} tagged values, which count as hits even if invalidated`;
   const incomplete = [...gaps, ...(whole.unjudged > 0 ? [{ code: 'old-clients', text }] : [])];
   return {
     ...figures,
     internal: { items, bytes },
+    tombstones: isPartial ? null : { count: tombstones, memoryBytes: tombstones * TOMBSTONE_BYTES },
     largest: largestOf(nodes, pattern).slice(0, options.largest ?? 0),
-    findings: nodes.length === 0 ? [] : findingsOf(figures),
+    findings: nodes.length === 0 ? [] : findingsOf(figures, memoryOf(nodes)),
     estimated: {
       items: nodes.some(({ survey }) => !survey.isExact),
-      reads: nodes.some(({ reads }) => !reads.isExact || (shown.length > 0 && reads.ids?.length)) || explained.some(({ cause }) => cause !== 0),
+      reads:
+        nodes.some(({ reads }) => !reads.isExact || (shown.length > 0 && reads.ids?.length)) ||
+        explained.some(({ cause }) => cause !== 0),
     },
     isComplete: incomplete.length === 0,
     incomplete,

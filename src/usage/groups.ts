@@ -7,6 +7,7 @@
  *
  *   tenant:acme:cart:   tenant:globex:cart:   ...5,000 more      ─▶   tenant:*:cart:
  */
+import { isSuffering } from './crowding.js';
 import { Tally } from './figures.js';
 import { isClosed, partsOf, wordOf } from './parts.js';
 
@@ -22,6 +23,8 @@ const NAMED_SHARE_MIN = 0.02;
 /** The least share of a row. It rises until the rows fit. First parts need an eighth of it. */
 const ROW_SHARE_MIN = 0.004;
 const FIRST_PART_FACTOR = 8;
+/** A group that is being evicted has few items left, and may have few reads. It counts as if it had this share. */
+const SUFFERING_SHARE = 0.02;
 const ROWS_MAX = 30;
 
 export interface Grouping {
@@ -63,13 +66,15 @@ export function groupsOf(tallies: ReadonlyMap<string, Tally>, grouping: Grouping
   });
   const whole = totalOf(shapes);
   const root = branchOf(shapes, 0, { whole, isForLabels, idDepthMin: prefix === '' ? 1 : 0, shown });
+  const weightOf = (tally: Tally): number =>
+    Math.max(tally.shareOf(whole), !isForLabels && isSuffering(tally.figures(0)) ? SUFFERING_SHARE : 0);
   for (let shareMin = ROW_SHARE_MIN; ; shareMin *= Math.SQRT2) {
     const rows = new Map<string, Tally>();
     const fold = ({ own, children }: Branch, path: string, factor: number): Tally => {
       const rest = new Tally().add(own);
       for (const [part, child] of children) {
         const tally = fold(child, path + part, 1);
-        if (isName(part) && tally.shareOf(whole) * factor >= shareMin) rows.set(path + part, tally);
+        if (isName(part) && weightOf(tally) * factor >= shareMin) rows.set(path + part, tally);
         else rest.add(tally);
       }
       return rest;

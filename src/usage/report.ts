@@ -1,13 +1,26 @@
 /** What a node tells of its usage, and the report of a whole cluster (docs/operating/usage.md). */
 import type { MissCause } from '../protocol/index.js';
-import type { ItemSurvey, NativeStats, PastReads } from '../store/index.js';
+import type { ItemSums, ItemSurvey, NativeStats, PastReads } from '../store/index.js';
 
 export const LARGEST_MAX = 1_000;
+
+/** A quota as one node applies it. A limit of 0 is none. Evictions include those of replicas. */
+export interface NodeQuota extends Readonly<Record<QuotaLimit | 'evictedItems' | 'evictedBytes', number>> {
+  readonly prefix: string;
+  /** In the slots that the node leads. */
+  readonly held: ItemSums;
+}
+
+type QuotaLimit = 'minBytes' | 'maxBytes' | 'minShare' | 'maxShare';
 
 /** Shapes and keys have a character for each byte. Ids are in hex, and `reuse` in base64. */
 export interface NodeUsage {
   readonly survey: ItemSurvey<string>;
   readonly reads: PastReads<string>;
+  /** Those whose keys were all asked for, and may be seen. Older releases send neither this field nor the next. */
+  readonly quotas?: readonly NodeQuota[];
+  /** Only some keys were asked for, or may be seen. */
+  readonly isPartial?: boolean;
   readonly stats: NativeStats;
   readonly uptimeMs: number;
 }
@@ -37,6 +50,21 @@ export interface UsageGroup extends UsageFigures {
   readonly prefix: string;
 }
 
+export const nameOf = ({ prefix }: UsageGroup): string => prefix || '(other)';
+
+/** A limit is null if there is none. Keys of a quota with a longer prefix count only for that one. */
+export interface UsageQuota
+  extends Readonly<Record<QuotaLimit, number | null>>,
+    Pick<UsageFigures, 'items' | 'bytes' | 'memoryBytes'> {
+  /** Printable text. */
+  readonly prefix: string;
+  /** Its `memoryBytes` over those of all items. */
+  readonly share: number;
+  /** In about one copy, since the nodes got the quota. */
+  readonly evictedItems: number;
+  readonly evictedBytes: number;
+}
+
 export interface CurvePoint {
   readonly memoryFactor: number;
   readonly hitRatio: number;
@@ -55,6 +83,10 @@ export interface UsageReport {
   readonly groups: readonly UsageGroup[];
   /** Markers of tags, locks, and the state of links between regions. They are in no group. */
   readonly internal: Pick<UsageFigures, 'items' | 'bytes'>;
+  /** Those whose keys are all in the report, by prefix. */
+  readonly quotas: readonly UsageQuota[];
+  /** In about one copy. Null if the report is of some keys only, because a tombstone has no key. */
+  readonly tombstones: { readonly count: number; readonly memoryBytes: number } | null;
   readonly largest: readonly { key: string; bytes: number; ttlMs: number | null; isChunked: boolean }[];
   /** Always for all keys of the nodes that were asked. Empty with too little traffic. */
   readonly curve: readonly CurvePoint[];

@@ -1,8 +1,10 @@
 /** The files that `henge init` derives from the layout: each machine's folder, and the variables for clients. */
+
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { formatHostPort } from '../../formats/addresses.js';
+import { quoted } from '../../formats/wording.js';
 import { type Passwords, ROLES } from './credentials.js';
 import { type Folder, Mode } from './folder.js';
 import { etcdUrl, type Layout, type Machine, membersOf, peerUrl, registryOf } from './layout.js';
@@ -49,10 +51,6 @@ export function deriveVariables(folder: Folder, layout: Layout, passwords: Passw
 export function urlOf({ machines }: Layout, user: string, passwords: Passwords): string {
   return `henges://${[user, passwords[user]].filter(Boolean).join(':')}@${machines.map(formatHostPort)}`;
 }
-
-/** One word for a POSIX shell. */
-export const quoted = (word: string): string =>
-  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
 function hengeConfig(layout: Layout, machine: Machine): string {
   const { name, zone, port, settings } = machine;

@@ -2,8 +2,9 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import { isAbsolute } from 'node:path';
 import { maskPasswords } from '../../daemon/index.js';
+import { quoted } from '../../formats/wording.js';
 import type { Passwords } from './credentials.js';
-import { quoted, urlOf } from './files.js';
+import { urlOf } from './files.js';
 import type { Folder } from './folder.js';
 import { type Change, type Layout, type Machine, membersOf, peerUrl, registryOf } from './layout.js';
 import { hostWith } from './machines.js';

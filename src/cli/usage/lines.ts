@@ -1,8 +1,8 @@
 /** Draws a report of the usage, for `henge usage` and the demonstration. */
 import { styleText } from 'node:util';
+import { quotaLimitText, quoted } from '../../formats/wording.js';
 import { MISS_CAUSES } from '../../protocol/index.js';
-import { nameOf } from '../../usage/findings.js';
-import type { UsageFigures, UsageReport } from '../../usage/report.js';
+import { nameOf, type UsageFigures, type UsageReport } from '../../usage/report.js';
 import { bar, bytes, type Column, count, duration, itemCount, numbers, percent, table } from '../terminal.js';
 
 const COLUMNS: readonly Column[] = [
@@ -12,10 +12,16 @@ const COLUMNS: readonly Column[] = [
   ...numbers('hit ratio'),
   { title: 'misses' },
 ];
+const QUOTA_COLUMNS: readonly Column[] = [
+  { title: 'quota' },
+  ...numbers('min', 'max', 'share', 'items', 'bytes', 'evicted items', 'evicted bytes'),
+];
 const CURVE_COLUMNS = 30;
+/** The ids of a smaller group are of little interest. */
+const HINT_SHARE_MIN = 0.2;
 
-export function usageLines(report: UsageReport): string[] {
-  const { total, groups, estimated, internal, windowMs, findings } = report;
+export function usageLines(report: UsageReport, prefix = ''): string[] {
+  const { total, groups, estimated, internal, tombstones, windowMs, findings } = report;
   const [ofItems, ofReads] = [estimated.items ? '~' : '', estimated.reads ? '~' : ''];
   const rows = groups.map((group) => [
     nameOf(group),
@@ -31,12 +37,17 @@ export function usageLines(report: UsageReport): string[] {
   const reads = `${ofReads}${count(total.reads)} reads in the last ${duration(windowMs)}`;
   const footnotes = [
     ...(internal.items > 0 ? [`tags, locks and links take another ${bytes(internal.bytes)}`] : []),
+    ...(tombstones?.count
+      ? [`${count(tombstones.count)} tombstones of deleted keys take ${bytes(tombstones.memoryBytes)}`]
+      : []),
     ...(total.nearHits > 0 ? [`${count(total.nearHits)} hits were in near caches, which status leaves out`] : []),
     ...(ofItems || ofReads ? ['~ estimated from a sample'] : []),
+    ...idHints(report, prefix),
   ];
   return sections(
     [`${held}; ${total.reads > 0 ? `${reads}, hit ratio ${percent(total.hits, total.reads)}` : 'no reads'}`],
-    rows.length === 0 ? [] : [...table(COLUMNS, rows), ...footnotes.map((text) => styleText('dim', text))],
+    [...(rows.length === 0 ? [] : table(COLUMNS, rows)), ...footnotes.map((text) => styleText('dim', text))],
+    quotaLines(report),
     curveLines(report),
     [...gapLines(report), ...findings.map(({ text }) => text)],
   );
@@ -50,6 +61,30 @@ export function largestLines(report: UsageReport): string[] {
   ]);
   const lines = rows.length === 0 ? ['no items'] : table([...numbers('value', 'TTL'), { title: 'key' }], rows);
   return sections(lines, gapLines(report));
+}
+
+/** Says how to look behind the `*` of the largest group that has one. */
+function idHints({ groups, total }: UsageReport, prefix: string): string[] {
+  const group = groups.find((one) => one.prefix.includes('*', prefix.length + 1));
+  if (group === undefined || group.bytes < HINT_SHARE_MIN * total.bytes) return [];
+  const start = group.prefix.slice(0, group.prefix.indexOf('*', prefix.length + 1));
+  const isNextPart = !group.prefix.startsWith('*', prefix.length);
+  return isNextPart ? [`the largest ids of ${group.prefix} are shown by: henge usage --prefix ${quoted(start)}`] : [];
+}
+
+function quotaLines({ quotas, estimated }: UsageReport): string[] {
+  const mark = estimated.items ? '~' : '';
+  const rows = quotas.map((quota) => [
+    quota.prefix,
+    quotaLimitText(quota.minBytes, quota.minShare),
+    quotaLimitText(quota.maxBytes, quota.maxShare),
+    mark + percent(quota.share, 1),
+    mark + count(quota.items),
+    mark + bytes(quota.bytes),
+    count(quota.evictedItems),
+    bytes(quota.evictedBytes),
+  ]);
+  return rows.length === 0 ? [] : table(QUOTA_COLUMNS, rows);
 }
 
 function curveLines({ curve }: UsageReport): string[] {

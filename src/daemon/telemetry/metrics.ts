@@ -453,7 +453,7 @@ export function describeMetrics() {
     type: isCounter(name) ? 'counter' : 'gauge',
   });
   const histograms = HISTOGRAMS.map((row) => ({ ...describe(row), type: 'histogram' }));
-  const usage = USAGE_METRICS.map(({ name, help, labelNames }) => ({ name, help, labelNames, type: 'gauge' }));
+  const usage = USAGE_METRICS.map(({ name, help, labelNames, type = 'gauge' }) => ({ name, help, labelNames, type }));
   return {
     node: [{ ...BUILD_INFO, type: 'gauge' }, ...METRICS.map(describe), ...histograms, ...usage],
     relay: RELAY_METRICS.map(describe),

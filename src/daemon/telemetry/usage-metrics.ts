@@ -1,12 +1,12 @@
 /**
- * The metrics of the cache's usage, by group of keys. They cover the slots that this node leads and the reads that it
+ * The metrics of the cache's usage, by group of keys and by quota. They cover the slots that this node leads and the reads that it
  * served, so they add up over nodes. Each user gets only the keys that it may see.
  *
  * A worker makes the report. Scrapes share it for some seconds, and wait only briefly for a new one.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MISS_CAUSES } from '../../protocol/index.js';
-import type { CurvePoint, UsageGroup, UsageReport } from '../../usage/report.js';
+import type { UsageGroup, UsageQuota, UsageReport } from '../../usage/report.js';
 import { type Labels, labelsOf } from './usage-labels.js';
 
 /** Shorter than the usual intervals of scrapes. */
@@ -25,8 +25,11 @@ interface UsageMetric {
   readonly name: string;
   readonly help: string;
   readonly labelNames: readonly string[];
-  readonly read: (labels: Labels, curve: readonly CurvePoint[]) => Series[];
+  readonly type?: 'counter';
+  readonly read: (labels: Labels, figures: Figures) => Series[];
 }
+
+type Figures = Pick<UsageReport, 'curve' | 'quotas'>;
 
 export const USAGE_METRICS: readonly UsageMetric[] = [
   byGroup('henge_group_items', 'Items in the slots that this node leads, by group of keys', ({ items }) => items),
@@ -51,11 +54,26 @@ export const USAGE_METRICS: readonly UsageMetric[] = [
     name: 'henge_predicted_hit_ratio',
     help: "This node's hit ratio with a multiple of its memory; absent with too little traffic",
     labelNames: ['memory_factor'],
-    read: (_, curve) => curve.map(({ memoryFactor, hitRatio }) => [[String(memoryFactor)], hitRatio]),
+    read: (_, { curve }) => curve.map(({ memoryFactor, hitRatio }) => [[String(memoryFactor)], hitRatio]),
+  },
+  byQuota('henge_quota_items', 'Items of a quota in the slots that this node leads', 'items'),
+  byQuota('henge_quota_bytes', 'Bytes of keys and values of a quota in the slots that this node leads', 'bytes'),
+  byQuota('henge_quota_share', "A quota's share of the memory of the items that this node leads", 'share'),
+  byQuota('henge_quota_min_bytes', "A quota's minimum for the whole cluster, if it is a size", 'minBytes'),
+  byQuota('henge_quota_max_bytes', "A quota's maximum for the whole cluster, if it is a size", 'maxBytes'),
+  byQuota('henge_quota_min_share', "A quota's minimum, if it is a share", 'minShare'),
+  byQuota('henge_quota_max_share', "A quota's maximum, if it is a share", 'maxShare'),
+  {
+    ...byQuota('henge_quota_evictions_total', 'Items of a quota that this node evicted, with replicas', 'evictedItems'),
+    type: 'counter',
+  },
+  {
+    ...byQuota('henge_quota_evicted_bytes_total', 'Bytes of the items of henge_quota_evictions_total', 'evictedBytes'),
+    type: 'counter',
   },
 ];
 
-const NO_SERIES = textOf(new Map(), []);
+const NO_SERIES = textOf(new Map(), { curve: [], quotas: [] });
 
 export class UsageMetrics {
   /** By the prefixes that they cover. */
@@ -105,22 +123,28 @@ class View {
     this.#text = NO_SERIES;
     if (report === undefined) return;
     this.#labels = labelsOf(report, this.#labels);
-    this.#text = textOf(this.#labels, report.curve);
+    this.#text = textOf(this.#labels, report);
   }
 }
 
-function textOf(labels: Labels, curve: readonly CurvePoint[]): string {
-  const lines = USAGE_METRICS.flatMap(({ name, help, labelNames, read }) => {
+function textOf(labels: Labels, figures: Figures): string {
+  const lines = USAGE_METRICS.flatMap(({ name, help, labelNames, type = 'gauge', read }) => {
     // Prefixes are printable, so they have no line breaks.
     const pair = (value: string, at: number) => `${labelNames[at]}="${value.replace(/["\\]/g, '\\$&')}"`;
-    const series = read(labels, curve).map(([values, figure]) => `${name}{${values.map(pair).join(',')}} ${figure}`);
-    return [`# HELP ${name} ${help}`, `# TYPE ${name} gauge`, ...series, ''];
+    const series = read(labels, figures).map(([values, figure]) => `${name}{${values.map(pair).join(',')}} ${figure}`);
+    return [`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`, ...series, ''];
   });
   return lines.join('\n');
 }
 
 function byGroup(name: string, help: string, figureOf: (group: UsageGroup) => number): UsageMetric {
   return { name, help, labelNames: ['prefix'], read: (labels) => seriesOf(labels, figureOf) };
+}
+
+function byQuota(name: string, help: string, field: Exclude<keyof UsageQuota, 'prefix'>): UsageMetric {
+  const read = (_: Labels, { quotas }: Figures): Series[] =>
+    quotas.flatMap(({ prefix, [field]: figure }) => (figure === null ? [] : [[[prefix], figure] as const]));
+  return { name, help, labelNames: ['prefix'], read };
 }
 
 function seriesOf(labels: Labels, figureOf: (group: UsageGroup) => number, more: readonly string[] = []): Series[] {

@@ -1,7 +1,7 @@
-/** The report of /v1/usage: misses by cause, memory by group of keys, the hit ratio by memory, and the findings. */
+/** The report of /v1/usage: misses by cause, memory by group and quota, the hit ratio by memory, and findings. */
 import { Plot } from '../../../charts/browser/plot.ts';
 import { colorOf } from '../../../charts/chart.ts';
-import { bytes, count, duration, percent } from '../../../formats/wording.js';
+import { bytes, count, duration, percent, quotaLimitText } from '../../../formats/wording.js';
 import { $, element, short } from './write.js';
 
 const CAUSES = {
@@ -26,13 +26,16 @@ const shareText = (share) => (share === null ? '–' : `${Math.round(100 * share
 let plot;
 
 export function drawUsage(report) {
-  const { total, groups, estimated, windowMs, findings, incomplete } = report;
+  const { total, groups, estimated, windowMs, findings, incomplete, quotas = [], tombstones } = report;
   const marks = { items: estimated.items ? '~' : '', reads: estimated.reads ? '~' : '' };
   const reads = total.reads > 0 ? `${short(total.reads)} reads in the last ${duration(windowMs)}` : 'no reads';
   const facts = [`${marks.items}${bytes(total.bytes)} in one copy`, reads];
+  if (tombstones?.count) facts.push(`${short(tombstones.count)} tombstones in ${bytes(tombstones.memoryBytes)}`);
   if (marks.items || marks.reads) facts.push('~ estimated');
   $('usage-summary').textContent = facts.join(' · ');
   $('groups').replaceChildren(...groups.map((group) => rowOf(group, total, marks)));
+  $('quota-table').hidden = quotas.length === 0;
+  $('quotas').replaceChildren(...quotas.map((quota) => quotaRowOf(quota, marks.items)));
   const notes = [...findings.map(({ text }) => text), ...incomplete.map(({ text }) => `incomplete: ${text}`)];
   $('findings').replaceChildren(...notes.map((textContent) => element('li', { textContent })));
   drawCauses(total, marks.reads);
@@ -56,6 +59,20 @@ function rowOf(group, total, marks) {
     cell('number wide', short(group.readsPerSecond)),
     cell('number', (group.reads > 0 ? marks.reads : '') + percent(group.hits, group.reads)),
     cell('widest', ...mainCauseOf(group)),
+  ]);
+}
+
+function quotaRowOf(quota, mark) {
+  return element('tr', {}, [
+    element('td', { className: 'long', textContent: quota.prefix, title: quota.prefix }),
+    cell('wide', element('progress', { value: quota.share, max: 1 })),
+    cell('number', mark + percent(quota.share, 1)),
+    cell('number', quotaLimitText(quota.minBytes, quota.minShare)),
+    cell('number', quotaLimitText(quota.maxBytes, quota.maxShare)),
+    cell('number wide', mark + bytes(quota.bytes)),
+    cell('number wide', mark + count(quota.items)),
+    cell('number', short(quota.evictedItems)),
+    cell('number wide', bytes(quota.evictedBytes)),
   ]);
 }
 

@@ -19,10 +19,17 @@ const PREFIXES_MAX = 256;
 /** A character for each byte. */
 export const Prefixes = z.array(z.string()).min(1).max(PREFIXES_MAX).default(['']);
 
-/** The part of `prefixes` that the user may see, for native code. @throws Error if there is none */
-export function visibleList(prefixes: readonly string[], rights: Rights | undefined): Buffer {
+/** The part of `prefixes` that the user may see. @throws Error if there is none */
+export function visibleOf(prefixes: readonly string[], rights: Rights | undefined): string[] {
   const visible = commonPrefixes(prefixes, rights?.visible ?? ['']);
   if (visible.length === 0)
     throw new Error('this user has no right to see these keys: it needs read on them, or admin');
-  return byteList(visible.map((prefix) => Buffer.from(prefix, 'latin1')));
+  return visible;
 }
+
+/** For native code. */
+export const listOf = (texts: readonly string[]): Buffer => byteList(texts.map((text) => Buffer.from(text, 'latin1')));
+
+/** @throws Error like visibleOf() */
+export const visibleList = (prefixes: readonly string[], rights: Rights | undefined): Buffer =>
+  listOf(visibleOf(prefixes, rights));

@@ -1,10 +1,10 @@
 /** Answers `usage` and `causes`: this node's items and reads by the shapes of their keys. src/usage/ adds them up. */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
-import { byteList, byteText } from '../../../protocol/index.js';
+import { byteText } from '../../../protocol/index.js';
 import type { ItemSurvey, NativeUsage, OfId, PastReads } from '../../../store/index.js';
 import { LARGEST_MAX, type NodeUsage } from '../../../usage/report.js';
-import { type Answerer, type InspectionParts, Prefixes, visibleList } from './question.js';
+import { type Answerer, type InspectionParts, listOf, Prefixes, visibleOf } from './question.js';
 
 /** Entries of the index that a walk reads. The largest values need all of them. */
 const ENTRIES_MAX = { quick: 200_000, usual: 16_000_000, all: Number.MAX_SAFE_INTEGER };
@@ -16,6 +16,7 @@ const STEPS_BETWEEN_RESTS = 4;
 /** More pieces do not fit into a shape. */
 const PIECES_MAX = 64;
 const PIECE_BYTES_MAX = 65_535;
+const NO_ITEMS = [0, 0, 0, 0, 0] as const;
 
 const UsageQuestion = z.object({
   prefixes: Prefixes,
@@ -31,16 +32,30 @@ export function usageAnswerers(parts: InspectionParts): Record<string, Answerer>
   return {
     async usage(content, rights): Promise<NodeUsage> {
       const { prefixes, pattern, largest, isQuick } = UsageQuestion.parse(content);
-      const list = visibleList(prefixes, rights);
-      const pieces = byteList(pattern.map((piece) => Buffer.from(piece, 'latin1')));
+      const visible = visibleOf(prefixes, rights);
+      const [list, pieces] = [listOf(visible), listOf(pattern)];
       const entriesMax = ENTRIES_MAX[largest > 0 ? 'all' : isQuick ? 'quick' : 'usual'];
-      const survey = await walks.run(list, pieces, largest, entriesMax);
-      const reads = readsText(native.pastReads(list, pieces));
-      return { survey: surveyText(survey), reads, stats: arena.stats(), uptimeMs: Date.now() - startedAtMs };
+      const { quotas: held = [], ...survey } = await walks.run(list, pieces, largest, entriesMax);
+      const quotas = arena
+        .quotas()
+        .map((quota) => ({
+          ...quota,
+          prefix: byteText(quota.prefix),
+          held: held.find(({ shape }) => shape.equals(quota.prefix))?.figures ?? NO_ITEMS,
+        }))
+        .filter(({ prefix }) => visible.some((one) => prefix.startsWith(one)));
+      return {
+        survey: surveyText(survey),
+        reads: readsText(native.pastReads(list, pieces)),
+        quotas,
+        isPartial: !visible.includes(''),
+        stats: arena.stats(),
+        uptimeMs: Date.now() - startedAtMs,
+      };
     },
     causes(content, rights) {
       // Only a node can make an id, and it gives out only those of visible keys.
-      visibleList([''], rights);
+      visibleOf([''], rights);
       return [...native.causesOf(Buffer.from(CausesQuestion.parse(content).misses, 'base64'))];
     },
   };
@@ -77,7 +92,7 @@ class Walks {
 const shapeText = <T extends { readonly shape: Buffer }>(row: T) => ({ ...row, shape: byteText(row.shape) });
 const idText = <Figures>(row: OfId<Figures, Buffer>) => ({ ...shapeText(row), id: byteText(row.id) });
 
-const surveyText = (survey: ItemSurvey): ItemSurvey<string> => ({
+const surveyText = (survey: Omit<ItemSurvey, 'quotas'>): ItemSurvey<string> => ({
   ...survey,
   shapes: survey.shapes.map(shapeText),
   ids: survey.ids?.map(idText),

@@ -1,0 +1,34 @@
+/** Adds up what the nodes say of each quota. */
+import { keyText } from '../formats/keys.js';
+import { sumOf, Tally } from './figures.js';
+import type { NodeUsage, UsageQuota } from './report.js';
+
+/** The memory of all items in one copy, also of those that the report leaves out. */
+export const memoryOf = (nodes: readonly NodeUsage[]): number =>
+  sumOf(nodes.map(({ survey }) => survey.memoryBytes ?? sumOf(survey.shapes.map(({ figures }) => figures[2]))));
+
+/** `copies`: how many nodes evict each item. */
+export function quotasOf(nodes: readonly NodeUsage[], copies: number): UsageQuota[] {
+  const all = nodes.flatMap(({ quotas = [] }) => quotas);
+  // Older nodes cannot say whose their items are.
+  const wholeBytes = memoryOf(nodes.filter(({ quotas }) => quotas !== undefined));
+  return [...new Map(all.map((quota) => [quota.prefix, quota])).values()]
+    .sort((a, b) => (a.prefix < b.prefix ? -1 : 1))
+    .map((quota) => {
+      const its = all.filter(({ prefix }) => prefix === quota.prefix);
+      const { items, bytes, memoryBytes } = its.reduce((sum, { held }) => sum.addItems(held), new Tally()).figures(0);
+      return {
+        prefix: keyText(quota.prefix),
+        minBytes: quota.minBytes || null,
+        maxBytes: quota.maxBytes || null,
+        minShare: quota.minShare || null,
+        maxShare: quota.maxShare || null,
+        items,
+        bytes,
+        memoryBytes,
+        share: Math.min(1, memoryBytes / (wholeBytes || 1)),
+        evictedItems: Math.round(sumOf(its.map(({ evictedItems }) => evictedItems)) / copies),
+        evictedBytes: Math.round(sumOf(its.map(({ evictedBytes }) => evictedBytes)) / copies),
+      };
+    });
+}
