@@ -20,6 +20,14 @@ bool seemsOfApp(const Operation& operation, const Answer& answer) {
   return !isForLease && !isPoll && !reserved::isReserved(operation.key);
 }
 
+// The purposes have no room for more causes, so a flag selects the others. Older nodes ignore it.
+Cause reportedCauseOf(const Operation& report) {
+  const bool isOther = (report.flags & protocol::RequestFlag::WANT_META) != 0;
+  if (purposeOf(report) == Purpose::WAS_BROKEN) return Cause::EVICTED;
+  if (purposeOf(report) == Purpose::WAS_STALE) return isOther ? Cause::ABSENT : Cause::EXPIRED;
+  return isOther ? Cause::DELETED : Cause::INVALIDATED;
+}
+
 }  // namespace
 
 uint32_t ReadSampler::take(uint64_t* random) {
@@ -107,9 +115,7 @@ void ReadCounter::countReport(const Operation& operation) {
     const uint32_t hits = 1u << (operation.encoding >> Purpose::COUNT_SHIFT);
     return add(operation, ReadOutcome::NEAR, hits, hits);
   }
-  const Cause cause = purpose == Purpose::WAS_STALE   ? Cause::EXPIRED
-                      : purpose == Purpose::WAS_BROKEN ? Cause::EVICTED
-                                                       : Cause::INVALIDATED;
+  const Cause cause = reportedCauseOf(operation);
   Counters& counters = store_.counters();
   counters.hits -= std::min<uint64_t>(counters.hits, callersOf(operation));
   counters.misses += callersOf(operation);

@@ -1,6 +1,7 @@
 /** `henge/bentocache`: a driver for bentocache's second layer. Bentocache decides what an error of the cache means. */
 
 import type { ConnectOptions } from '../index.js';
+import { Lookups } from './base/bentocache-lookups.js';
 import { type ClientOrUrl, type ClientSource, type Connection, optionsWithClient } from './base/connection.js';
 import { connectionOf, namespaceOf, Shelf } from './base/shelf.js';
 import { checkVersion } from './base/versions.js';
@@ -46,16 +47,18 @@ export function hengeDriver(given?: HengeDriverOptions | ClientOrUrl): HengeLaye
     options: prefix === undefined ? {} : { prefix },
     factory(config) {
       checkVersion(connection.warnings, SUPPORTED);
-      return driverOf(connection, new Shelf(connection, namespaceOf('bentocache', config.prefix)));
+      const shelf = new Shelf(connection, namespaceOf('bentocache', config.prefix));
+      return driverOf(connection, shelf, new Lookups(), config.prefix?.replace(/(?<=[^:]):*$/, ':') ?? '');
     },
   };
 }
 
-function driverOf(connection: Connection, shelf: Shelf): HengeDriver {
+/** `prefix` begins the keys as bentocache names them. */
+function driverOf(connection: Connection, shelf: Shelf, lookups: Lookups, prefix: string): HengeDriver {
   return {
     type: 'l2',
-    namespace: (name) => driverOf(connection, shelf.within(name)),
-    get: (key) => shelf.get(key),
+    namespace: (name) => driverOf(connection, shelf.within(name), lookups, `${prefix}${name}:`),
+    get: (key) => lookups.read(shelf, prefix, key),
     has: (key) => shelf.has(key),
     pull: (key) => shelf.take(key),
     async set(key, value, ttl) {

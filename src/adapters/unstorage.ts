@@ -6,6 +6,8 @@ import { connectionOf, namespaceOf, Shelf } from './base/shelf.js';
 import { checkVersion } from './base/versions.js';
 
 const SUPPORTED = { name: 'unstorage', from: '1.0.0', below: '2.0.0' };
+/** Ends the key under which unstorage keeps an item's metadata. */
+const META_SUFFIX = '$';
 
 /** The options of the client that the driver makes, or a `client` to share. */
 export interface HengeDriverOptions extends Omit<ConnectOptions, 'ttl'> {
@@ -53,7 +55,8 @@ export default function hengeDriver(given?: HengeDriverOptions | ClientOrUrl): H
   const shelf = new Shelf(connection, namespaceOf('unstorage', base && withoutColon(base)));
   const defaultMs = millisecondsOf(ttl);
   const lifetimeOf = (item: ItemOptions | undefined) => millisecondsOf(item?.ttl) ?? defaultMs;
-  const get = async (key: string) => (await shelf.get<string>(key)) ?? null;
+  const get = async (key: string) =>
+    (await (key.endsWith(META_SUFFIX) ? shelf.getUncounted<string>(key) : shelf.get<string>(key))) ?? null;
   const set = async (key: string, value: unknown, item?: ItemOptions) => shelf.set(key, value, lifetimeOf(item));
   return {
     name: 'henge',

@@ -149,7 +149,8 @@ bool readExtras(const char* extras, Operation* operation, Sentence* sentence) {
     case KeyOpcode::UNLOCK:
       break;
   }
-  if (isReport(*operation)) operation->flags = 0;
+  // A report has no level and takes no lease. WANT_META selects the cause of its miss.
+  if (isReport(*operation)) operation->flags &= Flag::WANT_META;
   operation->detail = detailOf(extras, *operation);
   if ((operation->flags & Flag::IF_VERSION) != 0) {
     operation->ifVersion = loadVersion(extras + traitsOf(operation->opcode).extrasBytes);

@@ -72,6 +72,11 @@ export class Connection {
     }
   }
 
+  /** The client of the calls so far. Unlike `client`, this never opens one. */
+  get current(): Keyspace | undefined {
+    return this.#calls.client;
+  }
+
   async #runLater<T>(calls: Calls, work: (client: Keyspace) => T | PromiseLike<T>): Promise<T> {
     calls.waiting++;
     try {

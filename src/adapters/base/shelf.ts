@@ -1,7 +1,7 @@
 /** The keys of one store of a caching library: apart from all others, of any length, and with any lifetime. */
 
 import { createHash } from 'node:crypto';
-import type { ConnectOptions, Keyspace, SetOptions } from '../../index.js';
+import type { ConnectOptions, Keyspace, MissCause, SetOptions } from '../../index.js';
 import { type ClientSource, Connection } from './connection.js';
 import { isForeign, Warnings } from './warnings.js';
 
@@ -58,11 +58,21 @@ export class Shelf {
   }
 
   get<T>(key: string): Promise<T | undefined> {
-    return this.#connection.run((client) => this.#orMiss(client.get<T>(this.#keyOf(key))));
+    return this.#connection.run((client) => this.#orMiss(client.get<T>(this.#keyOf(key)), key));
+  }
+
+  /** A read of the library's bookkeeping, which counts as neither hit nor miss. */
+  getUncounted<T>(key: string): Promise<T | undefined> {
+    return this.#connection.run((client) => this.#orMiss(client.get<T>(this.#keyOf(key), { uncounted: true })));
+  }
+
+  /** Turns a hit of `get` into a miss. The app's client may be of an older release. */
+  reportMiss(key: string, cause: MissCause): void {
+    this.#connection.current?.reportRead?.(this.#keyOf(key), cause);
   }
 
   getMany<T>(keys: readonly string[]): Promise<(T | undefined)[]> {
-    return this.#inBatches(keys, (client, key) => this.#orMiss(client.get<T>(this.#keyOf(key))));
+    return this.#inBatches(keys, (client, key) => this.#orMiss(client.get<T>(this.#keyOf(key)), key));
   }
 
   has(key: string): Promise<boolean> {
@@ -74,7 +84,7 @@ export class Shelf {
   }
 
   take<T>(key: string): Promise<T | undefined> {
-    return this.#connection.run((client) => this.#orMiss(client.take<T>(this.#keyOf(key))));
+    return this.#connection.run((client) => this.#orMiss(client.take<T>(this.#keyOf(key)), key));
   }
 
   /** A lifetime of 0 or less has ended, and deletes the key. Without a lifetime the client's `ttl` applies. */
@@ -118,10 +128,12 @@ export class Shelf {
     }
   }
 
-  #orMiss<T>(read: Promise<T>): Promise<T | undefined> {
+  /** `countedKey` is the key of a read that counts as a hit or a miss. */
+  #orMiss<T>(read: Promise<T>, countedKey?: string): Promise<T | undefined> {
     return read.catch((error) => {
       if (!isForeign(error)) throw error;
       this.#connection.warnings.foreign();
+      if (countedKey !== undefined) this.reportMiss(countedKey, 'absent');
       return undefined;
     });
   }

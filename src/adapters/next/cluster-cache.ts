@@ -1,5 +1,5 @@
 /** The app's entries in the cluster. A failure rejects, and the breaker in front of these methods judges it. */
-import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';
+import { type Keyspace, type MissCause, type Stamp, timeOfStamp } from '../../index.js';
 import type { Journal } from '../../next-journal/journal.js';
 import { now } from '../../next-journal/ledger.js';
 import { tagsOf } from '../../next-journal/tags.js';
@@ -7,12 +7,16 @@ import { LOCAL } from '../base/local.js';
 import { Leases, WAIT_MS } from './leases.js';
 import type { Load } from './loads.js';
 import type { Copy } from './local.js';
+import { Lookup, type Use } from './lookup.js';
 
 /** Next's "never" is 136 years. The pages of old builds should end much sooner. */
 export const LIFETIME_MS_MAX = 30 * 86_400_000;
 
 /** Makes `touch` find an entry that is a miss for reads (src/client/keyspace/operations.ts). */
 const EVEN_INVALIDATED: object = { [Symbol.for('henge.touch.ofItem')]: true };
+
+/** Makes `getEntry` say why an item was of no use, instead of reporting a miss (src/client/reading/counts.ts). */
+const ON_UNUSABLE = Symbol.for('henge.read.onUnusable');
 
 /** What the adapter adds to a value. Entries of older adapters have none of it. */
 export interface Marks {
@@ -33,6 +37,8 @@ export interface Reading<T> {
   readonly built?: (() => Promise<Copy<T> | undefined>) | undefined;
   /** Without it a miss takes no lease, and waits for none. */
   readonly load?: Load | undefined;
+  /** Without it the read counts as neither hit nor miss. */
+  readonly use?: Use<T> | undefined;
 }
 
 export interface Found<T> {
@@ -69,18 +75,31 @@ export class ClusterCache {
   async read<T extends object>(key: string, reading: Reading<T>, kept?: Copy<T>): Promise<Found<T> | undefined> {
     // A read with tags would make the namespace's clock, and the journal could not tell that from an invalidation.
     if (!this.#journal.isRead) await this.#journal.sync();
-    const { load } = reading;
-    const stored = await this.#lookUp(key, reading, kept);
+    const lookup = new Lookup(this.#keys, key, reading.use, kept);
+    const stored = await this.#lookUp(key, reading, kept, lookup);
     const restored = kept && (await this.#restore(key, reading, kept, stored));
-    const first = restored ?? stored ?? (await this.#adopt(key, await reading.built?.(), reading.build));
-    if (first !== undefined || load === undefined) return first;
+    const local = restored ?? (stored ? undefined : await this.#adopt(key, await reading.built?.(), reading.build));
+    const first = local ? { ...local, copy: { ...local.copy, isLocal: true } } : stored;
+    const found = first ?? (await this.#awaitLoad(key, reading, lookup));
+    lookup.end(found);
+    return found;
+  }
+
+  /** Takes the lease of a missing key, or waits for the value of its holder. */
+  async #awaitLoad<T extends object>(
+    key: string,
+    reading: Reading<T>,
+    lookup: Lookup<T>,
+  ): Promise<Found<T> | undefined> {
+    const { load } = reading;
+    if (load === undefined) return undefined;
     const isMine = await this.#leases.takeOrAwait(key, () => {
       const holder = this.#held.get(key);
       return holder?.isAwaited === true && holder.request !== load.request;
     });
     if (isMine) this.#hold(key, load);
     // Even a free lease may have been released just now, by an instance that stored the value.
-    const found = await this.#find(key, reading);
+    const found = await this.#find(key, reading, undefined, lookup);
     if (found !== undefined && isMine) await this.release(key);
     return found;
   }
@@ -122,33 +141,46 @@ export class ClusterCache {
    * The stored value, if the markers or the journal show that the reader's tags have not ended it. The marker of a path
    * that is visited for the first time ends all older values that the page reads, and only the journal knows better.
    */
-  async #lookUp<T extends object>(key: string, reading: Reading<T>, kept?: Copy<T>): Promise<Found<T> | undefined> {
+  async #lookUp<T extends object>(
+    key: string,
+    reading: Reading<T>,
+    kept: Copy<T> | undefined,
+    lookup: Lookup<T>,
+  ): Promise<Found<T> | undefined> {
     const { tags = [] } = reading;
-    if (tags.length === 0) return this.#find(key, reading, kept, true);
-    if (!kept?.needsJournal) return (await this.#find(key, reading, kept, true)) ?? this.#vouched(key, reading, kept);
-    // Both reads share a round trip. The nodes count the one that is expected to decide.
-    const isVouched = this.#journal.judge(tagsOf([...kept.tags, ...tags]), kept.since) !== 'dead';
-    const vouched = optional(this.#vouched(key, reading, kept, isVouched));
-    return (await this.#find(key, reading, kept, !isVouched)) ?? vouched;
+    if (tags.length === 0) return this.#find(key, reading, kept, lookup);
+    // If the journal was needed before, both reads share a round trip.
+    const vouched = kept?.needsJournal ? optional(this.#vouched(key, reading, kept)) : undefined;
+    return (await this.#find(key, reading, kept, lookup)) ?? vouched ?? this.#vouched(key, reading, kept);
   }
 
-  /** One round trip without the value, if `kept` is current. A request counts as one hit or miss, by `isCounted`. */
+  /** One round trip without the value, if `kept` is current. */
   async #find<T extends object>(
     key: string,
     { tags, build }: Reading<T>,
     kept?: Copy<T>,
-    isCounted = false,
+    lookup?: Lookup<T>,
   ): Promise<Found<T> | undefined> {
     const seenAt = now();
     const clockMs = this.#journal.clockBefore(seenAt);
-    const options = { tags: tags && tagsOf(tags), stale: tags !== undefined, known: kept, uncounted: !isCounted };
+    const uncounted = !lookup?.beginRead();
+    const miss = (cause: MissCause) => void lookup?.noteItem(cause);
+    const options = {
+      tags: tags && tagsOf(tags),
+      stale: tags !== undefined,
+      known: kept,
+      uncounted,
+      [ON_UNUSABLE]: miss,
+    };
     const entry = await this.#keys.getEntry<T & Marks>(key, options);
-    if (entry === undefined || (entry.value.build ?? build) !== build) return undefined;
+    if (entry === undefined) return undefined;
+    lookup?.noteItem();
+    if ((entry.value.build ?? build) !== build) return miss('absent');
     const { value, version, ttlMs, isStale = false } = entry;
     const { since = 0, builtAt } = value;
     // An instance that started after the cluster lost its data may know less than this one.
     if (builtAt !== undefined && this.#journal.ledger.judge(entry.tags ?? [], builtAt, seenAt) === 'dead')
-      return undefined;
+      return miss('invalidated');
     const [checkedAt, expiresAt] = [isStale ? 0 : clockMs, seenAt + ttlMs];
     const needsJournal = version === kept?.version && kept.needsJournal;
     const copy = { value, tags: entry.tags ?? [], since, checkedAt, seenAt, expiresAt, version, needsJournal };
@@ -184,11 +216,10 @@ export class ClusterCache {
     key: string,
     { tags = [], build }: Reading<T>,
     kept: Copy<T> | undefined,
-    isCounted = false,
   ): Promise<Found<T> | undefined> {
     // A sync may wait for an invalidation that is under way, and a miss must not.
     const synced = kept?.needsJournal ? optional(this.#journal.sync()) : undefined;
-    const found = await this.#find<T>(key, { tags: [], build }, kept, isCounted);
+    const found = await this.#find<T>(key, { tags: [], build }, kept);
     if (found === undefined || found.copy.since === 0) return undefined;
     await (synced ?? this.#journal.sync());
     const verdict = this.#journal.judge(tagsOf([...found.copy.tags, ...tags]), found.copy.since);

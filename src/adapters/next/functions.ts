@@ -25,7 +25,10 @@ export class FunctionCache {
     const { key, build } = this.#placeOf(cacheKey);
     await this.#writes.get(key);
     const dueAt = ({ timestamp, revalidate }: Stored) => timestamp + revalidate * 1_000;
-    const found = await this.#store.read(key, { tags: softTags, build, load: this.#loads.current() }, dueAt);
+    const { needsFresh } = this.#loads;
+    const usableUntil = (stored: Stored) => (needsFresh ? dueAt(stored) : stored.timestamp + stored.expire * 1_000);
+    const reading = { tags: softTags, build, load: this.#loads.current(), use: { needsFresh, usableUntil } };
+    const found = await this.#store.read(key, reading, dueAt);
     if (found === undefined) return undefined;
     const { bytes, revalidate, tags, stale, timestamp, expire } = found.value;
     const value = new ReadableStream<Uint8Array>({

@@ -24,12 +24,20 @@ interface WorkStore {
   readonly afterContext?: { readonly isRequestClosed?: boolean; onClose?(callback: () => void): void };
 }
 
-const STORAGE_NAME = '@next/work-async-storage@';
+/** The render or cached function whose code runs. */
+interface WorkUnitStore {
+  readonly type?: string;
+  readonly consumerWillServerCache?: boolean;
+}
+
+/** The renders whose result Next stores. */
+const PRERENDERS: ReadonlySet<unknown> = new Set(['prerender', 'prerender-client', 'prerender-legacy']);
 
 export class Loads {
   /** For each request that is watched, the callbacks for its end. Null: it has ended. */
   readonly #ends = new WeakMap<object, (() => void)[] | null>();
-  #storage: AsyncLocalStorage<WorkStore> | undefined;
+  #work: AsyncLocalStorage<WorkStore> | undefined;
+  #workUnit: AsyncLocalStorage<WorkUnitStore> | undefined;
 
   constructor() {
     // Next reads a page before it has a store for the request.
@@ -40,7 +48,8 @@ export class Loads {
 
   /** The load that follows if the current read misses. Call it within the request. */
   current(headers?: RequestHeaders, fetchKey?: string): Load {
-    const work = this.#workStore();
+    this.#work ??= storageOf('work');
+    const work = this.#work?.getStore();
     const request = work ?? headers;
     const lock = fetchKey === undefined ? undefined : work?.incrementalCache?.locks?.get(fetchKey);
     const onEnd = (callback: () => void): void => {
@@ -48,6 +57,13 @@ export class Loads {
       else if (request !== undefined) this.#watch(request, work, callback);
     };
     return { request, isAwaited: fetchKey !== undefined, onEnd };
+  }
+
+  /** Whether Next will load stale data again before it goes on, as it does for a result that it stores. */
+  get needsFresh(): boolean {
+    this.#workUnit ??= storageOf('work-unit');
+    const unit = this.#workUnit?.getStore();
+    return PRERENDERS.has(unit?.type) || unit?.consumerWillServerCache === true;
   }
 
   #watch(request: object, work: WorkStore | undefined, callback: () => void): void {
@@ -70,12 +86,10 @@ export class Loads {
     this.#ends.set(request, null);
     for (const callback of callbacks ?? []) callback();
   }
+}
 
-  #workStore(): WorkStore | undefined {
-    if (this.#storage === undefined) {
-      const name = Object.getOwnPropertySymbols(globalThis).find((one) => one.description?.startsWith(STORAGE_NAME));
-      this.#storage = name && Reflect.get(globalThis, name);
-    }
-    return this.#storage?.getStore();
-  }
+function storageOf<T>(kind: string): AsyncLocalStorage<T> | undefined {
+  const start = `@next/${kind}-async-storage@`;
+  const name = Object.getOwnPropertySymbols(globalThis).find((one) => one.description?.startsWith(start));
+  return name && Reflect.get(globalThis, name);
 }

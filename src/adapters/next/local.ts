@@ -27,6 +27,8 @@ export interface Copy<T> {
   readonly version?: Version | undefined;
   /** A reader's tag has a marker that is younger than this version, so that reader needed the journal. */
   readonly needsJournal?: boolean | undefined;
+  /** The last read did not find the value in the cluster, and took it from the build or from this cache. */
+  readonly isLocal?: boolean | undefined;
 }
 
 interface Kept {

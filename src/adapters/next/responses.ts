@@ -52,7 +52,8 @@ export class ResponseCache {
     const key = this.#keyOf(context.kind, cacheKey);
     if (context.kind === 'FETCH') return this.#getFetch(key, cacheKey, context);
     // Images have no tags, and share one instance for the life of the process.
-    if (context.kind === 'IMAGE') return (await store.read<ResponseEntry>(key, { load: loads.current() }))?.value;
+    if (context.kind === 'IMAGE')
+      return (await store.read<ResponseEntry>(key, { load: loads.current(), use: {} }))?.value;
     if (context.kind === 'PAGES' && context.isFallback) return this.#getFallback(cacheKey, context);
     return this.#getPage(key, cacheKey, context);
   }
@@ -82,7 +83,8 @@ export class ResponseCache {
     const { tags = [], softTags = [], revalidate } = context;
     const dueAt = ({ lastModified, value }: ResponseEntry) =>
       lastModified + (revalidate || value?.revalidate || Infinity) * 1_000;
-    const reading = { tags: [...tags, ...softTags], load: loads.current(this.#headers, cacheKey) };
+    const use = loads.needsFresh ? { needsFresh: true, usableUntil: dueAt } : {};
+    const reading = { tags: [...tags, ...softTags], load: loads.current(this.#headers, cacheKey), use };
     const found = await store.read(key, reading, dueAt);
     this.#noteRead(key, undefined);
     return found?.isStale ? staleFetch(found.value, context) : found?.value;
@@ -96,7 +98,8 @@ export class ResponseCache {
     };
     const load = this.#isRevalidation ? undefined : loads.current(this.#headers);
     const built = () => this.#builtCopy(cacheKey, context);
-    const found = await store.read(key, { tags: [], build: build?.fingerprint, built, load }, dueAt);
+    const use = this.#isRevalidation ? undefined : { usableUntil: expiryOf };
+    const found = await store.read(key, { tags: [], build: build?.fingerprint, built, load, use }, dueAt);
     this.#noteRead(key, found?.value);
     if (found !== undefined) {
       const entry = found.value;
@@ -142,6 +145,9 @@ export class ResponseCache {
     return keyOf('page', (this.#parts.build?.name ?? '') + cacheKey);
   }
 }
+
+const expiryOf = ({ lastModified, cacheControl }: ResponseEntry): number =>
+  lastModified + (cacheControl?.expire ?? Infinity) * 1_000;
 
 function tagsOfPage(cacheKey: string, { value }: ResponseEntry): string[] {
   const header = value?.headers?.[TAGS_HEADER];

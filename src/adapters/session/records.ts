@@ -75,6 +75,7 @@ export interface Draft {
 const TOMBSTONE = 'null';
 /** Three times as long as Node.js lets a request take to arrive. */
 const TOMBSTONE_MS = 15 * 60_000;
+const UNKNOWN_VERSION = '' as Version;
 const UNPROTECTED = ' ';
 const FULL = "a node's protected share is full, so it may evict idle sessions; raise --memory or --max-protected";
 /** A load waits no longer for the protection of its session: reads go on during a failover, and writes do not. */
@@ -117,7 +118,9 @@ export class SessionRecords {
   async load(id: string): Promise<Loaded | undefined> {
     // An app may answer without waiting for its save or logout. The caller of that write gets its error.
     if (this.#writes.size > 0 && this.#writes.has(id)) await this.#writes.get(id)?.catch(() => {});
-    const loaded = this.#sessionIn(await this.#read(id, FOR_VISITOR));
+    const stored = await this.#read(id, FOR_VISITOR);
+    const loaded = this.#sessionIn(stored);
+    if (stored !== undefined && loaded === undefined) this.#reportMiss(id, stored);
     if (loaded === undefined || !this.#settings.protect || isProtected(loaded.stored)) return loaded;
     return { ...loaded, stored: await this.#protect(id, loaded.stored, hasData(loaded.data)) };
   }
@@ -224,9 +227,15 @@ export class SessionRecords {
         if (!isForeign(error)) throw error;
         this.#warnings.foreign();
         // Its version is unknown, and no write is conditional on that of a tombstone.
-        return { value: TOMBSTONE, version: '' as Version, expiresAt: askedAt };
+        return { value: TOMBSTONE, version: UNKNOWN_VERSION, expiresAt: askedAt };
       },
     );
+  }
+
+  /** The node has counted a hit for an item that is no session. The app's client may be of an older release. */
+  #reportMiss(id: string, { value, version }: Stored): void {
+    const isLogout = value === TOMBSTONE && version !== UNKNOWN_VERSION;
+    this.#keys.reportRead?.(id, isLogout ? 'deleted' : 'absent', FOR_VISITOR.read);
   }
 
   /** A read of the store's own, which counts as neither hit nor miss. */

@@ -4,7 +4,7 @@
  * they cannot fail, take a call's room, or keep a process alive.
  */
 
-import { Opcode, Purpose, RequestFlag, requestFrame } from '../../protocol/index.js';
+import { type MissCause, Opcode, Purpose, RequestFlag, requestFrame } from '../../protocol/index.js';
 import type { Key } from '../base/key.js';
 import { CALLERS_MAX } from '../calls/call.js';
 
@@ -16,9 +16,21 @@ const BYTES_MAX = 1_048_576;
 const REPORT_BYTES = 64;
 const NEAR_POWER_MAX = 15;
 const SHARED_POWER_MAX = 7;
+/** A purpose may have request flags above its byte. */
+const FLAGS_SHIFT = 8;
+const OTHER_CAUSE = RequestFlag.WANT_META << FLAGS_SHIFT;
+
+/** The purposes that turn a hit into a miss. */
+export const CORRECTIONS: Readonly<Record<MissCause, number>> = {
+  invalidated: Purpose.WAS_INVALIDATED,
+  expired: Purpose.WAS_STALE,
+  evicted: Purpose.WAS_BROKEN,
+  deleted: Purpose.WAS_INVALIDATED | OTHER_CAUSE,
+  absent: Purpose.WAS_STALE | OTHER_CAUSE,
+};
 
 export class ReadReports {
-  /** Numbers of reads, by the byte of the purpose followed by the key, as latin1. */
+  /** Numbers of reads, by a character for the purpose, followed by the key as latin1. */
   readonly #reads = new Map<string, number>();
   bytes = 0;
 
@@ -34,11 +46,12 @@ export class ReadReports {
   take(): Buffer {
     const frames: Buffer[] = [];
     for (const [id, reads] of this.#reads) {
-      const [purpose, key] = [id.charCodeAt(0), Buffer.from(id.slice(1), 'latin1')];
+      const [purpose, key] = [id.charCodeAt(0) & 0xff, Buffer.from(id.slice(1), 'latin1')];
+      const flags = RequestFlag.NO_VALUE | (id.charCodeAt(0) >> FLAGS_SHIFT);
       for (let left = reads; left > 0; ) {
         const [count, covered] = countFor(purpose, left);
         const encoding = purpose | (count << Purpose.COUNT_SHIFT);
-        frames.push(requestFrame({ opcode: Opcode.GET, id: REPORT_ID, flags: RequestFlag.NO_VALUE, encoding, key }));
+        frames.push(requestFrame({ opcode: Opcode.GET, id: REPORT_ID, flags, encoding, key }));
         left -= covered;
       }
     }

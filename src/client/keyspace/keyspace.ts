@@ -5,16 +5,18 @@
 
 import type { Version } from '../../protocol/index.js';
 import { wrongArgument } from '../base/errors.js';
-import type { Key } from '../base/key.js';
+import { joinKeys, type Key } from '../base/key.js';
 import type { Ttl } from '../base/times.js';
 import type { Count, Entry } from '../calls/answer.js';
-import type {
-  CallOptions,
-  CreateOptions,
-  DeleteOptions,
-  IncrementOptions,
-  TouchCondition,
-  WriteOptions,
+import {
+  type CallOptions,
+  type CreateOptions,
+  type DeleteOptions,
+  type IncrementOptions,
+  type ReadLevel,
+  readFlags,
+  type TouchCondition,
+  type WriteOptions,
 } from '../calls/options.js';
 import type { ChannelTarget, SubscribeOptions } from '../channels/options.js';
 import type { Subscription } from '../channels/subscription.js';
@@ -24,6 +26,7 @@ import type { ByteSource } from '../large/write-stream.js';
 import type { Loader } from '../loading/flight.js';
 import type { GetOrSetOptions } from '../loading/options.js';
 import type { HeldLock, Lock, LockHolder, LockOptions } from '../locks/options.js';
+import type { ReadReport } from '../reading/counts.js';
 import type { ScanOptions } from '../scan/options.js';
 import type { FoundKey } from '../scan/walk.js';
 import type {
@@ -82,6 +85,12 @@ export class Keyspace<V = unknown> {
   /** @internal For adapters: the calls that the returned function makes share a window, like those of `getMany`. */
   inBulk<I, R>(call: (item: I) => R): (item: I) => R {
     return inBulk(this.#parts.sender, call);
+  }
+
+  /** @internal For adapters: corrects the count of hits and misses. `read` is the level of the read. Never fails. */
+  reportRead(key: Key, report: ReadReport, read?: ReadLevel): void {
+    const { counts, settings } = this.#parts;
+    counts.report(joinKeys(this.#prefix, key), report, readFlags(read, settings.readFlags));
   }
 
   /** @internal The keys that begin with the prefix. */

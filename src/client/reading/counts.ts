@@ -4,8 +4,9 @@
  * that are in use although nobody downloads them.
  */
 
-import { Purpose, RequestFlag } from '../../protocol/index.js';
+import { type MissCause, Purpose, RequestFlag } from '../../protocol/index.js';
 import type { Key } from '../base/key.js';
+import { CORRECTIONS } from '../connection/read-reports.js';
 import { chunkCountOf, type Head } from '../large/head.js';
 import { chunkKeyOf } from '../large/keys.js';
 import type { Fleet } from '../routing/fleet.js';
@@ -15,6 +16,16 @@ import type { Fleet } from '../routing/fleet.js';
  * a loader of any process. `miss`: another read found nothing. `failed`: the call rejected.
  */
 export type ReadOutcome = 'hit' | 'nearHit' | 'stale' | 'miss' | 'loaded' | 'failed';
+
+/**
+ * An adapter's verdict on a lookup. A cause turns a counted hit into a miss. The others count an `uncounted` read after
+ * all: `read` as a hit or a miss by the key's present item, and `nearHit` as a hit of the adapter's own copy.
+ */
+export type ReadReport = MissCause | 'read' | 'nearHit';
+
+/** An option of `getEntry` for the adapter of Next.js: it is told why an item was of no use, and the node is not. */
+export const ON_UNUSABLE = Symbol.for('henge.read.onUnusable');
+export type OnUnusable = (cause: MissCause) => void;
 
 /** What the result of a traced read does not show. */
 export interface ReadNote {
@@ -43,6 +54,11 @@ export class ReadCounts {
     const level = flags & RequestFlag.LEVEL_MASK;
     if (isKept) this.fleet.report(key, Purpose.APP_STALE, {});
     this.fleet.report(key, why, isKept ? {} : { level });
+  }
+
+  report(key: Key, report: ReadReport, level: number): void {
+    if (report === 'nearHit') this.nearHit(key, undefined);
+    else this.fleet.report(key, report === 'read' ? Purpose.APP_STALE : CORRECTIONS[report], { level });
   }
 
   /** A read needed only the head of a large value. Without a read of their own, its chunks would be evicted first. */

@@ -7,7 +7,7 @@
  */
 
 import { AsyncResource } from 'node:async_hooks';
-import { Encoding, Opcode, Purpose, RequestFlag } from '../../protocol/index.js';
+import { Encoding, type MissCause, Opcode, Purpose, RequestFlag } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import type { Entry, Lease } from '../calls/answer.js';
@@ -23,6 +23,7 @@ import {
   isWrapped,
 } from '../codec/codec.js';
 import { envelopeBytesOf, readEnvelope, type Tagging } from '../codec/envelope.js';
+import { CORRECTIONS } from '../connection/read-reports.js';
 import { decodeHead } from '../large/head.js';
 import type { LargeValues } from '../large/large-values.js';
 import { contentOf, peel } from '../large/layout.js';
@@ -32,7 +33,7 @@ import { judge, type TagRead, type Verdict } from '../tags/marker-read.js';
 import { msLeft } from '../tags/marker-store.js';
 import { beginsWith, parseTags } from '../tags/options.js';
 import type { Asking, Tags } from '../tags/tags.js';
-import type { ReadCounts } from './counts.js';
+import type { OnUnusable, ReadCounts } from './counts.js';
 import type { Replays } from './replays.js';
 
 /** A read, with what the caller has added to its request. */
@@ -48,6 +49,7 @@ export interface Opening extends Reading {
   readonly isOfItem?: boolean;
   /** The caller checks the chunks itself. */
   readonly trustsChunks?: boolean;
+  readonly onUnusable?: OnUnusable | undefined;
   /** Heads that this call has read, and whose chunks were gone. */
   readonly lostHeads?: readonly Buffer[];
   /** The caller's tags, whose markers are being read. A value without a stamp of this scope is a miss. */
@@ -216,15 +218,17 @@ export class Opener implements Decoder {
   }
 
   #invalid(found: Found, reading: Opening): unknown {
-    this.#takeBack(found, reading, Purpose.WAS_INVALIDATED);
+    this.#takeBack(found, reading, 'invalidated');
     return missOf(reading);
   }
 
   /** Reports a miss, unless the node has seen that itself. */
-  #takeBack(found: Found, reading: Opening, why: number): void {
-    const { purpose = Purpose.OWN, answer, isKept } = reading;
-    if (purpose === Purpose.OWN || answer === AnswerKind.FRESHNESS) return;
-    if (isKept || purpose === Purpose.APP_STALE || !hasExpired(found)) this.counts.unusable(reading, why);
+  #takeBack(found: Found, reading: Opening, cause: MissCause): void {
+    const { purpose = Purpose.OWN, answer, isKept, onUnusable } = reading;
+    onUnusable?.(cause);
+    if (onUnusable !== undefined || purpose === Purpose.OWN || answer === AnswerKind.FRESHNESS) return;
+    if (isKept || purpose === Purpose.APP_STALE || !hasExpired(found))
+      this.counts.unusable(reading, CORRECTIONS[cause]);
   }
 
   /** Makes the result of a value that is valid, and has no envelope any more. */
@@ -274,7 +278,7 @@ export class Opener implements Decoder {
     const again = { ...reading, purpose: Purpose.OWN, deadlineAt: this.fleet.now + deadlineMs };
     const result = await this.read({ ...again, lostHeads: [...lostHeads, head.bytes] });
     if (reading.answer === AnswerKind.FRESHNESS) return { ...(result as Judged), isBroken: true };
-    if (result === undefined) this.#takeBack(head, reading, Purpose.WAS_BROKEN);
+    if (result === undefined) this.#takeBack(head, reading, 'evicted');
     return result;
   }
 }

@@ -13,7 +13,7 @@ import type { EntryOptions, GetOptions } from '../tags/call-options.js';
 import type { TagRead } from '../tags/marker-read.js';
 import { parseTags } from '../tags/options.js';
 import type { Tags } from '../tags/tags.js';
-import type { ReadCounts, ReadNote } from './counts.js';
+import { ON_UNUSABLE, type OnUnusable, type ReadCounts, type ReadNote } from './counts.js';
 import { askingOf, type Judged, type Opener, type Opening, WRAPPER_ONLY } from './opener.js';
 
 /** The parts of a client that reads need. */
@@ -24,6 +24,9 @@ export interface ReadParts extends RequestParts {
   readonly opener: Opener;
   readonly counts: ReadCounts;
 }
+
+const onUnusableOf = (options: EntryOptions | undefined): OnUnusable | undefined =>
+  (options as { readonly [ON_UNUSABLE]?: OnUnusable } | undefined)?.[ON_UNUSABLE];
 
 export class Reads {
   constructor(
@@ -39,7 +42,8 @@ export class Reads {
       const isWhole = known.version !== undefined && known.value !== undefined;
       return this.open(key, isWhole ? flags | WRAPPER_ONLY : flags, answer, options);
     }
-    if (options?.tags !== undefined || options?.stale) return this.open(key, flags, answer, options);
+    if (options?.tags !== undefined || options?.stale || onUnusableOf(options))
+      return this.open(key, flags, answer, options);
     return this.requests.send(this.requests.read(key, flags, answer, options), options);
   }
 
@@ -126,11 +130,12 @@ export class Reads {
     const key = typeof draft.key === 'string' ? draft.key : Buffer.from(draft.key);
     const deadlineAt = fleet.now + draft.deadlineMs;
     const mayBeStale = options?.stale === true && answer === AnswerKind.ENTRY;
-    if (options?.tags === undefined) return { key, flags, answer, purpose, deadlineAt, isNear, mayBeStale };
+    const onUnusable = onUnusableOf(options);
+    if (options?.tags === undefined) return { key, flags, answer, purpose, deadlineAt, isNear, mayBeStale, onUnusable };
     const tags = parseTags(options.tags);
     fleet.checkOpen();
     const reads = client.ask(scope, tags, askingOf({ flags, deadlineAt, isNear }), markers);
-    return { key, flags, answer, purpose, deadlineAt, isNear, mayBeStale, given: { scope, tags, reads } };
+    return { key, flags, answer, purpose, deadlineAt, isNear, mayBeStale, onUnusable, given: { scope, tags, reads } };
   }
 
   /** A read whose answer the near cache may keep. */
