@@ -7,10 +7,11 @@ import { Loads } from '../../src/adapters/next/loads.js';
 import { Log } from '../../src/adapters/next/log.js';
 import { ResponseCache } from '../../src/adapters/next/responses.js';
 import { Retries } from '../../src/adapters/next/retries.js';
-import { Store } from '../../src/adapters/next/store.js';
+import { keyOf, Store } from '../../src/adapters/next/store.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import { Journal } from '../../src/next-journal/journal.js';
 import { now } from '../../src/next-journal/ledger.js';
+import { explainPage } from '../../src/next-journal/pages.js';
 import { TestDaemon } from '../support/daemon.js';
 import { RoundTrips } from '../support/round-trips.js';
 
@@ -199,12 +200,63 @@ describe.each(Object.entries(DATA))('a kept %s on a path that is newer than its 
   });
 });
 
+describe('the key of a page', () => {
+  const statesOf = async ({ client }: Instance, route: string) =>
+    (await explainPage(client.namespace(`app${count}`), route)).map(({ state }) => state);
+
+  it('is found by the route, also when the page is gone', async () => {
+    const app = instance();
+    await page.write(app, 'text');
+    expect([await statesOf(app, '/shop'), await statesOf(app, '/sho')]).toEqual([['present'], ['absent']]);
+    await app.store.invalidate(['own'], 0);
+    expect(await statesOf(app, '/shop')).toEqual(['invalidated']);
+    const [explained] = await explainPage(app.client.namespace(`app${count}`), '/shop');
+    await app.client.delete(String(explained?.key));
+    expect(await statesOf(app, '/shop')).toEqual(['deleted']);
+  });
+
+  it.each([false, true])(
+    'stays that of an older adapter, which has stored it first; invalidated: %s',
+    async (isEnded) => {
+      const [old, app, formerKey] = [instance(), instance(), keyOf('page', KEY)];
+      await beginLoad(old);
+      const entry = { value: { kind: 'APP_PAGE', html: 'old' }, lastModified: now() };
+      await old.store.write(formerKey, entry, { tags: ['own'], ttlMs: 3_600_000, startedAt: now() });
+      if (isEnded) await old.store.invalidate(['own'], 0);
+      const read = async () => expect(await page.read(app)).toBe(isEnded ? undefined : 'old');
+      expect(await counted(app, read)).toEqual(isEnded ? [0, 1] : [1, 0]);
+      await page.write(app, 'new');
+      expect(await old.store.read(formerKey, { tags: [] })).toMatchObject({ value: { value: { html: 'new' } } });
+    },
+  );
+
+  it.each(['{a}', '\0henge:tag:a', '\ud800', 'a'.repeat(70_000)].map((name, at) => ({ name, at })))(
+    'is a hash if the route does not fit: $at',
+    async ({ name }) => {
+      const [app, key, value] = [instance(), KEY + name, { kind: 'APP_PAGE' }];
+      const request = app.request();
+      await request.get(key, value);
+      await request.set(key, value, {});
+      expect(await app.client.has(`app${count}:${keyOf('page', key)}`)).toBe(true);
+    },
+  );
+});
+
 describe('a kept page', () => {
   it('takes one round trip although it is stored in chunks', async () => {
     const [app, text] = [instance(counter.options), textOf(2_000_000)];
     await page.write(app, text);
     await page.read(app);
     await expectCheck(() => page.read(app), text);
+  });
+
+  it('keeps its chunks in use', async () => {
+    const app = instance(counter.options);
+    await page.write(app, textOf(2_000_000));
+    await page.read(app);
+    const { requests } = await counter.count(() => page.read(app));
+    const [explained] = await explainPage(app.client.namespace(`app${count}`), '/shop');
+    expect(requests.filter(({ key }) => key.includes('henge:chunk:')).length).toBe(explained?.chunks?.count);
   });
 
   it('is served stale without a download', async () => {

@@ -13,6 +13,7 @@ import { Henge, type Keyspace } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { TestDaemon } from '../support/daemon.js';
 import { App, Instance, largeText, Origin, PATIENCE } from '../support/next.js';
+import { itCountsLikeNext } from '../support/next-counts.js';
 import { describeRollingDeployment } from '../support/next-deployment.js';
 import { itAgreesWithNext } from '../support/next-parity.js';
 import { describeRegions } from '../support/next-regions.js';
@@ -95,6 +96,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
   });
 
   itAgreesWithNext(() => ({ app, seeds: cluster.seeds.join(',') }));
+  itCountsLikeNext(() => ({ app, cluster }));
 
   // These two come before the test that invalidates the whole app.
   it('serves the pages of the build while their origin is down, whatever else was invalidated', async () => {

@@ -33,6 +33,9 @@ function timeOfBuild(serverDistDir: string): number {
 /** The path in a page's key, which is `/route-cache/KIND/HASH/$/PATH`. That of the root is `/index`. */
 export const pathOf = (cacheKey: string): string => cacheKey.slice(cacheKey.indexOf('/$/') + '/$'.length);
 
+/** The part before the path, which stands for the file that renders the page. */
+export const sourceOf = (cacheKey: string): string => cacheKey.slice(0, cacheKey.indexOf('/$/'));
+
 export const routeOf = (cacheKey: string): string => pathOf(cacheKey).replace(/^\/index(?=\/|$)/, '') || '/';
 
 interface Prerenders {

@@ -2,6 +2,7 @@
 import { type Keyspace, type MissCause, type Stamp, timeOfStamp } from '../../index.js';
 import type { Journal } from '../../next-journal/journal.js';
 import { now } from '../../next-journal/ledger.js';
+import { sourceKeyOf } from '../../next-journal/pages.js';
 import { tagsOf } from '../../next-journal/tags.js';
 import { LOCAL } from '../base/local.js';
 import { Leases, WAIT_MS } from './leases.js';
@@ -37,6 +38,8 @@ export interface Reading<T> {
   readonly built?: (() => Promise<Copy<T> | undefined>) | undefined;
   /** Without it a miss takes no lease, and waits for none. */
   readonly load?: Load | undefined;
+  /** The key under which an older adapter stores the value. */
+  readonly formerKey?: (() => string) | undefined;
   /** Without it the read counts as neither hit nor miss. */
   readonly use?: Use<T> | undefined;
 }
@@ -71,12 +74,18 @@ export class ClusterCache {
     this.#decline = decline;
   }
 
-  /** `kept` is the local copy of the value. */
-  async read<T extends object>(key: string, reading: Reading<T>, kept?: Copy<T>): Promise<Found<T> | undefined> {
+  /** `kept` is the local copy of the value. A string is the former key, if only that has an item: read it instead. */
+  async read<T extends object>(
+    key: string,
+    reading: Reading<T>,
+    kept?: Copy<T>,
+  ): Promise<Found<T> | string | undefined> {
     // A read with tags would make the namespace's clock, and the journal could not tell that from an invalidation.
     if (!this.#journal.isRead) await this.#journal.sync();
     const lookup = new Lookup(this.#keys, key, reading.use, kept);
     const stored = await this.#lookUp(key, reading, kept, lookup);
+    const formerKey = lookup.hasItem ? undefined : reading.formerKey?.();
+    if (formerKey !== undefined && formerKey !== key && !kept && (await this.#hasItem(formerKey))) return formerKey;
     const restored = kept && (await this.#restore(key, reading, kept, stored));
     const local = restored ?? (stored ? undefined : await this.#adopt(key, await reading.built?.(), reading.build));
     const first = local ? { ...local, copy: { ...local.copy, isLocal: true } } : stored;
@@ -107,6 +116,7 @@ export class ClusterCache {
   /** `stamp` is from before the value was loaded. A value with tags and no stamp only ends the stored one. */
   async write(key: string, value: object, ttl: number, tags?: readonly string[], stamp?: Stamp): Promise<void> {
     this.#held.delete(key);
+    this.#noteSource(key);
     if (tags === undefined) await this.#keys.set(key, value, { ttl, ...LOCAL });
     else if (stamp === undefined) await this.#keys.delete(key, LOCAL);
     else
@@ -128,6 +138,20 @@ export class ClusterCache {
   async abandon(key: string): Promise<void> {
     this.#held.delete(key);
     await this.#leases.abandon(key);
+  }
+
+  /** Also an item that is invalidated. */
+  async #hasItem(key: string): Promise<boolean> {
+    let isUnusable = false;
+    const options = { stale: true, uncounted: true, [ON_UNUSABLE]: () => (isUnusable = true) };
+    return (await this.#keys.getEntry(key, options)) !== undefined || isUnusable;
+  }
+
+  /** The record travels with the write of a page. Only `henge explain` reads it, so its failure does not matter. */
+  #noteSource(key: string): void {
+    const record = sourceKeyOf(key);
+    if (record !== undefined)
+      void optional(this.#keys.set(record, Math.floor(now()), { ttl: LIFETIME_MS_MAX, ...LOCAL }));
   }
 
   #hold(key: string, load: Load): void {
@@ -243,6 +267,7 @@ export class ClusterCache {
     const since = timeOfStamp(stamp);
     const value = { ...built.value, build, since, builtAt: this.#builtAt };
     const options = { ttl: LIFETIME_MS_MAX, tags: built.tags, stamp, ifAbsent: true, ...LOCAL } as const;
+    this.#noteSource(key);
     // If the page cannot be stored, it is read from the build again.
     await this.#keys.set(key, value, options).catch(() => {});
     return { copy: { ...built, since }, isStale: false };

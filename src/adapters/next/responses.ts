@@ -1,8 +1,9 @@
 /** Next's `cacheHandler` for one request: pages, route handlers, fetches and images. */
 
 import { now } from '../../next-journal/ledger.js';
-import { pageTagOf, pathTagOf, tagsOf } from '../../next-journal/tags.js';
-import { type Build, routeOf } from './build.js';
+import { pageKeyOf } from '../../next-journal/pages.js';
+import { hashOf, pageTagOf, pathTagOf, tagsOf } from '../../next-journal/tags.js';
+import { type Build, routeOf, sourceOf } from './build.js';
 import type { ReadContext, RequestHeaders, ResponseEntry, WriteContext } from './contract.js';
 import type { Loads } from './loads.js';
 import type { Copy } from './local.js';
@@ -99,7 +100,8 @@ export class ResponseCache {
     const load = this.#isRevalidation ? undefined : loads.current(this.#headers);
     const built = () => this.#builtCopy(cacheKey, context);
     const use = this.#isRevalidation ? undefined : { usableUntil: expiryOf };
-    const found = await store.read(key, { tags: [], build: build?.fingerprint, built, load, use }, dueAt);
+    const formerKey = () => this.#hashedKeyOf(cacheKey);
+    const found = await store.read(key, { tags: [], build: build?.fingerprint, built, load, use, formerKey }, dueAt);
     this.#noteRead(key, found?.value);
     if (found !== undefined) {
       const entry = found.value;
@@ -142,6 +144,12 @@ export class ResponseCache {
   /** Fetches and images outlive a deployment. */
   #keyOf(kind: string | undefined, cacheKey: string): string {
     if (kind === 'FETCH' || kind === 'IMAGE') return keyOf(kind.toLowerCase(), cacheKey);
+    const source = hashOf((this.#parts.build?.name ?? '') + sourceOf(cacheKey));
+    return (cacheKey.includes('/$/') && pageKeyOf(routeOf(cacheKey), source)) || this.#hashedKeyOf(cacheKey);
+  }
+
+  /** The key of a page whose route fits into none. Older adapters use it for all pages. */
+  #hashedKeyOf(cacheKey: string): string {
     return keyOf('page', (this.#parts.build?.name ?? '') + cacheKey);
   }
 }

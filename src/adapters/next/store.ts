@@ -2,6 +2,7 @@
  * The app's entries, for both handlers. They are in the cluster. While that is unavailable, or not configured, the
  * process uses its local copies and the build's, unless it knows that they were invalidated. No method rejects.
  */
+import { LinkedMap } from '../../client/base/linked-map.js';
 import { type Keyspace, type Stamp, timeOfStamp } from '../../index.js';
 import { Journal } from '../../next-journal/journal.js';
 import { Ledger, now, rowOf, type Verdict, worstOf } from '../../next-journal/ledger.js';
@@ -16,6 +17,9 @@ import { Stamps } from './stamps.js';
 
 /** Next's keys contain the arguments of functions, and may be longer than Henge allows. */
 export const keyOf = (kind: string, cacheKey: string): string => `${kind}:${hashOf(cacheKey)}`;
+
+/** Beyond this many, the oldest page looks for its former key again. */
+const FORMER_KEYS_MAX = 10_000;
 
 export const lifetimeMsOf = (seconds = Number.POSITIVE_INFINITY): number =>
   Math.max(0, Math.min(Math.ceil(seconds * 1_000), LIFETIME_MS_MAX));
@@ -40,6 +44,8 @@ export class Store {
   readonly #outside: <T>(work: () => T) => T;
   /** The invalidations of this process, by its own clock. The cluster may not have them yet. */
   readonly #own = new Ledger();
+  /** Pages that an older adapter of the same build has stored first. They keep its keys, so both share them. */
+  readonly #formerKeys = new LinkedMap<string, { readonly key: string }>();
   readonly stamps: Stamps = new Stamps();
   readonly local: LocalCache = new LocalCache();
 
@@ -72,18 +78,17 @@ export class Store {
     dueAt?: (value: T) => number,
   ): Promise<{ readonly value: T; readonly isStale: boolean } | undefined> {
     const answer = await this.#attempt(async ({ entries, keys }) => {
-      const found = await entries.read(key, reading, this.local.get<T>(key) ?? undefined);
-      this.local.set(key, found?.copy ?? null);
+      const found = await this.#readCluster(entries, key, reading);
       const willLoad = dueAt && (found === undefined || found.isStale || dueAt(found.copy.value) <= now());
       if (willLoad) this.stamps.add(await keys.stamp());
       return { found };
     });
-    const found = answer ? answer.found : await this.#outside(() => this.#readLocal(key, reading));
+    const found = answer ? answer.found : await this.#outside(() => this.#readLocal(this.#placeOf(key), reading));
     return found && { value: cloneOf(found.copy.value), isStale: found.isStale };
   }
 
   write(key: string, value: object, writing: Writing): Promise<void> {
-    return this.#write(key, value, writing, this.stamps.before(writing.startedAt));
+    return this.#write(this.#placeOf(key), value, writing, this.stamps.before(writing.startedAt));
   }
 
   /** Stores a value, and ends all other values that have one of the tags in `renewed`. */
@@ -96,13 +101,13 @@ export class Store {
 
     await sync();
     const wasFresh = isFresh(tags);
-    await this.#attempt(({ entries }) => entries.announce(key));
+    await this.#attempt(({ entries }) => entries.announce(this.#placeOf(key)));
     await this.invalidate(renewed, 0);
     const [after, renewedAt] = [await sync(), now()];
     // The value may take the stamp from after its own invalidation only if that hides no other.
     const isCurrent = wasFresh && isFresh(tags.filter((tag) => !renewed.includes(tag)));
     await this.#write(
-      key,
+      this.#placeOf(key),
       value,
       isCurrent ? { ...writing, startedAt: renewedAt } : writing,
       isCurrent ? after : before,
@@ -111,12 +116,12 @@ export class Store {
 
   /** The load of a key has ended without a value to store. */
   async decline(key: string): Promise<void> {
-    await this.#attempt(({ entries }) => entries.abandon(key));
+    await this.#attempt(({ entries }) => entries.abandon(this.#placeOf(key)));
   }
 
   /** A read has missed, but leaves the load to a later request. */
   async release(key: string): Promise<void> {
-    await this.#attempt(({ entries }) => entries.release(key));
+    await this.#attempt(({ entries }) => entries.release(this.#placeOf(key)));
   }
 
   /** With a `staleMs` of 0 the entries end at once. */
@@ -125,6 +130,26 @@ export class Store {
     const all = [...tags.map(tagOf), ANY_TAG];
     for (const tag of all) this.#own.add(rowOf(tag, now(), staleMs));
     await this.#outside(() => this.#cluster?.breaker.invalidate(all, staleMs));
+  }
+
+  #placeOf(key: string): string {
+    return this.#formerKeys.get(key)?.key ?? key;
+  }
+
+  async #readCluster<T extends object>(
+    entries: ClusterCache,
+    key: string,
+    reading: Reading<T>,
+  ): Promise<Found<T> | undefined> {
+    const place = this.#placeOf(key);
+    const found = await entries.read(place, reading, this.local.get<T>(place) ?? undefined);
+    if (typeof found !== 'string') {
+      this.local.set(place, found?.copy ?? null);
+      return found;
+    }
+    this.#formerKeys.set(key, { key: found });
+    this.#formerKeys.trim({ sizeMax: FORMER_KEYS_MAX });
+    return this.#readCluster(entries, key, { ...reading, formerKey: undefined });
   }
 
   async #write(key: string, value: object, { ttlMs, tags, startedAt }: Writing, stamp?: Stamp): Promise<void> {
