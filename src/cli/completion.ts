@@ -19,7 +19,17 @@ export function define(command: Command): void {
   ]);
 }
 
-const choicesOf = (command: Command) => command.registeredArguments.flatMap(({ argChoices = [] }) => argChoices);
+/** The words that may follow a command: the choices of its arguments, and its subcommands. */
+const choicesOf = ({ registeredArguments, commands }: Command): string[] => [
+  ...registeredArguments.flatMap(({ argChoices = [] }) => argChoices),
+  ...commands.map((subcommand) => subcommand.name()),
+];
+
+/** The options of a command and of its subcommands, each once. */
+function optionsOf(command: Command): Option[] {
+  const all = [command, ...command.commands].flatMap(({ options }) => options);
+  return all.filter(({ long }, at) => all.findIndex((other) => other.long === long) === at);
+}
 
 const flagsOf = (option: Option) => [option.short, option.long].filter((flag) => flag !== undefined);
 
@@ -27,7 +37,7 @@ const SCRIPTS = { bash, zsh, fish };
 
 function bash(commands: readonly Command[]): string {
   const cases = commands.map((command) => {
-    const words = [...choicesOf(command), ...command.options.flatMap(flagsOf), '--help'];
+    const words = [...choicesOf(command), ...optionsOf(command).flatMap(flagsOf), '--help'];
     return `    ${command.name()}) words='${words.join(' ')}' ;;`;
   });
   return `# bash completion for henge
@@ -57,7 +67,7 @@ function zsh(commands: readonly Command[]): string {
   const cases = commands.map((command) => {
     const choices = choicesOf(command);
     const argument = choices.length === 0 ? '*:argument:_files' : `*:argument:(${choices.join(' ')})`;
-    const specs = command.options.flatMap((option) =>
+    const specs = optionsOf(command).flatMap((option) =>
       flagsOf(option).map((flag) => `'${flag}[${quote(option.description)}]${takesValue(option) ? ':value:' : ''}'`),
     );
     return `    ${command.name()}) _arguments ${specs.join(' ')} '--help[show help]' '${argument}' ;;`;
@@ -90,7 +100,7 @@ function fish(commands: readonly Command[]): string {
     return [
       `complete -c henge -n __fish_use_subcommand -f -a ${command.name()} -d '${quote(command.description())}'`,
       ...choicesOf(command).map((choice) => `${behind} -f -a ${choice}`),
-      ...command.options.map((option) => {
+      ...optionsOf(command).map((option) => {
         const flags = flagsOf(option).map((flag) =>
           flag.startsWith('--') ? `-l ${flag.slice(2)}` : `-s ${flag.slice(1)}`,
         );
