@@ -3,7 +3,7 @@
  * all of them.
  */
 import type { Henge, HengeError, Topology } from '../client/index.js';
-import type { OperatorCommand, RebalanceStatus, RegionCommand, TopologyView } from '../cluster/index.js';
+import type { OperatorCommand, QuotaCommand, RebalanceStatus, RegionCommand, TopologyView } from '../cluster/index.js';
 import type { Leaders } from '../ring/index.js';
 import { Failure } from './command.js';
 
@@ -20,7 +20,7 @@ export const UNKNOWN = 'unknown command for operators';
  */
 export async function tellCluster<Answer = RebalanceStatus>(
   cluster: Pick<Henge, 'topology' | 'operate'>,
-  command: OperatorCommand | RegionCommand,
+  command: OperatorCommand | QuotaCommand | RegionCommand,
   deadlineMs = COMMAND_MS_MAX,
 ): Promise<Answer> {
   const { members } = await cluster.topology();

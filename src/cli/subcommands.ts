@@ -72,6 +72,7 @@ const BY_TASK: Record<string, Record<string, readonly [description: string, load
       'watch, pause, limit or cancel a change of members; balance the load of the nodes',
       () => import('./rebalance.js'),
     ],
+    quota: ['set, list and remove memory quotas for prefixes of keys', () => import('./quota.js')],
     region: ['follow the invalidations of clusters in other regions', () => import('./region.js')],
     registry: ['move a cluster to another registry, with its data', () => import('./registry.js')],
   },

@@ -35,6 +35,7 @@ export {
 export { ON_REQUEST, planSwaps, type SwapPlan, verdictWithoutSearch } from './load/swaps.js';
 export * from './losses.js';
 export * from './operator.js';
+export * from './quotas.js';
 export * from './records.js';
 export * from './regions.js';
 export * from './registry.js';

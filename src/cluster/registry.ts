@@ -16,6 +16,7 @@ export type RecordKey =
   | 'leadership'
   | 'regions'
   | 'losses'
+  | 'quotas'
   | `members/${string}`
   | `alive/${string}`
   | `numbers/${number}`;

@@ -24,6 +24,7 @@ import type { RefusedCommand } from '../store/index.js';
 import { FAILING_CALLS, FAILING_KINDS } from './failing-calls.js';
 import { UNWRITABLE } from './health.js';
 import { type ShareFinding, type ShareStats, shareFindings } from './protected-share.js';
+import { QUOTAS_IGNORED } from './quotas.js';
 import { refusalWarning } from './refused-commands.js';
 import type { RegionWarning } from './region-warnings.js';
 import type { Holdings, PeerFigures } from './reports.js';
@@ -88,6 +89,7 @@ export interface ClusterFinding {
     | 'under-replicated'
     | 'node-warning'
     | 'redis-refused'
+    | 'quotas-ignored'
     | SlownessFinding['code']
     | ShareFinding['code']
     | RegionWarning['code'];
@@ -159,6 +161,7 @@ export function assess(
     ...copyFindings(nodes, redundancy, topology.rf),
     ...shareFindings(topology, new Map(nodes.flatMap(({ name, stats }) => (stats ? [[name, stats]] : [])))),
     ...refusalFindings(nodes),
+    ...quotaFindings(nodes),
     ...ofRegions.map(({ code, text, remedy }): ClusterFinding => ({ level: 'warning', code, nodes: [], text, remedy })),
   ].sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
   const members = nodes.map((node) => ({
@@ -289,7 +292,9 @@ function nodeFindings(node: Node, isSilent: boolean): ClusterFinding[] {
     return [{ level: 'problem', code: 'no-answer', nodes, text, ...(whySilent && { cause: whySilent }), remedy }];
   }
   const hasOwnFinding = (warning: string): boolean =>
-    warning.startsWith(UNWRITABLE) || FAILING_KINDS.some((kind) => FAILING_CALLS[kind].text === warning);
+    warning.startsWith(UNWRITABLE) ||
+    warning.startsWith(QUOTAS_IGNORED) ||
+    FAILING_KINDS.some((kind) => FAILING_CALLS[kind].text === warning);
   const others = (stats.warnings ?? []).filter((warning) => !hasOwnFinding(warning));
   return [
     ...faultsOf(node).map(
@@ -322,6 +327,14 @@ function refusalFindings(nodes: readonly Node[]): ClusterFinding[] {
   const names = nodes.filter((node) => commandsOf(node).length > 0).map(({ name }) => name);
   if (names.length === 0) return [];
   return [{ level: 'warning', code: 'redis-refused', nodes: names, ...refusalWarning(nodes.flatMap(commandsOf)) }];
+}
+
+/** Every newer node has the same warning. */
+function quotaFindings(nodes: readonly Node[]): ClusterFinding[] {
+  const text = nodes.flatMap(({ stats }) => stats?.warnings ?? []).find((one) => one.startsWith(QUOTAS_IGNORED));
+  if (text === undefined) return [];
+  const names = text.slice(QUOTAS_IGNORED.length + ': '.length).split(', ');
+  return [{ level: 'warning', code: 'quotas-ignored', nodes: names, text, remedy: 'Upgrade them.' }];
 }
 
 function hiddenFindings({ name, stats: { hiddenSlots = 0 } = {} }: Node): ClusterFinding[] {

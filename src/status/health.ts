@@ -10,6 +10,7 @@
 import { CLOCK_OFF_MS, type LossSummary, type TopologyMember } from '../cluster/index.js';
 import { standingOf } from '../ring/index.js';
 import { FAILING_CALLS, type FailingKind } from './failing-calls.js';
+import { ignoredText } from './quotas.js';
 import type { CertificateState, PeerFigures } from './reports.js';
 
 /** What the findings are made from, at one moment. */
@@ -50,7 +51,16 @@ export interface NodeFacts {
   /** A sentence for each certificate that expires soon (expiries.ts). */
   readonly expiring?: readonly string[];
   readonly losses?: LossSummary | undefined;
+  readonly quotas?: QuotaFacts;
   readonly peers?: PeerFigures;
+}
+
+export interface QuotaFacts {
+  /** Live members of older releases, while there are quotas. */
+  readonly ignoredBy: readonly string[];
+  /** Why this node, the coordinator, cannot apply its `--quota-file`. */
+  readonly whyFileUnused: string | undefined;
+  readonly isRecordDamaged: boolean;
 }
 
 export interface Finding {
@@ -159,6 +169,15 @@ const WARNINGS: Rules = {
     ({ membersWithoutScripts = [] }) =>
       `Lua scripts are refused until all members run with --scripts; it is off on ${membersWithoutScripts.join(', ')}`,
     ({ membersWithoutScripts = [] }) => membersWithoutScripts.length > 0,
+  ],
+  'quotas-ignored': [({ quotas }) => ignoredText(quotas?.ignoredBy ?? []), ({ quotas }) => !!quotas?.ignoredBy.length],
+  'quota-file': [
+    ({ quotas }) => `the declared quotas are not applied: ${quotas?.whyFileUnused}`,
+    ({ quotas }) => quotas?.whyFileUnused !== undefined,
+  ],
+  'quotas-damaged': [
+    "the registry's record of quotas is damaged, so nodes that start have none; henge quota set writes it anew",
+    ({ quotas }) => quotas?.isRecordDamaged === true,
   ],
   'clocks-differ': [
     'the clocks of this machine and of another node are far apart: set them right (see: henge status)',

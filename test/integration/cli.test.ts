@@ -407,6 +407,8 @@ describe('help and completion', () => {
         .trim();
     expect(complete('henge st', 1)).toBe('status');
     expect(complete('henge get --js', 2)).toBe('--json');
+    expect(complete('henge quota re', 2)).toBe('remove');
+    expect(complete('henge quota set a: --m', 4)).toBe('--min --max');
   });
 });
 

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import type { NodeFigures } from '../health/vitals.js';
+import type { Quota } from '../quotas.js';
 import type { MemberRecord, TopologyView } from '../records.js';
 import type { Guard, RecordKey, RegistryRecord } from '../registry.js';
 
@@ -64,6 +65,8 @@ export interface ControlEnv {
   setFence(deadlineMs: number): void;
   /** Sets the moment from which on the node may have been declared away without its knowledge. */
   setLeaseOverdue(atMs: number): void;
+  /** Replaces the quotas of the node's store. */
+  setQuotas?(quotas: readonly Quota[]): void;
   /** Passes a newer view to the workers. */
   adopt(view: TopologyView): void;
   /** The registry has no place for this node as it is. The node must start again, and serve nobody until then. */

@@ -10,6 +10,7 @@
  */
 import type { z } from 'zod';
 import { LossRecord } from '../losses.js';
+import { QuotaRecord } from '../quotas.js';
 import { ConfigRecord, LeadershipRecord, MemberRecord, RebalanceRecord, TopologyRecord } from '../records.js';
 import { RegionsRecord } from '../regions.js';
 import type { RecordKey, RegistryRecord } from '../registry.js';
@@ -33,9 +34,10 @@ const SCHEMAS = {
   leadership: LeadershipRecord,
   regions: RegionsRecord,
   losses: LossRecord,
+  quotas: QuotaRecord,
   members: MemberRecord,
 };
-type Other = ConfigRecord | RebalanceRecord | LeadershipRecord | RegionsRecord | LossRecord | MemberRecord;
+type Other = Readonly<z.infer<(typeof SCHEMAS)[keyof typeof SCHEMAS]>>;
 
 export class PermanentRecords {
   readonly #others = new Map<RecordKey, Revised<Other>>();
@@ -60,6 +62,10 @@ export class PermanentRecords {
 
   get losses(): LossRecord | undefined {
     return this.#others.get('losses')?.value as LossRecord | undefined;
+  }
+
+  get quotas(): QuotaRecord | undefined {
+    return this.#others.get('quotas')?.value as QuotaRecord | undefined;
   }
 
   get config(): ConfigRecord | undefined {

@@ -93,6 +93,7 @@ export class ControlPlane {
   /** The topology record that is likely to follow the present one. */
   #draft: TopologyRecord | undefined;
   #shownView = '';
+  #shownQuotas = '';
   #isChanging = false;
   /** Nothing is left to decide until there is news. */
   #isSettled = false;
@@ -347,12 +348,22 @@ export class ControlPlane {
 
   /** Passes the view to the workers if it has changed: an epoch, a member's address, or how fast data may move. */
   #show(): void {
+    this.#showQuotas();
     const { view } = this;
     const text = JSON.stringify(withoutRows(view));
     if (text === this.#shownView) return;
     this.#shownView = text;
     this.#progress.notice(this.#snapshot);
     this.env.adopt(view);
+  }
+
+  /** The first call also replaces the quotas that orphaned workers have from the daemon before. */
+  #showQuotas(): void {
+    const quotas = this.records.quotas?.quotas ?? [];
+    const text = JSON.stringify(quotas);
+    if (text === this.#shownQuotas) return;
+    this.#shownQuotas = text;
+    this.env.setQuotas?.(quotas);
   }
 
   #step(): void {

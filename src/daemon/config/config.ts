@@ -103,6 +103,7 @@ const schema = z.object({
     .pipe(z.number().min(1, 'is zero').max(Limit.VALUE_BYTES_MAX, 'is more than 16mb'))
     .prefault(String(Limit.VALUE_BYTES_DEFAULT)),
   maxProtected: size.optional(),
+  quotaFile: absolutePath.optional(),
   regionLog: size.optional(),
   workers: count('workers')
     .pipe(z.number().min(1, 'must be at least 1').max(WORKERS_MAX, `must be at most ${WORKERS_MAX}`))
@@ -168,6 +169,7 @@ const HELP: Readonly<Record<Spelling, string>> = {
   memory: "SIZE  memory for the store (default: 256mb, at most half of the machine's memory)",
   maxValue: 'SIZE  largest value accepted, at most 16mb (default: 1mb, or less to fit a sixteenth of --memory)',
   maxProtected: 'SIZE  most bytes that clients may protect from eviction (default: a quarter of --memory)',
+  quotaFile: 'FILE  memory quotas that the cluster must have, the same on all nodes (see henge quota)',
   regionLog: 'SIZE  most bytes of the log for other regions (default: a quarter of what the cluster can protect)',
   workers: 'N  worker processes (default: one per available core)',
   zone: 'NAME  failure domain; replicas are placed in different zones if possible (default: default)',

@@ -14,15 +14,17 @@ export interface FileEntry {
   readonly verbatim: unknown;
 }
 
-/** @throws ConfigError */
-export function readConfigFile(path: string): readonly FileEntry[] {
+const OPTIONS_FORM = 'options by name, for instance "memory: 512mb"';
+
+/** `form` says what the file must hold. @throws ConfigError */
+export function readConfigFile(path: string, form = OPTIONS_FORM): readonly FileEntry[] {
   // Most nodes have no file.
   const yaml = createRequire(import.meta.url)('yaml') as typeof Yaml;
   let typed: unknown;
   let verbatim: Record<string, unknown>;
   try {
     // Text that is pasted from a web page has no-break spaces.
-    const text = withoutComments(readText(path)).replace(/(?<=^[\w-]+:)\u00a0/gm, ' ');
+    const text = withoutComments(readText(path)).replace(/(?<=^[ -]*[\w-]+:)\u00a0/gm, ' ');
     if (text.startsWith('```')) throw new Error('remove the Markdown fence (```)');
     typed = yaml.parse(text) ?? {};
     verbatim = yaml.parse(text, { schema: 'failsafe', logLevel: 'error' });
@@ -30,7 +32,7 @@ export function readConfigFile(path: string): readonly FileEntry[] {
     throw new ConfigError(`file ${path} cannot be read: ${reasonOf(cause)}`);
   }
   if (typeof typed !== 'object' || typed === null || Array.isArray(typed)) {
-    throw new ConfigError(`file ${path} must hold options by name, for instance "memory: 512mb"`);
+    throw new ConfigError(`file ${path} must hold ${form}`);
   }
   return Object.entries(typed).map(([key, value]) => ({ key, typed: value, verbatim: verbatim[key] ?? value }));
 }

@@ -8,6 +8,8 @@ import type {
   NodeLoad,
   NodeQuestion,
   OperatorCommand,
+  QuotaCommand,
+  QuotaList,
   RegionCommand,
   StopAnswer,
   StopCommand,
@@ -88,7 +90,7 @@ export interface Asker {
   readonly address: string;
 }
 
-export type OperatorAnswer = CommandAnswer | Traffic | Past | NodeLoad | RegionAnswer | StopAnswer;
+export type OperatorAnswer = CommandAnswer | Traffic | Past | NodeLoad | QuotaList | RegionAnswer | StopAnswer;
 
 /** `refusal`: why the command could not be done. */
 export type OperatorOutcome = { readonly status: OperatorAnswer } | { readonly refusal: string };
@@ -101,7 +103,12 @@ export type FromWorker =
   | {
       readonly kind: 'operate';
       readonly id: number;
-      readonly command: OperatorCommand | RegionCommand | StopCommand | Exclude<NodeQuestion, { kind: 'slots' }>;
+      readonly command:
+        | OperatorCommand
+        | QuotaCommand
+        | RegionCommand
+        | StopCommand
+        | Exclude<NodeQuestion, { kind: 'slots' }>;
       readonly by: Asker;
     }
   /** Without a report if none could be made. */

@@ -2,7 +2,7 @@
  * Gives the control plane (cluster/control/) what it needs of a real node: the clock, the registry, the workers, and
  * probes of other nodes. The registry returns promises, and the control plane takes callbacks.
  */
-import type { ControlEnv, ControlLease, Lease, Registry } from '../../cluster/index.js';
+import { type ControlEnv, type ControlLease, type Lease, type Registry, storeQuotaOf } from '../../cluster/index.js';
 import type { NativeArena } from '../../store/index.js';
 import { monotonicMs } from '../../system/clock.js';
 import { logClusterEvent } from '../log/cluster-events.js';
@@ -57,6 +57,7 @@ export function daemonControlEnv(parts: ControlEnvParts): ControlEnv {
     },
     whySilent: (name) => failures.get(name),
     workerBeat: () => Math.max(0, ...arena.pulses().map(({ beat }) => beat)),
+    setQuotas: (quotas) => arena.setQuotas(quotas.map(storeQuotaOf)),
     setFence: (deadlineMs) => arena.setFence(Math.floor(deadlineMs)),
     setLeaseOverdue: (atMs) => arena.setLeaseOverdue(Math.floor(atMs)),
     figures: parts.figures,

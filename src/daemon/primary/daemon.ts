@@ -16,6 +16,7 @@ import {
   ControlPlane,
   countLed,
   installationOf,
+  isQuotaCommand,
   isRegionCommand,
   type MemberRecord,
   membersMaxFor,
@@ -61,6 +62,7 @@ import { LossRecorder } from '../membership/loss-recorder.js';
 import { changeMember, checkWeight, whereaboutsOf } from '../membership/member-record.js';
 import { operate } from '../membership/operator-commands.js';
 import { type Prober, probeMember } from '../membership/probe.js';
+import { Quotas } from '../membership/quotas.js';
 import { NODE_REGIONS_ENV } from '../regions/node-env.js';
 import { Regions } from '../regions/regions.js';
 import { boundedRetry } from '../registry/retry.js';
@@ -83,6 +85,7 @@ export class Daemon implements NodeState {
   readonly #balancer: Balancer;
   readonly #regions: Regions;
   readonly #losses: LossRecorder;
+  readonly #quotas: Quotas;
   readonly #writeCheck: WriteCheck;
   readonly #underReplication = new UnderReplication(() => readPresent(this));
   readonly #links = new SteadyLinks();
@@ -155,6 +158,8 @@ export class Daemon implements NodeState {
     this.#adopted = this.topology;
     this.#slotsLed = countLed(this.topology, self.number);
     this.#losses = new LossRecorder({ name: self.name, registry, plane: this.#plane, log });
+    const memories = () => readMemories(this);
+    this.#quotas = new Quotas({ name: self.name, file: config.quotaFile, registry, plane: this.#plane, log, memories });
     this.#writeCheck = new WriteCheck(registry);
     this.#leaving = new Leaving(registry, self, log, () => this.topology);
     const measures = { ownLoad: () => this.#supervisor.load, loads: () => readLoads(this) };
@@ -189,6 +194,7 @@ export class Daemon implements NodeState {
       onTopology: (view) => this.#plane.onPeerView(view),
       operate: async (command, by) => {
         if (command.kind === 'stop') return runStopCommand(this.#plane, this.#writeCheck, self.name, command);
+        if (isQuotaCommand(command)) return this.#quotas.operate(command, by);
         return isRegionCommand(command) ? this.#regions.operate(command, by) : this.operate(command, by);
       },
     });
@@ -251,6 +257,7 @@ export class Daemon implements NodeState {
       failing: this.#failing.look(performance.now()),
       whyRegistryUnwritable: this.#writeCheck.whyUnwritable,
       losses: this.#losses.summary,
+      quotas: this.#quotas.facts,
       peers: this.#peerFigures(),
       ...clusterFacts(this.#plane, this.parts.registry, this.parts.face.certificates),
     };
@@ -371,7 +378,7 @@ export class Daemon implements NodeState {
       if (report.peers !== undefined) slowness.look(report.peers);
     });
     const retry = boundedRetry(log, face.health);
-    const prefixes = ['config', 'members/', 'rebalance', 'leadership', 'regions', 'losses'];
+    const prefixes = ['config', 'members/', 'rebalance', 'leadership', 'regions', 'losses', 'quotas'];
     this.#plane.load((await retry(() => Promise.all(prefixes.map((prefix) => registry.list(prefix))))).flat());
     this.#losses.noticeStart(this.topology, arena);
     await orphans?.drain(arena, config.workers);
@@ -391,6 +398,7 @@ export class Daemon implements NodeState {
     await retry(() => this.#tellWhereabouts());
     registry.watch('', (record) => {
       this.#plane.onRecord(record);
+      this.#quotas.onRecord(record);
       this.#gateFeatures();
     });
     await this.#showAlive();
@@ -406,6 +414,7 @@ export class Daemon implements NodeState {
     this.#registryBeat = new Beat(WRITE_CHECK_LOOK_MS, () => {
       void this.#writeCheck.look(this.#plane.member.hasLease);
       void this.#losses.flush();
+      void this.#quotas.followFile();
       if (this.#plane.isCoordinator) this.#forgetFormerMembers();
     });
     const [slots, { workers }, http] = [this.#slotsLed, config, formatHostPort(face.http.address)];

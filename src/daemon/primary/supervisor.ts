@@ -16,6 +16,7 @@ import {
   type ClusterReport,
   type NodeLoad,
   type OperatorCommand,
+  type QuotaCommand,
   type RegionCommand,
   Silence,
   type StopCommand,
@@ -132,7 +133,10 @@ export interface SupervisorParts {
   /** A worker learned of a newer topology from another node. */
   readonly onTopology: (topology: TopologyView) => void;
   /** An operator's command came to a worker. Rejects with a sentence when it cannot be done. */
-  readonly operate: (command: OperatorCommand | RegionCommand | StopCommand, by: Asker) => Promise<OperatorAnswer>;
+  readonly operate: (
+    command: OperatorCommand | QuotaCommand | RegionCommand | StopCommand,
+    by: Asker,
+  ) => Promise<OperatorAnswer>;
 }
 
 export class Supervisor {

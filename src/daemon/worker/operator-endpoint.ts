@@ -3,8 +3,15 @@
  * because only that process uses the registry and knows all workers. An orphaned worker refuses them. The worker
  * itself answers the questions about its slots and its keys (inspection/).
  */
-import { NodeQuestion, OperatorCommand, RegionCommand, StopCommand } from '../../cluster/index.js';
-import { responseFrame, Status, textFrame, UserRole } from '../../protocol/index.js';
+import {
+  NodeQuestion,
+  OperatorCommand,
+  QuotaCommand,
+  type QuotaList,
+  RegionCommand,
+  StopCommand,
+} from '../../cluster/index.js';
+import { byteText, commonPrefixes, responseFrame, Status, textFrame, UserRole } from '../../protocol/index.js';
 import type { ControlFrame, SlotBits } from '../../store/index.js';
 import { contentOf } from '../../system/body.js';
 import type { Rights } from '../auth/rights.js';
@@ -14,8 +21,8 @@ import type { Inspector } from './inspection/inspector.js';
 /** The most commands that may wait for the primary process. */
 const WAITING_MAX = 16;
 
-const AnyCommand = OperatorCommand.or(NodeQuestion).or(RegionCommand).or(StopCommand);
-type AnyCommand = OperatorCommand | NodeQuestion | RegionCommand | StopCommand;
+const AnyCommand = OperatorCommand.or(NodeQuestion).or(QuotaCommand).or(RegionCommand).or(StopCommand);
+type AnyCommand = OperatorCommand | NodeQuestion | QuotaCommand | RegionCommand | StopCommand;
 
 export class OperatorEndpoint {
   readonly #waiting = new Map<number, (outcome: OperatorOutcome) => void>();
@@ -46,7 +53,8 @@ export class OperatorEndpoint {
       this.tell({ kind: 'operate', id: this.#lastId, command, by });
     });
     if ('refusal' in outcome) return refusal(id, outcome.refusal);
-    return textFrame(Status.OK, id, JSON.stringify(outcome.status));
+    const status = command.kind === 'quotas' ? visibleQuotas(outcome.status as QuotaList, rights) : outcome.status;
+    return textFrame(Status.OK, id, JSON.stringify(status));
   }
 
   operated(id: number, outcome: OperatorOutcome): void {
@@ -65,12 +73,19 @@ export class OperatorEndpoint {
 function whyForbidden(command: AnyCommand, rights?: Rights): string | undefined {
   if (rights === undefined || (rights.roles & UserRole.ADMIN) !== 0) return undefined;
   if (command.kind === 'progress' || (command.kind === 'regions' && rights.followed === undefined)) return undefined;
+  if (command.kind === 'quotas' && rights.followed === undefined) return undefined;
   if (command.kind === 'losses' && !command.isAcknowledged && rights.followed === undefined) return undefined;
   if (command.kind !== 'follow') return 'this user has no right to do that: it needs admin';
   const { followed } = rights;
   if (followed === undefined) return 'this user has no right to do that: it needs the role region';
   const other = command.wish.prefixes.find(({ prefix }) => !followed.some((allowed) => prefix.startsWith(allowed)));
   return other && `this user may not follow '${other.prefix}': it begins with none of its prefixes`;
+}
+
+/** A user sees the quotas that cover some of the keys that it may read. */
+function visibleQuotas(list: QuotaList, rights?: Rights): QuotaList {
+  const isVisible = (prefix: string) => commonPrefixes([byteText(prefix)], rights?.visible ?? ['']).length > 0;
+  return { ...list, quotas: list.quotas.filter(({ prefix }) => isVisible(prefix)) };
 }
 
 const refusal = (id: number, sentence: string): Buffer => textFrame(Status.REFUSED, id, sentence);

@@ -45,6 +45,7 @@ const SINGLE_RECORDS: readonly RecordKey[] = [
   'leadership',
   'regions',
   'losses',
+  'quotas',
 ];
 
 const isWatched = (key: string): key is RecordKey =>

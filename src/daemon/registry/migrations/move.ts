@@ -17,6 +17,7 @@ import {
   type LeadershipRecord,
   MemberRecord,
   NO_LOSSES,
+  NO_QUOTAS,
   participantsOf,
   type RebalanceRecord,
   type RecordKey,
@@ -66,6 +67,7 @@ const BLANKS = {
   rebalance: { isPaused: false } satisfies RebalanceRecord,
   leadership: { isAuto: false } satisfies LeadershipRecord,
   losses: NO_LOSSES,
+  quotas: NO_QUOTAS,
 };
 
 /** @throws ConfigError when the move is refused; an error of a registry. Running it again is always safe */
@@ -157,7 +159,7 @@ async function recordsToCopy(source: Records, target: Records): Promise<Map<Reco
   for (const member of await membersIn(target)) {
     records.set(`members/${member.name}`, { ...member, wanted: 'gone', incarnation: '', memoryUsedAtMs: 0 });
   }
-  for (const key of ['rebalance', 'leadership', 'losses'] as const) {
+  for (const key of ['rebalance', 'leadership', 'losses', 'quotas'] as const) {
     const value = (await source.get(key))?.value ?? ((await target.get(key)) && BLANKS[key]);
     if (value !== undefined) records.set(key, value);
   }

@@ -1,0 +1,169 @@
+/**
+ * Changes the registry's record of quotas (cluster/quotas.ts), for an operator's command or for `--quota-file`. The
+ * limits are checked within the compare-and-set, so two changes at once cannot exceed them together.
+ *
+ * Only the coordinator applies its file. Nodes get a new file at different times, and would undo each other's changes.
+ */
+import {
+  bytesOfLimit,
+  type ControlPlane,
+  NO_QUOTAS,
+  type Quota,
+  type QuotaCommand,
+  type QuotaList,
+  QuotaRecord,
+  type RegistryRecord,
+} from '../../cluster/index.js';
+import { reasonOf } from '../../protocol/index.js';
+import { type MemoryKinds, roomOf } from '../../ring/index.js';
+import type { QuotaFacts } from '../../status/health.js';
+import { prefixText, quotaText, whyImpossible, whyNoPrefix, whyTooMuch } from '../../status/quotas.js';
+import { ConfigError } from '../config/error.js';
+import type { Asker } from '../ipc/messages.js';
+import type { Logger } from '../log/log.js';
+import { changeRecord, counterAfter, type RecordStore } from '../registry/records.js';
+import { membersWithout } from './feature-gate.js';
+import { readQuotaFile } from './quota-file.js';
+
+export interface QuotaParts {
+  readonly name: string;
+  readonly file: string | undefined;
+  readonly registry: RecordStore;
+  readonly plane: Pick<ControlPlane, 'records' | 'view' | 'alive' | 'isCoordinator' | 'onRecord'>;
+  readonly log: Logger;
+  /** Asks all members. Those that do not answer are left out. */
+  readonly memories: () => Promise<ReadonlyMap<string, MemoryKinds>>;
+}
+
+type Change = (quotas: readonly Quota[]) => readonly Quota[];
+
+export class Quotas {
+  /** This node's changes take turns, so that they do not use up each other's attempts. Workers bound their number. */
+  #lastChange: Promise<unknown> = Promise.resolve();
+  #isFollowingFile = false;
+  #whyFileUnused: string | undefined;
+  #isRecordDamaged = false;
+
+  constructor(private readonly parts: QuotaParts) {}
+
+  get facts(): QuotaFacts {
+    const ignoredBy = this.#known.quotas.length > 0 ? this.#olderNodes : [];
+    return { ignoredBy, whyFileUnused: this.#whyFileUnused, isRecordDamaged: this.#isRecordDamaged };
+  }
+
+  /** Takes what the registry's watch reports. */
+  onRecord({ key, value }: RegistryRecord): void {
+    if (key === 'quotas') this.#isRecordDamaged = value !== undefined && !QuotaRecord.safeParse(value).success;
+  }
+
+  /** @throws ConfigError when the command cannot be done */
+  async operate(command: QuotaCommand, { user, address }: Asker): Promise<QuotaList> {
+    if (command.kind === 'quotas') return { quotas: this.#known.quotas, olderNodes: this.#olderNodes };
+    const { kind, prefix } = command;
+    const { file, log } = this.parts;
+    const quotas = await this.#change((before) => {
+      const old = before.find((quota) => quota.prefix === prefix);
+      if (old?.isDeclared && file !== undefined) {
+        refuse(`'${prefixText(prefix)}' is declared in ${file}: change it there, or in the Helm chart's values`);
+      }
+      const others = before.filter((quota) => quota !== old);
+      if (kind === 'quota-set') return [...others, changed(old, command)];
+      if (old === undefined) refuse(`there is no quota for '${prefixText(prefix)}'; henge quota list shows them`);
+      return others;
+    });
+    const quota = quotas.find((one) => one.prefix === prefix);
+    const outcome = quota ? quotaText(quota) : `'${prefixText(prefix)}' has no quota`;
+    log.info({ event: 'operator', kind, prefix, user, address }, `${user ?? 'an operator'} at ${address}: ${outcome}`);
+    return { quotas, olderNodes: this.#olderNodes };
+  }
+
+  /** Makes the record agree with the file. Never rejects: a mistake becomes a warning, and changes nothing. */
+  async followFile(): Promise<void> {
+    const { file, plane, log } = this.parts;
+    if (!plane.isCoordinator) this.#whyFileUnused = undefined;
+    if (file === undefined || !plane.isCoordinator || this.#isFollowingFile) return;
+    this.#isFollowingFile = true;
+    try {
+      const declared = readQuotaFile(file);
+      const isKept = ({ prefix, isDeclared }: Quota) => !isDeclared && !declared.some((one) => one.prefix === prefix);
+      const change: Change = (before) => sorted([...before.filter(isKept), ...declared]);
+      if (!isSame(change(this.#known.quotas), this.#known.quotas)) {
+        await this.#change(change);
+        log.info({ event: 'quota-file', file, quotas: declared.length }, `the quotas of ${file} are applied`);
+      }
+      this.#whyFileUnused = undefined;
+    } catch (error) {
+      this.#whyFileUnused = reasonOf(error);
+    } finally {
+      this.#isFollowingFile = false;
+    }
+  }
+
+  get #known(): QuotaRecord {
+    return this.parts.plane.records.quotas ?? NO_QUOTAS;
+  }
+
+  get #olderNodes(): readonly string[] {
+    const { name, plane } = this.parts;
+    return membersWithout('quotas', plane.view.members, plane.alive).filter((other) => other !== name);
+  }
+
+  #change(change: Change): Promise<readonly Quota[]> {
+    const done = this.#lastChange.then(() => this.#write(change));
+    // The caller gets the error.
+    this.#lastChange = done.catch(() => undefined);
+    return done;
+  }
+
+  async #write(change: Change, capacity?: number): Promise<readonly Quota[]> {
+    const { registry, plane } = this.parts;
+    let after: readonly Quota[] = [];
+    let lacksCapacity = false;
+    const written = await changeRecord(registry, 'quotas', (found) => {
+      const stored = QuotaRecord.safeParse(found).data ?? NO_QUOTAS;
+      // The registry may just have come back empty or old.
+      const { quotas: before, counter } = this.#known.counter > stored.counter ? this.#known : stored;
+      after = sorted(change(before));
+      const news = after.filter((quota) => !before.some((old) => isSame(old, quota)));
+      // A silent member delays the answer, so the members are asked only if a size must be judged.
+      lacksCapacity = capacity === undefined && news.length > 0 && after.some(dependsOnCapacity);
+      if (lacksCapacity) return undefined;
+      for (const quota of news) refuse(whyImpossible(quota, capacity));
+      refuse(whyTooMuch(before, after, capacity ?? Number.POSITIVE_INFINITY));
+      return { quotas: after, counter: counterAfter(counter) } satisfies QuotaRecord;
+    });
+    if (lacksCapacity) return this.#write(change, await this.#capacity());
+    // The caller's next command must see the change, so this does not wait for the registry's watch.
+    if (written !== undefined) plane.onRecord(written);
+    return after;
+  }
+
+  /** The bytes that the cluster holds in one copy. A silent member counts like the mean of the others. */
+  async #capacity(): Promise<number> {
+    const rooms = [...(await this.parts.memories()).values()].map((memory) => roomOf(memory, 1));
+    const mean = rooms.reduce((sum, room) => sum + room, 0) / rooms.length;
+    if (!(mean > 0)) refuse("the members' memory is not known: see henge status");
+    const { members, rf } = this.parts.plane.view;
+    return Math.round((mean * members.length) / Math.min(rf, members.length));
+  }
+}
+
+function changed(old: Quota | undefined, command: Extract<QuotaCommand, { kind: 'quota-set' }>): Quota {
+  const { prefix, min = old?.min, max = old?.max } = command;
+  refuse(whyNoPrefix(prefix));
+  if (!min && !max) refuse(`'${prefixText(prefix)}' would have no limit; henge quota remove ends a quota`);
+  return { prefix, min: min ?? undefined, max: max ?? undefined };
+}
+
+function refuse(why: string | undefined): void {
+  if (why !== undefined) throw new ConfigError(why);
+}
+
+const dependsOnCapacity = ({ min, max }: Quota): boolean =>
+  min !== undefined && bytesOfLimit(min) + bytesOfLimit(max) > 0;
+
+const sorted = (quotas: readonly Quota[]): readonly Quota[] =>
+  quotas.toSorted((a, b) => (a.prefix < b.prefix ? -1 : 1));
+
+/** Unlike a deep comparison, this takes an undefined field for a missing one. */
+const isSame = <T>(a: T, b: T): boolean => JSON.stringify(a) === JSON.stringify(b);
