@@ -19,6 +19,16 @@ metadata:
   labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" }
 ---
 # Source: henge/templates/henge.yaml
+# The declared quotas. Kubernetes updates the file in running pods, and the coordinator applies it.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: henge-quotas
+  labels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" }
+data:
+  quotas.json: "{\"quotas\":[]}"
+---
+# Source: henge/templates/henge.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -110,6 +120,7 @@ spec:
             - { name: HENGE_HTTP, value: "[::]:7480" }
             - { name: HENGE_LISTEN, value: "[::]:7411" }
             - { name: HENGE_MEMORY, value: "1gb" }
+            - { name: HENGE_QUOTA_FILE, value: "/quotas/quotas.json" }
             - { name: HENGE_RF, value: "2" }
             - { name: HENGE_SECRET_FILE, value: "/identity/secret" }
             - { name: HENGE_TLS_CA, value: "/identity/ca.crt" }
@@ -288,7 +299,10 @@ spec:
           resources: {"limits":{"memory":"2Gi"},"requests":{"cpu":1,"memory":"2Gi"}}
           volumeMounts:
             - { name: identity, mountPath: /identity, readOnly: true }
+            - { name: quotas, mountPath: /quotas, readOnly: true }
       volumes:
         - name: identity
           secret: { secretName: "henge-identity", defaultMode: 0440 }
+        - name: quotas
+          configMap: { name: henge-quotas, optional: true }
 

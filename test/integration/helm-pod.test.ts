@@ -66,6 +66,21 @@ describe.skipIf(!hasKubernetes)('a pod of the Helm chart', () => {
     expect(config.redis).toEqual({ host: '::', port: 6379 });
   });
 
+  it.for([
+    ['{"shop:":{"min":"30%"}}', 'quotas must be a list'],
+    ['["shop:"]', 'quotas[0] needs a prefix'],
+    ['[{"prefix":"a:"}]', 'needs min, max or both'],
+    ['[{"prefix":"a:","mni":"1%"}]', 'There is no value quotas[0].mni'],
+    ['[{"prefix":"a:*","min":"1%"}]', 'is literal'],
+    ['[{"prefix":"a:","min":30}]', 'neither a share'],
+    ['[{"prefix":"a:","max":"101%"}]', 'neither a share'],
+    ['[{"prefix":"a:","min":"2gb","max":"1gb"}]', 'min is above max'],
+    ['[{"prefix":"a:","min":"1%"},{"prefix":"a:","max":"9%"}]', 'listed twice'],
+    ['[{"prefix":"a:","min":"60%"},{"prefix":"b:","min":"40.5%"}]', 'add up to 100.5%'],
+  ] as const)('is refused with the quotas %s', { tags: ['slow'] }, ([quotas, why]) => {
+    expect(() => render(`--set-json=quotas=${quotas}`)).toThrow(why);
+  });
+
   it('answers over IPv6 and IPv4', { timeout: 30_000 }, async ({ skip }) => {
     skip(!hasIpv6, 'loopback has no IPv6 address');
     using folder = scratch();
@@ -151,6 +166,31 @@ describe.skipIf(!hasKubernetes)('the pods of an installed release', { tags: ['sl
     const next = await Promise.all([start(0), start(1)]);
     await using app = await connect(next[1], client);
     await expect.poll(() => app.get('greeting').catch(String), SOON).toBe('hello');
+  });
+
+  it('follow the declared quotas without a restart, and keep the others', LONG, async () => {
+    const { namespace, start } = install('quotas', 'quotas[0].prefix=shop:', 'quotas[0].min=30%');
+    const pod = await start(0);
+    const { spec } = namespace.statefulSet('cache');
+    const listed = async () => JSON.parse(await pod.exec('henge', 'quota', 'list', '--json')).quotas;
+    const upgrade = (quotas: readonly object[]): void => {
+      namespace.helm('upgrade', 'cache', CHART, ...SMALL, `--set-json=quotas=${JSON.stringify(quotas)}`);
+      expect(namespace.statefulSet('cache').spec).toEqual(spec);
+      pod.syncVolumes();
+    };
+    await expect.poll(listed, SOON).toMatchObject([{ prefix: 'shop:', minShare: 0.3 }]);
+    await pod.exec('henge', 'quota', 'set', 'own:', '--max=10%');
+
+    upgrade([
+      { prefix: 'https://a/?b&c', max: 4_000_000 },
+      { prefix: 'shop:', min: '1mb', max: '50%' },
+    ]);
+    const shop = { prefix: 'shop:', minBytes: 2 ** 20, minShare: null, maxShare: 0.5 };
+    await expect
+      .poll(listed, SOON)
+      .toMatchObject([{ prefix: 'https://a/?b&c', maxBytes: 4e6 }, { prefix: 'own:' }, shop]);
+    upgrade([]);
+    await expect.poll(listed, SOON).toMatchObject([{ prefix: 'own:' }]);
   });
 
   it('get a new secret only after the records of the former cluster are deleted', LONG, async () => {

@@ -8,8 +8,14 @@ export const CHART = 'deploy/helm/henge';
 export interface Pod {
   readonly serviceAccountName: string;
   readonly topologySpreadConstraints: readonly object[];
-  readonly volumes: readonly { readonly name: string; readonly secret?: { readonly secretName: string } }[];
+  readonly volumes: readonly Volume[];
   readonly containers: readonly [Container];
+}
+
+interface Volume {
+  readonly name: string;
+  readonly secret?: { readonly secretName: string };
+  readonly configMap?: { readonly name: string };
 }
 
 interface Container {

@@ -23,6 +23,8 @@ export class RunningPod extends Daemon {
   private constructor(
     private readonly spec: ReturnType<typeof podOf>,
     readonly variables: Readonly<Record<string, string>>,
+    /** Brings the files of its volumes up to date, as a kubelet does from time to time. */
+    readonly syncVolumes: () => void,
   ) {
     super();
     this.spawn(spec.command, variables);
@@ -52,7 +54,7 @@ export class RunningPod extends Daemon {
         .replace(/\$\((\w+)\)/g, (reference, earlier: string) => variables[earlier] ?? reference);
       variables[name] = valueFrom ? (fields[valueFrom.fieldRef.fieldPath] ?? '') : `${isMounted ? root : ''}${text}`;
     }
-    return new RunningPod(spec, variables);
+    return new RunningPod(spec, variables, () => mount(namespace, spec, root));
   }
 
   get httpPort(): number {
@@ -87,8 +89,10 @@ function mount(namespace: Namespace, spec: ReturnType<typeof podOf>, root: strin
   };
   const secrets = namespace.secrets();
   for (const { name, mountPath } of spec.volumeMounts) {
-    const secretName = spec.volumes.find((volume) => volume.name === name)?.secret?.secretName;
-    write(mountPath, secrets[secretName ?? ''] ?? {});
+    const { secret, configMap } = spec.volumes.find((volume) => volume.name === name) ?? {};
+    const found =
+      configMap && namespace.kubectl('get', 'configmap', configMap.name, '--output=json', '--ignore-not-found');
+    write(mountPath, found ? JSON.parse(found).data : (secrets[secret?.secretName ?? ''] ?? {}));
   }
   const token = namespace.kubectl('create', 'token', spec.serviceAccountName).trim();
   write('account', { token, namespace: namespace.name, 'ca.crt': namespace.kubernetes.identity.cert });

@@ -25,6 +25,11 @@ settings:
   # `loopback`: they may use plain HTTP. Without it a release keeps what it has, and `helm install` chooses `none`.
   # trustLocal: none
 
+# Memory quotas, each with `min`, `max` or both: see docs/operating/quotas.md. A change restarts no pod. For instance:
+#   - { prefix: "shop:", min: 30% }
+#   - { prefix: "crawl:", max: 2gb }
+quotas: []
+
 # Whether pods may write ConfigMaps and Leases although their registry is etcd, as `henge registry move` needs it.
 registryRights: false
 

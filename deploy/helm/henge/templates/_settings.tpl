@@ -27,6 +27,7 @@
 {{- $variables := dict
   "HENGE_LISTEN" (printf "%s:7411" $host)
   "HENGE_HTTP" (printf "%s:7480" $host)
+  "HENGE_QUOTA_FILE" "/quotas/quotas.json"
   "HENGE_SECRET_FILE" "/identity/secret"
   "HENGE_TLS_CA" (printf "%s/ca.crt" (dir $tls))
   "HENGE_TLS_CERT" (printf "%s.crt" $tls)

@@ -7,9 +7,9 @@ the two kinds apart, nor name the value that was meant.
 {{- /* The keys of each mapping, and keys that other charts have for the same thing. */}}
 {{- define "henge.knownValues" }}
 "":
-  keys: [image, replicas, terminationGracePeriodSeconds, settings, registryRights, arena, redis, resources, identity,
-    tlsSecret, failureDomain, listenHost, pod, podLabels, podAnnotations, serviceMonitor, monitorLogin, monitorLabels,
-    monitorAnnotations, global, enabled, tags, exports]
+  keys: [image, replicas, terminationGracePeriodSeconds, settings, quotas, registryRights, arena, redis, resources,
+    identity, tlsSecret, failureDomain, listenHost, pod, podLabels, podAnnotations, serviceMonitor, monitorLogin,
+    monitorLabels, monitorAnnotations, global, enabled, tags, exports]
   instead: { replicaCount: replicas, persistence: arena, memory: settings.memory, workers: settings.workers,
     rf: settings.rf, registry: settings.registry, trustLocal: settings.trustLocal, serviceMonitorLabels: monitorLabels,
     serviceMonitorAnnotations: monitorAnnotations }
@@ -18,9 +18,10 @@ settings:
     regionLog, workers, zone, weight, rf, onPartition, leaseTtl, deadTimeout, grace, rejoinWindow, rebalanceRate,
     drainOnStop, shutdownTimeout, farewell, arena, secretFile, users, tlsCert, tlsKey, tlsCa, tlsClientAuth, trustLocal,
     maxConnections, idleTimeout, io, slowThreshold, logLevel, insecure, config, kubernetesAccount,
-    scripts, scriptTimeout, luaLibrary, demoteSlowNodes,
+    scripts, scriptTimeout, luaLibrary, demoteSlowNodes, quotaFile,
     seeds, url, addressMap, forward, user, password, tlsName, namespace, linkPassword, sourcePassword]
-  instead: { maxMemory: settings.memory, maxmemory: settings.memory, replicationFactor: settings.rf, replicas: replicas }
+  instead: { maxMemory: settings.memory, maxmemory: settings.memory, replicationFactor: settings.rf, replicas: replicas,
+    quotas: quotas }
 arena:
   keys: [enabled, size, storageClass, volume]
   instead: { storageClassName: arena.storageClass }

@@ -45,6 +45,15 @@ spec:
   ports: [{ name: redis, port: 6379, targetPort: redis }]
 {{- end }}
 ---
+# The declared quotas. Kubernetes updates the file in running pods, and the coordinator applies it.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "henge.name" . }}-quotas
+  labels: {{ $labels }}
+data:
+  quotas.json: {{ include "henge.quotas" . | quote }}
+---
 # Each node has the name of its pod, so a replaced pod takes the place of the same node.
 apiVersion: apps/v1
 kind: StatefulSet
@@ -154,6 +163,7 @@ spec:
             {{- if $arena }}
             - { name: arena, mountPath: /arena }
             {{- end }}
+            - { name: quotas, mountPath: /quotas, readOnly: true }
       volumes:
         - name: identity
           secret: { secretName: {{ $release.identity | quote }}, defaultMode: 0440 }
@@ -164,6 +174,8 @@ spec:
         {{- if eq $arena "volume" }}
         - {{ merge (dict "name" "arena") .Values.arena.volume | toJson }}
         {{- end }}
+        - name: quotas
+          configMap: { name: {{ include "henge.name" . }}-quotas, optional: true }
   {{- if eq $arena "claim" }}
   volumeClaimTemplates:
     - apiVersion: v1
