@@ -19,6 +19,7 @@ import { checkMembers } from './check/members.js';
 import { checkMemory } from './check/memory.js';
 import { checkPlacement } from './check/placement.js';
 import { checkQuiet } from './check/quiet.js';
+import { checkQuotas } from './check/quotas.js';
 import { checkTokens } from './check/redis.js';
 import { checkStops } from './check/stops.js';
 import { checkTags, type TagCounts } from './check/tag-faults.js';
@@ -36,6 +37,7 @@ import { ImportWorkload } from './world/import-workload.js';
 import { LockWorkload } from './world/lock-workload.js';
 import type { Mutations } from './world/mutations.js';
 import type { WorldOptions } from './world/parts.js';
+import { QuotaOperator } from './world/quotas.js';
 import { Random } from './world/random.js';
 import { RedisWorkload } from './world/redis-workload.js';
 import { ownKeysOf } from './world/tag-keys.js';
@@ -193,6 +195,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
           touches,
           twins,
           channels,
+          world.options.hasQuotas ? new QuotaOperator(world, new Random(options.seed ^ 0x9407a)) : undefined,
           isAlone ? new Absences(world, random.fork()) : undefined,
         ]),
         faults,
@@ -391,7 +394,7 @@ export function whyNotSettled(world: World, workload: Pick<Work, 'open'>): strin
     if (node.arena.epoch() !== epoch) return `${node.name} is in epoch ${node.arena.epoch()}, not ${epoch}`;
     if (!node.isWhole()) return `${node.name} has slots that are not in sync`;
   }
-  return checkPlacement(world)[0];
+  return checkQuotas(world)[0] ?? checkPlacement(world)[0];
 }
 
 function judgeExplanations(world: World, { effects, sightings }: ErasureWorkload, convergedAtMs: number): string[] {

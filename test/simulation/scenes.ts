@@ -32,6 +32,7 @@ import {
   firewallWorldOf,
   QUORUM_WORLDS,
   quorumWorldOf,
+  quotaWorldOf,
   stopsWith,
   tagWorldOf,
   UNEVEN_WORLDS,
@@ -49,6 +50,7 @@ const WORLD_SEEDS = 16;
 const UNEVEN_SEEDS = 4;
 const QUORUM_SEEDS = 6;
 const TAG_SEEDS = 14;
+const QUOTA_SEEDS = 12;
 const STOP_SEEDS = 8;
 const FACTOR_SEEDS = 8;
 const FIREWALL_SEEDS = 16;
@@ -149,6 +151,7 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
       () => keptOrder(quorumWorldOf(world, seed)),
     ]),
   ),
+  ...upTo(QUOTA_SEEDS).map((seed): [string, Scene] => [`quotas: seed ${seed}`, () => simulate(quotaWorldOf(seed))]),
   ...upTo(TAG_SEEDS).map((seed): [string, Scene] => [`tags: seed ${seed}`, () => simulate(tagWorldOf(seed))]),
   ...Object.entries(WORLDS).map(([name, world], at): [string, Scene] => [
     `locks: world ${name}`,

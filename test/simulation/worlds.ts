@@ -271,8 +271,13 @@ export const isSlowSeed = (seed: number): boolean =>
 /** From FIRST_SCRIPT_SEED on, so many seeds in a row have conditional touches, and then three times as many none. */
 const TOUCH_SEEDS = 31;
 
+/** Of so many seeds above those that `npm test` and the release tests run, one has quotas. */
+const QUOTA_SEEDS = 37;
+const FIRST_QUOTA_SEED = 441;
+
 /** The world of a seed of `npm run simulate`. */
 export function seedWorldOf(seed: number): RunOptions {
+  if (seed >= FIRST_QUOTA_SEED && seed % QUOTA_SEEDS === 0 && seed % FORWARDING_SEEDS !== 0) return quotaWorldOf(seed);
   const hasTouches = seed >= FIRST_SCRIPT_SEED && Math.floor(seed / TOUCH_SEEDS) % 4 === 0;
   return { ...quorumOrUsualWorldOf(seed), hasTouches };
 }
@@ -303,6 +308,13 @@ export function usualWorldOf(seed: number): RunOptions {
   const worlds: readonly WorldOf[] = Object.values(FORWARDING_WORLDS);
   return withForwarding(worlds[(seed / FORWARDING_SEEDS) % worlds.length] ?? {}, seed);
 }
+
+/** Full nodes whose quotas keep changing. Every third seed uses tags. */
+export const quotaWorldOf = (seed: number): RunOptions => ({
+  seed,
+  hasTags: seed % 3 === 1,
+  world: { ...WORLDS['whose memories are full'].world, hasQuotas: true },
+});
 
 export const tagWorldOf = (seed: number): RunOptions => ({
   ...TAG_WORLDS[seed % TAG_WORLDS.length],

@@ -13,6 +13,7 @@ import {
   type RecordKey,
   type RegistryRecord,
   Silence,
+  storeQuotaOf,
   TopologyRecord,
   type TopologyView,
 } from '../../../src/cluster/index.js';
@@ -38,7 +39,7 @@ interface WorkerState {
 /** The world, as its control processes see it. */
 export interface ControlledWorld
   extends Pick<SimWorld, 'mutations' | 'schedule' | 'registry' | 'violation' | 'probe' | 'beginRelaying'> {
-  readonly options: Pick<WorldOptions, 'rf' | 'onPartition' | 'ttlMs' | 'graceMs' | 'region'>;
+  readonly options: Pick<WorldOptions, 'rf' | 'onPartition' | 'ttlMs' | 'graceMs' | 'region' | 'hasQuotas'>;
 }
 
 /** The node that the process runs on. */
@@ -47,7 +48,7 @@ export interface Host {
   readonly name: string;
   readonly member: BaseMember;
   readonly address: string;
-  readonly arena: Pick<NativeArena, 'incarnation' | 'setLeaseOverdue'>;
+  readonly arena: Pick<NativeArena, 'incarnation' | 'setLeaseOverdue' | 'setQuotas'>;
   readonly monoMs: number;
   readonly workers: readonly WorkerState[];
   readonly installOptions: InstallOptions;
@@ -241,7 +242,18 @@ export class ControlProcess {
     const view = mutatedView(this.#plane.view, node.world.mutations);
     install(installationOf(view, isFounding), node.installOptions);
     if (own.incarnation === '') this.#nameMemory(own, members);
-    for (const prefix of ['topology', 'coordinator', 'rebalance', 'leadership', 'regions', 'members/', 'alive/']) {
+    // A further watch would change the runs of all seeds.
+    const quotas = node.world.options.hasQuotas ? ['quotas'] : [];
+    for (const prefix of [
+      'topology',
+      'coordinator',
+      'rebalance',
+      'leadership',
+      'regions',
+      'members/',
+      'alive/',
+      ...quotas,
+    ]) {
       this.#watches.push(
         this.#registry.watch(
           node.name,
@@ -322,6 +334,7 @@ export class ControlProcess {
       },
       workerBeat: () => Math.max(0, ...node.workers.map((worker) => this.#beatOf(worker))),
       setFence: (deadlineMs) => node.setFence(deadlineMs),
+      setQuotas: (quotas) => node.arena.setQuotas(quotas.map(storeQuotaOf)),
       setLeaseOverdue: (atMs) => {
         if (!node.world.mutations.has('replacedLeaderVotes')) node.arena.setLeaseOverdue(Math.floor(atMs));
       },

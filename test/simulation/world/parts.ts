@@ -35,6 +35,8 @@ export interface WorldOptions {
   readonly geometry?: { readonly regionBytes: number };
   /** Clients write more than the memories can hold, so any item may be evicted at any time. */
   readonly isFull: boolean;
+  /** An operator sets and removes quotas (quotas.ts). */
+  readonly hasQuotas?: boolean;
   readonly clockOffsetMsMax: number;
   readonly clockDriftMax: number;
   /** How long a node keeps slots in which it no longer has a part. */
