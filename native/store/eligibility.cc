@@ -13,8 +13,8 @@ namespace {
 // A full store keeps tombstones until their time, up to this part of the memory. One that goes raises its slot's floor.
 constexpr uint64_t TOMBSTONE_PART = 32;
 constexpr uint32_t TOMBSTONE_BYTES = sizeof(RecordHead) + TIMES_BYTES + TOMBSTONE_KEY_BYTES;
-// A review counts the tombstones in one of so many segments, and in all if those have many.
-constexpr uint32_t SEGMENT_STRIDE = 16;
+// Tombstones within their share are counted in one of so many reviews, since that reads every segment.
+constexpr uint32_t REVIEWS_PER_COUNT = 8;
 // The minimum of Quotas::SHARED_MARKERS, while any quota has one.
 constexpr double MARKERS_SHARE = 1.0 / 16;
 // So much of the memory can always be evicted.
@@ -24,23 +24,19 @@ constexpr uint32_t YOUNG_TICKS_MIN = 2;
 
 }  // namespace
 
-void Eligibility::review(uint64_t nowMs) {
+void Eligibility::review(bool isThorough, uint64_t nowMs) {
   quotas_.refresh();
-  hasExcessTombstones_ = findsExcessTombstones();
+  if (isThorough || hasExcessTombstones_ || reviews_++ % REVIEWS_PER_COUNT == 0)
+    hasExcessTombstones_ = findsExcessTombstones();
   aboveMax_ = belowMin_ = {};
   if (hasExcessTombstones_ || !quotas_.isEmpty()) occupancy_.step(nowMs);
   if (!quotas_.isEmpty()) judge();
 }
 
-bool Eligibility::findsExcessTombstones() {
-  const uint64_t most = view_.regionArea() / TOMBSTONE_PART / view_.rounded(TOMBSTONE_BYTES);
-  const auto count = [&](uint32_t from, uint32_t stride) {
-    uint64_t sum = 0;
-    for (uint32_t i = from; i < view_.geometry.segments; i += stride) sum += view_.segments[i].tombstones;
-    return sum;
-  };
-  const uint32_t stride = std::min(SEGMENT_STRIDE, view_.geometry.segments);
-  return (hasExcessTombstones_ || count(reviews_++ % stride, stride) * stride > most / 2) && count(0, 1) > most;
+bool Eligibility::findsExcessTombstones() const {
+  uint64_t count = 0;
+  for (uint32_t i = 0; i < view_.geometry.segments; i++) count += view_.segments[i].tombstones;
+  return count * view_.rounded(TOMBSTONE_BYTES) > view_.regionArea() / TOMBSTONE_PART;
 }
 
 // The part of one copy of the cluster's keys that this node holds.

@@ -23,8 +23,8 @@ class Eligibility {
 
   Eligibility(View& view, Locker& locker) : view_(view), quotas_(view), occupancy_(view, locker, quotas_) {}
 
-  // Measures the memory. Without quotas, and with few tombstones, it reads 64 counters. The caller must hold no lock.
-  void review(uint64_t nowMs);
+  // Measures the memory. Without quotas, and with few tombstones, that is next to no work. The caller holds no lock.
+  void review(bool isThorough, uint64_t nowMs);
   bool hasExcessTombstones() const { return hasExcessTombstones_; }
   bool hasExcessItems() const { return aboveMax_.any(); }
   bool isBelowMin(std::string_view key) const { return !quotas_.isEmpty() && belowMin_[quotas_.groupOf(key)]; }
@@ -58,7 +58,7 @@ class Eligibility {
     uint64_t bytes = 0;
   };
 
-  bool findsExcessTombstones();
+  bool findsExcessTombstones() const;
   void judge();
   double heldShare();
   double unprotectedIn(const Quotas::Groups& groups) const;

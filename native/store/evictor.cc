@@ -1,6 +1,7 @@
 #include "evictor.h"
 
 #include <algorithm>
+#include <bitset>
 #include <limits>
 #include <utility>
 
@@ -64,7 +65,7 @@ bool Evictor::isWorthSorting() {
 }
 
 void Evictor::tick(uint64_t nowMs) {
-  if (phase_ == Phase::IDLE) eligibility_.review(nowMs);
+  if (phase_ == Phase::IDLE) eligibility_.review(true, nowMs);
 }
 
 // A caller that gets false gives up an item, so the shortlist alone will not do: it may be older than a mass delete.
@@ -101,23 +102,22 @@ std::optional<float> Evictor::scoreOf(uint32_t offset, uint64_t nowMs) {
 // share, since they are copied for nothing.
 //
 // A checkpoint is the record behind a border, so it is nearly always a small one where sizes alternate. That would hide
-// a whole group, so quotas take the slower sample of occupancy.h, in which each record stands for as many bytes.
+// a whole group, so quotas take the sample of occupancy.h, in which each record stands for as many bytes.
 float Evictor::worthOf(uint32_t region, Sample* sample, uint64_t nowMs) {
   float sum = 0;
   float sampledBytes = 0;
   float pinnedBytes = 0;
-  const RegionMeta& meta = view_.regionMetas[region];
-  for (const uint32_t at : meta.checkpoint) __builtin_prefetch(view_.region(region) + at);
-  const bool isNarrow = eligibility_.isNarrow();
-  // By now the region may be another worker's, and hold any bytes.
-  const auto checkpointOf = [&](uint32_t at) {
-    return at == 0 || at > view_.geometry.regionBytes - HEAD_BYTES_MAX ? 0 : view_.offsetOf(view_.region(region) + at);
-  };
-  for (uint32_t i = 0; i < CHECKPOINTS; i++) {
-    const uint32_t offset = isNarrow ? eligibility_.occupancy().recordAt(region, i) : checkpointOf(meta.checkpoint[i]);
-    if (offset == 0) continue;
-    const float bytes = isNarrow ? 1 : static_cast<float>(Record(view_, offset).size());
-    const float score = scoreOf(offset, nowMs).value_or(0);
+  const uint32_t* covering = eligibility_.isNarrow() ? eligibility_.occupancy().recordsOf(region) : nullptr;
+  const uint32_t* records = covering != nullptr ? covering : view_.regionMetas[region].checkpoint;
+  for (uint32_t i = 0; i < CHECKPOINTS; i++) __builtin_prefetch(view_.region(region) + records[i]);
+  float score = 0;
+  for (uint32_t i = 0, before = 0; i < CHECKPOINTS; i++) {
+    const uint32_t at = records[i];
+    // By now the region may be another worker's, and hold any bytes.
+    if (at == 0 || at > view_.geometry.regionBytes - HEAD_BYTES_MAX) continue;
+    const uint32_t offset = view_.offsetOf(view_.region(region) + at);
+    const float bytes = covering != nullptr ? 1 : static_cast<float>(Record(view_, offset).size());
+    if (std::exchange(before, at) != at) score = scoreOf(offset, nowMs).value_or(0);
     (score == PINNED ? pinnedBytes : sampledBytes) += bytes;
     if (score == PINNED) continue;
     sum += score * bytes;
@@ -186,7 +186,8 @@ uint32_t Evictor::cheapestRegion(bool isOfExcess, uint64_t nowMs) {
 
 bool Evictor::chooseVictim(uint64_t nowMs) {
   if (spare_ == NO_REGION) keepAsSpare(Pool(view_).claim(LOG_KEPT, locker_.place(), 0));
-  eligibility_.review(nowMs);
+  relearnIfDue();
+  eligibility_.review(false, nowMs);
   uint32_t region = findVictim(nowMs);
   // Another worker may have chosen the same one a moment ago.
   for (uint32_t tries = 0; region != NO_REGION && !Pool(view_).beginEviction(region, locker_.place()); tries++) {
@@ -324,7 +325,6 @@ void Evictor::drop(Index* index, const Entry& entry, const KeyPlace& place, uint
     index->segment().hasGhosts = 1;
     if (view_.ghostsOf(view_.segmentOf(place.slot)).put(place.hash, record.head()->heat, &displaced))
       view_.learner->lost(displaced, &losses_);
-    else losses_.ghosts++;
   }
   index->remove(entry);
   view_.side->noteRemoval(place.hash, removal);
@@ -381,6 +381,9 @@ void Evictor::finish() {
   phase_ = Phase::IDLE;
   eligibility_.report();
   view_.learner->addLosses(&losses_);
+}
+
+void Evictor::relearnIfDue() {
   uint64_t items = 0;
   for (uint32_t i = 0; i < view_.geometry.segments; i += 16) items += view_.segments[i].items;
   const uint64_t estimate = items * (view_.geometry.segments < 16 ? 1 : 16);
@@ -402,7 +405,13 @@ void Evictor::relearn() {
     const uint32_t offset = bucket->offset[random() % ENTRIES];
     if (offset != 0) waiting[living++].heat = Record(view_, offset).head()->heat;
   }
-  for (uint32_t i = 0; i < living; i++) waiting[i].weight = static_cast<float>(items) / static_cast<float>(living);
+  // The first draw of a class stands only for itself. It may be the store's one hot item, and not a thousand idle ones.
+  std::bitset<Learner::CLASSES> isDrawn;
+  for (uint32_t i = 0; i < living; i++) {
+    const uint32_t kind = waiting[i].heat % Learner::CLASSES;
+    waiting[i].weight = isDrawn[kind] ? static_cast<float>(items) / static_cast<float>(living) : 1;
+    isDrawn.set(kind);
+  }
   uint32_t count = living;
   for (uint32_t draws = 0; draws < Learner::SAMPLES; draws++) {
     const GhostTable ghosts = view_.ghostsOf(random() % view_.geometry.segments);

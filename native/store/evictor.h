@@ -98,6 +98,7 @@ class Evictor {
   void keepAsSpare(uint32_t region);
   void putBack();
   void finish();
+  void relearnIfDue();
   void relearn();
 
   View& view_;

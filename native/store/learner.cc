@@ -27,6 +27,8 @@ constexpr uint32_t AGE_KEPT_MAX = Learner::CLOCK_RANGE / 4 * 3;
 // that nobody reads, the first readers' items would else be evicted until a quarter of a million events have passed.
 constexpr uint64_t FIRST_PERIOD_EVENTS = 256;
 constexpr uint64_t PERIOD_EVENTS = 1024;
+// And after half a turnover in any case. Unread large items cause no events, since their ghosts are never displaced.
+constexpr uint32_t PERIOD_TICKS_MAX = Learner::TICKS_PER_TURNOVER / 2;
 // One call's time is bounded so that the multiplication below cannot overflow: no chunk inserts more.
 constexpr uint64_t ADVANCE_BYTES_MAX = 1ull << 25;
 constexpr uint32_t GAP_UNKNOWN = 3;
@@ -197,7 +199,8 @@ uint64_t hitsOf(const Learner& learner) {
 bool isDue(const Learner& learner, uint64_t hits, uint64_t items) {
   const uint64_t events = hits + learner.lostEvents.load(RELAXED);
   const uint64_t nextAt = learner.nextAt.load(RELAXED);
-  return events >= nextAt || hits >= learner.hitsNextAt.load(RELAXED) ||
+  const uint32_t ticks = (learner.clock() - (learner.current.load(RELAXED) >> 1)) & CLOCK_MASK;
+  return events >= nextAt || hits >= learner.hitsNextAt.load(RELAXED) || ticks >= PERIOD_TICKS_MAX ||
          nextAt - events > periodMax(items);  // fewer items than there were, or garbage
 }
 
@@ -242,7 +245,7 @@ Heat Learner::renewed(Heat heat) const { return static_cast<Heat>(clock() << 5 |
 void Learner::lost(Heat heat, Losses* pending) const { pending->counts[classOf(heat)][bucketOf(ageOf(heat))]++; }
 
 void Learner::addLosses(Losses* pending) {
-  uint64_t events = std::exchange(pending->ghosts, 0);
+  uint64_t events = 0;
   for (uint32_t c = 0; c < CLASSES; ++c) {
     for (uint32_t age = 0; age < AGES; ++age) {
       const uint32_t count = std::exchange(pending->counts[c][age], 0);
@@ -342,7 +345,7 @@ void Learner::relearn(const Waiting* waiting, size_t count, uint64_t items) {
     valuesOfClass(counts.hits[c], counts.lost[c], countOf(static_cast<Heat>(c)), values);
     for (uint32_t age = 0; age < AGES; ++age) value[other][c][age].store(values[age], RELAXED);
   }
-  current.store(other, std::memory_order_release);
+  current.store(ticks << 1 | other, std::memory_order_release);
 }
 
 uint32_t Cut::step(float score) { return bitsOf(score) >> 20 & (STEPS - 1); }

@@ -70,8 +70,6 @@ struct Learner {
   // One worker's losses that the shared counts do not have yet.
   struct Losses {
     uint32_t counts[CLASSES][AGES] = {};
-    // Evictions that displaced no ghost. They only make learning due: with large items, no ghost may ever be displaced.
-    uint32_t ghosts = 0;
   };
   // A ghost was displaced: nobody asked for it while it was remembered.
   void lost(Heat heat, Losses* pending) const;
@@ -121,7 +119,7 @@ struct Learner {
   std::atomic<uint64_t> time;      // ticks, 32.32 fixed point
   std::atomic<uint64_t> nextAt;    // event number of the next relearn; taking it is the claim
   std::atomic<uint64_t> hitsNextAt; // number of the hit that makes it due as well
-  std::atomic<uint32_t> current;   // which of the two value tables is read
+  std::atomic<uint32_t> current;   // the tick of the last relearn << 1 | which of the two value tables is read
   std::atomic<uint32_t> seenNext;
   std::atomic<float> seen[SCORES_SEEN];
   std::atomic<float> value[2][CLASSES][AGES];

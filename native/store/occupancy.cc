@@ -76,11 +76,19 @@ uint32_t Occupancy::stepBlock(uint32_t number, uint64_t nowMs) {
 }
 
 void Occupancy::sample(uint32_t region, uint64_t tag, uint64_t nowMs) {
-  RegionSample made = {tag, __atomic_load_n(&view_.regionDead[region], __ATOMIC_RELAXED), 0, {}, {}, {}};
+  RegionSample made = {tag, __atomic_load_n(&view_.regionDead[region], __ATOMIC_RELAXED), 0, {}, {}, {}, {}};
   Quotas::Groups seen;
+  for (const uint32_t at : view_.regionMetas[region].checkpoint) __builtin_prefetch(view_.region(region) + at);
   for (uint32_t part = 0; part < CHECKPOINTS && tag != 0; part++) {
     uint8_t& owner = made.owners[part] = RegionSample::NOTHING;
-    if (const uint32_t offset = recordAt(region, part)) noteOwner(offset, nowMs, &owner, &made.payloads[part]);
+    const uint32_t before = part == 0 ? 0 : made.records[part - 1];
+    const uint32_t at = made.records[part] = recordAt(region, part, before);
+    if (at != 0 && at == before) {
+      owner = made.owners[part - 1];
+      made.payloads[part] = made.payloads[part - 1];
+    } else if (at != 0) {
+      noteOwner(view_.offsetOf(view_.region(region) + at), nowMs, &owner, &made.payloads[part]);
+    }
     made.tombstones += owner == RegionSample::TOMBSTONE;
     if (owner < Quotas::GROUPS) (seen[owner] ? made.crowded : seen).set(owner);
   }
@@ -107,20 +115,26 @@ void Occupancy::noteOwner(uint32_t offset, uint64_t nowMs, uint8_t* owner, uint8
   *payload = static_cast<uint8_t>((255 * bytes + memoryBytes / 2) / memoryBytes);
 }
 
-// By now the region may be another worker's, and hold any bytes.
-uint32_t Occupancy::recordAt(uint32_t region, uint32_t part) const {
+// Walks to the record that covers a sampled place. `from` is the one that covers the place before it. By now the region
+// may be another worker's, and hold any bytes.
+uint32_t Occupancy::recordAt(uint32_t region, uint32_t part, uint32_t from) const {
   const RegionMeta& meta = view_.regionMetas[region];
   const uint32_t partBytes = view_.geometry.regionBytes / CHECKPOINTS;
   const uint32_t place = part * partBytes + std::min(PLACE_BYTES, partBytes / 2);
   if (place >= meta.head) return 0;
-  uint32_t at = 0;
-  for (uint32_t before = part + 1; before-- > 0 && (at == 0 || at > place);) at = meta.checkpoint[before];
+  const uint32_t checkpoint = meta.checkpoint[part];
+  uint32_t at = checkpoint != 0 && checkpoint <= place ? checkpoint : from;
   while (at != 0 && at <= place && at <= view_.geometry.regionBytes - HEAD_BYTES_MAX) {
-    const uint32_t offset = view_.offsetOf(view_.region(region) + at);
-    at += Record(view_, offset).size();
-    if (at > place) return offset;
+    const uint32_t next = at + Record(view_, view_.offsetOf(view_.region(region) + at)).size();
+    if (next > place) return at;
+    at = next;
   }
   return 0;
+}
+
+const uint32_t* Occupancy::recordsOf(uint32_t region) const {
+  const RegionSample& sample = view_.side->regionSamples()[region];
+  return sample.tag == tagOf(region) ? sample.records : nullptr;
 }
 
 void Occupancy::addUp() {

@@ -26,8 +26,9 @@ struct RegionSample {
   Quotas::Groups crowded;  // the groups whose unprotected items take an eighth of the region
   uint8_t owners[CHECKPOINTS];
   uint8_t payloads[CHECKPOINTS];  // 255ths of the item's memory that are key and value
+  uint32_t records[CHECKPOINTS];  // bytes into the region; 0: none
 };
-static_assert(sizeof(RegionSample) == 64, "a line each");
+static_assert(sizeof(RegionSample) == 128, "two lines each");
 
 // Numbers of sampled places, by group.
 struct SampleSums {
@@ -52,8 +53,8 @@ class Occupancy {
   // As of the last step. Regions that were not sampled yet count as unprotected items of Quotas::REST.
   const SampleSums& totals() const { return totals_; }
 
-  // The offset of the record that covers a sampled place; 0: none does.
-  uint32_t recordAt(uint32_t region, uint32_t part) const;
+  // RegionSample::records, or null if the region has changed since.
+  const uint32_t* recordsOf(uint32_t region) const;
   // A sealed region at or soon after `from` in which one of the groups has an eighth; else `from`.
   uint32_t nextWith(const Quotas::Groups& groups, uint32_t from) const;
   // The oldest region of the last step of which a quarter is tombstones, or NO_REGION.
@@ -63,6 +64,7 @@ class Occupancy {
   uint32_t stepBlock(uint32_t block, uint64_t nowMs);
   uint64_t tagOf(uint32_t region) const;
   void sample(uint32_t region, uint64_t tag, uint64_t nowMs);
+  uint32_t recordAt(uint32_t region, uint32_t part, uint32_t from) const;
   void noteOwner(uint32_t offset, uint64_t nowMs, uint8_t* owner, uint8_t* payload);
   void addUp();
 

@@ -349,6 +349,14 @@ TEST("dead bytes count towards what is freed, and no living item is dropped if t
   for (int i = 0; i < RECORDS - 10; ++i) CHECK(!enough.drops(static_cast<float>(i % 2), SIZE));
 }
 
+TEST("a region with a sixteenth of dead bytes gives up no item above the threshold") {
+  Cut cut(2);
+  cut.addDead(SIZE);
+  for (int i = 0; i < 15; ++i) cut.add(4, SIZE);
+  cut.decide();
+  CHECK(!cut.drops(4, SIZE) && cut.drops(1, SIZE));
+}
+
 TEST("a ghost is found once, and a full table displaces the oldest one") {
   std::vector<uint32_t> memory(GhostTable::bytesFor(GhostTable::WAYS) / sizeof(uint32_t));
   GhostTable ghosts(memory.data(), GhostTable::WAYS);

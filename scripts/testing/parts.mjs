@@ -44,7 +44,7 @@ const TOPICS = {
 
 /** The store and replication, which compile as one program. The daemons' tests cover the layers above them. */
 const QUICK_NATIVE = [
-  ...['arena', 'assertions', 'handover', 'key_order', 'lease', 'lock'],
+  ...['arena', 'assertions', 'handover', 'key_order', 'lease', 'lock', 'quota'],
   ...['replication', 'replication_repair', 'replication_roles', 'store', 'walk'],
 ];
 /** The code that manages memory by hand, and the code that reads what others send. */
