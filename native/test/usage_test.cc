@@ -16,10 +16,61 @@ TEST("a shape has the words of a key, and none of its ids") {
       {"session_4f1c2a", "session_"},
       {"mail:ada@example.com:inbox:7", "mail:*:inbox:"},
       {"sess:qZxWvKbTnRmYcPdL:data", "sess:*:data"},
-      {":1:views.page.4f1c2a", ":*:views."},
       {"secret", ""},
+      // Other separators.
+      {"tenant.42.report.7", "tenant.*.report."},
+      {"tenant_42_report_7", "tenant_*_report_"},
+      {"tenant_4711:report:7", "tenant_*:report:"},
+      {"user-42-profile", "user-*-profile"},
+      {"user 42 profile", "user * profile"},
+      {"user,42;profile", "user,*;profile"},
+      {"user=ada&page=2", "user=*&page="},
+      {"cache::user::42", "cache::user::"},
+      {"tenant-123e4567-e89b-42d3-a456-426614174000-report-7", "tenant-*-report-"},
+      {"tenant_ada.lovelace@example.com_report_7", "tenant_*_report_"},
+      // Names, titles and dates stay in one piece.
+      {"user:ada.lovelace", "user:"},
+      {"search:red shoes for men", "search:"},
+      {"/blog/how-to-cook-rice-42", "/blog/"},
+      {"stats:2026-12-31:views", "stats:*:views"},
+      // URLs, which are also the keys of Nest's interceptor.
+      {"https://shop.example/products/42?page=2", "https://shop.example/products/"},
+      {"https://shop.example/search?q=a/b:c", "https://shop.example/search?"},
+      {"http://localhost:3000/api/v1/users/42/posts?page=2", "http://localhost:*/api/v1/users/*/posts"},
+      {"GET /api/v1/users/42", "GET /api/v1/users/"},
+      {"GET:/path?x=1", "GET:/path?"},
+      {"https%3A%2F%2Fshop.example%2Fproducts%2F42", "https%3A%2F%2Fshop.example%2Fproducts%2F"},
+      {"/caf%C3%A9/menu", "/*/menu"},
+      {"/img/42.png", "/img/*.png"},
+      // Rails, Django and Laravel.
+      {"views/products/show:0a1b2c3d4e5f6071/products/42-20261231042116", "views/products/show:*/products/"},
+      {":1:template.cache.sidebar.d41d8cd98f00b204e9800998ecf8427e", ":*:template.cache.sidebar."},
+      {":1:django.contrib.sessions.cachek2x9v0q7m1z8w3n5b6c4d7f0g1h2j3l4", ":*:django.contrib.sessions."},
+      {"laravel_database_laravel_cache_:users.42.posts", "laravel_database_laravel_cache_:users.*.posts"},
+      {"laravel_cache_Xk3vQ9mZpL0aB7cD1eF2gH4iJ5kL6mN8oP9qR0sT", "laravel_cache_"},
+      // Keyv and cache-manager, express-session, and rate limiters.
+      {"keyv:user-42", "keyv:user-"},
+      {"keyv::keyv:/users/42", "keyv::keyv:/users/"},
+      {"sess:Ab-x9Kq_ZpL0aB7cD1eF2gH4iJ5kL6mN", "sess:"},
+      {"rl:192.168.1.17", "rl:"},
+      {"rlflx:login_192.168.1.17", "rlflx:login_"},
+      {"rack::attack:29876543:req/ip:10.0.0.1", "rack::attack:*:req/ip:"},
   };
   for (const auto& [key, shape] : shapes) CHECK(shapeOf(key).view() == shape);
+}
+
+TEST("a filter gives the id behind its pattern, and never a key's own name") {
+  const auto idOf = [](std::vector<std::string> pattern, std::string_view key) {
+    return KeyFilter({pattern[0]}, pattern).shapeOf(key, 0).second;
+  };
+  CHECK(idOf({"tenant:"}, "tenant:4711:report:7") == "4711");
+  CHECK(idOf({"tenant:"}, "tenant:{4711}:report:7") == "4711");
+  CHECK(idOf({"tenant."}, "tenant.ada@example.com.report.7") == "ada@example.com");
+  CHECK(idOf({"tenant:", ":report:"}, "tenant:4711:report:2026:7") == "2026");
+  CHECK(idOf({"tenant:", ":report:"}, "tenant:4711:cart:2026:7").empty());
+  CHECK(idOf({"shop:"}, "shop:product:4711:en").empty());
+  CHECK(idOf({"sess:"}, "sess:4f1c2a").empty());
+  CHECK(idOf({"sess_"}, "sess_4f1c2a").empty());
 }
 
 TEST("any key has a short shape without control characters, and the counts of all shapes add up") {
@@ -30,10 +81,16 @@ TEST("any key has a short shape without control characters, and the counts of al
     std::string key(splitmix(&random) % 300, 0);
     for (char& byte : key) {
       const uint64_t drawn = splitmix(&random);
-      byte = drawn % 8 == 0 ? static_cast<char>(drawn >> 8) : "aeBt1:/_{}"[(drawn >> 8) % 10];
+      byte = drawn % 8 == 0 ? static_cast<char>(drawn >> 8) : "aeBt1:/_{}.-=@%2F? aet"[(drawn >> 8) % 22];
     }
     const Label shape = shapeOf(key);
     CHECK(shape.length <= Label::BYTES_MAX);
+    const std::string prefix = key.substr(0, i % 4);
+    const KeyFilter filter({prefix}, {prefix});
+    if (filter.find(key) == 0) {
+      const auto [rest, id] = filter.shapeOf(key, 0);
+      CHECK(id.empty() || (rest.find('*', prefix.size()) != rest.npos && key.find(id) != key.npos));
+    }
     for (const char byte : shape.view()) CHECK(static_cast<uint8_t>(byte) >= ' ');
     counts->add({shape.view(), ReadOutcome::HIT, 1, 1}, static_cast<double>(splitmix(&random) >> 11) / 0x1p53);
   }

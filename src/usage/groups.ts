@@ -91,9 +91,12 @@ function branchOf(shapes: readonly Shape[], depth: number, rules: Rules): Branch
   const isInner = depth >= rules.idDepthMin;
   const hasIds = siblings.size > NAMES_MAX || (isInner && values.some((part) => wordOf(part) === '*'));
   const isNumbered = values.filter((part) => /\d/.test(wordOf(part))).length > NUMBERED_LABELS_MAX;
+  // Behind a joiner, the keys that end here have ids, and a random one may begin like a word.
+  const endsInIds = shapes.some(({ parts }) => parts.length === depth && depth > 0 && !isClosed(parts.at(-1) ?? ''));
+  const mayBeId = isInner && (hasIds || isNumbered || endsInIds);
   const isKept = (part: string, tally: Tally): boolean => {
     if (depth === 0 && rules.shown.includes(part)) return true;
-    if (rules.isForLabels && (tally.keys < KEYS_MIN.label || (isInner && (hasIds || isNumbered)))) return false;
+    if (rules.isForLabels && (tally.keys < KEYS_MIN.label || mayBeId)) return false;
     const hasManyKeys = tally.keys >= KEYS_MIN.report;
     if (!hasIds) return hasManyKeys || PLAIN_WORD.test(wordOf(part));
     return hasManyKeys && tally.shareOf(rules.whole) >= NAMED_SHARE_MIN && (depth === 0 || !/\d/.test(wordOf(part)));

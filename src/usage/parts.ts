@@ -1,7 +1,7 @@
 /**
  * The parts of a shape, and prefixes with `*` in them. Separators and joiners are those of
- * native/store/usage/key_shape.h. A joiner divides only where that file has looked for ids: `shop.example/` is one part,
- * and `user-*-profile:` is three.
+ * native/store/usage/key_shape.h. A joiner divides only where that file has looked for ids: `shop.example/` is one
+ * part, and `user-*-profile:` is three.
  */
 const SEPARATOR = '(?:[:/{}|#?]|%2[Ff]|%3[AFaf])';
 const JOINER = '[._\\- ,;=&([]';

@@ -98,8 +98,13 @@ struct Token {
   // A word that a random token rarely begins with: `cart`, `Cart` or `cartItems`.
   bool isPlainWord() const {
     if (text.size() < 3 || (kinds & ~(LOWER | UPPER)) != 0) return false;
-    const size_t from = isUpper(text[0]) ? 1 : 0;
-    return text.size() >= from + 3 && kindsOf(text.substr(from, 3)) == LOWER && isLower(text.back()) && isWord();
+    size_t lowers = 0;
+    for (size_t at = 0; (kinds & UPPER) != 0 && at <= text.size(); at++) {
+      const bool endsRun = at == text.size() || isUpper(text[at]);
+      if (endsRun && at > 0 && lowers < 3) return false;
+      lowers = endsRun ? 0 : lowers + 1;
+    }
+    return isWord();
   }
   // Such as `by` or `v2`.
   bool isShortWord() const { return text.size() == 2 && (kinds == LOWER || (text[0] == 'v' && isDigit(text[1]))); }
@@ -248,7 +253,8 @@ class Shaper {
       const bool isOpaque = from < opaqueEnd;
       const bool looksLikeName =
           before == 0 && !hasWord_ ? token.isWord() : !isOpaque && isNameAt(rest, token, before, isBehindId);
-      const bool isName = token.text.empty() || (looksLikeName && before != '=' && !beginsWithUuid(rest));
+      const bool isGap = rest.empty() || before == 0 || rest[0] == before || !isInTokens(rest[0]);
+      const bool isName = token.text.empty() ? isGap : looksLikeName && before != '=' && !beginsWithUuid(rest);
       size_t length = token.text.size();
       if (isName) {
         append(token.text);
@@ -276,8 +282,7 @@ class Shaper {
     const char after = token.text.size() < rest.size() ? rest[token.text.size()] : before;
     if (!isInTokens(before) && !isInTokens(after) && after != '=') return token.isWord();
     if (token.isPlainWord()) return true;
-    const bool isApart = !isInTokens(after) || (before != 0 && !isInTokens(before));
-    return token.isShortWord() && !isBehindId && (after == before || isApart);
+    return token.isShortWord() && !isBehindId && (after == before || !isInTokens(after));
   }
 
   // An e-mail address is taken to end with the second name of its domain, if dots also divide the key.

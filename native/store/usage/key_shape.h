@@ -6,8 +6,8 @@
 //   user-42-profile            user-*-profile
 //   GET /users/42/posts?p=2    GET /users/*/posts
 //
-// Separators, such as `:` and `/`, divide a key into parts. Joiners, such as `.` and `-`, divide a part into tokens, but
-// also occur inside names and ids, so they count only where a part has an id or is the whole key.
+// Separators, such as `:` and `/`, divide a key into parts. Joiners, such as `.` and `-`, divide a part into tokens,
+// but also occur inside names and ids, so they count only where a part has an id or is the whole key.
 //
 // Parts and tokens that look like ids or secrets become `*`. The last one is the item's own name, and stays only if it
 // is a word behind an id. A URL's query belongs to that name. This is a first pass, which keeps the number of shapes

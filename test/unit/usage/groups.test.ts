@@ -31,6 +31,11 @@ test('a token that looks like a word becomes no label', () => {
   expect(itemsByGroup(items, { isForLabels: true })).toEqual({ 'session:': 103, '': 2 });
 });
 
+test('the beginning of a random token, and a numbered name, become no labels', () => {
+  const items = { session_: 100, session_qwe_: 100, ...many(5, (at) => `shard:s${at}:`, 100) };
+  expect(itemsByGroup(items, { isForLabels: true })).toEqual({ session_: 200, 'shard:': 500 });
+});
+
 test.for([1, 2, 3, 4, 5])('any shapes give a bounded number of rows with all items (seed %i)', (seed) => {
   const random = seededRandom(seed);
   const shapeOf = () =>
