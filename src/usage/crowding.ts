@@ -32,11 +32,15 @@ const HIT_FACTOR = 3;
 const FLOOD_UNREAD_MIN = 0.2;
 /** Room above the estimated need, which comes from samples. */
 const MARGIN = 1.25;
+/** A group with few reads has not yet missed all the keys that it has lost. */
+const UNSEEN_FACTOR = 2;
 /** Proposals leave this much beside all minimums, and are multiples of the step. */
 const UNPROMISED_SHARE = 0.1;
 const STEP = 0.05;
 /** A quota that uses this much of a limit is at that limit. */
 const AT_LIMIT = 0.85;
+/** The need is inflated by older misses, so a minimum of this part of it is taken to be enough. */
+const ENOUGH_OF_NEED = 0.5;
 const NOTES_MAX = 3;
 const QUOTA_PREFIX_BYTES_MAX = 200;
 
@@ -64,7 +68,10 @@ function atMaximum(group: UsageGroup, cache: Cache): UsageNote | undefined {
   if (quota === undefined || quota.evictedItems === 0 || quota.share < AT_LIMIT * limitsOf(quota).max) return undefined;
   const maximum = quotaLimitText(quota.maxBytes, quota.maxShare);
   const text = `${nameOf(group)} misses an evicted key in ${percent(lossOf(group))} of its reads`;
-  return { code: 'at-maximum', text: `${text}, because the quota ${quota.prefix} is at its maximum of ${maximum}` };
+  return {
+    code: 'at-maximum',
+    text: `${text}, because the quota ${quota.prefix} has reached its maximum of ${maximum}`,
+  };
 }
 
 function pushedOut(victim: UsageGroup, cache: Cache): UsageNote | undefined {
@@ -82,7 +89,7 @@ function pushedOut(victim: UsageGroup, cache: Cache): UsageNote | undefined {
   const fair = (held + taken) / 2;
   if (needMin > MARGIN * fair || isSettled({ victim, cause, need: Math.min(needMin, fair) }, cache)) return undefined;
 
-  const wanted = Math.max(MARGIN * needMin, Math.min(MARGIN * needMax, fair));
+  const wanted = Math.max(MARGIN * needMin, Math.min(UNSEEN_FACTOR * needMax, fair));
   const facts = `it holds ${percent(shareOf(cause))} of the memory, and ${percent(lossOf(victim))} of the reads of`;
   const text = `${nameOf(cause)} pushes out ${nameOf(victim)} (${facts} ${nameOf(victim)} miss an evicted key)`;
   return { code: 'pushed-out', text: text + remedyOf({ victim, cause, need: wanted }, cache) };
@@ -107,7 +114,7 @@ function isSettled({ victim, cause, need }: Conflict, cache: Cache): boolean {
   const [own, other] = [quotaOf(victim, cache), quotaOf(cause, cache)];
   if (own === other) return false;
   const min = own === undefined ? 0 : limitsOf(own).min;
-  const isProtected = own !== undefined && min > 0 && (own.share < AT_LIMIT * min || MISS_FACTOR * min > need);
+  const isProtected = own !== undefined && min > 0 && (own.share < AT_LIMIT * min || min > ENOUGH_OF_NEED * need);
   return isProtected || (other !== undefined && limitsOf(other).max <= 1 - need);
 }
 
@@ -119,13 +126,18 @@ function remedyOf({ victim, cause, need }: Conflict, cache: Cache): string {
   const promised = sumOf(cache.quotas.filter(({ prefix }) => prefix !== own).map((quota) => limitsOf(quota).min));
   const limits = (prefix: string) => cache.quotas.filter((quota) => quota.prefix === prefix).map(limitsOf)[0];
 
-  const min = STEP * Math.ceil((under(own) / cache.wholeBytes + lacking) / STEP);
+  const min = STEP * Math.ceil(stepsOf(under(own) / cache.wholeBytes + lacking));
   const isMinPossible = min + promised <= 1 - UNPROMISED_SHARE && min <= (limits(own)?.max ?? 1);
   if (!other.startsWith(own) && isMinPossible) return `. Protect it: ${commandOf(own, '--min', min)}`;
-  const max = STEP * Math.max(1, Math.floor((under(other) / cache.wholeBytes - lacking) / STEP));
+  const max = STEP * Math.max(1, Math.floor(stepsOf(under(other) / cache.wholeBytes - lacking)));
   const isMaxPossible = max >= (limits(other)?.min ?? 0);
-  return !own.startsWith(other) && isMaxPossible ? `. Limit it: ${commandOf(other, '--max', max)}` : '';
+  if (!own.startsWith(other) && isMaxPossible) return `. Limit it: ${commandOf(other, '--max', max)}`;
+  const hasId = other !== '' && cause.prefix.startsWith(`${other}*`);
+  return hasId ? `. Look for the id: henge usage --prefix ${quoted(other)}` : '';
 }
+
+/** A share just beside a step is taken for that step. */
+const stepsOf = (share: number): number => Number((share / STEP).toFixed(1));
 
 function commandOf(prefix: string, flag: string, share: number): string {
   const limit = `${flag} ${Math.round(100 * share)}%`;
