@@ -91,6 +91,19 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     expect(await valuesAt(other.locator('#curve'), 0.5)).toEqual(['today', 'predicted hit ratio50 %']);
   });
 
+  it('shows quotas and tombstones', async () => {
+    await using other = await browser.newPage();
+    const limits = { minBytes: 2_048, maxBytes: null, minShare: null, maxShare: 0.3 };
+    const quotas = [{ prefix: '<b>', ...limits, share: 0.25, items: 7, bytes: 70, evictedItems: 3, evictedBytes: 30 }];
+    const report = (await (await fetch(`${daemon.http}/v1/usage`)).json()) as object;
+    const json = { ...report, quotas, tombstones: { count: 5, memoryBytes: 200 } };
+    await other.route('**/v1/usage', (route) => route.fulfill({ json }));
+    await other.goto(`${daemon.http}/`);
+    const cells = () => other.locator('#quotas td').allTextContents();
+    await expect.poll(cells).toEqual(['<b>', '', '25.0 %', '2.0 KiB', '30 %', '70 B', '7', '3', '30 B']);
+    expect(await other.locator('#usage-summary').textContent()).toContain('5 tombstones in 200 B');
+  });
+
   it('shows what happened before it was opened', async () => {
     const later = await browser.newPage();
     let answers = 0;

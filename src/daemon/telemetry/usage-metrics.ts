@@ -1,6 +1,6 @@
 /**
- * The metrics of the cache's usage, by group of keys and by quota. They cover the slots that this node leads and the reads that it
- * served, so they add up over nodes. Each user gets only the keys that it may see.
+ * The metrics of the cache's usage, by group of keys and by quota. They cover the slots that this node leads and
+ * the reads that it served, so their counts add up over nodes. Each user gets only the keys that it may see.
  *
  * A worker makes the report. Scrapes share it for some seconds, and wait only briefly for a new one.
  */

@@ -71,7 +71,7 @@ function quotaRowOf(quota, mark) {
     cell('number', quotaLimitText(quota.maxBytes, quota.maxShare)),
     cell('number wide', mark + bytes(quota.bytes)),
     cell('number wide', mark + count(quota.items)),
-    cell('number', short(quota.evictedItems)),
+    cell('number wide', short(quota.evictedItems)),
     cell('number wide', bytes(quota.evictedBytes)),
   ]);
 }
