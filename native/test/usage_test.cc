@@ -52,6 +52,7 @@ TEST("a shape has the words of a key, and none of its ids") {
       {"keyv:user-42", "keyv:user-"},
       {"keyv::keyv:/users/42", "keyv::keyv:/users/"},
       {"sess:Ab-x9Kq_ZpL0aB7cD1eF2gH4iJ5kL6mN", "sess:"},
+      {"sess:k_SixhjXhxa_9ZpL0aB7cD1eF2gH4iJ:cart", "sess:*:cart"},
       {"rl:192.168.1.17", "rl:"},
       {"rlflx:login_192.168.1.17", "rlflx:login_"},
       {"rack::attack:29876543:req/ip:10.0.0.1", "rack::attack:*:req/ip:"},

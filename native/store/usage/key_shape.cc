@@ -22,6 +22,8 @@ constexpr size_t CONSONANTS_MAX = 5;
 constexpr size_t PARTS_MAX = 8;
 // More words before an id, with dashes or spaces between them, are a title or a search.
 constexpr size_t PHRASE_WORDS_MAX = 2;
+// A shorter id with letters may be the beginning of a random token.
+constexpr size_t ID_BYTES_MIN = 8;
 constexpr size_t UUID_BYTES = 36;
 // Later bytes are not looked at.
 constexpr size_t KEY_BYTES_MAX = 256;
@@ -292,14 +294,20 @@ class Shaper {
     return std::min(rest.find(before == 0 ? '_' : before, dot + 1), rest.size());
   }
 
-  // An id may have joiners in it. It ends at the joiner that it began behind, or before a word.
+  // An id may have joiners in it. It ends at the joiner that it began behind, or before a word. With letters of
+  // both cases it is taken for base64url.
   static size_t lengthOfId(std::string_view rest, char before) {
     if (beginsWithUuid(rest)) return UUID_BYTES;
     if (before == '=') return std::min(rest.find_first_of(" ,;&"), rest.size());
     uint8_t kinds = 0;
     for (size_t at = 0; at < rest.size(); at++) {
       kinds |= kindOf(rest[at]);
-      if (!isJoiner(rest[at]) || ((kinds & LOWER) != 0 && (kinds & UPPER) != 0 && isInTokens(rest[at]))) continue;
+      if (!isJoiner(rest[at])) continue;
+      if (isInTokens(rest[at])) {
+        const bool isShort = at < ID_BYTES_MIN && (at == 0 || (kinds & (LOWER | UPPER)) != 0);
+        const uint8_t cases = (isShort ? kindsOf(rest) : kinds) & (LOWER | UPPER);
+        if (cases == (LOWER | UPPER)) continue;
+      }
       if (rest[at] == before || Token(rest.substr(at + 1)).isPlainWord()) return at;
     }
     return rest.size();
