@@ -1,0 +1,37 @@
+/** Quotas and tombstones in the report of the usage and in the metrics, for an admin and for a restricted user. */
+import { expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
+import { userWith, writeUsers } from '../../src/daemon/index.js';
+import { Henge } from '../../src/index.js';
+import { readUsage } from '../../src/usage/gather.js';
+import { TestDaemon } from '../support/daemon.js';
+
+test('a user sees the quotas of its own keys, with their share of all memory', { tags: ['slow'] }, async () => {
+  using folder = scratch();
+  writeUsers(`${folder.path}/users`, {
+    root: userWith('secret', { roles: ['read', 'write', 'admin'], prefixes: [''] }),
+    shop: userWith('secret', { roles: ['read'], prefixes: ['shop:', 'bank:1'] }),
+  });
+  await using node = await TestDaemon.start(folder.path, '--workers=1', `--users=${folder.path}/users`);
+  const connect = (user: string) =>
+    Henge.connect({ seeds: node.address, user, password: 'secret', deadlineMs: 30_000 });
+  await using root = await connect('root');
+  await using shop = await connect('shop');
+  for (const [prefix, length] of Object.entries({ 'shop:': 100, 'bank:': 310 })) {
+    await root.setMany(Array.from({ length }, (_, at) => [`${prefix}${100 + at}`, 'value']));
+    const words = ['quota', 'set', prefix, '--min=10%', '--max=32mb', `--seeds=${node.address}`, '--user=root'];
+    expect(await henge([...words, '--deadline=10s'], { HENGE_PASSWORD: 'secret' })).toMatchObject({ status: 0 });
+  }
+  for (let at = 400; at < 410; at++) await root.delete(`bank:${at}`);
+
+  const limits = { minBytes: null, minShare: 0.1, maxBytes: 32 * 2 ** 20, maxShare: null };
+  const own = { prefix: 'shop:', ...limits, items: 100, bytes: 1_300, share: 0.25, evictedItems: 0 };
+  await expect
+    .poll(() => readUsage(root))
+    .toMatchObject({ quotas: [{ prefix: 'bank:', items: 300, share: 0.75 }, own], tombstones: { count: 10 } });
+  expect(await readUsage(shop)).toMatchObject({ quotas: [own], tombstones: null });
+  await expect.poll(() => node.metric('henge_quota_items{prefix="shop:"}', 'shop:secret')).toBe(100);
+  const headers = { authorization: `Basic ${btoa('shop:secret')}` };
+  expect(await (await fetch(`${node.http}/metrics`, { headers })).text()).not.toMatch(/^henge_quota.*bank/m);
+});
