@@ -137,6 +137,8 @@ uint32_t Evictor::findVictim(uint64_t nowMs) {
     threshold_ = 0;
     const uint32_t region = emptiest != NO_REGION ? emptiest : cheapestRegion(true, nowMs);
     if (region != NO_REGION) return region;
+    // The excess may lie in regions whose samples have missed it.
+    eligibility_.occupancy().doubt(random() % view_.regionCount);
   }
   eligibility_.admit(lean_ < 2 * LEAN_MAX ? Circle::NOT_BELOW_MIN : Circle::ALL);
   threshold_ = eligibility_.isNarrow() ? 0 : view_.learner->threshold();

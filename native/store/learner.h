@@ -137,9 +137,9 @@ static_assert(sizeof(Learner) == 60'672, "part of the arena's layout");
 static_assert(std::atomic<uint64_t>::is_always_lock_free && std::atomic<float>::is_always_lock_free);
 
 // Which living records of a victim are evicted. None, if an eighth of its bytes or more is dead: the region is freed
-// without them. Else those below the threshold. Unless a sixteenth is dead, the cheapest ones go as well until an eighth
-// is reached: a region with more may have been chosen for its dead bytes, and hold nothing but hot items. Lives on
-// the stack of one eviction: add every record, decide() once, then ask drops() for every living record in any order.
+// without them. Else those below the threshold. Unless a sixteenth is dead, the cheapest ones go as well until an
+// eighth is reached: a region with more may have been chosen for its dead bytes, and hold nothing but hot items. Lives
+// on the stack of one eviction: add every record, decide() once, then ask drops() for each living one in any order.
 class Cut {
  public:
   explicit Cut(float threshold) : threshold_(threshold) {}

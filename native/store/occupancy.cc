@@ -10,11 +10,8 @@ namespace henge {
 namespace {
 
 constexpr uint32_t BLOCK_REGIONS_MIN = 64;
-// A step ends with the block in which it has sampled so many regions. That takes some 0.3 ms, after a change of quotas.
-constexpr uint32_t SAMPLED_MAX = 128;
-// A sampled place lies so far behind the beginning of its sixteenth. Small records are then found from the checkpoint
-// of that sixteenth in a few steps.
-constexpr uint32_t PLACE_BYTES = 256;
+// A step samples regions of so many bytes at most. That takes a millisecond or two, after a change of quotas.
+constexpr uint32_t SAMPLED_BYTES_MAX = 16 * 1024 * 1024;
 // Sixteen searches together read as many regions as one lookup may.
 constexpr uint32_t SEARCHED_MAX = REGIONS_PER_LOOKUP / Learner::VICTIM_RANDOM;
 
@@ -25,16 +22,19 @@ Occupancy::Occupancy(View& view, Locker& locker, const Quotas& quotas)
       locker_(locker),
       quotas_(quotas),
       blockRegions_(std::max(BLOCK_REGIONS_MIN, (view.regionCount - 1) / BLOCKS_MAX + 1)),
-      blocks_((view.regionCount - 1) / blockRegions_ + 1) {}
+      blocks_((view.regionCount - 1) / blockRegions_ + 1),
+      random_(view.seed.second ^ locker.place()) {}
 
 void Occupancy::step(uint64_t nowMs) {
   std::atomic<uint32_t>& cursor = view_.side->header().nextSampleBlock;
   const uint32_t blocks = std::clamp(REGIONS_PER_LOOKUP / blockRegions_, 1u, blocks_);
   steppedFrom_ = cursor.load(std::memory_order_relaxed) % blocks_;
-  stepped_ = 0;
-  for (uint32_t sampled = 0; stepped_ < blocks && sampled < SAMPLED_MAX; stepped_++)
-    sampled += stepBlock((steppedFrom_ + stepped_) % blocks_, nowMs);
-  cursor.store(steppedFrom_ + stepped_, std::memory_order_relaxed);
+  uint32_t samplesLeft = SAMPLED_BYTES_MAX / view_.geometry.regionBytes;
+  bool isDone = true;
+  for (stepped_ = 0; stepped_ < blocks && isDone; stepped_++)
+    isDone = stepBlock((steppedFrom_ + stepped_) % blocks_, &samplesLeft, nowMs);
+  // A block that was cut short is continued, unless it has had a step to itself: it may change faster than that.
+  cursor.store(steppedFrom_ + (isDone || stepped_ == 1 ? stepped_ : stepped_ - 1), std::memory_order_relaxed);
   addUp();
 }
 
@@ -44,56 +44,72 @@ uint64_t Occupancy::tagOf(uint32_t region) const {
   return RegionState::kind(word) == RegionKind::SEALED ? word ^ uint64_t{quotas_.generation()} << 48 : 0;
 }
 
-// Returns the number of regions that it sampled.
-uint32_t Occupancy::stepBlock(uint32_t number, uint64_t nowMs) {
-  RegionSample* const samples = view_.side->regionSamples();
+// False: regions of the block still wait to be sampled.
+bool Occupancy::stepBlock(uint32_t number, uint32_t* samplesLeft, uint64_t nowMs) {
+  const RegionSample* const samples = view_.side->regionSamples();
   SampleBlock& block = view_.side->sampleBlocks()[number];
   const uint32_t from = number * blockRegions_;
   const uint32_t end = std::min(from + blockRegions_, view_.regionCount);
   const uint32_t partBytes = view_.geometry.regionBytes / CHECKPOINTS;
-  uint32_t sampled = 0;
-  for (uint32_t region = from; region < end; region++) {
+  const uint32_t samplesBefore = *samplesLeft;
+  for (uint32_t region = from; region < end && *samplesLeft > 0; region++) {
     const uint64_t tag = tagOf(region);
     const uint32_t deadBytes = __atomic_load_n(&view_.regionDead[region], __ATOMIC_RELAXED);
     if (samples[region].tag == tag && (tag == 0 || deadBytes - samples[region].deadBytes < partBytes)) continue;
     sample(region, tag, nowMs);
-    sampled++;
+    --*samplesLeft;
   }
-  if (sampled == 0 && block.tag == quotas_.generation() + 1) return 0;
+  const uint32_t tag = quotas_.generation() + 1;
+  if (*samplesLeft < samplesBefore || block.tag != tag) block = {tag, sumsOf(from, end)};
+  return *samplesLeft > 0;
+}
+
+SampleSums Occupancy::sumsOf(uint32_t from, uint32_t end) const {
   SampleSums sums;
   for (uint32_t region = from; region < end; region++) {
-    for (uint32_t part = 0; part < CHECKPOINTS && samples[region].tag != 0; part++) {
-      const uint8_t owner = samples[region].owners[part];
-      const uint32_t group = owner & ~RegionSample::PROTECTED;
+    const RegionSample& sample = view_.side->regionSamples()[region];
+    const uint64_t tag = tagOf(region);
+    for (uint32_t part = 0; part < CHECKPOINTS && tag != 0; part++) {
+      const uint32_t owner = sample.tag == tag ? sample.owners[part] : Quotas::REST;
+      const uint32_t group = owner & ~uint32_t{RegionSample::PROTECTED};
       if (group >= Quotas::GROUPS) continue;
       sums.all[group]++;
       sums.unprotected[group] += owner == group;
-      sums.payloads[group] += samples[region].payloads[part];
+      sums.payloads[group] += sample.payloads[part];
     }
   }
-  block = {quotas_.generation() + 1, sums};
-  return sampled;
+  return sums;
 }
 
 void Occupancy::sample(uint32_t region, uint64_t tag, uint64_t nowMs) {
   RegionSample made = {tag, __atomic_load_n(&view_.regionDead[region], __ATOMIC_RELAXED), 0, {}, {}, {}, {}};
-  Quotas::Groups seen;
-  for (const uint32_t at : view_.regionMetas[region].checkpoint) __builtin_prefetch(view_.region(region) + at);
-  for (uint32_t part = 0; part < CHECKPOINTS && tag != 0; part++) {
-    uint8_t& owner = made.owners[part] = RegionSample::NOTHING;
-    const uint32_t before = part == 0 ? 0 : made.records[part - 1];
-    const uint32_t at = made.records[part] = recordAt(region, part, before);
-    if (at != 0 && at == before) {
-      owner = made.owners[part - 1];
-      made.payloads[part] = made.payloads[part - 1];
-    } else if (at != 0) {
-      noteOwner(view_.offsetOf(view_.region(region) + at), nowMs, &owner, &made.payloads[part]);
+  if (tag != 0) {
+    for (const uint32_t at : view_.regionMetas[region].checkpoint) __builtin_prefetch(view_.region(region) + at);
+    draw(region, made.records, made.owners, made.payloads, nowMs);
+    Quotas::Groups seen;
+    for (const uint8_t owner : made.owners) {
+      made.tombstones += owner == RegionSample::TOMBSTONE;
+      if (owner < Quotas::GROUPS) (seen[owner] ? made.crowded : seen).set(owner);
     }
-    made.tombstones += owner == RegionSample::TOMBSTONE;
-    if (owner < Quotas::GROUPS) (seen[owner] ? made.crowded : seen).set(owner);
+    uint32_t counted[CHECKPOINTS];
+    if (!quotas_.isEmpty()) draw(region, counted, made.owners, made.payloads, nowMs);
   }
   view_.side->regionSamples()[region] = made;
 }
+
+void Occupancy::draw(uint32_t region, uint32_t* records, uint8_t* owners, uint8_t* payloads, uint64_t nowMs) {
+  const uint32_t partBytes = view_.geometry.regionBytes / CHECKPOINTS;
+  const auto shift = static_cast<uint32_t>(splitmix(&random_) % partBytes);
+  for (uint32_t part = 0, before = 0; part < CHECKPOINTS; before = records[part++]) {
+    const uint32_t at = records[part] = recordAt(region, part * partBytes + shift, before);
+    const bool isSame = at != 0 && at == before;
+    owners[part] = isSame ? owners[part - 1] : RegionSample::NOTHING;
+    payloads[part] = isSame ? payloads[part - 1] : 0;
+    if (at != 0 && !isSame) noteOwner(view_.offsetOf(view_.region(region) + at), nowMs, &owners[part], &payloads[part]);
+  }
+}
+
+void Occupancy::doubt(uint32_t region) const { view_.side->regionSamples()[region].tag = 0; }
 
 void Occupancy::noteOwner(uint32_t offset, uint64_t nowMs, uint8_t* owner, uint8_t* payload) {
   Record record(view_, offset);
@@ -117,13 +133,11 @@ void Occupancy::noteOwner(uint32_t offset, uint64_t nowMs, uint8_t* owner, uint8
 
 // Walks to the record that covers a sampled place. `from` is the one that covers the place before it. By now the region
 // may be another worker's, and hold any bytes.
-uint32_t Occupancy::recordAt(uint32_t region, uint32_t part, uint32_t from) const {
+uint32_t Occupancy::recordAt(uint32_t region, uint32_t place, uint32_t from) const {
   const RegionMeta& meta = view_.regionMetas[region];
-  const uint32_t partBytes = view_.geometry.regionBytes / CHECKPOINTS;
-  const uint32_t place = part * partBytes + std::min(PLACE_BYTES, partBytes / 2);
   if (place >= meta.head) return 0;
-  const uint32_t checkpoint = meta.checkpoint[part];
-  uint32_t at = checkpoint != 0 && checkpoint <= place ? checkpoint : from;
+  const uint32_t checkpoint = meta.checkpoint[place / (view_.geometry.regionBytes / CHECKPOINTS)];
+  uint32_t at = checkpoint != 0 && checkpoint <= place ? checkpoint : std::max(from, meta.checkpoint[0]);
   while (at != 0 && at <= place && at <= view_.geometry.regionBytes - HEAD_BYTES_MAX) {
     const uint32_t next = at + Record(view_, view_.offsetOf(view_.region(region) + at)).size();
     if (next > place) return at;

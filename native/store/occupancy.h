@@ -1,8 +1,11 @@
 // How much memory each group of keys takes (quotas.h), and in which regions its items and the tombstones lie.
 //
-// Each sealed region has a sample: the records that cover sixteen fixed places in it, so a record's chance is its size.
+// A sample of a sealed region is the records that cover sixteen evenly spaced places, so a record's chance is its size.
 // A region is sampled again when it is sealed anew, or a further sixteenth of it has died. Blocks of regions have sums,
 // and the totals are added up from those. Writes and reads do no work for it.
+//
+// Each region has two samples: one is counted, and the other recommends victims. With only one, the regions that
+// overstate a group would be evicted and those that understate it would stay, and a group could hide a third of itself.
 //
 // The tables lie in the side memory, and all workers keep them without a lock. Every value is computed from the regions
 // and overwritten as a whole, so a race or a death spoils a figure only until that region changes.
@@ -22,11 +25,13 @@ struct RegionSample {
 
   uint64_t tag;  // from the region's state and the quotas' generation
   uint32_t deadBytes;
-  uint32_t tombstones;     // of the sixteen
-  Quotas::Groups crowded;  // the groups whose unprotected items take an eighth of the region
+  // The sample for victims.
+  uint32_t tombstones;
+  Quotas::Groups crowded;         // the groups whose unprotected items take an eighth of the region
+  uint32_t records[CHECKPOINTS];  // bytes into the region; 0: none
+  // The counted sample.
   uint8_t owners[CHECKPOINTS];
   uint8_t payloads[CHECKPOINTS];  // 255ths of the item's memory that are key and value
-  uint32_t records[CHECKPOINTS];  // bytes into the region; 0: none
 };
 static_assert(sizeof(RegionSample) == 128, "two lines each");
 
@@ -50,9 +55,11 @@ class Occupancy {
 
   // Brings up to REGIONS_PER_LOOKUP regions up to date, which takes a few microseconds unless many have changed.
   void step(uint64_t nowMs);
-  // As of the last step. Regions that were not sampled yet count as unprotected items of Quotas::REST.
+  // As of the last step. Regions that wait to be sampled count as unprotected items of Quotas::REST.
   const SampleSums& totals() const { return totals_; }
 
+  // Has the region sampled anew, at other places.
+  void doubt(uint32_t region) const;
   // RegionSample::records, or null if the region has changed since.
   const uint32_t* recordsOf(uint32_t region) const;
   // A sealed region at or soon after `from` in which one of the groups has an eighth; else `from`.
@@ -61,10 +68,12 @@ class Occupancy {
   uint32_t oldestOfTombstones() const;
 
  private:
-  uint32_t stepBlock(uint32_t block, uint64_t nowMs);
+  bool stepBlock(uint32_t block, uint32_t* samplesLeft, uint64_t nowMs);
+  SampleSums sumsOf(uint32_t from, uint32_t end) const;
   uint64_t tagOf(uint32_t region) const;
   void sample(uint32_t region, uint64_t tag, uint64_t nowMs);
-  uint32_t recordAt(uint32_t region, uint32_t part, uint32_t from) const;
+  void draw(uint32_t region, uint32_t* records, uint8_t* owners, uint8_t* payloads, uint64_t nowMs);
+  uint32_t recordAt(uint32_t region, uint32_t place, uint32_t from) const;
   void noteOwner(uint32_t offset, uint64_t nowMs, uint8_t* owner, uint8_t* payload);
   void addUp();
 
@@ -76,6 +85,7 @@ class Occupancy {
   uint32_t steppedFrom_ = 0;  // block
   uint32_t stepped_ = 0;
   SampleSums totals_;
+  uint64_t random_;
 };
 
 }  // namespace henge
