@@ -7,10 +7,16 @@
  * `workers`: two workers against one, on full nodes. Nine of ten requests are sets, mostly of absent keys. With fewer
  * than three cores the workers compete with the load generator, so the CPU time says more than the throughput.
  *
+ * `quotas`: the same load on two full nodes. One has 64 quotas, and the keys are above the maximum of theirs.
+ *
  * `failover`: an app reads through two nodes whose memory is full, and one of them is killed. The same reads are made
  * before and after, without setting what is missing, so the figures tell what the replicas had kept.
  */
 
+import { writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { temporaryFolder } from '../rig/folders.js';
 import { inLanes } from '../src/bench/load/index.js';
 import { formatNumber } from '../src/bench/report/index.js';
 import { whereIs } from '../src/cli/report.js';
@@ -31,6 +37,7 @@ export const evictionSuite: Suite = {
   run: (context) =>
     measureCases(context, [
       { name: 'speed', measure: speedFigures },
+      { name: 'quotas', measure: quotaFigures },
       { name: 'workers', measure: workerFigures },
       { name: 'failover', measure: failoverFigures },
     ]),
@@ -57,6 +64,27 @@ async function speedFigures(context: Context): Promise<Measurement[]> {
       measurements.push(figure(`${id}.p99`, 'ms', ({ p99Ms }) => p99Ms));
     }
     await Promise.all([ample.stop(), full.stop()]);
+  }
+  return measurements;
+}
+
+async function quotaFigures(context: Context): Promise<Measurement[]> {
+  const others = Array.from({ length: 63 }, (_, team) => ({ prefix: `team${team}:`, min: '1%' }));
+  const file = join(temporaryFolder(join(tmpdir(), 'henge-bench-'), context.defer), 'quotas.json');
+  await writeFile(file, JSON.stringify({ quotas: [{ prefix: 'key:', max: '30%' }, ...others] }));
+  const measurements: Measurement[] = [];
+  for (const { valueBytes, keys } of LOADS) {
+    const id = `eviction.quotas.${valueBytes}`;
+    const options = { keys, depth: 32, 'value-bytes': valueBytes, 'set-share': 0.5 };
+    const sides: NativeSide[] = [];
+    for (const [name, more] of Object.entries({ quotas: ['--quota-file', file], none: [] })) {
+      const target = await start(context, 'henge', { core: CORES.server, memoryBytes: 64 * MIB, more });
+      await fill(target, keys, { 'value-bytes': valueBytes });
+      sides.push({ name, target, options });
+    }
+    const figure = versus(await nativeRounds(context, id, sides), 'no quotas');
+    measurements.push(figure(id, 'ops/s', ({ perSecond }) => perSecond));
+    await Promise.all(sides.map(({ target }) => target.stop()));
   }
   return measurements;
 }
