@@ -84,7 +84,7 @@ const TOPICS: Readonly<Record<string, readonly SuiteGroup[]>> = {
 };
 
 const ENTRIES = Object.values(TOPICS).flat();
-const PARTS = ENTRIES.flatMap(({ parts }) => parts);
+export const PARTS: readonly Suite[] = ENTRIES.flatMap(({ parts }) => parts);
 
 export const SUITE_NAMES: readonly string[] = [...new Set([...ENTRIES, ...PARTS].map(({ name }) => name))];
 

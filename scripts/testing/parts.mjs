@@ -36,6 +36,7 @@ const TOPICS = {
   redis: { names: /redis|^import/, programs: ['frameworks'] },
   registries: { names: /kubernetes|etcd|^(helm|registry)/ },
   regions: { names: /^(region|shared-patterns)/ },
+  suites: { names: /^bench-suites/ },
   benchmarks: { names: /^(bench|curve)/ },
   chaos: { names: /^chaos/ },
   daemon: { names: /^(daemon|http|tls|users|dashboard|cli\b|views|usage|explain|request|exit)|certificate/ },
