@@ -91,7 +91,8 @@ Quotas::Groups Eligibility::notBelowMin() const {
 }
 
 void Eligibility::admit(Circle circle) {
-  isNarrow_ = circle == Circle::ABOVE_MAX || (circle == Circle::NOT_BELOW_MIN && belowMin_.any());
+  isNarrow_ = circle != Circle::ALL && (belowMin_ | aboveMax_).any();
+  hasThinExcess_ = circle == Circle::NOT_BELOW_MIN && aboveMax_.any();
   if (!isNarrow_) return;
   eligible_ = circle == Circle::ABOVE_MAX ? aboveMax_ : notBelowMin();
   const double room = unprotectedIn(eligible_);

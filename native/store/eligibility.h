@@ -4,7 +4,7 @@
 //
 //   1. Tombstones beyond their share of the memory, oldest first. They count as dead bytes.
 //   2. Groups above their maximum, if a region with enough of their items is found.
-//   3. All groups that are not below their minimum.
+//   3. All groups that are not below their minimum. Items above a maximum that are spread too thinly for 2 go first.
 //
 // A group that is spared is pinned, like a young item. A weight on its scores would not do: the scores of two groups
 // may differ a millionfold, and every victim gives up an eighth whatever they are.
@@ -32,12 +32,13 @@ class Eligibility {
 
   // Chooses the groups for the next victim. Scores must not change while it is worked on, so review() does not.
   void admit(Circle circle);
-  // Whether any group is spared.
+  // Whether the groups are treated differently.
   bool isNarrow() const { return isNarrow_; }
   const Quotas::Groups& groups() const { return eligible_; }
-  // The next two are for items, and hold only if isNarrow().
+  // The next three are for items, and hold only if isNarrow().
   bool spares(const Record& record) const { return !eligible_[quotas_.groupOf(record)]; }
   bool isPastYouth(const Record& record) const;
+  bool goesFirst(const Record& record) const { return hasThinExcess_ && aboveMax_[quotas_.groupOf(record)]; }
 
   // False: the item would take its group further below the minimum. A victim's fragments may stand for many regions.
   bool mayDrop(const Record& record) const;
@@ -77,6 +78,7 @@ class Eligibility {
   Quotas::Groups belowMin_;
   Quotas::Groups eligible_;
   bool isNarrow_ = false;
+  bool hasThinExcess_ = false;
   std::array<uint32_t, Quotas::GROUPS> youngTicks_ = {};
   std::array<Evicted, Quotas::GROUPS> evicted_;  // from this victim
 };

@@ -13,6 +13,8 @@ namespace henge {
 namespace {
 
 constexpr float PINNED = std::numeric_limits<float>::infinity();
+// Regions that are sampled anew if no victim above a maximum is found. With one, a group hid 3 % of the memory.
+constexpr uint32_t DOUBTED = 4;
 using Circle = Eligibility::Circle;
 
 }  // namespace
@@ -93,6 +95,7 @@ std::optional<float> Evictor::scoreOf(uint32_t offset, uint64_t nowMs) {
   if (record.kind() == RecordKind::TOMBSTONE)
     return eligibility_.hasExcessTombstones() ? std::nullopt : std::optional(PINNED);
   if (isPinned(record)) return PINNED;
+  if (eligibility_.goesFirst(record)) return 0;
   uint32_t bytes = record.size();
   if (record.isBig()) bytes = record.keyBytes() + record.valueBytes();
   return view_.learner->score(record.head()->heat, bytes);
@@ -138,7 +141,7 @@ uint32_t Evictor::findVictim(uint64_t nowMs) {
     const uint32_t region = emptiest != NO_REGION ? emptiest : cheapestRegion(true, nowMs);
     if (region != NO_REGION) return region;
     // The excess may lie in regions whose samples have missed it.
-    eligibility_.occupancy().doubt(random() % view_.regionCount);
+    for (uint32_t i = 0; i < DOUBTED; i++) eligibility_.occupancy().doubt(random() % view_.regionCount);
   }
   eligibility_.admit(lean_ < 2 * LEAN_MAX ? Circle::NOT_BELOW_MIN : Circle::ALL);
   threshold_ = eligibility_.isNarrow() ? 0 : view_.learner->threshold();

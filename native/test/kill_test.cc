@@ -148,6 +148,8 @@ TEST("killed writers under memory pressure leave no torn and no old value") {
     World world(SCARCE_BYTES, false);
     world.random = check::Random(check::seed() + 100 + round);
     CHECK(world.open());
+    // With quotas, writers also sample regions that others are reusing.
+    if (round > 0) world.memory->view().side->header().quotas.set({{0, 0, 0.6, 0, 2, "w0"}, {0, 0, 0, 0.1, 2, "w1"}});
     CHECK(killOften(&world, 100));
     totals.add(world);
   }

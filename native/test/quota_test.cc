@@ -190,6 +190,14 @@ TEST("limits hold against the order of the scores too, and a new quota covers ex
   store.expectLimits(teams, quotas);
 }
 
+TEST("hot items above a maximum do not hide among the survivors of other groups") {
+  Shared store(32 * MIB);
+  std::vector<Team> teams = {{"a:", 1'000, true}, {"b:", 3'000, true, 9}};
+  store.table().set({quotaOf("a:", 0, 0.005)});
+  store.write(&teams, 4);
+  CHECK(store.shares(teams)[0] < 0.04);
+}
+
 TEST("64 minimums that add up to all of the memory hold") {
   Shared store(64 * MIB, 2);
   std::vector<Team> teams;
