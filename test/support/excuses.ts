@@ -57,7 +57,7 @@ export const EXCUSES = {
   },
   noLeader: {
     passes: 'a failed call whose leader has a fault, or is out of its reach',
-    sentence: 'It waits for the next leader, and fails with `NOT_READY` if its deadline comes first',
+    sentence: 'It waits for the next leader. If its deadline comes first, it did not run, and fails with `UNREACHABLE`',
   },
   tooFewCopies: {
     passes: 'a failed call for whose level too few copies are well',
