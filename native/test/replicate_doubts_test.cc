@@ -1,4 +1,5 @@
 // What a leader may say above level `one` about a state that other copies may lack, or may have replaced.
+#include "../store/forgotten_keys.h"
 #include "replicate_support.h"
 
 using namespace replicate;
@@ -170,3 +171,17 @@ TEST("a leader that hears neither of the registry nor of its peers serves only l
 }
 
 TEST_MAIN
+
+TEST("a stand-in knows which of its writes it has evicted, up to 2,700 keys for each MiB of its memory") {
+  Synced cluster(2);
+  leadInDoubt(cluster);
+  const henge::View& view = cluster.node(1).worker().view();
+  const uint64_t mebibytes = view.header->constants.bytes >> 20;
+  uint64_t keys = 0;
+  const auto knowsAfter = [&](uint64_t keysPerMebibyte) {
+    while (keys < keysPerMebibyte * mebibytes) henge::noteForgotten(view, ++keys * 0x9e37'79b9'7f4a'7c15);
+    return cluster.node(1).copies().slots.knowingForgotten(ALL_SLOTS) == ALL_SLOTS;
+  };
+  CHECK(knowsAfter(2'700));
+  CHECK(!knowsAfter(3'000));
+}

@@ -43,8 +43,10 @@ describe.each([2, 3])('with %i copies, the successor of a leader that stops grac
     expect(await read).toMatchObject({ value: 'new', isDegraded: false });
   });
 
-  it('has a read answered by replicas before its deadline would pass', async () => {
-    expect(await client.getEntry(key, { deadlineMs: 400 })).toMatchObject({ value: 'old', isDegraded: true });
+  it('has a read answered by replicas before its deadline would pass, and at most 200 ms before', async () => {
+    const beganMs = performance.now();
+    expect(await client.getEntry(key, { deadlineMs: 500 })).toMatchObject({ value: 'old', isDegraded: true });
+    expect(performance.now() - beganMs).toBeGreaterThanOrEqual(295);
   });
 
   it('is not waited for if the leader dies', async () => {

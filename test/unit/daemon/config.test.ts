@@ -30,6 +30,12 @@ test("Kubernetes' API as the registry needs a secret, and has a longer lease unl
   expect(loaded.map(({ config }) => config.leaseTtl)).toEqual([3_000, 10_000, 3_000]);
 });
 
+test('the defaults are those that the guarantees name', () => {
+  expect(load().config).toMatchObject({ rf: 2, onPartition: 'serve', leaseTtl: 3_000, farewell: 30_000 });
+  const etcd = { registry: 'etcd:http://127.0.0.1:2379', secretFile: file('secret', 'a secret that is long enough') };
+  expect(load(etcd).config.leaseTtl).toBe(3_000);
+});
+
 test('a node in the image warns that nobody reaches it, unless its address was chosen', () => {
   const image = { HENGE_IN_CONTAINER: 'true' };
   expect(load({}, image).warnings).toEqual([expect.stringContaining('add --listen 0.0.0.0:7411')]);

@@ -1,0 +1,267 @@
+/**
+ * The figures and error codes of docs/concepts/guarantees.md, with real nodes and clients in virtual time. The seeded
+ * runs judge only whether a call may fail or a write may be lost. These stories say when, and with which error.
+ */
+// @module-tag slow
+import { readFileSync } from 'node:fs';
+import { describe, expect, it, vi } from 'vitest';
+import { HengeSessionStore } from '../../src/adapters/session/index.js';
+import type { Henge, HengeError } from '../../src/client/index.js';
+import { replaceTimers } from './world/application.js';
+import { SimClient } from './world/client.js';
+import { keyInSlot } from './world/keys.js';
+import { type SimNode, SLOTS } from './world/node.js';
+import type { WorldOptions } from './world/parts.js';
+import { World } from './world/world.js';
+
+const PAGE = readFileSync(new URL('../../docs/concepts/guarantees.md', import.meta.url), 'utf8');
+const DEADLINE_MS = 1_000;
+const STORY_MS_MAX = 200_000;
+const PATIENT = { deadlineMs: 60_000 } as const;
+const KEYS = Array.from({ length: SLOTS }, (_, slot) => keyInSlot('key', slot));
+const DEFAULTS: WorldOptions = {
+  ...{ nodes: 3, rf: 2, zones: 1, workers: 1, onPartition: 'serve', ttlMs: 3_000, graceMs: 600_000 },
+  ...{ memoryBytes: 4 * 2 ** 20, isFull: false, clockOffsetMsMax: 0, clockDriftMax: 0 },
+  ...{ dropDelayMs: 30_000, linkBytesPerMs: 100_000, ticksAsInDaemons: true },
+};
+
+/** The times in the page's row that begins with these words. */
+function timesOf(row: string): number[] {
+  const line = PAGE.split('\n').find((text) => text.startsWith(`| ${row}`)) ?? '';
+  return Array.from(line.matchAll(/(\d+) s \|/g), ([, seconds]) => 1_000 * Number(seconds));
+}
+
+/** A cluster with one client, whose time passes only while a call or a wait lasts. */
+class Story implements Disposable {
+  readonly world: World;
+  readonly #restoreTimers: () => void;
+  #client: SimClient | undefined;
+
+  private constructor(options: Partial<WorldOptions>, seed: number) {
+    this.world = new World(seed, { ...DEFAULTS, ...options });
+    this.#restoreTimers = replaceTimers(this.world.schedule);
+  }
+
+  /** Every key has the value 'old' on all its copies. The seed also chooses the moment within a lease. */
+  static async begin(options: Partial<WorldOptions> = {}, seed = 1): Promise<Story> {
+    const story = new Story(options, seed);
+    const { nodes, random } = story.world;
+    for (const node of nodes) node.start();
+    await story.wait(story.world.options.ttlMs * (1 + random.next()));
+    await story.setAll('old', { ack: 'all' });
+    return story;
+  }
+
+  /** No failover comes. */
+  static async withoutRegistry(options: Partial<WorldOptions> = {}): Promise<Story> {
+    const story = await Story.begin(options);
+    for (const { name } of story.world.nodes) story.world.registry.faults.unreachable.add(name);
+    return story;
+  }
+
+  async wait(ms: number): Promise<void> {
+    await this.world.schedule.runUntil(this.world.schedule.nowMs + ms);
+  }
+
+  /** `result` is the error if the call fails. */
+  async call<T>(request: (cache: Henge) => Promise<T>): Promise<{ result: T | HengeError; tookMs: number }> {
+    const { schedule, random } = this.world;
+    this.#client ??= new SimClient(this.world, 'app', random.fork(), DEADLINE_MS);
+    const [client, beganMs] = [this.#client, schedule.nowMs];
+    let ended: { result: T | HengeError; tookMs: number } | undefined;
+    const run = async (cache: Henge): Promise<void> => {
+      const result = await request(cache).catch((error: HengeError) => error);
+      ended = { result, tookMs: schedule.nowMs - beganMs };
+    };
+    schedule.after(0, () => client.application.enter(() => void client.call(run, STORY_MS_MAX)));
+    await schedule.runUntil(beganMs + STORY_MS_MAX, () => ended !== undefined);
+    if (ended === undefined) throw new Error('the call did not end');
+    return ended;
+  }
+
+  async setAll(value: string, options: Parameters<Henge['set']>[2] = {}): Promise<void> {
+    const { result } = await this.call((cache) => Promise.all(KEYS.map((key) => cache.set(key, value, options))));
+    if (result instanceof Error) throw result;
+  }
+
+  async getAll(): Promise<unknown> {
+    return (await this.call((cache) => cache.getMany(KEYS, PATIENT))).result;
+  }
+
+  /** The nodes with the copies of KEYS[slot], the leader first. */
+  copiesOf(slot: number): SimNode[] {
+    return this.world.layout.baseRow(slot).map((number) => this.world.nodes[number - 1] as SimNode);
+  }
+
+  [Symbol.dispose](): void {
+    this.#restoreTimers();
+    this.world.close();
+    expect(this.world.violations).toEqual([]);
+  }
+}
+
+const [KEY = ''] = KEYS;
+const all = (value: unknown): unknown[] => KEYS.map(() => value);
+
+// The simulated registry is the same for all three. registry.test.ts holds the real ones to its contract.
+describe.for(['folder', 'etcd', "Kubernetes' API"])('with the lease of %s, writes resume in the stated time', (row) => {
+  const [ttlMs = 0, killedMs, silentMs, fencedMs] = timesOf(row);
+
+  it.for([
+    { fate: 'killed', onPartition: 'serve', msMax: killedMs },
+    { fate: 'silent', onPartition: 'serve', msMax: silentMs },
+    { fate: 'silent', onPartition: 'fence', msMax: fencedMs },
+    { fate: 'killed', onPartition: 'fence', msMax: fencedMs },
+  ] as const)('after any node is $fate, with $onPartition', async ({ fate, onPartition, msMax }) => {
+    for (const victim of [0, 1, 2]) {
+      using story = await Story.begin({ ttlMs, onPartition }, row.length + victim);
+      const node = story.world.nodes[victim] as SimNode;
+      if (fate === 'killed') node.crash(true);
+      else node.pause();
+      const { result, tookMs } = await story.call(async (cache) => {
+        // A write that was sent to the lost node stays in doubt, so a read finds out first.
+        await cache.getMany(KEYS);
+        await Promise.all(KEYS.map((key) => cache.set(key, 'new', { ack: 'quorum', ...PATIENT })));
+        return cache.failoverMs;
+      });
+      expect(result).toBe(onPartition === 'fence' ? fencedMs : silentMs);
+      expect(tookMs).toBeLessThanOrEqual(msMax ?? 0);
+    }
+  });
+});
+
+describe.for<[string, (cache: Henge) => Promise<unknown>]>([
+  ['a write at one', (cache) => cache.set(KEY, 'new')],
+  ['a write at quorum', (cache) => cache.set(KEY, 'new', { ack: 'quorum' })],
+  ['a read at quorum', (cache) => cache.get(KEY, { read: 'quorum' })],
+])('while no failover comes, %s', ([call, request]) => {
+  async function expectFailure(story: Story, code: string, maybeApplied: boolean): Promise<void> {
+    const { result, tookMs } = await story.call(request);
+    expect(result).toMatchObject({ code, maybeApplied });
+    expect(Math.abs(tookMs - DEADLINE_MS)).toBeLessThan(100);
+  }
+
+  it('waits for a killed leader until its deadline, and does not run', async () => {
+    using story = await Story.withoutRegistry();
+    story.copiesOf(0)[0]?.crash(true);
+    await story.wait(10);
+    await expectFailure(story, 'UNREACHABLE', false);
+  });
+
+  it('is sent to a silent leader only until the client notices', async () => {
+    using story = await Story.withoutRegistry();
+    story.copiesOf(0)[0]?.pause();
+    await expectFailure(story, 'DEADLINE', call.includes('write'));
+    await expectFailure(story, 'UNREACHABLE', false);
+  });
+
+  it('needs the second of two copies only above one', async () => {
+    using story = await Story.withoutRegistry();
+    story.copiesOf(0)[1]?.crash(true);
+    await story.wait(10);
+    if (call.includes('quorum')) await expectFailure(story, 'NOT_ENOUGH_REPLICAS', false);
+    else expect((await story.call(request)).result).not.toBeInstanceOf(Error);
+  });
+});
+
+it.for([
+  ['all', 'new'],
+  ['quorum', 'old'],
+] as const)('two of three copies die after a write at %s, and leave the %s value', async ([ack, kept]) => {
+  using story = await Story.begin({ rf: 3 });
+  const [leader, quick, slow] = story.copiesOf(0) as [SimNode, SimNode, SimNode];
+  const { network, schedule } = story.world;
+  network.cut(leader.name, slow.name);
+  const mending = schedule.after(300, () => network.mendAll());
+  expect((await story.call((cache) => cache.set(KEY, 'new', { ack }))).result).not.toBeInstanceOf(Error);
+  // Bytes that wait on the link would outlive their sender.
+  mending.isCancelled = true;
+  for (const node of [leader, quick]) node.crash(true);
+  await story.wait(10_000);
+  expect((await story.call((cache) => cache.get(KEY))).result).toBe(kept);
+});
+
+it('getOrSet at quorum waits for absent copies until its deadline, runs its loader, and stores nothing', async () => {
+  using story = await Story.begin({ nodes: 5 });
+  const copies = story.copiesOf(0);
+  for (const node of copies) node.crash(false);
+  await story.wait(5_000);
+  const { result, tookMs } = await story.call((cache) => cache.getOrSet(KEY, () => 'loaded', { read: 'quorum' }));
+  expect(result).toBe('loaded');
+  expect(Math.abs(tookMs - DEADLINE_MS)).toBeLessThan(100);
+  await story.wait(3_000);
+  expect((await story.call((cache) => cache.get(KEY))).result).toBeUndefined();
+  const taken = await story.call((cache) => cache.take(KEY, { ack: 'quorum' }));
+  expect(taken.result).toMatchObject({ code: 'NOT_ENOUGH_REPLICAS', maybeApplied: false });
+
+  copies[1]?.start();
+  await story.wait(5_000);
+  expect((await story.call((cache) => cache.get(KEY, { read: 'quorum' }))).result).toBe('old');
+});
+
+describe('without replicas, the slots of a dead node', () => {
+  it('are led empty with serve, and get its items back beside the newer ones', async () => {
+    using story = await Story.begin({ rf: 1 });
+    const [node] = story.copiesOf(0) as [SimNode];
+    const isLost = (slot: number): boolean => story.copiesOf(slot)[0] === node;
+    const remaining = KEYS.map((_, slot) => (isLost(slot) ? undefined : 'old'));
+    expect(KEYS.filter((_, slot) => isLost(slot)).length).toBeGreaterThan(1);
+    node.crash(false);
+    await story.wait(5_000);
+    expect(await story.getAll()).toEqual(remaining);
+    await story.call((cache) => cache.set(KEY, 'new'));
+
+    node.start();
+    await story.wait(5_000);
+    expect(await story.getAll()).toEqual(all('old').with(0, 'new'));
+  });
+
+  it('wait for it with fence', async () => {
+    using story = await Story.begin({ rf: 1, onPartition: 'fence' });
+    const [node] = story.copiesOf(0) as [SimNode];
+    node.crash(false);
+    await story.wait(20_000);
+    expect((await story.call((cache) => cache.get(KEY))).result).toMatchObject({ code: 'NOT_READY' });
+    expect((await story.call((cache) => cache.set(KEY, 'new'))).result).toMatchObject({ code: 'NOT_READY' });
+
+    node.start();
+    await story.wait(5_000);
+    expect(await story.getAll()).toEqual(all('old'));
+  });
+});
+
+describe.for([3_000, 10_000])('with a lease of %i ms, the page has the default of', (ttlMs) => {
+  const statedMs = (row: string): number => timesOf(row).at(ttlMs === 3_000 ? -2 : -1) ?? Number.NaN;
+  const expectStated = (row: string, ms: number): void => expect(Math.abs(ms - statedMs(row))).toBeLessThan(250);
+
+  it("a lock's ttl and wait", async () => {
+    using story = await Story.begin({ ttlMs });
+    const held = await story.call((cache) => cache.lock('job').then(() => cache.lockHolder('job')));
+    expectStated("a [lock](../client/locks.md)'s `ttl`", (held.result as { ttlMs: number }).ttlMs);
+    const { result, tookMs } = await story.call((cache) => cache.lock('job'));
+    expect(result).toMatchObject({ code: 'LOCK_TIMEOUT' });
+    expectStated("a lock's `wait`", tookMs);
+  });
+
+  it.for<[string, (cache: Henge) => Promise<unknown>]>([
+    ['deadline of `invalidateTags`', (cache) => cache.invalidateTags('tag')],
+    ['deadline of a [session]', (cache) => new HengeSessionStore(cache).set('id', { cookie: {} })],
+  ])('the %s', async ([row, request]) => {
+    using story = await Story.begin({ ttlMs });
+    using _uptime = vi.spyOn(process, 'uptime').mockImplementation(() => story.world.schedule.nowMs / 1_000);
+    for (const node of story.world.nodes) node.pause();
+    const { result, tookMs } = await story.call(request);
+    expect(result).toBeInstanceOf(Error);
+    expectStated(row, tookMs);
+  });
+
+  it('the time after which calls for a lost node fail at once', async () => {
+    using story = await Story.withoutRegistry({ ttlMs });
+    story.copiesOf(0)[0]?.crash(true);
+    const write = async () => (await story.call((cache) => cache.set(KEY, 1, { deadlineMs: 200 }))).tookMs;
+    await story.wait(statedMs('calls for a lost node') - 500);
+    expect(await write()).toBeGreaterThan(150);
+    await story.wait(1_000);
+    expect(await write()).toBeLessThan(10);
+  });
+});
