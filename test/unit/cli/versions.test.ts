@@ -26,8 +26,9 @@ test('a node that does not answer makes no cluster mixed', () => {
   expect(versionsOf([silent])).toBeUndefined();
 });
 
-test('the chart and the changelog have the version of package.json', () => {
+test('the chart, the README and the changelog have the version of package.json', () => {
   expect(parse(read('deploy/helm/henge/Chart.yaml'))).toMatchObject({ version: VERSION, appVersion: VERSION });
+  expect(read('README.md')).toContain(`This is version ${VERSION};`);
   expect(/^## (\d\S+)/m.exec(read('CHANGELOG.md'))?.[1]).toBe(VERSION);
 });
 
