@@ -151,7 +151,7 @@ export interface NativeStats {
   readonly durations: readonly Durations[];
   /** Bytes; together `memoryLimit`. */
   readonly memory: Readonly<Record<MemoryKind, number>>;
-  /** Regions of the log, all and free ones. */
+  /** Memory regions, all and free ones. */
   readonly regionsTotal: number;
   readonly regionsFree: number;
   /** The same as `memory.index`. */

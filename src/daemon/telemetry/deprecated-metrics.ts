@@ -14,8 +14,8 @@ const commandCounts = ({ stats }: { readonly stats: NativeStats }) =>
 /** Rows of the table in metrics.ts. */
 export const DEPRECATED_METRICS = [
   ['henge_index_bytes', 'Memory of the index. Deprecated: use henge_memory_bytes{kind="index"}', 'indexBytes'],
-  ['henge_regions', 'Regions of the log. Deprecated: use henge_memory_bytes', 'regionsTotal'],
-  ['henge_regions_free', 'Free regions of the log. Deprecated: use henge_memory_bytes{kind="free"}', 'regionsFree'],
+  ['henge_regions', 'Memory regions. Deprecated: use henge_memory_bytes', 'regionsTotal'],
+  ['henge_regions_free', 'Free memory regions. Deprecated: use henge_memory_bytes{kind="free"}', 'regionsFree'],
   [
     'henge_worker_deaths_total',
     'Workers that died while they used the store. Deprecated: use henge_worker_restarts_total',
