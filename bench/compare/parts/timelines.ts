@@ -77,8 +77,8 @@ export function onFreshCluster<T>(
     });
   return play().catch((error: Error) => {
     if (program.product === 'henge') throw error;
-    context.progress(`${program.name} once more`);
-    repeats.push(`A round of ${program.name} Cluster was repeated: ${error.message.split('\n')[0]}`);
+    context.progress(`${program.name} once more, after: ${error.message.split('\n')[0]}`);
+    repeats.push(`A round of ${program.name} Cluster was repeated, because it failed.`);
     return play();
   });
 }
