@@ -54,6 +54,8 @@ void Eligibility::judge() {
   double places = 1;
   for (const uint32_t count : totals.all) places += count;
   itemsBytes_ = places * view_.geometry.regionBytes / CHECKPOINTS;
+  // A minimum does not shrink because items of other groups have just died or expired.
+  const double slack = totals.places / places;
   const std::vector<Quota>& quotas = quotas_.all();
   const bool hasMin = std::any_of(quotas.begin(), quotas.end(), [](const Quota& quota) { return quota.hasMin(); });
   for (uint32_t group = 0; group < Quotas::GROUPS; group++) {
@@ -64,7 +66,7 @@ void Eligibility::judge() {
       // A size leaves out the records' heads.
       const double swell = totals.payloads[group] == 0 ? 1 : 255.0 * totals.all[group] / totals.payloads[group];
       const auto shareOf = [&](uint64_t size) { return static_cast<double>(size) * heldShare() * swell / itemsBytes_; };
-      standing.min = quota.minBytes != 0 ? shareOf(quota.minBytes) : quota.minShare;
+      standing.min = quota.minBytes != 0 ? shareOf(quota.minBytes) : quota.minShare * slack;
       standing.max = quota.maxBytes != 0 ? shareOf(quota.maxBytes) : quota.maxShare;
     }
     // One victim may take a whole region.

@@ -1,6 +1,7 @@
 #include "occupancy.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "index.h"
 #include "usage/side_memory.h"
@@ -46,7 +47,7 @@ uint64_t Occupancy::tagOf(uint32_t region) const {
 
 // False: regions of the block still wait to be sampled.
 bool Occupancy::stepBlock(uint32_t number, uint32_t* samplesLeft, uint64_t nowMs) {
-  const RegionSample* const samples = view_.side->regionSamples();
+  RegionSample* const samples = view_.side->regionSamples();
   SampleBlock& block = view_.side->sampleBlocks()[number];
   const uint32_t from = number * blockRegions_;
   const uint32_t end = std::min(from + blockRegions_, view_.regionCount);
@@ -55,8 +56,10 @@ bool Occupancy::stepBlock(uint32_t number, uint32_t* samplesLeft, uint64_t nowMs
   for (uint32_t region = from; region < end && *samplesLeft > 0; region++) {
     const uint64_t tag = tagOf(region);
     const uint32_t deadBytes = __atomic_load_n(&view_.regionDead[region], __ATOMIC_RELAXED);
-    if (samples[region].tag == tag && (tag == 0 || deadBytes - samples[region].deadBytes < partBytes)) continue;
-    sample(region, tag, nowMs);
+    if (samples[region].tag != tag || (tag != 0 && deadBytes - samples[region].deadBytes >= partBytes))
+      sample(region, tag, nowMs);
+    else if (tag != 0 && samples[region].expiresAt <= nowMs) count(region, &samples[region], nowMs);
+    else continue;
     --*samplesLeft;
   }
   const uint32_t tag = quotas_.generation() + 1;
@@ -70,65 +73,92 @@ SampleSums Occupancy::sumsOf(uint32_t from, uint32_t end) const {
     const RegionSample& sample = view_.side->regionSamples()[region];
     const uint64_t tag = tagOf(region);
     for (uint32_t part = 0; part < CHECKPOINTS && tag != 0; part++) {
-      const uint32_t owner = sample.tag == tag ? sample.owners[part] : Quotas::REST;
-      const uint32_t group = owner & ~uint32_t{RegionSample::PROTECTED};
+      sums.places++;
+      const uint32_t owner = sample.tag == tag ? sample.owners.groups[part] : Quotas::REST;
+      const uint32_t group = owner & ~uint32_t{Owners::PROTECTED};
       if (group >= Quotas::GROUPS) continue;
       sums.all[group]++;
       sums.unprotected[group] += owner == group;
-      sums.payloads[group] += sample.payloads[part];
+      sums.payloads[group] += sample.owners.payloads[part];
     }
   }
   return sums;
 }
 
 void Occupancy::sample(uint32_t region, uint64_t tag, uint64_t nowMs) {
-  RegionSample made = {tag, __atomic_load_n(&view_.regionDead[region], __ATOMIC_RELAXED), 0, {}, {}, {}, {}};
+  const uint32_t deadBytes = __atomic_load_n(&view_.regionDead[region], __ATOMIC_RELAXED);
+  RegionSample made = {tag, UINT64_MAX, deadBytes, 0, {}, {}, {}, {}};
   if (tag != 0) {
     for (const uint32_t at : view_.regionMetas[region].checkpoint) __builtin_prefetch(view_.region(region) + at);
-    draw(region, made.records, made.owners, made.payloads, nowMs);
+    draw(region, made.records);
+    findOwners(region, made.records, nowMs, &made.owners);
     Quotas::Groups seen;
-    for (const uint8_t owner : made.owners) {
-      made.tombstones += owner == RegionSample::TOMBSTONE;
-      if (owner < Quotas::GROUPS) (seen[owner] ? made.crowded : seen).set(owner);
+    for (const uint8_t group : made.owners.groups) {
+      made.tombstones += group == Owners::TOMBSTONE;
+      if (group < Quotas::GROUPS) (seen[group] ? made.crowded : seen).set(group);
     }
-    uint32_t counted[CHECKPOINTS];
-    if (!quotas_.isEmpty()) draw(region, counted, made.owners, made.payloads, nowMs);
+  }
+  if (tag != 0 && !quotas_.isEmpty()) {
+    draw(region, made.counted);
+    count(region, &made, nowMs);
   }
   view_.side->regionSamples()[region] = made;
 }
 
-void Occupancy::draw(uint32_t region, uint32_t* records, uint8_t* owners, uint8_t* payloads, uint64_t nowMs) {
+void Occupancy::count(uint32_t region, RegionSample* sample, uint64_t nowMs) {
+  sample->expiresAt = findOwners(region, sample->counted, nowMs, &sample->owners);
+  const uint8_t* const groups = sample->owners.groups;
+  if (std::count(groups, groups + CHECKPOINTS, Owners::EXPIRED) >= 2) sample->crowded.set();
+}
+
+void Occupancy::draw(uint32_t region, uint32_t* records) {
   const uint32_t partBytes = view_.geometry.regionBytes / CHECKPOINTS;
   const auto shift = static_cast<uint32_t>(splitmix(&random_) % partBytes);
-  for (uint32_t part = 0, before = 0; part < CHECKPOINTS; before = records[part++]) {
-    const uint32_t at = records[part] = recordAt(region, part * partBytes + shift, before);
-    const bool isSame = at != 0 && at == before;
-    owners[part] = isSame ? owners[part - 1] : RegionSample::NOTHING;
-    payloads[part] = isSame ? payloads[part - 1] : 0;
-    if (at != 0 && !isSame) noteOwner(view_.offsetOf(view_.region(region) + at), nowMs, &owners[part], &payloads[part]);
+  for (uint32_t part = 0, before = 0; part < CHECKPOINTS; before = records[part++])
+    records[part] = recordAt(region, part * partBytes + shift, before);
+}
+
+uint64_t Occupancy::findOwners(uint32_t region, const uint32_t* records, uint64_t nowMs, Owners* owners) {
+  uint64_t expiresAt = UINT64_MAX;
+  uint8_t group = Owners::NOTHING;
+  uint8_t payload = 0;
+  for (uint32_t part = 0, before = 0; part < CHECKPOINTS; part++) {
+    const uint32_t at = records[part];
+    if (std::exchange(before, at) != at) {
+      group = Owners::NOTHING;
+      const uint32_t offset = view_.offsetOf(view_.region(region) + at);
+      if (at != 0) expiresAt = std::min(expiresAt, findOwner(offset, nowMs, &group, &payload));
+    }
+    owners->groups[part] = group;
+    owners->payloads[part] = payload;
   }
+  return expiresAt;
 }
 
 void Occupancy::doubt(uint32_t region) const { view_.side->regionSamples()[region].tag = 0; }
 
-void Occupancy::noteOwner(uint32_t offset, uint64_t nowMs, uint8_t* owner, uint8_t* payload) {
+uint64_t Occupancy::findOwner(uint32_t offset, uint64_t nowMs, uint8_t* group, uint8_t* payload) {
   Record record(view_, offset);
   if (record.kind() == RecordKind::FRAGMENT) {
     const KeyPlace place = placeOfFragment(view_, offset);
-    if (place.hash == 0) return;
+    if (place.hash == 0) return UINT64_MAX;
     const uint32_t number = view_.segmentOf(place.slot);
     const Hold hold(locker_, &view_.segments[number]);
     const Entry entry = Index(view_, number, locker_.place()).findLarge(place.hash, place.slot);
-    if (!entry.exists()) return;
+    if (!entry.exists()) return UINT64_MAX;
     record = Record(view_, entry.offset());
   }
-  if (record.isExpired(nowMs)) return;
-  if (record.kind() == RecordKind::TOMBSTONE) *owner = RegionSample::TOMBSTONE;
-  if (record.kind() != RecordKind::ITEM) return;
-  *owner = static_cast<uint8_t>(quotas_.groupOf(record) | (record.isProtected() ? RegionSample::PROTECTED : 0));
+  if (record.kind() == RecordKind::TOMBSTONE) *group = Owners::TOMBSTONE;
+  if (record.kind() != RecordKind::ITEM) return UINT64_MAX;
+  if (record.isExpired(nowMs)) {
+    *group = Owners::EXPIRED;
+    return UINT64_MAX;
+  }
+  *group = static_cast<uint8_t>(quotas_.groupOf(record) | (record.isProtected() ? Owners::PROTECTED : 0));
   const uint64_t bytes = uint64_t{record.keyBytes()} + record.valueBytes();
   const uint64_t memoryBytes = std::max<uint64_t>(bytes + record.size() - record.inlineBytes(), 1);
   *payload = static_cast<uint8_t>((255 * bytes + memoryBytes / 2) / memoryBytes);
+  return record.expiresAt() == 0 ? UINT64_MAX : record.expiresAt();
 }
 
 // Walks to the record that covers a sampled place. `from` is the one that covers the place before it. By now the region
@@ -160,12 +190,14 @@ void Occupancy::addUp() {
       unknown += CHECKPOINTS * std::min(blockRegions_, view_.regionCount - number * blockRegions_);
       continue;
     }
+    totals_.places += block.sums.places;
     for (uint32_t group = 0; group < Quotas::GROUPS; group++) {
       totals_.all[group] += block.sums.all[group];
       totals_.unprotected[group] += block.sums.unprotected[group];
       totals_.payloads[group] += block.sums.payloads[group];
     }
   }
+  totals_.places += unknown;
   totals_.all[Quotas::REST] += unknown;
   totals_.unprotected[Quotas::REST] += unknown;
 }

@@ -1,8 +1,8 @@
 // How much memory each group of keys takes (quotas.h), and in which regions its items and the tombstones lie.
 //
 // A sample of a sealed region is the records that cover sixteen evenly spaced places, so a record's chance is its size.
-// A region is sampled again when it is sealed anew, or a further sixteenth of it has died. Blocks of regions have sums,
-// and the totals are added up from those. Writes and reads do no work for it.
+// A region is sampled again when it is sealed anew, or a further sixteenth of it has died; its records are read again
+// when one expires. Blocks of regions have sums, and the totals are added up from those. Writes and reads do no work.
 //
 // Each region has two samples: one is counted, and the other recommends victims. With only one, the regions that
 // overstate a group would be evicted and those that understate it would stay, and a group could hide a third of itself.
@@ -18,25 +18,33 @@
 
 namespace henge {
 
-struct RegionSample {
-  static constexpr uint8_t NOTHING = 0x7f;  // dead, expired, or behind the region's end
+// Whose the records of a sample are.
+struct Owners {
+  static constexpr uint8_t NOTHING = 0x7f;  // dead, or behind the region's end
+  static constexpr uint8_t EXPIRED = 0x7d;
   static constexpr uint8_t TOMBSTONE = 0x7e;
   static constexpr uint8_t PROTECTED = 0x80;  // added to a group
 
-  uint64_t tag;  // from the region's state and the quotas' generation
+  uint8_t groups[CHECKPOINTS];
+  uint8_t payloads[CHECKPOINTS];  // 255ths of the item's memory that are key and value
+};
+
+struct RegionSample {
+  uint64_t tag;        // from the region's state and the quotas' generation
+  uint64_t expiresAt;  // the first of the counted records
   uint32_t deadBytes;
   // The sample for victims.
   uint32_t tombstones;
-  Quotas::Groups crowded;         // the groups whose unprotected items take an eighth of the region
+  Quotas::Groups crowded;         // the groups whose unprotected items take an eighth; all, if expired items do
   uint32_t records[CHECKPOINTS];  // bytes into the region; 0: none
   // The counted sample.
-  uint8_t owners[CHECKPOINTS];
-  uint8_t payloads[CHECKPOINTS];  // 255ths of the item's memory that are key and value
+  uint32_t counted[CHECKPOINTS];
+  Owners owners;
 };
-static_assert(sizeof(RegionSample) == 128, "two lines each");
 
 // Numbers of sampled places, by group.
 struct SampleSums {
+  uint32_t places = 0;  // also those without an item
   std::array<uint32_t, Quotas::GROUPS> all = {};
   std::array<uint32_t, Quotas::GROUPS> unprotected = {};
   std::array<uint32_t, Quotas::GROUPS> payloads = {};
@@ -72,9 +80,12 @@ class Occupancy {
   SampleSums sumsOf(uint32_t from, uint32_t end) const;
   uint64_t tagOf(uint32_t region) const;
   void sample(uint32_t region, uint64_t tag, uint64_t nowMs);
-  void draw(uint32_t region, uint32_t* records, uint8_t* owners, uint8_t* payloads, uint64_t nowMs);
+  void count(uint32_t region, RegionSample* sample, uint64_t nowMs);
+  void draw(uint32_t region, uint32_t* records);
   uint32_t recordAt(uint32_t region, uint32_t place, uint32_t from) const;
-  void noteOwner(uint32_t offset, uint64_t nowMs, uint8_t* owner, uint8_t* payload);
+  // These two return the first expiry, or UINT64_MAX.
+  uint64_t findOwners(uint32_t region, const uint32_t* records, uint64_t nowMs, Owners* owners);
+  uint64_t findOwner(uint32_t offset, uint64_t nowMs, uint8_t* group, uint8_t* payload);
   void addUp();
 
   View& view_;

@@ -45,6 +45,10 @@ struct Shared : check::World {
     while (workers.size() < workerCount) workers.push_back(check::openWorker(*memory));
   }
   QuotaTable& table() { return memory->view().side->header().quotas; }
+  void advance(uint64_t byMs) {
+    memory->setClock(ms += byMs);
+    for (const auto& one : workers) one->beginChunk();
+  }
   Status ask(Opcode opcode, const std::string& key, uint32_t valueBytes = 0, uint8_t flags = 0, uint64_t ttlMs = 0) {
     Worker& with = *workers[random.below(static_cast<uint32_t>(workers.size()))];
     const std::string_view value = std::string_view(source).substr(0, valueBytes);
@@ -169,6 +173,21 @@ TEST("unread pages within their minimum, or beside a flood with a maximum, are n
     CHECK(store.kept(shop[0]) == shop[0].written);
     CHECK(audit::problemOf(*store.memory).empty());
   }
+}
+
+TEST("expired items do not count towards their group's minimum") {
+  Shared store(32 * MIB);
+  std::vector<Team> lasting = {{"a:", 1'000}};
+  std::vector<Team> flood = {{"b:", 200, true}};
+  store.table().set({quotaOf("a:", 0.4)});
+  store.write(&lasting, 0.25);
+  for (uint32_t round = 0; round < 60; round++) {
+    for (uint32_t i = 0; i < 1'000; i++)
+      CHECK(store.ask(Opcode::SET, "a:brief:" + std::to_string(round * 1'000 + i), 1'000, 0, 10) == Status::OK);
+    store.write(&flood, 0.02);
+    store.advance(10);
+  }
+  CHECK(store.kept(lasting[0]) == lasting[0].written);
 }
 
 TEST("groups that all want more keep within their limits, with values from 50 bytes to 1 MB") {
