@@ -53,7 +53,7 @@ interface Cache extends Figures {
 export const isSuffering = ({ misses, reads }: UsageFigures): boolean =>
   misses.evicted >= Math.max(EVICTED_READS_MIN, EVICTED_SHARE_MIN * reads);
 
-/** `wholeBytes`: the memory of all items. */
+/** `wholeBytes`: the memory that holds items when the nodes are full. */
 export function crowdingOf({ groups, quotas }: Figures, wholeBytes: number): UsageNote[] {
   const cache = { groups, quotas, wholeBytes };
   return groups

@@ -23,9 +23,12 @@ const CAUSE_WORDS: Readonly<Record<MissCause, string>> = {
   invalidated: 'invalidations',
 };
 
-type Figures = Pick<UsageReport, 'total' | 'groups' | 'curve' | 'quotas'>;
+type Figures = Pick<UsageReport, 'total' | 'groups' | 'curve' | 'quotas'> & {
+  /** The report is of some keys only. */
+  readonly isPartial: boolean;
+};
 
-/** `wholeBytes`: the memory of all items, also of those that the report leaves out. */
+/** `wholeBytes`: the memory that holds items when the nodes are full. */
 export function findingsOf(figures: Figures, wholeBytes: number): UsageNote[] {
   const { reads } = figures.total;
   const crowding = crowdingOf(figures, wholeBytes);
@@ -37,11 +40,12 @@ export function findingsOf(figures: Figures, wholeBytes: number): UsageNote[] {
   return [...crowding, { code: 'little-traffic', text }];
 }
 
-function waste({ total, groups }: Figures): UsageNote[] {
+function waste({ total, groups, isPartial }: Figures): UsageNote[] {
+  const whole = isPartial ? 'the bytes in this report' : 'the stored bytes';
   const notes = groups.flatMap((group) => {
     const [share, unread] = [group.bytes / total.bytes, group.neverRead ?? 0];
     if (unread < MOSTLY_UNREAD || share * unread < WASTE_SHARE_MIN) return [];
-    const text = `${nameOf(group)} takes ${percent(share)} of the memory, and ${percent(unread)} of it is never read`;
+    const text = `${nameOf(group)} takes ${percent(share)} of ${whole}, and ${percent(unread)} of it is never read`;
     return [{ code: 'never-read', text }];
   });
   return notes.slice(0, WASTERS_MAX);

@@ -81,7 +81,7 @@ function reportOf(gathered: Gathered, pattern: GroupPattern, options: UsageOptio
     .sort((a, b) => b.bytes - a.bytes || b.reads - a.reads);
   const { items, bytes } = nodes.reduce((sum, { survey }) => sum.addItems(survey.own), new Tally()).figures(0);
   // A counter of a node must not change with the number of members.
-  const quotas = quotasOf(nodes, options.isForLabels ? 1 : copies);
+  const quotas = quotasOf(nodes, copies, options.isForLabels ? 1 : copies);
   const figures = { windowMs, total: whole.figures(windowMs), groups, curve: curveOf(nodes, copies), quotas };
   const isPartial = pattern.text !== '' || nodes.some((node) => node.isPartial);
   const tombstones = Math.round(sumOf(nodes.map(({ stats }) => stats.tombstones)) / copies);
@@ -92,7 +92,7 @@ function reportOf(gathered: Gathered, pattern: GroupPattern, options: UsageOptio
     internal: { items, bytes },
     tombstones: isPartial ? null : { count: tombstones, memoryBytes: tombstones * TOMBSTONE_BYTES },
     largest: largestOf(nodes, pattern).slice(0, options.largest ?? 0),
-    findings: nodes.length === 0 ? [] : findingsOf(figures, memoryOf(nodes)),
+    findings: nodes.length === 0 ? [] : findingsOf({ ...figures, isPartial }, memoryOf(nodes, copies)),
     estimated: {
       items: nodes.some(({ survey }) => !survey.isExact),
       reads:

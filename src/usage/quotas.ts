@@ -1,17 +1,27 @@
 /** Adds up what the nodes say of each quota. */
 import { keyText } from '../formats/keys.js';
+import { heldBytesOf, roomOf } from '../ring/index.js';
 import { sumOf, Tally } from './figures.js';
 import type { NodeUsage, UsageQuota } from './report.js';
 
-/** The memory of all items in one copy, also of those that the report leaves out. */
-export const memoryOf = (nodes: readonly NodeUsage[]): number =>
-  sumOf(nodes.map(({ survey }) => survey.memoryBytes ?? sumOf(survey.shapes.map(({ figures }) => figures[2]))));
+/**
+ * The memory that holds items when the nodes are full, in one copy: that of all items, also of those that the report
+ * leaves out, and the room for more. `copies`: how many nodes hold each item.
+ */
+export function memoryOf(nodes: readonly NodeUsage[], copies: number): number {
+  const held = nodes.map(({ survey }) => survey.memoryBytes ?? sumOf(survey.shapes.map(({ figures }) => figures[2])));
+  const spare = nodes.map(({ stats: { memory } }) => Math.max(0, roomOf(memory) - heldBytesOf(memory)));
+  return sumOf(held) + sumOf(spare) / copies;
+}
 
-/** `copies`: how many nodes evict each item. */
-export function quotasOf(nodes: readonly NodeUsage[], copies: number): UsageQuota[] {
+/** `evictors`: by how many the nodes' evictions are divided. */
+export function quotasOf(nodes: readonly NodeUsage[], copies: number, evictors: number): UsageQuota[] {
   const all = nodes.flatMap(({ quotas = [] }) => quotas);
   // Older nodes cannot say whose their items are.
-  const wholeBytes = memoryOf(nodes.filter(({ quotas }) => quotas !== undefined));
+  const wholeBytes = memoryOf(
+    nodes.filter(({ quotas }) => quotas !== undefined),
+    copies,
+  );
   return [...new Map(all.map((quota) => [quota.prefix, quota])).values()]
     .sort((a, b) => (a.prefix < b.prefix ? -1 : 1))
     .map((quota) => {
@@ -27,8 +37,8 @@ export function quotasOf(nodes: readonly NodeUsage[], copies: number): UsageQuot
         bytes,
         memoryBytes,
         share: Math.min(1, memoryBytes / (wholeBytes || 1)),
-        evictedItems: Math.round(sumOf(its.map(({ evictedItems }) => evictedItems)) / copies),
-        evictedBytes: Math.round(sumOf(its.map(({ evictedBytes }) => evictedBytes)) / copies),
+        evictedItems: Math.round(sumOf(its.map(({ evictedItems }) => evictedItems)) / evictors),
+        evictedBytes: Math.round(sumOf(its.map(({ evictedBytes }) => evictedBytes)) / evictors),
       };
     });
 }

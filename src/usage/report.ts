@@ -58,7 +58,7 @@ export interface UsageQuota
     Pick<UsageFigures, 'items' | 'bytes' | 'memoryBytes'> {
   /** Printable text. */
   readonly prefix: string;
-  /** Its `memoryBytes` over those of all items. */
+  /** Its `memoryBytes` over the memory that holds items when the nodes are full, like a limit's share. */
   readonly share: number;
   /** In about one copy, since the nodes got the quota. */
   readonly evictedItems: number;

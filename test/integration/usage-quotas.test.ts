@@ -26,11 +26,16 @@ test('a user sees the quotas of its own keys, with their share of all memory', {
   for (let at = 400; at < 410; at++) await root.delete(`bank:${at}`);
 
   const limits = { minBytes: null, minShare: 0.1, maxBytes: 32 * 2 ** 20, maxShare: null };
-  const own = { prefix: 'shop:', ...limits, items: 100, bytes: 1_300, share: 0.25, evictedItems: 0 };
+  const own = { prefix: 'shop:', ...limits, items: 100, bytes: 1_300, evictedItems: 0 };
   await expect
     .poll(() => readUsage(root))
-    .toMatchObject({ quotas: [{ prefix: 'bank:', items: 300, share: 0.75 }, own], tombstones: { count: 10 } });
-  expect(await readUsage(shop)).toMatchObject({ quotas: [own], tombstones: null });
+    .toMatchObject({ quotas: [{ prefix: 'bank:', items: 300 }, own], tombstones: { count: 10 } });
+  const seen = await readUsage(shop);
+  expect(seen).toMatchObject({ quotas: [own], tombstones: null });
+  const { memoryLimit } = (await root.stats('a')) as { memoryLimit: number };
+  const [{ share = 0, memoryBytes = 0 } = {}] = seen.quotas;
+  expect(memoryBytes / share / memoryLimit).toBeGreaterThan(0.7);
+  expect(memoryBytes / share / memoryLimit).toBeLessThan(1);
   await expect.poll(() => node.metric('henge_quota_items{prefix="shop:"}', 'shop:secret')).toBe(100);
   const headers = { authorization: `Basic ${btoa('shop:secret')}` };
   expect(await (await fetch(`${node.http}/metrics`, { headers })).text()).not.toMatch(/^henge_quota.*bank/m);

@@ -70,7 +70,7 @@ describe('a node with users', () => {
     const { stdout } = await run('root');
     expect(stdout).toMatch(/^tenant:\*:cart: +1,000 +\S+ KiB +0 % +0 % +[\d,]+ +80\.0 % +100 % absent$/m);
     expect(stdout).toMatch(/^video: +1 +2\.9 MiB +100 % +100 %/m);
-    expect(stdout).toContain('search: takes 57 % of the memory, and 100 % of it is never read');
+    expect(stdout).toContain('search: takes 57 % of the stored bytes, and 100 % of it is never read');
     expect(stdout).toMatch(/so more memory would not help\n$/);
   });
 

@@ -58,7 +58,7 @@ export const USAGE_METRICS: readonly UsageMetric[] = [
   },
   byQuota('henge_quota_items', 'Items of a quota in the slots that this node leads', 'items'),
   byQuota('henge_quota_bytes', 'Bytes of keys and values of a quota in the slots that this node leads', 'bytes'),
-  byQuota('henge_quota_share', "A quota's share of the memory of the items that this node leads", 'share'),
+  byQuota('henge_quota_share', "A quota's share of the memory that holds items when this node is full", 'share'),
   byQuota('henge_quota_min_bytes', "A quota's minimum for the whole cluster, if it is a size", 'minBytes'),
   byQuota('henge_quota_max_bytes', "A quota's maximum for the whole cluster, if it is a size", 'maxBytes'),
   byQuota('henge_quota_min_share', "A quota's minimum, if it is a share", 'minShare'),
