@@ -63,9 +63,21 @@ export function crowdingOf({ groups, quotas }: Figures, wholeBytes: number): Usa
     .slice(0, NOTES_MAX);
 }
 
+/** The misses of evicted keys that a maximum may have caused. A quota without a group counts for those around it. */
+export function cappedMissesOf(figures: Figures): number {
+  const full = figures.quotas.filter(isAtMaximum);
+  const owners = figures.groups.map((group) => quotaOf(group, figures));
+  const isCapped = (group: UsageGroup, at: number): boolean =>
+    full.some((quota) => (owners.includes(quota) ? quota === owners[at] : quota.prefix.startsWith(literalOf(group))));
+  return sumOf(figures.groups.filter(isCapped).map(({ misses }) => misses.evicted));
+}
+
+const isAtMaximum = (quota: UsageQuota): boolean =>
+  quota.evictedItems > 0 && quota.share >= AT_LIMIT * limitsOf(quota).max;
+
 function atMaximum(group: UsageGroup, cache: Cache): UsageNote | undefined {
   const quota = quotaOf(group, cache);
-  if (quota === undefined || quota.evictedItems === 0 || quota.share < AT_LIMIT * limitsOf(quota).max) return undefined;
+  if (quota === undefined || !isAtMaximum(quota)) return undefined;
   const maximum = quotaLimitText(quota.maxBytes, quota.maxShare);
   const text = `${nameOf(group)} misses an evicted key in ${percent(lossOf(group))} of its reads`;
   return {
@@ -150,7 +162,7 @@ function literalOf({ prefix }: UsageGroup): string {
   return Buffer.byteLength(literal) > QUOTA_PREFIX_BYTES_MAX ? '' : literal;
 }
 
-const quotaOf = (group: UsageGroup, { quotas }: Cache): UsageQuota | undefined =>
+const quotaOf = (group: UsageGroup, { quotas }: Figures): UsageQuota | undefined =>
   quotas.findLast(({ prefix }) => literalOf(group).startsWith(prefix));
 
 /** As shares of all memory. A size is converted by the quota's own items. */

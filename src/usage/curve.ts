@@ -7,7 +7,7 @@
 import type { NativeStats } from '../store/index.js';
 import { ReuseModel } from './curve-reuse.js';
 import { sumOf, Tally } from './figures.js';
-import type { CurvePoint, NodeUsage } from './report.js';
+import type { CurvePoint, NodeUsage, UsageNote } from './report.js';
 
 const MEMORY_FACTORS = [0.25, 0.35, 0.5, 0.75, 1, 1.5, 2, 3, 4];
 /** With fewer reads a ratio is off by several points. */
@@ -26,6 +26,12 @@ export function curveOf(nodes: readonly NodeUsage[], copies: number): readonly C
     memoryFactor,
     hitRatio: Math.min(1, Math.max(0, (hits + sumOf(gains.map((gainAt) => gainAt(memoryFactor)))) / reads)),
   }));
+}
+
+/** The model knows one pool of memory for all keys. */
+export function curveNotesOf(nodes: readonly NodeUsage[]): readonly UsageNote[] {
+  const text = 'the prediction assumes no quotas: more memory does not lift a maximum that is a size';
+  return nodes.some(({ hasQuotas }) => hasQuotas) ? [{ code: 'quotas', text }] : [];
 }
 
 /** The hits that a node would gain, by the factor of its memory. It never falls as the factor grows. */

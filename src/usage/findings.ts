@@ -1,7 +1,7 @@
 /** The few sentences that end a report of the usage: wasted memory, the source of misses, and what memory would do. */
 import { count, wholePercent as percent } from '../formats/wording.js';
 import { MISS_CAUSES, type MissCause } from '../protocol/index.js';
-import { crowdingOf } from './crowding.js';
+import { cappedMissesOf, crowdingOf } from './crowding.js';
 import { nameOf, type UsageFigures, type UsageNote, type UsageReport } from './report.js';
 
 /** With fewer reads a ratio is off by several points, and few items have had the chance to be read. */
@@ -23,7 +23,7 @@ const CAUSE_WORDS: Readonly<Record<MissCause, string>> = {
   invalidated: 'invalidations',
 };
 
-type Figures = Pick<UsageReport, 'total' | 'groups' | 'curve' | 'quotas'> & {
+type Figures = Pick<UsageReport, 'total' | 'groups' | 'curve' | 'curveNotes' | 'quotas'> & {
   /** The report is of some keys only. */
   readonly isPartial: boolean;
 };
@@ -59,13 +59,17 @@ function sourceOfMisses({ total, groups }: Figures): UsageNote[] {
   return [{ code: 'most-misses', text: cause ? `${text}, and most of them are ${CAUSE_WORDS[cause]}` : text }];
 }
 
-function memory({ total, curve }: Figures): UsageNote[] {
+function memory(figures: Figures): UsageNote[] {
+  const { total, curve, curveNotes, isPartial } = figures;
   const at = (factor: number) => curve.find(({ memoryFactor }) => memoryFactor === factor)?.hitRatio ?? Number.NaN;
   if (total.misses.evicted >= GAIN_MIN * total.reads) {
-    const factor = [2, 4].find((one) => at(one) - at(1) >= GAIN_MIN);
+    // The curve is of all keys and ignores quotas. A report of some keys cannot tell which misses a maximum causes.
+    const curable = isPartial && curveNotes.length > 0 ? 0 : 1 - cappedMissesOf(figures) / total.misses.evicted;
+    const gainAt = (factor: number): number => curable * (at(factor) - at(1));
+    const factor = [2, 4].find((one) => gainAt(one) >= GAIN_MIN);
     const evicted = `${percent(total.misses.evicted / total.reads)} of the reads miss an evicted key`;
     if (factor === undefined) return [{ code: 'evictions', text: evicted }];
-    const gain = `would raise the cluster's hit ratio from ${percent(at(1))} to ${percent(at(factor))}`;
+    const gain = `would raise the cluster's hit ratio from ${percent(at(1))} to ${percent(at(1) + gainAt(factor))}`;
     return [{ code: 'more-memory', text: `${evicted}: ${factor === 2 ? 'twice' : 'four times'} the memory ${gain}` }];
   }
   const cause = missesOf(total) < MISS_RATIO_MIN * total.reads ? undefined : mainCauseOf(total);

@@ -3,7 +3,7 @@ import type { Henge, HengeError, Topology } from '../client/index.js';
 import { keyText } from '../formats/keys.js';
 import { count, duration } from '../formats/wording.js';
 import { byteText, commonPrefixes } from '../protocol/index.js';
-import { curveOf } from './curve.js';
+import { curveNotesOf, curveOf } from './curve.js';
 import { sumOf, Tally } from './figures.js';
 import { findingsOf } from './findings.js';
 import { type ExplainedMiss, explainMisses } from './former-leaders.js';
@@ -82,7 +82,8 @@ function reportOf(gathered: Gathered, pattern: GroupPattern, options: UsageOptio
   const { items, bytes } = nodes.reduce((sum, { survey }) => sum.addItems(survey.own), new Tally()).figures(0);
   // A counter of a node must not change with the number of members.
   const quotas = quotasOf(nodes, copies, options.isForLabels ? 1 : copies);
-  const figures = { windowMs, total: whole.figures(windowMs), groups, curve: curveOf(nodes, copies), quotas };
+  const [curve, curveNotes] = [curveOf(nodes, copies), curveNotesOf(nodes)];
+  const figures = { windowMs, total: whole.figures(windowMs), groups, curve, curveNotes, quotas };
   const isPartial = pattern.text !== '' || nodes.some((node) => node.isPartial);
   const tombstones = Math.round(sumOf(nodes.map(({ stats }) => stats.tombstones)) / copies);
   const text = `older clients read ${count(whole.unjudged)} tagged values, which count as hits even if invalidated`;

@@ -17,8 +17,10 @@ type QuotaLimit = 'minBytes' | 'maxBytes' | 'minShare' | 'maxShare';
 export interface NodeUsage {
   readonly survey: ItemSurvey<string>;
   readonly reads: PastReads<string>;
-  /** Those whose keys were all asked for, and may be seen. Older releases send neither this field nor the next. */
+  /** Those whose keys were all asked for, and may be seen. Older releases lack this field and the next two. */
   readonly quotas?: readonly NodeQuota[];
+  /** Also counts those that may not be seen. */
+  readonly hasQuotas?: boolean;
   /** Only some keys were asked for, or may be seen. */
   readonly isPartial?: boolean;
   readonly stats: NativeStats;
@@ -90,6 +92,8 @@ export interface UsageReport {
   readonly largest: readonly { key: string; bytes: number; ttlMs: number | null; isChunked: boolean }[];
   /** Always for all keys of the nodes that were asked. Empty with too little traffic. */
   readonly curve: readonly CurvePoint[];
+  /** The assumptions of the curve that do not hold. */
+  readonly curveNotes: readonly UsageNote[];
   readonly findings: readonly UsageNote[];
   /** The figures that come from a sample. */
   readonly estimated: { readonly items: boolean; readonly reads: boolean };

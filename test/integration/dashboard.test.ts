@@ -86,9 +86,11 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     await using other = await browser.newPage();
     const curve = [0.25, 1, 4].map((memoryFactor, at) => ({ memoryFactor, hitRatio: (at + 1) / 4 }));
     const report = (await (await fetch(`${daemon.http}/v1/usage`)).json()) as object;
-    await other.route('**/v1/usage', (route) => route.fulfill({ json: { ...report, curve } }));
+    const curveNotes = [{ code: 'quotas', text: 'no quotas' }];
+    await other.route('**/v1/usage', (route) => route.fulfill({ json: { ...report, curve, curveNotes } }));
     await other.goto(`${daemon.http}/`);
     expect(await valuesAt(other.locator('#curve'), 0.5)).toEqual(['today', 'predicted hit ratio50 %']);
+    expect(await other.locator('#curve-notes:visible').textContent()).toBe('no quotas');
   });
 
   it('shows quotas and tombstones', async () => {

@@ -36,6 +36,8 @@ test('a user sees the quotas of its own keys, with their share of all memory', {
   const [{ share = 0, memoryBytes = 0 } = {}] = seen.quotas;
   expect(memoryBytes / share / memoryLimit).toBeGreaterThan(0.7);
   expect(memoryBytes / share / memoryLimit).toBeLessThan(1);
+  const elsewhere = await readUsage(shop, { prefix: 'bank:1' });
+  expect(elsewhere).toMatchObject({ quotas: [], curveNotes: [{ code: 'quotas' }] });
   await expect.poll(() => node.metric('henge_quota_items{prefix="shop:"}', 'shop:secret')).toBe(100);
   const headers = { authorization: `Basic ${btoa('shop:secret')}` };
   expect(await (await fetch(`${node.http}/metrics`, { headers })).text()).not.toMatch(/^henge_quota.*bank/m);

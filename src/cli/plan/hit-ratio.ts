@@ -20,12 +20,12 @@ type Node = Pick<NodeOutlook, 'name' | `${'weight' | 'share' | 'copies'}${'Befor
 
 /** `memories` has the bytes of the nodes that told theirs. */
 export function hitRatioAfter(
-  usage: Pick<UsageReport, 'curve' | 'incomplete'> | Error,
+  usage: Pick<UsageReport, 'curve' | 'curveNotes' | 'incomplete'> | Error,
   nodes: readonly Node[],
   memories: ReadonlyMap<string, number>,
 ): HitRatioOutlook {
   if (usage instanceof Error) return unknown([{ code: 'no-answer', text: usage.message }]);
-  const { curve, incomplete } = usage;
+  const { curve, curveNotes, incomplete } = usage;
   const gaps = incomplete.filter(({ code }) => ['old-node', 'no-answer', 'away'].includes(code));
   if (curve.length === 0) {
     return unknown(gaps.length > 0 ? gaps : [{ code: 'little-traffic', text: 'too little traffic for a prediction' }]);
@@ -42,6 +42,7 @@ export function hitRatioAfter(
     hitRatioNotes: [
       ...(nodes.some(({ weightBefore }) => weightBefore === undefined) ? [ASSUMED_MEMORY] : []),
       ...(after.some(({ bytesPerCopy }) => isBeyond(bytesPerCopy / usual)) ? [BEYOND_CURVE] : []),
+      ...curveNotes,
       ...gaps,
     ],
   };

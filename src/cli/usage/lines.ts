@@ -87,13 +87,15 @@ function quotaLines({ quotas, estimated }: UsageReport): string[] {
   return rows.length === 0 ? [] : table(QUOTA_COLUMNS, rows);
 }
 
-function curveLines({ curve }: UsageReport): string[] {
+function curveLines({ curve, curveNotes }: UsageReport): string[] {
   const rows = curve.map(({ memoryFactor, hitRatio }) => [
     memoryFactor === 1 ? 'today' : `${memoryFactor} ×`,
     (memoryFactor === 1 ? '' : '~') + percent(hitRatio, 1),
     bar(hitRatio, CURVE_COLUMNS, memoryFactor === 1 ? 'green' : 'cyan'),
   ]);
-  return rows.length === 0 ? [] : table([...numbers('memory', 'hit ratio'), { title: 'of all keys' }], rows);
+  if (rows.length === 0) return [];
+  const notes = curveNotes.map(({ text }) => styleText('dim', text));
+  return [...table([...numbers('memory', 'hit ratio'), { title: 'of all keys' }], rows), ...notes];
 }
 
 /** `70 % expired, 30 % absent` */

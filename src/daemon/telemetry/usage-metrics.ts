@@ -52,7 +52,7 @@ export const USAGE_METRICS: readonly UsageMetric[] = [
   },
   {
     name: 'henge_predicted_hit_ratio',
-    help: "This node's hit ratio with a multiple of its memory; absent with too little traffic",
+    help: "This node's hit ratio with a multiple of its memory and no quotas; absent with too little traffic",
     labelNames: ['memory_factor'],
     read: (_, { curve }) => curve.map(({ memoryFactor, hitRatio }) => [[String(memoryFactor)], hitRatio]),
   },

@@ -1,7 +1,9 @@
 /** A finding names the group that pushes out another, and keeps silent if the cache is just too small. */
 import { expect, test } from 'vitest';
+import { hitRatioAfter } from '../../../src/cli/plan/hit-ratio.js';
 import { crowdingOf } from '../../../src/usage/crowding.js';
 import { Tally } from '../../../src/usage/figures.js';
+import { findingsOf } from '../../../src/usage/findings.js';
 import type { UsageGroup, UsageQuota } from '../../../src/usage/report.js';
 
 const WHOLE = 16e6;
@@ -75,4 +77,33 @@ test('a group that misses because of its own maximum is told so', () => {
   expect(notesOf([flood(), shop()], quota('shop:', 0.05, { maxShare: 0.05 }))).toMatchObject([
     { code: 'at-maximum', text: expect.stringContaining('the quota shop: has reached its maximum of 5 %') },
   ]);
+});
+
+const curve = [1, 2, 4].map((memoryFactor) => ({ memoryFactor, hitRatio: memoryFactor === 1 ? 0.4 : 0.8 }));
+const curveNotes = [{ code: 'quotas', text: 'no quotas' }];
+
+test.for([
+  ['far from its maximum', quota('a:', 0.2, { maxShare: 0.9 }), false, 'from 40 % to 80 %'],
+  ['with half of the misses', quota('a:', 0.2, { maxBytes: 0.2 * WHOLE }), false, 'from 40 % to 60 %'],
+  ['inside a group', quota('a:7', 0.2, { maxShare: 0.2 }), false, 'from 40 % to 60 %'],
+  ['with all misses', quota('a', 0.2, { maxShare: 0.2 }), false, undefined],
+  ['beside a report of some keys', quota('a:', 0.2, { maxShare: 0.9 }), true, undefined],
+] as const)(
+  'more memory is promised only for the misses that no maximum causes: a quota %s',
+  ([, one, isPartial, gain]) => {
+    const groups = ['a:', 'ab:'].map((prefix) => group(prefix, { share: 0.2, loss: 0.6 }));
+    const total = group('', { share: 0.4, reads: 400_000, loss: 0.6 });
+    const notes = findingsOf({ total, groups, curve, curveNotes, quotas: [one], isPartial }, WHOLE);
+    expect(notes.find(({ code }) => code === 'more-memory')?.text.split('hit ratio ')[1]).toBe(gain);
+  },
+);
+
+test('a plan repeats that the curve assumes no quotas', () => {
+  expect(hitRatioAfter({ curve, curveNotes, incomplete: [] }, [], new Map()).hitRatioNotes).toEqual(curveNotes);
+});
+
+test('a share of some keys is not called a share of the memory', () => {
+  const total = group('cart:', { share: 0.03, neverRead: 1 });
+  const [note] = findingsOf({ total, groups: [total], curve, curveNotes, quotas: [], isPartial: true }, WHOLE);
+  expect(note?.text).toContain('cart: takes 100 % of the bytes in this report');
 });

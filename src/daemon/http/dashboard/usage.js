@@ -39,7 +39,7 @@ export function drawUsage(report) {
   const notes = [...findings.map(({ text }) => text), ...incomplete.map(({ text }) => `incomplete: ${text}`)];
   $('findings').replaceChildren(...notes.map((textContent) => element('li', { textContent })));
   drawCauses(total, marks.reads);
-  drawCurve(report.curve);
+  drawCurve(report);
 }
 
 /** The last report stays on the page. */
@@ -95,7 +95,9 @@ function drawCauses({ misses, reads, hits }, mark) {
   $('causes').replaceChildren(...rows);
 }
 
-function drawCurve(curve) {
+function drawCurve({ curve, curveNotes = [] }) {
+  $('curve-notes').hidden = curve.length === 0 || curveNotes.length === 0;
+  $('curve-notes').textContent = curveNotes.map(({ text }) => text).join(' · ');
   $('curve').hidden = curve.length === 0;
   $('no-curve').hidden = curve.length > 0;
   if (curve.length === 0) return;

@@ -36,8 +36,8 @@ export function usageAnswerers(parts: InspectionParts): Record<string, Answerer>
       const [list, pieces] = [listOf(visible), listOf(pattern)];
       const entriesMax = ENTRIES_MAX[largest > 0 ? 'all' : isQuick ? 'quick' : 'usual'];
       const { quotas: held = [], ...survey } = await walks.run(list, pieces, largest, entriesMax);
-      const quotas = arena
-        .quotas()
+      const all = arena.quotas();
+      const quotas = all
         .map((quota) => ({
           ...quota,
           prefix: byteText(quota.prefix),
@@ -48,6 +48,7 @@ export function usageAnswerers(parts: InspectionParts): Record<string, Answerer>
         survey: surveyText(survey),
         reads: readsText(native.pastReads(list, pieces)),
         quotas,
+        hasQuotas: all.length > 0,
         isPartial: !visible.includes(''),
         stats: arena.stats(),
         uptimeMs: Date.now() - startedAtMs,
