@@ -4,6 +4,7 @@ import { keyText } from '../formats/keys.js';
 import { count, duration } from '../formats/wording.js';
 import { byteText, commonPrefixes } from '../protocol/index.js';
 import { curveNotesOf, curveOf } from './curve.js';
+import { awaitPresent } from './departures.js';
 import { sumOf, Tally } from './figures.js';
 import { findingsOf } from './findings.js';
 import { type ExplainedMiss, explainMisses } from './former-leaders.js';
@@ -48,17 +49,20 @@ export async function readUsage(
   };
   const topology = await cluster.topology();
   const members = topology.members.filter(({ name }) => options.nodes?.includes(name) ?? true);
-  const [answers, failures] = [new Map<string, NodeUsage>(), new Map<string, HengeError>()];
+  const [arrived, failures] = [new Map<string, NodeUsage>(), new Map<string, HengeError>()];
   const ask = (name: string) =>
     cluster.operate(name, question, deadlineMs).then(
-      (answer) => answers.set(name, answer as NodeUsage),
+      (answer) => arrived.set(name, answer as NodeUsage),
       (error: HengeError) => failures.set(name, error),
     );
-  await Promise.all(members.filter(({ state }) => state !== 'away').map(({ name }) => ask(name)));
+  const present = members.filter(({ state }) => state !== 'away');
+  const departed = await awaitPresent(cluster, new Map(present.map(({ name }) => [name, ask(name)])));
+  // A member that went away may still answer while the misses are explained.
+  const answers = new Map(arrived);
   const failure = [...failures.values()].find((error) => !isOfOldRelease(error));
   if (answers.size === 0 && failure !== undefined) throw failure;
   const explained = await explainMisses(cluster, answers);
-  const gaps = gapsOf({ ...topology, members }, answers, failures);
+  const gaps = gapsOf({ ...topology, members }, answers, { failures, departed });
   const copies = Math.max(1, Math.min(topology.rf, topology.members.length));
   return reportOf({ nodes: [...answers.values()], explained, gaps, copies }, pattern, options);
 }
@@ -136,11 +140,12 @@ function largestOf(nodes: readonly NodeUsage[], pattern: GroupPattern): UsageRep
 function gapsOf(
   { members, next }: Topology,
   answers: ReadonlyMap<string, NodeUsage>,
-  failures: ReadonlyMap<string, HengeError>,
+  { failures, departed }: { failures: ReadonlyMap<string, HengeError>; departed: ReadonlySet<string> },
 ): UsageNote[] {
   const windowMs = windowOf([...answers.values()]);
   const gapOf = (name: string): UsageNote | undefined => {
     const [uptimeMs, error] = [answers.get(name)?.uptimeMs, failures.get(name)];
+    if (departed.has(name)) return { code: 'away', text: `the items and reads of ${name} are missing: it is away` };
     if (error !== undefined) {
       const [code, why] = isOfOldRelease(error)
         ? ['old-node', 'it runs an older release']
