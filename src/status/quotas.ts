@@ -2,8 +2,9 @@
 import { bytesOfLimit, QUOTAS_MAX, type Quota, type QuotaLimit, QuotaPrefix, shareOfLimit } from '../cluster/index.js';
 import { keyText } from '../formats/keys.js';
 import { parseSize, sizeAdvice } from '../formats/units.js';
-import { bytes } from '../formats/wording.js';
+import { bytes, wholePercent } from '../formats/wording.js';
 import { byteText } from '../protocol/index.js';
+import { epochRows, type MemoryKinds, ROW_MAX, RowRole, type RowsSource, roleOf, roomOf } from '../ring/index.js';
 
 /** Shares that add up to 100 % may exceed 1 by rounding. */
 const ROUNDING = 1e-9;
@@ -47,36 +48,83 @@ export function whyNoPrefix(prefix: string): string | undefined {
   return `prefixes are literal, and * stands for any text only in henge usage: give ${advice}`;
 }
 
-/** `capacity`: the bytes that the cluster holds in one copy. Without it, a size is not compared with a share. */
-export function whyImpossible({ prefix, min, max }: Quota, capacity?: number): string | undefined {
+/** Each node enforces the part of a size for the slots that it holds, so the tightest node decides what fits. */
+export interface Capacity {
+  /** In one copy of the whole cluster. */
+  readonly bytes: number;
+  readonly node: string;
+  readonly roomBytes: number;
+  readonly slotShare: number;
+}
+
+type Layout = RowsSource & { readonly members: readonly { readonly name: string; readonly number: number }[] };
+
+/** Judges the members whose memory is known; undefined if there is none. */
+export function capacityOf(layout: Layout, memories: ReadonlyMap<string, MemoryKinds>): Capacity | undefined {
+  const { rowOf, rows, roles } = epochRows(layout);
+  const slots = new Map<number | undefined, number>();
+  for (const row of rowOf) {
+    for (let at = row * ROW_MAX; at < (row + 1) * ROW_MAX && rows[at] !== 0; at++) {
+      if (roleOf(roles[at] ?? 0) !== RowRole.AWAY) slots.set(rows[at], (slots.get(rows[at]) ?? 0) + 1);
+    }
+  }
+  const members: readonly { readonly name: string; readonly number: number }[] = layout.members;
+  return members
+    .map(({ name, number }) => {
+      const [roomBytes, slotShare] = [roomOf(memories.get(name) ?? {}, 1), (slots.get(number) ?? 0) / rowOf.length];
+      return { bytes: Math.round(roomBytes / slotShare), node: name, roomBytes, slotShare };
+    })
+    .filter(({ roomBytes, slotShare }) => roomBytes > 0 && slotShare > 0)
+    .sort((a, b) => a.bytes - b.bytes)[0];
+}
+
+/** Without a capacity, a size is not compared with a share. */
+export function whyImpossible({ prefix, min, max }: Quota, capacity?: Capacity): string | undefined {
   const name = `'${prefixText(prefix)}'`;
   if (min === undefined && max === undefined) return `the quota of ${name} would have no limit`;
   if (min === undefined || max === undefined) return undefined;
   const isMixed = 'bytes' in min !== 'bytes' in max;
   if (isMixed && capacity === undefined) return undefined;
-  if (partOf(min, capacity ?? 1) <= partOf(max, capacity ?? 1)) return undefined;
-  const scale = isMixed ? `: ${capacityText(capacity ?? 0)}` : '';
+  if (partOf(min, capacity?.bytes ?? 1) <= partOf(max, capacity?.bytes ?? 1)) return undefined;
+  const scale = isMixed && capacity ? `: ${capacityText(capacity)}` : '';
   return `the minimum of ${name}, ${limitText(min)}, would be above its maximum, ${limitText(max)}${scale}`;
 }
 
 /** Minimums that no longer fit, because a node has left, may still be lowered. */
-export function whyTooMuch(before: readonly Quota[], after: readonly Quota[], capacity: number): string | undefined {
+export function whyTooMuch(before: readonly Quota[], after: readonly Quota[], capacity?: Capacity): string | undefined {
   if (after.length > QUOTAS_MAX)
     return `a cluster has at most ${QUOTAS_MAX} quotas, and these would be ${after.length}`;
-  const sum = (quotas: readonly Quota[], of: (limit?: QuotaLimit) => number): number =>
-    quotas.reduce((total, { min }) => total + of(min), 0);
-  const reserved = (quotas: readonly Quota[]): number => sum(quotas, (limit) => partOf(limit, capacity));
-  const [share, size] = [sum(after, shareOfLimit), sum(after, bytesOfLimit)];
+  const share = sumOfMinimums(after, shareOfLimit);
   if (share > 1 + ROUNDING) return `the minimums would add up to ${shareText(share)}, which is more than 100 %`;
-  if (reserved(after) <= Math.max(1, reserved(before)) + ROUNDING) return undefined;
-  const total = share > 0 ? `${shareText(share)} and ${bytes(size)}` : bytes(size);
-  return `the minimums would add up to ${total}, but ${capacityText(capacity)}`;
+  if (!capacity || reservedOf(after, capacity) <= Math.max(1, reservedOf(before, capacity)) + ROUNDING)
+    return undefined;
+  return `the minimums would add up to ${excessText(after, capacity)}`;
+}
+
+/** Minimums that fitted once may no longer fit, for instance after a node has left. */
+export function whyOvercommitted(quotas: readonly Quota[], capacity: Capacity): string | undefined {
+  if (reservedOf(quotas, capacity) <= 1 + ROUNDING) return undefined;
+  return `the minimums do not hold in full: they add up to ${excessText(quotas, capacity)}`;
+}
+
+const sumOfMinimums = (quotas: readonly Quota[], of: (limit?: QuotaLimit) => number): number =>
+  quotas.reduce((total, { min }) => total + of(min), 0);
+
+const reservedOf = (quotas: readonly Quota[], capacity: Capacity): number =>
+  sumOfMinimums(quotas, (limit) => partOf(limit, capacity.bytes));
+
+function excessText(quotas: readonly Quota[], capacity: Capacity): string {
+  const [share, size] = [sumOfMinimums(quotas, shareOfLimit), sumOfMinimums(quotas, bytesOfLimit)];
+  return `${share > 0 ? `${shareText(share)} and ` : ''}${bytes(size)}, but ${capacityText(capacity)}`;
 }
 
 const partOf = (limit: QuotaLimit | undefined, capacity: number): number =>
   shareOfLimit(limit) + bytesOfLimit(limit) / capacity;
 
-const capacityText = (capacity: number): string => `the cluster holds ${bytes(capacity)} in one copy`;
+function capacityText({ bytes: size, node, roomBytes, slotShare }: Capacity): string {
+  const tightest = `${node}, has ${bytes(roomBytes)} for ${wholePercent(slotShare)} of the slots`;
+  return `the cluster holds ${bytes(size)} in one copy (its tightest node, ${tightest})`;
+}
 
 /** Every release begins the warning with these words. */
 export const QUOTAS_IGNORED = 'nodes of an older release ignore the quotas';

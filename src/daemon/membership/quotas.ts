@@ -15,9 +15,17 @@ import {
   type RegistryRecord,
 } from '../../cluster/index.js';
 import { reasonOf } from '../../protocol/index.js';
-import { type MemoryKinds, roomOf } from '../../ring/index.js';
+import type { MemoryKinds } from '../../ring/index.js';
 import type { QuotaFacts } from '../../status/health.js';
-import { prefixText, quotaText, whyImpossible, whyNoPrefix, whyTooMuch } from '../../status/quotas.js';
+import {
+  type Capacity,
+  capacityOf,
+  prefixText,
+  quotaText,
+  whyImpossible,
+  whyNoPrefix,
+  whyTooMuch,
+} from '../../status/quotas.js';
 import { ConfigError } from '../config/error.js';
 import type { Asker } from '../ipc/messages.js';
 import type { Logger } from '../log/log.js';
@@ -115,7 +123,7 @@ export class Quotas {
     return done;
   }
 
-  async #write(change: Change, capacity?: number): Promise<readonly Quota[]> {
+  async #write(change: Change, capacity?: Capacity): Promise<readonly Quota[]> {
     const { registry, plane } = this.parts;
     let after: readonly Quota[] = [];
     let lacksCapacity = false;
@@ -129,7 +137,7 @@ export class Quotas {
       lacksCapacity = capacity === undefined && news.length > 0 && after.some(dependsOnCapacity);
       if (lacksCapacity) return undefined;
       for (const quota of news) refuse(whyImpossible(quota, capacity));
-      refuse(whyTooMuch(before, after, capacity ?? Number.POSITIVE_INFINITY));
+      refuse(whyTooMuch(before, after, capacity));
       return { quotas: after, counter: counterAfter(counter) } satisfies QuotaRecord;
     });
     if (lacksCapacity) return this.#write(change, await this.#capacity());
@@ -138,13 +146,11 @@ export class Quotas {
     return after;
   }
 
-  /** The bytes that the cluster holds in one copy. A silent member counts like the mean of the others. */
-  async #capacity(): Promise<number> {
-    const rooms = [...(await this.parts.memories()).values()].map((memory) => roomOf(memory, 1));
-    const mean = rooms.reduce((sum, room) => sum + room, 0) / rooms.length;
-    if (!(mean > 0)) refuse("the members' memory is not known: see henge status");
-    const { members, rf } = this.parts.plane.view;
-    return Math.round((mean * members.length) / Math.min(rf, members.length));
+  async #capacity(): Promise<Capacity> {
+    const memories = await this.parts.memories();
+    const capacity = capacityOf(this.parts.plane.view, memories);
+    if (capacity === undefined) throw new ConfigError("the members' memory is not known: see henge status");
+    return capacity;
   }
 }
 

@@ -2,10 +2,19 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type Quota, QuotaLimit } from '../../../src/cluster/index.js';
-import { parseLimit, whyImpossible, whyNoPrefix, whyTooMuch } from '../../../src/status/quotas.js';
+import { publishTable } from '../../../src/ring/index.js';
+import {
+  capacityOf,
+  parseLimit,
+  whyImpossible,
+  whyNoPrefix,
+  whyOvercommitted,
+  whyTooMuch,
+} from '../../../src/status/quotas.js';
 import { forAll } from '../../support/for-all.js';
 
 const MIB = 2 ** 20;
+const CAPACITY = { bytes: 100 * MIB, node: 'a', roomBytes: 50 * MIB, slotShare: 0.5 };
 
 const quota = (min: string, max = 'none'): Quota => ({
   prefix: 'a:',
@@ -59,7 +68,7 @@ test.for([
   ['50%', '49mb', false],
   ['51mb', '50%', false],
 ] as const)('in 100 MiB, a minimum of %s with a maximum of %s is possible: %s', ([min, max, isPossible]) => {
-  expect(whyImpossible(quota(min, max), 100 * MIB) === undefined).toBe(isPossible);
+  expect(whyImpossible(quota(min, max), CAPACITY) === undefined).toBe(isPossible);
 });
 
 test('minimums may fill the cluster, but not exceed it', () => {
@@ -67,7 +76,7 @@ test('minimums may fill the cluster, but not exceed it', () => {
     whyTooMuch(
       [],
       limits.map((min) => quota(min)),
-      100 * MIB,
+      CAPACITY,
     );
   expect([why(...Array(20).fill('5%')), why('60%', '40mb')]).toEqual([undefined, undefined]);
   expect(why('60%', '41%')).toContain('101 %');
@@ -76,6 +85,26 @@ test('minimums may fill the cluster, but not exceed it', () => {
 });
 
 test('minimums that no longer fit may be lowered, but not raised', () => {
-  expect(whyTooMuch([quota('300mb')], [quota('200mb')], 100 * MIB)).toBeUndefined();
-  expect(whyTooMuch([quota('300mb')], [quota('301mb')], 100 * MIB)).toBeDefined();
+  expect(whyTooMuch([quota('300mb')], [quota('200mb')], CAPACITY)).toBeUndefined();
+  expect(whyTooMuch([quota('300mb')], [quota('301mb')], CAPACITY)).toBeDefined();
+});
+
+test('the tightest node decides what fits, and holds more slots while another is away', () => {
+  const sizes = { a: 128, b: 32, c: 128 };
+  const memories = new Map(Object.entries(sizes).map(([name, size]) => [name, { free: size * MIB }]));
+  const capacityWithout = (away: string) => {
+    const members = Object.keys(sizes).map((name, at) => ({
+      name,
+      number: at + 1,
+      weight: 1,
+      zone: 'z',
+      state: name === away ? 'away' : 'in',
+    }));
+    return capacityOf({ rf: 2, members, table: publishTable(members) }, memories) ?? CAPACITY;
+  };
+  expect(capacityWithout('').bytes / (48 * MIB)).toBeCloseTo(1, 1);
+  expect(whyTooMuch([], [quota('100mb')], capacityWithout(''))).toMatch(/node, b, has 32.0 MiB for 6\d % of the slots/);
+  expect(whyOvercommitted([quota('40mb')], capacityWithout(''))).toBeUndefined();
+  expect(whyOvercommitted([quota('40mb')], capacityWithout('c'))).toContain('40.0 MiB, but the cluster holds 32.0 MiB');
+  expect(capacityWithout('b').bytes).toBe(128 * MIB);
 });
