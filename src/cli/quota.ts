@@ -1,8 +1,13 @@
 /** `henge quota`: sets, lists and removes the memory quotas of key prefixes (docs/operating/quotas.md). */
+import { styleText } from 'node:util';
 import { type Command, InvalidArgumentError } from 'commander';
+import type { Henge } from '../client/index.js';
 import { bytesOfLimit, type Quota, type QuotaLimit, type QuotaList, shareOfLimit } from '../cluster/index.js';
 import { reasonOf } from '../protocol/index.js';
+import type { MemoryKinds } from '../ring/index.js';
+import { presentStats } from '../status/ask-members.js';
 import {
+  capacityOf,
   ignoredText,
   limitText,
   parseLimit,
@@ -10,6 +15,7 @@ import {
   quotaText,
   whyImpossible,
   whyNoPrefix,
+  whyOvercommitted,
 } from '../status/quotas.js';
 import { readUsage } from '../usage/gather.js';
 import type { UsageReport } from '../usage/report.js';
@@ -25,6 +31,7 @@ import {
 import { tellCluster } from './operator.js';
 import { withCluster } from './session.js';
 import { bytes, count, numbers, percent, table } from './terminal.js';
+import { gapLines } from './usage/lines.js';
 
 /** Commander turns a parsed null into an empty text, so the limits are wrapped. */
 interface SetOptions extends ClusterOptions {
@@ -33,10 +40,15 @@ interface SetOptions extends ClusterOptions {
 }
 
 type Use = UsageReport['quotas'][number];
+type Uses = Pick<UsageReport, 'quotas' | 'incomplete'> & { readonly estimated: { readonly items: boolean } };
 
 /** The limits are shown without their use if a node takes longer. */
 const USE_MS_MAX = 15_000;
-const COLUMNS = [{ title: 'prefix' }, ...numbers('min', 'max', 'items', 'size', 'share', 'evicted')];
+const COLUMNS = [
+  { title: 'prefix' },
+  ...numbers('min', 'max', 'items', 'size', 'share', 'evicted'),
+  { title: 'set by' },
+];
 
 export function define(command: Command): void {
   const set = command
@@ -93,22 +105,48 @@ async function removeQuota(prefix: string, options: ClusterOptions): Promise<voi
 function listQuotas(options: ClusterOptions): Promise<void> {
   return withCluster(options, async (cluster) => {
     const { quotas, olderNodes } = await tellCluster<QuotaList>(cluster, { kind: 'quotas' });
-    let uses: readonly Use[] = [];
-    try {
-      if (quotas.length > 0) uses = (await readUsage(cluster, { deadlineMs: USE_MS_MAX })).quotas;
-    } catch (error) {
-      warn(`the use of the quotas cannot be read: ${reasonOf(error)}`);
-    }
+    const [use, excess] = await Promise.all([readUse(cluster, quotas), readExcess(cluster, quotas)]);
+    const { incomplete, estimated } = use;
     const rows = quotas.map((quota) => ({
       quota,
-      use: uses.find(({ prefix }) => prefix === prefixText(quota.prefix)),
+      use: use.quotas.find(({ prefix }) => prefix === prefixText(quota.prefix)),
     }));
     const listed = rows.map(({ quota, use }) => ({ ...fieldsOf(quota), ...useFieldsOf(use) }));
-    const cells = rows.map(({ quota, use }) => cellsOf(quota, use));
-    const text = rows.length > 0 ? table(COLUMNS, cells).join('\n') : 'no quota is set; henge quota set adds one';
-    printResult(options, { quotas: listed, olderNodes }, text);
+    const cells = rows.map(({ quota, use }) => cellsOf(quota, use, estimated.items ? '~' : ''));
+    const lines = [
+      ...(rows.length > 0 ? table(COLUMNS, cells) : ['no quota is set; henge quota set adds one']),
+      ...(estimated.items ? [styleText('dim', '~ estimated from a sample')] : []),
+      ...gapLines(use),
+    ];
+    const isOvercommitted = excess !== undefined;
+    printResult(options, { quotas: listed, olderNodes, incomplete, estimated, isOvercommitted }, lines.join('\n'));
+    if (isOvercommitted) warn(excess);
     if (quotas.length > 0) warnOfOlderNodes(olderNodes);
   });
+}
+
+async function readUse(cluster: Henge, quotas: readonly Quota[]): Promise<Uses> {
+  const none = { quotas: [], incomplete: [], estimated: { items: false } };
+  if (quotas.length === 0) return none;
+  try {
+    const report = await readUsage(cluster, { deadlineMs: USE_MS_MAX });
+    return { ...report, estimated: { items: report.estimated.items } };
+  } catch (error) {
+    const text = `the use of the quotas cannot be read: ${reasonOf(error)}`;
+    return { ...none, incomplete: [{ code: 'no-answer', text }] };
+  }
+}
+
+/** Says why the minimums no longer fit. Shares alone always do. */
+async function readExcess(cluster: Henge, quotas: readonly Quota[]): Promise<string | undefined> {
+  if (!quotas.some(({ min }) => bytesOfLimit(min) > 0)) return undefined;
+  const topology = await cluster.topology();
+  const stats = await presentStats(cluster, topology.members);
+  const capacity = capacityOf(
+    topology,
+    new Map([...stats].map(([name, { memory = {} }]) => [name, memory as MemoryKinds])),
+  );
+  return capacity && whyOvercommitted(quotas, capacity);
 }
 
 const fieldsOf = ({ prefix, min, max, isDeclared = false }: Quota) => ({
@@ -129,10 +167,11 @@ const useFieldsOf = (use: Use | undefined) => ({
   evictedBytes: use?.evictedBytes ?? null,
 });
 
-function cellsOf({ prefix, min, max }: Quota, use: Use | undefined): readonly string[] {
+function cellsOf({ prefix, min, max, isDeclared }: Quota, use: Use | undefined, mark: string): readonly string[] {
   const limits = [min, max].map((limit) => (limit ? limitText(limit) : '–'));
-  const figures = use ? [count(use.items), bytes(use.bytes), percent(use.share, 1), count(use.evictedItems)] : [];
-  return [prefixText(prefix), ...limits, ...figures];
+  const held = use ? [count(use.items), bytes(use.bytes), percent(use.share, 1)].map((text) => mark + text) : [];
+  const figures = use ? [...held, count(use.evictedItems)] : ['–', '–', '–', '–'];
+  return [prefixText(prefix), ...limits, ...figures, isDeclared ? 'file' : 'command'];
 }
 
 function warnOfOlderNodes(names: readonly string[]): void {

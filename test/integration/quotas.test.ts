@@ -131,6 +131,21 @@ describe('henge quota', LONG, () => {
     expect(await listed(cluster)).toEqual([]);
   });
 
+  test('lists what is missing, and warns of minimums that no longer fit', async () => {
+    await using cluster = await TestCluster.start('abc', '--memory=32mb');
+    await cluster.isInSync();
+    expect(await run(cluster, 'quota', 'set', 'shop:', '--min=36mb')).toMatchObject({ status: 0 });
+    const json = async () => JSON.parse((await run(cluster, 'quota', 'list', '--json')).stdout);
+    expect(await json()).toMatchObject({ estimated: { items: false }, isOvercommitted: false });
+    await cluster.node('c').kill();
+    await cluster.topology('a', ({ away }) => String(away) === 'c');
+    const { stdout, stderr } = await run(cluster, 'quota', 'list');
+    expect(stdout).toContain('incomplete: c is away');
+    expect(stderr).toMatch(/do not hold in full.*tightest node/);
+    const incomplete = expect.arrayContaining([expect.objectContaining({ code: 'away' })]);
+    expect(await json()).toMatchObject({ incomplete, isOvercommitted: true });
+  });
+
   test('loses no change and exceeds no limit when operators use several nodes at once', async () => {
     await using cluster = await TestCluster.start('abc');
     await using client = await connect(cluster);
@@ -217,6 +232,7 @@ describe('quotas', LONG, () => {
     await run(cluster, 'quota', 'set', 'own:', '--min=10%');
     await expect.poll(prefixes, SOON).toBe('crawl:,own:,shop:');
     expect((await run(cluster, 'quota', 'remove', 'shop:')).stderr).toContain(`is declared in ${file}`);
+    expect((await run(cluster, 'quota', 'list')).stdout).toMatch(/^own: .* command\nshop: .* file$/m);
 
     writeFileSync(file, 'quotas: [{ prefix: "shop:", min: 1tb }]');
     await expect.poll(async () => (await run(cluster, 'status')).stdout, SOON).toMatch(/not applied.*one copy/);

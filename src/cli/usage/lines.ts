@@ -107,7 +107,7 @@ function missesText({ misses, reads, hits }: UsageFigures): string {
 }
 
 const shareText = (share: number | null): string => (share === null ? '–' : `${Math.round(100 * share)} %`);
-const gapLines = ({ incomplete }: UsageReport): string[] =>
+export const gapLines = ({ incomplete }: Pick<UsageReport, 'incomplete'>): string[] =>
   incomplete.map(({ text }) => styleText('yellow', `incomplete: ${text}`));
 const sections = (...all: readonly string[][]): string[] =>
   all.filter((lines) => lines.length > 0).flatMap((lines, at) => (at === 0 ? lines : ['', ...lines]));
