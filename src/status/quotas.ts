@@ -9,6 +9,9 @@ import { epochRows, type MemoryKinds, ROW_MAX, RowRole, type RowsSource, roleOf,
 /** Shares that add up to 100 % may exceed 1 by rounding. */
 const ROUNDING = 1e-9;
 const PERCENT = /^(-?(?:\d+(?:[.,]\d+)?|\.\d+))\s*%$/;
+/** Only `henge usage` writes these: a Redis database, a star for an id, and the escape of an unprintable byte. */
+const DATABASE = /^\(db\d+\):/;
+const STAND_IN = /\*|\\x(?:[0189a-f][\da-f]|7f)/;
 
 /** Reads `30%` or `2gb`; null for `none`. @throws RangeError that says what to write */
 export function parseLimit(written: string): QuotaLimit | null {
@@ -42,10 +45,17 @@ export function quotaText({ prefix, min, max }: Quota): string {
 }
 
 export function whyNoPrefix(prefix: string): string | undefined {
-  const [literal = '', ...rest] = prefix.split('*');
-  if (rest.length === 0) return QuotaPrefix.safeParse(prefix).error?.issues[0]?.message;
+  if (prefix === '(other)') return '(other) is a row of henge usage, not a prefix: give the other groups a maximum';
+  const database = DATABASE.exec(prefix)?.[0];
+  if (database !== undefined) {
+    return `a quota applies in all Redis databases, and only henge usage prints ${database} before keys: leave it out`;
+  }
+  const found = STAND_IN.exec(prefix);
+  if (found === null) return QuotaPrefix.safeParse(prefix).error?.issues[0]?.message;
+  const literal = prefix.slice(0, found.index);
   const advice = literal === '' ? 'the beginning of the keys' : `the part before it, '${prefixText(literal)}'`;
-  return `prefixes are literal, and * stands for any text only in henge usage: give ${advice}`;
+  const meaning = found[0] === '*' ? 'any text' : 'a byte';
+  return `prefixes are literal, and ${found[0]} stands for ${meaning} only in henge usage: give ${advice}`;
 }
 
 /** Each node enforces the part of a size for the slots that it holds, so the tightest node decides what fits. */

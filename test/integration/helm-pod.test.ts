@@ -72,6 +72,7 @@ describe.skipIf(!hasKubernetes)('a pod of the Helm chart', () => {
     ['[{"prefix":"a:"}]', 'needs min, max or both'],
     ['[{"prefix":"a:","mni":"1%"}]', 'There is no value quotas[0].mni'],
     ['[{"prefix":"a:*","min":"1%"}]', 'is literal'],
+    ['[{"prefix":"(db3):a:","min":"1%"}]', 'only henge usage writes (db3):'],
     ['[{"prefix":"a:","min":30}]', 'neither a share'],
     ['[{"prefix":"a:","max":"101%"}]', 'neither a share'],
     ['[{"prefix":"a:","min":"2gb","max":"1gb"}]', 'min is above max'],

@@ -127,6 +127,8 @@ describe('henge quota', LONG, () => {
       expect(await quota(line), line).toMatchObject({ status, stdout: '', stderr: expect.stringContaining(why) });
     const { stdout } = await quota('set shop: --min none --json');
     expect(JSON.parse(stdout)).toMatchObject({ minShare: null, maxBytes: 25 * 2 ** 20, olderNodes: [] });
+    expect(await quota('set a\x1b --max 1%')).toMatchObject({ status: 0 });
+    expect(await quota('remove a\\x1b')).toMatchObject({ status: 0 });
     expect(await quota('remove shop:')).toMatchObject({ status: 0 });
     expect(await listed(cluster)).toEqual([]);
   });

@@ -70,7 +70,9 @@ export class Quotas {
     const { kind, prefix } = command;
     const { file, log } = this.parts;
     const quotas = await this.#change((before) => {
-      const old = before.find((quota) => quota.prefix === prefix);
+      // The list prints unprintable characters as escapes.
+      const printed = kind === 'quota-remove' ? before.find((one) => prefixText(one.prefix) === prefix) : undefined;
+      const old = before.find((quota) => quota.prefix === prefix) ?? printed;
       if (old?.isDeclared && file !== undefined) {
         refuse(`'${prefixText(prefix)}' is declared in ${file}: change it there, or in the Helm chart's values`);
       }

@@ -55,6 +55,9 @@ test.for([
   ['', /empty/],
   ['é'.repeat(101), /200 bytes/],
   ['\ud800', /Unicode/],
+  ['(db3):sess:', /all Redis databases.*leave it out/],
+  ['(other)', /not a prefix/],
+  ['video:\\x1b[', /a byte.*'video:'/],
   ['shop:*:cart', /literal.*'shop:'/],
 ] as const)('the prefix %j is refused', ([prefix, why]) => {
   expect(whyNoPrefix(prefix)).toMatch(why);
@@ -107,4 +110,8 @@ test('the tightest node decides what fits, and holds more slots while another is
   expect(whyOvercommitted([quota('40mb')], capacityWithout(''))).toBeUndefined();
   expect(whyOvercommitted([quota('40mb')], capacityWithout('c'))).toContain('40.0 MiB, but the cluster holds 32.0 MiB');
   expect(capacityWithout('b').bytes).toBe(128 * MIB);
+});
+
+test.for(['(others)', 'a:(db3):', 'C:\\x64\\', 'video:\x1b'])('the prefix %j is accepted', (prefix) => {
+  expect(whyNoPrefix(prefix)).toBeUndefined();
 });

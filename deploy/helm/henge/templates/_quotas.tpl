@@ -17,6 +17,9 @@ memory: only the nodes know that.
 {{- with omit $quota "prefix" "min" "max" | keys }}{{ fail (printf "There is no value %s.%s; %s" $path (first .) $form) }}{{ end }}
 {{- if gt (len $quota.prefix) 200 }}{{ fail (printf "%s.prefix has more than 200 bytes" $path) }}{{ end }}
 {{- if contains "*" $quota.prefix }}{{ fail (printf "%s.prefix is literal: give the part before the *" $path) }}{{ end }}
+{{- with regexFind `^\(other\)$|^\(db\d+\):|\\x([0189a-f][\da-f]|7f)` $quota.prefix }}
+{{- fail (printf "%s.prefix is literal: only henge usage writes %s" $path .) }}
+{{- end }}
 {{- if has $quota.prefix $prefixes }}{{ fail (printf "%s: %q is listed twice" $path $quota.prefix) }}{{ end }}
 {{- $prefixes = append $prefixes $quota.prefix }}
 {{- $min := include "henge.quotaLimit" (list (print $path ".min") $quota.min) | fromJson }}
