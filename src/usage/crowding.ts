@@ -145,7 +145,13 @@ function remedyOf({ victim, cause, need }: Conflict, cache: Cache): string {
   const isMaxPossible = max >= (limits(other)?.min ?? 0);
   if (!own.startsWith(other) && isMaxPossible) return `. Limit it: ${commandOf(other, '--max', max)}`;
   const hasId = other !== '' && cause.prefix.startsWith(`${other}*`);
-  return hasId ? `. Look for the id: henge usage --prefix ${quoted(other)}` : '';
+  if (hasId) return `. Look for the id: henge usage --prefix ${quoted(other)}`;
+  if (!own.startsWith(other)) return `. The minimum of ${other} is in the way: lower it with henge quota set`;
+  if (other.startsWith(own)) return '. No prefix tells their keys apart, so a quota cannot help';
+  if (min > (limits(own)?.max ?? 1)) return `. The maximum of ${own} is in the way: raise it with henge quota set`;
+  const holders = cache.quotas.filter((quota) => quota.prefix !== own && limitsOf(quota).min > 0);
+  const [largest] = holders.sort((a, b) => limitsOf(b).min - limitsOf(a).min);
+  return largest ? `. The minimum of ${largest.prefix} is in the way: lower it with henge quota set` : '';
 }
 
 /** A share just beside a step is taken for that step. */

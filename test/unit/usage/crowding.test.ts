@@ -52,6 +52,14 @@ test('a minimum that would not fit beside the others gives way to a maximum', ()
   expect(notes[0]?.text).toContain('set crawl: --max 50%');
 });
 
+test.for([
+  ['crawl:', 'crawl:'],
+  ['', 'bank:'],
+] as const)('a minimum that leaves no remedy against "%s" is named', ([cause, holder]) => {
+  const notes = notesOf([flood(cause), shop()], quota(holder, 0.9, { minShare: 0.8 }));
+  expect(notes[0]?.text).toContain(`The minimum of ${holder} is in the way: lower it`);
+});
+
 test.for<[string, UsageGroup[]]>([
   ['one group', [flood()]],
   ['a large group beside a small one that hits', [flood(), group('user:', { share: 0.05 })]],
