@@ -81,7 +81,7 @@ export interface Durations {
 
 /** Every byte of the memory belongs to one of these (native/store/memory.h). */
 export const MEMORY_KINDS = {
-  items: 'living items',
+  items: 'live items and tombstones',
   dead: 'overwritten, deleted or evicted',
   ends: 'rests of full regions',
   open: 'regions that workers are filling',

@@ -62,7 +62,7 @@ export interface UsageQuota
   readonly prefix: string;
   /** Its `memoryBytes` over the memory that holds items when the nodes are full, like a limit's share. */
   readonly share: number;
-  /** In about one copy, since the nodes got the quota. */
+  /** In about one copy. Each node counts since it got the quota, and its count ends with it. */
   readonly evictedItems: number;
   readonly evictedBytes: number;
 }

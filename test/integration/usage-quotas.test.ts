@@ -11,6 +11,7 @@ test('a user sees the quotas of its own keys, with their share of all memory', {
   using folder = scratch();
   writeUsers(`${folder.path}/users`, {
     root: userWith('secret', { roles: ['read', 'write', 'admin'], prefixes: [''] }),
+    keeper: userWith('secret', { roles: ['admin'], prefixes: ['shop:'] }),
     shop: userWith('secret', { roles: ['read'], prefixes: ['shop:', 'bank:1'] }),
   });
   await using node = await TestDaemon.start(folder.path, '--workers=1', `--users=${folder.path}/users`);
@@ -41,4 +42,9 @@ test('a user sees the quotas of its own keys, with their share of all memory', {
   await expect.poll(() => node.metric('henge_quota_items{prefix="shop:"}', 'shop:secret')).toBe(100);
   const headers = { authorization: `Basic ${btoa('shop:secret')}` };
   expect(await (await fetch(`${node.http}/metrics`, { headers })).text()).not.toMatch(/^henge_quota.*bank/m);
+
+  // An admin's prefixes do not limit its commands.
+  await using keeper = await connect('keeper');
+  const left = await keeper.operate('a', { kind: 'quota-remove', prefix: 'bank:' }, 10_000);
+  expect(left).toMatchObject({ quotas: [{ prefix: 'shop:' }] });
 });
