@@ -30,7 +30,7 @@ export function nativeRounds(context: Context, title: string, sides: readonly Na
     const cpuMicroseconds = ((target.cpuSeconds() - cpuBefore) * 1e6) / result.operationsAll;
     const perSecond = result.operations / result.seconds;
     const told = `${formatNumber(Math.round(perSecond))} ops/s, p99 ${result.p99} us, ${result.misses} misses`;
-    context.note(`${title} round ${round + 1} ${name}: ${told}`);
+    context.note(`${title} round ${round + 1} ${name}: ${told}${result.busy > 0 ? `, ${result.busy} busy` : ''}`);
     return { perSecond, p99Ms: result.p99 / 1_000, cpuMicroseconds };
   });
 }

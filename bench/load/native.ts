@@ -28,6 +28,8 @@ export interface LoadResult extends FillResult {
   /** Operations including the warm-up, for the server's CPU time per operation. */
   readonly operationsAll: number;
   readonly misses: number;
+  /** Requests that were answered BUSY. They count as no operation. */
+  readonly busy: number;
   readonly p50: number;
   readonly p90: number;
   readonly p99: number;

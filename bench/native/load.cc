@@ -121,9 +121,10 @@ class Load {
   void reportLoad() const {
     const auto microseconds = [this](double share) { return static_cast<double>(latency_.percentile(share)) / 1e3; };
     std::printf("{\"operations\":%llu,\"operationsAll\":%llu,\"seconds\":%.6f,\"misses\":%llu,\"failed\":%llu,"
-                "\"p50\":%.3f,\"p90\":%.3f,\"p99\":%.3f,\"p999\":%.3f,\"max\":%.3f}\n",
-                big(measured_), big(all_), options_.seconds, big(misses_), big(failed_), microseconds(0.5),
-                microseconds(0.9), microseconds(0.99), microseconds(0.999), static_cast<double>(latency_.max()) / 1e3);
+                "\"busy\":%llu,\"p50\":%.3f,\"p90\":%.3f,\"p99\":%.3f,\"p999\":%.3f,\"max\":%.3f}\n",
+                big(measured_), big(all_), options_.seconds, big(misses_), big(failed_), big(busy_),
+                microseconds(0.5), microseconds(0.9), microseconds(0.99), microseconds(0.999),
+                static_cast<double>(latency_.max()) / 1e3);
   }
 
  private:
@@ -166,6 +167,11 @@ class Load {
 
   void count(const Place& place, const Reply& reply) {
     inFlight_--;
+    // Another worker was descheduled while it held a lock. A client would send the request again.
+    if (!isFilling_ && reply.outcome == Outcome::FAILED && reply.bytes == "busy") {
+      busy_++;
+      return;
+    }
     all_++;
     if (!isRight(place, reply)) failed_++;
     if (nowNs_ < measuredFromNs_ || nowNs_ >= endNs_) return;
@@ -235,6 +241,7 @@ class Load {
   uint64_t measured_ = 0;
   uint64_t misses_ = 0;
   uint64_t failed_ = 0;
+  uint64_t busy_ = 0;
   Histogram latency_;
 };
 
