@@ -30,7 +30,7 @@ export function curveOf(nodes: readonly NodeUsage[], copies: number): readonly C
 
 /** The model knows one pool of memory for all keys. */
 export function curveNotesOf(nodes: readonly NodeUsage[]): readonly UsageNote[] {
-  const text = 'the prediction assumes no quotas: more memory does not lift a maximum that is a size';
+  const text = 'the prediction assumes no quotas, so it is too high for keys that a quota holds back';
   return nodes.some(({ hasQuotas }) => hasQuotas) ? [{ code: 'quotas', text }] : [];
 }
 

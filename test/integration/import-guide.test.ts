@@ -9,7 +9,10 @@ import { ImportStage, SEED, sourceProgram } from '../support/import.js';
 
 const linesOf = (page: string, pattern: RegExp): string[][] =>
   [...readFileSync(`docs/${page}.md`, 'utf8').matchAll(pattern)].map(([, words = '']) => words.split(' '));
-const [DRY_RUN = [], MOVE = []] = linesOf('start/from-redis', /^ +npx henge import redis:\S+ (.*)$/gm);
+const [DRY_RUN = [], MOVE = []] = linesOf(
+  'start/from-redis',
+  /^ +(?:npx |node_modules\/\.bin\/)henge import redis:\S+ (.*)$/gm,
+);
 const RIGHTS = linesOf('reference/import', /^ACL SETUSER import (.*)$/gm).flat();
 const EVENTS = 'notify-keyspace-events';
 const DAY_SECONDS = 86_400;

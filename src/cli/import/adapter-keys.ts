@@ -100,7 +100,8 @@ export class AdapterKeys {
     if (field === undefined || (database === 0 && /^(session|keyv)(\/|:[^:])/.test(name))) return;
     const isOfSession = field === 'cookie';
     const word = isOfSession ? name.slice(0, name.lastIndexOf(':') + 1) || undefined : namespaceIn(name);
-    const value = word === undefined ? '' : ` '${Buffer.from(word, 'latin1')}'`;
+    const unknown = isOfSession ? '' : " and their namespace, or --keyv '' if they have none";
+    const value = word === undefined ? unknown : ` '${Buffer.from(word, 'latin1')}'`;
     const where = database === this.database ? '' : `, and /${database} in the source's URL`;
     const advice = `--${isOfSession ? 'sessions' : 'keyv'}${value}${where}`;
     if (this.#hinted.has(advice)) return;
