@@ -23,7 +23,7 @@ import { TestDaemon } from '../support/daemon.js';
 import { until } from '../support/steady-time.js';
 
 /** Parts of the client that applications do not call. */
-const INTERNAL = ['constructor', 'operate', 'client', 'behind', 'inBulk', 'addressOf'];
+const INTERNAL = ['constructor', 'operate', 'client', 'behind', 'inBulk', 'addressOf', 'reportRead'];
 
 async function failureOf(promise: Promise<unknown>): Promise<unknown> {
   const error = await promise.then(

@@ -191,7 +191,8 @@ export class WorldNode implements Host {
   }
 
   get arena(): NativeArena {
-    return { incarnation: this.incarnation, install: () => true, setLeaseOverdue() {} } as unknown as NativeArena;
+    const arena = { incarnation: this.incarnation, install: () => true, setLeaseOverdue() {}, setQuotas() {} };
+    return arena as unknown as NativeArena;
   }
 
   get installOptions(): Host['installOptions'] {

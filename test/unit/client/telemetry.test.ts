@@ -93,7 +93,8 @@ describe('the channel henge:command', () => {
   });
 
   it('has an event for every method that asks the cache', async () => {
-    const others = ['constructor', 'client', 'namespace', 'behind', 'inBulk', 'addressOf', 'watch', 'explain'];
+    const internal = ['behind', 'inBulk', 'addressOf', 'reportRead'];
+    const others = ['constructor', 'client', 'namespace', 'watch', 'explain', ...internal];
     const prototype = Object.getPrototypeOf(Object.getPrototypeOf(Object.getPrototypeOf(cache))) as object;
     const methods = Object.getOwnPropertyNames(prototype).filter((name) => !others.includes(name));
     for (const method of methods) {
