@@ -79,6 +79,7 @@ struct Shared : check::World {
   }
   std::vector<double> shares(const std::vector<Team>& teams) {
     std::vector<double> all;
+    all.reserve(teams.size());
     const auto total = static_cast<double>(memory->stats().bytes);
     for (const Team& team : teams) all.push_back(static_cast<double>(kept(team)) * team.itemBytes() / total);
     return all;
@@ -110,6 +111,7 @@ TEST("a key belongs to the quota with its longest prefix, as a search of all quo
     std::set<std::string> prefixes;
     for (uint32_t i = store.random.below(Quotas::MAX); i > 0; i--) prefixes.insert(text(4));
     std::vector<Quota> wanted;
+    wanted.reserve(prefixes.size());
     for (const std::string& prefix : prefixes) wanted.push_back(quotaOf(prefix, 0.01));
     store.table().set(wanted);
     quotas.refresh();

@@ -125,7 +125,7 @@ char encodedSeparator(std::string_view text) {
   if (text.size() < 3) return 0;
   const int last = text[2] | 0x20;
   if (text[1] == '2') return last == 'f' ? '/' : 0;
-  return text[1] != '3' ? 0 : last == 'a' ? ':' : last == 'f' ? '?' : 0;
+  return text[1] != '3' ? '\0' : last == 'a' ? ':' : last == 'f' ? '?' : '\0';
 }
 
 // Appends the shape of one key to a label. HOT for sampled reads: no allocation, and a few passes over each part.
@@ -144,7 +144,7 @@ class Shaper {
     uint8_t kinds = 0;
     for (size_t at = 0; at < key_.size(); at++) {
       const uint8_t kind = kindOf(key_[at]);
-      const char separator = kind == SEPARATOR ? key_[at] : key_[at] == '%' ? encodedSeparator(key_.substr(at)) : 0;
+      const char separator = kind == SEPARATOR ? key_[at] : key_[at] == '%' ? encodedSeparator(key_.substr(at)) : '\0';
       if (separator == 0) {
         kinds |= kind;
         continue;
