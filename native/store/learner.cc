@@ -51,8 +51,9 @@ constexpr float FADE = 0.7f;
 constexpr float VALUE_OF_NEW = 1e-6f;
 // Hot items are used again so soon that nothing is learned about their later ages. After a burst of writes they would
 // look as worthless as unread items. So each step of the count triples the least value, up to that of one use in
-// eight turnovers. Without that cap, a loop larger than the cache had a tenth more misses.
-constexpr float COUNT_FACTORS[] = {0, 3, 9, 27, 81, 243, 729, 2187};
+// eight turnovers. Without that cap, a loop larger than the cache had a tenth more misses. A single use says little,
+// and each chunk has one from its writer: it only triples VALUE_OF_NEW.
+constexpr float COUNT_FACTORS[] = {0, 0.03f, 9, 27, 81, 243, 729, 2187};
 constexpr float VALUE_OF_COUNT = 1e-4f;
 constexpr float VALUE_OF_COUNT_MAX = 1.0f / (8 * Learner::TICKS_PER_TURNOVER);
 constexpr float SUM_MAX = 1e15f;  // past this a sum is garbage
