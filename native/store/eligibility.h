@@ -1,4 +1,4 @@
-// Whose records an eviction may drop. The learner ranks items by hits per byte, which is best for the total, and lets
+// The groups that a victim may lose. The learner ranks items by hits per byte, which is best for the total, and lets
 // one group of keys take everything. So before each victim the limits are compared with the memory in use, and the
 // learner then chooses among the groups that are left:
 //

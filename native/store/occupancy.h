@@ -18,7 +18,7 @@
 
 namespace henge {
 
-// Whose the records of a sample are.
+// The group of each record of a sample.
 struct Owners {
   static constexpr uint8_t NOTHING = 0x7f;  // dead, or behind the region's end
   static constexpr uint8_t EXPIRED = 0x7d;

@@ -1,4 +1,4 @@
-// Who is evicted from a full store: tombstones before values, unread items before a large hot one, and groups of keys
+// Eviction order in a full store: tombstones before values, unread items before a large hot one, and groups of keys
 // by their quotas. All shares are recounted from the keys that can still be read.
 #include <cmath>
 

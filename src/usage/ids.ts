@@ -8,7 +8,7 @@ import { endingAtStart } from './parts.js';
 
 /** Leaves rows for the groups within them. */
 const SHOWN_MAX = 12;
-/** Of the items, the bytes or the reads. */
+/** The least share of the items, the bytes or the reads. */
 const SHARE_MIN = 0.01;
 
 export interface IdTally {
