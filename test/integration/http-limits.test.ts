@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { expect, test } from 'vitest';
 import { scratch } from '../../rig/folders.js';
@@ -46,6 +47,19 @@ test('a request is answered although its sender has closed its side, or has sent
       }
     }
   }
+});
+
+test('a response is not lost if its caller goes on sending pipelined requests', async () => {
+  using folder = scratch();
+  await using node = await TestDaemon.start(folder.path);
+  const value = 'large'.repeat(100_000);
+  await fetch(`${node.http}/v1/cache/key`, { method: 'PUT', body: value });
+  const get = 'GET /v1/cache/key HTTP/1.1\r\nhost: a\r\n\r\n';
+  const socket = await send(node, get + get);
+  await once(socket, 'readable');
+  await sleep(200);
+  socket.write(get);
+  expect((await text(socket)).endsWith(`\r\n\r\n${value}`)).toBe(true);
 });
 
 test('a request that its client aborts is not logged as an error', async () => {

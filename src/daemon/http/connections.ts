@@ -20,8 +20,8 @@ export interface Connection {
   readonly address: string;
   /** Requests that are being answered. */
   asking: number;
-  /** It is closed when they are answered. */
-  isEnding?: boolean;
+  /** Closes the connection when they are answered. */
+  end?: () => void;
 }
 
 export class Connections {
@@ -73,8 +73,8 @@ export class Connections {
     if (!this.#all.delete(connection)) return;
     // Moves it to the end, behind all connections that wait for an answer.
     this.#all.add(connection);
-    const isDone = connection.isEnding === true && connection.asking === 0;
-    if (isDone || this.#onEmpty !== undefined) connection.socket.destroySoon();
+    if (this.#onEmpty !== undefined) connection.socket.destroySoon();
+    else if (connection.asking === 0) connection.end?.();
   }
 
   /** Closes the oldest connections while the process is short of file descriptors. */

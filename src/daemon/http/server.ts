@@ -19,7 +19,7 @@ import type { InspectionRoute } from './inspection.js';
 import type { HttpBoot, NodeRequest } from './messages.js';
 import { readCommand } from './operator.js';
 import { SingleRequest } from './request.js';
-import { errorReply, HttpError, type Reply, refuseBody, respond } from './respond.js';
+import { endGently, errorReply, HttpError, type Reply, refuseBody, respond } from './respond.js';
 import { onFirstByte, TlsLayer } from './tls.js';
 
 const CACHE_PATH = '/v1/cache/';
@@ -142,8 +142,7 @@ export class HttpServer {
   #refusePipelined(socket: Socket): void {
     const connection = this.connections.of(socket);
     if (connection === undefined || connection.asking === 0) return void socket.destroy();
-    connection.isEnding = true;
-    // A socket that is closed with unread bytes is reset, and the caller may lose the response.
+    connection.end = () => endGently(socket);
     socket.on('error', () => socket.destroy()).resume();
   }
 
