@@ -38,6 +38,8 @@ test('a full node with 10,000 items', { tags: ['smoke'] }, async () => {
 test('a full node with a million items', PATIENT, async () => {
   const { cache, books } = await start('a', '112mb', { items: 1_000_000 });
   await books.read(100_000);
+  // Each worker counts its first reads of every ten minutes exactly.
+  while (!(await readUsage(cache)).estimated.reads) await books.read(50_000);
   const report = await readUsage(cache);
   expect(await books.errorsOf(report)).toEqual([]);
   expect(books.evictedReads).toBeGreaterThan(10_000);
