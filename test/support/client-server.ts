@@ -23,7 +23,8 @@ import {
 import { withTables } from './tables.js';
 
 /** The reaction to a request: serve it, ignore it, reset the connection, serve it later, or send another answer. */
-export type Interception = 'serve' | 'ignore' | 'reset' | { readonly delayMs: number } | Reply | Buffer;
+export type Interception = 'serve' | 'ignore' | 'reset' | Delay | Reply | (Reply & Delay) | Buffer;
+type Delay = { readonly delayMs: number };
 
 /** The first of ten reserved ports for this process's servers. */
 export const PORT = await freePorts(10);
@@ -153,7 +154,7 @@ export class ReferenceServer {
     const interception = this.intercept(frame);
     if (interception === 'ignore' || interception === 'reset' || Buffer.isBuffer(interception)) return interception;
     if (typeof interception === 'object' && 'delayMs' in interception) {
-      const answer = responseFrame({ ...this.#run(frame), id: frame.id });
+      const answer = responseFrame({ ...('status' in interception ? interception : this.#run(frame)), id: frame.id });
       setTimeout(() => socket.write(answer), interception.delayMs);
       return 'ignore';
     }

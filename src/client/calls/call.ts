@@ -258,6 +258,15 @@ export class Call {
     this.resolve = (value) => resolve(Promise.all([value, released]).then(([result]) => result));
   }
 
+  /** Runs the listener just before the caller gets its result. */
+  onSuccess(listener: () => void): void {
+    const { resolve } = this;
+    this.resolve = (value) => {
+      listener();
+      resolve(value);
+    };
+  }
+
   fail(reason: Error): void {
     if (this.isSettled) return;
     const error = this.isPart ? reason : this.explain(reason);

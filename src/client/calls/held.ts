@@ -1,10 +1,9 @@
 /**
  * Requests that wait to be sent again, in one queue per slot. While a slot has a queue, later requests for the slot
  * join it, so that none overtakes another. The queue is sent in order when all pauses and fetches that it waits for are
- * over. (Requests already on their way are not called back: a caller who awaited neither of two writes cannot expect an
- * order.) Reads skip a queue that waits for a leader which is not ready, because other copies can answer them. A read
- * that no copy could answer waits in a queue of its own, and blocks no other request. So does a call that waits for
- * the absent copies of its key.
+ * over. Requests already on their way are not called back (connection/overtakers.ts). Reads skip a queue that waits for
+ * a leader which is not ready, because other copies can answer them. A read that no copy could answer waits in a queue
+ * of its own, and blocks no other request. So does a call that waits for the absent copies of its key.
  */
 
 import { Status } from '../../protocol/index.js';

@@ -7,7 +7,7 @@
  *                        └ leader in doubt, not ready ──▶ an ordinary read goes round it (detours.ts)
  */
 
-import { isKeyed, Opcode, RequestFlag, Status } from '../../protocol/index.js';
+import { backoffMs, isKeyed, Opcode, RequestFlag, Status } from '../../protocol/index.js';
 import { SLOTS, type Slot, slotOf } from '../../ring/index.js';
 import { rejectLater } from '../base/clock.js';
 import { Deadlines } from '../base/deadlines.js';
@@ -47,6 +47,8 @@ interface Failed {
 }
 
 type Begun = (call: Call) => void;
+
+const OVERTAKER_LOOKS = { firstMs: 1, msMax: 32 };
 
 export class Fleet {
   readonly #map: ClusterMap;
@@ -504,7 +506,7 @@ export class Fleet {
       case Status.NOT_READY:
         return whyNotReady(this.#map.routes?.isChanging === true, call.attempts);
       default:
-        return mishapOf(status);
+        return status === Status.BUSY && call.observer instanceof Ticket ? 'crowded' : mishapOf(status);
     }
   }
 
@@ -557,7 +559,7 @@ export class Fleet {
     } else if (kind === 'notInSync' || (kind === 'lost' && delayMs === 0)) {
       this.#send(call);
     } else {
-      this.#held.add(call, status, this.#pause(delayMs, from));
+      this.#held.add(call, status, this.#pause(delayMs, from, from?.link.pipeline.watchOvertaker(call)));
       this.#deadlines.start();
     }
   }
@@ -567,10 +569,13 @@ export class Fleet {
     return this.#map.isCutOff ? this.#map.unreachable() : errorOf(status, '', call);
   }
 
-  async #pause(delayMs: number, from: Failed | undefined): Promise<void> {
+  async #pause(delayMs: number, from: Failed | undefined, isOvertakerOpen?: () => boolean): Promise<void> {
     if (from?.epoch !== undefined) await this.#map.learn(from.epoch, from.link);
     if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
     if (from?.drained !== undefined) await from.drained;
+    for (let looks = 0; isOvertakerOpen?.(); looks++) {
+      await new Promise((resolve) => setTimeout(resolve, backoffMs(looks, OVERTAKER_LOOKS)));
+    }
   }
 
   /** Repeats upkeep by the time of the nodes, without keeping the process alive. Returns a function that ends it. */

@@ -4,10 +4,12 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseTopology, Routes } from '../../../src/client/routing/router.js';
 import { type ConnectOptions, Henge, type HengeError } from '../../../src/index.js';
-import { Opcode, responseFrame, Status } from '../../../src/protocol/index.js';
+import { isWrite, Opcode, responseFrame, Status } from '../../../src/protocol/index.js';
 import { slotOf } from '../../../src/ring/index.js';
 import { errorOf, PORT, ReferenceServer, topologyOf } from '../../support/client-server.js';
 import { pass, until, useSteadyTime } from '../../support/steady-time.js';
+
+const PATIENT = { deadlineMs: 30_000 };
 
 let server: ReferenceServer;
 let client: Henge;
@@ -252,6 +254,82 @@ describe('an overloaded node', () => {
     const error = await errorOf(client.set('k', 1, { deadlineMs: 300 }));
     expect(error).toMatchObject({ code: 'BUSY', retryable: true, maybeApplied: false });
     expect(server.count(Opcode.SET)).toBeLessThan(110);
+  });
+
+  const pairs = Array.from({ length: 1_000 }, (_, i) => [`k${i}`, i] as const);
+
+  it('is not asked again for most calls of a burst', async () => {
+    first(Opcode.SET, pairs.length, () => ({ status: Status.BUSY }));
+    await Promise.allSettled(pairs.map(([key, value]) => client.set(key, value, PATIENT)));
+    expect(server.items.size).toBeLessThan(pairs.length / 4);
+  });
+
+  it('fails no bulk call by refusing many of its requests for a moment', async () => {
+    first(Opcode.SET, pairs.length, () => ({ status: Status.BUSY }));
+    await client.setMany(pairs, PATIENT);
+    expect(server.items.size).toBe(pairs.length);
+  });
+
+  it('fails a bulk call within its deadline if it goes on refusing', async () => {
+    server.intercept = ({ opcode }) => (opcode === Opcode.SET ? { status: Status.BUSY } : 'serve');
+    expect(await errorOf(client.setMany(pairs, { deadlineMs: 300 }))).toMatchObject({ retryable: true });
+    expect(server.count(Opcode.SET)).toBeLessThan(20 * pairs.length);
+  });
+});
+
+describe.each(['BUSY', 'NOT_READY'] as const)('a set that is refused with %s', (name) => {
+  const refusal = () => ({ status: Status[name] });
+
+  it.each([0, 100])('does not replace a later set, whose response takes %i ms', async (delayMs) => {
+    server.intercept = ({ opcode }) =>
+      opcode !== Opcode.SET ? 'serve' : server.count(Opcode.SET) === 1 ? refusal() : { delayMs };
+    await Promise.all([client.set('k', 'old', PATIENT), client.set('k', 'new', PATIENT)]);
+    expect(await client.get('k', PATIENT)).toBe('new');
+  });
+
+  it('does not undo a later delete', async () => {
+    first(Opcode.SET, 1, refusal);
+    await Promise.all([client.set('k', 'old', PATIENT), client.delete('k', PATIENT)]);
+    expect(await client.get('k', PATIENT)).toBeUndefined();
+  });
+
+  it('does not replace a later value of the same setMany', async () => {
+    first(Opcode.SET, 300, refusal);
+    const pairs = Array.from({ length: 500 }, (_, i) => [`k${i % 7}`, i] as const);
+    await client.setMany(pairs, PATIENT);
+    const last = new Map(pairs);
+    expect(await client.getMany([...last.keys()], PATIENT)).toEqual([...last.values()]);
+  });
+
+  it('runs before later calls that are refused too', async () => {
+    let left = 4;
+    server.intercept = ({ opcode }) => (isWrite(opcode) && left-- > 0 ? refusal() : 'serve');
+    const calls = [
+      client.set('k', 1, PATIENT),
+      client.increment('k', 1, PATIENT),
+      client.delete('k', PATIENT),
+      client.set('k', 7, PATIENT),
+    ];
+    expect(await Promise.all(calls)).toEqual([undefined, 2, true, undefined]);
+    expect(await client.get('k', PATIENT)).toBe(7);
+  });
+
+  it('is not dropped for an earlier delete that was sent again before the refusal came', async () => {
+    const [deleteSeen, setSeen] = [() => server.count(Opcode.DELETE), () => server.count(Opcode.SET)];
+    server.intercept = ({ opcode }) => {
+      if (opcode === Opcode.DELETE) return deleteSeen() === 1 ? refusal() : { delayMs: 400 };
+      return opcode === Opcode.SET && setSeen() === 1 ? { ...refusal(), delayMs: 200 } : 'serve';
+    };
+    await Promise.all([client.delete('k', PATIENT), client.set('k', 'new', PATIENT)]);
+    expect(await client.get('k', PATIENT)).toBe('new');
+  });
+
+  it('is sent again if the later set fails', async () => {
+    const statuses = [Status[name], Status.OUT_OF_MEMORY];
+    first(Opcode.SET, 2, () => ({ status: statuses.shift() as number }));
+    const outcomes = await Promise.allSettled([client.set('k', 'old', PATIENT), client.set('k', 'new', PATIENT)]);
+    expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'rejected']);
+    expect(await client.get('k', PATIENT)).toBe('old');
   });
 });
 
