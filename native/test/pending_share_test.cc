@@ -44,6 +44,7 @@ void checkFlood(Stalled& mesh, uint32_t count, const std::function<std::string(u
   mesh.release();
   CHECK_TEXT(modest.heard(), allOk(1));
   CHECK(greedy.heard() == allOk(count));
+  CHECK(mesh.host(1).worker->counters().busy == 0);
   CHECK(mesh.host(1).worker->counters().requests - requestsBefore == count + 1);
 }
 
@@ -113,6 +114,7 @@ TEST("a replica that stands still holds up a client's other requests only once, 
   CHECK_TEXT(greedy.heard(), answer(1, Status::BUSY) + answer(2, Status::OK));
   greedy.send(further);
   CHECK_TEXT(greedy.heard(), answer(1, Status::BUSY) + answer(2, Status::OK));
+  CHECK(mesh.host(1).worker->counters().busy == 2);
 }
 
 }  // namespace

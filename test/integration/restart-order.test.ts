@@ -72,9 +72,11 @@ test(
     expect(status).toBe(1);
     expect(stderr).toContain('hides older items');
     await expect.poll(() => nodes.cluster.node('a').metric('henge_hidden_slots'), PATIENCE).toBeGreaterThan(0);
+    expect(await nodes.cluster.node('a').metric('henge_in_sync')).toBe(0);
 
     await nodes.start('b');
     await expect.poll(nodes.status, PATIENCE).toMatchObject({ status: 0 });
+    await expect.poll(() => nodes.cluster.node('a').metric('henge_in_sync'), PATIENCE).toBe(1);
     await expect.poll(nodes.read, PATIENCE).toEqual(EVERYTHING);
   },
 );

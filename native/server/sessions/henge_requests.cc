@@ -140,6 +140,7 @@ std::optional<Status> HengeRequests::runOperation(size_t index) {
   const uint64_t waitMs = Leader::waitMsFor(request.deadlineMs);
   const Timed timed = traitsOf(operation.opcode).timed;
   const Asker asker{&outboxes_, 0, chunk_.connection->number, request.id, chunk_.nowMs + waitMs, chunk_.beganNs, timed};
+  const uint64_t busyBefore = worker_.counters().busy;
   Answer met;
   char* const value = valuePlace(chunk_.out, operation);
   const bool isAnswered = (noted_ >> index & 1) != 0 ? executor_.runNoted(note_, &operation, asker, value, &met)
@@ -155,6 +156,8 @@ std::optional<Status> HengeRequests::runOperation(size_t index) {
     return met.status;
   }
   if (isAnswered) {
+    // The store has counted its own refusals, but not those for lack of room for replicas.
+    if (met.status == Status::BUSY) worker_.counters().busy = busyBefore + 1;
     chunk_.out += encodeAnswer(chunk_.out, request.id, operation, met);
     return met.status;
   }

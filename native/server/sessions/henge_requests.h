@@ -73,6 +73,7 @@ class HengeRequests {
   void queueControl(const Request& request, const Operation& operation);
   bool hasExpired(size_t index) const;
   void answer(const Request& request, protocol::Status status) {
+    if (status == protocol::Status::BUSY) worker_.counters().busy++;
     chunk_.out += encodeStatus(chunk_.out, request.id, status);
   }
   void refuse(const Request& request, std::string_view sentence) {

@@ -374,7 +374,8 @@ function isUp(figures: NodeFigures): number {
 
 function isInSync({ copies, topology: { epoch }, self }: NodeFigures): number {
   const isReceiving = copies.epoch === epoch && copies.isOnlyReceiving === true && self?.isJoining !== true;
-  return Number((copies.syncedEpoch === epoch || isReceiving) && copies.isLagging !== true);
+  const isServed = !copies.hiddenSlots && !copies.awaitingSlots;
+  return Number((copies.syncedEpoch === epoch || isReceiving) && copies.isLagging !== true && isServed);
 }
 
 /** A new node waits for its data, or for the end of another membership change. Both may take hours. */
