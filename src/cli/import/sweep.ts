@@ -42,7 +42,9 @@ const DATABASE_MARK = '\xff';
 const LIMITED =
   "Henge's user may not list all keys. Keys that only Henge has may be stale, and are purged only under a --match " +
   "that begins with one of the user's prefixes.";
-const OLDER = 'Some keys that only Henge has are older than the first run with this state file, and are not purged.';
+const OLDER =
+  'Some keys that only Henge has are older than the first run with this state file, and are not purged. If they ' +
+  'belong to an app that switched, they may be stale: find them with henge scan, and remove them with henge delete.';
 const EXAMPLES_MAX = 5;
 
 const firstWordOf = ({ database, name }: SourceKey): SourceKey => ({
