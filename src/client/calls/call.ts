@@ -258,12 +258,16 @@ export class Call {
     this.resolve = (value) => resolve(Promise.all([value, released]).then(([result]) => result));
   }
 
-  /** Runs the listener just before the caller gets its result. */
-  onSuccess(listener: () => void): void {
-    const { resolve } = this;
+  /** Runs the listener just before the caller gets its result or its error. */
+  onEnd(listener: (hasSucceeded: boolean) => void): void {
+    const { resolve, reject } = this;
     this.resolve = (value) => {
-      listener();
+      listener(true);
       resolve(value);
+    };
+    this.reject = (error) => {
+      listener(false);
+      reject(error);
     };
   }
 

@@ -39,6 +39,10 @@ export class HeldCalls {
     private readonly errorFor: (call: Call, status: number) => HengeError,
   ) {}
 
+  get calls(): Call[] {
+    return [...this.#queues.values()].flatMap(({ calls }) => calls);
+  }
+
   /** Whether a new request for the slot must join its queue. */
   blocks(slot: Slot, isOrdinaryRead: boolean): boolean {
     const queue = this.#queues.get(slot);

@@ -1,6 +1,6 @@
 /**
- * Finds the write that may overtake a refused `set`: a later `set` or `delete` of its key, which is already in the
- * pipeline. If the node runs that one, the refused `set` is not sent again, since it would bring back an older value.
+ * Finds the write that may overtake a refused `set` or `delete`: a later one of its key, which is already in the
+ * pipeline. If the node runs that one, the refused write is not sent again, since it would undo it.
  *
  * A pipeline indexes its writes by key only while the node refuses some.
  */
@@ -10,6 +10,11 @@ import { AnswerKind, type Call } from '../calls/call.js';
 import type { PendingCalls } from './pending.js';
 
 const { IF_ABSENT, IF_VERSION, KEEP_TTL, LOCAL } = RequestFlag;
+/** The results of a `set`, and of a `delete` that removed nothing. Only the node can give the others. */
+const RESULTS = new Map<AnswerKind, unknown>([
+  [AnswerKind.DONE, undefined],
+  [AnswerKind.FOUND, false],
+]);
 
 export class Overtakers {
   /** The last write of each key that replaces whatever the key has. */
@@ -24,8 +29,7 @@ export class Overtakers {
    * to respond to the overtaker. Undefined: there is none. `nextSequence` is the position of the pipeline's next call.
    */
   watch(refused: Call, nextSequence: number): (() => boolean) | undefined {
-    // Other writes have a result that only the node can give.
-    if (refused.opcode !== Opcode.SET || refused.answer !== AnswerKind.DONE || !overwrites(refused)) return undefined;
+    if (!RESULTS.has(refused.answer) || !overwrites(refused)) return undefined;
     if (this.#indexedUpTo !== nextSequence) this.#index(nextSequence);
     const last = this.#lastOf.get(textOf(refused));
     if (last === undefined || !isBefore(refused.sequence, last.sequence)) return undefined;
@@ -34,8 +38,8 @@ export class Overtakers {
     const isRelevant = (): boolean => !refused.isSettled && call.attempts === attempts;
     const isOpen = (): boolean => isRelevant() && !call.isSettled && this.pending.find(call.id) === call;
     if (!isOpen() || !standsFor(call, refused)) return undefined;
-    call.onSuccess(() => {
-      if (isRelevant()) refused.succeed(undefined, 0);
+    call.onEnd((hasSucceeded) => {
+      if (hasSucceeded && isRelevant()) refused.succeed(RESULTS.get(refused.answer), 0);
     });
     return isOpen;
   }

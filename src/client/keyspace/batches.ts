@@ -33,6 +33,11 @@ export function entriesOf<I>(items: Iterable<I> | ValuesByKey): Iterable<I> {
   return (isRecord ? Object.entries(items) : items) as Iterable<I>;
 }
 
+/** The items as they are now. Undefined for an iterator, which makes them as they are asked for. */
+export function listOf<I>(items: Iterable<I>): readonly I[] | undefined {
+  return Array.isArray(items) || items instanceof Map || items instanceof Set ? Array.from<I>(items) : undefined;
+}
+
 /** @throws HengeError INVALID_ARGUMENT for anything but a pair, such as a key of a list without values */
 export function pairOf<P>(pair: P): P {
   if (Array.isArray(pair)) return pair;

@@ -74,6 +74,7 @@ import {
   entriesOf,
   inBatches,
   laidOver,
+  listOf,
   MANY_IN_FLIGHT_MAX,
   pairOf,
   type ValuesByKey,
@@ -229,19 +230,31 @@ export class Operations {
     entries: Iterable<readonly [Key, unknown, SetOptions?]> | ValuesByKey,
     options?: SetOptions,
   ): Promise<void> {
-    await this.#writeMany(entriesOf(entries), options, (entry) => {
+    const write = (entry: readonly [Key, unknown, SetOptions?]): Promise<unknown> => {
       const [key, value, own] = pairOf(entry);
       return this.set(key, value, laidOver(options, own));
-    });
+    };
+    await this.#writeMany(entriesOf(entries), options, write, (entry) => (Array.isArray(entry) ? entry[0] : undefined));
   }
 
   /** The call ends with the first error, while the other writes go on. */
-  #writeMany<I, R>(items: Iterable<I>, options: CallOptions | undefined, write: (item: I) => Promise<R>): Promise<R[]> {
+  #writeMany<I, R>(
+    items: Iterable<I>,
+    options: CallOptions | undefined,
+    writeOne: (item: I) => Promise<R>,
+    keyOf: (item: I) => unknown = (key) => key,
+  ): Promise<R[]> {
     const background = backgroundOf(options, this.#settings);
-    if (background === undefined) return inBatches(this.#parts, items, write, bulkFor(items, options));
-    return background.after(
-      inBatches(this.#parts, items, (item) => background.add(write(item)), bulkFor(items, options)),
-    );
+    const write = background === undefined ? writeOne : (item: I) => background.add(writeOne(item));
+    const bulk = bulkFor(items, options);
+    const list = listOf(items);
+    const results =
+      list === undefined
+        ? inBatches(this.#parts, items, write, bulk)
+        : this.#parts.sender.rests.keep({ items: list, prefix: this.#prefix, keyOf, write }, (writeInTurn) =>
+            inBatches(this.#parts, list, writeInTurn, bulk),
+          );
+    return background === undefined ? results : background.after(results);
   }
 
   async take<T = unknown>(key: Key, options: WriteOptions = {}): Promise<T | undefined> {
@@ -411,6 +424,7 @@ export class Operations {
     const walk = { prefix, skipped: Buffer.byteLength(this.#prefix), deadlineMs, signal, values, hasValue };
     const read = (key: Key): Promise<unknown> => this.get(key, { deadlineMs, signal, uncounted: true }).catch(skipHash);
     // A walk comes after the writes that were called before it.
+    if (!this.#parts.sender.rests.isEmpty) await this.#parts.sender.rests.drafted(this.#prefix);
     if (this.#parts.sender.waiting > 0) await this.#parts.sender.allSent();
     if (this.#fleet.bulk.count > 0) await this.#fleet.bulk.allSent();
     for await (const keys of scanAll(this.#fleet, walk))
@@ -428,6 +442,7 @@ export class Operations {
     this.#near?.clear();
     this.#flights.forgetAll(this.#prefix);
     const level = ackFlags(options.ack, this.#settings.ackFlags) | localFlag(Opcode.CLEAR, options.local);
+    if (!this.#parts.sender.rests.isEmpty) await this.#parts.sender.rests.drafted(this.#prefix);
     if (this.#parts.sender.waiting > 0) await this.#parts.sender.allSent();
     if (this.#fleet.bulk.count > 0) await this.#fleet.bulk.allSent();
     this.#parts.overwrites.addClear(this.#prefix);

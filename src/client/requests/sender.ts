@@ -12,6 +12,7 @@ import type { Key } from '../base/key.js';
 import { AnswerKind, type Bulk, copyOfDraft, type Draft } from '../calls/call.js';
 import type { Fleet } from '../routing/fleet.js';
 import { KeyOrder, type Sent, type Waiter } from './key-order.js';
+import { Rests } from './rests.js';
 
 /** Changes the value of a draft. */
 export interface Encoder {
@@ -52,6 +53,7 @@ export class Sender {
   waiting = 0;
   /** The bulk call whose requests are being drafted. */
   bulk: Bulk | undefined = undefined;
+  readonly rests = new Rests((step) => this.fleet.goOn(step));
   /** Bytes of requests that take steps or wait behind others. The encoder and the pipelines bound all other bytes. */
   #waitingBytes = 0;
   readonly #order = new KeyOrder();
@@ -76,10 +78,11 @@ export class Sender {
   /**
    * The draft may be reused afterwards. A request whose signal fires before its turn is not sent.
    *
-   * Hot path: three checks, and no allocation.
+   * Hot path: four checks, and no allocation.
    * @throws HengeError as Fleet.issue does; QUEUE_FULL, CLOSED
    */
-  send(draft: Draft, signal: AbortSignal | undefined): Promise<unknown> {
+  send(drafted: Draft, signal: AbortSignal | undefined): Promise<unknown> {
+    const draft = this.rests.isEmpty ? drafted : this.#behindRests(drafted);
     const isEncoded = this.encoder === undefined || this.encoder.tryEncode(draft);
     if (isEncoded && !this.#order.has(draft.key) && !this.issuer.takesSteps(draft)) return this.issuer.issue(draft);
     const bytes = this.#admit(draft);
@@ -90,6 +93,7 @@ export class Sender {
 
   /** Sends a draft that nobody reuses, once `prepare` has completed it. @throws HengeError QUEUE_FULL, CLOSED */
   sendPrepared(draft: Draft, prepare: () => Promise<void>, signal: AbortSignal | undefined): Promise<unknown> {
+    this.rests.take(draft.key);
     const bytes = this.#admit(draft);
     const { encoder } = this;
     const encode = () => (encoder === undefined || encoder.tryEncode(draft) ? undefined : encoder.encodeLater(draft));
@@ -100,7 +104,8 @@ export class Sender {
    * Gives the key's turn to a call of several requests. It must send them by another Sender, since this one holds later
    * requests until the call has ended. @throws HengeError QUEUE_FULL, CLOSED
    */
-  inTurn<T>(draft: Draft, { run, ...turn }: Turn<T>): Promise<T> {
+  inTurn<T>(drafted: Draft, { run, ...turn }: Turn<T>): Promise<T> {
+    const draft = this.#behindRests(drafted);
     const bytes = this.#admit(draft);
     const { deadlineMs } = draft;
     const whole = async (waitedMs: number): Promise<Sent> => {
@@ -113,6 +118,14 @@ export class Sender {
   /** Later requests for the key wait for the promise, which must not reject. */
   holdUntil(key: Key, ended: Promise<void>): void {
     void this.#enqueue(key, 0, { prepared: undefined, patienceMs: 0, run: async () => ({ answer: await ended }) });
+  }
+
+  /** Sends the key's writes that earlier calls have yet to draft. Returns a draft that they have not changed. */
+  #behindRests(draft: Draft): Draft {
+    if (!this.rests.has(draft.key)) return draft;
+    const own = copyOfDraft(draft);
+    this.rests.take(own.key);
+    return own;
   }
 
   /** The bytes that count against the limit while the request waits. */

@@ -140,6 +140,11 @@ export class Fleet {
     return this.#bulk;
   }
 
+  /** The requests that wait to be sent again, and those behind them. */
+  get held(): Pick<HeldCalls, 'calls'> {
+    return this.#held;
+  }
+
   get watches(): Watchable {
     return this.#map.watches;
   }

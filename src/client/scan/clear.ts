@@ -6,9 +6,9 @@
 import { Horizon, Opcode, RequestFlag } from '../../protocol/index.js';
 import { abortError } from '../base/abort.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
-import { rawDraft } from '../calls/call.js';
 import { spreadOf } from '../large/keys.js';
 import type { Fleet } from '../routing/fleet.js';
+import { isDoubtful, passEarlierWrites } from './earlier-writes.js';
 import { askForStep, nodesOf, type Step } from './walk.js';
 
 const CURSOR_AT = 0;
@@ -57,8 +57,9 @@ async function clearAll(fleet: Fleet, clear: Clear): Promise<number> {
   const nodes = await nodesOf(fleet, clear.deadlineMs);
   if (clear.signal?.aborted) throw abortError(clear.signal, false);
   try {
-    await passEarlierWrites(fleet, nodes, clear);
-    const [first, begun] = await begin(fleet, nodes, clear);
+    const waitedMs = await passEarlierWrites(fleet, nodes, clear);
+    const markMs = Math.max(1, Math.ceil((clear.markMs ?? clear.deadlineMs) - waitedMs));
+    const [first, begun] = await begin(fleet, nodes, { ...clear, markMs });
     const isMarked = begun.horizon === BigInt(Horizon.ALL_MARKED);
     // The first step may have waited for a failover, of which this client has not heard yet. A node that is away
     // leaves the mark to the present ones, which this client must then know.
@@ -86,29 +87,10 @@ async function clearAll(fleet: Fleet, clear: Clear): Promise<number> {
 
 const nobodyPresent = (): HengeError => new HengeError('UNREACHABLE', 'no member of the cluster is present');
 
-const isDoubtful = (fleet: Fleet, node: string): boolean => fleet.linkNamed(node)?.isDoubtful === true;
-
 const whyNotReady = ({ ackFlags }: Clear): [HengeErrorCode, string] =>
   (ackFlags & RequestFlag.LEVEL_MASK) === 0
     ? ['NOT_READY', 'a node was out of reach or taking over until the deadline']
     : ['NOT_ENOUGH_REPLICAS', 'a node was out of reach until the deadline, or too few are present for this level'];
-
-/** A clear comes after the writes that were called before it. A node runs the requests of a connection in order. */
-async function passEarlierWrites(fleet: Fleet, nodes: readonly string[], { deadlineMs }: Clear): Promise<void> {
-  const isIdle = (node: string): boolean =>
-    fleet.isIdle(node) &&
-    !fleet
-      .linkNamed(node)
-      ?.pipeline.waiting(true)
-      .some((call) => call.isWrite);
-  const awaited = nodes.filter(
-    (node) => fleet.linkNamed(node)?.pipeline.inFlight && !isDoubtful(fleet, node) && !isIdle(node),
-  );
-  // If a node does not answer, the first step finds that out.
-  await Promise.allSettled(
-    awaited.map((node) => fleet.goOn(() => fleet.issueTo(node, rawDraft(Opcode.NOOP, deadlineMs)))),
-  );
-}
 
 /** Sends the first step to a node, and to another one if that node goes away meanwhile. */
 async function begin(fleet: Fleet, nodes: readonly string[], clear: Clear): Promise<[node: string, Progress]> {

@@ -277,7 +277,7 @@ describe('an overloaded node', () => {
   });
 });
 
-describe.each(['BUSY', 'NOT_READY'] as const)('a set that is refused with %s', (name) => {
+describe.each(['BUSY', 'NOT_READY'] as const)('a write that is refused with %s', (name) => {
   const refusal = () => ({ status: Status[name] });
 
   it.each([0, 100])('does not replace a later set, whose response takes %i ms', async (delayMs) => {
@@ -291,6 +291,32 @@ describe.each(['BUSY', 'NOT_READY'] as const)('a set that is refused with %s', (
     first(Opcode.SET, 1, refusal);
     await Promise.all([client.set('k', 'old', PATIENT), client.delete('k', PATIENT)]);
     expect(await client.get('k', PATIENT)).toBeUndefined();
+  });
+
+  it('does not delete the value of a later set', async () => {
+    first(Opcode.DELETE, 1, refusal);
+    expect(await Promise.all([client.delete('k', PATIENT), client.set('k', 'new', PATIENT)])).toEqual([
+      false,
+      undefined,
+    ]);
+    expect(await client.get('k', PATIENT)).toBe('new');
+  });
+
+  it.each([0, 20])('does not outlive a clear that is called %i ms later', async (laterMs) => {
+    first(Opcode.SET, 6, refusal);
+    const set = client.set('k', 'old', PATIENT);
+    if (laterMs > 0) await pass(laterMs);
+    await Promise.all([set, client.clear(PATIENT)]);
+    expect(server.items.size).toBe(0);
+  });
+
+  it('holds up no clear of another namespace, and fails its own at the deadline', async () => {
+    server.intercept = ({ opcode }) => (opcode === Opcode.SET ? refusal() : 'serve');
+    const set = client.namespace('a').set('k', 1, PATIENT);
+    expect(await client.namespace('b').clear()).toBe(0);
+    expect(await errorOf(client.namespace('a').clear({ deadlineMs: 100 }))).toMatchObject({ code: 'DEADLINE' });
+    server.intercept = () => 'serve';
+    await set;
   });
 
   it('does not replace a later value of the same setMany', async () => {
@@ -320,7 +346,7 @@ describe.each(['BUSY', 'NOT_READY'] as const)('a set that is refused with %s', (
       if (opcode === Opcode.DELETE) return deleteSeen() === 1 ? refusal() : { delayMs: 400 };
       return opcode === Opcode.SET && setSeen() === 1 ? { ...refusal(), delayMs: 200 } : 'serve';
     };
-    await Promise.all([client.delete('k', PATIENT), client.set('k', 'new', PATIENT)]);
+    await Promise.all([client.delete('k', { ...PATIENT, ack: 'all' }), client.set('k', 'new', PATIENT)]);
     expect(await client.get('k', PATIENT)).toBe('new');
   });
 
