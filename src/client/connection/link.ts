@@ -225,6 +225,7 @@ export class NodeLink {
     const wantsSign = quietMs >= this.options.suspectAfterMs / 2 && !this.#wasAsked;
     if (this.isUp && (this.#breaker.takeProbe(nowMs, random) || wantsSign)) this.#askForSign(nowMs);
     this.#isSuspect = quietMs >= suspectAfterMs || this.pipeline.ignoredMs() >= suspectAfterMs;
+    if (this.#isSuspect && this.forwarding.isAway) this.#giveUpWrites();
     this.#drain.look();
     this.pipeline.holdBack(this.#isSuspect || this.#drain.isUnderWay);
     this.#trySpare(quietMs < uploadMs);
@@ -233,6 +234,12 @@ export class NodeLink {
     const wasDoubtful = this.isDoubtful;
     this.#judge();
     if (this.isDoubtful !== wasDoubtful) this.events.doubtChanged();
+  }
+
+  /** The node would refuse them when it wakes. Sent again, they would undo later writes at its successor. */
+  #giveUpWrites(): void {
+    if (!this.pipeline.waiting(true).some((call) => call.isWrite)) return;
+    this.#connection?.abort(`${this.address} has fallen silent, and the cluster goes on without it`);
   }
 
   #measure(nowMs: number): void {

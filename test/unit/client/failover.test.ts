@@ -178,6 +178,19 @@ describe('a node that stalls', () => {
     expect(cluster.server('a').count(Opcode.SET)).toBe(writesSeen);
   });
 
+  it('and is replaced cannot have an old write sent again by refusing it later', async () => {
+    const [key] = cluster.keysOf(['a'], 1) as [string];
+    cluster.server('a').intercept = (frame) => ({ ...(isWrite(frame) ? movedTo(2) : {}), delayMs: 1_500 });
+    const old = errorOf(client.set(key, 'old', { deadlineMs: 30_000 }));
+    await arrived('a', [key], isWrite);
+    const adopted = new Promise((resolve) => client.on('topology', resolve));
+    cluster.publish(['a']);
+    await adopted;
+    await client.set(key, 'new');
+    expect(await old).toMatchObject({ code: 'CONNECTION_LOST', maybeApplied: true });
+    expect(await client.get(key)).toBe('new');
+  });
+
   it('is trusted again as soon as it sends anything', async () => {
     const [key = ''] = cluster.keysOf(['a'], 1);
     await client.set(key, 1);
