@@ -7,6 +7,7 @@
  */
 
 import { Encoding, IF_UNWRAPPED_AT, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
+import { abortable } from '../base/abort.js';
 import { checkOptions } from '../base/arguments.js';
 import { backgroundOf } from '../base/background.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
@@ -437,6 +438,12 @@ export class Operations {
     // Ignoring a prefix would delete every key.
     if ((options as ScanOptions)?.prefix !== undefined) throw wrongArgument('clear() has no prefix: use a namespace');
     const deadlineMs = deadlineOf(options, this.#settings.deadlineMs);
+    const { signal } = options;
+    if (signal === undefined || signal.aborted) return this.#clear(options, deadlineMs);
+    return abortable(this.#clear(options, deadlineMs), signal, true);
+  }
+
+  async #clear(options: WriteOptions, deadlineMs: number): Promise<number> {
     this.#fleet.checkOpen();
     this.#fleet.endSharing();
     this.#near?.clear();

@@ -420,6 +420,15 @@ describe('a slot that moved', () => {
   });
 });
 
+it('a clear ends when its signal fires, although the node is silent', async () => {
+  const controller = new AbortController();
+  server.intercept = ({ opcode }) => (opcode === Opcode.CLEAR ? 'ignore' : 'serve');
+  const error = errorOf(client.clear({ deadlineMs: 2_000, signal: controller.signal }));
+  await until(() => server.count(Opcode.CLEAR) > 0);
+  controller.abort();
+  expect(await Promise.race([error, pass(100)])).toMatchObject({ code: 'ABORTED', maybeApplied: true });
+});
+
 describe('bounds', () => {
   it('too many requests in flight fail with QUEUE_FULL, and the others are answered', async () => {
     const narrow = await connect({ inFlightMax: 10 });
