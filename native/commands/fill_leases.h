@@ -16,6 +16,7 @@
 namespace henge {
 
 constexpr uint64_t LEASE_LIFE_MS = 10'000;  // least life of a tombstone whose version is a fill lease's token
+constexpr uint64_t NO_LEASE_MS = 1;         // the life of a token that tells callers that they have no lease
 constexpr uint64_t LEASE_HELD_MS = 2'048;   // how long callers wait for a loader that is silent
 
 // The caller holds the lock of the key's segment.

@@ -4,12 +4,13 @@ namespace henge {
 
 namespace {
 
-// Makes a miss of a hit. The item's version is the token of a fill lease, as it is for a stale value.
+// Makes a miss of a hit, or of a miss one without a fill lease. A token would promise that the key is unchanged, and
+// callers would share a load that began before an invalidation which has not arrived.
 Answer hidden(const Operation& operation, Answer answer) {
   answer.status = protocol::Status::NOT_FOUND;
   answer.encoding = 0;
   answer.valueBytes = 0;
-  answer.ttlMs = wantsLease(operation) ? LEASE_LIFE_MS : 0;
+  answer.ttlMs = wantsLease(operation) ? NO_LEASE_MS : 0;
   return answer;
 }
 
@@ -58,7 +59,7 @@ Answer Worker::read(const Operation& operation, char* out) {
     return hidden(operation, answer);
   }
   if (answer.status == Status::NOT_FOUND && wantsLease(operation)) {
-    answer = writes_.leaseMissing(operation, answer);
+    answer = shared_.hides(operation.key) ? hidden(operation, answer) : writes_.leaseMissing(operation, answer);
     // EXISTS: the key was written between the two locks.
     if (answer.status == Status::EXISTS) return execute(operation, out);
   }

@@ -298,7 +298,7 @@ Answer Writes::leaseMissing(const Operation& operation, const Answer& miss) {
   if (answer.status != protocol::Status::NOT_READY && answer.status != protocol::Status::OUT_OF_MEMORY) return answer;
   // No tombstone can be written now. The caller gets its miss with a token that no SET will match.
   Answer unleased = miss;
-  unleased.ttlMs = 1;
+  unleased.ttlMs = NO_LEASE_MS;
   return unleased;
 }
 

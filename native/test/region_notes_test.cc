@@ -207,6 +207,17 @@ TEST("beyond the limit on the lag shared keys are misses, at every level, until 
   CHECK(onlyOf(cluster.ask(get(1, "s:a")), Status::OK, 1) == "v");
 }
 
+TEST("beyond the limit on the lag a miss gives no fill lease, whether the key has an item or not") {
+  Followed cluster(1);
+  cluster.ask(set(1, "s:a", "v"));
+  CHECK(cluster.node(1).worker().shared().limit(listed(bytesOf(uint32_t{0}) + "s:")));
+  const auto lifeOf = [&](const char* key) {
+    return cluster.ask(get(1, key, Flag::LEASE | Flag::WANT_META)).at(0).extras.substr(16, 8);
+  };
+  for (const char* key : {"s:a", "s:missing"}) CHECK(lifeOf(key) == bytesOf(henge::NO_LEASE_MS));
+  CHECK(lifeOf("other") != bytesOf(henge::NO_LEASE_MS));
+}
+
 TEST("the limit on the lag spares a session, and no other value in a namespace of that name") {
   Followed cluster(1);
   henge::SharedKeys& shared = cluster.node(1).worker().shared();

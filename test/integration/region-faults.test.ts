@@ -138,6 +138,13 @@ describe('with one node a side', () => {
     await expect.poll(() => near.get('shop:kept'), PATIENT).toBeUndefined();
     expect([await redis.get('shop:kept'), await redis.mget('shop:kept', 'own')]).toEqual([null, [null, 'old']]);
     for (const value of [1, 2]) expect(await follower.cache.getOrSet('shop:loaded', () => value)).toBe(value);
+    let endSlowLoad: ((value: string) => void) | undefined;
+    const slow = follower.cache.getOrSet('shop:slow', () => new Promise<string>((resolve) => (endSlowLoad = resolve)));
+    await expect.poll(() => endSlowLoad).toBeDefined();
+    const later = follower.cache.getOrSet('shop:slow', () => 'new');
+    await follower.cache.get('shop:slow');
+    endSlowLoad?.('old');
+    expect(await Promise.all([slow, later])).toEqual(['old', 'new']);
     await follower.cache.withLock('shop:job', async () =>
       expect(await follower.cache.lockHolder('shop:job')).toBeDefined(),
     );

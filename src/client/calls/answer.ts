@@ -315,7 +315,7 @@ function leaseOf(bytes: Buffer, at: number): Lease {
   const hints = bytes[at + 5] as number;
   const isTaken = (hints & Hint.LOADING) !== 0;
   const ttlMs = (bytes[at + 7] as number) < META_BYTES ? undefined : ttlMsOf(bytes, at + RESPONSE_HEADER_BYTES);
-  // A node that cannot record a lease sends a token that lasts 1 ms, and that no write changes or matches.
+  // A node that gives no lease sends a token that lasts 1 ms, and that says nothing of the key.
   if (!isFound && ttlMs === 1) return { isTaken, condition: undefined };
   if (ttlMs !== undefined && (isFound || ttlMs !== Number.POSITIVE_INFINITY)) {
     return { isTaken, condition: { ifVersion: readVersion(bytes, at + RESPONSE_HEADER_BYTES) } };

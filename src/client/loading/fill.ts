@@ -320,8 +320,8 @@ export class Fill<T = unknown> {
     if (ttlMs === undefined) return undefined;
     const { condition } = this.#lease;
     if (condition === undefined) {
-      const error = this.start.cacheError ?? new HengeError('NOT_READY', 'the leader of this key could not be reached');
-      this.base.unstored(this.task.key, error);
+      const why = 'the leader of this key could not be reached, or gave no fill lease';
+      this.base.unstored(this.task.key, this.start.cacheError ?? new HengeError('NOT_READY', why));
       return undefined;
     }
     const { protect, ack, deadlineMs } = options;
