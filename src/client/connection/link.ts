@@ -272,7 +272,9 @@ export class NodeLink {
 
   #trySpare(mayBeUploading: boolean): void {
     const { pipeline } = this;
-    if (this.#isSuspect && this.isUp) this.#spare.dial(this.memberName === undefined ? this.nodeName : undefined);
+    // A link that takes no more calls cannot ask for a sign of life, so its silence says nothing.
+    const isInDoubt = this.#isSuspect && this.isUp && pipeline.refusal === undefined;
+    if (isInDoubt) this.#spare.dial(this.memberName === undefined ? this.nodeName : undefined);
     else this.#spare.drop();
     pipeline.vitals.hasSpare = this.#spare.isReady(this.roundTrip.lastingMs);
     if (!pipeline.vitals.hasSpare || mayBeUploading) return;

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { type ConnectOptions, Henge, HengeError } from '../../../src/index.js';
 import { Opcode, RequestFlag, type RequestFrame, Status } from '../../../src/protocol/index.js';
 import { movedTo, ReferenceCluster } from '../../support/client-cluster.js';
-import { errorOf, PORT, type TopologyOverlay } from '../../support/client-server.js';
+import { errorOf, PORT, type TopologyOverlay, topologyOf } from '../../support/client-server.js';
 import { pass, until, useSteadyTime } from '../../support/steady-time.js';
 
 let cluster: ReferenceCluster;
@@ -236,6 +236,21 @@ describe('a node that stalls', () => {
     await pass(50);
     await client.set(quick, 1, { deadlineMs: 1_000 });
     expect((await error).code).toBe('DEADLINE');
+  });
+});
+
+describe('a node that leaves the cluster', () => {
+  beforeEach(() => begin(3, { rf: 2 }));
+
+  it('may take its time to answer the calls in flight', async () => {
+    const [key] = cluster.keysOf(['a'], 1) as [string];
+    cluster.server('a').intercept = (frame) => (isWrite(frame) || isGet(frame) ? { delayMs: 1_500 } : 'serve');
+    const write = client.set(key, 1, { ack: 'quorum', deadlineMs: 5_000 });
+    const read = client.get(key, { read: 'quorum', deadlineMs: 1_700 });
+    await arrived('a', [key], isWrite);
+    const others = [cluster.server('b'), cluster.server('c')];
+    for (const server of others) server.push(topologyOf(others, 2, { rf: 2 }));
+    expect(await Promise.all([write, read])).toEqual([undefined, 1]);
   });
 });
 
