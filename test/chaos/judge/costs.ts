@@ -18,6 +18,7 @@ import type { Span } from './history.js';
  * - `none`: a planned action, or one that callers do not notice: no call may fail, and nothing may be lost.
  * - `reconnect`: connections break; data and leaders stay.
  * - `division`: nodes cannot reach each other, but clients reach them all: leaders may lack a majority.
+ * - `isolation`: a division with one node on its own. It steps aside, and loses its writes at `one` since the cut.
  * - `congestion`: a node cannot keep up with its calls, which may miss their deadlines. That alone loses nothing.
  * - `silence`: a node does not answer.
  * - `death`: a node died, and its memory is lost.
@@ -31,6 +32,7 @@ export type Harm =
   | 'none'
   | 'reconnect'
   | 'division'
+  | 'isolation'
   | 'congestion'
   | 'silence'
   | 'death'
@@ -39,7 +41,7 @@ export type Harm =
   | 'region-cut'
   | 'four-copies';
 
-const OF_NODES: readonly Harm[] = ['reconnect', 'division', 'congestion', 'silence', 'death', 'outage'];
+const OF_NODES: readonly Harm[] = ['reconnect', 'division', 'isolation', 'congestion', 'silence', 'death', 'outage'];
 const UNAVAILABLE = [
   'DEADLINE',
   'UNREACHABLE',
@@ -144,7 +146,7 @@ export class Costs {
     const left = rf - this.#during(failure, ['silence', 'death']);
     // Too few copies are left to include one of every acknowledged quorum, or no copy is left.
     if (excuses.allow('tooFewCopies', left < rf - majority + 1)) return true;
-    const hasMajority = left >= majority && this.#during(failure, ['division']) === 0;
+    const hasMajority = left >= majority && this.#during(failure, ['division', 'isolation']) === 0;
     return excuses.allow('tooFewCopies', failure.level === 'quorum' && !hasMajority && isLackOfCopies(failure.code));
   }
 
@@ -199,5 +201,6 @@ function lossesOf(faults: readonly Fault[]): (readonly [number, number])[] {
     if (last !== undefined && fromMs - last[1] < HEAL_MS) last[1] = Math.max(last[1], endMs);
     else losses.push([Math.min(fromMs - NOTICE_MS, lag?.fromMs ?? fromMs), endMs]);
   }
-  return losses;
+  const isolations = faults.filter(({ harm }) => harm === 'isolation');
+  return [...losses, ...isolations.map(({ fromMs }) => [fromMs - NOTICE_MS, fromMs + ISOLATED_MS] as const)];
 }

@@ -39,7 +39,7 @@ export const networks: readonly Scenario[] = [
         5_000,
         `${victim} is cut off from ${others.join(' and ')}`,
         around(victim, others),
-        'division',
+        'isolation',
       );
     },
   },
@@ -50,7 +50,7 @@ export const networks: readonly Scenario[] = [
     play: async (stage) => {
       const [victim = 'a', ...others] = stage.random.shuffled([...'abc']);
       const ways = others.map((other) => [victim, other] as const);
-      await stage.cutFor(5_000, `what ${victim} sends to ${others.join(' and ')} is lost`, ways, 'division');
+      await stage.cutFor(5_000, `what ${victim} sends to ${others.join(' and ')} is lost`, ways, 'isolation');
     },
   },
   {

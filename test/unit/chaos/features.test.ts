@@ -46,6 +46,12 @@ test.each<[string, Tolerance & { level?: Level }, Harm, number | undefined, numb
   expect(judgeRegister({ key: 'k', level: 'quorum', writes, reads, ...tolerance }, after(harm))?.promise).toBe(promise);
 });
 
+test('an isolated node may lose only the writes at `one` from before its failover', () => {
+  const mayLose = (harm: Harm, second: number) => after(harm).mayLose(at(second));
+  expect([90, 101, 107].map((second) => mayLose('isolation', second))).toEqual([false, true, false]);
+  expect(mayLose('division', 101)).toBe(false);
+});
+
 test('a full protected share excuses protected writes, but no lock and no session', () => {
   const isExcused = (kind: string, harm: Harm) => after(harm).accountFor(failure(kind, 'PROTECTED_FULL', 105));
   expect(['limits', 'locks', 'sessions'].filter((kind) => isExcused(kind, 'crowding'))).toEqual(['limits']);
