@@ -111,9 +111,9 @@ TEST("a replica that stands still holds up a client's other requests only once, 
   greedy.send(further);
   CHECK_TEXT(greedy.heard(), "");
   mesh.pass(BackPressure::PAUSE_MS_MAX);
-  CHECK_TEXT(greedy.heard(), answer(1, Status::BUSY) + answer(2, Status::OK));
+  CHECK_TEXT(greedy.heard(), answer(1, Status::NOT_READY) + answer(2, Status::OK));
   greedy.send(further);
-  CHECK_TEXT(greedy.heard(), answer(1, Status::BUSY) + answer(2, Status::OK));
+  CHECK_TEXT(greedy.heard(), answer(1, Status::NOT_READY) + answer(2, Status::OK));
   CHECK(mesh.host(1).worker->counters().busy == 2);
 }
 

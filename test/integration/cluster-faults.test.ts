@@ -37,13 +37,16 @@ async function evenCopies(cluster: TestCluster, names: string, copies: number): 
   while ((await unequalCopies(addresses, KEYS, copies)).length > 0) await sleep(200);
 }
 
-test('a setMany at quorum outlasts a replica that stands still for a moment', { timeout: TIMEOUT_MS }, async () => {
+test('bursts of writes at quorum outlast a replica that stands still for a moment', {
+  timeout: TIMEOUT_MS,
+}, async () => {
   await using cluster = await TestCluster.start('ab', '--rf=2', '--workers=1', '--memory=32mb', '--lease-ttl=30s');
   await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 30_000, ack: 'quorum' });
   await cluster.isInSync();
   const pairs = Array.from({ length: 20_000 }, (_, index) => [`key-${index % 5_000}`, index] as const);
   {
     using _ = cluster.node('b').starve({ pauseMs: 300, runMs: 50 });
+    await Promise.all(pairs.slice(0, 3_000).map(([key]) => client.set(key, -1)));
     await client.setMany(pairs);
   }
   const last = new Map(pairs);

@@ -3,7 +3,7 @@
 //
 // A pause also holds up the client's reads, which a replica that stands still must not do
 // (docs/internals/replication.md, rule 6). So a pause is short. After one that did not help, the client's further
-// requests for replicas are BUSY, until half have ended after all.
+// requests for replicas are refused, until half have ended after all.
 #pragma once
 
 #include <iterator>
@@ -28,6 +28,11 @@ class BackPressure {
     // Another node's connection has the requests of many clients.
     if (waiting == 0 || connection.isOfNode()) return false;
     return pauses_.try_emplace(connection.number, Pause{waiting / 2, nowMs + PAUSE_MS_MAX, false}).second;
+  }
+  // NOT_READY if the connection's earlier requests wait for replicas: clients repeat that until their deadline, as in a
+  // failover. BUSY if those of others have taken all room.
+  protocol::Status refusalFor(const Connection& connection) const {
+    return leader_.waitingOf(connection.number) > 0 ? protocol::Status::NOT_READY : protocol::Status::BUSY;
   }
   bool holds(const Connection& connection) const {
     const auto found = pauses_.find(connection.number);

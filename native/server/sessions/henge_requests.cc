@@ -156,8 +156,11 @@ std::optional<Status> HengeRequests::runOperation(size_t index) {
     return met.status;
   }
   if (isAnswered) {
-    // The store has counted its own refusals, but not those for lack of room for replicas.
-    if (met.status == Status::BUSY) worker_.counters().busy = busyBefore + 1;
+    // The store has counted its own refusals. This one is for lack of room to wait for replicas.
+    if (met.status == Status::BUSY && worker_.counters().busy == busyBefore) {
+      worker_.counters().busy++;
+      met.status = backPressure_.refusalFor(*chunk_.connection);
+    }
     chunk_.out += encodeAnswer(chunk_.out, request.id, operation, met);
     return met.status;
   }

@@ -46,8 +46,6 @@ export class Budget {
  * - `behind`: the node says that it does not lead the slot, but node and client know different epochs. In a moment the
  *   node leads the slot, or the client knows which node does. Or the request was sent in an older epoch.
  * - `busy`: the node is overloaded.
- * - `crowded`: like `busy`, for a request of a bulk call. Its window limits the retries. One refusal among thousands
- *   would fail the call, whose caller would then repeat them all.
  * - `lost`: the connection broke with the request on it: the client's own, or that of a node which forwarded it.
  * - `notReady`: the node leads the slot and cannot run this yet.
  * - `sealed`: like `notReady`, but the list of members is changing: most likely the slot is being handed over.
@@ -60,7 +58,6 @@ export type MishapKind =
   | 'handed'
   | 'behind'
   | 'busy'
-  | 'crowded'
   | 'lost'
   | 'notReady'
   | 'sealed'
@@ -111,7 +108,7 @@ export function retryAfter(mishap: Mishap, budget: Budget, random: () => number)
   const delayMs = delayAfter(kind, attempts, random);
   const needsMargin = isPassing(kind) || (attempts > 0 && !isFree(kind, attempts));
   if (delayMs + (needsMargin ? RETRY_MS_LEFT_MIN : 0) >= msLeft) return undefined;
-  if (isPassing(kind) || kind === 'crowded') return stretched(delayMs, mishap);
+  if (isPassing(kind)) return stretched(delayMs, mishap);
   return isFree(kind, attempts) || budget.spend() ? delayMs : undefined;
 }
 
@@ -164,7 +161,7 @@ function delayAfter(kind: MishapKind, attempts: number, random: () => number): n
     case 'notInSync':
       return 0;
     default:
-      if (attempts === 0 && kind !== 'busy' && kind !== 'crowded') return 0;
+      if (attempts === 0 && kind !== 'busy') return 0;
       // A random delay up to a bound that doubles, so that clients that failed together do not return together.
       return Math.ceil(random() * backoffMs(attempts, { firstMs: RETRY_DELAY_MS, msMax: RETRY_DELAY_MS_MAX }));
   }

@@ -511,7 +511,7 @@ export class Fleet {
       case Status.NOT_READY:
         return whyNotReady(this.#map.routes?.isChanging === true, call.attempts);
       default:
-        return status === Status.BUSY && call.observer instanceof Ticket ? 'crowded' : mishapOf(status);
+        return mishapOf(status);
     }
   }
 

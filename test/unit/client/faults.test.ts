@@ -256,24 +256,11 @@ describe('an overloaded node', () => {
     expect(server.count(Opcode.SET)).toBeLessThan(110);
   });
 
-  const pairs = Array.from({ length: 1_000 }, (_, i) => [`k${i}`, i] as const);
-
   it('is not asked again for most calls of a burst', async () => {
+    const pairs = Array.from({ length: 1_000 }, (_, i) => [`k${i}`, i] as const);
     first(Opcode.SET, pairs.length, () => ({ status: Status.BUSY }));
     await Promise.allSettled(pairs.map(([key, value]) => client.set(key, value, PATIENT)));
     expect(server.items.size).toBeLessThan(pairs.length / 4);
-  });
-
-  it('fails no bulk call by refusing many of its requests for a moment', async () => {
-    first(Opcode.SET, pairs.length, () => ({ status: Status.BUSY }));
-    await client.setMany(pairs, PATIENT);
-    expect(server.items.size).toBe(pairs.length);
-  });
-
-  it('fails a bulk call within its deadline if it goes on refusing', async () => {
-    server.intercept = ({ opcode }) => (opcode === Opcode.SET ? { status: Status.BUSY } : 'serve');
-    expect(await errorOf(client.setMany(pairs, { deadlineMs: 300 }))).toMatchObject({ retryable: true });
-    expect(server.count(Opcode.SET)).toBeLessThan(20 * pairs.length);
   });
 });
 
@@ -320,8 +307,8 @@ describe.each(['BUSY', 'NOT_READY'] as const)('a write that is refused with %s',
   });
 
   it('does not replace a later value of the same setMany', async () => {
-    first(Opcode.SET, 300, refusal);
-    const pairs = Array.from({ length: 500 }, (_, i) => [`k${i % 7}`, i] as const);
+    first(Opcode.SET, 60, refusal);
+    const pairs = Array.from({ length: 100 }, (_, i) => [`k${i % 7}`, i] as const);
     await client.setMany(pairs, PATIENT);
     const last = new Map(pairs);
     expect(await client.getMany([...last.keys()], PATIENT)).toEqual([...last.values()]);
