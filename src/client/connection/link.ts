@@ -225,7 +225,7 @@ export class NodeLink {
     const wantsSign = quietMs >= this.options.suspectAfterMs / 2 && !this.#wasAsked;
     if (this.isUp && (this.#breaker.takeProbe(nowMs, random) || wantsSign)) this.#askForSign(nowMs);
     this.#isSuspect = quietMs >= suspectAfterMs || this.pipeline.ignoredMs() >= suspectAfterMs;
-    if (this.#isSuspect && this.forwarding.isAway) this.#giveUpWrites();
+    if (this.#isSilent && this.forwarding.isAway) this.#giveUpWrites();
     this.#drain.look();
     this.pipeline.holdBack(this.#isSuspect || this.#drain.isUnderWay);
     this.#trySpare(quietMs < uploadMs);
@@ -234,6 +234,11 @@ export class NodeLink {
     const wasDoubtful = this.isDoubtful;
     this.#judge();
     if (this.isDoubtful !== wasDoubtful) this.events.doubtChanged();
+  }
+
+  /** A link that takes no more calls cannot ask for a sign of life, so its being suspect says nothing. */
+  get #isSilent(): boolean {
+    return this.#isSuspect && this.isUp && this.pipeline.refusal === undefined;
   }
 
   /** The node would refuse them when it wakes. Sent again, they would undo later writes at its successor. */
@@ -272,9 +277,7 @@ export class NodeLink {
 
   #trySpare(mayBeUploading: boolean): void {
     const { pipeline } = this;
-    // A link that takes no more calls cannot ask for a sign of life, so its silence says nothing.
-    const isInDoubt = this.#isSuspect && this.isUp && pipeline.refusal === undefined;
-    if (isInDoubt) this.#spare.dial(this.memberName === undefined ? this.nodeName : undefined);
+    if (this.#isSilent) this.#spare.dial(this.memberName === undefined ? this.nodeName : undefined);
     else this.#spare.drop();
     pipeline.vitals.hasSpare = this.#spare.isReady(this.roundTrip.lastingMs);
     if (!pipeline.vitals.hasSpare || mayBeUploading) return;

@@ -180,7 +180,8 @@ describe('a node that stalls', () => {
 
   it('and is replaced cannot have an old write sent again by refusing it later', async () => {
     const [key] = cluster.keysOf(['a'], 1) as [string];
-    cluster.server('a').intercept = (frame) => ({ ...(isWrite(frame) ? movedTo(2) : {}), delayMs: 1_500 });
+    const refusal = movedTo(2) as { status: number };
+    cluster.server('a').intercept = (frame) => ({ ...(isWrite(frame) && refusal), delayMs: 1_500 });
     const old = errorOf(client.set(key, 'old', { deadlineMs: 30_000 }));
     await arrived('a', [key], isWrite);
     const adopted = new Promise((resolve) => client.on('topology', resolve));
@@ -242,14 +243,15 @@ describe('a node that stalls', () => {
 describe('a node that leaves the cluster', () => {
   beforeEach(() => begin(3, { rf: 2 }));
 
-  it('may take its time to answer the calls in flight', async () => {
+  it.each([false, true])('may take its time to answer the calls in flight; was away: %s', async (wasAway) => {
     const [key] = cluster.keysOf(['a'], 1) as [string];
     cluster.server('a').intercept = (frame) => (isWrite(frame) || isGet(frame) ? { delayMs: 1_500 } : 'serve');
     const write = client.set(key, 1, { ack: 'quorum', deadlineMs: 5_000 });
     const read = client.get(key, { read: 'quorum', deadlineMs: 1_700 });
     await arrived('a', [key], isWrite);
+    if (wasAway) cluster.publish(['a']);
     const others = [cluster.server('b'), cluster.server('c')];
-    for (const server of others) server.push(topologyOf(others, 2, { rf: 2 }));
+    for (const server of others) server.push(topologyOf(others, 3, { rf: 2 }));
     expect(await Promise.all([write, read])).toEqual([undefined, 1]);
   });
 });
