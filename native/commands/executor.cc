@@ -138,8 +138,7 @@ void Executor::confirmed(const Pending& pending) { tell(pending, pending.answer,
 // A read, a clear or a refused write may be repeated. A write may have been applied. The check of a commit counts as
 // one: other keys may have changed, and later commands of its Redis client may have run.
 void Executor::failed(const Pending& pending) {
-  const bool wasRefused = pending.isCheck && pending.opcode != protocol::Opcode::NOOP;
-  const bool isWrite = pending.kind == Pending::Kind::WRITE && !wasRefused;
+  const bool isWrite = pending.kind == Pending::Kind::WRITE && !pending.isRefusal();
   tell(pending, answerOf(isWrite ? Status::NOT_ENOUGH_REPLICAS : Status::NOT_READY), {});
 }
 

@@ -361,7 +361,10 @@ void Leader::askOthers(uint64_t nowMs) {
   askAgainAtMs_ = nowMs + ASK_AGAIN_MS;
   mustAskOthers_ = false;
   for (const uint64_t ticket : pendings_.tickets()) {
-    if (pendings_.find(ticket)->kind == Pending::Kind::WRITE && !askOthersFor(ticket)) mustAskOthers_ = true;
+    const Pending& pending = *pendings_.find(ticket);
+    const bool isStranded = nowMs >= epochAtMs_ + HEIR_WAIT_MS && !copies_.slots.leads(pending.slot);
+    if (isStranded && pending.isRefusal()) fail(pending);
+    else if (pending.kind == Pending::Kind::WRITE && !askOthersFor(ticket)) mustAskOthers_ = true;
   }
 }
 
@@ -473,7 +476,7 @@ void Leader::look(uint64_t nowNs) {
   const uint64_t nowMs = nowNs / 1'000'000;
   if (epoch_ != copies_.slots.installedEpoch()) {
     epoch_ = copies_.slots.installedEpoch();
-    askAgainAtMs_ = nowMs;
+    epochAtMs_ = askAgainAtMs_ = nowMs;
     mustAskOthers_ = true;
     for (const uint64_t ticket : pendings_.tickets()) {
       Pending* pending = pendings_.find(ticket);

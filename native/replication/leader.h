@@ -58,6 +58,9 @@ class Leader {
   // Pause between attempts to find more replicas for writes that were sent to too few. A worker's restart or a new
   // epoch takes some tens of milliseconds.
   static constexpr uint64_t ASK_AGAIN_MS = 20;
+  // How long a refused write waits for the vote of its slot's next leader, which a node that is cut off never gets. It
+  // has changed nothing, so its client can then ask that leader.
+  static constexpr uint64_t HEIR_WAIT_MS = 1'000;
 
   Leader(Store& store, Copies& copies, Intake& intake, Collector& collector, Clearing& clearing, LinkOutlet& outlet,
          Verdicts& verdicts);
@@ -166,6 +169,7 @@ class Leader {
   PendingTable pendings_;
   bool mustAskOthers_ = false;  // a pending write may have been sent to too few replicas
   uint64_t askAgainAtMs_ = 0;
+  uint64_t epochAtMs_ = 0;
   uint32_t epoch_ = 0;       // installed epoch at the last look()
   uint32_t epochHeard_ = 0;  // the newest epoch that a STALE has named since takeEpochAhead()
 };

@@ -80,6 +80,9 @@ struct Pending {
   Version marksTold;
   // CLEAR: the round that is under way, without its prefix, which is in `key`.
   ClearRound round;
+
+  // A client's write that the key's state has refused. The check of a commit has no opcode.
+  bool isRefusal() const { return isCheck && opcode != protocol::Opcode::NOOP; }
 };
 
 inline Pending pendingOf(const Operation& operation, const Asker& asker) {

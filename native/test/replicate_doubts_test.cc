@@ -80,6 +80,18 @@ TEST("a refusal that no replica confirms ends as a request that did not run") {
   onlyOf(cluster.heard(), Status::NOT_READY, 2);
 }
 
+TEST("a refusal on a node that is cut off and replaced leaves its client time to ask the next leader") {
+  Synced cluster(2);
+  cluster.ask(set(1, "k", "v"));
+  cluster.say(set(2, "k", "w", QUORUM | Flag::IF_ABSENT, 0, 8'000) + set(3, "other", "w", QUORUM, 0, 8'000));
+  cluster.take(1, 2);
+  cluster.node(1).install(2, "2 1", false);
+  cluster.node(1).wait(0);
+  CHECK(cluster.heard().empty());
+  cluster.node(1).wait(henge::Leader::HEIR_WAIT_MS);
+  onlyOf(cluster.heard(), Status::NOT_READY, 2);
+}
+
 TEST("a write that arrives at the end of its deadline still gets a round trip to its replica") {
   Synced cluster(2);
   cluster.say(set(1, "k", "v", QUORUM, 0, 1));
