@@ -25,7 +25,7 @@ made=link
 for word; do [[ $word == *.cc ]] && made=\${word#native/} && grep '#error' "$word" && exit 1; done
 [[ $* == *c++-header* ]] && made=header
 for word; do [[ $word == *.cc ]] && grep -q '#warning' "$word" && echo "$made: warning: a newer one" && warned=1; done
-[[ $warned && $* == *-Werror* ]] && exit 1
+[[ $warned && " $* " == *" -Werror "* ]] && exit 1
 echo "$made" >> made.log
 echo "$*" > "\${@: -1}"
 `;
