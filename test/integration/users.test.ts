@@ -120,8 +120,9 @@ test('passwords cannot be guessed fast, and other users are not slowed down', as
   writeUsers(file, { app: user("app's"), other: user("other's") });
   await using node = await TestDaemon.start(folder.path, `--users=${file}`, '--workers=1');
   let sentence = '';
-  for (let attempt = 0; attempt < 11; attempt++) {
-    await as(node.address, 'app', `guess ${attempt}`, { connectDeadlineMs: 100 }).catch((error) => {
+  // On a busy machine an attempt may end before it has reached the node.
+  for (let answered = 0; answered < 11; answered += Number(/wrong/.test(sentence))) {
+    await as(node.address, 'app', `guess ${answered}`, { connectDeadlineMs: 100 }).catch((error) => {
       sentence = error.message;
     });
   }
