@@ -4,8 +4,8 @@ namespace henge {
 
 namespace {
 
-// Makes a miss of a hit, or of a miss one without a fill lease. A token would promise that the key is unchanged, and
-// callers would share a load that began before an invalidation which has not arrived.
+// The answer for a key whose region lags: a miss without a fill lease. A token would promise that the key is unchanged,
+// and callers would share a load that began before an invalidation which has not arrived.
 Answer hidden(const Operation& operation, Answer answer) {
   answer.status = protocol::Status::NOT_FOUND;
   answer.encoding = 0;
