@@ -202,5 +202,5 @@ function lossesOf(faults: readonly Fault[]): (readonly [number, number])[] {
     else losses.push([Math.min(fromMs - NOTICE_MS, lag?.fromMs ?? fromMs), endMs]);
   }
   const isolations = faults.filter(({ harm }) => harm === 'isolation');
-  return [...losses, ...isolations.map(({ fromMs }) => [fromMs - NOTICE_MS, fromMs + ISOLATED_MS] as const)];
+  return [...losses, ...isolations.map(({ fromMs }) => [fromMs, fromMs + ISOLATED_MS] as const)];
 }

@@ -46,9 +46,9 @@ test.each<[string, Tolerance & { level?: Level }, Harm, number | undefined, numb
   expect(judgeRegister({ key: 'k', level: 'quorum', writes, reads, ...tolerance }, after(harm))?.promise).toBe(promise);
 });
 
-test('an isolated node may lose only the writes at `one` from before its failover', () => {
+test('an isolated node may lose only the writes at `one` between the cut and its failover', () => {
   const mayLose = (harm: Harm, second: number) => after(harm).mayLose(at(second));
-  expect([90, 101, 107].map((second) => mayLose('isolation', second))).toEqual([false, true, false]);
+  expect([99, 101, 107].map((second) => mayLose('isolation', second))).toEqual([false, true, false]);
   expect(mayLose('division', 101)).toBe(false);
 });
 
